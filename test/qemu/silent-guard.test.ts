@@ -5,7 +5,14 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, afterEach, expect, test } from 'vitest';
 import { clock, launchOf } from '../support/guests.ts';
 import { driverOf, freezeGuards, shell } from '../support/stand-in.ts';
-import { cleanUp, processesWith, removeFolders, tempFolder, until } from './support.ts';
+import {
+  cleanUp,
+  endWithItsGroup,
+  processesWith,
+  removeFolders,
+  tempFolder,
+  until,
+} from './support.ts';
 
 afterEach(cleanUp);
 afterAll(removeFolders);
@@ -15,6 +22,7 @@ test('a guard that does not answer does not keep the other guests waiting', asyn
   const daemon = () => driverOf(shell('while :; do sleep 1; done'), { runDir });
   const guest = await (await daemon()).start(launchOf(null, { deadlineMs: clock.now() + 1000 }));
   guest.detach();
+  for (const pid of processesWith(`${runDir}/`)) endWithItsGroup(pid);
   freezeGuards(runDir);
   const next = await daemon();
   const found = await Promise.race([next.recover(), sleep(3000, 'nothing yet')]);
