@@ -57,19 +57,20 @@ const steps = [
     'test',
   ),
   check('unused code', 'knip/bin/knip.js', '--no-progress', '--no-config-hints'),
-  {
-    name: 'unit tests on virtual time on Node 24',
-    runs: 'tests',
-    line: 'computing',
-    needs: ['npm packages', 'Debian packages', 'Node 24'],
-    command: [node24, ...vitest, 'unit', ...computing, ...machineTests.map(without)],
-  },
+  // One file, so one processor: it goes first, while the other lines use the rest.
   {
     name: 'whole hosts on virtual time',
     runs: 'tests',
     line: 'computing',
     needs: ['npm packages', 'Debian packages'],
     command: [process.execPath, ...vitest, 'unit', ...computing, wholeHosts],
+  },
+  {
+    name: 'unit tests on virtual time on Node 24',
+    runs: 'tests',
+    line: 'computing',
+    needs: ['npm packages', 'Debian packages', 'Node 24'],
+    command: [node24, ...vitest, 'unit', ...computing, ...machineTests.map(without)],
   },
   {
     name: 'random faults',
