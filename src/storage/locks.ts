@@ -239,18 +239,23 @@ export function createLocks(options: {
     yieldHere(vm).then(() => reply.ok(null), failed);
   });
 
-  /** The status of the lock. If another host holds it for repair, first asks that host to give it up, and waits until
-   * it has or its lease is over, for two lease durations at most. */
+  /** The status of the lock, after waiting for one that is about to be free, for two lease durations at most. A host
+   * that holds it for repair is asked to give it up. The last moment of a lease is waited out, because the voters may
+   * have called it free already to the host that has sent this one (`inTouchSince` in lease/voter.ts). */
   async function statusToTake(vm: VmId): Promise<LockStatus> {
     const latestMs = clock.now() + 2 * options.timings.leaseDurationMs;
     for (;;) {
       const now = await status(vm);
       const { holder: other, use, remainingMs } = now;
-      if (use !== 'repair' || other === null || other === self || remainingMs === 0) return now;
+      if (other === null || other === self || remainingMs === 0) return now;
       if (clock.now() > latestMs) return now;
-      // If that host does not answer, its lease ends by itself.
-      await peer.ask(other, 'lock.yield', { vm }, statusTimeoutMs).catch(() => undefined);
-      await pause(clock, yieldPauseMs);
+      if (use === 'repair') {
+        // If that host does not answer, its lease ends by itself.
+        await peer.ask(other, 'lock.yield', { vm }, statusTimeoutMs).catch(() => undefined);
+        await pause(clock, yieldPauseMs);
+      } else if (remainingMs <= options.timings.heartbeatIntervalMs) {
+        await pause(clock, remainingMs);
+      } else return now;
     }
   }
 
