@@ -17,8 +17,8 @@ steps:
   - { at: 9s, slowDisk: h3, by: 300ms }
   - { at: 9s, slowDisk: h4, by: 300ms }
   - { at: 10s, crash: h2 }
-  - { at: 14s, isolate: h3, network: storage }
-  - { at: 14s, isolate: h4, network: storage }
+  - { at: 14200ms, isolate: h3, network: storage }
+  - { at: 14200ms, isolate: h4, network: storage }
   - { at: 20s, slowDisk: h3, by: 0ms }
   - { at: 20s, slowDisk: h4, by: 0ms }
   - { at: 45s, heal: all }

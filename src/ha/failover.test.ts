@@ -273,7 +273,17 @@ describe('accessibility', () => {
     expect(it.machine.waiting()).toHaveLength(1); // the notice was about something else
     it.hidden.clear();
     it.machine.storageChanged(null); // null is the weak form: some object changed
-    expect(it.go().take('askReach')).toHaveLength(1);
+    expect(it.go().lockAnswer(0).take('askReach')).toHaveLength(1);
+  });
+
+  test('a lock that was free before the wait is asked for again: voters that are back protect it anew', () => {
+    const it = new Bench();
+    it.hidden.add(v);
+    it.want(candidate('v')).lockAnswer(0);
+    it.hidden.clear();
+    it.machine.storageChanged([v]);
+    expect(it.go().lockAnswer(4000).take('askReach')).toEqual([]);
+    expect(it.machine.waiting()).toMatchObject([{ reason: 'lock' }]);
   });
 
   test('a lost notice costs time only', () => {
@@ -281,7 +291,7 @@ describe('accessibility', () => {
     it.hidden.add(v);
     it.want(candidate('v')).lockAnswer(0);
     it.hidden.clear();
-    expect(it.go(haLimits.slowLookMs).take('askReach')).toHaveLength(1);
+    expect(it.go(haLimits.slowLookMs).lockAnswer(0).take('askReach')).toHaveLength(1);
   });
 
   test('only targets that reach it are chosen; none does -> wait list for storage', () => {
@@ -289,7 +299,7 @@ describe('accessibility', () => {
     expect(it.take('start')).toMatchObject([{ host: 'h2' }]);
     const other = new Bench().want(candidate('v')).lockAnswer(0).reachAnswer([]);
     expect(other.waits()).toEqual(['v storage: none of h1, h2 can reach all its objects']);
-    expect(other.go(haLimits.retryMinMs).take('askReach')).toHaveLength(1);
+    expect(other.go(haLimits.retryMinMs).lockAnswer(0).take('askReach')).toHaveLength(1);
   });
 });
 

@@ -356,6 +356,8 @@ export class Failover {
     nowMs: number,
     tell = true,
   ): void {
+    // Voters that were out of touch protect the lock anew when they are back.
+    if (reason === 'storage') entry.freeLock = null;
     const wait = { reason, text, notBeforeMs, lookAtMs: 0 };
     wait.lookAtMs = nextLookMs(entry, wait, nowMs);
     entry.enter('waiting', nowMs, this.#log, text, wait);

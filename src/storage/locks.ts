@@ -3,7 +3,13 @@
 // outcome, a record may name this host as the holder of a VM that it does not run: such locks are released here.
 
 import { asHoldfastError, HoldfastError, isError } from '../model/errors.ts';
-import { epoch as asEpoch, type Epoch, type ObjectId, type VmId } from '../model/ids.ts';
+import {
+  epoch as asEpoch,
+  type Epoch,
+  type HostId,
+  type ObjectId,
+  type VmId,
+} from '../model/ids.ts';
 import type { JsonValue } from '../model/json.ts';
 import type { Timings } from '../model/limits.ts';
 import { haService, protectionKey, protectionOf, readProtection } from '../model/protection.ts';
@@ -35,6 +41,8 @@ const statusTimeoutMs = 1000;
 const reconcileIntervalMs = 1000;
 /** Pause between two checks whether the lock has been given up on request. */
 const yieldPauseMs = 100;
+/** Time that a host is given to have a lock confirmed which it may just have taken. */
+const confirmPauseMs = 200;
 
 export interface Locks {
   status(vm: VmId): Promise<LockStatus>;
@@ -259,6 +267,11 @@ export function createLocks(options: {
     }
   }
 
+  /** A lock counts as free until it is confirmed, so one that names a living host may be that of a rival. */
+  function mayBeJustTaken({ holder: other, remainingMs }: LockStatus): boolean {
+    return remainingMs === 0 && other !== null && other !== self && peer.isConnected(other);
+  }
+
   async function lock(
     vm: VmId,
     wanted: LockOptions = {},
@@ -278,11 +291,16 @@ export function createLocks(options: {
         `${self} is changing the lock of VM ${known(vm).name} just now`,
       );
     }
+    const byHa = wanted.onlyIfProtected === true && wanted.endProtection !== true;
     busy.add(vm);
     let asked = false;
     try {
       // Asking first keeps a futile attempt from disturbing the register of a running VM.
-      const before = await (wanted.use === 'repair' ? status(vm) : statusToTake(vm));
+      let before = await (wanted.use === 'repair' ? status(vm) : statusToTake(vm));
+      if (byHa && mayBeJustTaken(before)) {
+        await pause(clock, confirmPauseMs);
+        before = await statusToTake(vm);
+      }
       if (before.remainingMs > 0 && before.holder !== self) throw held(known(vm), before);
       asked = true;
       const use = wanted.use === undefined ? {} : { use: wanted.use };
@@ -290,6 +308,7 @@ export function createLocks(options: {
       // where it was. So this step contains nothing that would harm the VM then.
       const record = await records.changeNamespace(vm, (current) => {
         if (wanted.onlyIfProtected) assertProtected(current, wanted.notSince);
+        if (byHa) assertNotOvertaken(current, before, self);
         const locked: NamespaceRecord = {
           ...current,
           lock: { holder: self, epoch: asEpoch(current.lock.epoch + 1), ...use },
@@ -302,7 +321,6 @@ export function createLocks(options: {
         return set === undefined ? locked : withMetadata(locked, set.service, set.key, set.value);
       });
       const { epoch } = record.lock;
-      const byHa = wanted.onlyIfProtected === true && wanted.endProtection !== true;
       probe.reached({ at: 'lock.taken', vm, epoch, byHa });
       if (wanted.endProtection === true && isProtected(record)) await endProtection(record, epoch);
       await leased(record, epoch);
@@ -525,6 +543,14 @@ function assertProtected(record: NamespaceRecord, notSince?: Epoch): void {
   if (notSince !== undefined && state.epoch > notSince) {
     throw new HoldfastError('conflict', `VM ${record.name} has been started since`);
   }
+}
+
+/** Throws if another host has taken the lock to run the VM since the voters called it free. Only some of them may
+ * protect that lock yet: to reach for it now could leave both hosts without a majority for seconds. */
+function assertNotOvertaken(record: NamespaceRecord, free: LockStatus, self: HostId): void {
+  const { holder, epoch, use } = record.lock;
+  if (epoch <= free.epoch || holder === null || holder === self || use !== undefined) return;
+  throw new HoldfastError('lock-held', `VM ${record.name}: ${holder} has just taken its lock`);
 }
 
 function isProtected(record: NamespaceRecord): boolean {
