@@ -95,7 +95,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     find: "protectionOf, readProtection } from '../model/protection.ts';",
     replace: `protectionOf as recorded, readProtection } from '../model/protection.ts';
 const protectionOf = (record) => recorded(record) && { ...recorded(record), protected: true };`,
-    seed: 208,
+    seed: 215,
   },
   {
     name: 'protection reported without commit',
@@ -195,7 +195,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     file: 'storage/disk/range-locks.ts',
     find: 'return (a.exclusive || b.exclusive) && a.from < b.to && b.from < a.to;',
     replace: 'return a.from > b.to && b.from > a.to;',
-    seed: 2139,
+    seed: 591,
   },
   {
     name: 'write-intent cleared too early',
