@@ -4,13 +4,12 @@
 # To be seen: the slower one gives way. If it reached for that lock, each voter would keep another record, and the VM
 # would wait until both hosts have given up.
 name: Two masters reach for one lock
-seed: 3
 duration: 30s
 cluster: { hosts: 3 }
-vms: [{ name: web, count: 4, on: h3, components: [h1, h2, h3] }]
+vms: [{ name: web, count: 8, on: h3, components: [h1, h2, h3] }]
 steps:
   - { at: 2s, partition: ha, groups: [[h1], [h2, h3]] }
-  - { at: 10s, crash: h3 }
+  - { at: 14s, crash: h3 }
 expect:
   - { at: 9s, masters: [[h1], [h2, h3]] }
   - { at: 25s, vm: "web-*", state: running, on: [h1, h2] }
