@@ -394,7 +394,7 @@ export class Failover {
     this.#each((entry) => {
       const why = reviewWait(entry, this.#world, rooms, notice, nowMs);
       if (why === null) return;
-      const isNews = entry.wait?.reason === 'storage' || entry.wait?.reason === 'dependency';
+      const isNews = entry.wait?.reason === 'dependency';
       if (entry.freeLock === null) entry.enter('candidate', nowMs, this.#log, why);
       else this.#toRestartList(entry, nowMs, isNews ? null : why);
     });
