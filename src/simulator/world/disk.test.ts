@@ -188,3 +188,34 @@ describe('the length of a file', () => {
     }
   });
 });
+
+describe('a virtual device that was put back from an image', () => {
+  const name = 'components/c.data';
+
+  it('does not have the files of the image', async () => {
+    const { disk, open } = await device(1);
+    await open();
+    disk.takeImage();
+    disk.restore(disk);
+    expect([disk.has(name), disk.hasLost(name)]).toEqual([false, true]);
+  });
+
+  it('has a file that is made later, durable only as far as it is synced', async () => {
+    const { time, disk, open } = await device(1);
+    const durableByte = () => {
+      const byte = new Uint8Array(1);
+      return disk.readDurable(name, 0, byte) ? byte[0] : null;
+    };
+    disk.takeImage();
+    disk.restore(disk);
+    const file = await open();
+    file.write(0, [new Uint8Array(512).fill(7)], () => {});
+    time.advance(5);
+    expect(durableByte()).toBe(0);
+    file.sync(() => {});
+    time.advance(50);
+    expect(durableByte()).toBe(7);
+    disk.replace();
+    expect([disk.hasLost(name), durableByte()]).toEqual([true, 7]);
+  });
+});

@@ -33,8 +33,8 @@ export class VirtualDisk implements Device {
   #replaced: ReadonlyMap<string, StoredFile> = new Map();
   /** What was durable when the last image of this device was taken. */
   #image: ReadonlyMap<string, Pages> | null = null;
-  /** The device holds what an image held: an earlier state of itself, or another disk. */
-  isRestored = false;
+  /** The files that came with an image. Null: the device began empty. */
+  #restored: ReadonlySet<StoredFile> | null = null;
   /** Writes that would take more bytes than this fail as `full`. */
   capacityBytes: number;
   /** Additional latency of each operation. */
@@ -171,18 +171,24 @@ export class VirtualDisk implements Device {
       this.files.set(name, file);
       this.#usedBytes += file.content.heldBytes;
     }
-    this.isRestored = true;
+    this.#restored = new Set(this.files.values());
     return true;
+  }
+
+  /** The device holds what an image held: an earlier state of itself, or another disk. */
+  get isRestored(): boolean {
+    return this.#restored !== null;
   }
 
   /** Replaces the device by an empty one. */
   replace(): void {
     this.#endRun(this.#run);
     this.#begunAnew();
-    if (!this.isRestored) this.#replaced = new Map(this.files);
+    const written = [...this.files].filter(([name]) => this.has(name));
+    this.#replaced = new Map([...(this.isRestored ? this.#replaced : []), ...written]);
     this.files.clear();
     this.#usedBytes = 0;
-    this.isRestored = false;
+    this.#restored = null;
     this.isFailed = false;
     this.isPulled = false;
   }
@@ -237,9 +243,11 @@ export class VirtualDisk implements Device {
     return true;
   }
 
-  /** Files that came with an image count as lost. */
+  /** Files that came with an image count as lost. Those made since do not: the image of a device's last state is no
+   * older than anybody remembers, so the device is used again. */
   has(name: string): boolean {
-    return !this.isRestored && this.files.has(name);
+    const file = this.files.get(name);
+    return file !== undefined && this.#restored?.has(file) !== true;
   }
 
   /** The file was on the device before this one. */

@@ -1,0 +1,54 @@
+# The disk of h4 fails and is replaced by an empty one. Later an image of the failed disk is put in its place. The image
+# is the last state of that disk, so nobody remembers a later one: it is taken as another new store, and gets new copies.
+# The simulator took all files on such a disk for lost, also those made since, and reported a write as not durable.
+# Found, and replayed in full, by: holdfast sim explore --seed 38092887
+name: "The image of a disk that was replaced comes back"
+seed: 38092887
+duration: 18144ms
+cluster:
+  {
+    hosts: 4,
+    options:
+      {
+        repairDelay: 30s,
+        repairInterval: 500ms,
+        guestSilentAfter: 10s,
+        guestHungAfter: 3s,
+        agingInterval: 700ms,
+      },
+    drift: { h1: 5%, h2: -3.025%, h3: 1.869%, h4: -4.528% },
+    loss: { ha: 1% },
+  }
+vms:
+  - {
+      name: vm1,
+      on: h3,
+      memoryMiB: 96,
+      disks: [2MiB, 2MiB],
+      components: [h4, h3, h2],
+      required: [disk0],
+      priority: lowest,
+    }
+  - {
+      name: vm2,
+      on: h2,
+      memoryMiB: 96,
+      disks: [1MiB, 2MiB],
+      components: [h1, h2, h4],
+      isolationResponse: kill,
+    }
+  - {
+      name: vm3,
+      on: h4,
+      memoryMiB: 96,
+      disks: [2MiB, 2MiB],
+      components: [h2, h3, h1],
+      priority: lowest,
+      isolationResponse: kill,
+      powered: off,
+    }
+steps:
+  - { at: 207ms, failDisk: h4 }
+  - { at: 2763ms, imageDisk: h4 }
+  - { at: 3310ms, repairDisk: h4 }
+  - { at: 16029ms, restoreDisk: h4 }
