@@ -39,7 +39,7 @@ const mayImport = {
   cli: [
     'model',
     'api/client',
-    'api/schemas',
+    'api/schema',
     'api/storage-schemas',
     'api/problems',
     'daemon',

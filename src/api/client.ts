@@ -55,6 +55,12 @@ export interface ObjectQuery {
 }
 
 export interface ApiClient {
+  /** Sends a GET to the first host that answers. For the modules in `client/`, like the next two. */
+  ask<Reply>(path: string): Promise<Reply>;
+  /** Sends a command to one host that answers, once. A null body sends none. */
+  command<Reply>(method: string, path: string, body: unknown): Promise<Reply>;
+  /** Returns the socket of a host that answers now. */
+  answeringSocket(): Promise<string>;
   cluster(): Promise<ClusterReply>;
   hosts(): Promise<readonly HostReply[]>;
   /** Removes a host for good. The host must not answer any more. */
@@ -157,6 +163,9 @@ export function createClient(sockets: readonly string[], options: ClientOptions 
   const policyPath = (name: string): string => `/v1/policies/${encodeURIComponent(name)}`;
   const vmPath = (nameOrId: string): string => `/v1/vms/${encodeURIComponent(nameOrId)}`;
   return {
+    ask,
+    command,
+    answeringSocket: async () => (await askAny('/v1/hosts')).socket,
     cluster: () => ask('/v1/cluster'),
     hosts: () => ask('/v1/hosts'),
     vms: () => ask('/v1/vms'),

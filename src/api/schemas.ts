@@ -314,6 +314,7 @@ const Fill = Type.Enum(['ok', 'nearFull', 'full']);
 
 export const HostInfoSchema = closed({
   name: Type.String(),
+  version: nullable(Type.String()),
   state: Type.Enum([
     'unknown',
     'initializationError',

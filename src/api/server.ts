@@ -32,6 +32,8 @@ import {
   type VmRequestBody,
   VmRequestSchema,
 } from './schemas.ts';
+import { addConsoleRoutes } from './server/console-routes.ts';
+import { addUpgradeRoutes } from './server/upgrade-routes.ts';
 import { addStorageRoutes } from './storage-routes.ts';
 
 /** What the API offers besides the manager: matters of the host's own machine. */
@@ -67,6 +69,7 @@ const statuses: Partial<Record<ErrorCode, number>> = {
   'not-protected': 409,
   'last-copy': 409,
   conflict: 409,
+  'upgrade-required': 409,
   'already-running': 409,
   'not-running': 409,
   'outcome-unknown': 504,
@@ -90,6 +93,7 @@ export async function serveApi(options: ApiOptions): Promise<ApiServer> {
   const { manager, socketPath, log } = options;
   const app = createApp(options);
   const disks = addDiskRoutes(app, manager);
+  const consoles = addConsoleRoutes(app, manager);
   const streams = createEventStreams(
     manager,
     options.heartbeatMs === undefined ? {} : { heartbeatMs: options.heartbeatMs },
@@ -105,6 +109,7 @@ export async function serveApi(options: ApiOptions): Promise<ApiServer> {
   let closing: Promise<void> | null = null;
   const close = async (): Promise<void> => {
     streams.close();
+    consoles.close();
     await disks.close();
     const closed = once(app.server, 'close');
     // Node removes the socket's file when the server closes.
@@ -218,6 +223,7 @@ function createApp({ manager, hostCommands, log, heartbeatMs = 5000 }: ApiOption
     return {};
   });
   addStorageRoutes(app, manager);
+  addUpgradeRoutes(app, manager);
   app.post('/v1/hosts/tokens', { schema: { body: NothingSchema } }, async (_request, reply) => {
     const token = await hostCommands.createToken();
     reply.code(201);

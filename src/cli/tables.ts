@@ -49,6 +49,7 @@ export function hostTable(io: Io, hosts: readonly HostReply[]): string {
       'MEMORY',
       'DISK FREE',
       'DISK TOTAL',
+      'VERSION',
       'PROBLEM',
     ],
     hosts.map((host) => [
@@ -61,6 +62,7 @@ export function hostTable(io: Io, hosts: readonly HostReply[]): string {
       roundSize(host.memoryBytes),
       roundSize(host.diskFreeBytes),
       roundSize(host.diskTotalBytes),
+      host.version ?? '-',
       problemText(io, host),
     ]),
   );

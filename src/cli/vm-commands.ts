@@ -16,6 +16,7 @@ import {
 } from './arguments.ts';
 import { builtInGuest } from './built-in-guest.ts';
 import type { OpenSession } from './command.ts';
+import { addConsoleCommands } from './commands/console.ts';
 import { assertFormats, assertUnused } from './existing-disks.ts';
 import { UsageError } from './failure.ts';
 import { readInput } from './input.ts';
@@ -32,6 +33,7 @@ export function vmCommands(open: OpenSession): Command {
   const vm = new Command('vm').description('virtual machines');
   addCreate(vm, open);
   vm.addCommand(metadataCommands(open));
+  addConsoleCommands(vm, open);
 
   vm.command('start')
     .description('start a VM; done when its guest runs')

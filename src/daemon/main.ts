@@ -22,6 +22,7 @@ import type { GuestDriver } from '../ports/guests.ts';
 import type { Log } from '../ports/log.ts';
 import { createProcessDriver } from '../process-guest/driver.ts';
 import type { BootImage } from '../qemu/command-line.ts';
+import { createGuestConsoles } from '../qemu/console/consoles.ts';
 import { createQemuDriver } from '../qemu/driver.ts';
 import {
   type DeviceConfig,
@@ -134,6 +135,7 @@ async function runOnce(configFile: string): Promise<'stopped' | 'again'> {
       devices: config.devices.map(deviceOf),
       streams: createStreams(),
       guests,
+      consoles: createGuestConsoles({ runDir: config.runDir, clock, log }),
       probe: pointLog(log.child('points')),
       restart,
     };

@@ -30,6 +30,8 @@ export interface RunningVm {
   readonly hung: boolean;
   readonly cpus: number;
   readonly memoryBytes: number;
+  /** IP addresses that its guest agent reports. */
+  readonly addresses?: readonly string[];
 }
 
 export interface StartOptions {

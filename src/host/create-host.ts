@@ -9,6 +9,7 @@ import { createEventLog } from '../manager/event-log.ts';
 import { createManager } from '../manager/manager.ts';
 import { createPolicies } from '../manager/policies.ts';
 import { createRunner } from '../manager/runner.ts';
+import { createUpgrade } from '../manager/settings/upgrade.ts';
 import type { DeviceClass } from '../model/device.ts';
 import type { HostKind } from '../model/host.ts';
 import type { HostId, VmId } from '../model/ids.ts';
@@ -184,8 +185,12 @@ export async function createHost(
     diskServices,
     removeHost,
     isLastIssuer: (host) => members.isLastIssuer(host),
+    upgrade: createUpgrade(),
+    guestConsoles: ports.consoles ?? null,
     peer: haPeer,
+    storagePeer,
     clock,
+    log,
     timings,
     upSinceMs: () => upSinceMs ?? clock.now(),
   });
@@ -215,6 +220,7 @@ export async function createHost(
     failedStore.stop();
     policies.stop();
     ha.stop();
+    await manager.stop();
     await diskServices.stop();
     await runner.detach();
     await store.stop();

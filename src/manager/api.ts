@@ -15,6 +15,8 @@ import type { ProofOfDeath } from '../model/restart.ts';
 import type { Boot, HaRules, PowerState, VmSpec } from '../model/vm.ts';
 import type { DeviceView, ObjectView, VmPlacement } from '../storage/api.ts';
 import type { DiskService, DiskServiceRequest } from './disk-service.ts';
+import type { Upgrade } from './settings/upgrade.ts';
+import type { Consoles } from './vm/console.ts';
 
 export interface VmInfo {
   readonly id: VmId;
@@ -42,6 +44,8 @@ export interface VmDetail extends VmInfo {
 
 export interface HostInfo {
   readonly name: HostId;
+  /** Version of its build; null if it has not been heard. */
+  readonly version: string | null;
   readonly state: HostState;
   readonly storage: 'reachable' | 'unreachable' | 'failed';
   readonly problem: string | null;
@@ -161,6 +165,8 @@ export interface Policies {
 
 export interface Manager {
   readonly policies: Policies;
+  readonly upgrade: Upgrade;
+  readonly consoles: Consoles;
   status(): ClusterStatus;
   hosts(): HostInfo[];
   /** Removes a host that does not answer from the cluster for good: its votes and copies go to others. Rejects with

@@ -23,6 +23,8 @@ export interface LocalVm extends GuestWatch {
    * it. */
   spec: VmSpec | null;
   guest: Guest | null;
+  /** IP addresses that the guest agent reported last. */
+  addresses: readonly string[];
   disks: OpenDisks | null;
   /** The last attempt to open the disks of a guest that was found at the daemon's start. */
   opening: Promise<void>;
@@ -105,6 +107,7 @@ export function createLocalVms(options: {
       ...{ ready: heartbeat.isReady, wasHeard: heartbeat.wasHeard },
       cpus: known?.cpus ?? 1,
       memoryBytes: known?.memoryBytes ?? 0,
+      ...(entry.addresses.length === 0 ? {} : { addresses: entry.addresses }),
     };
     // A row without a specification is not kept: when the directory shows the specification, nothing changes here that
     // would renew the row.
@@ -130,6 +133,7 @@ export function createLocalVms(options: {
       ...{ vm, name, epoch, life, ...watch },
       spec: null,
       guest: null,
+      addresses: [],
       disks: null,
       opening: Promise.resolve(),
       reopening: false,

@@ -14,6 +14,8 @@ import { readProofOfDeath, restartKey } from '../model/restart.ts';
 import { type PowerState, runnerService, type VmSpec } from '../model/vm.ts';
 import type { Peer } from '../peer/peer.ts';
 import { type Clock, pause } from '../ports/clock.ts';
+import type { GuestConsoles } from '../ports/consoles.ts';
+import type { Log } from '../ports/log.ts';
 import type { ObjectView, Storage, StorageHostView, VmView } from '../storage/api.ts';
 import type {
   ClusterStatus,
@@ -30,6 +32,8 @@ import type { EventLog } from './event-log.ts';
 import { createHostRemoval } from './host-removal.ts';
 import { failing } from './replies.ts';
 import type { Runner } from './runner.ts';
+import type { Upgrade } from './settings/upgrade.ts';
+import { createConsoles } from './vm/console.ts';
 import { createVmMetadata } from './vm-metadata.ts';
 import { assertObjectDisk, assertPathsFree, toSpec } from './vm-spec.ts';
 import { createVmViews, isHeard, isOnHaNetwork, type Place } from './vm-views.ts';
@@ -50,15 +54,20 @@ export function createManager(options: {
   readonly diskServices: DiskServices;
   /** This host's peer on the HA network. */
   readonly peer: Peer;
+  readonly storagePeer: Peer;
+  readonly upgrade: Upgrade;
+  readonly guestConsoles: GuestConsoles | null;
   readonly clock: Clock;
+  readonly log: Log;
   readonly timings: Timings;
   /** Since when this host listens to the others. */
   readonly upSinceMs: () => number;
-}): Manager {
+}): Manager & { stop(): Promise<void> } {
   const { storage, ha, runner, events, peer, diskServices, clock, timings } = options;
   const self = peer.self;
-  const { find, running, info, again, infos, powerWhenNotRunning, servedBy } =
-    createVmViews(options);
+  const views = createVmViews(options);
+  const { find, running, info, again, infos, powerWhenNotRunning, servedBy } = views;
+  const consoles = createConsoles({ ...options, views });
 
   peer.on('manager.start', (from, body, _payload, reply) => {
     const { vm, knowledge } = body as { vm: VmId; knowledge: JsonValue };
@@ -108,6 +117,7 @@ export function createManager(options: {
     const hasLeft = known.host === self && runner.hasLeft;
     return {
       name: known.host,
+      version: options.upgrade.versionOf(known.host),
       state: known.state,
       storage: storageState,
       problem: hasLeft ? 'it was removed from the cluster' : (store?.problem ?? null),
@@ -392,6 +402,11 @@ export function createManager(options: {
 
   return {
     policies: options.policies,
+    upgrade: options.upgrade,
+    consoles,
+    async stop() {
+      consoles.stop();
+    },
     status,
     hosts,
     caughtUp: () => storage.caughtUp(),

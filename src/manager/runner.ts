@@ -309,6 +309,10 @@ export function createRunner(options: {
       case 'heartbeat':
         entry.heartbeat.beat();
         return;
+      case 'addresses':
+        entry.addresses = event.addresses;
+        changed(entry);
+        return;
       case 'paused':
         if (guest.state !== 'paused') return; // its lease came back in that moment, and it goes on already
         entry.life.become('paused', 'its deadline passed');

@@ -37,6 +37,8 @@ export const errorCatalogue = {
   unauthorized:
     'Make a new token: `holdfast host token`, on a host that has the key of the cluster.',
   'no-master': 'Wait for the election, or look whether the HA network works.',
+  'upgrade-required':
+    'Upgrade every host, then run `holdfast cluster upgrade finish`. `holdfast cluster upgrade status` shows what is left.',
   stopped: 'The daemon is stopping.',
   internal: 'This is a fault of Holdfast: look into the log of the host that answered.',
 } as const;
@@ -47,11 +49,12 @@ export class HoldfastError extends Error {
   readonly code: ErrorCode;
   readonly todo: string;
 
-  constructor(code: ErrorCode, message: string, options?: { cause?: unknown }) {
+  /** `todo` replaces the catalogue's advice where the case has a better one. */
+  constructor(code: ErrorCode, message: string, options?: { cause?: unknown; todo?: string }) {
     super(message, options);
     this.name = 'HoldfastError';
     this.code = code;
-    this.todo = errorCatalogue[code];
+    this.todo = options?.todo ?? errorCatalogue[code];
   }
 }
 

@@ -1,23 +1,41 @@
 // The HA protection state of a VM: the record under service `ha`, key `protection`, in the metadata
 // of the VM's namespace object. It is all that a new master needs to know about the VM.
 
+import type { Requirements } from './capabilities.ts';
 import { HoldfastError } from './errors.ts';
 import type { Epoch } from './ids.ts';
 import type { JsonValue } from './json.ts';
 import type { NamespaceRecord } from './record.ts';
-import type { HaRules } from './vm.ts';
+import { type HaRules, requirementsOf, rulesOf, type VmSpec } from './vm.ts';
 
 export const haService = 'ha';
 export const protectionKey = 'protection';
 
-export interface ProtectionState extends HaRules {
-  readonly protected: boolean;
+/** What HA needs of a VM's specification to restart it. */
+export interface RestartFacts extends HaRules {
   /** Name of the VM. */
   readonly name: string;
-  /** Epoch of the power-on that asked for protection: a delayed SET of an older one is refused. */
-  readonly epoch: Epoch;
   readonly memoryBytes: number;
   readonly cpus: number;
+  readonly requires?: Requirements;
+  /** Version of the specification that these facts are from; absent: 0. */
+  readonly specVersion?: number;
+}
+
+export interface ProtectionState extends RestartFacts {
+  readonly protected: boolean;
+  /** Epoch of the power-on that asked for protection: a delayed SET of an older one is refused. */
+  readonly epoch: Epoch;
+}
+
+export function restartFacts(spec: VmSpec, needs?: readonly string[]): RestartFacts {
+  const { name, memoryBytes, cpus, version } = spec;
+  const requires = requirementsOf(spec, needs);
+  return {
+    ...{ name, memoryBytes, cpus, ...rulesOf(spec) },
+    ...(requires === undefined ? {} : { requires }),
+    ...(version === undefined ? {} : { specVersion: version }),
+  };
 }
 
 /** Returns the protection state in a metadata value, or null if there is none that can be understood. Rules that can

@@ -101,6 +101,8 @@ interface RecordBase {
   readonly votersChanged?: true;
   /** Its maker has chosen hosts at fewer sites than it could be at, so it is never spread over more of them. */
   readonly gathered?: true;
+  /** Features that a host must know to lock, open, repair or remove the object. Any host may vote on it. */
+  readonly needs?: readonly string[];
 }
 
 /** `creating` and `removing` are steps done under the VM's lock. If the lock is free during such a step, the step was

@@ -1,6 +1,10 @@
 // What a VM is to its user: the specification that stands in `vm.json` of its namespace object.
 
+import type { Requirements } from './capabilities.ts';
+import type { CloudInit } from './cloud-init.ts';
+import type { Hardware } from './hardware.ts';
 import type { ObjectId } from './ids.ts';
+import { isBridged, type Nic } from './nic.ts';
 import type { PathDisk } from './path-disk.ts';
 import type { StoragePolicy } from './policy.ts';
 import type { NamespaceRecord } from './record.ts';
@@ -16,7 +20,17 @@ export interface ObjectDisk {
   readonly policy: StoragePolicy;
   /** False: the VM is accessible, and can be started, without this disk. */
   readonly required?: boolean;
+  /** The object holds an ISO image, which the guest sees read-only in a CD-ROM drive. */
+  readonly media?: 'cdrom';
+  /** The drive is empty. The image stays in the store. */
+  readonly ejected?: boolean;
 }
+
+/** Name of the disk object in a VM's CD-ROM drive. */
+export const cdromName = 'cdrom';
+
+export const bootDevices = ['disk', 'cdrom', 'net'] as const;
+export type BootDevice = (typeof bootDevices)[number];
 
 export type DiskSpec = ObjectDisk | PathDisk;
 
@@ -101,6 +115,48 @@ export interface VmSpec extends HaRules {
   readonly boot: Boot;
   readonly disks: readonly DiskSpec[];
   readonly protected: boolean;
+  // The fields below exist from feature level 1 on.
+  /** Absent: the VM has the hardware of level 0 (`legacyHardware`), on the host's newest machine type. */
+  readonly hardware?: Hardware;
+  readonly nics?: readonly Nic[];
+  readonly cloudInit?: CloudInit;
+  /** What the firmware tries, if `boot` is `disk`; absent: the disks, then the CD-ROM. */
+  readonly bootOrder?: readonly BootDevice[];
+  /** Counts the changes that HA must know of; absent: 0. */
+  readonly version?: number;
+}
+
+/** The fields whose changes take effect at the VM's next start. */
+export const startFields = [
+  'cpus',
+  'memoryBytes',
+  'boot',
+  'bootOrder',
+  'nics',
+  'hardware',
+] as const;
+
+export function cdromOf({ disks }: Pick<VmSpec, 'disks'>): ObjectDisk | null {
+  return objectDisks(disks).find(({ media }) => media === 'cdrom') ?? null;
+}
+
+/** Returns what a host must offer to run the VM; undefined: any host can. */
+export function requirementsOf(
+  { nics = [], hardware }: Pick<VmSpec, 'nics' | 'hardware'>,
+  needs: readonly string[] = [],
+): Requirements | undefined {
+  const bridged = nics.filter(isBridged);
+  const bridges = [...new Set(bridged.map(({ bridge }) => bridge))];
+  const tagged = bridged.filter(({ vlan }) => vlan !== undefined).map(({ bridge }) => bridge);
+  const requires: Requirements = {
+    ...(bridges.length === 0 ? {} : { bridges }),
+    ...(tagged.length === 0 ? {} : { vlanBridges: [...new Set(tagged)] }),
+    ...(hardware === undefined
+      ? {}
+      : { machineType: hardware.machineType, cpuModel: hardware.cpuModel }),
+    ...(needs.length === 0 ? {} : { needs }),
+  };
+  return Object.keys(requires).length === 0 ? undefined : requires;
 }
 
 /** Returns only the HA rules of `from`. */

@@ -1,8 +1,13 @@
 // The guests of one machine, each a process under its own guard. The guard outlives the daemon. It pauses the guest
 // when the deadline that the daemon set last has passed; only `resume` undoes that.
 
+import type { HostCapabilities } from '../model/capabilities.ts';
+import type { CloudInit } from '../model/cloud-init.ts';
+import type { Hardware } from '../model/hardware.ts';
 import type { Epoch, VmId } from '../model/ids.ts';
+import type { Nic } from '../model/nic.ts';
 import type { PathDisk } from '../model/path-disk.ts';
+import type { BootDevice } from '../model/vm.ts';
 
 /** A disk object, which the host serves to the guest. */
 export interface ServedDisk {
@@ -25,6 +30,16 @@ export interface GuestLaunch {
   readonly disks: readonly GuestDisk[];
   /** Names of disks that the guest is started without, and may get while it runs. */
   readonly absentDisks: readonly string[];
+  /** Names of all the VM's disks in the order of its definition, absent ones included, the CD-ROM not. Absent: `disks`,
+   * then `absentDisks`. */
+  readonly diskOrder?: readonly string[];
+  /** The one of `disks` or `absentDisks` that belongs into the CD-ROM drive. */
+  readonly cdrom?: { readonly disk: string; readonly ejected: boolean };
+  /** These four are those of the VM's definition. */
+  readonly hardware?: Hardware;
+  readonly nics?: readonly Nic[];
+  readonly cloudInit?: CloudInit;
+  readonly bootOrder?: readonly BootDevice[];
   /** Time until which the guest may run, by the host's `Clock.now()`. */
   readonly deadlineMs: number;
 }
@@ -40,6 +55,8 @@ export type GuestEvent =
   | { readonly type: 'mute' }
   /** A line on the heartbeat port, or an answer of the guest agent. */
   | { readonly type: 'heartbeat'; readonly line: string }
+  /** The guest agent reports other IP addresses than before. Loopback and link-local addresses are left out. */
+  | { readonly type: 'addresses'; readonly addresses: readonly string[] }
   /** The guard paused it because the deadline passed. */
   | { readonly type: 'paused' }
   /** The guest reported an I/O error of a disk and was stopped by the virtual machine monitor. */
@@ -75,6 +92,11 @@ export interface Guest {
   resume(deadlineMs: number): Promise<void>;
   /** Asks the guest to switch itself off (ACPI). */
   powerDown(): Promise<void>;
+  /** Resets the machine, like its reset button. The event `reset` follows. */
+  reset(): Promise<void>;
+  /** Empties the CD-ROM drive, even if the guest has locked it, or puts the VM's image back. Does nothing if the drive is
+   * in that state already. An image that is still absent is inserted by `attachDisk`, unless it is ejected by then. */
+  setCdromEjected(ejected: boolean): Promise<void>;
   /** Plugs a disk in while the guest runs; does nothing if the guest has the disk already. Rejects with `guest-failed`
    * if this guest can not get the disk; after any other error it may be tried again. */
   attachDisk(disk: ServedDisk): Promise<void>;
@@ -102,5 +124,7 @@ export interface GuestDriver {
   start(launch: GuestLaunch): Promise<Guest>;
   /** Returns the guests that an earlier daemon left under their guards. */
   recover(): Promise<Guest[]>;
+  /** Returns at once, and returns the same object until something has changed. */
+  capabilities(): HostCapabilities;
   capacity(): { readonly cpus: number; readonly memoryBytes: number };
 }

@@ -1,6 +1,7 @@
 // Everything that a host needs from outside, in one place.
 
 import type { Clock } from './clock.ts';
+import type { GuestConsoles } from './consoles.ts';
 import type { DevicePort } from './device.ts';
 import type { LocalDisk } from './disk.ts';
 import type { GuestDriver } from './guests.ts';
@@ -22,6 +23,8 @@ export interface HostPorts {
   readonly devices?: readonly DevicePort[];
   readonly streams: Streams;
   readonly guests: GuestDriver;
+  /** Absent if guests have no consoles. */
+  readonly consoles?: GuestConsoles;
   /** Watches the points of the protocols; in production nobody does. */
   readonly probe: Probe;
   /** Ends this host and starts it again, as if its daemon had been restarted. Returns at once. */

@@ -6,6 +6,7 @@ import { existsSync } from 'node:fs';
 import { mkdir, readdir } from 'node:fs/promises';
 import { availableParallelism, totalmem } from 'node:os';
 import { join, resolve } from 'node:path';
+import type { HostCapabilities } from '../model/capabilities.ts';
 import { asHoldfastError, HoldfastError } from '../model/errors.ts';
 import { epoch, type VmId, vmId } from '../model/ids.ts';
 import { type PathDisk, unusableText } from '../model/path-disk.ts';
@@ -149,6 +150,7 @@ class QemuDriver implements GuestDriver {
   /** Work on the files of ended guests that has not finished yet. */
   readonly #clearing = new Map<VmId, Promise<unknown>>();
   readonly #paths: PathLooks;
+  #capabilities: HostCapabilities | null = null;
 
   constructor(options: GuestDriverOptions, machine: GuestMachine) {
     this.#options = options;
@@ -160,6 +162,14 @@ class QemuDriver implements GuestDriver {
 
   get accelerator(): string {
     return this.#machine.accelerator;
+  }
+
+  capabilities(): HostCapabilities {
+    this.#capabilities ??= {
+      ...{ accelerator: this.accelerator, bridges: [], vlanBridges: [] },
+      ...{ machineTypes: [], cpuModels: [] },
+    };
+    return this.#capabilities;
   }
 
   capacity(): { readonly cpus: number; readonly memoryBytes: number } {

@@ -296,6 +296,14 @@ export class QemuGuest implements Guest {
     });
   }
 
+  async reset(): Promise<void> {
+    await this.#needQmp().execute('system_reset');
+  }
+
+  async setCdromEjected(ejected: boolean): Promise<void> {
+    await this.#needQmp().execute(ejected ? 'eject' : 'blockdev-close-tray', { id: 'cdrom' });
+  }
+
   async attachDisk(disk: ServedDisk): Promise<void> {
     const qmp = this.#needQmp();
     // Recorded before anything else, so that a later daemon that finds this guest expects the disk.

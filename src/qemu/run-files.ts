@@ -17,6 +17,10 @@ export interface RunFiles {
   readonly heartbeatSocket: string;
   /** Socket of the QEMU guest agent's port. */
   readonly agentSocket: string;
+  /** Sockets of the serial console, of the display, and of a second monitor that takes screenshots. */
+  readonly serialSocket: string;
+  readonly vncSocket: string;
+  readonly screenSocket: string;
   /** Output of the guest's serial console, from all its starts on this host. */
   readonly serialLog: string;
   /** Output of QEMU and the guard. */
@@ -33,6 +37,9 @@ export function runFiles(runDir: string, vm: VmId): RunFiles {
     qmpSocket: join(dir, 'qmp.sock'),
     heartbeatSocket: join(dir, 'heartbeat.sock'),
     agentSocket: join(dir, 'agent.sock'),
+    serialSocket: join(dir, 'serial.sock'),
+    vncSocket: join(dir, 'vnc.sock'),
+    screenSocket: join(dir, 'screen.sock'),
     serialLog: join(dir, 'serial.log'),
     guestLog: join(dir, 'guest.log'),
     launch: join(dir, 'launch.json'),
@@ -126,7 +133,8 @@ export async function readLaunch(files: RunFiles): Promise<LaunchRecord | null> 
 /** Removes all but the logs. */
 export async function removeRunFiles(files: RunFiles): Promise<void> {
   const { guardSocket, qmpSocket, heartbeatSocket, agentSocket } = files;
-  const passing = [guardSocket, qmpSocket, heartbeatSocket, agentSocket];
+  const consoles = [files.serialSocket, files.vncSocket, files.screenSocket];
+  const passing = [guardSocket, qmpSocket, heartbeatSocket, agentSocket, ...consoles];
   for (const path of [...passing, files.launch, `${files.launch}.new`])
     await rm(path, { force: true });
 }

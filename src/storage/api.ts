@@ -17,6 +17,11 @@ export interface VmView {
   readonly vm: VmId;
   readonly name: string;
   readonly spec: VmSpec;
+  /** The specification that the lock's holder runs the guest with: `spec` without the changes that wait for the next
+   * start. The same object as `spec` if there are none. */
+  readonly activeSpec: VmSpec;
+  /** Features that a host must know to run the VM. */
+  readonly needs: readonly string[];
   readonly lifecycle: Lifecycle;
   /** Shown as free (no holder) while it is held for repair. */
   readonly lock: Lock;
@@ -48,6 +53,8 @@ export interface SetCondition {
   /** The key's present value; null: it has none. */
   readonly expected?: JsonValue;
   readonly revision?: number;
+  /** The VM's specification has this version. */
+  readonly specVersion?: number;
   /** Largest size of all metadata of the VM after the change, in bytes. */
   readonly withinBytes?: number;
 }
@@ -250,6 +257,14 @@ export interface VmPlacement {
   readonly objectHosts?: Readonly<Record<string, readonly HostId[]>>;
 }
 
+export interface Creation {
+  /** From `newVmId`; absent: a new one. */
+  readonly vm?: VmId;
+  /** Writes the content of the new disks, under the lock of this epoch. The VM becomes `ready` only when this resolves,
+   * and is removed if it rejects or this host fails. */
+  readonly fill?: (vm: VmId, epoch: Epoch) => Promise<void>;
+}
+
 export interface Storage {
   /** Sets a metadata key. Resolves when a majority of the namespace object's voters has it durably. Rejects with
    * `inaccessible`, `conflict` (the condition does not hold), `unknown-vm`, `bad-request`. */
@@ -297,7 +312,13 @@ export interface Storage {
   /** Makes the VM's objects. If it rejects, half-made objects are removed, in the background if they can not be reached
    * now. Hosts chosen in `placement` are taken or refused with `bad-request`, `policy-unsatisfiable` or `no-capacity`,
    * naming key and host. */
-  createVm(spec: VmSpec, placement?: VmPlacement): Promise<VmId>;
+  createVm(spec: VmSpec, placement?: VmPlacement, creation?: Creation): Promise<VmId>;
+  /** For a caller that derives parts of a specification from the VM's id. */
+  newVmId(): VmId;
+  /** Changes a VM's specification and, in the same step, its protection state. `change` may be called several times,
+   * must be pure and must keep the list of disks; it throws to refuse. Rejects as `setMetadata` does. Needs feature
+   * level 1. */
+  changeSpec(vm: VmId, change: (current: VmSpec) => VmSpec): Promise<void>;
   /** Sets whether the VM needs this disk to be accessible and to be started. Rejects with `bad-request`, naming the
    * disks that exist, and as `setMetadata` does. */
   setRequired(vm: VmId, disk: string, required: boolean): Promise<void>;

@@ -7,6 +7,7 @@ import type { VmId } from '../model/ids.ts';
 import { type JsonValue, sameJson } from '../model/json.ts';
 import { limits } from '../model/limits.ts';
 import type { Metadata, NamespaceRecord } from '../model/record.ts';
+import { specOf } from '../model/vm.ts';
 import type {
   AccessScope,
   MetadataChange,
@@ -182,7 +183,7 @@ function assertName(what: string, name: string): void {
 }
 
 function assertHolds(
-  { name, lock, revision, metadata }: NamespaceRecord,
+  { name, lock, revision, metadata, files }: NamespaceRecord,
   service: string,
   key: string,
   condition: SetCondition,
@@ -199,6 +200,10 @@ function assertHolds(
       'conflict',
       `VM ${name}: its record has revision ${revision}, and ${condition.revision} was expected`,
     );
+  }
+  const { specVersion } = condition;
+  if (specVersion !== undefined && specVersion !== (specOf({ files }).version ?? 0)) {
+    throw new HoldfastError('conflict', `VM ${name}: its definition has changed meanwhile`);
   }
   const found = valueIn(metadata, service, key) ?? null;
   if (expected !== undefined && !sameJson(found, expected)) {

@@ -9,6 +9,7 @@ import {
   type HostId,
   type ObjectId,
   type VmId,
+  vmId,
 } from '../model/ids.ts';
 import type { JsonValue } from '../model/json.ts';
 import type { Timings } from '../model/limits.ts';
@@ -44,6 +45,7 @@ import type { ConfirmAnswer, ConfirmRequest } from './lease/messages.ts';
 import { createLeaseVoter } from './lease/voter.ts';
 import { createLocks } from './locks.ts';
 import { createMetadata } from './metadata.ts';
+import { changedSpec } from './objects/spec-change.ts';
 import { devicesAt, lessAwaited, roomOn, withCopiesMade } from './placement/offers.ts';
 import { createSites } from './placement/sites.ts';
 import { trackUsage } from './placement/usage.ts';
@@ -523,7 +525,11 @@ export async function createStore(options: StoreOptions): Promise<Store> {
     learn(knowledge) {
       for (const entry of knowledge as unknown as DirectoryEntry[]) directory.update(entry);
     },
-    createVm: (spec, placement = {}) => vmObjects.create(spec, placement),
+    newVmId: () => vmId(random.id()),
+    createVm: (spec, placement = {}, creation = {}) => vmObjects.create(spec, placement, creation),
+    async changeSpec(vm, change) {
+      await records.changeNamespace(vm, (current) => changedSpec(current, change));
+    },
     async setRequired(vm, disk, required) {
       await records.changeNamespace(vm, (current) =>
         bootable(current, withRequired(current, disk, required)),

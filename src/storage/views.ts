@@ -47,6 +47,7 @@ import type { Directory } from './directory/directory.ts';
 import { readDescriptor } from './disk-descriptor.ts';
 import { type Fill, fillOf, usualThresholds } from './fill.ts';
 import type { Heartbeats } from './lease/heartbeat.ts';
+import { activeSpec } from './objects/spec-change.ts';
 import type { PlacementDevice, PlacementHost } from './placement/placement.ts';
 import { type Sites, sitesFor } from './placement/sites.ts';
 import type { StoreUsage } from './placement/usage.ts';
@@ -143,10 +144,13 @@ export function createViews(options: {
   }
 
   function vmView(record: NamespaceRecord, accessible: Accessibility): VmView {
+    const spec = readOnce(record);
     return {
       vm: record.vm,
       name: record.name,
-      spec: readOnce(record),
+      spec,
+      activeSpec: activeSpec(record, spec),
+      needs: record.needs ?? [],
       lifecycle: record.lifecycle,
       ...lockView(record.lock),
       accessible,

@@ -34,7 +34,7 @@ import type { Peer } from '../peer/peer.ts';
 import type { Clock, Timer } from '../ports/clock.ts';
 import type { Log } from '../ports/log.ts';
 import type { Random } from '../ports/random.ts';
-import type { VmPlacement } from './api.ts';
+import type { Creation, VmPlacement } from './api.ts';
 import type { Directory } from './directory/directory.ts';
 import type { CreateComponent } from './disk/messages.ts';
 import { descriptorText } from './disk-descriptor.ts';
@@ -50,7 +50,7 @@ const createTimeoutMs = 5000;
 const removeAgainMs = 60_000;
 
 export interface VmObjects {
-  create(spec: VmSpec, placement: VmPlacement): Promise<VmId>;
+  create(spec: VmSpec, placement: VmPlacement, creation: Creation): Promise<VmId>;
   remove(vm: VmId): Promise<void>;
   start(): void;
   stop(): void;
@@ -92,7 +92,7 @@ export function createVmObjects(options: {
 
   function noticeLifecycle(record: ObjectRecord, previous: ObjectRecord | null): void {
     if (directory.isRemoved(record.vm)) hasOrphans = true;
-    if (record.kind === 'namespace' && record.lifecycle !== 'ready') {
+    if (record.kind === 'namespace' && isUnfinished(record)) {
       if (!unready.has(record.vm)) unready.set(record.vm, clock.now());
     }
     // The tombstone of a disk says nothing: the VM exists until its namespace object is gone.
@@ -110,8 +110,8 @@ export function createVmObjects(options: {
   function plan(
     spec: VmSpec,
     placement: VmPlacement,
+    vm: VmId,
   ): { namespace: NamespaceRecord; disks: DiskRecord[] } {
-    const vm = vmId(random.id());
     const hosts = options.placementHosts();
     // A disk at a path is no object. Its VM still has the namespace object, and with it lock and protection.
     const wanted = objectDisks(spec.disks);
@@ -242,10 +242,10 @@ export function createVmObjects(options: {
     );
   }
 
-  async function create(spec: VmSpec, placement: VmPlacement): Promise<VmId> {
+  async function create(spec: VmSpec, placement: VmPlacement, creation: Creation): Promise<VmId> {
     await options.caughtUp(); // a host that has just been started knows few names
     assertNameFree(spec.name);
-    const { namespace, disks } = plan(spec, placement);
+    const { namespace, disks } = plan(spec, placement, creation.vm ?? vmId(random.id()));
     const { vm } = namespace;
     names.add(spec.name);
     begun.set(vm, disks);
@@ -256,6 +256,10 @@ export function createVmObjects(options: {
       for (const disk of disks) {
         await makeComponents(disk);
         await records.create(disk);
+      }
+      if (creation.fill !== undefined) {
+        assertNameOurs(namespace); // before the long part
+        await creation.fill(vm, namespace.lock.epoch);
       }
       assertNameOurs(namespace);
       await records.changeNamespace(vm, (current) => {
@@ -367,7 +371,7 @@ export function createVmObjects(options: {
   }
 
   function assertLeftover(current: NamespaceRecord | null): void {
-    if (current?.lifecycle !== 'ready') return;
+    if (current === null || isUnfinished(current)) return;
     throw new HoldfastError('conflict', `VM ${current.name} is not half-made`);
   }
 
@@ -478,6 +482,11 @@ export function createVmObjects(options: {
     start: janitor,
     stop: () => timer?.cancel(),
   };
+}
+
+/** A lifecycle that this build does not know was written by a newer one, and is left alone. */
+function isUnfinished({ lifecycle }: NamespaceRecord): boolean {
+  return lifecycle === 'creating' || lifecycle === 'removing';
 }
 
 /** The host as it is when this many bytes are promised on its devices. */

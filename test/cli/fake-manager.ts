@@ -65,6 +65,7 @@ export class FakeManager implements Manager {
   hosts(): HostInfo[] {
     const host: HostInfo = {
       name: hostId('host-1'),
+      version: '0.2.0',
       state: 'master',
       storage: 'reachable',
       problem: null,

@@ -428,6 +428,7 @@ export class HaCluster {
       vm,
       name,
       spec,
+      needs: [],
       lifecycle: 'ready',
       lock,
       repairedBy: null,

@@ -60,6 +60,11 @@ export class GuestHandle implements Guest {
     if (this.#daemon.isAlive) this.#guest.powerDown();
   }
 
+  /** A simulated guest has neither firmware nor a CD-ROM drive: these two change nothing that is modelled. */
+  async reset(): Promise<void> {}
+
+  async setCdromEjected(): Promise<void> {}
+
   attachDisk(disk: ServedDisk): Promise<void> {
     return this.#daemon.isAlive ? this.#guest.attachDisk(disk) : new Promise(() => {});
   }

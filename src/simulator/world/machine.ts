@@ -4,9 +4,11 @@
 import { createHost, type Host, type HostParts } from '../../host/create-host.ts';
 import type { Member } from '../../host/members.ts';
 import type { Manager } from '../../manager/api.ts';
+import type { HostCapabilities } from '../../model/capabilities.ts';
 import type { DeviceClass } from '../../model/device.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { ClusterEvent } from '../../model/events.ts';
+import { cpuModels } from '../../model/hardware.ts';
 import { epoch, type HostId, type VmId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
 import type { GuestDriver, GuestLaunch } from '../../ports/guests.ts';
@@ -99,6 +101,14 @@ export class Machine {
   comesUpMs: number;
   /** What is wrong with the machine's boot images; null: nothing. */
   bootProblem: string | null = null;
+  /** What the machine offers to guests. A test replaces the whole object. */
+  capabilities: HostCapabilities = {
+    accelerator: 'none',
+    bridges: [],
+    vlanBridges: [],
+    machineTypes: ['pc-q35-7.2'],
+    cpuModels,
+  };
   /** Why the machine can not use the storage that all hosts see; null: it can. */
   sharedStorageProblem: string | null = null;
   /** How long it takes to check a path on that storage. */
@@ -415,6 +425,7 @@ export class Machine {
     const cpus = this.#cpus;
     return {
       accelerator: 'none',
+      capabilities: () => this.capabilities,
       capacity: () => ({ cpus, memoryBytes: this.memoryBytes }),
       recover: async () => {
         if (this.recoverMs > 0) await this.#pause(this.recoverMs, process);

@@ -65,16 +65,21 @@ export function createDirectory(): Directory {
   function index(record: ObjectRecord, previous: ObjectRecord | null): void {
     if (record.kind === 'tombstone' && record.endsVm === true) removed.add(record.vm);
     if (record.kind === 'namespace') {
-      if (previous?.kind === 'namespace') return;
-      namespaceOf.set(record.vm, record.id);
+      if (previous?.kind !== 'namespace') namespaceOf.set(record.vm, record.id);
+      else if (previous.name === record.name) return;
+      else unindexName(previous);
       const vms = vmsNamed.get(record.name) ?? new Set();
       vmsNamed.set(record.name, vms.add(record.vm));
     } else if (previous?.kind === 'namespace') {
       if (namespaceOf.get(previous.vm) === record.id) namespaceOf.delete(previous.vm);
-      const vms = vmsNamed.get(previous.name);
-      vms?.delete(previous.vm);
-      if (vms?.size === 0) vmsNamed.delete(previous.name);
+      unindexName(previous);
     }
+  }
+
+  function unindexName({ name, vm }: NamespaceRecord): void {
+    const vms = vmsNamed.get(name);
+    vms?.delete(vm);
+    if (vms?.size === 0) vmsNamed.delete(name);
   }
 
   return {

@@ -1,0 +1,68 @@
+// What a host can offer to guests, what a VM requires of its host, and whether the two match.
+
+export interface HostCapabilities {
+  /** `kvm`, or `tcg` for emulation. Drivers without QEMU use other words. */
+  readonly accelerator: string;
+  /** Why the host emulates although it was not configured to; absent if it does not. */
+  readonly fallbackReason?: string;
+  readonly bridges: readonly string[];
+  /** The bridges that have VLAN filtering on. */
+  readonly vlanBridges: readonly string[];
+  /** Versioned q35 machine types. Empty if the host's guests are not virtual machines. */
+  readonly machineTypes: readonly string[];
+  readonly cpuModels: readonly string[];
+}
+
+export type Requirements = {
+  readonly bridges?: readonly string[];
+  readonly vlanBridges?: readonly string[];
+  readonly machineType?: string;
+  readonly cpuModel?: string;
+  /** The `needs` of the VM's record: features that the host's build must know. */
+  readonly needs?: readonly string[];
+};
+
+/** What a host tells the others. */
+export interface Offer extends HostCapabilities {
+  /** The `needs` that its build knows. */
+  readonly features: readonly string[];
+}
+
+/** Returns what the host lacks, such as `bridge br0`; null if it can run the VM. A host that has announced nothing
+ * offers nothing. */
+export function unmetRequirement(
+  requires: Requirements | undefined,
+  offer: Offer | undefined,
+): string | null {
+  if (requires === undefined) return null;
+  const { bridges, vlanBridges, machineType, cpuModel, needs } = requires;
+  const checks: [string, readonly string[] | string | undefined, readonly string[] | undefined][] =
+    [
+      ['support for', needs, offer?.features],
+      ['bridge', bridges, offer?.bridges],
+      ['VLAN filtering on bridge', vlanBridges, offer?.vlanBridges],
+      ['machine type', machineType, offer?.machineTypes],
+      ['CPU model', cpuModel, offer?.cpuModels],
+    ];
+  for (const [what, wanted = [], offered = []] of checks) {
+    const missing = [wanted].flat().find((one) => !offered.includes(one));
+    if (missing !== undefined) return `${what} ${missing}`;
+  }
+  return null;
+}
+
+/** Says which hosts lack what, such as `h2, h3: no bridge br0`; null if none lacks anything. */
+export function unmetText(
+  requires: Requirements | undefined,
+  hosts: readonly { readonly host: string; readonly offer?: Offer | undefined }[],
+): string | null {
+  const lacking = new Map<string, string[]>();
+  for (const { host, offer } of hosts) {
+    const unmet = unmetRequirement(requires, offer);
+    if (unmet !== null) lacking.set(unmet, [...(lacking.get(unmet) ?? []), host]);
+  }
+  const parts = [...lacking].map(
+    ([unmet, names]) => `${names.join(', ')} ${names.length === 1 ? 'has' : 'have'} no ${unmet}`,
+  );
+  return parts.length === 0 ? null : parts.join('; ');
+}

@@ -1,0 +1,19 @@
+// What cloud-init in a guest is told, through a NoCloud seed that each host generates from the VM's definition.
+
+export interface StaticAddress {
+  /** IPv4 or IPv6, with the prefix length: `192.0.2.50/24`. */
+  readonly address: string;
+  readonly gateway?: string;
+  readonly dns?: readonly string[];
+}
+
+export type IpConfig = 'dhcp' | StaticAddress;
+
+export interface CloudInit {
+  /** Public keys, one line of `authorized_keys` each. */
+  readonly sshKeys?: readonly string[];
+  /** By the name of a network card. A card without an entry uses DHCP if it is the first, and is left alone otherwise. */
+  readonly ip?: Readonly<Record<string, IpConfig>>;
+  /** Handed to the guest unchanged. */
+  readonly userData?: string;
+}

@@ -1,0 +1,74 @@
+// The virtual hardware that must be the same wherever a VM runs: machine type, CPU model and the PCI address of each
+// disk and network card. It is chosen once and kept in the VM's definition, so that neither a host's QEMU version nor
+// an absent disk changes what the guest sees.
+
+/** `host` passes the host's processor through. The others are the same on every host that supports them. */
+export const cpuModels = ['qemu64', 'x86-64-v2', 'x86-64-v2-AES', 'x86-64-v3', 'host'] as const;
+export type CpuModel = (typeof cpuModels)[number];
+
+export interface PciPlace {
+  /** `SLOT.FUNCTION` on the root bus, in hexadecimal, as QEMU's `addr` takes it. */
+  readonly address: string;
+  /** A PCIe root port is at the address, and the device is behind it. */
+  readonly rootPort?: true;
+}
+
+export interface Hardware {
+  /** A versioned QEMU machine type, such as `pc-q35-7.2`. */
+  readonly machineType: string;
+  readonly cpuModel: CpuModel;
+  /** Physical block size that disks report; the logical one is always 512. */
+  readonly physicalBlockBytes: 512 | 4096;
+  /** By the name of a disk or a network card. CD-ROM drives are not PCI devices. */
+  readonly pci: Readonly<Record<string, PciPlace>>;
+}
+
+/** Names of a VM's PCI devices, each list in the order in which the guest must find them. */
+export interface PciDevices {
+  readonly disks: readonly string[];
+  readonly nics: readonly string[];
+}
+
+const firstDiskSlot = 0x04;
+const nicSlot = 0x18;
+const functionsPerSlot = 8;
+
+function address(slot: number, fn: number): string {
+  return `${slot.toString(16).padStart(2, '0')}.${fn}`;
+}
+
+function rootPorts(names: readonly string[], firstSlot: number): Record<string, PciPlace> {
+  return Object.fromEntries(
+    names.map((name, index) => {
+      const slot = firstSlot + Math.floor(index / functionsPerSlot);
+      return [name, { address: address(slot, index % functionsPerSlot), rootPort: true }];
+    }),
+  );
+}
+
+/** The hardware of a new VM. */
+export function newHardware(
+  machineType: string,
+  cpuModel: CpuModel,
+  { disks, nics }: PciDevices,
+): Hardware {
+  const pci = { ...rootPorts(disks, firstDiskSlot), ...rootPorts(nics, nicSlot) };
+  return { machineType, cpuModel, physicalBlockBytes: 4096, pci };
+}
+
+/** The hardware that a VM has whose definition records none: it was created at feature level 0. */
+export function legacyHardware(machineType: string, disks: readonly string[]): Hardware {
+  const places = disks.map((name, index) => [name, { address: address(firstDiskSlot + index, 0) }]);
+  return {
+    machineType,
+    cpuModel: 'host',
+    physicalBlockBytes: 512,
+    pci: Object.fromEntries(places),
+  };
+}
+
+/** Returns the hardware with exactly these network cards. Every other device keeps its address. */
+export function withNics(hardware: Hardware, nics: readonly string[]): Hardware {
+  const others = Object.entries(hardware.pci).filter(([name]) => !name.startsWith('nic'));
+  return { ...hardware, pci: { ...Object.fromEntries(others), ...rootPorts(nics, nicSlot) } };
+}

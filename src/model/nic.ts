@@ -1,0 +1,44 @@
+// Network cards of a VM. A card is attached to a bridge, which has the same name on every host, or to QEMU's user-mode
+// network, which needs no privileges.
+
+export const nicModels = ['virtio', 'e1000e'] as const;
+export type NicModel = (typeof nicModels)[number];
+
+export const maxNics = 8;
+
+/** A port of the host that leads to a port of the guest. */
+export interface PortForward {
+  readonly protocol: 'tcp' | 'udp';
+  /** IPv4 address of the host to listen on. */
+  readonly hostAddress: string;
+  readonly hostPort: number;
+  readonly guestPort: number;
+}
+
+interface NicBase {
+  /** `nic0`, `nic1`, ... */
+  readonly name: string;
+  /** Lower case, with colons. */
+  readonly mac: string;
+  readonly model: NicModel;
+  readonly mtu?: number;
+}
+
+export interface BridgeNic extends NicBase {
+  readonly bridge: string;
+  /** The card is an untagged port of this VLAN. The bridge must have VLAN filtering on. */
+  readonly vlan?: number;
+}
+
+export interface UserNic extends NicBase {
+  readonly user: true;
+  readonly forwards?: readonly PortForward[];
+  /** The guest can reach nothing, and can be reached only through `forwards`. */
+  readonly restrict?: boolean;
+}
+
+export type Nic = BridgeNic | UserNic;
+
+export function isBridged(nic: Nic): nic is BridgeNic {
+  return 'bridge' in nic;
+}

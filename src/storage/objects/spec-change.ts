@@ -1,0 +1,78 @@
+// Changes of a VM's specification. One change of the namespace record carries three things, so that no host ever sees
+// them disagree: the new specification, the protection state that HA restarts the VM by, and a note of what the running
+// guest was started with.
+
+import { HoldfastError } from '../../model/errors.ts';
+import type { Epoch } from '../../model/ids.ts';
+import type { JsonValue } from '../../model/json.ts';
+import { haService, protectionKey, protectionOf, restartFacts } from '../../model/protection.ts';
+import type { NamespaceRecord } from '../../model/record.ts';
+import { runnerService, specOf, startFields, type VmSpec } from '../../model/vm.ts';
+import { bootable } from '../required.ts';
+
+const startedWithKey = 'startedWith';
+
+/** The values that the fields of `startFields` had when the lock of this epoch was taken. */
+type StartedWith = { readonly epoch: Epoch; readonly values: Partial<VmSpec> };
+
+function isHeldToRun({ lock }: NamespaceRecord): boolean {
+  return lock.holder !== null && lock.use === undefined;
+}
+
+function startedWith(record: NamespaceRecord): StartedWith | null {
+  const noted = record.metadata[runnerService]?.[startedWithKey] as StartedWith | undefined;
+  return noted?.epoch === record.lock.epoch && isHeldToRun(record) ? noted : null;
+}
+
+/** Returns the specification as it was when the lock was taken, as far as a running guest depends on it. */
+export function activeSpec(record: NamespaceRecord, spec: VmSpec): VmSpec {
+  const noted = startedWith(record);
+  if (noted === null) return spec;
+  const others = Object.entries(spec).filter(([key]) => !startFields.some((one) => one === key));
+  return { ...Object.fromEntries(others), ...noted.values } as VmSpec;
+}
+
+/** Returns the record with the changed specification; the same record if `change` changes nothing. */
+export function changedSpec(
+  record: NamespaceRecord,
+  change: (current: VmSpec) => VmSpec,
+): NamespaceRecord {
+  if (record.lifecycle !== 'ready') {
+    throw new HoldfastError('conflict', `VM ${record.name} is being created or removed`);
+  }
+  const before = specOf(record) as VmSpec;
+  const wanted = change(before);
+  if (JSON.stringify(wanted) === JSON.stringify(before)) return record;
+  const spec: VmSpec = { ...wanted, version: (before.version ?? 0) + 1 };
+  const files = { ...record.files, 'vm.json': JSON.stringify(spec) };
+  const noted = withStartedWith(record, before);
+  return bootable(record, withProtection({ ...noted, name: spec.name, files }, spec));
+}
+
+function withStartedWith(record: NamespaceRecord, before: VmSpec): NamespaceRecord {
+  if (!isHeldToRun(record) || startedWith(record) !== null) return record;
+  const present = startFields.filter((field) => before[field] !== undefined);
+  const values = Object.fromEntries(present.map((field) => [field, before[field]]));
+  return withValue(record, runnerService, startedWithKey, { epoch: record.lock.epoch, values });
+}
+
+/** Protection ends here, but it never begins here: only the host that runs the guest may ask for it. That host notices
+ * the rewritten state and reports the VM to the master. */
+function withProtection(record: NamespaceRecord, spec: VmSpec): NamespaceRecord {
+  const state = protectionOf(record);
+  return withValue(record, haService, protectionKey, {
+    protected: state?.protected === true && spec.protected,
+    epoch: state?.epoch ?? record.lock.epoch,
+    ...restartFacts(spec, record.needs),
+  });
+}
+
+function withValue(
+  record: NamespaceRecord,
+  service: string,
+  key: string,
+  value: object,
+): NamespaceRecord {
+  const entries = { ...record.metadata[service], [key]: value as JsonValue };
+  return { ...record, metadata: { ...record.metadata, [service]: entries } };
+}
