@@ -1,26 +1,30 @@
 #!/bin/sh
 # Installs the Debian packages that are missing; says nothing and changes nothing if all are there.
 #
-# Usage: scripts/setup.sh demo|test|bench
+# Usage: scripts/setup.sh demo|debian|test|bench
 #
 # Root installs directly, others through sudo. Where neither works, the exact command is printed:
 # it is the reader's machine, and the reader decides.
 set -eu
 
-# To run: QEMU, with its looks at disks; a C compiler with the static C library for the guest and the guard.
-demo='qemu-system-x86 qemu-utils gcc libc6-dev'
+# To run: QEMU and its image tools; a C compiler with the static C library for the guest and the guard; `ip` for tap
+# devices; xorriso for cloud-init seeds.
+demo='qemu-system-x86 qemu-utils gcc libc6-dev iproute2 xorriso'
+# To build the Debian image (file systems, partition table, boot loader) and to log in to its guests.
+debian="$demo mmdebstrap debian-archive-keyring e2fsprogs dosfstools mtools fdisk syslinux syslinux-common openssh-client"
 # To test in addition: NBD clients and servers that we did not write; a look into the page cache; what the lab
 # makes networks of; another file system.
-test="$demo libnbd-bin nbdkit fio util-linux-extra iproute2 nftables btrfs-progs"
+test="$debian libnbd-bin nbdkit fio util-linux-extra nftables btrfs-progs"
 # To measure what others do on the same machine, beside ours.
 bench="$demo nbdkit fio etcd-server ceph-mon ceph-mgr ceph-osd ceph-common"
 
 case ${1:-} in
 demo) packages=$demo ;;
+debian) packages=$debian ;;
 test) packages=$test ;;
 bench) packages=$bench ;;
 *)
-    echo 'usage: scripts/setup.sh demo|test|bench' >&2
+    echo 'usage: scripts/setup.sh demo|debian|test|bench' >&2
     exit 2
     ;;
 esac
