@@ -13,10 +13,13 @@ build=build
 guest=$build/guest
 kernel=$build/kernel
 
-# Drivers in the order of loading: each one after those that it needs. pvpanic tells the host of a
-# crash; button and evdev carry the power button.
-modules='virtio_ring virtio virtio_pci_modern_dev virtio_pci_legacy_dev virtio_pci virtio_blk
-virtio_console button evdev pvpanic pvpanic-pci'
+# Drivers as GROUP/NAME, in the order of loading: each one after those that it needs. pvpanic tells the
+# host of a crash; button and evdev carry the power button. Only a guest with a network card loads the
+# groups net and cdrom; the latter is for the cloud-init seed.
+modules='base/virtio_ring base/virtio base/virtio_pci_modern_dev base/virtio_pci_legacy_dev
+base/virtio_pci base/virtio_blk base/virtio_console base/button base/evdev base/pvpanic
+base/pvpanic-pci net/failover net/net_failover net/virtio_net cdrom/scsi_common cdrom/scsi_mod
+cdrom/cdrom cdrom/sr_mod cdrom/virtio_scsi'
 
 fail() {
     echo "guest/build.sh: $*" >&2
@@ -60,19 +63,21 @@ fetch_kernel() {
     dpkg -x "$deb" "$work/tree"
     cp "$work"/tree/boot/vmlinuz-* "$work/out/vmlinuz"
     number=10
-    for name in $modules; do
-        file=$(find "$work/tree" -name "$name.ko*" | head -n 1)
+    for module in $modules; do
+        file=$(find "$work/tree" -name "${module#*/}.ko*" | head -n 1)
         if [ -n "$file" ]; then
-            cp "$file" "$work/out/$number-$(basename "$file")"
-            case $file in *.xz) xz -d "$work/out/$number-$(basename "$file")" ;; esac
+            copy=$work/out/${module%/*}/$number-$(basename "$file")
+            install -D -m 644 "$file" "$copy"
+            case $file in *.xz) xz -d "$copy" ;; esac
         fi
         number=$((number + 1))
     done
     # Some drivers are built in, or split up, in other kernels; without these no guest works.
-    for name in virtio_blk virtio_console; do
-        ls "$work"/out/*-$name.ko >/dev/null 2>&1 || fail "the kernel package lacks $name"
+    for name in virtio_blk virtio_console virtio_net; do
+        ls "$work"/out/*/*-$name.ko >/dev/null 2>&1 || fail "the kernel package lacks $name"
     done
     echo "$(dpkg-deb -f "$deb" Package) $(dpkg-deb -f "$deb" Version)" >"$work/out/VERSION"
+    echo "$modules" >"$work/out/MODULES"
     rm -rf "$kernel"
     mv "$work/out" "$kernel"
     rm -rf "$work"
@@ -83,9 +88,9 @@ mkdir -p "$build"
 exec 9>"$build/.guest.lock"
 flock 9
 
-[ -f "$kernel/VERSION" ] || fetch_kernel
+[ "$modules" = "$(cat "$kernel/MODULES" 2>/dev/null)" ] || fetch_kernel
 
-sources=$(cat guest/init.c guest/counter.h guest/build.sh guest/cpio.mjs | sha256sum | cut -c 1-16)
+sources=$(cat guest/*.[ch] guest/build.sh guest/cpio.mjs | sha256sum | cut -c 1-16)
 version="kernel: $(cat "$kernel/VERSION")
 sources: $sources"
 if [ -f "$guest/vmlinuz" ] && [ -f "$guest/initrd" ] && [ "$version" = "$(cat "$guest/VERSION" 2>/dev/null)" ]; then
@@ -97,9 +102,9 @@ new=$build/guest.new
 rm -rf "$new"
 mkdir -p "$new"
 gcc -static -Os -s -std=gnu11 -Wall -Wextra -Werror -o "$new/init" guest/init.c
-set -- dev/ proc/ sys/ modules/ init="$new/init"
-for file in "$kernel"/*.ko; do
-    set -- "$@" "modules/$(basename "$file")=$file"
+set -- dev/ proc/ sys/ modules/ modules/base/ modules/net/ modules/cdrom/ init="$new/init"
+for file in "$kernel"/*/*.ko; do
+    set -- "$@" "modules/${file#"$kernel"/}=$file"
 done
 node guest/cpio.mjs "$new/initrd" "$@"
 cp "$kernel/vmlinuz" "$new/vmlinuz"

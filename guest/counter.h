@@ -308,16 +308,16 @@ static struct found disk_find_number(struct disk *disk)
 
 /*
  * Checks the newest blocks that a crash cannot excuse. Looks from the newest number down, so a place
- * that several numbers share is judged by the newest of them and met once.
+ * that several numbers share is judged by the newest of them and met once. Returns whether all are there.
  */
-static void disk_verify(struct disk *disk, struct found found)
+static bool disk_verify(struct disk *disk, struct found found)
 {
 	off_t seen[VERIFY_BLOCKS];
 	int count = 0;
 
 	if (found.missing != 0) {
 		report_greeting("verify bad %llu", (unsigned long long)found.missing);
-		return;
+		return false;
 	}
 	for (uint64_t n = found.number; disk->area_blocks > 0 && n-- > 1 && found.number - n <= VERIFY_BLOCKS;) {
 		off_t offset = block_offset(n, disk->area_blocks);
@@ -337,11 +337,12 @@ static void disk_verify(struct disk *disk, struct found found)
 			       (next_here && (is == found.number + 1 || is == 0));
 		if (is != n && !excused) {
 			report_greeting("verify bad %llu", (unsigned long long)n);
-			return;
+			return false;
 		}
 		seen[count++] = offset;
 	}
 	report_greeting("verify ok %d", count);
+	return true;
 }
 
 /* One step: block, number, flush. False (and reported) if any of them failed. */
@@ -360,6 +361,13 @@ static bool disk_step(struct disk *disk, uint64_t number)
 
 /* ---- counting ------------------------------------------------------------------------------- */
 
+/* A guest that serves these values from another process points `progress` at shared memory before it counts. */
+static volatile struct progress {
+	uint64_t at_boot;
+	bool intact;
+	uint64_t flushed; /* 0 until the first step of this boot is complete */
+} own_progress, *progress = &own_progress;
+
 static void count_for_ever(struct disk *disk, long interval_ms, uint64_t panic_after)
 {
 	while (disk_is_foreign(disk)) {
@@ -368,7 +376,8 @@ static void count_for_ever(struct disk *disk, long interval_ms, uint64_t panic_a
 	}
 	struct found found = disk_find_number(disk);
 	report_greeting("read %llu", (unsigned long long)found.number);
-	disk_verify(disk, found);
+	progress->at_boot = found.number;
+	progress->intact = disk_verify(disk, found);
 
 	while (found.number > 0 && !disk_step(disk, found.number))
 		pause_ms(RETRY_MS);
@@ -376,6 +385,7 @@ static void count_for_ever(struct disk *disk, long interval_ms, uint64_t panic_a
 		while (!disk_step(disk, number))
 			pause_ms(RETRY_MS);
 		report("wrote %llu", (unsigned long long)number);
+		progress->flushed = number;
 		disks_look(disk);
 		if (number == panic_after)
 			panic();

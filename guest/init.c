@@ -5,7 +5,8 @@
  * disk and reports each number only after a real flush, so that from its reports alone an observer
  * can say which writes were acknowledged, and after a crash which of them are still there. Nothing
  * here knows about Holdfast's insides: it is an ordinary guest that happens to be honest and talkative.
- * What it writes and reports is told in counter.h.
+ * What it writes and reports is told in counter.h. With a virtio network card it also serves its
+ * counter over HTTP (network.h).
  *
  * Kernel command line:
  *   holdfast.interval_ms=200  pause between two numbers, in ms
@@ -31,6 +32,19 @@
 
 static const char disk_path[] = "/dev/vda";
 static const char port_name[] = "org.holdfast.heartbeat";
+
+/* The number in the file whose path is `format` with `name` inserted; -1 if there is no such file. */
+static long sysfs_number(const char *format, const char *name)
+{
+	char path[320], text[32] = "";
+	snprintf(path, sizeof path, format, name);
+	int fd = open(path, O_RDONLY | O_CLOEXEC);
+	if (fd < 0)
+		return -1;
+	ssize_t bytes = read(fd, text, sizeof text - 1);
+	close(fd);
+	return bytes > 0 ? strtol(text, NULL, 0) : -1;
+}
 
 /* ---- the port --------------------------------------------------------------------------------- */
 
@@ -162,7 +176,16 @@ static bool disk_flush(struct disk *disk)
 	return false;
 }
 
-/* O_DIRECT: reads come from the disk and a failed write is reported by the call that made it. */
+/* The placeholder of an absent disk has size zero until the disk arrives. */
+static bool is_present(const char *name)
+{
+	return sysfs_number("/sys/block/%s/size", name) > 0;
+}
+
+/*
+ * Opens the first disk. While that is absent the guest waits, and never takes another one instead.
+ * O_DIRECT: reads come from the disk and a failed write is reported by the call that made it.
+ */
 static void disk_open(struct disk *disk)
 {
 	void *page;
@@ -170,7 +193,8 @@ static void disk_open(struct disk *disk)
 		abort();
 	disk->page = page;
 	for (int attempt = 0;; attempt++) {
-		disk->fd = open(disk_path, O_RDWR | O_DIRECT | O_CLOEXEC);
+		errno = ENODEV;
+		disk->fd = is_present(basename(disk_path)) ? open(disk_path, O_RDWR | O_DIRECT | O_CLOEXEC) : -1;
 		if (disk->fd >= 0) {
 			disk->bytes = lseek(disk->fd, 0, SEEK_END);
 			return;
@@ -185,7 +209,7 @@ static void disk_open(struct disk *disk)
 
 static int is_disk(const struct dirent *entry)
 {
-	return strncmp(entry->d_name, "vd", 2) == 0;
+	return strncmp(entry->d_name, "vd", 2) == 0 && is_present(entry->d_name);
 }
 
 static void serial_of(const char *disk, char *serial, size_t bytes)
@@ -216,11 +240,20 @@ static bool disk_answers(const char *disk, void *page)
 	return answers;
 }
 
+/* Whether `serial` is one of the words in `list`, each of which follows a space. */
+static bool is_listed(const char *list, const char *serial)
+{
+	size_t bytes = strlen(serial);
+	for (const char *at = strchr(list, ' '); at != NULL; at = strchr(at + 1, ' '))
+		if (strncmp(at + 1, serial, bytes) == 0 && (at[1 + bytes] == ' ' || at[1 + bytes] == '\0'))
+			return true;
+	return false;
+}
+
 static void disks_look(struct disk *disk)
 {
 	static char known[LINE_BYTES - 16];
 	static bool is_first = true;
-	static int known_count;
 	char now[sizeof known] = "";
 	struct dirent **entries;
 	int count = scandir("/sys/block", &entries, is_disk, alphasort);
@@ -232,7 +265,7 @@ static void disks_look(struct disk *disk)
 		size_t used = strlen(now);
 		serial_of(entries[i]->d_name, serial, sizeof serial);
 		snprintf(now + used, sizeof now - used, " %s", serial);
-		if (!is_first && i >= known_count)
+		if (!is_first && !is_listed(known, serial))
 			answers = disk_answers(entries[i]->d_name, disk->page) && answers;
 		free(entries[i]);
 	}
@@ -242,7 +275,6 @@ static void disks_look(struct disk *disk)
 	if (!is_first && strcmp(known, now) != 0)
 		report("disks%s", now);
 	memcpy(known, now, sizeof known);
-	known_count = count;
 	is_first = false;
 }
 
@@ -273,23 +305,27 @@ static int by_name(const struct dirent **a, const struct dirent **b)
 	return strcmp((*a)->d_name, (*b)->d_name);
 }
 
-/* The drivers lie in /modules; their file names begin with a number that gives the order. */
-static void modules_load(void)
+/* Loads the drivers in a folder; their file names begin with a number that gives the order. */
+static void modules_load(const char *folder)
 {
 	struct dirent **entries;
-	int count = scandir("/modules", &entries, NULL, by_name);
+	int count = scandir(folder, &entries, NULL, by_name);
 	for (int i = 0; i < count; i++) {
 		char path[300];
 		if (entries[i]->d_name[0] == '.')
 			continue;
-		snprintf(path, sizeof path, "/modules/%s", entries[i]->d_name);
+		snprintf(path, sizeof path, "%.30s/%s", folder, entries[i]->d_name);
+		/* The CD-ROM drives must exist when the last driver has been loaded. */
+		const char *parameters = strstr(path, "scsi_mod") != NULL ? "scan=sync" : "";
 		int fd = open(path, O_RDONLY | O_CLOEXEC);
-		if (fd < 0 || (syscall(SYS_finit_module, fd, "", 0) != 0 && errno != EEXIST))
-			report("error module %s: %s", entries[i]->d_name, strerror(errno));
+		if (fd < 0 || (syscall(SYS_finit_module, fd, parameters, 0) != 0 && errno != EEXIST))
+			dprintf(console.fd, "holdfast: error module %s: %s\n", entries[i]->d_name, strerror(errno));
 		if (fd >= 0)
 			close(fd);
 	}
 }
+
+#include "network.h"
 
 int main(void)
 {
@@ -297,7 +333,8 @@ int main(void)
 	mount("sysfs", "/sys", "sysfs", MS_NOSUID | MS_NODEV | MS_NOEXEC, NULL);
 	mount("devtmpfs", "/dev", "devtmpfs", MS_NOSUID, NULL);
 	console.fd = open("/dev/console", O_WRONLY | O_NOCTTY | O_NONBLOCK | O_CLOEXEC);
-	modules_load();
+	modules_load("/modules/base");
+	network_start();
 	char line[2048];
 	command_line(line, sizeof line);
 	struct disk disk;
