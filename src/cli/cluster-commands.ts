@@ -5,6 +5,7 @@ import { initCluster } from '../daemon/cluster-init.ts';
 import { plainName } from './arguments.ts';
 import { builtInGuestSettings } from './built-in-guest.ts';
 import type { OpenSession } from './command.ts';
+import { upgradeCommands } from './commands/upgrade.ts';
 import { newHostOptions, nextSteps } from './new-host.ts';
 import { clusterText } from './tables.ts';
 
@@ -47,5 +48,6 @@ export function clusterCommands(open: OpenSession): Command {
       const status = await (await session.client()).cluster();
       session.print(status, () => clusterText(session.io, status));
     });
+  cluster.addCommand(upgradeCommands(open));
   return cluster;
 }

@@ -7,6 +7,7 @@ import {
   type CommandUnknownOpts,
   Option,
 } from '@commander-js/extra-typings';
+import { version } from '../model/version.ts';
 import { clusterCommands } from './cluster-commands.ts';
 import { sessions } from './command.ts';
 import { demoCommand } from './demo-command.ts';
@@ -20,8 +21,6 @@ import { objectCommands } from './object-commands.ts';
 import { policyCommands } from './policy-commands.ts';
 import { simCommands } from './sim/sim-command.ts';
 import { vmCommands } from './vm-commands.ts';
-
-const version = '0.1.0';
 
 /** Runs one command; resolves with its exit status and never rejects. */
 export async function runCli(args: readonly string[], io: Io): Promise<number> {

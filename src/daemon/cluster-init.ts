@@ -3,7 +3,8 @@
 // it was: absent or empty.
 //
 // What is in the folder: config.yaml, ca.crt, host.crt and host.key, on the first host also ca.key, data/ with the list of
-// members, and context.yaml, with which commands find the host. All paths in the configuration are relative to it.
+// members and the feature level, and context.yaml, with which commands find the host. All paths in the configuration are
+// relative to it.
 
 import { lookup } from 'node:dns/promises';
 import { once } from 'node:events';
@@ -13,6 +14,14 @@ import { basename, dirname, join, relative, resolve } from 'node:path';
 import { stringify } from 'yaml';
 import { parseAddress } from '../model/address.ts';
 import { asHoldfastError, HoldfastError, isError } from '../model/errors.ts';
+import {
+  formatLevelFile,
+  type Levels,
+  newClusterLevels,
+  noLevels,
+  readLevels,
+  supportedLevel,
+} from '../model/feature-level.ts';
 import type { HostKind } from '../model/host.ts';
 import { hostId } from '../model/ids.ts';
 import type { JsonValue } from '../model/json.ts';
@@ -73,6 +82,7 @@ export async function initCluster(host: NewHost & { readonly cluster: string }):
       certificate,
       key,
       members,
+      levels: newClusterLevels,
     });
     await writeFileDurably(join(draft, 'ca.key'), authority.key);
     return { ...filesIn(host.dir), cluster: host.cluster, members };
@@ -93,12 +103,12 @@ export async function joinCluster(host: NewHost & { readonly token: string }): P
   const requestFile = join(dirname(place), `.${basename(place)}.join`);
   const made = await makeFolder(host.dir, async (draft) => {
     const answer = await askWithOwnKey(requestFile, token, describe(host, false));
-    const { key, certificate, members } = answer;
+    const { key, certificate, members, levels } = answer;
     const { ca } = token.credentials;
     if (!(await isIssuedFor(ca, certificate, key))) {
       throw new HoldfastError('unauthorized', `${token.issuer} answered with a wrong certificate`);
     }
-    await writeHost(draft, host.dir, { config, ca, certificate, key, members });
+    await writeHost(draft, host.dir, { config, ca, certificate, key, members, levels });
     return { ...filesIn(host.dir), cluster: token.cluster, members };
   });
   await rm(requestFile, { force: true });
@@ -123,7 +133,8 @@ async function askWithOwnKey(
     : { name, cluster: token.cluster, ...(await createHostRequest(name)) };
   if (!isKnown) await file.write(JSON.stringify(own));
   try {
-    return { ...own, ...(await askIssuer(token, { ...member, request: own.request })) };
+    const request = { ...member, request: own.request, supportedLevel };
+    return { ...own, ...(await askIssuer(token, request)) };
   } catch (error) {
     if (!isKnown && !isError(error, 'outcome-unknown')) await rm(path, { force: true });
     throw error;
@@ -138,6 +149,7 @@ interface KeptRequest extends HostRequest {
 interface JoinAnswer {
   readonly certificate: string;
   readonly members: Member[];
+  readonly levels: Levels;
 }
 
 /** Sends the request to the token's issuer. The same request may be sent again: the issuer knows it by its key and
@@ -147,8 +159,16 @@ async function askIssuer(token: JoinToken, request: JsonValue): Promise<JoinAnsw
   for (const address of [...token.addresses, ...token.addresses]) {
     try {
       const answer = await requestJoin(address, token, request);
-      const { certificate, members } = answer as { certificate: string; members: JsonValue };
-      return { certificate: String(certificate), members: readMembers(members) };
+      const { certificate, members, levels } = answer as {
+        certificate: string;
+        members: JsonValue;
+        levels?: JsonValue;
+      };
+      return {
+        certificate: String(certificate),
+        members: readMembers(members),
+        levels: readLevels(levels) ?? noLevels,
+      };
     } catch (error) {
       const mayBeTaken = failure?.code === 'outcome-unknown';
       if (!isError(error, 'unreachable') && !isError(error, 'outcome-unknown')) {
@@ -251,6 +271,7 @@ interface HostFiles {
   readonly certificate: string;
   readonly key: string;
   readonly members: readonly Member[];
+  readonly levels: Levels;
 }
 
 /** `dir`: the folder's final place. */
@@ -264,6 +285,9 @@ async function writeHost(draft: string, dir: string, files: HostFiles): Promise<
   const data = join(draft, 'data');
   await mkdir(data, { mode: 0o700 });
   await (await openMembers(statePaths(data).members)).merge(files.members);
+  if (files.levels.floor > 0) {
+    await writeFileDurably(statePaths(data).level, formatLevelFile(files.levels));
+  }
 }
 
 /** Fills a draft of the folder and moves it to its place. */

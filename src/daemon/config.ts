@@ -94,6 +94,7 @@ export function statePaths(dataDir: string): {
   store: string;
   members: string;
   policies: string;
+  level: string;
   usedTokens: string;
   runDir: string;
   starts: string;
@@ -102,6 +103,7 @@ export function statePaths(dataDir: string): {
     store: join(dataDir, 'store'),
     members: join(dataDir, 'members.json'),
     policies: join(dataDir, 'policies.json'),
+    level: join(dataDir, 'level.json'),
     usedTokens: join(dataDir, 'used-tokens.json'),
     runDir: join(dataDir, 'run-dir'),
     starts: join(dataDir, 'starts.json'),

@@ -8,6 +8,7 @@
 
 import { readFile } from 'node:fs/promises';
 import { HoldfastError } from '../model/errors.ts';
+import { isLevel, type Levels } from '../model/feature-level.ts';
 import type { HostId } from '../model/ids.ts';
 import type { JsonValue } from '../model/json.ts';
 import { writeFileDurably } from '../platform/durable-file.ts';
@@ -42,11 +43,12 @@ interface UsedToken {
 /** Used tokens are remembered for longer than any token is valid, even if clocks are set back. */
 const rememberMs = 30 * 24 * 3_600_000 + tokenValidityMs;
 
-/** `reached`: the hosts that this one is in touch with, itself included. */
+/** `reached`: the hosts that this one is in touch with, itself included. `levels`: those in effect on this host. */
 export function createJoinTokens(
   config: HostConfig,
   members: Members,
   reached: () => readonly HostId[],
+  levels: () => Levels,
 ): JoinTokens {
   const file = statePaths(config.dataDir).usedTokens;
   let earlier: Promise<unknown> = Promise.resolve();
@@ -81,12 +83,22 @@ export function createJoinTokens(
     throw new HoldfastError('conflict', text);
   }
 
+  /** Returns the levels for a host that joins; throws if its build is locked out. */
+  function levelsFor(name: HostId, supportedLevel: number): Levels {
+    const { floor, level } = levels();
+    if (supportedLevel >= floor) return { floor, level };
+    // The first release does not know this error code and shows only the message.
+    const text = `The cluster requires feature level ${floor}, and the build on ${name} supports only level ${supportedLevel}. Upgrade Holdfast there and join again`;
+    throw new HoldfastError('upgrade-required', text);
+  }
+
   async function accept(request: JsonValue, ticket: JoinTicket): Promise<JsonValue> {
     const ca = await authority();
     if (ticket.issuer !== config.name) {
       throw new HoldfastError('unauthorized', `This token is to be used at ${ticket.issuer}`);
     }
-    const { csr, ...described } = readRequest(request);
+    const { csr, supportedLevel, ...described } = readRequest(request);
+    levelsFor(described.member.name, supportedLevel);
     const asked = fingerprint(JSON.stringify([described.member.name, csr]));
     const member = { ...described.member, joinedWith: asked };
     const used = await loadUsed(file);
@@ -119,7 +131,9 @@ export function createJoinTokens(
     await writeFileDurably(file, `${JSON.stringify(used)}\n`);
     // The host's addresses may have been corrected since it first asked, when the others heard of it.
     await members.merge([known === undefined ? member : changed(known, member)], member.name);
-    return { certificate: use.certificate, members: [...members.all()] };
+    // The floor may have risen while the member was saved, and this host may have reported it without the new member.
+    const joined = levelsFor(member.name, supportedLevel);
+    return { certificate: use.certificate, members: [...members.all()], levels: joined };
   }
 
   return {
@@ -147,12 +161,16 @@ export function createJoinTokens(
 }
 
 function readRequest(request: JsonValue) {
-  const { request: csr, ...described } = (request ?? {}) as { [key: string]: JsonValue };
+  const {
+    request: csr,
+    supportedLevel,
+    ...described
+  } = (request ?? {}) as { [key: string]: JsonValue };
   if (typeof csr !== 'string')
     throw new HoldfastError('bad-request', 'The signing request is missing');
   const [member] = readMembers([{ ...described, issuer: false }]);
   if (member === undefined) throw new HoldfastError('bad-request', 'The host is not described');
-  return { member, csr };
+  return { member, csr, supportedLevel: isLevel(supportedLevel) ? supportedLevel : 0 };
 }
 
 /** Returns the last use of a token for this name. The host of an earlier use may never have heard that it got the

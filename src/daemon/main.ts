@@ -74,9 +74,13 @@ async function runOnce(configFile: string): Promise<'stopped' | 'again'> {
   const members = await openMembers(paths.members);
   const credentials = await readCredentials(config);
   let host: Host | null = null;
-  const tokens = createJoinTokens(config, members, () => {
+  const reached = () => {
     const known = host?.manager.hosts() ?? [];
     return known.filter(({ storage }) => storage !== 'unreachable').map(({ name }) => name);
+  };
+  const tokens = createJoinTokens(config, members, reached, () => {
+    if (host === null) throw new HoldfastError('unreachable', `${config.name} is still starting`);
+    return host.levels();
   });
   let restart: (reason: string) => void = () => {};
   const restartWanted = new Promise<string>((resolve) => {
@@ -94,9 +98,13 @@ async function runOnce(configFile: string): Promise<'stopped' | 'again'> {
       // Between two heartbeats a session may well be silent.
       idleTimeoutMs: Math.max(2000, 4 * config.timings.heartbeatIntervalMs),
       onJoin: async (request, ticket) => {
-        const answer = await tokens.accept(request, ticket);
-        host?.membersChanged();
-        return answer;
+        const before = JSON.stringify(members.all());
+        try {
+          return await tokens.accept(request, ticket);
+        } finally {
+          // A join that is refused in its last step has added the member, too.
+          if (JSON.stringify(members.all()) !== before) host?.membersChanged();
+        }
       },
     });
   const storageNetwork = network('storage', config.storage.address);
@@ -158,6 +166,7 @@ async function runOnce(configFile: string): Promise<'stopped' | 'again'> {
         },
       },
       policyFile: smallFile(paths.policies),
+      levelFile: smallFile(paths.level),
       timings: config.timings,
       socketPath: (vm, diskName) => diskSocket(config.runDir, vm, diskName),
       capacityBytes: config.capacity.diskBytes,

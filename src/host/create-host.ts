@@ -9,8 +9,10 @@ import { createEventLog } from '../manager/event-log.ts';
 import { createManager } from '../manager/manager.ts';
 import { createPolicies } from '../manager/policies.ts';
 import { createRunner } from '../manager/runner.ts';
-import { createUpgrade } from '../manager/settings/upgrade.ts';
+import { loadLevels } from '../manager/settings/level-setting.ts';
+import { ClusterUpgrade } from '../manager/settings/upgrade.ts';
 import type { DeviceClass } from '../model/device.ts';
+import { type Build, type Levels, thisBuild } from '../model/feature-level.ts';
 import type { HostKind } from '../model/host.ts';
 import type { HostId, VmId } from '../model/ids.ts';
 import type { Timings } from '../model/limits.ts';
@@ -31,6 +33,10 @@ export interface HostOptions {
   readonly members: MemberList;
   /** Where this host keeps the named storage policies. */
   readonly policyFile: SmallFile;
+  /** Where this host keeps the cluster's feature level. It must not be in the store, which may be emptied. */
+  readonly levelFile: SmallFile;
+  /** The release that this host runs; absent: this one. The simulator also runs older ones. */
+  readonly build?: Build;
   readonly timings: Timings;
   readonly socketPath: (vm: VmId, disk: string) => string;
   /** Class of the main device; absent: the usual class. */
@@ -43,6 +49,8 @@ export interface HostOptions {
 
 export interface Host {
   readonly manager: Manager;
+  /** The cluster's feature level and floor, for hosts that join here. */
+  levels(): Levels;
   /** To be called when the member list has grown in another way than by what other hosts told: a host has joined
    * here. */
   membersChanged(): void;
@@ -58,16 +66,18 @@ export interface HostParts {
   readonly storageForHa?: (storage: Storage) => Storage;
 }
 
-/** Creates and starts a host. Rejects if the store belongs to another host, or can not even be looked at. */
+/** Creates and starts a host. Rejects if the store belongs to another host or cannot be looked at, and if the cluster
+ * has locked this build out. */
 export async function createHost(
   ports: HostPorts,
   options: HostOptions,
   parts: HostParts = {},
 ): Promise<Host> {
   const { clock, random, probe } = ports;
-  const { name: self, timings, members } = options;
+  const { name: self, timings, members, build = thisBuild } = options;
   const log = ports.log.child(self);
   const events = createEventLog(self, clock, log.child('events'));
+  const loaded = await loadLevels(options.levelFile, build, log);
   // Removed hosts are still called, so that they hear of their removal. Nothing that they send is accepted: what they
   // know may be forgotten here, and must not come back.
   const common = { self, clock, log, isHeard: (host: HostId) => !members.isRemoved(host) };
@@ -93,6 +103,14 @@ export async function createHost(
     const others = wasRemoved ? [] : list.filter((member) => member.name !== self);
     setAddresses(ports.storageNetwork, others, (member) => member.storageAddress);
     setAddresses(ports.haNetwork, others, (member) => member.haAddress);
+    upgrade.checkUnanimity();
+  }
+
+  /** Removed hosts are admitted with any build: they must hear of their removal. */
+  function enforceFloor(): void {
+    for (const network of [ports.storageNetwork, ports.haNetwork]) {
+      network.admit((host, level) => level >= upgrade.levels.floor || members.isRemoved(host));
+    }
   }
 
   function setAddresses(
@@ -127,11 +145,29 @@ export async function createHost(
     socketPath: options.socketPath,
     capacityBytes: options.capacityBytes,
     ...(options.thresholds === undefined ? {} : { thresholds: options.thresholds }),
+    floor: loaded.floor,
+    build,
     tooOld(error, note) {
       void storagePeer.stop();
       void note().then(() => ports.restart(`its store can not be used: ${error.message}`));
     },
     emit: events.emit,
+  });
+  const upgrade = new ClusterUpgrade({
+    self,
+    build,
+    peers: [storagePeer, haPeer],
+    members: () => members.list().map((member) => member.name),
+    file: options.levelFile,
+    loaded,
+    store,
+    clock,
+    log: log.child('upgrade'),
+    emit: events.emit,
+    onChange() {
+      enforceFloor();
+      for (const one of shared) one.tellAll();
+    },
   });
   const runner = createRunner({
     self,
@@ -185,7 +221,7 @@ export async function createHost(
     diskServices,
     removeHost,
     isLastIssuer: (host) => members.isLastIssuer(host),
-    upgrade: createUpgrade(),
+    upgrade,
     guestConsoles: ports.consoles ?? null,
     peer: haPeer,
     storagePeer,
@@ -195,7 +231,14 @@ export async function createHost(
     upSinceMs: () => upSinceMs ?? clock.now(),
   });
   const shared = [storagePeer, haPeer].map((peer) =>
-    shareMembers({ peer, members, log, onChange: setPeers }),
+    shareMembers({
+      peer,
+      members,
+      log,
+      onChange: setPeers,
+      report: () => upgrade.report(),
+      onReport: (from, report) => upgrade.receive(from, report),
+    }),
   );
 
   const failedStore = watchFailedStore({
@@ -218,6 +261,7 @@ export async function createHost(
 
   async function stop(): Promise<void> {
     failedStore.stop();
+    upgrade.stop();
     policies.stop();
     ha.stop();
     await manager.stop();
@@ -228,6 +272,8 @@ export async function createHost(
   }
 
   try {
+    enforceFloor();
+    upgrade.start();
     // First find the guests of an earlier daemon. Until then no lock that names this host may count as forgotten, and
     // nothing may be started here.
     storagePeer.start();
@@ -247,6 +293,7 @@ export async function createHost(
 
   return {
     manager,
+    levels: () => upgrade.levels,
     membersChanged() {
       setPeers();
       for (const one of shared) one.tellAll();

@@ -1,5 +1,8 @@
 // Who belongs to the cluster. Every host keeps its own durable list; hosts that meet exchange theirs,
 // so that a host which joined at one of them is soon known to all.
+//
+// The sender's level report travels as the payload of its list. A report is thus never seen without the members that
+// its sender knew, and the first release, which ignores the payload, is recognised by sending none.
 
 import type { HostKind } from '../model/host.ts';
 import type { HostId } from '../model/ids.ts';
@@ -35,36 +38,53 @@ export interface MemberList {
   tell(told: JsonValue, teller: HostId): boolean;
 }
 
+const encoder = new TextEncoder();
+const decoder = new TextDecoder();
+
 /** Exchanges the lists over one network; calls `onChange` after this host's list has changed. */
 export function shareMembers(options: {
   readonly peer: Peer;
   readonly members: MemberList;
   readonly log: Log;
   readonly onChange: () => void;
+  /** This host's level report. */
+  readonly report: () => JsonValue;
+  /** Called after the host's list was merged; the report is null if it sent none. */
+  readonly onReport: (from: HostId, report: JsonValue) => void;
 }): { tellAll(): void } {
   const { peer, members, log } = options;
 
+  function tell(host: HostId): void {
+    const report = encoder.encode(JSON.stringify(options.report()));
+    peer.send(host, 'cluster.members', members.all(), report);
+  }
+
   function tellAll(): void {
     for (const host of peer.connected()) {
-      if (host !== peer.self) peer.send(host, 'cluster.members', members.all());
+      if (host !== peer.self) tell(host);
     }
   }
 
-  function take(from: HostId, body: JsonValue): void {
+  function take(from: HostId, body: JsonValue, payload: Uint8Array): void {
+    let isNews: boolean;
     try {
-      if (!members.tell(body, from)) return;
+      isNews = members.tell(body, from);
     } catch (error) {
       log.warn(`the member list of ${from} was not taken: ${String(error)}`);
       return;
     }
-    log.info(`learned of new hosts from ${from}: now ${members.list().length}`);
-    options.onChange();
-    tellAll();
+    if (isNews) {
+      log.info(`learned of new hosts from ${from}: now ${members.list().length}`);
+      options.onChange();
+      tellAll();
+    }
+    const report = payload.length === 0 ? null : (JSON.parse(decoder.decode(payload)) as JsonValue);
+    options.onReport(from, report);
   }
 
   peer.on('cluster.members', take);
   peer.onSession((host, up) => {
-    if (up) peer.send(host, 'cluster.members', members.all());
+    if (up) tell(host);
   });
   return { tellAll };
 }

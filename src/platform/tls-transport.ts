@@ -13,6 +13,7 @@ import type { Socket, TcpNetConnectOpts } from 'node:net';
 import { connect, createSecureContext, createServer, type TLSSocket } from 'node:tls';
 import { formatAddress, parseAddress } from '../model/address.ts';
 import { HoldfastError } from '../model/errors.ts';
+import { supportedLevel } from '../model/feature-level.ts';
 import type { HostId } from '../model/ids.ts';
 import { limits } from '../model/limits.ts';
 import type { Clock, Timer } from '../ports/clock.ts';
@@ -22,6 +23,7 @@ import type { SessionEnd, Transport, TransportEvents } from '../ports/transport.
 import { FrameReader, FrameWriter } from './frame-stream.ts';
 import { readIdentity, type TlsCredentials } from './identity.ts';
 import { type JoinHandler, serveJoin } from './join-channel.ts';
+import { levelProtocols, negotiatedLevel } from './level-negotiation.ts';
 import { createNameLookup } from './name-lookup.ts';
 
 export interface TlsTransportOptions {
@@ -38,6 +40,8 @@ export interface TlsTransportOptions {
   readonly onJoin?: JoinHandler;
   /** A session that is silent for this long is broken. The layers above send heartbeats. */
   readonly idleTimeoutMs?: number;
+  /** The highest feature level to offer. Default: that of this build. */
+  readonly supportedLevel?: number;
 }
 
 export interface TlsTransport extends Transport {
@@ -79,6 +83,10 @@ interface Route {
 }
 
 const hello = Buffer.from('holdfast transport 2');
+/** Sent instead of the hello to a host that is not admitted. The first release logs that as another protocol; a closed
+ * connection would make it suspect its certificate. */
+const upgradeRequired = Buffer.from('holdfast upgrade required');
+const tooOld = 'its build is older than the feature level of the cluster allows; upgrade it';
 const defaultIdleTimeoutMs = 2000;
 const connectTimeoutMs = 1500;
 /** Time limit for the TCP connection. The kernel of a reachable host answers at once, however busy its daemon is. The
@@ -119,8 +127,10 @@ export function createTlsTransport(options: TlsTransportOptions): TlsTransport {
     secureOptions: constants.SSL_OP_NO_TICKET,
   } as const;
   const clientContext = createSecureContext(tls);
+  const ALPNProtocols = levelProtocols(options.supportedLevel ?? supportedLevel);
   const server = createServer({
     ...tls,
+    ...(ALPNProtocols.length > 0 ? { ALPNProtocols } : {}),
     requestCert: true,
     rejectUnauthorized: true,
     handshakeTimeout: connectTimeoutMs,
@@ -130,6 +140,7 @@ export function createTlsTransport(options: TlsTransportOptions): TlsTransport {
 
   let events: TransportEvents | null = null;
   let stopped = false;
+  let isAdmitted: (host: HostId, level: number) => boolean = () => true;
   let refusalLoggedAt = Number.NEGATIVE_INFINITY;
   let peers: ReadonlyMap<HostId, string> = new Map();
   let former: ReadonlyMap<HostId, string> = new Map();
@@ -153,15 +164,18 @@ export function createTlsTransport(options: TlsTransportOptions): TlsTransport {
     socket.once('close', () => sockets.delete(socket));
   }
 
+  function logRefusal(who: string, why: string): void {
+    if (clock.now() - refusalLoggedAt < refusalLogIntervalMs) return;
+    refusalLoggedAt = clock.now();
+    log.warn(`refused a connection from ${who}: ${why}`, { network });
+  }
+
   function refuse(socket: TLSSocket, why: string): void {
-    if (clock.now() - refusalLoggedAt >= refusalLogIntervalMs) {
-      refusalLoggedAt = clock.now();
-      log.warn(`refused a connection from ${socket.remoteAddress ?? 'a stranger'}: ${why}`, {
-        network,
-      });
-    }
+    logRefusal(socket.remoteAddress ?? 'a stranger', why);
     socket.destroy();
   }
+
+  const isTooOld = ({ host, socket }: Session) => !isAdmitted(host, negotiatedLevel(socket));
 
   function accept(socket: TLSSocket): void {
     if (events === null || stopped) return void socket.destroy();
@@ -184,7 +198,8 @@ export function createTlsTransport(options: TlsTransportOptions): TlsTransport {
       log.warn(`${where}: other hosts may not either. Is there a firewall?`, { network });
     }
     const session = open(identity.name, socket);
-    session.writer.write([hello]);
+    if (isTooOld(session)) logRefusal(identity.name, tooOld);
+    session.writer.write([isTooOld(session) ? upgradeRequired : hello]);
   }
 
   /** Whether the host could not be dialled either since it has called. */
@@ -218,6 +233,7 @@ export function createTlsTransport(options: TlsTransportOptions): TlsTransport {
       ...where,
       secureContext: clientContext,
       minVersion: 'TLSv1.3',
+      ALPNProtocols,
       servername: route.host,
       checkServerIdentity: (_, certificate) => {
         const identity = readIdentity(certificate);
@@ -271,7 +287,12 @@ export function createTlsTransport(options: TlsTransportOptions): TlsTransport {
 
   function receive(session: Session, frame: Uint8Array): void {
     if (session.state === 'up') return events?.frame(session.host, frame);
+    if (upgradeRequired.equals(frame)) return breakUp(session, 'it requires a newer build here');
     if (!hello.equals(frame)) return breakUp(session, 'the peer speaks another protocol');
+    if (isTooOld(session)) {
+      logRefusal(session.host, tooOld);
+      return breakUp(session, tooOld);
+    }
     if (routes.get(session.host)?.session === session) session.writer.write([hello]);
     const older = sessions.get(session.host);
     if (older !== undefined) breakUp(older, 'a newer session replaces it');
@@ -430,6 +451,11 @@ export function createTlsTransport(options: TlsTransportOptions): TlsTransport {
         }
       }
       if (events !== null && !stopped) reconcile();
+    },
+
+    admit(next) {
+      isAdmitted = next;
+      for (const session of [...sessions.values()]) if (isTooOld(session)) breakUp(session, tooOld);
     },
 
     send(to, chunks, sent) {

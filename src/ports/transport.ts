@@ -21,6 +21,9 @@ export interface Transport {
   /** Sets the hosts to keep a session with, and their addresses; may be called again when members change. `former`:
    * hosts that were removed. They are called now and then to be told so, also by hosts that they do not know. */
   setPeers(peers: ReadonlyMap<HostId, string>, former?: ReadonlyMap<HostId, string>): void;
+  /** Restricts sessions to hosts that `isAdmitted` accepts, and ends the others. `level` is the highest feature level
+   * that both builds support. Until this is called, all hosts are admitted. */
+  admit(isAdmitted: (host: HostId, level: number) => boolean): void;
   /** Sends the concatenation of the chunks as one frame; returns false if there is no session. The chunks must not be
    * changed afterwards. Frames arrive in order, with one exception: a frame with `sent` may wait here while much data
    * is on its way, and others pass it. `sent` is called when the frame no longer waits. */

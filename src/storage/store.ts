@@ -4,6 +4,7 @@
 import { type DeviceClass, usualClass } from '../model/device.ts';
 import { HoldfastError } from '../model/errors.ts';
 import type { EventType } from '../model/events.ts';
+import { type Build, thisBuild } from '../model/feature-level.ts';
 import {
   incarnation as asIncarnation,
   type HostId,
@@ -37,6 +38,7 @@ import { createComponentStore } from './disk/component-store.ts';
 import { Refusals } from './disk/refusals.ts';
 import { type FillThresholds, usualThresholds } from './fill.ts';
 import { fromDisk } from './journal/disk-errors.ts';
+import { type Floor, floorOf } from './journal/floor.ts';
 import { type Journal, openJournal } from './journal/journal.ts';
 import { createHeartbeats, type Heartbeats } from './lease/heartbeat.ts';
 import { createLeaseHolder, votingKey } from './lease/holder.ts';
@@ -93,6 +95,10 @@ export interface StoreOptions {
   readonly capacityBytes: number | null;
   /** How full a device may get before it is reported, and before it takes no new objects; absent: the defaults. */
   readonly thresholds?: FillThresholds;
+  /** The store gets at least this floor when it is opened; absent: 0. */
+  readonly floor?: number;
+  /** The build that opens the store; absent: this one. */
+  readonly build?: Build;
   /** Called when the main device is found to be in an earlier state than it was: nobody may be answered any more. */
   readonly tooOld: TooOld;
   readonly emit: (
@@ -102,7 +108,7 @@ export interface StoreOptions {
   ) => void;
 }
 
-export interface Store extends Storage {
+export interface Store extends Storage, Floor {
   /** Why this host's own store is not used until the next start, or null. */
   failure(): HoldfastError | null;
   /** Starts to send heartbeats, to answer requests and to bring the directory up to date. */
@@ -495,6 +501,7 @@ export async function createStore(options: StoreOptions): Promise<Store> {
 
   return {
     failure,
+    ...floorOf(journal),
     setMetadata: (vm, service, key, value, condition = {}) =>
       metadata.set({ vm, service, key, value, condition }),
     setAllMetadata: metadata.setAll,
@@ -611,6 +618,8 @@ async function openStore(
       random: options.random,
       clock: options.clock,
       log,
+      floor: options.floor ?? 0,
+      build: options.build ?? thisBuild,
     });
     const { store } = journal.superblock.state;
     await ages.opened(disk, store, options.tooOld).catch((error: unknown) => {

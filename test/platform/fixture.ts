@@ -130,6 +130,7 @@ export async function startHost(
     credentials?: TlsCredentials;
     idleTimeoutMs?: number;
     onJoin?: JoinHandler;
+    supportedLevel?: number;
   } = {},
 ): Promise<TestHost> {
   const logged: string[] = [];
@@ -142,6 +143,7 @@ export async function startHost(
     random: createRandom(),
     log: quietLog(logged),
     idleTimeoutMs: options.idleTimeoutMs ?? 60_000,
+    ...(options.supportedLevel === undefined ? {} : { supportedLevel: options.supportedLevel }),
     ...(options.onJoin ? { onJoin: options.onJoin } : {}),
   });
   const address = (await transport.listen()) ?? '';

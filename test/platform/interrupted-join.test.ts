@@ -10,6 +10,7 @@ import { initCluster, joinCluster } from '../../src/daemon/cluster-init.ts';
 import { readConfig, statePaths } from '../../src/daemon/config.ts';
 import { createJoinTokens } from '../../src/daemon/join-tokens.ts';
 import { correctOwnEntry } from '../../src/daemon/own-entry.ts';
+import { newClusterLevels } from '../../src/model/feature-level.ts';
 import { hostId } from '../../src/model/ids.ts';
 import { type Members, openMembers } from '../../src/platform/members.ts';
 import { createRandom } from '../../src/platform/random.ts';
@@ -42,7 +43,12 @@ async function run(
   };
   const read = (path: string) => readFileSync(path, 'utf8');
   const bound = { ...config, storage: { address: '' } };
-  const tokens = createJoinTokens(bound, dies === null ? members : dying, () => reached);
+  const tokens = createJoinTokens(
+    bound,
+    dies === null ? members : dying,
+    () => reached,
+    () => newClusterLevels,
+  );
   const transport = createTlsTransport({
     ...{ self: config.name, network: 'storage', address, clock, random: createRandom() },
     credentials: {
@@ -181,7 +187,12 @@ it('who may have been taken in keeps its key, whatever it is answered when it as
   const address = `127.0.0.1:${(issuer.address() as AddressInfo).port}`;
   const config = { ...(await readConfig(configFile)), storage: { address } };
   const members = await openMembers(statePaths(config.dataDir).members);
-  const { token } = await createJoinTokens(config, members, () => all).create();
+  const { token } = await createJoinTokens(
+    config,
+    members,
+    () => all,
+    () => newClusterLevels,
+  ).create();
   const joined = joinCluster({ ...parked, name: 'host-2', dir: join(folder, 'one'), token });
   await expect(joined).rejects.toMatchObject({
     code: 'outcome-unknown',

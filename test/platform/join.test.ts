@@ -7,6 +7,13 @@ import { describe, expect, it, vi } from 'vitest';
 import { initCluster, joinCluster, usualRunDir } from '../../src/daemon/cluster-init.ts';
 import { readConfig, statePaths } from '../../src/daemon/config.ts';
 import { createJoinTokens } from '../../src/daemon/join-tokens.ts';
+import {
+  type Levels,
+  newClusterLevels,
+  noLevels,
+  parseLevelFile,
+  supportedLevel,
+} from '../../src/model/feature-level.ts';
 import { type HostId, hostId } from '../../src/model/ids.ts';
 import type { JsonValue } from '../../src/model/json.ts';
 import { requestJoin } from '../../src/platform/join-channel.ts';
@@ -39,7 +46,13 @@ async function run(configFile: string, address = '127.0.0.1:0', reached: HostId[
   const read = (path: string) => readFileSync(path, 'utf8');
   // The configured address is a placeholder; tokens must name the port that the system chose.
   const bound = { ...config, storage: { address: '' } };
-  const tokens = createJoinTokens(bound, members, () => reached);
+  const cluster = { levels: (): Levels => newClusterLevels };
+  const tokens = createJoinTokens(
+    bound,
+    members,
+    () => reached,
+    () => cluster.levels(),
+  );
   const transport = createTlsTransport({
     self: config.name,
     network: 'storage',
@@ -60,6 +73,7 @@ async function run(configFile: string, address = '127.0.0.1:0', reached: HostId[
   cleanUp(() => transport.stop());
   return {
     config: bound,
+    cluster,
     members,
     tokens,
     reached,
@@ -216,7 +230,7 @@ describe('joining', () => {
     const first = await newCluster(folder);
     const token = readJoinToken((await first.tokens.create()).token);
     const { request } = await createHostRequest('host-2');
-    const asked: JsonValue = { name: 'host-2', kind: 'full', ...parked, request };
+    const asked: JsonValue = { name: 'host-2', kind: 'full', ...parked, request, supportedLevel };
     const answer = await requestJoin(first.address, token, asked);
     expect(await requestJoin(first.address, token, asked)).toEqual(answer);
     for (const other of [
@@ -334,7 +348,7 @@ describe('joining', () => {
       {},
       { name: 'host-3', kind: 'full', ...parked },
       { name: '../x', kind: 'full', ...parked, request },
-      { name: 'host-3', kind: 'full', ...parked, request: 'garbage' },
+      { name: 'host-3', kind: 'full', ...parked, request: 'garbage', supportedLevel },
     ];
     for (const asked of wrong) {
       await expect(requestJoin(first.address, token, asked)).rejects.toMatchObject({
@@ -474,5 +488,47 @@ describe('a signing request', () => {
     await expect(signHost(ca, forged, 'host-2')).rejects.toMatchObject({ code: 'bad-request' });
     await expect(signHost(ca, request, 'Host 2')).rejects.toMatchObject({ code: 'bad-request' });
     expect(await signHost(ca, request, 'host-2')).toContain('BEGIN CERTIFICATE');
+  });
+});
+
+describe('the feature level', () => {
+  const levelFile = (dir: string) => statePaths(join(dir, 'data')).level;
+  const levelsIn = (dir: string) => parseLevelFile(readFileSync(levelFile(dir), 'utf8'));
+
+  /** Asks as the first release does, which names no level. */
+  async function joinAsFirstRelease(first: Awaited<ReturnType<typeof newCluster>>) {
+    const token = readJoinToken((await first.tokens.create()).token);
+    const { request } = await createHostRequest('host-2');
+    return requestJoin(first.address, token, { name: 'host-2', kind: 'full', ...parked, request });
+  }
+
+  it('of a new cluster is the newest, and a host that joins gets that of its issuer', async () => {
+    const folder = await temporaryFolder();
+    const first = await newCluster(folder);
+    expect(levelsIn(join(folder, 'first'))).toEqual(newClusterLevels);
+    const joinAt = async (name: string, levels: Levels) => {
+      first.cluster.levels = () => levels;
+      await joinCluster(joining(folder, name, (await first.tokens.create()).token));
+      return join(folder, name);
+    };
+    expect(existsSync(levelFile(await joinAt('host-2', noLevels)))).toBe(false);
+    const finishing = { floor: 1, level: 0 };
+    expect(levelsIn(await joinAt('host-3', finishing))).toEqual(finishing);
+    expect(levelsIn(await joinAt('host-4', newClusterLevels))).toEqual(newClusterLevels);
+    expect(first.members.get(hostId('host-4'))).not.toHaveProperty('supportedLevel');
+  });
+
+  it('keeps the first release from joining, except at level 0', async () => {
+    const first = await newCluster(await temporaryFolder());
+    await expect(joinAsFirstRelease(first)).rejects.toThrow('requires feature level 1');
+    expect(first.members.list()).toHaveLength(1);
+    first.cluster.levels = () => noLevels;
+    expect(await joinAsFirstRelease(first)).toHaveProperty('certificate');
+  });
+
+  it('that rises while the first release joins leaves it without a certificate', async () => {
+    const first = await newCluster(await temporaryFolder());
+    first.cluster.levels = () => (first.members.list().length > 1 ? newClusterLevels : noLevels);
+    await expect(joinAsFirstRelease(first)).rejects.toMatchObject({ code: 'upgrade-required' });
   });
 });

@@ -3,6 +3,7 @@
 
 import type { Host } from '../../src/host/create-host.ts';
 import type { VmRequest } from '../../src/manager/api.ts';
+import { firstRelease } from '../../src/model/feature-level.ts';
 import type { HostId } from '../../src/model/ids.ts';
 import { type Timings, timings } from '../../src/model/limits.ts';
 import { isPathDisk } from '../../src/model/vm.ts';
@@ -41,6 +42,8 @@ export class Cluster {
     /** Further devices of each host, beside its main one. */
     readonly devices?: readonly DeviceSize[];
     readonly timings?: Partial<Timings>;
+    /** The cluster was created by the first release, and its hosts run that until a test gives them another build. */
+    readonly isFirstRelease?: boolean;
   }) {
     this.world = new World({
       seed: options.seed ?? 1,
@@ -61,6 +64,10 @@ export class Cluster {
       settle: settlePromises(),
       log: (line) => this.log.push(line),
     });
+    for (const machine of options.isFirstRelease === true ? this.world.machines : []) {
+      machine.build = firstRelease;
+      machine.levelFile = null;
+    }
     this.machines = this.world.machines.map((machine) => new Machine(this, machine));
     this.#invariants = new Invariants(this.world);
     this.world.begin();

@@ -8,12 +8,19 @@ import type { HostCapabilities } from '../../model/capabilities.ts';
 import type { DeviceClass } from '../../model/device.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { ClusterEvent } from '../../model/events.ts';
+import {
+  type Build,
+  formatLevelFile,
+  newClusterLevels,
+  thisBuild,
+} from '../../model/feature-level.ts';
 import { cpuModels } from '../../model/hardware.ts';
 import { epoch, type HostId, type VmId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
 import type { GuestDriver, GuestLaunch } from '../../ports/guests.ts';
 import type { Log, LogFields } from '../../ports/log.ts';
 import type { Point } from '../../ports/probe.ts';
+import type { SmallFile } from '../../ports/small-file.ts';
 import { type DeviceSize, VirtualDevice, virtualCluster } from './devices.ts';
 import { VirtualDisk } from './disk.ts';
 import type { DiskTruth, Stamp } from './disk-truth.ts';
@@ -119,6 +126,16 @@ export class Machine {
   memberWriteMs = 0;
   /** Hosts that, as this machine has heard, no longer belong to the cluster. */
   readonly removed = new Set<HostId>();
+  /** Members that joined at another host, and that this machine has not heard of yet. */
+  readonly unheardOf = new Set<HostId>();
+  /** The release that the next daemon runs. */
+  build: Build = thisBuild;
+  /** Content of the machine's level file; null: there is none. */
+  levelFile: string | null = formatLevelFile(newClusterLevels);
+  /** How long it takes to write that file. */
+  levelWriteMs = 0;
+  /** Why that file cannot be written; null: it can. */
+  levelWriteFailure: HoldfastError | null = null;
   /** Content of the machine's policy file. */
   #policies: string | null = null;
   readonly #world: Surroundings;
@@ -363,8 +380,8 @@ export class Machine {
         random: this.#random.stream('daemon').stream(String(this.#random.next())),
         log: this.#log(process, ''),
         probe: { reached: (point) => this.#reached(process, point) },
-        storageNetwork: world.storageNetwork.attach(name, process),
-        haNetwork: world.haNetwork.attach(name, process),
+        storageNetwork: world.storageNetwork.attach(name, process, this.build.supportedLevel),
+        haNetwork: world.haNetwork.attach(name, process, this.build.supportedLevel),
         disk: this.disk.attach(process),
         devices: this.devices.map((device) => device.port(process)),
         streams: this.streams.attach(process),
@@ -380,9 +397,12 @@ export class Machine {
         name,
         kind,
         members: {
-          list: () => world.members.filter((member) => !this.removed.has(member.name)),
+          list: () =>
+            world.members.filter(
+              (one) => !this.removed.has(one.name) && !this.unheardOf.has(one.name),
+            ),
           removed: () => world.members.filter((member) => this.removed.has(member.name)),
-          all: () => [...this.removed],
+          all: () => ({ removed: [...this.removed], unheardOf: [...this.unheardOf] }),
           isRemoved: (host) => this.removed.has(host),
           isLastIssuer: () => false,
           remove: async (host) => {
@@ -390,11 +410,7 @@ export class Machine {
             this.removed.add(host);
             world.hostRemoved(host);
           },
-          tell: (told) => {
-            const before = this.removed.size;
-            for (const host of told as HostId[]) this.removed.add(host);
-            return this.removed.size > before;
-          },
+          tell: (told) => this.#mergeMembers(told as Record<'removed' | 'unheardOf', HostId[]>),
         },
         policyFile: {
           read: async () => this.#policies,
@@ -402,6 +418,8 @@ export class Machine {
             this.#policies = content;
           },
         },
+        levelFile: this.#levelFile(process),
+        build: this.build,
         timings: world.options.timings,
         socketPath: (vm, disk) => `${vm}/${disk}`,
         ...(this.#diskClass === undefined ? {} : { diskClass: this.#diskClass }),
@@ -409,6 +427,28 @@ export class Machine {
       },
       parts,
     );
+  }
+
+  /** Takes over another machine's member list; returns whether anything was new. */
+  #mergeMembers({ removed, unheardOf }: Record<'removed' | 'unheardOf', HostId[]>): boolean {
+    const gone = removed.filter((host) => !this.removed.has(host));
+    const joined = [...this.unheardOf].filter((host) => !unheardOf.includes(host));
+    for (const host of gone) this.removed.add(host);
+    for (const host of joined) this.unheardOf.delete(host);
+    return gone.length + joined.length > 0;
+  }
+
+  #levelFile(process: Process): SmallFile {
+    // The first release does not know the file, so it must be kept out without it.
+    const isKnown = this.build.supportedLevel > 0;
+    return {
+      read: async () => (isKnown ? this.levelFile : null),
+      write: async (content) => {
+        if (this.levelWriteMs > 0) await this.#pause(this.levelWriteMs, process);
+        if (this.levelWriteFailure !== null) throw this.levelWriteFailure;
+        if (process.isAlive) this.levelFile = content;
+      },
+    };
   }
 
   #reached(process: Process, point: Point): void {

@@ -3,6 +3,7 @@
 // cut link is silent until both ends give the session up, and what was sent on it is lost then. Links are cut and
 // healed per direction.
 
+import { supportedLevel } from '../../model/feature-level.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { SessionEnd, Transport, TransportEvents } from '../../ports/transport.ts';
 import type { SeededRandom } from './random.ts';
@@ -41,6 +42,9 @@ export interface Listener extends Receiver {
 interface Endpoint {
   readonly host: HostId;
   readonly receiver: Listener;
+  /** The highest feature level that its build supports. */
+  readonly level: number;
+  isAdmitted: (host: HostId, level: number) => boolean;
   events: TransportEvents | null;
   peers: ReadonlySet<HostId>;
   former: ReadonlySet<HostId>;
@@ -87,6 +91,11 @@ function calls(from: Endpoint, to: Endpoint): boolean {
   return from.former.has(to.host) && (isSmaller || !to.peers.has(from.host));
 }
 
+function admitEachOther(a: Endpoint, b: Endpoint): boolean {
+  const level = Math.min(a.level, b.level);
+  return a.isAdmitted(b.host, level) && b.isAdmitted(a.host, level);
+}
+
 export class VirtualNetwork {
   readonly manners: NetworkManners;
   /** Frames that reached their receiver. */
@@ -105,11 +114,13 @@ export class VirtualNetwork {
     this.manners = { ...manners, ...changed };
   }
 
-  /** The transport of one run of a host's daemon; `receiver` is that run. */
-  attach(host: HostId, receiver: Listener): Transport {
+  /** The transport of one run of a host's daemon; `receiver` is that run, and `level` what its build supports. */
+  attach(host: HostId, receiver: Listener, level = supportedLevel): Transport {
     const endpoint: Endpoint = {
       host,
       receiver,
+      level,
+      isAdmitted: () => true,
       events: null,
       peers: new Set(),
       former: new Set(),
@@ -129,6 +140,12 @@ export class VirtualNetwork {
           if (session !== undefined) this.#breakSession(session, 'closed');
         }
         this.#connectAll(endpoint);
+      },
+      admit: (isAdmitted) => {
+        endpoint.isAdmitted = isAdmitted;
+        for (const session of [...endpoint.sessions.values()]) {
+          if (!admitEachOther(session.a, session.b)) this.#breakSession(session, 'closed');
+        }
       },
       send: (to, chunks, sent) => {
         const session = endpoint.sessions.get(to);
@@ -227,6 +244,7 @@ export class VirtualNetwork {
       if (old.isBetween(a, b)) return;
       this.#breakSession(old);
     }
+    if (!admitEachOther(a, b)) return;
     const session = new Session(a, b);
     a.sessions.set(hostB, session);
     b.sessions.set(hostA, session);

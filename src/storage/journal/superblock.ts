@@ -7,6 +7,7 @@
 
 import { crc32 } from '../../model/crc32.ts';
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import { type Build, buildTooOld, thisBuild } from '../../model/feature-level.ts';
 import {
   type HostId,
   type Incarnation,
@@ -21,7 +22,10 @@ import type { Random } from '../../ports/random.ts';
 import { damaged, fromDisk } from './disk-errors.ts';
 
 export interface SuperblockState {
-  readonly format: 2;
+  /** Format 3 adds `floor`. The first release opens only format 2, so a store keeps that until it has a floor. */
+  readonly format: 2 | 3;
+  /** The feature level that a build must support to open the store. */
+  readonly floor?: number;
   /** Generation of this copy. If both copies are whole, the one with the higher generation counts. */
   readonly generation: number;
   readonly host: HostId;
@@ -36,7 +40,10 @@ export interface SuperblockState {
 }
 
 export type SuperblockChange = Partial<
-  Pick<SuperblockState, 'longestLeaseMs' | 'journalGeneration' | 'journalSequence'>
+  Pick<
+    SuperblockState,
+    'format' | 'floor' | 'longestLeaseMs' | 'journalGeneration' | 'journalSequence'
+  >
 >;
 
 export interface Superblock {
@@ -54,6 +61,15 @@ export interface StoreLocation {
   readonly host: HostId;
   readonly random: Random;
   readonly log: Log;
+  /** The store gets at least this floor when it is opened. Default: 0. */
+  readonly floor?: number;
+  /** The build that opens the store. Default: this one. */
+  readonly build?: Build;
+}
+
+/** The change that raises a store's floor; empty if it is that high already. */
+export function withFloor(state: Pick<SuperblockState, 'floor'>, floor = 0): SuperblockChange {
+  return floor > (state.floor ?? 0) ? { format: 3, floor } : {};
 }
 
 const magic = 0xff484653;
@@ -75,18 +91,24 @@ export async function openSuperblock(at: StoreLocation): Promise<Superblock> {
       `The store in ${at.folder} belongs to host ${best.host}, not to ${at.host}`,
     );
   }
-  if (best.format !== 2) {
-    throw new HoldfastError(
-      'bad-request',
-      `The store in ${at.folder} has format ${String(best.format)}; this version knows only 2`,
-    );
-  }
+  assertSupported(best, at);
   // After a failed sync the best copy may be readable and yet not be on the disk. So it is written again, and the other
   // copy is overwritten only once this one is certainly there.
   await writeCopy(at, best);
   const block = new AlternatingSuperblock(at, best);
   await block.begin();
   return block;
+}
+
+function assertSupported({ format, floor = 0 }: SuperblockState, at: StoreLocation): void {
+  const { folder, build = thisBuild } = at;
+  if (format !== 2 && format !== 3) {
+    throw new HoldfastError(
+      'bad-request',
+      `The store in ${folder} has format ${String(format)}; this version knows only 2 and 3`,
+    );
+  }
+  if (floor > build.supportedLevel) throw buildTooOld(`The store in ${folder}`, floor, build);
 }
 
 class AlternatingSuperblock implements Superblock {
@@ -103,7 +125,10 @@ class AlternatingSuperblock implements Superblock {
    * made before. */
   begin(): Promise<void> {
     const step = 1 + Math.floor(this.#at.random.stream('start').next() * 2 ** 32);
-    return this.#write({ incarnation: incarnation(this.state.incarnation + step) });
+    return this.#write({
+      incarnation: incarnation(this.state.incarnation + step),
+      ...withFloor(this.state, this.#at.floor),
+    });
   }
 
   update(change: SuperblockChange): Promise<void> {
@@ -184,6 +209,7 @@ async function makeStore(at: StoreLocation): Promise<SuperblockState> {
     longestLeaseMs: 0,
     journalGeneration: 0,
     journalSequence: 0,
+    ...withFloor({}, at.floor),
   };
   const draft = `${at.folder}/superblock.new`;
   await writeFile(at.disk, draft, encode(state));

@@ -1,0 +1,39 @@
+// Hosts of different builds on a real TLS network.
+
+import { expect, it } from 'vitest';
+import { startHost, type TestHost, until } from './fixture.ts';
+
+function introduce(a: TestHost, b: TestHost): void {
+  a.transport.setPeers(new Map([[b.name, b.address]]));
+  b.transport.setPeers(new Map([[a.name, a.address]]));
+}
+
+it.each([
+  [0, 1, 0],
+  [1, 0, 0],
+  [1, 1, 1],
+  [3, 2, 2],
+  [2, 3, 2],
+])('builds of level %d and %d agree on level %d', async (dialler, acceptor, common) => {
+  const a = await startHost('a', { supportedLevel: dialler });
+  const b = await startHost('b', { supportedLevel: acceptor });
+  const seen = new Set<number>();
+  for (const { transport } of [a, b]) transport.admit((_, level) => seen.add(level).size > 0);
+  introduce(a, b);
+  await until(() => a.events.includes('up b') && b.events.includes('up a'));
+  expect([...seen]).toEqual([common]);
+});
+
+it.each([
+  ['dials', 'a', 'b'],
+  ['accepts', 'b', 'a'],
+])('an older build that %s loses its session and gets no new one', async (_, oldName, newName) => {
+  const older = await startHost(oldName, { supportedLevel: 0 });
+  const newer = await startHost(newName);
+  introduce(older, newer);
+  await until(() => newer.events.length === 1 && older.events.length === 1);
+  newer.transport.admit((_host, level) => level >= 1);
+  await until(() => newer.logged.some((line) => /refused .* its build is older/.test(line)));
+  expect(newer.events).toEqual([`up ${oldName}`, `down ${oldName} silent`]);
+  expect(older.events.filter((event) => event.startsWith('up'))).toHaveLength(1);
+});
