@@ -24,6 +24,8 @@ export function createProcessDriver(options: ProcessDriverOptions): Promise<Gues
 
 function commandLine(launch: GuestLaunch, files: RunFiles, image: BootImage | null): string[] {
   if (image === null) throw guestFailed(`VM ${launch.name}: a process-guest boots no disk`);
+  const lacking = unsupportedDevice(launch);
+  if (lacking !== null) throw guestFailed(`VM ${launch.name}: a process-guest has no ${lacking}`);
   return [
     ...['--qmp', qmpChardev(files)],
     ...['--port', files.heartbeatSocket, '--console', files.serialLog],
@@ -31,6 +33,12 @@ function commandLine(launch: GuestLaunch, files: RunFiles, image: BootImage | nu
     ...launch.disks.flatMap((disk) => diskArguments(launch, disk)),
     ...launch.absentDisks.flatMap((name) => ['--slot', name]),
   ];
+}
+
+function unsupportedDevice({ nics = [], cdrom, cloudInit }: GuestLaunch): string | null {
+  if (nics.length > 0) return 'network cards';
+  if (cdrom !== undefined) return 'CD-ROM drive';
+  return cloudInit === undefined ? null : 'cloud-init';
 }
 
 function diskArguments(launch: GuestLaunch, disk: GuestDisk): string[] {

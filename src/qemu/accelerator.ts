@@ -1,16 +1,21 @@
 // Finds out which accelerator works on this machine. That /dev/kvm exists and answers says little: under some
-// hypervisors and sandboxes the guest dies or hangs inside it. So the probe boots something with the very arguments
+// hypervisors and sandboxes the guest dies or hangs inside it. So the probe boots something with the command line
 // that guests get. That is the kernel of a boot image, which panics without a root file system and so proves 64-bit
 // code, timers and the serial port. If there is no boot image, it is the firmware with a boot sector of nine bytes.
 
 import { spawn } from 'node:child_process';
 import { constants } from 'node:fs';
-import { access, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { access, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
+import { epoch, vmId } from '../model/ids.ts';
 import { bootId } from '../platform/boot-id.ts';
 import type { Clock } from '../ports/clock.ts';
-import { type Accelerator, acceleratorArguments } from './command-line.ts';
+import type { GuestLaunch } from '../ports/guests.ts';
+import type { Log } from '../ports/log.ts';
+import { type BootImage, commandLine } from './command-line.ts';
+import type { Accelerator } from './devices/cpu.ts';
+import { runFiles } from './run-files.ts';
 
 export interface ProbeResult {
   readonly accelerator: Accelerator;
@@ -19,18 +24,26 @@ export interface ProbeResult {
 }
 
 interface Boot {
+  readonly image: BootImage | null;
+  /** Added to the command line of a guest. */
   readonly arguments: readonly string[];
   /** CPU seconds that this boot may take in KVM. Where KVM works, a quarter of that is enough; a KVM that only
    * pretends to work takes many times as much, or never finishes. */
   readonly kvmSeconds: number;
-  succeeded(status: number | null, output: string): boolean;
+  succeeded(status: number | null, serialOutput: string): boolean;
 }
 
 const kvmTimeLimitMs = 15_000;
 /** Limits for TCG, QEMU's own emulation, which is slow but works. */
 const patient = { seconds: 60, timeLimitMs: 120_000 };
 const limited = 'ulimit -c 0; ulimit -S -t "$1"; shift; exec "$@"';
-const bare = ['-M', 'q35', '-m', '128M', '-nodefaults', '-no-user-config', '-display', 'none'];
+
+const probeLaunch: GuestLaunch = {
+  ...{ vm: vmId('probe'), name: 'probe', epoch: epoch(1), cpus: 1, memoryBytes: 128 * 2 ** 20 },
+  ...{ boot: 'disk', disks: [], absentDisks: [], deadlineMs: 0 },
+};
+/** Relative to the probe's folder, whose path may be too long for sockets. */
+const probeFiles = runFiles('.', probeLaunch.vm);
 
 /** mov dx, 0x501; mov al, 0x2a; out dx, al; hlt; jmp -3: QEMU's `isa-debug-exit` ends it with 0x2a. */
 function bootSector(): Uint8Array {
@@ -43,9 +56,10 @@ function bootSector(): Uint8Array {
 function firmwareBoot(image: string): Boot {
   const disk = { driver: 'file', filename: image, 'node-name': 'boot', 'read-only': true };
   return {
+    image: null,
     arguments: [
       ...['-device', 'isa-debug-exit,iobase=0x501,iosize=1'],
-      ...['-blockdev', JSON.stringify(disk), '-device', 'virtio-blk-pci,drive=boot'],
+      ...['-blockdev', JSON.stringify(disk), '-device', 'virtio-blk-pci,drive=boot,bootindex=0'],
     ],
     kvmSeconds: 1,
     succeeded: (status) => status === 2 * 0x2a + 1,
@@ -54,10 +68,8 @@ function firmwareBoot(image: string): Boot {
 
 function kernelBoot(kernel: string): Boot {
   return {
-    arguments: [
-      ...['-kernel', kernel, '-append', 'console=ttyS0 quiet panic=-1 no_timer_check'],
-      ...['-serial', 'stdio', '-no-reboot'],
-    ],
+    image: { kernel: resolve(kernel), append: 'console=ttyS0 quiet panic=-1 no_timer_check' },
+    arguments: ['-no-reboot', '-action', 'panic=shutdown'],
     kvmSeconds: 4,
     succeeded: (status, output) => status === 0 && output.includes('Kernel panic'),
   };
@@ -68,16 +80,19 @@ function tryBoot(
   qemu: string,
   accelerator: Accelerator,
   boot: Boot,
-  clock: Clock,
+  { clock, folder }: { readonly clock: Clock; readonly folder: string },
 ): Promise<string | null> {
+  const guest = commandLine(probeLaunch, probeFiles, accelerator, boot.image);
+  const command = [qemu.includes('/') ? resolve(qemu) : qemu, ...guest, ...boot.arguments];
+  const serialOutput = (): Promise<string> =>
+    readFile(join(folder, probeFiles.serialLog), 'latin1').catch(() => '');
   return new Promise((resolve) => {
-    const command = [qemu, ...bare, ...acceleratorArguments(accelerator), ...boot.arguments];
     const { seconds, timeLimitMs } =
       accelerator === 'kvm' ? { seconds: boot.kvmSeconds, timeLimitMs: kvmTimeLimitMs } : patient;
     const child = spawn('sh', ['-c', limited, 'sh', `${seconds}`, ...command], {
-      stdio: ['ignore', 'pipe', 'pipe'],
+      stdio: ['ignore', 'ignore', 'pipe'],
+      cwd: folder,
     });
-    let output = '';
     let complaint = '';
     let tooLong = false;
     const timer = clock.after(timeLimitMs, () => {
@@ -89,19 +104,19 @@ function tryBoot(
       timer.cancel();
       resolve(error.message);
     });
-    child.stdout.on('data', (bytes: Buffer) => {
-      output = (output + bytes.toString('latin1')).slice(-65_536);
-    });
     child.stderr.on('data', (bytes: Buffer) => {
       complaint = (complaint + bytes.toString('utf8')).slice(-2048);
     });
     child.once('close', (status, signal) => {
       timer.cancel();
-      if (tooLong) resolve(`a guest stood still for ${timeLimitMs / 1000} s`);
+      if (tooLong) resolve(`a test guest did not boot within ${timeLimitMs / 1000} s`);
       else if (signal === 'SIGXCPU')
-        resolve(`a guest was not done after ${seconds} s of a processor`);
-      else if (boot.succeeded(status, output)) resolve(null);
-      else resolve(complaint.trim().split('\n').at(-1) || `QEMU ended with ${signal ?? status}`);
+        resolve(`a test guest did not boot within ${seconds} s of CPU time`);
+      else {
+        const problem =
+          complaint.trim().split('\n').at(-1) || `QEMU ended with ${signal ?? status}`;
+        void serialOutput().then((text) => resolve(boot.succeeded(status, text) ? null : problem));
+      }
     });
   });
 }
@@ -112,13 +127,14 @@ export async function bootProblem(
   options: { readonly qemu: string; readonly kernel: string | null; readonly clock: Clock },
 ): Promise<string | null> {
   const { qemu, kernel, clock } = options;
-  if (kernel !== null) return tryBoot(qemu, accelerator, kernelBoot(kernel), clock);
   let folder: string | null = null;
   try {
     folder = await mkdtemp(join(tmpdir(), 'holdfast-probe-'));
+    await mkdir(join(folder, probeFiles.dir));
     const image = join(folder, 'boot.img');
-    await writeFile(image, bootSector());
-    return await tryBoot(qemu, accelerator, firmwareBoot(image), clock);
+    if (kernel === null) await writeFile(image, bootSector());
+    const boot = kernel === null ? firmwareBoot(image) : kernelBoot(kernel);
+    return await tryBoot(qemu, accelerator, boot, { clock, folder });
   } catch (error) {
     return `there is nothing to boot: ${(error as Error).message}`; // no space for the image
   } finally {
@@ -131,6 +147,7 @@ export async function probeAccelerator(options: {
   readonly qemu: string;
   readonly kernel: string | null;
   readonly clock: Clock;
+  readonly log?: Log;
   /** Where the answer is kept for later daemons. Default: it is not kept. */
   readonly file?: string;
   /** Whether guests are running, and so waiting for this daemon. */
@@ -144,7 +161,10 @@ export async function probeAccelerator(options: {
     return { accelerator: 'tcg', reason: `${reason} /dev/kvm` };
   }
   const { qemu, kernel, file } = options;
-  const probe = () => bootProblem('kvm', options).catch(String);
+  const probe = (): Promise<string | null> => {
+    options.log?.info(`checking KVM by booting a test guest (up to ${kvmTimeLimitMs / 1000} s)`);
+    return bootProblem('kvm', options).catch(String);
+  };
   const problem = await (file === undefined
     ? probe()
     : probedOnce(file, `${qemu} ${kernel}`, probe, options.guestsRun));

@@ -5,7 +5,8 @@
 import { existsSync } from 'node:fs';
 import { mkdir, readdir } from 'node:fs/promises';
 import { availableParallelism, totalmem } from 'node:os';
-import { join, resolve } from 'node:path';
+import { resolve } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import type { HostCapabilities } from '../model/capabilities.ts';
 import { asHoldfastError, HoldfastError } from '../model/errors.ts';
 import { epoch, type VmId, vmId } from '../model/ids.ts';
@@ -14,14 +15,17 @@ import { bootId } from '../platform/boot-id.ts';
 import { type Clock, pause } from '../ports/clock.ts';
 import type { Guest, GuestDriver, GuestLaunch } from '../ports/guests.ts';
 import type { Log } from '../ports/log.ts';
-import { failureKeptMs, probeAccelerator } from './accelerator.ts';
-import { type Accelerator, type BootImage, commandLine } from './command-line.ts';
+import type { BootImage } from './command-line.ts';
+import { nicRefusal } from './devices/nic-problems.ts';
+import { tapsOf } from './devices/taps.ts';
 import { GuardClient, startGuard } from './guard-client.ts';
 import { QemuGuest, startTimeoutMs } from './guest.ts';
+import type { GuestMachine } from './guest-machine.ts';
 import { nobodyListens } from './line-socket.ts';
 import type { PathKind } from './path-kind.ts';
 import { PathLooks } from './path-looks.ts';
 import { endProcessesOf, vmsWithProcesses } from './processes.ts';
+import { QemuMachine, type QemuMachineOptions } from './qemu-machine.ts';
 import {
   endsInTime,
   guestFailed,
@@ -36,23 +40,6 @@ import {
   unanswered,
   writeLaunch,
 } from './run-files.ts';
-
-/** The program that runs a guest. Like QEMU, it speaks QMP and has a heartbeat port. */
-export interface GuestMachine {
-  /** Name of the accelerator, shown to users. */
-  readonly accelerator: string;
-  readonly program: string;
-  /** Whether the machine has a port for the QEMU guest agent. */
-  readonly hasAgentPort: boolean;
-  /** Returns the program's arguments, which must include `qmpChardev`. `image` is null to boot from the first disk;
-   * `kinds` tells for each disk's path whether a file or a device lies there. */
-  commandLine(
-    launch: GuestLaunch,
-    files: RunFiles,
-    image: BootImage | null,
-    kinds: ReadonlyMap<string, PathKind>,
-  ): string[];
-}
 
 export interface GuestDriverOptions {
   /** This host's name, for messages. */
@@ -70,11 +57,7 @@ export interface GuestDriverOptions {
   readonly capacity?: { readonly cpus?: number; readonly memoryBytes?: number };
 }
 
-export interface QemuDriverOptions extends GuestDriverOptions {
-  /** Default: KVM if a test guest boots in it, else TCG. */
-  readonly accelerator?: Accelerator;
-  readonly qemuPath?: string;
-}
+export type QemuDriverOptions = GuestDriverOptions & QemuMachineOptions;
 
 const guardTimeoutMs = 10_000;
 const endAgainMs = 1000;
@@ -84,38 +67,9 @@ const answersAtStartMs = 1500;
 const endsAtStartMs = 300;
 
 export async function createQemuDriver(options: QemuDriverOptions): Promise<GuestDriver> {
-  const program = options.qemuPath ?? 'qemu-system-x86_64';
-  const log = options.log.child('qemu');
-  let chosen = options.accelerator ?? 'tcg';
-  const choose = async (guestsRun?: () => Promise<boolean>) => {
-    const kernel = Object.values(options.bootImages)[0]?.kernel ?? null;
-    const file = join(options.runDir, 'accelerator.json');
-    const { accelerator, reason } = await probeAccelerator({
-      ...{ qemu: program, kernel, clock: options.clock, file },
-      ...(guestsRun === undefined ? {} : { guestsRun }),
-    });
-    chosen = accelerator;
-    log.info(`guests run with ${accelerator}: ${reason}`, { accelerator });
-    // KVM may have failed by chance, such as on a machine that was busy just then.
-    if (accelerator === 'tcg') options.clock.after(failureKeptMs, chooseAgain);
-  };
-  const chooseAgain = () => {
-    choose().catch((error: unknown) => {
-      log.warn(`KVM is not tried again: ${String(error)}`);
-    });
-  };
-  if (options.accelerator === undefined) {
-    await mkdir(options.runDir, { recursive: true, mode: 0o700 });
-    await choose(async () => (await vmsWithProcesses(resolve(options.runDir))).size > 0);
-  }
-  return createGuestDriver(options, {
-    get accelerator() {
-      return chosen;
-    },
-    program,
-    hasAgentPort: true,
-    commandLine: (launch, files, image, kinds) => commandLine(launch, files, chosen, image, kinds),
-  });
+  await mkdir(options.runDir, { recursive: true, mode: 0o700 });
+  const machine = await QemuMachine.open({ ...options, log: options.log.child('qemu') });
+  return createGuestDriver(options, machine);
 }
 
 export async function createGuestDriver(
@@ -165,10 +119,13 @@ class QemuDriver implements GuestDriver {
   }
 
   capabilities(): HostCapabilities {
-    this.#capabilities ??= {
+    const current = this.#machine.capabilities?.() ?? {
       ...{ accelerator: this.accelerator, bridges: [], vlanBridges: [] },
       ...{ machineTypes: [], cpuModels: [] },
     };
+    if (this.#capabilities === null || !isDeepStrictEqual(current, this.#capabilities)) {
+      this.#capabilities = current;
+    }
     return this.#capabilities;
   }
 
@@ -206,8 +163,8 @@ class QemuDriver implements GuestDriver {
     try {
       const image = await this.#bootImage(launch);
       const kinds = await this.#pathKinds(launch);
-      const record = await this.#prepare(launch, files);
       const argv = this.#machine.commandLine(launch, files, image, kinds);
+      const record = await this.#prepare(launch, files);
       return await this.#launch(launch, files, record, argv);
     } catch (error) {
       throw asHoldfastError(error, 'guest-failed');
@@ -291,18 +248,29 @@ class QemuDriver implements GuestDriver {
     return kinds;
   }
 
-  /** Removes what an earlier guest left behind, and writes the launch record. Gives up if the run directory's device
+  /** Removes what an earlier guest left behind, and writes the run files. Gives up if the run directory's device
    * hangs, because another host may be able to start the VM. */
   async #prepare(launch: GuestLaunch, files: RunFiles): Promise<LaunchRecord> {
     const { vm } = launch;
     if (this.#clearing.has(vm)) throw unanswered(launch.name, files);
-    const prepared = this.#clear(launch, files).then(() => writeLaunch(files, launch));
+    const prepared = this.#clear(launch, files).then(() => this.#writeFiles(launch, files));
     if (await endsInTime(prepared, this.#clock, startTimeoutMs)) return prepared;
     this.#clearLate(
       vm,
       prepared.then(() => removeRunFiles(files)),
     );
     throw unanswered(launch.name, files);
+  }
+
+  async #writeFiles(launch: GuestLaunch, files: RunFiles): Promise<LaunchRecord> {
+    const record = await writeLaunch(files, launch, tapsOf(launch, files));
+    try {
+      await this.#machine.prepare?.(launch, files);
+    } catch (error) {
+      await removeRunFiles(files).catch(() => undefined);
+      throw error;
+    }
+    return record;
   }
 
   /** Blocks starts of this VM on this host until `cleared` settles: a late removal would delete the files of the next
@@ -417,7 +385,8 @@ class QemuDriver implements GuestDriver {
         return this.#unusable(launch, disk, `${why} (log: ${files.guestLog})`);
       }
     }
-    return asHoldfastError(error, 'guest-failed');
+    const refused = nicRefusal(launch, files, this.#options.host, said);
+    return refused ?? asHoldfastError(error, 'guest-failed');
   }
 
   #guestOf(
@@ -426,6 +395,7 @@ class QemuDriver implements GuestDriver {
     launch: LaunchRecord | null,
   ): QemuGuest {
     return new QemuGuest(identity, {
+      host: this.#options.host,
       files,
       clock: this.#clock,
       log: this.#log,

@@ -1,6 +1,7 @@
 // Asks a guest's QEMU guest agent, if it has one, whether it is alive: each answer counts as a heartbeat. The protocol
 // is JSON, one object a line (docs/interop/qemu-ga.rst and qga/qapi-schema.json of QEMU). `guest-sync` comes first,
-// because answers to an earlier connection's questions may arrive on this one; then `guest-ping`.
+// because answers to an earlier connection's questions may arrive on this one; then `guest-ping`, or in its
+// place the question for the guest's addresses.
 //
 // Nobody says whether a guest has an agent. If nothing reads the port, what is written to it would pile up. So there is
 // one question at a time, and one without an answer ends the connection; the next connection asks anew. A guest may
@@ -8,11 +9,15 @@
 // a limit.
 
 import type { Clock, Timer } from '../ports/clock.ts';
+import { addressesIn } from './agent/addresses.ts';
 import { LineSocket } from './line-socket.ts';
 
 const pingMs = 5000;
+/** Once addresses are known, one question in so many asks for them. */
+const addressesEvery = 3;
 /** A guest that has one processor of many may take its time. */
 const answerMs = 10_000;
+const addressesCommand = 'guest-network-get-interfaces';
 const connectMs = 5000;
 const maxLineBytes = 64 * 1024;
 /** Limit for answers to the questions of earlier connections. */
@@ -26,6 +31,8 @@ export interface GuestAgentOptions {
   /** A guest that is not running is not asked, and its silence does not end the connection. */
   readonly isRunning: () => boolean;
   readonly onAnswer: () => void;
+  /** Called when the guest's addresses have changed. */
+  readonly onAddresses: (addresses: readonly string[]) => void;
 }
 
 export class GuestAgent {
@@ -39,6 +46,12 @@ export class GuestAgent {
   #heardBytes = 0;
   /** Whether a question is open. */
   #isAsking = false;
+  #addresses: readonly string[] = [];
+  #questions = 0;
+  /** The open question is that for the addresses. */
+  #asksAddresses = false;
+  /** False once the answer to that question was too long. */
+  #tellsAddresses = true;
 
   constructor(options: GuestAgentOptions) {
     this.#options = options;
@@ -58,6 +71,19 @@ export class GuestAgent {
     socket?.close();
   }
 
+  /** To be called when the guest has been reset. */
+  forgetAddresses(): void {
+    this.#asksAddresses = false;
+    this.#tellsAddresses = true;
+    this.#setAddresses([]);
+  }
+
+  #setAddresses(addresses: readonly string[]): void {
+    if (addresses.join() === this.#addresses.join()) return;
+    this.#addresses = addresses;
+    this.#options.onAddresses(addresses);
+  }
+
   async #connect(): Promise<void> {
     const { path, clock } = this.#options;
     let socket: LineSocket;
@@ -70,6 +96,7 @@ export class GuestAgent {
       bytes: (count) => {
         this.#heardBytes += count;
         if (this.#heardBytes > maxHeardBytes) socket.hold();
+        if (this.#asksAddresses && this.#heardBytes > maxLineBytes) this.#answerTooLong();
       },
       line: (text) => {
         if (this.#socket === socket) this.#heard(text);
@@ -91,6 +118,7 @@ export class GuestAgent {
   #ask(command: string, args?: Readonly<Record<string, number>>): void {
     const question = { execute: command, ...(args === undefined ? {} : { arguments: args }) };
     this.#isAsking = true;
+    this.#asksAddresses = command === addressesCommand;
     this.#heardBytes = 0;
     this.#socket?.write(JSON.stringify(question));
     this.#socket?.proceed();
@@ -112,6 +140,18 @@ export class GuestAgent {
       return;
     }
     this.#isSynced = true;
+    if (this.#asksAddresses) this.#setAddresses(addressesIn(answerIn(text)) ?? this.#addresses);
+    this.#answered();
+  }
+
+  /** A guest with hundreds of interfaces sends a line that is dropped. It has answered all the same. */
+  #answerTooLong(): void {
+    this.#tellsAddresses = false;
+    this.#answered();
+  }
+
+  #answered(): void {
+    this.#asksAddresses = false;
     this.#listenNoMore();
     this.#options.onAnswer();
     this.#later(pingMs, () => this.#ping());
@@ -124,8 +164,10 @@ export class GuestAgent {
   }
 
   #ping(): void {
-    if (this.#options.isRunning()) this.#ask('guest-ping');
-    else this.#later(pingMs, () => this.#ping());
+    if (!this.#options.isRunning()) return this.#later(pingMs, () => this.#ping());
+    this.#questions += 1;
+    const isDue = this.#addresses.length === 0 || this.#questions % addressesEvery === 0;
+    this.#ask(this.#tellsAddresses && isDue ? addressesCommand : 'guest-ping');
   }
 
   #later(delayMs: number, what: () => void): void {

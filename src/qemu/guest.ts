@@ -9,13 +9,13 @@ import type { Clock, Timer } from '../ports/clock.ts';
 import type { DiskActivity, Guest, GuestEvent, ServedDisk } from '../ports/guests.ts';
 import type { Log } from '../ports/log.ts';
 import { blockActivity } from './block-activity.ts';
+import { LiveDevices } from './devices/live-devices.ts';
 import { type Exited, exitEvent } from './exit.ts';
 import { GuardClient, type GuardStatus, type GuestExit } from './guard-client.ts';
 import { GuestAgent } from './guest-agent.ts';
 import { HeartbeatReader } from './heartbeat.ts';
 import { nobodyListens } from './line-socket.ts';
 import { Monitor } from './monitor.ts';
-import { plugIn } from './plug-in.ts';
 import { endProcessesOf, stopProcess } from './processes.ts';
 import type { QmpClient } from './qmp.ts';
 import {
@@ -29,6 +29,8 @@ import {
 } from './run-files.ts';
 
 export interface GuestContext {
+  /** This host's name, for messages. */
+  readonly host: string;
   readonly files: RunFiles;
   readonly clock: Clock;
   readonly log: Log;
@@ -70,6 +72,7 @@ export class QemuGuest implements Guest {
   /** Null if the machine has no port for a guest agent. */
   readonly #agent: GuestAgent | null;
   readonly #monitor: Monitor;
+  readonly #devices: LiveDevices;
   #answer: Timer | null = null;
   #state: Guest['state'] = 'running';
   #guard: GuardClient | null = null;
@@ -106,17 +109,32 @@ export class QemuGuest implements Guest {
       onLine: (line) => this.#onHeard(line),
     });
     this.#monitor = this.#monitorOf(context);
-    const path = context.files.agentSocket;
-    const onAnswer = () => this.#onHeard('the guest agent answers');
-    const isRunning = () => this.#state === 'running';
-    this.#agent = context.hasAgentPort
-      ? new GuestAgent({ path, clock: context.clock, isRunning, onAnswer })
-      : null;
+    this.#agent = context.hasAgentPort ? this.#agentOf(context) : null;
+    this.#devices = this.#devicesOf(context);
     this.#contact = new Promise((resolve, reject) => {
       this.#contactMade = resolve;
       this.#contactFailed = reject;
     });
     this.#contact.catch(() => {});
+  }
+
+  #agentOf({ files, clock }: GuestContext): GuestAgent {
+    return new GuestAgent({
+      ...{ path: files.agentSocket, clock },
+      isRunning: () => this.#state === 'running',
+      onAnswer: () => this.#onHeard('the guest agent answers'),
+      onAddresses: (addresses) => this.#emit({ type: 'addresses', addresses }),
+    });
+  }
+
+  #devicesOf({ host, clock, log }: GuestContext): LiveDevices {
+    return new LiveDevices({
+      ...{ vm: this.name, host, clock, log },
+      qmp: () => this.#needQmp(),
+      isRunning: () => !this.#over && this.#state === 'running',
+      record: () => this.#launch,
+      remember: (change) => (this.#over ? Promise.resolve() : this.#remember(change)),
+    });
   }
 
   #monitorOf({ files, clock, log, hasAgentPort }: GuestContext): Monitor {
@@ -127,6 +145,7 @@ export class QemuGuest implements Guest {
         connected: () => {
           this.#comesUp = false;
           if (this.#launch?.comesUp === true) this.#note({ comesUp: false });
+          this.#devices.reconcile();
           this.#contactMade();
         },
         mute: () => {
@@ -138,6 +157,7 @@ export class QemuGuest implements Guest {
         reset: () => {
           if (this.wasHeard) this.#note({ heard: false, mute: false });
           this.#emit({ type: 'reset' });
+          this.#agent?.forgetAddresses();
         },
         ioError: (node, detail) => {
           const disk = this.disks?.includes(node) ? node : 'unknown';
@@ -226,10 +246,12 @@ export class QemuGuest implements Guest {
     }
   }
 
-  /** Resolves when QEMU has answered or the guest has been paused; rejects if the guest ends first. */
-  contact(): Promise<void> {
+  /** Resolves when QEMU has answered and its taps are attached, or the guest has been paused; rejects if the guest ends
+   * first. */
+  async contact(): Promise<void> {
     this.#comesUp = this.#monitor.client === null;
-    return this.#contact;
+    await this.#contact;
+    await this.#devices.network;
   }
 
   extend(deadlineMs: number): void {
@@ -273,6 +295,7 @@ export class QemuGuest implements Guest {
     this.#monitor.seek();
     // The lease lapsed while QEMU came up, so `start` no longer waits for its first answer: a timer has to.
     if (this.#comesUp) this.#mustAnswer();
+    if (this.#monitor.client !== null) this.#devices.reconcile();
     await this.#monitor.continue();
   }
 
@@ -300,21 +323,12 @@ export class QemuGuest implements Guest {
     await this.#needQmp().execute('system_reset');
   }
 
-  async setCdromEjected(ejected: boolean): Promise<void> {
-    await this.#needQmp().execute(ejected ? 'eject' : 'blockdev-close-tray', { id: 'cdrom' });
+  setCdromEjected(ejected: boolean): Promise<void> {
+    return this.#devices.setCdromEjected(ejected);
   }
 
-  async attachDisk(disk: ServedDisk): Promise<void> {
-    const qmp = this.#needQmp();
-    // Recorded before anything else, so that a later daemon that finds this guest expects the disk.
-    const before = this.#launch?.disks ?? [];
-    await this.#remember({ disks: [...new Set([...before, disk.name])] });
-    try {
-      await plugIn(qmp, disk);
-    } catch (error) {
-      if (isError(error, 'guest-failed')) await this.#remember({ disks: before });
-      throw error;
-    }
+  attachDisk(disk: ServedDisk): Promise<void> {
+    return this.#devices.attachDisk(disk);
   }
 
   /** Updates the launch record, for a later daemon that finds this guest. Writes are queued, one at a time. */

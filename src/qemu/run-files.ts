@@ -25,6 +25,9 @@ export interface RunFiles {
   readonly serialLog: string;
   /** Output of QEMU and the guard. */
   readonly guestLog: string;
+  /** The cloud-init seed, and the folder from which it is made. */
+  readonly seedImage: string;
+  readonly seedFolder: string;
   /** The launch record, for a restarted daemon. */
   readonly launch: string;
 }
@@ -42,6 +45,8 @@ export function runFiles(runDir: string, vm: VmId): RunFiles {
     screenSocket: join(dir, 'screen.sock'),
     serialLog: join(dir, 'serial.log'),
     guestLog: join(dir, 'guest.log'),
+    seedImage: join(dir, 'seed.iso'),
+    seedFolder: join(dir, 'seed'),
     launch: join(dir, 'launch.json'),
   };
 }
@@ -61,6 +66,17 @@ export function isPlainWord(text: string): boolean {
   return /^[A-Za-z0-9][A-Za-z0-9._-]{0,127}$/.test(text);
 }
 
+/** The tap device of a bridged network card. */
+export interface Tap {
+  /** Name of the network card. */
+  readonly nic: string;
+  /** Name of the interface on the host. */
+  readonly name: string;
+  readonly bridge: string;
+  readonly vlan?: number;
+  readonly mtu?: number;
+}
+
 /** What a restarted daemon must know of a guest that it has not started itself. */
 export interface LaunchRecord {
   readonly vm: VmId;
@@ -72,6 +88,11 @@ export interface LaunchRecord {
   /** Names of the guest's disks, those attached since the start included, and one whose attaching may not have
    * finished. */
   readonly disks: readonly string[];
+  /** For disks that are attached later; absent: 512. */
+  readonly physicalBlockBytes?: number;
+  readonly taps?: readonly Tap[];
+  /** The state that the CD-ROM drive should have; absent if there is no drive. */
+  readonly cdrom?: GuestLaunch['cdrom'];
   /** The guest has been heard since its start, or since it last reset itself; absent if not. */
   readonly heard?: boolean;
   /** What reported in it has ended since. */
@@ -87,7 +108,11 @@ export interface LaunchRecord {
 }
 
 /** Makes the folder and writes `launch.json`, whole or not at all. */
-export async function writeLaunch(files: RunFiles, launch: GuestLaunch): Promise<LaunchRecord> {
+export async function writeLaunch(
+  files: RunFiles,
+  launch: GuestLaunch,
+  taps: readonly Tap[] = [],
+): Promise<LaunchRecord> {
   const record: LaunchRecord = {
     vm: launch.vm,
     name: launch.name,
@@ -95,6 +120,9 @@ export async function writeLaunch(files: RunFiles, launch: GuestLaunch): Promise
     memoryBytes: launch.memoryBytes,
     boot: bootId(),
     disks: launch.disks.map((disk) => disk.name),
+    physicalBlockBytes: launch.hardware?.physicalBlockBytes ?? 512,
+    taps,
+    cdrom: launch.cdrom,
     logOffset: await sizeOf(files.guestLog),
     comesUp: true,
   };
@@ -135,7 +163,8 @@ export async function removeRunFiles(files: RunFiles): Promise<void> {
   const { guardSocket, qmpSocket, heartbeatSocket, agentSocket } = files;
   const consoles = [files.serialSocket, files.vncSocket, files.screenSocket];
   const passing = [guardSocket, qmpSocket, heartbeatSocket, agentSocket, ...consoles];
-  for (const path of [...passing, files.launch, `${files.launch}.new`])
+  await rm(files.seedFolder, { recursive: true, force: true });
+  for (const path of [...passing, files.seedImage, files.launch, `${files.launch}.new`])
     await rm(path, { force: true });
 }
 

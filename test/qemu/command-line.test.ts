@@ -27,16 +27,15 @@ function values(argv: readonly string[], option: string): string[] {
   return argv.filter((_, index) => argv[index - 1] === option);
 }
 
-test('a root port for each disk that may be plugged in later, and none for others', () => {
-  const ports = (absentDisks: string[]) =>
-    values(commandLine({ ...launch, absentDisks }, files, 'tcg', null), '-device').filter((one) =>
-      one.startsWith('pcie-root-port'),
+test('only a card that may be booted from has a boot ROM', () => {
+  const nics = [{ name: 'nic0', mac: '52:54:00:00:00:01', model: 'virtio', bridge: 'br0' }];
+  const card = (bootOrder) =>
+    values(commandLine({ ...launch, nics, bootOrder }, files, 'tcg', null), '-device').find((one) =>
+      one.startsWith('virtio-net-pci'),
     );
-  expect(ports([])).toEqual([]);
-  expect(ports(['disk1', 'disk3'])).toEqual([
-    'pcie-root-port,id=slot-disk1,chassis=1,slot=1',
-    'pcie-root-port,id=slot-disk3,chassis=2,slot=2',
-  ]);
+  expect(card(undefined)).toContain(',romfile=,');
+  expect(card(['disk', 'net'])).toContain(',bootindex=2,');
+  expect(card(['disk', 'net'])).not.toContain('romfile');
 });
 
 test('a guest with a boot image', () => {
@@ -44,7 +43,7 @@ test('a guest with a boot image', () => {
   const argv = commandLine(launch, files, 'tcg', image);
   expect(argv.join('\n')).toMatchInlineSnapshot(`
     "-name
-    guest=web-1,process=holdfast:web-1,debug-threads=on
+    guest=web-1,process=holdfast:web-1
     -uuid
     01234567-89ab-cdef-0123-456789abcdef
     -M
@@ -69,14 +68,26 @@ test('a guest with a boot image', () => {
     timestamp=on
     -chardev
     socket,id=qmp,path=/run/holdfast/guests/0123456789abcdef0123456789abcdef/qmp.sock,server=on,wait=off
-    -mon
-    chardev=qmp,mode=control
+    -qmp
+    chardev:qmp
     -chardev
-    file,id=serial,path=/run/holdfast/guests/0123456789abcdef0123456789abcdef/serial.log,append=on
+    socket,id=serial,path=/run/holdfast/guests/0123456789abcdef0123456789abcdef/serial.sock,server=on,wait=off,logfile=/run/holdfast/guests/0123456789abcdef0123456789abcdef/serial.log,logappend=on
     -serial
     chardev:serial
+    -chardev
+    socket,id=screen,path=/run/holdfast/guests/0123456789abcdef0123456789abcdef/screen.sock,server=on,wait=off
+    -qmp
+    chardev:screen
+    -vnc
+    unix:/run/holdfast/guests/0123456789abcdef0123456789abcdef/vnc.sock
     -device
-    virtio-serial-pci
+    VGA,addr=1e.0
+    -device
+    qemu-xhci,id=usb,addr=1d.0
+    -device
+    usb-tablet,bus=usb.0,port=1
+    -device
+    virtio-serial-pci,addr=01.0
     -chardev
     socket,id=heartbeat,path=/run/holdfast/guests/0123456789abcdef0123456789abcdef/heartbeat.sock,server=on,wait=off
     -device
@@ -86,19 +97,21 @@ test('a guest with a boot image', () => {
     -device
     virtserialport,id=port-agent,chardev=agent,name=org.qemu.guest_agent.0
     -device
-    virtio-rng-pci
-    -device
-    pvpanic-pci
+    pvpanic-pci,addr=03.0
     -action
     panic=pause
+    -device
+    virtio-rng-pci,addr=02.0
     -blockdev
     {"driver":"nbd","node-name":"disk0","server":{"type":"unix","path":"/run/holdfast/nbd/a.sock"},"reconnect-delay":31536000,"discard":"unmap"}
     -device
-    virtio-blk-pci,id=virtio-disk0,drive=disk0,serial=disk0,write-cache=on,discard=on,write-zeroes=on,cyls=16383,heads=16,secs=63,rerror=report,werror=stop
+    virtio-blk-pci,id=virtio-disk0,drive=disk0,serial=disk0,write-cache=on,discard=on,write-zeroes=on,physical_block_size=512,cyls=16383,heads=16,secs=63,rerror=report,werror=stop,addr=04.0
     -blockdev
     {"driver":"nbd","node-name":"disk2","server":{"type":"unix","path":"/run/holdfast/nbd/b,c.sock"},"reconnect-delay":31536000,"discard":"unmap"}
     -device
-    virtio-blk-pci,id=virtio-disk2,drive=disk2,serial=disk2,write-cache=on,discard=on,write-zeroes=on,cyls=16383,heads=16,secs=63,rerror=report,werror=stop
+    virtio-blk-pci,id=virtio-disk2,drive=disk2,serial=disk2,write-cache=on,discard=on,write-zeroes=on,physical_block_size=512,cyls=16383,heads=16,secs=63,rerror=report,werror=stop,addr=05.0
+    -boot
+    strict=on
     -kernel
     /boot/k
     -initrd

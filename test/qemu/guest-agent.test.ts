@@ -19,7 +19,8 @@ async function bench() {
   const path = join(tempFolder(), 'agent.sock');
   const clock = new VirtualClock();
   const asked: { execute: string; arguments?: { id: number } }[] = [];
-  const guest = { runs: true, answers: true, stale: '', chatter: '' };
+  const guest = { runs: true, answers: true, stale: '', chatter: '', interfaces: {} };
+  const reported = [];
   let connections = 0;
   let unread = () => 0;
   let answered = 0;
@@ -33,7 +34,10 @@ async function bench() {
         const question = JSON.parse(line);
         asked.push(question);
         if (!guest.answers) continue;
-        client.write(`{"return": ${question.arguments?.id ?? '{}'}}\n${guest.chatter}`);
+        const result = question.execute === 'guest-ping' ? {} : guest.interfaces;
+        client.write(
+          `{"return": ${JSON.stringify(question.arguments?.id ?? result)}}\n${guest.chatter}`,
+        );
       }
     });
   }).listen(path);
@@ -43,6 +47,7 @@ async function bench() {
     onAnswer: () => {
       answered += 1;
     },
+    onAddresses: (addresses) => reported.push(addresses),
   });
   agent.start();
   ends.push(() => {
@@ -57,22 +62,57 @@ async function bench() {
     }
   };
   return {
-    ...{ agent, asked, guest, go },
+    ...{ agent, asked, guest, go, reported },
     answers: () => answered,
     connections: () => connections,
     unread: () => unread(),
   };
 }
 
-test('is brought in step first, then asked each five seconds', async () => {
+const card = (...addresses) => ({
+  'ip-addresses': addresses.map((one) => ({ 'ip-address': one })),
+});
+
+test('is synchronised first, then asked one question every five seconds', async () => {
   const it = await bench();
+  it.guest.interfaces = [card('192.0.2.50')];
   await until(() => it.answers() === 1);
   await it.go(20_000);
-  expect(it.asked.map(({ execute }) => execute)).toEqual([
-    'guest-sync',
-    ...Array.from({ length: 4 }, () => 'guest-ping'),
-  ]);
+  const [ping, interfaces] = ['guest-ping', 'guest-network-get-interfaces'];
+  const questions = it.asked.map(({ execute }) => execute);
+  expect(questions).toEqual(['guest-sync', interfaces, ping, interfaces, ping]);
   expect([it.answers(), it.connections()]).toEqual([5, 1]);
+});
+
+test('valid addresses are reported when they change, and cleared by a reset', async () => {
+  const it = await bench();
+  const useless = [
+    '127.0.0.1',
+    '::1',
+    'fe80::1',
+    '169.254.0.1',
+    '\u001b[2J',
+    '2001:db8::1%x',
+    7,
+    null,
+  ];
+  it.guest.interfaces = [null, 'x', {}, card(...useless), card('192.0.2.50', '2001:db8::50')];
+  await until(() => it.answers() === 1);
+  await it.go(30_000);
+  expect(it.reported).toEqual([['192.0.2.50', '2001:db8::50']]);
+  it.guest.interfaces = Array.from({ length: 200 }, (_, index) => card(`10.0.0.${index}`));
+  await it.go(20_000);
+  it.agent.forgetAddresses();
+  expect(it.reported.map(({ length }) => length)).toEqual([2, 16, 0]);
+});
+
+test('a list of interfaces that is too long costs no heartbeat, and is not asked for again', async () => {
+  const it = await bench();
+  it.guest.interfaces = Array.from({ length: 3000 }, () => card('192.0.2.50'));
+  await until(() => it.answers() === 1);
+  await it.go(20_000);
+  expect([it.answers(), it.connections(), it.reported]).toEqual([5, 1, []]);
+  expect(it.asked.filter(({ execute }) => execute === 'guest-ping')).toHaveLength(3);
 });
 
 test('what was said to an earlier connection, or is no answer, is no sign', async () => {

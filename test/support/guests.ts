@@ -113,5 +113,5 @@ export function guardPid(runDir: string): number {
 export async function expectNothingLeft(runDir: string): Promise<void> {
   await until(() => processesWith(`${runDir}/`).length === 0);
   const files = readdirSync(runDir, { recursive: true }).map(String);
-  expect(files.filter((file) => /\.(sock|json|new)$/.test(file))).toEqual([]);
+  expect(files.filter((file) => /\.(sock|json|new|iso)$/.test(file))).toEqual([]);
 }

@@ -1,0 +1,124 @@
+// The guest's virtio disks.
+//
+// - I/O waits instead of failing. While the host's NBD server is away (the daemon restarts, the lease lapsed, no
+//   majority) QEMU holds the guest's requests back for up to `reconnect-delay`. That is a year: a guest that sees an
+//   I/O error turns its file system read-only, and whether the VM goes on elsewhere is HA's decision, not a timer's.
+// - A disk at a path is opened with O_DIRECT, so that no page cache holds back a write that another host should see.
+//   Its I/O is done by threads, which stop together with the process. QEMU's own locks are off: on NFS they outlive
+//   their host, and a stopped guest keeps them, so they would prevent exactly the restart that the VM's lock allows
+//   (docs/decisions/0012-disks-on-shared-storage.md). The disk's format is given, never guessed.
+// - Linux names disks in the order in which it finds them. So an absent disk is represented by a placeholder of size
+//   zero, which keeps its name from the next disk. The last disk needs none, and gets an empty root port.
+
+import type { PathDisk } from '../../model/path-disk.ts';
+import type { GuestDisk, GuestLaunch, ServedDisk } from '../../ports/guests.ts';
+import type { PathKind } from '../path-kind.ts';
+import type { BootIndexes } from './boot-order.ts';
+import { blockdev, type Properties } from './options.ts';
+import { diskOrderOf, hardwareOf, pciDevice, placeOf, rootPort } from './pci.ts';
+
+export const diskDriver = 'virtio-blk-pci';
+export const deviceId = (disk: string): string => `virtio-${disk}`;
+/** The two nodes that can lie below the node of a placeholder. */
+export const emptyNodeName = (disk: string): string => `${disk}-empty`;
+export const lateNodeName = (disk: string): string => `${disk}-nbd`;
+
+const reconnectDelaySeconds = 365 * 24 * 60 * 60;
+
+/** The geometry that QEMU chooses for large disks. Without a given one, QEMU reads a block to guess it, and answers
+ * nobody until it has that block: a disk that is lost at that moment would take its guest along. */
+const geometry = { cyls: 16_383, heads: 16, secs: 63 };
+
+/** The node is named after the disk, not numbered: a guest may be started without one of its disks. */
+export function nbdNode({ name, socket }: ServedDisk): Readonly<Record<string, unknown>> {
+  return {
+    driver: 'nbd',
+    'node-name': name,
+    server: { type: 'unix', path: socket },
+    'reconnect-delay': reconnectDelaySeconds,
+    discard: 'unmap',
+  };
+}
+
+function pathNode({ name, path, format }: PathDisk, kind: PathKind): object {
+  const driver = kind === 'device' ? 'host_device' : 'file';
+  const both = { cache: { direct: true }, discard: 'unmap' };
+  const file = { driver, filename: path, locking: 'off', aio: 'threads', ...both };
+  return { driver: format, 'node-name': name, ...both, file };
+}
+
+/** The node of a placeholder: it passes everything on to `child`, which can be exchanged while the guest runs. */
+export function placeholderNode(disk: string, child: string): Readonly<Record<string, unknown>> {
+  return { driver: 'raw', 'node-name': disk, discard: 'unmap', file: child };
+}
+
+/**
+ * The properties of a disk's device. On an I/O error QEMU stops the guest, which is then restarted, elsewhere if
+ * possible. Read errors of a served disk are the exception: they only occur for a block that no replica has. The guest
+ * is told of those, because every later start would fail in the same way.
+ */
+export function diskProperties(
+  name: string,
+  source: 'served' | 'path',
+  physicalBlockBytes: number,
+): Properties {
+  return {
+    id: deviceId(name),
+    drive: name,
+    serial: name,
+    'write-cache': 'on',
+    discard: true,
+    'write-zeroes': true,
+    physical_block_size: physicalBlockBytes,
+    ...(source === 'path' ? {} : geometry),
+    rerror: source === 'path' ? 'stop' : 'report',
+    werror: 'stop',
+  };
+}
+
+function nodeArguments(
+  name: string,
+  disk: GuestDisk | undefined,
+  kinds: ReadonlyMap<string, PathKind>,
+): string[] {
+  if (disk === undefined) {
+    const empty = { driver: 'null-co', 'node-name': emptyNodeName(name), size: 0 };
+    return [...blockdev(empty), ...blockdev(placeholderNode(name, emptyNodeName(name)))];
+  }
+  return blockdev('path' in disk ? pathNode(disk, kinds.get(disk.path) ?? 'file') : nbdNode(disk));
+}
+
+/** The name of the disk that gets an empty root port: the last one, if it is absent. */
+function hotplugDisk(launch: GuestLaunch): string | null {
+  const last = diskOrderOf(launch).at(-1);
+  return last === undefined || launch.disks.some(({ name }) => name === last) ? null : last;
+}
+
+export function diskPortCount(launch: GuestLaunch): number {
+  const hasPort = (name: string): boolean =>
+    placeOf(launch, name).rootPort === true || name === hotplugDisk(launch);
+  return diskOrderOf(launch).filter(hasPort).length;
+}
+
+/** `kinds` tells for each disk's path whether a file or a device lies there. */
+export function diskArguments(
+  launch: GuestLaunch,
+  bootIndexes: BootIndexes,
+  kinds: ReadonlyMap<string, PathKind>,
+): string[] {
+  const { physicalBlockBytes } = hardwareOf(launch);
+  return diskOrderOf(launch).flatMap((name) => {
+    const place = placeOf(launch, name);
+    if (name === hotplugDisk(launch)) return rootPort(name, place.address);
+    const disk = launch.disks.find((one) => one.name === name);
+    const source = disk !== undefined && 'path' in disk ? 'path' : 'served';
+    const properties = {
+      ...diskProperties(name, source, physicalBlockBytes),
+      bootindex: bootIndexes.get(name),
+    };
+    return [
+      ...nodeArguments(name, disk, kinds),
+      ...pciDevice(name, place, [diskDriver, properties]),
+    ];
+  });
+}

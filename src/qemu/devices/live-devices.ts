@@ -1,0 +1,122 @@
+// The devices of a running guest that the daemon changes: late disks, the CD-ROM drive and the taps. What is wanted
+// goes into the launch record first, and is applied again whenever the monitor connects. So a daemon completes what an
+// earlier one was doing when it died.
+
+import { isError } from '../../model/errors.ts';
+import type { Clock, Timer } from '../../ports/clock.ts';
+import type { ServedDisk } from '../../ports/guests.ts';
+import type { Log } from '../../ports/log.ts';
+import { plugIn } from '../qmp/hotplug.ts';
+import type { QmpClient } from '../qmp.ts';
+import { guestFailed, type LaunchRecord } from '../run-files.ts';
+import { addImage, updateDrive } from './cdrom.ts';
+import { nicUnusable } from './nic-problems.ts';
+import { attachTap } from './taps.ts';
+
+export interface LiveDevicesOptions {
+  /** Names of the VM and of this host, for messages. */
+  readonly vm: string;
+  readonly host: string;
+  readonly clock: Clock;
+  readonly log: Log;
+  /** Throws if the guest is not running or its monitor is not connected. */
+  qmp(): QmpClient;
+  isRunning(): boolean;
+  record(): LaunchRecord | null;
+  remember(change: Partial<LaunchRecord>): Promise<void>;
+}
+
+const retryMs = 5000;
+/** RARP broadcasts with the guest's MAC addresses: one at once, and four more within a second. */
+const announcement = { initial: 50, step: 100, max: 550, rounds: 5 };
+
+export class LiveDevices {
+  readonly #options: LiveDevicesOptions;
+  #queue: Promise<unknown> = Promise.resolve();
+  #network: Promise<void> = Promise.resolve();
+  #retry: Timer | null = null;
+
+  constructor(options: LiveDevicesOptions) {
+    this.#options = options;
+  }
+
+  /** The outcome of the latest attempt to attach the taps; rejects with `path-unusable`. */
+  get network(): Promise<void> {
+    return this.#network;
+  }
+
+  /** To be called when the monitor has connected, by which time QEMU has created the taps, and after a resume. */
+  reconcile(): void {
+    const { vm, clock, log, isRunning } = this.#options;
+    this.#retry?.cancel();
+    if (!isRunning()) return;
+    // A failure to announce must not fail a start: the guest may have been paused meanwhile.
+    this.#network = this.#serially(() => this.#attachTaps());
+    const announced = this.#network.then(() => this.#announce());
+    Promise.all([announced, this.#serially(() => this.#updateDrive())]).catch((error: unknown) => {
+      if (!isRunning()) return;
+      const level = isError(error, 'unreachable') ? 'debug' : 'warn';
+      log[level]('the devices of a guest are not set up yet', { vm, error: String(error) });
+      this.#retry?.cancel();
+      this.#retry = clock.after(retryMs, () => this.reconcile());
+    });
+  }
+
+  attachDisk(disk: ServedDisk): Promise<void> {
+    return this.#serially(async () => {
+      const { record, remember } = this.#options;
+      const qmp = this.#options.qmp();
+      const before = record()?.disks ?? [];
+      await remember({ disks: [...new Set([...before, disk.name])] });
+      try {
+        if (disk.name === record()?.cdrom?.disk) await addImage(qmp, disk);
+        else await plugIn(qmp, disk, record()?.physicalBlockBytes ?? 512);
+      } catch (error) {
+        if (isError(error, 'guest-failed')) await remember({ disks: before });
+        throw error;
+      }
+      if (disk.name === record()?.cdrom?.disk) await this.#updateDrive();
+    });
+  }
+
+  /** For a guest that is paused or not connected yet, the change is recorded and applied as soon as possible. */
+  setCdromEjected(ejected: boolean): Promise<void> {
+    return this.#serially(async () => {
+      const { vm, record, remember } = this.#options;
+      const cdrom = record()?.cdrom;
+      if (cdrom === undefined && ejected) return;
+      if (cdrom === undefined) throw guestFailed(`VM ${vm} was started without a CD-ROM drive`);
+      if (cdrom.ejected !== ejected) await remember({ cdrom: { ...cdrom, ejected } });
+      await this.#updateDrive().catch((error: unknown) => {
+        if (!isError(error, 'not-running') && !isError(error, 'unreachable')) throw error;
+      });
+    });
+  }
+
+  async #updateDrive(): Promise<void> {
+    const cdrom = this.#options.record()?.cdrom;
+    if (cdrom !== undefined) await updateDrive(this.#options.qmp(), cdrom);
+  }
+
+  async #attachTaps(): Promise<void> {
+    const { vm, host, record, isRunning } = this.#options;
+    for (const tap of record()?.taps ?? []) {
+      if (!isRunning()) return;
+      await attachTap(tap).catch((error: Error) => {
+        throw nicUnusable(vm, tap.nic, host, error.message);
+      });
+    }
+  }
+
+  async #announce(): Promise<void> {
+    const { record, qmp } = this.#options;
+    if ((record()?.taps ?? []).length > 0) await qmp().execute('announce-self', announcement);
+  }
+
+  /** Each change takes several commands, which must not interleave with those of another. */
+  #serially(change: () => Promise<void>): Promise<void> {
+    const done = this.#queue.then(change);
+    this.#queue = done.catch(() => undefined);
+    return done;
+  }
+}

@@ -1,0 +1,81 @@
+// The guest's PCI bus. No address is left to QEMU: disks and network cards have theirs from the VM's definition, and all
+// other devices have fixed ones. docs/internals/guest-hardware.md shows the whole layout.
+
+import { type Hardware, legacyHardware, type PciPlace, withNics } from '../../model/hardware.ts';
+import type { GuestLaunch } from '../../ports/guests.ts';
+import { guestFailed } from '../run-files.ts';
+import { device, type Properties } from './options.ts';
+
+/** The first three are where QEMU put these devices for VMs without recorded hardware. */
+export const fixedAddresses = {
+  virtioSerial: '01.0',
+  rng: '02.0',
+  pvpanic: '03.0',
+  seedController: '1c.0',
+  usb: '1d.0',
+  display: '1e.0',
+} as const;
+
+const spareAddresses = ['17.0', '17.1'];
+/** The bus of the first network card. Guests name a card after its bus, so that must not depend on the disks. */
+const firstNicBus = 0x20;
+
+/** Names of the VM's disks in the order in which the guest finds them, absent ones included, the CD-ROM not. */
+export function diskOrderOf(launch: GuestLaunch): readonly string[] {
+  const names = launch.diskOrder ?? [
+    ...launch.disks.map(({ name }) => name),
+    ...launch.absentDisks,
+  ];
+  return names.filter((name) => name !== launch.cdrom?.disk);
+}
+
+export function hardwareOf(launch: GuestLaunch): Hardware {
+  const nics = (launch.nics ?? []).map(({ name }) => name);
+  return launch.hardware ?? withNics(legacyHardware('q35', diskOrderOf(launch)), nics);
+}
+
+export function placeOf(launch: GuestLaunch, name: string): PciPlace {
+  const place = hardwareOf(launch).pci[name];
+  if (place !== undefined) return place;
+  throw guestFailed(`VM ${launch.name}: its definition has no PCI address for ${name}`);
+}
+
+/** Id of the root port of a device. Nothing can be hot-plugged into q35's own bus. */
+export const slotId = (name: string): string => `slot-${name}`;
+
+/** A root port. It gets no I/O window unless `properties` asks for one: all ports together have room for only ten. */
+export function rootPort(name: string, address: string, properties: Properties = {}): string[] {
+  const [slot = 0, fn = 0] = address.split('.').map((part) => Number.parseInt(part, 16));
+  return device('pcie-root-port', {
+    id: slotId(name),
+    addr: address,
+    multifunction: fn === 0 ? true : undefined,
+    chassis: 1,
+    slot: slot * 8 + fn,
+    'io-reserve': 0,
+    ...properties,
+  });
+}
+
+/** A device at its place, preceded by its root port if it has one. */
+export function pciDevice(
+  name: string,
+  place: PciPlace,
+  [driver, properties]: readonly [string, Properties],
+  portProperties: Properties = {},
+): string[] {
+  if (place.rootPort !== true) return device(driver, { ...properties, addr: place.address });
+  return [
+    ...rootPort(name, place.address, portProperties),
+    ...device(driver, { ...properties, bus: slotId(name) }),
+  ];
+}
+
+/** Empty root ports for hot-plug. The last one reserves all bus numbers up to that of the first network card. */
+export function sparePorts(diskPorts: number): string[] {
+  const unusedBuses = firstNicBus - 1 - diskPorts - spareAddresses.length;
+  return spareAddresses.flatMap((address, index) => {
+    const isLast = index === spareAddresses.length - 1;
+    return rootPort(`spare${index}`, address, isLast ? { 'bus-reserve': unusedBuses } : {});
+  });
+}

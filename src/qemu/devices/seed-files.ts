@@ -1,0 +1,63 @@
+// The files of a cloud-init NoCloud seed: a pure function of the VM's definition. Holdfast's own settings go into the
+// meta-data and the vendor data, so they apply whatever the user data is.
+
+import { isIPv6 } from 'node:net';
+import { stringify } from 'yaml';
+import type { CloudInit, IpConfig } from '../../model/cloud-init.ts';
+import type { Nic } from '../../model/nic.ts';
+import type { GuestLaunch } from '../../ports/guests.ts';
+
+export type SeedSource = Pick<GuestLaunch, 'vm' | 'name' | 'nics'>;
+
+/** cloud-init reads YAML 1.1, in which a bare MAC address may be a number and a bare `no` is false. So every string
+ * is quoted, and what its parser refuses or takes for a line break is escaped. */
+function yaml(value: object): string {
+  const text = stringify(value, {
+    defaultStringType: 'QUOTE_DOUBLE',
+    defaultKeyType: 'PLAIN',
+    doubleQuotedAsJSON: true,
+    lineWidth: 0,
+  });
+  const unicodeEscape = (character: string): string =>
+    `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`;
+  return text.replace(/[\u007f-\u009f\u2028\u2029\ufffe\uffff]/g, unicodeEscape);
+}
+
+function subnet(config: IpConfig): object {
+  if (config === 'dhcp') return { type: 'dhcp4' };
+  const { address, gateway, dns = [] } = config;
+  return {
+    type: isIPv6(address.split('/')[0] ?? '') ? 'static6' : 'static',
+    address,
+    ...(gateway === undefined ? {} : { gateway }),
+    ...(dns.length === 0 ? {} : { dns_nameservers: dns }),
+  };
+}
+
+/** Version 1 of the format, which all of cloud-init's renderers and Cloudbase-Init understand. */
+function networkConfig(nics: readonly Nic[], { ip = {} }: CloudInit): object {
+  const config = nics.flatMap(({ name, mac, mtu }, index) => {
+    const wanted = ip[name] ?? (index === 0 ? 'dhcp' : undefined);
+    if (wanted === undefined) return [];
+    const card = { type: 'physical', name: `eth${index}`, mac_address: mac };
+    return [{ ...card, ...(mtu === undefined ? {} : { mtu }), subnets: [subnet(wanted)] }];
+  });
+  return { version: 1, config };
+}
+
+/** The contents by file name. */
+export function seedFiles(
+  { vm, name, nics = [] }: SeedSource,
+  cloudInit: CloudInit,
+): Record<string, string> {
+  const { sshKeys = [], userData } = cloudInit;
+  const keys = sshKeys.length === 0 ? {} : { 'public-keys': sshKeys };
+  // By default cloud-init configures the network only at an instance's first boot.
+  const vendorData = { updates: { network: { when: ['boot-new-instance', 'boot'] } } };
+  return {
+    'meta-data': yaml({ 'instance-id': `holdfast-${vm}`, 'local-hostname': name, ...keys }),
+    'network-config': yaml(networkConfig(nics, cloudInit)),
+    'user-data': userData ?? '#cloud-config\n{}\n',
+    'vendor-data': `#cloud-config\n${yaml(vendorData)}`,
+  };
+}

@@ -1,0 +1,68 @@
+// The tap devices of bridged network cards. QEMU creates each tap, down and not persistent, so the kernel removes it
+// with QEMU's process, however that ends. The daemon then makes it a port of the bridge. Setting it up is the last
+// step: no frame passes before the VLAN is set, and a tap that is up needs no more work.
+
+import { createHash } from 'node:crypto';
+import { isBridged } from '../../model/nic.ts';
+import type { GuestLaunch } from '../../ports/guests.ts';
+import type { RunFiles, Tap } from '../run-files.ts';
+import { runTool } from '../tool.ts';
+import { type Bridge, findLink, listBridges } from './links.ts';
+
+/** The names depend on the guest's run directory, because several daemons may share one network namespace. */
+export function tapsOf({ nics = [] }: GuestLaunch, files: RunFiles): Tap[] {
+  const hash = createHash('sha256').update(files.dir).digest('hex').slice(0, 10);
+  return nics.flatMap((nic, index) => {
+    if (!isBridged(nic)) return [];
+    const { bridge, vlan, mtu } = nic;
+    const optional = {
+      ...(vlan === undefined ? {} : { vlan }),
+      ...(mtu === undefined ? {} : { mtu }),
+    };
+    return [{ nic: nic.name, name: `hf${hash}n${index}`, bridge, ...optional }];
+  });
+}
+
+/** Returns the tap's bridge; throws if the tap cannot be a port of it. */
+export function bridgeFor({ bridge: name, vlan, mtu }: Tap, bridges: readonly Bridge[]): Bridge {
+  const bridge = bridges.find((one) => one.name === name);
+  if (bridge === undefined) throw new Error(`there is no bridge ${name}`);
+  if (vlan !== undefined && !bridge.filtersVlans) {
+    const fix = `ip link set ${name} type bridge vlan_filtering 1`;
+    throw new Error(`VLAN ${vlan} needs VLAN filtering on bridge ${name} (${fix})`);
+  }
+  if (mtu !== undefined && mtu > bridge.mtu) {
+    throw new Error(`its MTU is ${mtu}, but that of bridge ${name} is only ${bridge.mtu}`);
+  }
+  return bridge;
+}
+
+/** A bridge without an address of its own takes the lowest of its ports, which would cut the host's connections. */
+function highAddress({ name }: Tap): string {
+  const bytes = createHash('sha256').update(name).digest('hex').slice(0, 8);
+  return `feff${bytes}`.replace(/(..)(?!$)/g, '$1:');
+}
+
+async function setVlan(port: string, vlan: number, { defaultVlan }: Bridge): Promise<void> {
+  const change = (verb: string, id: number, ...flags: string[]): Promise<string> =>
+    runTool('bridge', ['vlan', verb, 'dev', port, 'vid', String(id), ...flags]);
+  if (defaultVlan !== 0) await change('del', defaultVlan);
+  await change('add', vlan, 'pvid', 'untagged');
+}
+
+/** Makes the tap a port of its bridge, unless it is one already. If this rejects, the tap passes no traffic. */
+export async function attachTap(tap: Tap): Promise<void> {
+  const [link, bridges] = await Promise.all([findLink(tap.name), listBridges()]);
+  if (link.isUp && link.master === tap.bridge) return;
+  const set = (...args: string[]): Promise<string> =>
+    runTool('ip', ['link', 'set', 'dev', tap.name, ...args]);
+  // Leaving the bridge resets the VLANs of an interrupted attempt.
+  if (link.isUp || link.master !== null) await set('down', 'nomaster');
+  const bridge = bridgeFor(tap, bridges);
+  // The host needs no link-local address towards the guest. This fails on a host without IPv6.
+  await set('addrgenmode', 'none').catch(() => undefined);
+  // The tap gets the bridge's MTU: a lower one would lower that of the bridge.
+  await set('address', highAddress(tap), 'mtu', String(bridge.mtu), 'master', bridge.name);
+  if (tap.vlan !== undefined) await setVlan(tap.name, tap.vlan, bridge);
+  await set('up');
+}

@@ -1,0 +1,28 @@
+// The program that runs a guest, as the driver sees it. Like QEMU, it speaks QMP and has a heartbeat port.
+
+import type { HostCapabilities } from '../model/capabilities.ts';
+import type { GuestLaunch } from '../ports/guests.ts';
+import type { BootImage } from './command-line.ts';
+import type { PathKind } from './path-kind.ts';
+import type { RunFiles } from './run-files.ts';
+
+export interface GuestMachine {
+  /** Name of the accelerator, shown to users. */
+  readonly accelerator: string;
+  readonly program: string;
+  /** Whether the machine has a port for the QEMU guest agent. */
+  readonly hasAgentPort: boolean;
+  /** Absent: the machine offers no bridges, machine types or CPU models. */
+  capabilities?(): HostCapabilities;
+  /** Checks that the host has what the guest needs, and writes the files that the command line names. No earlier guest
+   * of the VM is left on this host by then. */
+  prepare?(launch: GuestLaunch, files: RunFiles): Promise<void>;
+  /** Returns the program's arguments, which must include `qmpChardev`. `image` is null to boot from a device; `kinds`
+   * tells for each disk's path whether a file or a device lies there. */
+  commandLine(
+    launch: GuestLaunch,
+    files: RunFiles,
+    image: BootImage | null,
+    kinds: ReadonlyMap<string, PathKind>,
+  ): string[];
+}

@@ -1,0 +1,96 @@
+// The machine types and CPU models that this host's QEMU can run with an accelerator. QEMU is asked once; the answer is
+// cached in the run directory until the host reboots or QEMU is replaced.
+
+import { spawn } from 'node:child_process';
+import { readFile, stat, writeFile } from 'node:fs/promises';
+import { resolve } from 'node:path';
+import { createInterface } from 'node:readline';
+import { bootId } from '../platform/boot-id.ts';
+import { type Accelerator, runnableCpuModels } from './devices/cpu.ts';
+import { type QmpObject, textOf } from './qmp.ts';
+
+export interface QemuFeatures {
+  /** Newest first. */
+  readonly machineTypes: readonly string[];
+  readonly cpuModels: readonly string[];
+}
+
+/** Older q35 machines hot-plug in another way. */
+const oldestMachine = 'pc-q35-6.1';
+const timeoutSeconds = 20;
+const commands = [
+  { execute: 'qmp_capabilities' },
+  { execute: 'query-machines' },
+  { execute: 'query-cpu-model-expansion', arguments: { type: 'static', model: { name: 'max' } } },
+];
+
+/** Runs a QEMU without a machine, and returns the result of each command. */
+async function query(qemu: string, accelerator: Accelerator): Promise<unknown[]> {
+  const machine = ['-M', 'none', '-accel', accelerator, '-nodefaults', '-no-user-config'];
+  // `timeout` also ends a QEMU whose daemon has died.
+  const limited = ['--foreground', '--signal=KILL', String(timeoutSeconds), qemu];
+  const child = spawn('timeout', [...limited, ...machine, '-display', 'none', '-qmp', 'stdio']);
+  let complaint = '';
+  child.on('error', (error) => (complaint = error.message));
+  const closed = new Promise((done) => child.once('close', done));
+  child.stderr.on('data', (bytes: Buffer) => (complaint = bytes.toString('utf8').trim()));
+  child.stdin.on('error', () => {});
+  child.stdin.write(commands.map((command) => `${JSON.stringify(command)}\n`).join(''));
+  const results: unknown[] = [];
+  try {
+    for await (const line of createInterface({ input: child.stdout })) {
+      const message = JSON.parse(line) as QmpObject;
+      if ('error' in message) throw new Error(`QEMU refused a query: ${line}`);
+      if ('return' in message) results.push(message['return']);
+      if (results.length === commands.length) return results;
+    }
+  } finally {
+    child.kill();
+  }
+  await closed;
+  throw new Error(complaint || 'QEMU did not answer');
+}
+
+const byVersion = (a: string, b: string): number => a.localeCompare(b, 'en', { numeric: true });
+
+async function askQemu(qemu: string, accelerator: Accelerator): Promise<QemuFeatures> {
+  const [, machines, expansion] = await query(qemu, accelerator);
+  const machineTypes = (machines as readonly QmpObject[])
+    .map(({ name }) => textOf(name, ''))
+    .filter((name) => /^pc-q35-\d+\.\d+$/.test(name) && byVersion(name, oldestMachine) >= 0)
+    .sort((a, b) => byVersion(b, a));
+  const { props } = (expansion as { model: { props: QmpObject } }).model;
+  return { machineTypes, cpuModels: runnableCpuModels(props) };
+}
+
+/** Changes when the program is replaced. */
+async function identityOf(program: string): Promise<string> {
+  for (const folder of (process.env['PATH'] ?? '').split(':')) {
+    const path = program.includes('/') ? program : resolve(folder, program);
+    const found = await stat(path).catch(() => null);
+    if (found !== null) return `${path} ${found.ino} ${found.ctimeMs}`;
+  }
+  return program;
+}
+
+interface Cached extends QemuFeatures {
+  readonly key: string;
+}
+
+export async function qemuFeatures(
+  qemu: string,
+  accelerator: Accelerator,
+  cacheFile: string,
+): Promise<QemuFeatures> {
+  const key = `${bootId()} ${accelerator} ${await identityOf(qemu)}`;
+  const cached = await readFile(cacheFile, 'utf8')
+    .then((text) => JSON.parse(text) as Cached | null)
+    .catch(() => null);
+  if (cached?.key === key)
+    return { machineTypes: cached.machineTypes, cpuModels: cached.cpuModels };
+  const features = await askQemu(qemu, accelerator);
+  // On a full device the answer is not cached, and the next daemon asks again.
+  const text = `${JSON.stringify({ key, ...features })}\n`;
+  await writeFile(cacheFile, text, { mode: 0o600 }).catch(() => undefined);
+  return features;
+}

@@ -1,0 +1,160 @@
+// QEMU as the program that runs guests: its accelerator, what it can offer on this host, and what a start needs besides
+// the command line.
+
+import { join, resolve } from 'node:path';
+import type { HostCapabilities } from '../model/capabilities.ts';
+import { HoldfastError } from '../model/errors.ts';
+import type { Clock } from '../ports/clock.ts';
+import type { GuestLaunch } from '../ports/guests.ts';
+import type { Log } from '../ports/log.ts';
+import { failureKeptMs, probeAccelerator } from './accelerator.ts';
+import { type BootImage, commandLine } from './command-line.ts';
+import { BridgeWatch } from './devices/bridge-watch.ts';
+import type { Accelerator } from './devices/cpu.ts';
+import { checkNics } from './devices/nic-problems.ts';
+import { writeSeed } from './devices/seed.ts';
+import { seedFiles } from './devices/seed-files.ts';
+import type { GuestMachine } from './guest-machine.ts';
+import type { PathKind } from './path-kind.ts';
+import { vmsWithProcesses } from './processes.ts';
+import { type QemuFeatures, qemuFeatures } from './qemu-features.ts';
+import { endsInTime, type RunFiles } from './run-files.ts';
+
+export interface QemuMachineOptions {
+  readonly host: string;
+  readonly runDir: string;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly bootImages: Readonly<Record<string, BootImage>>;
+  /** Default: KVM if a test guest boots in it, else TCG. */
+  readonly accelerator?: Accelerator;
+  readonly qemuPath?: string;
+}
+
+/** How long running guests wait for QEMU's features. If they are not cached, they may arrive after the start. */
+const featuresAtRestartMs = 200;
+/** QEMU may be installed or upgraded while the daemon runs. */
+const featuresRefreshMs = 60_000;
+
+export class QemuMachine implements GuestMachine {
+  readonly program: string;
+  readonly hasAgentPort = true;
+  readonly #options: QemuMachineOptions;
+  readonly #bridges: BridgeWatch;
+  #accelerator: Accelerator;
+  #fallbackReason: string | null = null;
+  #features: QemuFeatures = { machineTypes: [], cpuModels: [] };
+  #featuresProblem: string | null = null;
+
+  private constructor(options: QemuMachineOptions, bridges: BridgeWatch) {
+    this.#options = options;
+    this.#bridges = bridges;
+    this.program = options.qemuPath ?? 'qemu-system-x86_64';
+    this.#accelerator = options.accelerator ?? 'tcg';
+  }
+
+  /** The run directory must exist. */
+  static async open(options: QemuMachineOptions): Promise<QemuMachine> {
+    const { runDir, clock, log } = options;
+    const bridges = await BridgeWatch.shared();
+    if (bridges.problem !== null) log.warn(`this host offers no bridges: ${bridges.problem}`);
+    const machine = new QemuMachine(options, bridges);
+    const guestsRun = async (): Promise<boolean> =>
+      (await vmsWithProcesses(resolve(runDir))).size > 0;
+    if (options.accelerator === undefined) await machine.#chooseAccelerator(guestsRun);
+    const known = machine.#watchFeatures();
+    if (!(await endsInTime(known, clock, featuresAtRestartMs)) && !(await guestsRun())) await known;
+    return machine;
+  }
+
+  get accelerator(): Accelerator {
+    return this.#accelerator;
+  }
+
+  capabilities(): HostCapabilities {
+    const { bridges } = this.#bridges;
+    return {
+      accelerator: this.#accelerator,
+      ...(this.#fallbackReason === null ? {} : { fallbackReason: this.#fallbackReason }),
+      bridges: bridges.map(({ name }) => name).sort(),
+      vlanBridges: bridges.flatMap(({ name, filtersVlans }) => (filtersVlans ? [name] : [])).sort(),
+      ...this.#features,
+    };
+  }
+
+  async prepare(launch: GuestLaunch, files: RunFiles): Promise<void> {
+    const { host } = this.#options;
+    this.#checkHardware(launch);
+    await checkNics(launch, files, host);
+    if (launch.cloudInit === undefined) return;
+    await writeSeed(files, seedFiles(launch, launch.cloudInit)).catch((error: Error) => {
+      const text = `VM ${launch.name}: its cloud-init seed cannot be made on ${host}`;
+      throw new HoldfastError('path-unusable', `${text}: ${error.message}`, { cause: error });
+    });
+  }
+
+  commandLine(
+    launch: GuestLaunch,
+    files: RunFiles,
+    image: BootImage | null,
+    kinds: ReadonlyMap<string, PathKind>,
+  ): string[] {
+    return commandLine(launch, files, this.#accelerator, image, kinds);
+  }
+
+  /** While the features are unknown, QEMU itself decides. */
+  #checkHardware({ name, hardware }: GuestLaunch): void {
+    const { machineTypes, cpuModels } = this.#features;
+    if (hardware === undefined || machineTypes.length === 0) return;
+    const check = (what: string, wanted: string, offered: readonly string[]): void => {
+      if (offered.includes(wanted)) return;
+      const text = `VM ${name} needs ${what} ${wanted}; ${this.#options.host} has ${offered.join(', ')}`;
+      throw new HoldfastError('path-unusable', text);
+    };
+    check('machine type', hardware.machineType, machineTypes);
+    check('CPU model', hardware.cpuModel, cpuModels);
+  }
+
+  async #chooseAccelerator(guestsRun?: () => Promise<boolean>): Promise<void> {
+    const { runDir, clock, log, bootImages } = this.#options;
+    const { accelerator, reason } = await probeAccelerator({
+      qemu: this.program,
+      kernel: Object.values(bootImages)[0]?.kernel ?? null,
+      clock,
+      log,
+      file: join(runDir, 'accelerator.json'),
+      ...(guestsRun === undefined ? {} : { guestsRun }),
+    });
+    this.#accelerator = accelerator;
+    this.#fallbackReason = accelerator === 'tcg' ? reason : null;
+    log.info(`guests run with ${accelerator}: ${reason}`, { accelerator });
+    if (accelerator === 'kvm') return;
+    // KVM may have failed by chance, such as on a machine that was busy just then.
+    clock.after(failureKeptMs, () => {
+      this.#chooseAccelerator()
+        .then(() => this.#readFeatures())
+        .catch((error: unknown) => log.warn(`KVM is not tried again: ${String(error)}`));
+    });
+  }
+
+  /** Resolves after the first attempt to read them. */
+  async #watchFeatures(): Promise<void> {
+    await this.#readFeatures();
+    setTimeout(() => void this.#watchFeatures(), featuresRefreshMs).unref();
+  }
+
+  async #readFeatures(): Promise<void> {
+    const { runDir, log } = this.#options;
+    try {
+      const cacheFile = join(runDir, '.qemu-features');
+      this.#features = await qemuFeatures(this.program, this.#accelerator, cacheFile);
+      this.#featuresProblem = null;
+    } catch (error) {
+      const { message } = error as Error;
+      if (message !== this.#featuresProblem) {
+        log.warn(`QEMU's machine types and CPU models are unknown: ${message}`);
+      }
+      this.#featuresProblem = message;
+    }
+  }
+}

@@ -1,0 +1,52 @@
+// Gives a running guest a disk that it was started without. The disk either replaces the empty node below its
+// placeholder, or is hot-plugged into its root port. Each step can be repeated, so a caller that does not know how an
+// earlier attempt ended can simply try again.
+
+import type { ServedDisk } from '../../ports/guests.ts';
+import {
+  deviceId,
+  diskDriver,
+  diskProperties,
+  emptyNodeName,
+  lateNodeName,
+  nbdNode,
+  placeholderNode,
+} from '../devices/disks.ts';
+import { slotId } from '../devices/pci.ts';
+import type { QmpClient } from '../qmp.ts';
+import { blockNodes, deviceIds } from './queries.ts';
+
+/** Rejects with `guest-failed` if QEMU refuses the disk; then nothing of it is left in QEMU. */
+export async function plugIn(
+  qmp: QmpClient,
+  disk: ServedDisk,
+  physicalBlockBytes: number,
+): Promise<void> {
+  const { name } = disk;
+  const nodes = await blockNodes(qmp);
+  const hasPlaceholder = nodes.has(emptyNodeName(name));
+  const node = hasPlaceholder ? lateNodeName(name) : name;
+  if (!nodes.has(node)) await qmp.execute('blockdev-add', nbdNode({ ...disk, name: node }));
+  try {
+    if (hasPlaceholder) await fillPlaceholder(qmp, name);
+    else await addDevice(qmp, name, physicalBlockBytes);
+  } catch (error) {
+    await qmp.execute('blockdev-del', { 'node-name': node }).catch(() => undefined);
+    throw error;
+  }
+}
+
+/** The device stays, so the guest needs no hot-plug support and sees only that the disk has grown. */
+async function fillPlaceholder(qmp: QmpClient, name: string): Promise<void> {
+  await qmp.execute('blockdev-reopen', { options: [placeholderNode(name, lateNodeName(name))] });
+  // This changes no size, but makes QEMU notify the guest.
+  const size = (await blockNodes(qmp)).get(lateNodeName(name));
+  await qmp.execute('block_resize', { 'node-name': name, size });
+  await qmp.execute('blockdev-del', { 'node-name': emptyNodeName(name) });
+}
+
+async function addDevice(qmp: QmpClient, name: string, physicalBlockBytes: number): Promise<void> {
+  if ((await deviceIds(qmp)).includes(deviceId(name))) return;
+  const properties = diskProperties(name, 'served', physicalBlockBytes);
+  await qmp.execute('device_add', { driver: diskDriver, ...properties, bus: slotId(name) });
+}

@@ -1,0 +1,32 @@
+// Runs one of the host's short-lived programs, such as `ip`, without a shell.
+
+import { execFile } from 'node:child_process';
+
+export interface ToolOptions {
+  readonly cwd?: string;
+  readonly env?: Readonly<Record<string, string>>;
+}
+
+const timeoutMs = 10_000;
+const maxOutputBytes = 64 * 1024 * 1024;
+/** Debian leaves these out of the PATH of users other than root. */
+const systemPath = '/usr/sbin:/sbin';
+
+/** Resolves with the program's output; rejects with an error that names the program and its complaint. */
+export function runTool(
+  program: string,
+  args: readonly string[],
+  { cwd, env }: ToolOptions = {},
+): Promise<string> {
+  const PATH = `${process.env['PATH'] ?? '/usr/bin:/bin'}:${systemPath}`;
+  const options = { cwd, env: { PATH, LC_ALL: 'C', ...env }, maxBuffer: maxOutputBytes };
+  return new Promise((resolve, reject) => {
+    const limit = { timeout: timeoutMs, killSignal: 'SIGKILL' } as const;
+    execFile(program, args, { ...options, ...limit }, (error, stdout, stderr) => {
+      if (error === null) return resolve(stdout);
+      const complaint = stderr.trim().replaceAll('\n', '; ') || error.message;
+      const why = error.code === 'ENOENT' ? 'it is not installed' : complaint;
+      reject(new Error(`${program} failed: ${why}`, { cause: error }));
+    });
+  });
+}
