@@ -170,6 +170,9 @@ function readRequest(request: JsonValue) {
     throw new HoldfastError('bad-request', 'The signing request is missing');
   const [member] = readMembers([{ ...described, issuer: false }]);
   if (member === undefined) throw new HoldfastError('bad-request', 'The host is not described');
+  if (member.kind !== 'full' && member.kind !== 'witness') {
+    throw new HoldfastError('bad-request', `"${member.kind}" is not a kind of host`);
+  }
   return { member, csr, supportedLevel: isLevel(supportedLevel) ? supportedLevel : 0 };
 }
 

@@ -6,13 +6,14 @@ import { mkdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { createHost, type Host } from '../host/create-host.ts';
+import type { Member as HostMember } from '../host/members.ts';
 import { HoldfastError } from '../model/errors.ts';
 import { createClock } from '../platform/clock.ts';
 import { openDeviceFolder, openLocalDisk } from '../platform/disk.ts';
 import { smallFile } from '../platform/durable-file.ts';
 import { readIdentity, type TlsCredentials } from '../platform/identity.ts';
 import { createLog, leaveProcess } from '../platform/log.ts';
-import { openMembers, readMembers } from '../platform/members.ts';
+import { type Member, openMembers, readMembers } from '../platform/members.ts';
 import { createRandom } from '../platform/random.ts';
 import { createStreams } from '../platform/streams.ts';
 import { createTlsTransport } from '../platform/tls-transport.ts';
@@ -152,8 +153,12 @@ async function runOnce(configFile: string): Promise<'stopped' | 'again'> {
       name: config.name,
       kind: config.kind,
       members: {
-        list: () => members.list(),
-        removed: () => members.all().filter((member) => member.removed === true),
+        list: () => members.list().map(asHost),
+        removed: () =>
+          members
+            .all()
+            .filter((member) => member.removed === true)
+            .map(asHost),
         all: () => [...members.all()],
         isRemoved: (host) => members.get(host)?.removed === true,
         isLastIssuer: (host) =>
@@ -208,6 +213,12 @@ async function assertOwnData({ dataDir, name }: HostConfig): Promise<void> {
       : `there is no ${members}. Is its disk mounted? If it is lost, begin with an empty folder and a copy of that file from another host`;
   const text = `${dataDir} is not the data folder of ${name}: ${why}`;
   throw new HoldfastError('conflict', text);
+}
+
+/** A host of a kind that only newer builds know counts as a witness: it is given neither guests nor data. */
+function asHost(member: Member): HostMember {
+  const isKnown = member.kind === 'full' || member.kind === 'witness';
+  return isKnown ? (member as HostMember) : { ...member, kind: 'witness' };
 }
 
 function deviceOf({ path, class: deviceClass, capacityBytes, id }: DeviceConfig): DevicePort {

@@ -163,3 +163,26 @@ describe('policies', () => {
     expect(await agreed()).toEqual(['gold 2 false']);
   });
 });
+
+it('a policy of a newer release is kept and passed on, and is refused for new disks', async () => {
+  const [first, second] = hosts as [Host, Host];
+  const entries = [
+    ['', 2, 'h1', 'coded'],
+    ['coded', 1, 'h1', { erasure: [4, 2] }],
+  ];
+  first.kill();
+  first.content = JSON.stringify({ policies: entries, schema: 2 });
+  first.start();
+  await clock.run(10_000);
+  await clock.wait(first.policies.create('gold', { failuresToTolerate: 1, stripes: 2 }));
+  await clock.run(10_000);
+  expect(await agreed()).toEqual(['gold 1 false']);
+  for (const { content } of hosts) {
+    expect(JSON.parse(content ?? '').policies).toEqual(expect.arrayContaining(entries));
+  }
+  expect(JSON.parse(first.content ?? '').schema).toBe(2);
+  for (const name of ['coded', 'default']) {
+    const refusal = { code: 'upgrade-required' };
+    await expect(second.policies.resolve('policy', name)).rejects.toMatchObject(refusal);
+  }
+});

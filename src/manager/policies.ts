@@ -24,6 +24,7 @@ import {
   chosenDefault,
   digestOf,
   entriesOf,
+  isUnsupported,
   merged,
   type PolicyBook,
   policiesOf,
@@ -48,6 +49,8 @@ export function createPolicies(options: {
   const { peers, file, clock, log } = options;
   const self = peers[0]?.self ?? '';
   let book: PolicyBook = new Map();
+  /** Fields of the file that a newer build has added. */
+  let otherFields: Readonly<Record<string, JsonValue>> = {};
   /** What others told counts before it is saved. */
   let isSaved = true;
   let timer: Timer | null = null;
@@ -71,7 +74,9 @@ export function createPolicies(options: {
 
   function parse(text: string): PolicyBook {
     try {
-      return readBook((JSON.parse(text) as { policies: JsonValue }).policies);
+      const { policies = null, ...rest } = JSON.parse(text) as Record<string, JsonValue>;
+      otherFields = rest;
+      return readBook(policies);
     } catch (error) {
       // The other hosts have the same policies, and tell them.
       log.error(`the policies of ${self} can not be read and are asked for anew: ${String(error)}`);
@@ -93,7 +98,8 @@ export function createPolicies(options: {
         isSaved = false;
         become(wanted);
       }
-      await file.write(`${JSON.stringify({ policies: entriesOf(wanted) }, null, 1)}\n`);
+      const content = { policies: entriesOf(wanted), ...otherFields };
+      await file.write(`${JSON.stringify(content, null, 1)}\n`);
       isSaved = true;
       become(wanted);
       for (const peer of peers) peer.sendAll(others(peer), 'cluster.policies', entriesOf(book));
@@ -158,7 +164,17 @@ export function createPolicies(options: {
 
   function defaultName(): string {
     const chosen = chosenDefault(book);
-    return chosen !== null && contentOf(chosen) !== null ? chosen : fallback;
+    if (chosen === null) return fallback;
+    return contentOf(chosen) !== null || isUnsupported(book, chosen) ? chosen : fallback;
+  }
+
+  function assertSupported(name: string): void {
+    if (Object.hasOwn(builtInPolicies, name) || !isUnsupported(book, name)) return;
+    throw new HoldfastError(
+      'upgrade-required',
+      `Storage policy "${name}" was created by a newer release than the one on ${self}`,
+      { todo: 'Upgrade this host, or use one that runs a newer release.' },
+    );
   }
 
   function contentOf(name: string): StoragePolicy | null {
@@ -176,6 +192,7 @@ export function createPolicies(options: {
   }
 
   function info(name: string): PolicyInfo {
+    assertSupported(name);
     const policy = contentOf(name);
     if (policy === null) {
       throw new HoldfastError(
@@ -216,7 +233,7 @@ export function createPolicies(options: {
       assertOwn(name);
       assertSound(policy);
       await change((current) => {
-        if (policyNamed(current, name) !== null) {
+        if (policyNamed(current, name) !== null || isUnsupported(current, name)) {
           throw new HoldfastError('name-in-use', `There is a storage policy "${name}" already`);
         }
         return withPolicy(current, name, policy, self);
@@ -246,7 +263,9 @@ export function createPolicies(options: {
     async resolve(key, policy = defaultPolicyName) {
       if (typeof policy !== 'string') return policy;
       await loaded();
-      const found = contentOf(policy === defaultPolicyName ? defaultName() : policy);
+      const name = policy === defaultPolicyName ? defaultName() : policy;
+      assertSupported(name);
+      const found = contentOf(name);
       if (found !== null) return found;
       throw new HoldfastError(
         'bad-request',

@@ -63,15 +63,28 @@ describe('books of policies', () => {
     expect(chosenDefault(withDefault(again, 'gold', 'h1'))).toBe('gold');
   });
 
-  it.each([
-    [null],
-    [[['gold', 0, 'h1', null]]],
-    [[['gold', 1, 'h1', [4, 1, false]]]],
-    [[['gold', 1, 'h1', [1, 13, false]]]],
-    [[['gold', 1, 'h1', 'silver']]],
-    [[['', 1, 'h1', [1, 1, false]]]],
-  ])('refuses %j', (entries) => {
+  it.each([[null], [[['gold', 0, 'h1', null]]], [[['gold', 1, 'h1']]]])('refuses %j', (entries) => {
     expect(() => readBook(entries)).toThrow(/polic/);
+  });
+
+  it.each([
+    [['gold', 1, 'h1', [4, 1, false]]],
+    [['gold', 1, 'h1', [1, 13, false]]],
+    [['gold', 1, 'h1', [1, 1, false, 'tape']]],
+    [['gold', 1, 'h1', { erasure: [4, 2] }]],
+    [['gold', 1, 'h1', 'silver']],
+    [['', 1, 'h1', [1, 1, false]]],
+  ])('keeps %j, and does not apply it', (entry) => {
+    const book = withPolicy(readBook([entry]), 'other', null, 'h2');
+    expect(entriesOf(book)).toContainEqual(entry);
+    expect([policyNamed(book, 'gold'), chosenDefault(book)]).toEqual([null, null]);
+  });
+
+  it('keeps further fields of a policy that it can apply', () => {
+    const entry = ['gold', 1, 'h1', [1, 2, false, null, 'note'], { by: 'ada' }];
+    const book = merged(empty, readBook([entry]));
+    expect(policyNamed(book, 'gold')).toEqual({ failuresToTolerate: 1, stripes: 2 });
+    expect(entriesOf(book)).toEqual([entry]);
   });
 
   it('that grew beyond the bound when two parts of a cluster met can still be changed', () => {

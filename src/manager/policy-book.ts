@@ -1,7 +1,8 @@
 // The named policies of a cluster as one host knows them: a map whose entries are merged one by one, so that hosts
 // which tell each other end with the same map, in whatever order they hear the entries. Each entry has a version: a
 // counter above all that its writer had seen, and then the writer's name. The higher version wins. A removed policy
-// leaves an entry without a value, or an old message would bring it back.
+// leaves an entry without a value, or an old message would bring it back. Entries are stored and passed on as they
+// were received, so that nothing that a newer build has added is lost.
 
 import { crc32 } from '../model/crc32.ts';
 import { isDeviceClass } from '../model/device.ts';
@@ -10,14 +11,19 @@ import type { JsonValue } from '../model/json.ts';
 import { limits } from '../model/limits.ts';
 import type { StoragePolicy } from '../model/policy.ts';
 
+/** Stands for a value that only newer builds understand. */
+const unsupported = Symbol('unsupported');
+
 /** The policy of an entry's name; under the empty name the name of the default policy. Null: it was removed. */
-type Value = StoragePolicy | string | null;
+type Value = StoragePolicy | string | null | typeof unsupported;
 
 interface Entry {
   readonly name: string;
   readonly value: Value;
   readonly counter: number;
   readonly host: string;
+  /** The entry as it came from a file or another host; absent if it was written here. */
+  readonly received?: JsonValue;
 }
 
 export type PolicyBook = ReadonlyMap<string, Entry>;
@@ -27,6 +33,11 @@ const defaultKey = '';
 export function policyNamed(book: PolicyBook, name: string): StoragePolicy | null {
   const value = name === defaultKey ? null : book.get(name)?.value;
   return typeof value === 'object' ? value : null;
+}
+
+/** Whether a newer build has defined a policy of this name that this one cannot apply. */
+export function isUnsupported(book: PolicyBook, name: string): boolean {
+  return name !== defaultKey && book.get(name)?.value === unsupported;
 }
 
 /** Returns the policies that exist, with their names. */
@@ -100,7 +111,8 @@ export function entriesOf(book: PolicyBook): JsonValue {
   return sorted.map(toldAs);
 }
 
-function toldAs({ name, value, counter, host }: Entry): JsonValue {
+function toldAs({ name, value, counter, host, received }: Entry): JsonValue {
+  if (received !== undefined || value === unsupported) return received ?? null;
   if (typeof value !== 'object' || value === null) return [name, counter, host, value];
   const { failuresToTolerate, stripes, thick, deviceClass } = value;
   const policy = [failuresToTolerate, stripes, thick === true];
@@ -126,28 +138,30 @@ export function readBook(entries: JsonValue): PolicyBook {
 }
 
 function readEntry(item: JsonValue): Entry | null {
-  if (!Array.isArray(item)) return null;
+  if (!Array.isArray(item) || item.length < 4) return null;
   const [name, counter, host, told] = item as readonly (JsonValue | undefined)[];
   if (typeof name !== 'string' || typeof host !== 'string') return null;
   if (typeof counter !== 'number' || !Number.isSafeInteger(counter) || counter < 1) return null;
-  if (told === null) return { name, counter, host, value: null };
-  if (typeof told === 'string')
-    return name === defaultKey ? { name, counter, host, value: told } : null;
-  if (!Array.isArray(told) || name === defaultKey) return null;
+  return { name, counter, host, value: readValue(name, told), received: item };
+}
+
+function readValue(name: string, told: JsonValue | undefined): Value {
+  if (told === null) return null;
+  if (name === defaultKey) return typeof told === 'string' ? told : unsupported;
+  if (!Array.isArray(told)) return unsupported;
   const [failuresToTolerate, stripes, thick, deviceClass] = told as readonly (
     | JsonValue
     | undefined
   )[];
-  if (!isWithin(failuresToTolerate, 0, limits.maxFailuresToTolerate)) return null;
-  if (!isWithin(stripes, 1, limits.maxStripes)) return null;
-  if (deviceClass !== undefined && !isDeviceClass(deviceClass)) return null;
-  const value = {
+  if (!isWithin(failuresToTolerate, 0, limits.maxFailuresToTolerate)) return unsupported;
+  if (!isWithin(stripes, 1, limits.maxStripes)) return unsupported;
+  if (deviceClass != null && !isDeviceClass(deviceClass)) return unsupported;
+  return {
     failuresToTolerate,
     stripes,
     ...(thick === true ? { thick } : {}),
-    ...(deviceClass === undefined ? {} : { deviceClass }),
+    ...(deviceClass == null ? {} : { deviceClass }),
   };
-  return { name, counter, host, value };
 }
 
 function isWithin(value: JsonValue | undefined, least: number, most: number): value is number {

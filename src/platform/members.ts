@@ -1,14 +1,14 @@
 // The hosts of the cluster that this host knows of, durable in one JSON file. Hosts tell each other about them. The
 // list only grows, so hearing old news does no harm: a removed host stays in it, marked as removed, and its name is not
 // given again. Each host knows best about itself: the entry that it tells about itself replaces what others have,
-// except for its removal. A host that was away at that time takes the latest entry from anybody.
+// except for its removal. A host that was away at that time takes the latest entry from anybody. Fields
+// and kinds of hosts that a newer build has added are kept as they are.
 
 import { readFile } from 'node:fs/promises';
 import { setTimeout as pause } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { parseAddress } from '../model/address.ts';
 import { HoldfastError } from '../model/errors.ts';
-import type { HostKind } from '../model/host.ts';
 import type { HostId } from '../model/ids.ts';
 import type { JsonValue } from '../model/json.ts';
 import { writeFileDurably } from './durable-file.ts';
@@ -17,7 +17,8 @@ import { isName } from './identity.ts';
 // A type, not an interface: it is sent as JSON.
 export type Member = {
   readonly name: HostId;
-  readonly kind: HostKind;
+  /** A `HostKind`, or a kind that only newer builds know. */
+  readonly kind: string;
   readonly storageAddress: string;
   readonly haAddress: string;
   /** Whether the host has the key of the cluster's authority, and so can make join tokens. */
@@ -55,7 +56,10 @@ const savedWithinMs = 10_000;
 
 /** Throws `bad-request` for a file that can not be understood; a missing one is an empty list. */
 export async function openMembers(path: string): Promise<Members> {
-  let known = await load(path);
+  const { members: loaded, otherFields } = await load(path);
+  const format = (members: ReadonlyMap<HostId, Member>): string =>
+    `${JSON.stringify({ members: sorted(members), ...otherFields }, null, 2)}\n`;
+  let known = loaded;
   let written = format(known);
   let last: Promise<unknown> = Promise.resolve();
 
@@ -155,11 +159,12 @@ export function readMembers(value: JsonValue | undefined): Member[] {
       joinedWith,
       changedAtMs,
       removed,
+      ...otherFields
     } = member ?? {};
     const valid =
       typeof name === 'string' &&
       isName(name) &&
-      (kind === 'full' || kind === 'witness') &&
+      typeof kind === 'string' &&
       typeof storageAddress === 'string' &&
       parseAddress(storageAddress) !== null &&
       typeof haAddress === 'string' &&
@@ -182,23 +187,27 @@ export function readMembers(value: JsonValue | undefined): Member[] {
       ...(joinedWith === undefined ? {} : { joinedWith }),
       ...(changedAtMs === undefined ? {} : { changedAtMs }),
       ...(removed === undefined ? {} : { removed }),
+      ...otherFields,
     };
   });
 }
 
-async function load(path: string): Promise<ReadonlyMap<HostId, Member>> {
+interface MembersFile {
+  readonly members: ReadonlyMap<HostId, Member>;
+  readonly otherFields: Readonly<Record<string, JsonValue>>;
+}
+
+async function load(path: string): Promise<MembersFile> {
   try {
-    const content = JSON.parse(await readFile(path, 'utf8')) as { members?: JsonValue };
-    return new Map(readMembers(content.members).map((member) => [member.name, member]));
+    const text = await readFile(path, 'utf8');
+    const { members, ...otherFields } = JSON.parse(text) as Record<string, JsonValue>;
+    return { members: new Map(readMembers(members).map((one) => [one.name, one])), otherFields };
   } catch (cause) {
-    if ((cause as NodeJS.ErrnoException).code === 'ENOENT') return new Map();
+    if ((cause as NodeJS.ErrnoException).code === 'ENOENT')
+      return { members: new Map(), otherFields: {} };
     const why = cause instanceof Error ? cause.message : String(cause);
     throw new HoldfastError('bad-request', `${path} can not be read: ${why}`, { cause });
   }
-}
-
-function format(members: ReadonlyMap<HostId, Member>): string {
-  return `${JSON.stringify({ members: sorted(members) }, null, 2)}\n`;
 }
 
 function sorted(members: ReadonlyMap<HostId, Member>): Member[] {

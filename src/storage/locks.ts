@@ -16,6 +16,7 @@ import { haService, protectionKey, protectionOf, readProtection } from '../model
 import {
   groupsOf,
   isQuorum,
+  type Lock,
   majority,
   type NamespaceRecord,
   type ObjectRecord,
@@ -32,6 +33,7 @@ import type { Log } from '../ports/log.ts';
 import type { Probe } from '../ports/probe.ts';
 import type { LockOptions, LockStatus } from './api.ts';
 import type { Directory } from './directory/directory.ts';
+import { assertSupportedWithDisks } from './directory/needs.ts';
 import { type LeaseHolder, votingKey } from './lease/holder.ts';
 import type { StatusAnswer } from './lease/messages.ts';
 import type { LeaseVoter } from './lease/voter.ts';
@@ -277,6 +279,7 @@ export function createLocks(options: {
     wanted: LockOptions = {},
     assert: (record: NamespaceRecord) => void = assertReady,
   ): Promise<Epoch> {
+    assertSupportedWithDisks(directory, known(vm));
     if (wanted.use !== 'repair') await yieldHere(vm);
     await releasing.get(vm);
     if (holder.isHeld(vm)) {
@@ -307,11 +310,17 @@ export function createLocks(options: {
       // If this host gives up half-way, the change may still be committed much later, when the VM has gone on running
       // where it was. So this step contains nothing that would harm the VM then.
       const record = await records.changeNamespace(vm, (current) => {
+        assertSupportedWithDisks(directory, current);
         if (wanted.onlyIfProtected) assertProtected(current, wanted.notSince);
         if (byHa) assertNotOvertaken(current, before, self);
         const locked: NamespaceRecord = {
           ...current,
-          lock: { holder: self, epoch: asEpoch(current.lock.epoch + 1), ...use },
+          lock: {
+            ...withoutUse(current.lock),
+            holder: self,
+            epoch: asEpoch(current.lock.epoch + 1),
+            ...use,
+          },
         };
         assert(locked);
         // The guest of that epoch has ended for good, so this is harmless however late it is committed.
@@ -384,7 +393,10 @@ export function createLocks(options: {
 
   function release(vm: VmId, epoch: Epoch, protection: JsonValue | undefined): Promise<void> {
     return changeLocked(vm, epoch, (current) => {
-      const free: NamespaceRecord = { ...current, lock: { holder: null, epoch } };
+      const free: NamespaceRecord = {
+        ...current,
+        lock: { ...withoutUse(current.lock), holder: null, epoch },
+      };
       return protection === undefined ? free : withProtection(free, protection);
     });
   }
@@ -507,6 +519,11 @@ export function createLocks(options: {
     start: reconcile,
     stop: () => timer?.cancel(),
   };
+}
+
+/** Keeps the fields that a newer build has added. */
+function withoutUse({ use: _, ...lock }: Lock): Lock {
+  return lock;
 }
 
 function withProtection(record: NamespaceRecord, protection: JsonValue): NamespaceRecord {

@@ -1,5 +1,7 @@
 // Changes the records of objects that the directory knows. Each call is one change of the object's register, or an
 // error that says what to do. A committed change is in the directory before the call returns.
+// Objects that this build does not support are refused, except by `changeNamespace`: any host may write metadata, and
+// must be able to release a lock.
 
 import { HoldfastError } from '../model/errors.ts';
 import { type HostId, type ObjectId, revision, type VmId } from '../model/ids.ts';
@@ -12,6 +14,7 @@ import {
   votingOf,
 } from '../model/record.ts';
 import type { Directory } from './directory/directory.ts';
+import { assertSupported, assertSupportedWithDisks } from './directory/needs.ts';
 import type { ChangeOptions, Decision, Target } from './register/outcome.ts';
 import type { Registers } from './register/registers.ts';
 
@@ -92,6 +95,11 @@ export function createRecords(options: {
     );
   }
 
+  function assertRemovable(object: ObjectId): void {
+    const known = directory.get(object);
+    if (known !== null) assertSupportedWithDisks(directory, known.record);
+  }
+
   return {
     begun: () => begun,
     async create(record) {
@@ -113,9 +121,14 @@ export function createRecords(options: {
       }
       return change(record.id, isNamespace, decide, prefer);
     },
-    changeDisk: (object, decide) => change(object, isDisk, decide),
+    changeDisk: (object, decide) =>
+      change(object, isDisk, (current) => {
+        assertSupported(current);
+        return decide(current);
+      }),
     async changeVoting(object, decide) {
       await change(object, isLive, (current) => {
+        assertSupported(current);
         const wanted = decide(current);
         if (wanted === null) return current;
         const { nextVoters, ...voting } = wanted;
@@ -126,12 +139,17 @@ export function createRecords(options: {
       });
     },
     async bury(object, vm, voting) {
+      assertRemovable(object);
       await run({ object, voting, create: true }, (current) => {
         if (current?.kind === 'tombstone') return { write: current };
-        return { write: tombstoneOf(object, vm, current, voting) };
+        return attempt(() => {
+          if (current !== null) assertSupported(current);
+          return tombstoneOf(object, vm, current, voting);
+        });
       });
     },
     abandon(object, vm, voting) {
+      assertRemovable(object);
       const known = directory.get(object);
       const tombstone = tombstoneOf(object, vm, known?.record ?? null, voting);
       registers.abandon({ ...tombstone, abandoned: true }, known?.ballot ?? null);

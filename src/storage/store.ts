@@ -14,6 +14,7 @@ import {
 } from '../model/ids.ts';
 import type { JsonValue } from '../model/json.ts';
 import type { Timings } from '../model/limits.ts';
+import type { NamespaceRecord } from '../model/record.ts';
 import { withSpec } from '../model/vm.ts';
 import { noPayload } from '../peer/frame.ts';
 import type { Peer } from '../peer/peer.ts';
@@ -32,6 +33,7 @@ import { openDevices } from './devices/pool.ts';
 import { deviceWith } from './devices/report.ts';
 import { type AccessibleVms, createAccessibleVms } from './directory/accessible-vms.ts';
 import { createDirectory, type DirectoryEntry } from './directory/directory.ts';
+import { assertSupported, isSupported } from './directory/needs.ts';
 import { createDirectorySync } from './directory/sync.ts';
 import { createTombstones } from './directory/tombstones.ts';
 import { createComponentStore } from './disk/component-store.ts';
@@ -323,7 +325,11 @@ export async function createStore(options: StoreOptions): Promise<Store> {
     log,
     incarnation,
     isDeleted: (object) => directory.isDeleted(object),
-    diskOf: (object) => directory.disk(object),
+    diskOf(object) {
+      // Components that seem left over may be named in fields that this build does not know.
+      const record = directory.disk(object);
+      return record !== null && isSupported(record) ? record : null;
+    },
     roomForCopies(store) {
       const report = devices.report();
       const device = store === undefined ? report : deviceWith(report, store);
@@ -437,7 +443,8 @@ export async function createStore(options: StoreOptions): Promise<Store> {
     isStepUnderWay: repair.isStepUnderWay,
   });
   directory.onChange((record, previous) => {
-    if (record.kind === 'disk') componentStore.objectChanged(record, previous);
+    if (record.kind === 'disk' && isSupported(record))
+      componentStore.objectChanged(record, previous);
     if (record.kind === 'tombstone' && previous?.kind !== 'namespace') {
       componentStore.objectDeleted(record.id);
     }
@@ -499,6 +506,16 @@ export async function createStore(options: StoreOptions): Promise<Store> {
     );
   }
 
+  async function changeDefinition(
+    vm: VmId,
+    change: (current: NamespaceRecord) => NamespaceRecord,
+  ): Promise<void> {
+    await records.changeNamespace(vm, (current) => {
+      assertSupported(current);
+      return change(current);
+    });
+  }
+
   return {
     failure,
     ...floorOf(journal),
@@ -535,17 +552,15 @@ export async function createStore(options: StoreOptions): Promise<Store> {
     newVmId: () => vmId(random.id()),
     createVm: (spec, placement = {}, creation = {}) => vmObjects.create(spec, placement, creation),
     async changeSpec(vm, change) {
-      await records.changeNamespace(vm, (current) => changedSpec(current, change));
+      await changeDefinition(vm, (current) => changedSpec(current, change));
     },
     async setRequired(vm, disk, required) {
-      await records.changeNamespace(vm, (current) =>
+      await changeDefinition(vm, (current) =>
         bootable(current, withRequired(current, disk, required)),
       );
     },
     async setBoot(vm, boot) {
-      await records.changeNamespace(vm, (current) =>
-        bootable(current, withSpec(current, { boot })),
-      );
+      await changeDefinition(vm, (current) => bootable(current, withSpec(current, { boot })));
     },
     setDiskPolicy: async (vm, disk, policy) => policyChange.set(views.known(vm), disk, policy),
     removeVm: (vm) => vmObjects.remove(vm),

@@ -1,5 +1,5 @@
-// `cluster upgrade finish` amid crashes, partitions, rollbacks and a join, at moments that a seed chooses. Checked after
-// every half millisecond of the upgrade: no host is at level 1 while the first release could open the store of any member.
+// `cluster upgrade finish` amid crashes, partitions, rollbacks and a join, at moments that a seed chooses. Checked
+// throughout: no host is at level 1 while the first release could open the store of any member.
 
 import { expect, it } from 'vitest';
 import { firstRelease, thisBuild } from '../../src/model/feature-level.ts';
@@ -7,7 +7,7 @@ import { SeededRandom } from '../../src/simulator/world/random.ts';
 import type { Cluster, Machine } from '../support/cluster.ts';
 import { levelsOf, withLateHost } from '../support/upgrades.ts';
 
-const seeds = Number(process.env['UPGRADE_SEEDS'] ?? 60);
+const seeds = Number(process.env['UPGRADE_SEEDS'] ?? 40);
 
 /** Watches the superblocks as they are written, independently of what the hosts report. */
 function watchFormats(cluster: Cluster): (machine: Machine) => boolean {

@@ -347,6 +347,7 @@ describe('joining', () => {
       null,
       {},
       { name: 'host-3', kind: 'full', ...parked },
+      { name: 'host-3', kind: 'half', ...parked, request, supportedLevel },
       { name: '../x', kind: 'full', ...parked, request },
       { name: 'host-3', kind: 'full', ...parked, request: 'garbage', supportedLevel },
     ];

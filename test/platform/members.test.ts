@@ -68,10 +68,9 @@ it('a damaged list is said to be so, never taken for an empty one', async () => 
 });
 
 it('a member in a message is checked', () => {
-  expect(readMembers([{ ...member('a'), extra: 1 }])).toEqual([member('a')]);
   const bad = [
     { name: 'A' },
-    { kind: 'half' },
+    { kind: 1 },
     { storageAddress: 'x' },
     { haAddress: 1 },
     { issuer: 'no' },
@@ -97,4 +96,20 @@ it('a member that was removed stays so, whoever tells what, and its name is not 
   await other.merge(readMembers([...members.all()] as never));
   expect(other.list()).toEqual([member('a')]);
   expect((await openMembers(path)).all()).toEqual(members.all());
+});
+
+it('keeps the fields and kinds of hosts that a newer build has written', async () => {
+  const path = join(await temporaryFolder(), 'members.json');
+  const newer = { ...member('a'), kind: 'gateway', rack: { row: 4 } };
+  writeFileSync(path, JSON.stringify({ members: [newer], epoch: 7 }));
+  const members = await openMembers(path);
+  await members.merge(readMembers([{ ...member('b'), labels: ['gpu'] }]));
+  await members.remove(hostId('a'));
+  expect(JSON.parse(readFileSync(path, 'utf8'))).toEqual({
+    members: [
+      { ...newer, removed: true },
+      { ...member('b'), labels: ['gpu'] },
+    ],
+    epoch: 7,
+  });
 });

@@ -165,7 +165,7 @@ export class Invariants implements Observer {
       this.#protection.committed(record, before?.kind === 'namespace' ? before : null);
     } else if (record.kind === 'disk') {
       this.#disks.committed(record);
-    } else {
+    } else if (record.kind === 'tombstone') {
       if (before !== null && before.kind !== 'tombstone') this.#removals.removed(before);
       if (before?.kind === 'namespace') {
         this.#removedVms.add(before.vm);

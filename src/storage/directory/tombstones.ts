@@ -90,7 +90,8 @@ export function createTombstones(options: {
     const vmsOfDisks = new Set<VmId>();
     for (const { record } of directory.entries()) {
       if (record.kind === 'namespace') for (const disk of record.disks) disksOfVms.add(disk);
-      if (record.kind === 'disk') vmsOfDisks.add(record.vm);
+      // Disks, and objects of kinds that only newer builds know.
+      else if (record.kind !== 'tombstone') vmsOfDisks.add(record.vm);
     }
     return ({ id, vm, endsVm }) => disksOfVms.has(id) || (endsVm === true && vmsOfDisks.has(vm));
   }

@@ -23,6 +23,7 @@ import { type Clock, pause, type Timer } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import { objectAccessibility } from '../directory/accessibility.ts';
 import type { Directory } from '../directory/directory.ts';
+import { isSupported, withDisks } from '../directory/needs.ts';
 import type { LeaseHolder } from '../lease/holder.ts';
 import type { Locks } from '../locks.ts';
 import type { RepairedDisks, ServedDisks } from '../served-disks.ts';
@@ -180,7 +181,7 @@ export function createOffRepair(options: {
 
   function isDue(vm: NamespaceRecord): boolean {
     if ((restingUntil.get(vm.vm) ?? 0) > clock.now()) return false;
-    if (!isOff(vm)) return false;
+    if (!isOff(vm) || !withDisks(directory, vm).every(isSupported)) return false;
     const last = inVain.get(vm.vm);
     if (last !== undefined && last.untilMs > clock.now() && last.state === stateOf(vm))
       return false;

@@ -14,6 +14,7 @@ import {
 } from '../../model/record.ts';
 import { isPathDisk, objectDisks, pathDisks, specOf } from '../../model/vm.ts';
 import type { Directory } from '../directory/directory.ts';
+import { assertSupported } from '../directory/needs.ts';
 import { hasRoom, type PlacementHost } from '../placement/placement.ts';
 import type { Records } from '../records.ts';
 
@@ -68,11 +69,15 @@ export function createPolicyChange(options: {
   }
 
   async function follow(vm: VmId, members?: number): Promise<void> {
-    await records.changeNamespace(vm, (current) => followed(current, disksOf(current), members));
+    await records.changeNamespace(vm, (current) => {
+      assertSupported(current);
+      return followed(current, disksOf(current), members);
+    });
   }
 
   return {
     async set(vm, name, policy) {
+      assertSupported(vm);
       const disks = disksOf(vm);
       const record = disks.find((one) => one.name === name);
       if (record === undefined) {

@@ -23,6 +23,7 @@ import {
 import type { Clock, Timer } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Directory } from '../directory/directory.ts';
+import { isSupported } from '../directory/needs.ts';
 import type { Refusals } from '../disk/refusals.ts';
 import type { LeaseHolder } from '../lease/holder.ts';
 import { devicesAt, type PlacementDevice, type Wish } from '../placement/offers.ts';
@@ -97,10 +98,15 @@ export function createRepair(options: {
   let timer: Timer | null = null;
 
   function notice(record: ObjectRecord, previous: ObjectRecord | null): void {
+    if (!isSupported(record)) return void unfinished.delete(record.id);
     const mayFollow = askedToFollow(record, previous);
     if (record.kind === 'tombstone' || isFinished(record)) unfinished.delete(record.id);
     else unfinished.add(record.id);
-    if (mayFollow !== null && !options.policyChange.isFollowing(mayFollow))
+    if (
+      mayFollow !== null &&
+      isSupported(mayFollow) &&
+      !options.policyChange.isFollowing(mayFollow)
+    )
       unfinished.add(mayFollow.id);
   }
 
@@ -143,7 +149,7 @@ export function createRepair(options: {
   function lookForSites(): void {
     if (!options.sites.look()) return;
     for (const { record } of directory.entries()) {
-      if (record.kind !== 'tombstone' && isCrowded(record)) unfinished.add(record.id);
+      if (isRepairable(record) && isCrowded(record)) unfinished.add(record.id);
     }
   }
 
@@ -177,13 +183,13 @@ export function createRepair(options: {
     // Objects that can not be repaired come last, so that they do not keep all others from it.
     for (const object of troubles.keys()) {
       const record = directory.get(object)?.record;
-      if (record === undefined || record.kind === 'tombstone') troubles.delete(object);
+      if (!isRepairable(record)) troubles.delete(object);
       else if (isAnyoneGone || unfinished.has(object)) consider(record);
     }
   }
 
   function consider(record: ObjectRecord | undefined): void {
-    if (record === undefined || record.kind === 'tombstone') return;
+    if (!isRepairable(record)) return;
     if (running.has(record.id) || (isBusy(true) && isBusy(false))) return;
     const vm = record.kind === 'namespace' ? record : directory.namespace(record.vm);
     if (vm === null || vm.lifecycle !== 'ready' || !isMine(vm)) return;
@@ -535,6 +541,10 @@ export function createRepair(options: {
     start: look,
     stop: () => timer?.cancel(),
   };
+}
+
+function isRepairable(record: ObjectRecord | undefined): record is NamespaceRecord | DiskRecord {
+  return record !== undefined && record.kind !== 'tombstone' && isSupported(record);
 }
 
 /** What a component needs that is made in the place of another one. The tree may not be on the devices that the policy
