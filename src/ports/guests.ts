@@ -95,7 +95,8 @@ export interface Guest {
   /** Resets the machine, like its reset button. The event `reset` follows. */
   reset(): Promise<void>;
   /** Empties the CD-ROM drive, even if the guest has locked it, or puts the VM's image back. Does nothing if the drive is
-   * in that state already. An image that is still absent is inserted by `attachDisk`, unless it is ejected by then. */
+   * in that state already. An image that is still absent is inserted by `attachDisk`, unless it is ejected by then. For a
+   * paused guest the change is recorded, and applied when it resumes. */
   setCdromEjected(ejected: boolean): Promise<void>;
   /** Plugs a disk in while the guest runs; does nothing if the guest has the disk already. Rejects with `guest-failed`
    * if this guest can not get the disk; after any other error it may be tried again. */

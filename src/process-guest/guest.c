@@ -507,6 +507,8 @@ static void qmp_request(const char *line)
 		if (one == NULL || !has_slot(path))
 			return qmp_refuse(id, "there is no such node, or no such bus");
 		one->has_device = true;
+	} else if (strcmp(command, "system_reset") == 0) {
+		return qmp_refuse(id, "a process-guest has no reset button");
 	} else {
 		return qmp_refuse(id, "no such command");
 	}

@@ -37,8 +37,12 @@ export const portId = (port: (typeof reportPorts)[number]): string => `port-${po
 
 const mebibyte = 1024 * 1024;
 
-/** 32 MiB of translated code is enough for a kernel and its services, and far below the default of up to 1 GiB. */
-const acceleratorOptions = { kvm: 'kvm', tcg: 'tcg,thread=multi,tb-size=32' };
+/** TCG's cache of translated code is a quarter of the guest's memory, within limits. 32 MiB is enough for a kernel and
+ * a small service, but a distribution overflows it a hundred times while it boots. QEMU's default is up to 1 GiB. */
+function acceleratorOption(accelerator: Accelerator, memoryBytes: number): string {
+  const cacheMebibytes = Math.min(256, Math.max(32, Math.floor(memoryBytes / mebibyte / 4)));
+  return accelerator === 'kvm' ? 'kvm' : `tcg,thread=multi,tb-size=${cacheMebibytes}`;
+}
 
 /** The argument that names this guest's QMP socket. Only the guest and its guard have it in their command lines. */
 export function qmpChardev(files: RunFiles): string {
@@ -71,7 +75,7 @@ function machineArguments(launch: GuestLaunch, accelerator: Accelerator): string
   return [
     ...['-name', `guest=${escaped(launch.name)},process=holdfast:${escaped(launch.name)}`],
     ...(uuid === null ? [] : ['-uuid', uuid]),
-    ...['-M', escaped(machineType), '-accel', acceleratorOptions[accelerator]],
+    ...['-M', escaped(machineType), '-accel', acceleratorOption(accelerator, launch.memoryBytes)],
     ...['-cpu', cpuOption(cpuModel, accelerator)],
     ...['-smp', String(launch.cpus), '-m', `${Math.ceil(launch.memoryBytes / mebibyte)}M`],
     ...['-nodefaults', '-no-user-config', '-display', 'none', '-rtc', 'base=utc'],

@@ -124,3 +124,18 @@ test.each(others)('the built-in guest does not write to a disk with %s', async (
   await second.guest.kill();
   expect(readFileSync(image).equals(content)).toBe(true);
 });
+
+test('offers no hardware, and refuses the devices and the reset that it lacks', async () => {
+  const driver = await open(tempFolder());
+  expect(driver.capabilities()).toMatchObject({ bridges: [], machineTypes: [], cpuModels: [] });
+  const nics = [{ name: 'nic0', mac: '52:54:00:00:00:01', model: 'virtio', user: true }];
+  for (const [other, what] of [
+    [{ nics }, 'network cards'],
+    [{ cdrom: { disk: 'cdrom', ejected: false } }, 'CD-ROM drive'],
+    [{ cloudInit: {} }, 'cloud-init'],
+  ]) {
+    await expect(driver.start(launchOf(null, other))).rejects.toThrow(`has no ${what}`);
+  }
+  const guest = await driver.start(launchOf(null));
+  await expect(guest.reset()).rejects.toThrow('has no reset button');
+});

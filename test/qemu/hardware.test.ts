@@ -71,6 +71,15 @@ describe('PCI addresses', { timeout: patience }, () => {
     }
   });
 
+  test('of a network card stay when earlier cards are removed', async () => {
+    const nics = [{ ...nic, name: 'nic2' }];
+    const layout = await layoutOf(
+      { hardware: pinned([], ['nic0', 'nic1', 'nic2']), nics },
+      'card-nic2',
+    );
+    expect(layout['card-nic2']).toBe('34:0.0');
+  });
+
   test('suffice for the largest VM', async () => {
     const disks = Array.from({ length: 16 }, (_, index) => fileDisk(`disk${index}`));
     const nics = Array.from({ length: 8 }, (_, index) => ({

@@ -6,7 +6,7 @@ import type { GuestLaunch } from '../../ports/guests.ts';
 import type { RunFiles } from '../run-files.ts';
 import type { BootIndexes } from './boot-order.ts';
 import { escaped, optionValue, type Properties } from './options.ts';
-import { pciDevice, placeOf } from './pci.ts';
+import { gapPorts, pciDevice, placeOf } from './pci.ts';
 import { tapsOf } from './taps.ts';
 
 const netdevId = (nic: string): string => `net-${nic}`;
@@ -60,6 +60,10 @@ export function nicArguments(
   files: RunFiles,
   bootIndexes: BootIndexes,
 ): string[] {
-  const cards = (launch.nics ?? []).flatMap((nic) => card(launch, nic, bootIndexes.get(nic.name)));
-  return [...backends(launch, files), ...cards];
+  const { nics = [] } = launch;
+  return [
+    ...backends(launch, files),
+    ...gapPorts(nics.map(({ name }) => placeOf(launch, name))),
+    ...nics.flatMap((nic) => card(launch, nic, bootIndexes.get(nic.name))),
+  ];
 }

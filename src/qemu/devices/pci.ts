@@ -43,7 +43,7 @@ export function placeOf(launch: GuestLaunch, name: string): PciPlace {
 /** Id of the root port of a device. Nothing can be hot-plugged into q35's own bus. */
 export const slotId = (name: string): string => `slot-${name}`;
 
-/** A root port. It gets no I/O window unless `properties` asks for one: all ports together have room for only ten. */
+/** A root port. It gets no I/O window unless `properties` asks for one: there are only about ten. */
 export function rootPort(name: string, address: string, properties: Properties = {}): string[] {
   const [slot = 0, fn = 0] = address.split('.').map((part) => Number.parseInt(part, 16));
   return device('pcie-root-port', {
@@ -69,6 +69,18 @@ export function pciDevice(
     ...rootPort(name, place.address, portProperties),
     ...device(driver, { ...properties, bus: slotId(name) }),
   ];
+}
+
+/** Empty root ports in the places of removed cards. A guest does not look at a slot whose function 0 is missing, and
+ * the remaining cards must keep their buses. */
+export function gapPorts(places: readonly PciPlace[]): string[] {
+  const used = places.filter((place) => place.rootPort).map(({ address }) => address);
+  const below = used.flatMap((address) => {
+    const [slot, fn] = address.split('.');
+    return Array.from({ length: Number(fn) }, (_, lower) => `${slot}.${lower}`);
+  });
+  const gaps = [...new Set(below)].filter((address) => !used.includes(address));
+  return gaps.flatMap((address) => rootPort(`gap-${address}`, address));
 }
 
 /** Empty root ports for hot-plug. The last one reserves all bus numbers up to that of the first network card. */

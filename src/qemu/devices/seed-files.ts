@@ -39,7 +39,7 @@ function networkConfig(nics: readonly Nic[], { ip = {} }: CloudInit): object {
   const config = nics.flatMap(({ name, mac, mtu }, index) => {
     const wanted = ip[name] ?? (index === 0 ? 'dhcp' : undefined);
     if (wanted === undefined) return [];
-    const card = { type: 'physical', name: `eth${index}`, mac_address: mac };
+    const card = { type: 'physical', name: name.replace('nic', 'eth'), mac_address: mac };
     return [{ ...card, ...(mtu === undefined ? {} : { mtu }), subnets: [subnet(wanted)] }];
   });
   return { version: 1, config };
