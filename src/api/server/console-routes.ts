@@ -1,8 +1,123 @@
-// Routes for a VM's console.
+// Routes for a VM's logs, serial console and display (docs/operating/console.md). The serial console needs no
+// connection of its own: its output is the followed log, and its input is posted.
 
+import type { ServerResponse } from 'node:http';
+import type { Socket } from 'node:net';
+import { Duplex } from 'node:stream';
+import { pipeline } from 'node:stream/promises';
 import type { Manager } from '../../manager/api.ts';
+import { chunkBytes } from '../../manager/vm/console-rpc.ts';
+import { hostId } from '../../model/ids.ts';
+import type { ConsoleChannel } from '../../ports/consoles.ts';
+import {
+  ConsoleInputSchema,
+  ConsoleQuerySchema,
+  type ConsoleReply,
+  defaultLogLines,
+  LogQuerySchema,
+  type LogReply,
+  vncProtocol,
+} from '../schema/console.ts';
+import { VmParamsSchema } from '../schemas.ts';
 import type { App } from '../storage-routes.ts';
+import { assertUpgrade, routeUpgrades, switchProtocol } from './console-upgrade.ts';
 
-export function addConsoleRoutes(_app: App, _manager: Manager): { close(): void } {
-  return { close() {} };
+const params = VmParamsSchema;
+
+/** Notes a response that may stay open for long, so that it does not delay the daemon's exit. */
+type Track = (response: ServerResponse) => void;
+
+export function addConsoleRoutes(app: App, manager: Manager): { close(): void } {
+  const open = new Set<ServerResponse>();
+  const track: Track = (response) => {
+    if (response.destroyed) return;
+    open.add(response);
+    response.once('close', () => open.delete(response));
+  };
+  addSerialRoutes(app, manager, track);
+  addDisplayRoutes(app, manager, track);
+  return {
+    close() {
+      for (const response of open) response.destroy();
+    },
+  };
+}
+
+function addSerialRoutes(app: App, manager: Manager, track: Track): void {
+  app.get(
+    '/v1/vms/:vm/logs',
+    { schema: { params, querystring: LogQuerySchema } },
+    async ({ params: { vm }, query }, reply): Promise<LogReply> => {
+      track(reply.raw);
+      const { bytes, ...page } = await manager.consoles.readLog(vm, {
+        source: query.source ?? 'serial',
+        lines: Number(query.lines ?? defaultLogLines),
+        cursor: query.cursor ?? null,
+        follow: query.follow === 'true',
+        host: query.host === undefined ? null : hostId(query.host),
+      });
+      return { ...page, data: Buffer.from(bytes).toString('base64') };
+    },
+  );
+  app.get(
+    '/v1/vms/:vm/console',
+    { schema: { params, querystring: ConsoleQuerySchema } },
+    ({ params: { vm }, query }): Promise<ConsoleReply> =>
+      manager.consoles.check(vm, query.device ?? 'serial'),
+  );
+  app.post(
+    '/v1/vms/:vm/console/input',
+    { schema: { params, body: ConsoleInputSchema } },
+    async ({ params: { vm }, body }, reply) => {
+      track(reply.raw);
+      await manager.consoles.writeSerial(vm, new Uint8Array(Buffer.from(body.data, 'base64')));
+      return {};
+    },
+  );
+}
+
+function addDisplayRoutes(app: App, manager: Manager, track: Track): void {
+  routeUpgrades(app);
+  app.get('/v1/vms/:vm/screenshot', { schema: { params } }, async (request, reply) => {
+    track(reply.raw);
+    const png = channelStream(await manager.consoles.open(request.params.vm, 'screenshot'));
+    reply.hijack();
+    reply.raw.writeHead(200, { 'content-type': 'image/png', 'cache-control': 'no-store' });
+    // After a failure the client sees a response that breaks off.
+    await pipeline(png, reply.raw).catch(() => {});
+    png.destroy();
+  });
+  app.get('/v1/vms/:vm/vnc', { schema: { params } }, async (request, reply) => {
+    assertUpgrade(request.raw, vncProtocol);
+    track(reply.raw);
+    const display = channelStream(await manager.consoles.open(request.params.vm, 'vnc'));
+    reply.hijack();
+    switchProtocol(request.raw, vncProtocol);
+    await splice(request.raw.socket, display);
+  });
+}
+
+/** Copies in both directions until either ends. */
+async function splice(socket: Socket, display: Duplex): Promise<void> {
+  await Promise.race([pipeline(display, socket), pipeline(socket, display)]).catch(() => {});
+  display.destroy();
+  socket.destroy();
+}
+
+function channelStream(channel: ConsoleChannel): Duplex {
+  return new Duplex({
+    read() {
+      channel.read(chunkBytes).then(
+        (bytes) => this.push(bytes),
+        (error: Error) => this.destroy(error),
+      );
+    },
+    write(bytes: Buffer, _encoding, written) {
+      channel.write(new Uint8Array(bytes)).then(() => written(), written);
+    },
+    destroy(error, destroyed) {
+      channel.close();
+      destroyed(error);
+    },
+  }).on('error', () => {}); // `pipeline` reports it
 }

@@ -1,6 +1,110 @@
 // `holdfast vm console|logs|screenshot|vnc`.
 
-import type { Command } from '@commander-js/extra-typings';
+import { type Command, InvalidArgumentError, Option } from '@commander-js/extra-typings';
+import { defaultLogLines, maxLogLines } from '../../api/schema/console.ts';
+import { durationSyntax, parseDuration } from '../../model/quantities.ts';
+import { plainName, wholeNumber } from '../arguments.ts';
 import type { OpenSession } from '../command.ts';
+import { attachConsole } from '../console/attach.ts';
+import { defaultEscapeKey, parseEscapeKey } from '../console/escape-key.ts';
+import { printLog } from '../console/logs.ts';
+import { saveScreenshot } from '../console/screenshot.ts';
+import { serveVnc } from '../console/vnc-proxy.ts';
+import { UsageError } from '../failure.ts';
 
-export function addConsoleCommands(_vm: Command, _open: OpenSession): void {}
+const maxLingerMs = 24 * 3_600_000;
+
+export function addConsoleCommands(vm: Command, open: OpenSession): void {
+  addConsole(vm, open);
+  addLogs(vm, open);
+  addScreenshot(vm, open);
+  addVnc(vm, open);
+}
+
+function addConsole(vm: Command, open: OpenSession): void {
+  vm.command('console')
+    .description("connect to a VM's serial console; reconnects after a failover")
+    .argument('<name>', 'name or id of the VM')
+    .option('-n, --lines <count>', 'lines of earlier output to show, or "all"', lineCount, 20)
+    .option('--wait', 'wait for a VM that is not running')
+    .addOption(
+      new Option('--escape <key>', 'control key that leaves the console')
+        .argParser(parseEscapeKey)
+        .default(defaultEscapeKey, '^]'),
+    )
+    .addOption(
+      new Option('--linger <duration>', 'how long to show output after piped input has ended')
+        .argParser(linger)
+        .default(2000, '2s'),
+    )
+    .addHelpText(
+      'after',
+      examples('holdfast vm console web', 'echo uptime | holdfast vm console web --lines 0'),
+    )
+    .action(async (name, options, command) => {
+      const session = open(command);
+      if (session.json) {
+        const todo = 'Use `holdfast vm logs --follow --output json`.';
+        throw new UsageError('The console has no JSON output.', todo);
+      }
+      const { lines, wait = false, escape: escapeKey, linger: lingerMs } = options;
+      await attachConsole(session, name, { lines, wait, escapeKey, lingerMs });
+    });
+}
+
+function addLogs(vm: Command, open: OpenSession): void {
+  vm.command('logs')
+    .description("print a VM's serial output, also if it is off or failed to start")
+    .argument('<name>', 'name or id of the VM')
+    .option('-f, --follow', 'keep printing new output, also across a failover')
+    .option('-n, --lines <count>', 'lines to show, or "all"', lineCount, defaultLogLines)
+    .option('--qemu', "print QEMU's own messages instead")
+    .option(
+      '--host <host>',
+      'read the log on this host (default: where the VM ran last)',
+      plainName,
+    )
+    .addHelpText('after', examples('holdfast vm logs web -f', 'holdfast vm logs web --qemu -n 20'))
+    .action(async (name, { follow = false, lines, qemu, host }, command) => {
+      const source = qemu === true ? 'qemu' : 'serial';
+      await printLog(open(command), name, { source, lines, follow, host });
+    });
+}
+
+function addScreenshot(vm: Command, open: OpenSession): void {
+  vm.command('screenshot')
+    .description("save a VM's display as a PNG file")
+    .argument('<name>', 'name or id of the VM')
+    .argument('[file]', 'file to write or replace, or - for standard output (default: NAME.png)')
+    .addHelpText('after', examples('holdfast vm screenshot web boot.png'))
+    .action((name, file, _options, command) =>
+      saveScreenshot(open(command), name, file ?? `${name}.png`),
+    );
+}
+
+function addVnc(vm: Command, open: OpenSession): void {
+  vm.command('vnc')
+    .description("serve a VM's display on a loopback port for a VNC viewer, until Ctrl-C")
+    .argument('<name>', 'name or id of the VM')
+    .option(
+      '--port <port>',
+      'port on 127.0.0.1, or 0 for any (default: the first free one from 5900)',
+      wholeNumber(0, 65_535),
+    )
+    .addHelpText('after', examples('holdfast vm vnc web --port 5901'))
+    .action((name, { port }, command) => serveVnc(open(command), name, port));
+}
+
+function examples(...lines: readonly string[]): string {
+  return `\nExample${lines.length > 1 ? 's' : ''}:\n${lines.map((line) => `  ${line}`).join('\n')}`;
+}
+
+function lineCount(text: string): number {
+  return text === 'all' ? maxLogLines : wholeNumber(0, maxLogLines)(text);
+}
+
+function linger(text: string): number {
+  const durationMs = parseDuration(text);
+  if (durationMs !== null && durationMs <= maxLingerMs) return durationMs;
+  throw new InvalidArgumentError(`Expected ${durationSyntax}, at most 24h.`);
+}

@@ -1,0 +1,149 @@
+// The client of the console routes. It stays with one host until that host stops answering, and then moves to the next
+// host of the context. Reads are repeated there; input is never sent twice.
+
+import { type IncomingMessage, type OutgoingHttpHeaders, request } from 'node:http';
+import type { Socket } from 'node:net';
+import { buffer } from 'node:stream/consumers';
+import { type ApiClient, ApiError } from '../client.ts';
+import { type ConsoleReply, type LogReply, vncProtocol } from '../schema/console.ts';
+import type { ErrorReply } from '../schemas.ts';
+
+/** Both exceed what a working host needs to report that the VM's host or its guest does not answer. */
+const readTimeoutMs = 8000;
+const guestTimeoutMs = 20_000;
+
+export interface LogRequest {
+  readonly source?: 'serial' | 'qemu';
+  readonly lines?: number;
+  readonly cursor?: string | undefined;
+  readonly follow?: boolean;
+  readonly host?: string | undefined;
+}
+
+interface Call {
+  readonly path: string;
+  readonly timeoutMs: number;
+  readonly headers?: OutgoingHttpHeaders;
+  /** Makes the call a POST. */
+  readonly body?: object;
+}
+
+interface Answer {
+  readonly status: number;
+  readonly body: Buffer;
+  /** The connection, after a protocol upgrade. */
+  readonly socket: Socket | null;
+}
+
+export class ConsoleClient {
+  readonly #client: ApiClient;
+  readonly #signal: AbortSignal;
+  #socketPath: string | null = null;
+
+  /** `signal` aborts all calls. */
+  constructor(client: ApiClient, signal: AbortSignal) {
+    this.#client = client;
+    this.#signal = signal;
+  }
+
+  async check(vm: string, device: 'serial' | 'display'): Promise<ConsoleReply> {
+    const path = `${vmPath(vm)}/console?device=${device}`;
+    const { body } = await this.#get({ path, timeoutMs: readTimeoutMs });
+    return JSON.parse(body.toString()) as ConsoleReply;
+  }
+
+  async readLog(vm: string, wanted: LogRequest): Promise<LogReply> {
+    const query = new URLSearchParams();
+    for (const [key, value] of Object.entries(wanted)) {
+      if (value !== undefined) query.set(key, String(value));
+    }
+    const path = `${vmPath(vm)}/logs?${query.toString()}`;
+    const { body } = await this.#get({ path, timeoutMs: readTimeoutMs });
+    return JSON.parse(body.toString()) as LogReply;
+  }
+
+  async sendInput(vm: string, bytes: Buffer): Promise<void> {
+    const body = { data: bytes.toString('base64') };
+    await this.#call({ path: `${vmPath(vm)}/console/input`, timeoutMs: guestTimeoutMs, body });
+  }
+
+  /** Returns a whole PNG file. */
+  async screenshot(vm: string): Promise<Buffer> {
+    return (await this.#get({ path: `${vmPath(vm)}/screenshot`, timeoutMs: guestTimeoutMs })).body;
+  }
+
+  /** Returns a connection to the VNC server of the guest that runs now. */
+  async vnc(vm: string): Promise<Socket> {
+    const headers = { connection: 'Upgrade', upgrade: vncProtocol };
+    const path = `${vmPath(vm)}/vnc`;
+    const { socket, status } = await this.#get({ path, timeoutMs: readTimeoutMs, headers });
+    if (socket === null) throw new Error(`The host answered ${status} instead of upgrading`);
+    return socket;
+  }
+
+  async #get(call: Call): Promise<Answer> {
+    try {
+      return await this.#call(call);
+    } catch (error) {
+      if (!(error instanceof HostLost)) throw error;
+      return this.#call(call);
+    }
+  }
+
+  async #call(call: Call): Promise<Answer> {
+    const socketPath = (this.#socketPath ??= await this.#client.answeringSocket());
+    this.#signal.throwIfAborted();
+    const answer = await exchange(socketPath, call, this.#signal).catch((cause: Error) => {
+      this.#signal.throwIfAborted();
+      if (this.#socketPath === socketPath) this.#socketPath = null;
+      throw new HostLost(socketPath, cause);
+    });
+    if (answer.status >= 400) throw refusal(socketPath, answer);
+    return answer;
+  }
+}
+
+class HostLost extends ApiError {
+  constructor(socketPath: string, cause: Error) {
+    const message = `The connection to the host at ${socketPath} broke (${cause.message})`;
+    super({ code: 'unreachable', message, todo: 'Try again.' }, { cause });
+  }
+}
+
+const vmPath = (vm: string): string => `/v1/vms/${encodeURIComponent(vm)}`;
+
+function exchange(socketPath: string, call: Call, signal: AbortSignal): Promise<Answer> {
+  const { path, body, timeoutMs } = call;
+  const method = body === undefined ? 'GET' : 'POST';
+  const headers = body === undefined ? call.headers : { 'content-type': 'application/json' };
+  return new Promise((resolve, reject) => {
+    const sent = request({ socketPath, path, method, headers, signal, agent: false });
+    sent.setTimeout(timeoutMs, () => sent.destroy(new Error(`no answer in ${timeoutMs / 1000} s`)));
+    sent.on('error', reject);
+    sent.once('upgrade', (_response, socket: Socket, head: Buffer) => {
+      socket.setTimeout(0);
+      socket.on('error', () => socket.destroy());
+      if (head.length > 0) socket.unshift(head);
+      resolve({ status: 101, body: Buffer.alloc(0), socket });
+    });
+    sent.once('response', (response: IncomingMessage) => {
+      const status = response.statusCode ?? 0;
+      buffer(response).then((bytes) => resolve({ status, body: bytes, socket: null }), reject);
+    });
+    sent.end(body === undefined ? undefined : JSON.stringify(body));
+  });
+}
+
+function refusal(socketPath: string, { status, body }: Answer): ApiError {
+  const reply = JSON.parse(body.toString()) as Partial<ErrorReply>;
+  if (status === 404 && reply.code === 'bad-request') {
+    return new ApiError({
+      code: 'upgrade-required',
+      message: `The host at ${socketPath} runs an older release of Holdfast that has no consoles`,
+      todo: 'Upgrade it, or name another host with --socket.',
+    });
+  }
+  // A server that is closing refuses without `code` and `todo`.
+  const { code = 'stopped', message = `HTTP status ${status}`, todo = 'Try again.' } = reply;
+  return new ApiError({ code, message, todo });
+}

@@ -1,0 +1,69 @@
+// `holdfast vm vnc`: a TCP port on loopback for any VNC viewer. Each connection goes to where the VM runs at that
+// moment, so a viewer only has to reconnect after a failover.
+
+import { once, setMaxListeners } from 'node:events';
+import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
+import { addAbortSignal } from 'node:stream';
+import { pipeline } from 'node:stream/promises';
+import { ConsoleClient } from '../../api/client/console.ts';
+import { HoldfastError } from '../../model/errors.ts';
+import { describe } from '../failure.ts';
+import { interruption } from '../interruption.ts';
+import type { Session } from '../session.ts';
+
+const address = '127.0.0.1';
+/** The ports of the VNC displays :0 to :99. */
+const usualPorts = Array.from({ length: 100 }, (_, display) => 5900 + display);
+
+/** Runs until it is interrupted. Without `port`, takes the first free one from 5900. */
+export async function serveVnc(session: Session, nameOrId: string, port?: number): Promise<void> {
+  const ended = new AbortController();
+  setMaxListeners(0, ended.signal);
+  const consoles = new ConsoleClient(await session.client(), ended.signal);
+  const { vm, name } = await consoles.check(nameOrId, 'display');
+  const server = createServer({ noDelay: true }, (viewer) => {
+    addAbortSignal(ended.signal, viewer).on('error', () => viewer.destroy());
+    relay(viewer, () => consoles.vnc(vm)).catch((error: unknown) => {
+      if (!ended.signal.aborted) session.io.err(`Refused a viewer: ${describe(error).message}\n`);
+    });
+  });
+  const listening = await listen(server, port === undefined ? usualPorts : [port]);
+  const signals = interruption('The VNC proxy');
+  session.print(
+    { vm, name, address, port: listening },
+    () => `The display of ${name} is at vnc://${address}:${listening}. Press Ctrl-C to stop.\n`,
+  );
+  await signals.promise.catch(() => {});
+  signals.release();
+  server.close();
+  ended.abort();
+}
+
+/** Rejects only if the display cannot be reached. */
+async function relay(viewer: Socket, connect: () => Promise<Socket>): Promise<void> {
+  try {
+    const display = await connect();
+    await Promise.race([pipeline(viewer, display), pipeline(display, viewer)]).catch(() => {});
+    display.destroy();
+  } finally {
+    viewer.destroy();
+  }
+}
+
+async function listen(server: Server, ports: readonly number[]): Promise<number> {
+  const todo = 'Choose another port with --port; 0 takes any free one.';
+  for (const port of ports) {
+    try {
+      await once(server.listen(port, address), 'listening');
+      return (server.address() as AddressInfo).port;
+    } catch (cause) {
+      const { code } = cause as NodeJS.ErrnoException;
+      if (code === 'EADDRINUSE') continue;
+      const text = `Cannot listen on ${address}:${port} (${code})`;
+      throw new HoldfastError('bad-request', text, { cause, todo });
+    }
+  }
+  const which =
+    ports.length === 1 ? `Port ${ports[0]} is` : `Ports ${ports[0]} to ${ports.at(-1)} are`;
+  throw new HoldfastError('conflict', `${which} in use on ${address}`, { todo });
+}

@@ -1,0 +1,29 @@
+// Captures a guest's display through a QMP monitor of its own, so that the driver's monitor never waits for it.
+
+import { open, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { Readable } from 'node:stream';
+import type { Clock } from '../../ports/clock.ts';
+import type { Log } from '../../ports/log.ts';
+import { QmpClient } from '../qmp.ts';
+import type { RunFiles } from '../run-files.ts';
+
+/** Returns the content of a PNG file that has no name any more. Only one capture of a guest may run at a time. */
+export async function captureScreen(
+  files: RunFiles,
+  options: { readonly clock: Clock; readonly log: Log },
+  signal: AbortSignal,
+): Promise<Readable> {
+  const filename = join(files.dir, 'screen.png');
+  const monitor = await QmpClient.connect(files.screenSocket, options, { event() {}, closed() {} });
+  let png: Readable;
+  try {
+    await monitor.execute('screendump', { filename, format: 'png' });
+    png = (await open(filename, 'r')).createReadStream();
+  } finally {
+    monitor.close();
+    await rm(filename, { force: true }).catch(() => {}); // the next capture overwrites it
+  }
+  if (signal.aborted) png.destroy();
+  return png;
+}
