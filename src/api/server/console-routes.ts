@@ -77,7 +77,7 @@ function addSerialRoutes(app: App, manager: Manager, track: Track): void {
 }
 
 function addDisplayRoutes(app: App, manager: Manager, track: Track): void {
-  routeUpgrades(app);
+  routeUpgrades(app, vncProtocol);
   app.get('/v1/vms/:vm/screenshot', { schema: { params } }, async (request, reply) => {
     track(reply.raw);
     const png = channelStream(await manager.consoles.open(request.params.vm, 'screenshot'));

@@ -8,11 +8,17 @@ import type { App } from '../storage-routes.ts';
 
 const upgrades = new WeakSet<IncomingMessage>();
 
-export function routeUpgrades(app: App): void {
+export function routeUpgrades(app: App, protocol: string): void {
   app.server.on('upgrade', (request: IncomingMessage, socket: Socket, head: Buffer) => {
-    upgrades.add(request);
     socket.on('error', () => socket.destroy());
     if (head.length > 0) socket.unshift(head);
+    if (request.headers.upgrade?.toLowerCase() !== protocol) {
+      // Other offers, such as h2c, are ignored: the request is parsed again as an ordinary one, with its body.
+      socket.unshift(headWithoutUpgrade(request));
+      app.server.emit('connection', socket);
+      return;
+    }
+    upgrades.add(request);
     const response = new ServerResponse(request);
     response.shouldKeepAlive = false;
     response.assignSocket(socket);
@@ -21,8 +27,15 @@ export function routeUpgrades(app: App): void {
   });
 }
 
+function headWithoutUpgrade({ method, url, httpVersion, headers }: IncomingMessage): Buffer {
+  const fields = Object.entries(headers)
+    .filter(([name]) => name !== 'upgrade')
+    .map(([name, value]) => `${name}: ${String(value)}\r\n`);
+  return Buffer.from(`${method} ${url} HTTP/${httpVersion}\r\n${fields.join('')}\r\n`, 'latin1');
+}
+
 export function assertUpgrade(request: IncomingMessage, protocol: string): void {
-  if (upgrades.has(request) && request.headers.upgrade?.toLowerCase() === protocol) return;
+  if (upgrades.has(request)) return;
   throw new HoldfastError('bad-request', 'This route needs a protocol upgrade', {
     todo: `Send the headers \`Connection: Upgrade\` and \`Upgrade: ${protocol}\`.`,
   });

@@ -9,6 +9,7 @@ import { interruption } from '../interruption.ts';
 import type { Session } from '../session.ts';
 import { escapeKeyName } from './escape-key.ts';
 import { followLog } from './follow.ts';
+import { watchHangup } from './hangup.ts';
 import { type GuestPort, sendKeys, sendPiped } from './input.ts';
 import { rawScreen, type Screen, textScreen } from './screen.ts';
 
@@ -35,6 +36,7 @@ export async function attachConsole(
     if (!options.wait || !isAway) throw error;
   });
   const signals = interruption('The console');
+  const exitIfHungUp = watchHangup();
   const quit = (): void => ended.abort();
   process.on('SIGQUIT', quit);
   io.closed.addEventListener('abort', quit);
@@ -50,6 +52,7 @@ export async function attachConsole(
     process.stdin.destroy();
     process.off('SIGQUIT', quit);
     signals.release();
+    exitIfHungUp();
   }
 }
 

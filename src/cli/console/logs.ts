@@ -34,6 +34,7 @@ async function printOnce(
     const skipped = page.skippedHosts.join(', ');
     io.err(`This is the log on ${page.host}; ${skipped} could not be asked for a newer one.\n`);
   }
+  if (page.data === '' && request.lines !== 0) io.err(emptyLogText(page, request));
   await printer.print(page, Buffer.from(page.data, 'base64'));
   for (let left = page.remainingBytes; left > 0 && page.remainingBytes > 0; ) {
     const rest = { ...request, cursor: page.cursor, host: page.host ?? undefined };
@@ -42,6 +43,15 @@ async function printOnce(
     await printer.print(page, bytes);
     left -= bytes.length;
   }
+}
+
+function emptyLogText({ name, host, power }: LogReply, { source }: LogRequest): string {
+  if (source === 'qemu') return `QEMU has logged nothing for VM ${name} on ${host}.\n`;
+  const next =
+    power === 'running'
+      ? `\`holdfast vm screenshot ${name}\` shows its display`
+      : `\`holdfast vm logs ${name} --qemu\` shows QEMU's messages`;
+  return `VM ${name} has written nothing to its serial port on ${host}; ${next}.\n`;
 }
 
 async function printFollowing(
