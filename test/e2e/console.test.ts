@@ -102,9 +102,9 @@ it('stays connected when the host of the VM and of the commands dies', async () 
   const piped = background(process.execPath, [
     ...[program, '--socket', cluster.socket('host-2'), 'vm', 'console', 'web', '--linger', '0s'],
   ]);
-  piped.child.stdin.end('§');
+  piped.child.stdin.end('~');
   expect(await piped.exited).toBe(0);
-  await shows(terminal, /§/);
+  await shows(terminal, /~/);
 
   await until('the VM is protected', async () => {
     const { protection } = await cluster.json('host-2', 'vm', 'show', 'web');
@@ -115,8 +115,8 @@ it('stays connected when the host of the VM and of the commands dies', async () 
   const restarted = /Connected to VM web on host-[23].*holdfast: read .*holdfast: wrote/s;
   await shows(terminal, restarted);
   await shows(logs, restarted);
-  terminal.child.stdin.write('¶');
-  await shows(logs, /¶/);
+  terminal.child.stdin.write('%');
+  await shows(logs, /%/);
   const second = await vncViewer(port);
   expect(second.text).toContain('QEMU (web)');
 
@@ -130,7 +130,7 @@ it('stays connected when the host of the VM and of the commands dies', async () 
 
   await cluster.ask('host-2', 'vm', 'stop', 'web', '--force');
   expect(await vm('logs', 'web', '-n', 'all')).toMatchObject({
-    out: expect.stringContaining('¶'),
+    out: expect.stringContaining('%'),
     err: expect.stringContaining('host-1 could not be asked'),
   });
   await cluster.ask('host-2', 'vm', 'logs', 'web', '--qemu');
