@@ -7,6 +7,7 @@ import { type IncomingMessage, request } from 'node:http';
 import { errorCatalogue } from '../model/errors.ts';
 import type { ServeRequestBody } from './disk-schemas.ts';
 import { type FollowOptions, readEvents } from './event-reader.ts';
+import type { VmChangeBody } from './schema/vm-change.ts';
 import type {
   ClusterReply,
   ErrorReply,
@@ -70,6 +71,10 @@ export interface ApiClient {
   createVm(body: VmRequestBody): Promise<VmReply>;
   startVm(nameOrId: string, options?: { readonly on?: string }): Promise<VmReply>;
   stopVm(nameOrId: string, options?: { readonly force?: boolean }): Promise<VmReply>;
+  changeVm(nameOrId: string, change: VmChangeBody): Promise<VmReply>;
+  rebootVm(nameOrId: string): Promise<VmReply>;
+  resetVm(nameOrId: string): Promise<VmReply>;
+  setCdromEjected(nameOrId: string, ejected: boolean): Promise<VmReply>;
   setRequired(nameOrId: string, disk: string, required: boolean): Promise<VmReply>;
   setBoot(nameOrId: string, boot: string): Promise<VmReply>;
   /** `policy` is the name of a storage policy. */
@@ -173,6 +178,11 @@ export function createClient(sockets: readonly string[], options: ClientOptions 
     createVm: (body) => command('POST', '/v1/vms', body),
     startVm: (nameOrId, body = {}) => command('POST', `${vmPath(nameOrId)}/start`, body),
     stopVm: (nameOrId, body = {}) => command('POST', `${vmPath(nameOrId)}/stop`, body),
+    changeVm: (nameOrId, change) => command('PATCH', vmPath(nameOrId), change),
+    rebootVm: (nameOrId) => command('POST', `${vmPath(nameOrId)}/reboot`, {}),
+    resetVm: (nameOrId) => command('POST', `${vmPath(nameOrId)}/reset`, {}),
+    setCdromEjected: (nameOrId, ejected) =>
+      command('POST', `${vmPath(nameOrId)}/cdrom`, { ejected }),
     setRequired: (nameOrId, disk, required) =>
       command('POST', `${vmPath(nameOrId)}/required`, { disk, required }),
     setBoot: (nameOrId, boot) => command('POST', `${vmPath(nameOrId)}/boot`, { boot }),

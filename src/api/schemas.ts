@@ -3,24 +3,22 @@
 // stripped: a mistyped `protcted: false` must not become a protected VM. Each `description` is what an error says was
 // expected.
 
-import { type Static, type TObject, type TProperties, Type } from 'typebox';
+import { type Static, Type } from 'typebox';
 import { deviceClasses } from '../model/device.ts';
 import { limits } from '../model/limits.ts';
 import { diskFormats } from '../model/path-disk.ts';
+import { closed, type DeepReadonly, nullable } from './schema/common.ts';
+import {
+  BootOrder,
+  CapabilitiesReply,
+  CloudInit,
+  HardwareReply,
+  hardwareChoice,
+  NicReply,
+  NicRequests,
+} from './schema/devices.ts';
 
-/** The replies as a reader may use them. */
-export type DeepReadonly<T> = T extends readonly (infer Item)[]
-  ? readonly DeepReadonly<Item>[]
-  : T extends object
-    ? { readonly [Key in keyof T]: DeepReadonly<T[Key]> }
-    : T;
-
-export const closed = <Properties extends TProperties>(
-  properties: Properties,
-): TObject<Properties> => Type.Object(properties, { additionalProperties: false });
-
-const nullable = <Schema extends Parameters<typeof Type.Union>[0][number]>(schema: Schema) =>
-  Type.Union([schema, Type.Null()]);
+export { closed, type DeepReadonly };
 
 // --- requests ------------------------------------------------------------------------------------
 
@@ -139,7 +137,7 @@ export const DiskPath = Type.String({
   description: `an absolute path of at most ${limits.maxPathLength} characters`,
 });
 
-export const Format = Type.Enum([...diskFormats], { description: diskFormats.join(' or ') });
+const Format = Type.Enum([...diskFormats], { description: diskFormats.join(' or ') });
 
 export const VmRequestSchema = closed({
   name: Name,
@@ -166,6 +164,13 @@ export const VmRequestSchema = closed({
   policy: Type.Optional(Policy),
   boot: Type.Optional(Boot),
   protected: Type.Optional(Protected),
+  nics: Type.Optional(NicRequests),
+  cdrom: Type.Optional(
+    closed({ sizeBytes: Type.Integer({ minimum: 1, description: 'the size of the ISO image' }) }),
+  ),
+  bootOrder: Type.Optional(BootOrder),
+  cloudInit: Type.Optional(CloudInit),
+  ...hardwareChoice,
   ...haRules,
   hosts: Type.Optional(HostNames),
   objectHosts: Type.Optional(ObjectHosts),
@@ -228,11 +233,18 @@ const VmSpecSchema = closed({
         sizeBytes: Type.Integer(),
         policy: StoragePolicy,
         required: Type.Optional(Type.Boolean()),
+        media: Type.Optional(Type.Literal('cdrom')),
+        ejected: Type.Optional(Type.Boolean()),
       }),
       closed({ name: Type.String(), path: Type.String(), format: Format }),
     ]),
   ),
   protected: Type.Boolean(),
+  hardware: Type.Optional(HardwareReply),
+  nics: Type.Optional(Type.Array(NicReply)),
+  cloudInit: Type.Optional(CloudInit),
+  bootOrder: Type.Optional(BootOrder),
+  version: Type.Optional(Type.Integer()),
   ...haRules,
   priority: Priority,
 });
@@ -249,6 +261,8 @@ const vmInfo = {
   epoch: Type.Integer(),
   note: nullable(Type.String()),
   detached: Type.Array(Type.String()),
+  addresses: Type.Array(Type.String()),
+  pending: Type.Array(closed({ field: Type.String(), active: Type.Unknown() })),
 };
 
 const ProofOfDeath = closed({
@@ -328,6 +342,7 @@ export const HostInfoSchema = closed({
   storage: Type.Enum(['reachable', 'unreachable', 'failed']),
   problem: nullable(Type.String()),
   site: nullable(Type.String()),
+  capabilities: nullable(CapabilitiesReply),
   vms: Type.Integer(),
   cpus: Type.Integer(),
   memoryBytes: Type.Number(),

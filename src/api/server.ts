@@ -7,7 +7,7 @@ import { once } from 'node:events';
 import { unlink } from 'node:fs/promises';
 import type { TypeBoxTypeProvider } from '@fastify/type-provider-typebox';
 import fastify, { type FastifyError, type FastifyReply } from 'fastify';
-import type { Manager, VmRequest } from '../manager/api.ts';
+import type { Manager } from '../manager/api.ts';
 import { type ErrorCode, errorCatalogue, HoldfastError } from '../model/errors.ts';
 import { hostId } from '../model/ids.ts';
 import type { Log } from '../ports/log.ts';
@@ -29,11 +29,11 @@ import {
   type VmDetailReply,
   VmParamsSchema,
   type VmReply,
-  type VmRequestBody,
-  VmRequestSchema,
 } from './schemas.ts';
 import { addConsoleRoutes } from './server/console-routes.ts';
+import { addImportRoutes } from './server/import-routes.ts';
 import { addUpgradeRoutes } from './server/upgrade-routes.ts';
+import { addVmRoutes } from './server/vm-routes.ts';
 import { addStorageRoutes } from './storage-routes.ts';
 
 /** What the API offers besides the manager: matters of the host's own machine. */
@@ -93,6 +93,7 @@ export async function serveApi(options: ApiOptions): Promise<ApiServer> {
   const { manager, socketPath, log } = options;
   const app = createApp(options);
   const disks = addDiskRoutes(app, manager);
+  const imports = addImportRoutes(app, manager);
   const consoles = addConsoleRoutes(app, manager);
   const streams = createEventStreams(
     manager,
@@ -110,6 +111,7 @@ export async function serveApi(options: ApiOptions): Promise<ApiServer> {
   const close = async (): Promise<void> => {
     streams.close();
     consoles.close();
+    imports.close();
     await disks.close();
     const closed = once(app.server, 'close');
     // Node removes the socket's file when the server closes.
@@ -183,14 +185,7 @@ function createApp({ manager, hostCommands, log, heartbeatMs = 5000 }: ApiOption
     { schema: { params: VmParamsSchema } },
     (request): VmDetailReply => manager.vm(request.params.vm),
   );
-  app.post(
-    '/v1/vms',
-    { schema: { body: VmRequestSchema } },
-    async (request, reply): Promise<VmReply> => {
-      reply.code(201);
-      return manager.createVm(toRequest(request.body));
-    },
-  );
+  addVmRoutes(app, manager);
   app.post(
     '/v1/vms/:vm/start',
     { schema: { params: VmParamsSchema, body: StartRequestSchema } },
@@ -230,19 +225,6 @@ function createApp({ manager, hostCommands, log, heartbeatMs = 5000 }: ApiOption
     return { token } satisfies TokenReply;
   });
   return app;
-}
-
-/** The names of hosts are not checked here, but where the hosts are known. */
-function toRequest({ hosts, objectHosts, ...rest }: VmRequestBody): VmRequest {
-  const named = (names: readonly string[]) => names.map((name) => hostId(name));
-  const byObject = Object.entries(objectHosts ?? {}).map(
-    ([object, names]) => [object, named(names)] as const,
-  );
-  return {
-    ...rest,
-    ...(hosts === undefined ? {} : { hosts: named(hosts) }),
-    ...(objectHosts === undefined ? {} : { objectHosts: Object.fromEntries(byObject) }),
-  };
 }
 
 function answer(reply: FastifyReply, status: number, body: ErrorReply): FastifyReply {

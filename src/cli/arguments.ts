@@ -5,28 +5,44 @@ import { InvalidArgumentError } from '@commander-js/extra-typings';
 import { namePattern } from '../api/schemas.ts';
 import { parseAddress } from '../model/address.ts';
 import { limits } from '../model/limits.ts';
-import { type DiskFormat, diskFormats, isPlainPath } from '../model/path-disk.ts';
+import { diskFormats, isPlainPath } from '../model/path-disk.ts';
 import { formatSize, parseSize, sizeSyntax } from '../model/quantities.ts';
+import type { DiskSource } from './images/import.ts';
+import { imageFormats } from './images/qemu-img.ts';
+import { oneOf, Settings, withHome } from './shell/settings.ts';
 
 export function memorySize(text: string): number {
   return size(text, limits.minMemoryBytes, limits.maxMemoryBytes);
 }
 
-export interface DiskArgument {
-  readonly sizeBytes?: number;
-  readonly policy?: string;
-  readonly required?: boolean;
-  readonly path?: string;
-  readonly format?: DiskFormat;
+/** `SIZE[,policy=NAME][,required=yes|no]`, `from=FILE[,size=..]...` or `path=PATH[,format=FORMAT]`, once for each
+ * disk. */
+export function diskArguments(text: string, earlier: readonly DiskSource[] = []): DiskSource[] {
+  if (text.startsWith('path=')) return [...earlier, pathArgument(text)];
+  return [...earlier, /(^|,)from=/.test(text) ? imageArgument(text) : objectArgument(text)];
 }
 
-/** `SIZE[,policy=NAME][,required=yes|no]` or `path=PATH[,format=FORMAT]`, once for each disk. */
-export function diskArguments(text: string, earlier: readonly DiskArgument[] = []): DiskArgument[] {
-  return [...earlier, text.startsWith('path=') ? pathArgument(text) : objectArgument(text)];
+/** The file's name may contain commas, so only a comma before `word=` separates. */
+function imageArgument(text: string): DiskSource {
+  const parts = text.split(/,(?=[a-z]+=[^/]*$|from=)/);
+  const settings = new Settings(parts, ['from', 'size', 'format', 'policy', 'required']);
+  const file = withHome(settings.all('from')[0] ?? '');
+  return {
+    image: { file, ...settings.field('format', oneOf(imageFormats), 'format') },
+    ...settings.field('size', diskSize, 'sizeBytes'),
+    ...settings.field('policy', String, 'policy'),
+    ...settings.field('required', yesOrNo, 'required'),
+  };
+}
+
+function diskSize(text: string): number {
+  const sizeBytes = size(text, limits.minDiskBytes, limits.maxDiskBytes);
+  if (sizeBytes % limits.blockBytes === 0) return sizeBytes;
+  throw new InvalidArgumentError(`Expected a multiple of ${limits.blockBytes} bytes.`);
 }
 
 /** A path may contain commas, so `,format=` only counts at the very end. */
-function pathArgument(text: string): DiskArgument {
+function pathArgument(text: string): DiskSource {
   const [, path = '', named] = /^path=(.*?)(?:,format=([^,/]*))?$/su.exec(text) ?? [];
   if (!isPlainPath(path)) {
     throw new InvalidArgumentError(
@@ -39,13 +55,9 @@ function pathArgument(text: string): DiskArgument {
   throw new InvalidArgumentError(`Expected the format ${diskFormats.join(' or ')}.`);
 }
 
-function objectArgument(text: string): DiskArgument {
+function objectArgument(text: string): DiskSource {
   const [sizeText = '', ...settings] = text.split(',');
-  const sizeBytes = size(sizeText, limits.minDiskBytes, limits.maxDiskBytes);
-  if (sizeBytes % limits.blockBytes !== 0) {
-    throw new InvalidArgumentError(`Expected a multiple of ${limits.blockBytes} bytes.`);
-  }
-  let disk: DiskArgument = { sizeBytes };
+  let disk: DiskSource = { sizeBytes: diskSize(sizeText.replace(/^size=/, '')) };
   for (const setting of settings) {
     const [key, value = ''] = setting.split('=', 2);
     if (key === 'policy' && value !== '') disk = { ...disk, policy: value };

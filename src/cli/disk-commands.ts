@@ -1,12 +1,14 @@
-// `holdfast disk ...`: another policy for one disk of a VM, or (`serve`) the disk of a VM that is switched off,
-// for any NBD client, until it is interrupted.
+// `holdfast disk ...`: change a disk's policy, export it to a file, or serve it to NBD clients.
 
 import { resolve } from 'node:path';
-import { Command } from '@commander-js/extra-typings';
+import { Command, Option } from '@commander-js/extra-typings';
 import { ApiError } from '../api/client.ts';
 import { policyText } from '../model/policy.ts';
 import type { OpenSession } from './command.ts';
 import { UsageError } from './failure.ts';
+import { exportDisk } from './images/export.ts';
+import { formatOfName, imageFormats } from './images/qemu-img.ts';
+import { interruption } from './interruption.ts';
 
 export function diskCommands(open: OpenSession): Command {
   const disk = new Command('disk').description('single disks of VMs');
@@ -27,6 +29,32 @@ export function diskCommands(open: OpenSession): Command {
             : `It is being made so: ${object.problems.join('; ')}. \`holdfast object show ${name}\` says how far that is.`;
         return `${name} has the policy ${policy} (${policyText(object.policy)}). ${state}\n`;
       });
+    });
+  disk
+    .command('export')
+    .description('copy a disk of a VM that is powered off into an image file')
+    .argument('<disk>', 'VM/DISK, such as web/disk0')
+    .argument('<file>', 'the image to write')
+    .addOption(
+      new Option('--format <format>', "default: by the file's extension, else raw").choices(
+        imageFormats,
+      ),
+    )
+    .option('--force', 'replace the file if it exists')
+    .addHelpText('after', '\nExample:\n  holdfast disk export web/disk0 web.qcow2')
+    .action(async (name, target, options, command) => {
+      const session = open(command);
+      const place = placeOf(name);
+      const file = resolve(target);
+      const format = options.format ?? formatOfName(file) ?? 'raw';
+      const request = { ...place, file, format, overwrite: options.force === true };
+      const client = await session.client();
+      const stop = interruption('The export', `${file} was not written.`);
+      const sizeBytes = await exportDisk(session, client, request, stop.signal).finally(
+        stop.release,
+      );
+      const result = { ...place, file, format, sizeBytes };
+      session.print(result, () => `Exported ${name} to ${file} (${format}).\n`);
     });
   disk
     .command('serve')

@@ -19,7 +19,13 @@ export class UsageError extends Error {
 }
 
 /** Somebody asked the command to stop before its work was done. */
-export class Interrupted extends Error {}
+export class Interrupted extends Error {
+  readonly todo: string;
+  constructor(message: string, todo = 'Nothing is left to be done.') {
+    super(message);
+    this.todo = todo;
+  }
+}
 
 /** The command ran and its work failed; everything about it has been said already. */
 export class AlreadySaid extends Error {}
@@ -32,7 +38,7 @@ export function describe(error: unknown): ErrorReply {
     return { code: error.code, message: error.message, todo: error.todo };
   }
   if (error instanceof Interrupted) {
-    return { code: 'interrupted', message: error.message, todo: 'Nothing is left to be done.' };
+    return { code: 'interrupted', message: error.message, todo: error.todo };
   }
   const system = error as NodeJS.ErrnoException;
   if (system instanceof Error && typeof system.code === 'string') {
@@ -54,4 +60,12 @@ export function printFailure(io: Io, error: unknown, json: boolean): number {
   return error instanceof UsageError ? exitStatus.wrongUsage : exitStatus.failed;
 }
 
-const oneLine = (text: string): string => text.trim().replace(/\s*\n\s*/g, ' ');
+/** Messages quote names and files' content, which must not control the terminal. */
+function oneLine(text: string): string {
+  const escaped = (character: string): string =>
+    `\\x${character.charCodeAt(0).toString(16).padStart(2, '0')}`;
+  return text
+    .trim()
+    .replace(/\s*\n\s*/g, ' ')
+    .replace(/\p{Cc}/gu, escaped);
+}

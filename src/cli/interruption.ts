@@ -11,8 +11,8 @@ export interface Interruption {
   release(): void;
 }
 
-/** Handles signals until `release`. `what` names in the message what was interrupted. */
-export function interruption(what: string): Interruption {
+/** Handles signals until `release`. `what` names in the message what was interrupted; `todo` follows it. */
+export function interruption(what: string, todo?: string): Interruption {
   const controller = new AbortController();
   const { signal } = controller;
   const promise = new Promise<never>((_, reject) => {
@@ -21,7 +21,7 @@ export function interruption(what: string): Interruption {
   promise.catch(() => undefined);
   const names = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
   const interrupt = (name: NodeJS.Signals): void =>
-    controller.abort(new Interrupted(`${what} was interrupted by ${name}.`));
+    controller.abort(new Interrupted(`${what} was interrupted by ${name}.`, todo));
   for (const name of names) process.on(name, interrupt);
   return {
     signal,

@@ -9,6 +9,7 @@ import type {
   VmReply,
 } from '../api/schemas.ts';
 import type { Io } from './io.ts';
+import { deviceRows, pendingLines } from './shell/vm-devices.ts';
 
 type Cell = string | number;
 
@@ -50,6 +51,7 @@ export function hostTable(io: Io, hosts: readonly HostReply[]): string {
       'DISK FREE',
       'DISK TOTAL',
       'VERSION',
+      'ACCEL',
       'PROBLEM',
     ],
     hosts.map((host) => [
@@ -63,6 +65,7 @@ export function hostTable(io: Io, hosts: readonly HostReply[]): string {
       roundSize(host.diskFreeBytes),
       roundSize(host.diskTotalBytes),
       host.version ?? '-',
+      host.capabilities?.accelerator ?? '-',
       problemText(io, host),
     ]),
   );
@@ -77,6 +80,8 @@ export function hostText(io: Io, host: HostReply): string {
     ['VMs', host.vms],
     ['CPUs', host.cpus],
     ['Memory', roundSize(host.memoryBytes)],
+    ['Version', host.version ?? '-'],
+    ...capabilityRows(host),
   ]);
   if (host.devices.length === 0) return `${overview}\nNothing is known of its devices.\n`;
   const devices = columns(
@@ -96,11 +101,27 @@ export function hostText(io: Io, host: HostReply): string {
   return `${overview}\n${devices}`;
 }
 
+function capabilityRows({ capabilities }: HostReply): [string, string][] {
+  if (capabilities == null) return [];
+  const { accelerator, fallbackReason, bridges, vlanBridges, machineTypes, cpuModels } =
+    capabilities;
+  const named = bridges.map((name) => (vlanBridges.includes(name) ? `${name} (VLANs)` : name));
+  return [
+    [
+      'Accelerator',
+      fallbackReason === undefined ? accelerator : `${accelerator}: ${fallbackReason}`,
+    ],
+    ['Bridges', named.join(', ') || 'none'],
+    ['CPU models', cpuModels.join(', ') || 'none'],
+    ['Machine types', machineTypes.join(', ') || 'none'],
+  ];
+}
+
 export function vmTable(io: Io, vms: readonly VmReply[]): string {
   if (vms.length === 0) return 'There are no VMs. `holdfast vm create` makes one.\n';
   return columns(
     io,
-    ['NAME', 'POWER', 'HOST', 'READY', 'PROTECTION', 'MEMORY', 'DISKS', 'NOTE'],
+    ['NAME', 'POWER', 'HOST', 'READY', 'PROTECTION', 'MEMORY', 'DISKS', 'ADDRESSES', 'NOTE'],
     vms.map((vm) => [
       vm.name,
       powerText(io, vm),
@@ -109,9 +130,11 @@ export function vmTable(io: Io, vms: readonly VmReply[]): string {
       protectionText(io, vm),
       roundSize(vm.spec.memoryBytes),
       vm.spec.disks
+        .filter((disk) => !('media' in disk))
         .map((disk) => ('path' in disk ? disk.path : roundSize(disk.sizeBytes)))
         .join(' + '),
-      vm.note ?? '',
+      vm.addresses?.slice(0, 2).join(',') || '-',
+      vm.note ?? (vm.pending?.length ? 'changes pending until its next start' : ''),
     ]),
   );
 }
@@ -169,6 +192,10 @@ export function vmText(io: Io, vm: VmDetailReply): string {
     ['CPUs', spec.cpus],
     ['Memory', roundSize(spec.memoryBytes)],
     ['Boot', spec.boot],
+    ...deviceRows(vm),
+    ...pendingLines(vm).map(
+      (line, i) => [i === 0 ? 'Pending' : '', io.style('yellow', line)] as const,
+    ),
     ['Priority', spec.priority],
     ...rules(spec),
     ...(vm.detached.length === 0
@@ -221,7 +248,9 @@ function problemText(io: Io, host: HostReply): string {
   if (host.problem !== null) return host.problem;
   const failed = host.devices.find(({ problem }) => problem !== null);
   if (failed !== undefined) return io.style('red', `device ${failed.name}: ${failed.problem}`);
-  return fillText(io, host.diskFill, 'its disk');
+  const emulates = host.capabilities?.fallbackReason !== undefined;
+  const slow = emulates ? io.style('yellow', 'no KVM: guests are emulated') : '';
+  return [fillText(io, host.diskFill, 'its disk'), slow].filter((text) => text !== '').join('; ');
 }
 
 function fillText(io: Io, fill: HostReply['diskFill'], what: string): string {

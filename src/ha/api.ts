@@ -1,5 +1,6 @@
 // The HA module as the manager and the host see it, and what HA needs from its host: a runner that starts VMs there.
 
+import type { Offer } from '../model/capabilities.ts';
 import type { Epoch, HostId, Term, VmId } from '../model/ids.ts';
 import type { ProtectionStatus } from '../model/protection.ts';
 import type { VmRecovery, WaitReason } from '../model/recovery.ts';
@@ -55,6 +56,8 @@ export interface VmRunner {
   /** Guests of this host, including those that are starting or stopping. */
   running(): readonly RunningVm[];
   capacity(): { readonly cpus: number; readonly memoryBytes: number };
+  /** What this host offers to guests; the same object until it changes. Undefined: it runs none. */
+  offer(): Offer | undefined;
   /** Calls the listener when something in `running()` changed. */
   onChange(listener: () => void): void;
 }
@@ -65,6 +68,8 @@ export interface HaHostView {
   /** Milliseconds since its last heartbeat; null if never heard. */
   readonly silentForMs: number | null;
   readonly running: readonly RunningVm[];
+  /** Undefined for a witness, a host that has not been heard, and a host of feature level 0. */
+  readonly offer?: Offer | undefined;
   readonly cpus: number;
   readonly memoryBytes: number;
 }

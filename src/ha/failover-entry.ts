@@ -13,6 +13,8 @@ import type { Need } from './placement.ts';
 export interface Candidate extends Need, HaRules {
   readonly vm: VmId;
   readonly name: string;
+  /** Version of the definition that its needs and rules are from. */
+  readonly specVersion?: number | undefined;
   readonly from: HostId | null;
   /** Time of the last sign of life: of the failed host, or of the guest if its host lives. */
   readonly failedAtMs: number;
@@ -156,6 +158,15 @@ export class Entry {
     this.candidate = candidate;
     this.createdMs = nowMs;
     this.sinceMs = nowMs;
+  }
+
+  /** Takes over the needs and rules of a newer definition; returns whether there is one. */
+  redefine(newer: Candidate): boolean {
+    if ((newer.specVersion ?? 0) <= (this.candidate.specVersion ?? 0)) return false;
+    const { from, failedAtMs, prefer, isCutOff, hasHung, hasStood } = this.candidate;
+    this.candidate = { ...newer, from, failedAtMs, prefer, isCutOff, hasHung, hasStood };
+    this.tried.clear();
+    return true;
   }
 
   get vm(): VmId {

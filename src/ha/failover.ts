@@ -26,7 +26,15 @@ import type { Action, LockAnswer, NoteType, StartResult, World } from './failove
 import { haLimits } from './limits.ts';
 import { unknownOutcomes } from './messages.ts';
 import { StartPace } from './pace.ts';
-import { isBusy, isWorthTrying, type Room, RoomReservations, roomsOf, take } from './rooms.ts';
+import {
+  isBusy,
+  isWorthTrying,
+  noteNoRoom,
+  type Room,
+  RoomReservations,
+  roomsOf,
+  take,
+} from './rooms.ts';
 import { lockText, nextLookMs, reviewWait } from './wait-list.ts';
 
 const switchedOff = 'it has been switched off meanwhile';
@@ -72,6 +80,7 @@ export class Failover {
         entry.listedBy = null;
         const { affinity } = candidate; // its hosts may have been removed from the cluster meanwhile
         if (affinity !== undefined) entry.candidate = { ...entry.candidate, affinity };
+        if (entry.redefine(candidate)) this.#order = null;
       } else if (!this.#isDismissed(candidate.vm, nowMs)) this.#add(candidate, nowMs);
     }
     for (const entry of [...this.#entries.values()]) {
@@ -497,13 +506,7 @@ export class Failover {
       entry.tried.clear();
       return this.#countFailure(entry, unseen, nowMs);
     }
-    for (const room of rooms) entry.tried.set(room.host, room.freeMemoryBytes);
-    const { memoryBytes, cpus, affinity } = entry.candidate;
-    const processors = cpus === 1 ? '1 processor' : `${cpus} processors`;
-    const need = `${Math.ceil(memoryBytes / 2 ** 20)} MiB of memory and ${processors}`;
-    const where = affinity?.required === true ? `none of ${affinity.hosts.join(', ')}` : 'no host';
-    const text = `${where} that can reach it has ${need} for it`;
-    this.#wait(entry, 'capacity', text, nowMs, nowMs);
+    this.#wait(entry, 'capacity', noteNoRoom(entry, rooms), nowMs, nowMs);
   }
 
   /** The target had no room after all. It is not tried again until it has more than now. */

@@ -161,7 +161,10 @@ class HaModule implements Ha {
     const { runner } = this.#options;
     const { cpus, memoryBytes } = runner.capacity();
     const running = runner.running();
-    const own = { host: this.#self, state: this.state, silentForMs: 0, running, cpus, memoryBytes };
+    const own = {
+      ...{ host: this.#self, state: this.state, silentForMs: 0 },
+      ...{ running, offer: runner.offer(), cpus, memoryBytes },
+    };
     const nowMs = this.#clock.now();
     const others = [...this.#membership.members()].map((member) =>
       viewOf(member, this.#states.get(member.host), nowMs),
@@ -407,6 +410,7 @@ class HaModule implements Ha {
       this.#isNews = false;
       this.#nextBeatMs = nowMs + this.#timings.heartbeatIntervalMs;
       this.#heartbeats.reaches(this.#options.storage.reachableHosts());
+      this.#heartbeats.checkOffer();
       this.#beat(this.#membership.hosts(), nowMs);
     }
     this.#reviewProtection(nowMs);

@@ -1,5 +1,5 @@
-// What this host tells the others about itself: heartbeats, and a list of its VMs and of the storage hosts that it
-// reaches. The list is sent whenever it changed, but at most every 100 ms.
+// What this host tells the others about itself: heartbeats, and a list of its VMs, of the storage hosts that it
+// reaches and of what it offers to guests. The list is sent whenever it changed, but at most every 100 ms.
 
 import type { HostId } from '../model/ids.ts';
 import type { Peer } from '../peer/peer.ts';
@@ -76,6 +76,10 @@ export class HeartbeatSender {
     this.#isListDue = true;
   }
 
+  checkOffer(): void {
+    if (this.#runner.offer() !== this.#sent.offer) this.#isListDue = true;
+  }
+
   nextListMs(): number {
     return this.#isListDue ? this.#listSentAtMs + haLimits.listPauseMs : Number.POSITIVE_INFINITY;
   }
@@ -87,7 +91,11 @@ export class HeartbeatSender {
     this.#listSentAtMs = nowMs;
     const version = this.#sent.version + 1;
     const vms = this.#runner.running();
-    this.#sent = { instance: this.#instance, version, vms, reaches: this.#reaches };
+    const offer = this.#runner.offer();
+    this.#sent = {
+      ...{ instance: this.#instance, version, vms, reaches: this.#reaches },
+      ...(offer === undefined ? {} : { offer }),
+    };
     this.sendList([...this.#membership.hosts()]);
   }
 

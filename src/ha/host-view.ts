@@ -31,6 +31,7 @@ export function viewOf(member: Member, state: HostState, nowMs: number): HaHostV
     state,
     silentForMs: heardAtMs === null ? null : nowMs - heardAtMs,
     running: member.condition === 'failed' ? [] : (list?.vms ?? []),
+    offer: list?.offer,
     cpus: beat?.cpus ?? 0,
     memoryBytes: beat?.memoryBytes ?? 0,
   };

@@ -1,12 +1,12 @@
 // Messages between HA modules over the HA network. Their bodies are plain JSON. The peer layer has authenticated the
 // sender, so the shape of a body is not checked again.
 
+import type { Offer } from '../model/capabilities.ts';
 import type { ErrorCode } from '../model/errors.ts';
 import type { HostKind } from '../model/host.ts';
 import type { Epoch, HostId, Term, VmId } from '../model/ids.ts';
-import type { ProtectionState } from '../model/protection.ts';
+import type { ProtectionState, RestartFacts } from '../model/protection.ts';
 import type { Attempts, ProofOfDeath } from '../model/restart.ts';
-import type { HaRules } from '../model/vm.ts';
 import type { RunningVm } from './api.ts';
 import type { HaState } from './protection-view.ts';
 import type { SeenVm } from './vm-access.ts';
@@ -40,15 +40,13 @@ export interface VmList {
   readonly vms: readonly RunningVm[];
   /** Hosts of the storage network that the sender reaches, itself included. */
   readonly reaches: readonly HostId[];
+  readonly offer?: Offer;
 }
 
 /** `ha.protect`, request to the master. The answer only says that the report has been noted. */
-export interface ProtectReport extends HaRules {
+export interface ProtectReport extends RestartFacts {
   readonly vm: VmId;
-  readonly name: string;
   readonly epoch: Epoch;
-  readonly memoryBytes: number;
-  readonly cpus: number;
 }
 
 /** `ha.unprotect`, one way to the master: forget what was reported of this VM up to this epoch. */

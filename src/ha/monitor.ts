@@ -107,11 +107,12 @@ export class Monitor {
         this.#forget(vm);
         continue;
       }
-      const { memoryBytes, cpus } = state;
+      const { memoryBytes, cpus, requires, specVersion } = state;
+      const needs = { memoryBytes, cpus, requires, specVersion };
       const past = this.#past(vm, view.lock.holder, nowMs);
       const rules = placeable(rulesOf(state), (host) => this.#membership.has(host));
       const isHearsay = this.#hearsay.has(vm);
-      candidates.push({ vm, name: view.name, memoryBytes, cpus, ...rules, ...past, isHearsay });
+      candidates.push({ vm, name: view.name, ...needs, ...rules, ...past, isHearsay });
     }
     return candidates;
   }

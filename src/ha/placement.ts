@@ -1,11 +1,13 @@
 // Chooses where a VM starts, from what the hosts say about themselves. Memory is a hard bound. Processors are shared,
-// so a VM must only fit the host's number of them. A required host affinity is a hard bound, too.
+// so a VM must only fit the host's number of them. A required host affinity is a hard bound, too, and so
+// are the VM's bridges, machine type and CPU model.
 //
 // Of the hosts that are possible, those come first where the VM was not tried in vain, then the one where that is
-// longest ago, so that each has its turn. Of these, the order is: the host that the VM prefers, hosts of its affinity,
-// hosts with the fewest VMs that it should be apart from, hosts with its data, the least loaded host, and last the
-// host's name.
+// longest ago, so that each has its turn. Of these, the order is: hosts that do not emulate, the host that the VM
+// prefers, hosts of its affinity, hosts with the fewest VMs that it should be apart from, hosts with its data, the least
+// loaded host, and last the host's name.
 
+import { type Offer, type Requirements, unmetRequirement } from '../model/capabilities.ts';
 import type { HostId } from '../model/ids.ts';
 import type { HostAffinity } from '../model/vm.ts';
 import type { RunningVm } from './api.ts';
@@ -16,12 +18,14 @@ export interface Target {
   readonly cpus: number;
   readonly memoryBytes: number;
   readonly freeMemoryBytes: number;
+  readonly offer?: Offer | undefined;
 }
 
 export interface Need {
   readonly cpus: number;
   readonly memoryBytes: number;
   readonly affinity?: HostAffinity;
+  readonly requires?: Requirements | undefined;
 }
 
 export interface Wishes {
@@ -39,10 +43,12 @@ export function targetOf(
   host: HostId,
   capacity: { readonly cpus: number; readonly memoryBytes: number },
   running: readonly RunningVm[],
+  offer: Offer | undefined,
 ): Target {
   const used = running.reduce((sum, vm) => sum + vm.memoryBytes, 0);
   return {
     host,
+    offer,
     cpus: capacity.cpus,
     memoryBytes: capacity.memoryBytes,
     freeMemoryBytes: capacity.memoryBytes - used,
@@ -52,6 +58,7 @@ export function targetOf(
 export function fits(need: Need, target: Target): boolean {
   const { affinity } = need;
   if (affinity?.required === true && !affinity.hosts.includes(target.host)) return false;
+  if (unmetRequirement(need.requires, target.offer) !== null) return false;
   return need.memoryBytes <= target.freeMemoryBytes && need.cpus <= target.cpus;
 }
 
@@ -74,6 +81,7 @@ export function choose(targets: readonly Target[], wishes: Wishes): HostId | nul
   const crowdOf = ({ host }: Target) => crowd.get(host) ?? 0;
   const better = (a: Target, b: Target): number =>
     inVain.indexOf(a.host) - inVain.indexOf(b.host) || // -1: never in vain
+    Number(emulates(a)) - Number(emulates(b)) ||
     Number(b.host === prefer) - Number(a.host === prefer) ||
     isIn(affinity?.hosts, b) - isIn(affinity?.hosts, a) ||
     crowdOf(a) - crowdOf(b) ||
@@ -81,6 +89,10 @@ export function choose(targets: readonly Target[], wishes: Wishes): HostId | nul
     load(a) - load(b) ||
     (a.host < b.host ? -1 : 1);
   return targets.toSorted(better)[0]?.host ?? null;
+}
+
+function emulates({ offer }: Target): boolean {
+  return offer?.accelerator === 'tcg';
 }
 
 function load(target: Target): number {

@@ -4,7 +4,7 @@
 // unprotected.
 
 import type { Epoch, HostId, VmId } from '../model/ids.ts';
-import { rulesOf } from '../model/vm.ts';
+import { restartFacts } from '../model/protection.ts';
 import type { VmView } from '../storage/api.ts';
 import type { RunningVm } from './api.ts';
 import { haLimits } from './limits.ts';
@@ -132,10 +132,7 @@ export class ProtectionAgent {
     if (wanted.reportedTo === master.name && nowMs < wanted.reportAgainMs) return;
     wanted.reportedTo = master.name;
     wanted.reportAgainMs = nowMs + haLimits.reportAgainMs;
-    const { memoryBytes, cpus } = view.spec;
-    this.#ports.report(master.host, {
-      ...{ vm, name: view.name, epoch: wanted.epoch, memoryBytes, cpus },
-      ...rulesOf(view.spec),
-    });
+    const facts = restartFacts(view.spec, view.needs);
+    this.#ports.report(master.host, { vm, epoch: wanted.epoch, ...facts });
   }
 }

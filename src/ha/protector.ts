@@ -52,7 +52,7 @@ export class Protector {
 
   report(from: HostId, report: ProtectReport): void {
     const known = this.#pending.get(report.vm);
-    if (known !== undefined && known.report.epoch >= report.epoch) return;
+    if (known !== undefined && !isNewer(report, known.report)) return;
     this.#log.debug(`${report.name}: to be protected at epoch ${report.epoch}, says ${from}`, {
       vm: report.vm,
     });
@@ -126,4 +126,8 @@ export class Protector {
     const wholeMs = haLimits.protectRetryMinMs * 2 ** Math.min(attempt - 1, 10);
     return Math.min(haLimits.protectRetryMaxMs, wholeMs) * (0.5 + this.#random.next() / 2);
   }
+}
+
+function isNewer(a: ProtectReport, b: ProtectReport): boolean {
+  return (a.epoch - b.epoch || (a.specVersion ?? 0) - (b.specVersion ?? 0)) > 0;
 }

@@ -2,6 +2,7 @@
 // and nobody has reported yet. Each room also has the number of starts that its target is working on, and how many it
 // may work on.
 
+import { unmetRequirement, unmetText } from '../model/capabilities.ts';
 import type { Entry } from './failover-entry.ts';
 import type { StartPace } from './pace.ts';
 import { choose, fits, type Target, type Wishes } from './placement.ts';
@@ -62,9 +63,9 @@ export class RoomReservations {
   }
 
   keep({ candidate }: Entry): void {
-    const { memoryBytes, cpus, affinity } = candidate;
+    const { memoryBytes, cpus, affinity, requires } = candidate;
     const hosts = affinity?.required === true ? affinity.hosts.join() : '';
-    const key = `${memoryBytes} ${cpus} ${hosts}`;
+    const key = `${memoryBytes} ${cpus} ${hosts} ${JSON.stringify(requires)}`;
     const same = this.#needs.get(key);
     if (same === undefined) this.#needs.set(key, { need: candidate, bytes: memoryBytes });
     else same.bytes += memoryBytes;
@@ -93,4 +94,21 @@ export function take(
   room.freeMemoryBytes -= entry.candidate.memoryBytes;
   entry.target = room.host;
   return room;
+}
+
+/** Notes that the VM fits on none of these hosts now, and returns why. A host that lacks a bridge or the like is not
+ * noted, so that it is tried as soon as it has that. */
+export function noteNoRoom(entry: Entry, rooms: readonly Room[]): string {
+  const { memoryBytes, cpus, affinity, requires } = entry.candidate;
+  const suited = (room: Room): boolean => unmetRequirement(requires, room.offer) === null;
+  for (const room of rooms.filter(suited)) entry.tried.set(room.host, room.freeMemoryBytes);
+  const only = affinity?.required === true ? affinity.hosts : null;
+  const allowed = rooms.filter(({ host }) => only?.includes(host) ?? true);
+  const unmet = unmetText(requires, allowed);
+  if (unmet !== null && !allowed.some(suited)) return unmet;
+  const processors = cpus === 1 ? '1 processor' : `${cpus} processors`;
+  const need = `${Math.ceil(memoryBytes / 2 ** 20)} MiB of memory and ${processors}`;
+  const nobody = unmet === null ? 'no host' : `${unmet}, and no other host`;
+  const where = only === null || unmet !== null ? nobody : `none of ${only.join(', ')}`;
+  return `${where} that can reach it has ${need} for it`;
 }

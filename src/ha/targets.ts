@@ -3,6 +3,7 @@
 
 import type { HostKind } from '../model/host.ts';
 import type { HostId, VmId } from '../model/ids.ts';
+import { restartFacts } from '../model/protection.ts';
 import type { Storage } from '../storage/api.ts';
 import type { VmRunner } from './api.ts';
 import { haLimits } from './limits.ts';
@@ -48,12 +49,13 @@ export class Targets {
     }
     const targets: Target[] = [];
     if (this.#kind === 'full' && (master !== null || reachable.has(this.#self))) {
-      targets.push(targetOf(this.#self, this.#runner.capacity(), this.#runner.running()));
+      const runner = this.#runner;
+      targets.push(targetOf(this.#self, runner.capacity(), runner.running(), runner.offer()));
     }
     for (const { host, condition, beat, list } of this.#membership.members()) {
       if (condition !== 'linked' || beat?.kind !== 'full' || list === null) continue;
       if (master === null ? !reachable.has(host) : beat.master !== master) continue;
-      targets.push(targetOf(host, beat, list.vms));
+      targets.push(targetOf(host, beat, list.vms, list.offer));
     }
     for (const [vm, { untilMs }] of this.#placed) {
       if (untilMs <= nowMs || this.#membership.runsOn(vm) !== null) this.#placed.delete(vm);
@@ -70,7 +72,9 @@ export class Targets {
     const view = this.#storage.vm(vm);
     if (view === null || !view.accessible.accessible) return null;
     this.#placed.delete(vm); // its earlier placement was not used
-    const spec = placeable(view.spec, (host) => this.#membership.has(host));
+    const spec = placeable(restartFacts(view.spec, view.needs), (host) =>
+      this.#membership.has(host),
+    );
     const able = this.list(nowMs)
       .map((target) => ({
         ...target,

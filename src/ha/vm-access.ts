@@ -24,7 +24,8 @@ export interface VmAccess {
   reaches(host: HostId): boolean;
   /** Asks the voters. Rejects as the storage's `lockStatus` does, or because an agent does not answer. */
   lockStatus(vm: VmId): Promise<LockStatus>;
-  /** The generic SET of the protection state, on condition that the lock is held at its epoch. */
+  /** The generic SET of the protection state, on condition that the lock is held at its epoch and that the VM's
+   * definition has not changed since the state was derived from it. */
   protect(vm: VmId, state: ProtectionState): Promise<void>;
   /** The generic SET of the attempts so far; null: there are none. */
   saveAttempts(vm: VmId, attempts: Attempts | null): Promise<void>;
@@ -41,7 +42,13 @@ export function ownVmAccess(storage: Storage, view: ProtectionView): VmAccess {
     reaches: (host) => storage.reachableHosts().includes(host),
     lockStatus: (vm) => storage.lockStatus(vm),
     protect: (vm, state) =>
-      storage.setMetadata(vm, haService, protectionKey, { ...state }, { heldAtEpoch: state.epoch }),
+      storage.setMetadata(
+        vm,
+        haService,
+        protectionKey,
+        { ...state },
+        { heldAtEpoch: state.epoch, specVersion: state.specVersion ?? 0 },
+      ),
     saveAttempts: (vm, attempts) =>
       storage.setMetadata(vm, haService, attemptsKey, attempts === null ? null : { ...attempts }),
   };

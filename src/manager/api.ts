@@ -2,6 +2,8 @@
 // part of the cluster that it can reach.
 
 import type { HostState, Waiting } from '../ha/api.ts';
+import type { HostCapabilities } from '../model/capabilities.ts';
+import type { CloudInit } from '../model/cloud-init.ts';
 import type { DeviceClass } from '../model/device.ts';
 import type { ErrorCode } from '../model/errors.ts';
 import type { ClusterEvent } from '../model/events.ts';
@@ -12,11 +14,15 @@ import type { StoragePolicy } from '../model/policy.ts';
 import type { ProtectionStatus } from '../model/protection.ts';
 import type { VmRecovery } from '../model/recovery.ts';
 import type { ProofOfDeath } from '../model/restart.ts';
-import type { Boot, HaRules, PowerState, VmSpec } from '../model/vm.ts';
+import type { Boot, BootDevice, HaRules, PowerState, VmSpec } from '../model/vm.ts';
 import type { DeviceView, ObjectView, VmPlacement } from '../storage/api.ts';
 import type { DiskService, DiskServiceRequest } from './disk-service.ts';
 import type { Upgrade } from './settings/upgrade.ts';
+import type { VmChange } from './vm/change.ts';
 import type { Consoles } from './vm/console.ts';
+import type { HardwareRequest } from './vm/hardware.ts';
+import type { VmImport } from './vm/import.ts';
+import type { NicRequest } from './vm/nics.ts';
 
 export interface VmInfo {
   readonly id: VmId;
@@ -33,6 +39,17 @@ export interface VmInfo {
   readonly note: string | null;
   /** Disks that the guest runs without; it gets them when they can be reached. */
   readonly detached: readonly string[];
+  /** IP addresses that its guest agent reports. */
+  readonly addresses: readonly string[];
+  /** Changes of the definition that the running guest gets at its next start. */
+  readonly pending: readonly PendingChange[];
+}
+
+export interface PendingChange {
+  /** A field of `spec`. */
+  readonly field: string;
+  /** What the guest runs with; null: the field was absent. */
+  readonly active: unknown;
 }
 
 export interface VmDetail extends VmInfo {
@@ -50,6 +67,8 @@ export interface HostInfo {
   readonly storage: 'reachable' | 'unreachable' | 'failed';
   readonly problem: string | null;
   readonly site: string | null;
+  /** What it offers to guests; null if it runs none or has not said. */
+  readonly capabilities: HostCapabilities | null;
   readonly vms: number;
   readonly cpus: number;
   readonly memoryBytes: number;
@@ -82,7 +101,7 @@ export interface DiskRequest {
 
 /** The VM that a user asks for, and where to place its objects. Names of policies are resolved against the cluster's
  * policies. */
-export interface VmRequest extends VmPlacement, Partial<HaRules> {
+export interface VmRequest extends VmPlacement, HardwareRequest, Partial<HaRules> {
   readonly name: string;
   readonly cpus?: number;
   readonly memoryBytes: number;
@@ -90,6 +109,11 @@ export interface VmRequest extends VmPlacement, Partial<HaRules> {
   readonly policy?: string | StoragePolicy;
   readonly boot?: string;
   readonly protected?: boolean;
+  readonly nics?: readonly NicRequest[];
+  /** Adds a disk object for an ISO image of this size. */
+  readonly cdrom?: { readonly sizeBytes: number };
+  readonly bootOrder?: readonly BootDevice[];
+  readonly cloudInit?: CloudInit;
 }
 
 export interface MetadataRequest {
@@ -185,6 +209,14 @@ export interface Manager {
   /** Finds an object by id, or as `VM/LABEL`; throws `unknown-object`, `unknown-vm`. */
   object(name: string): ObjectInfo;
   createVm(request: VmRequest): Promise<VmInfo>;
+  /** Begins to create a VM whose disks the caller fills. Resolves when they can be written. */
+  importVm(request: VmRequest): Promise<VmImport>;
+  changeVm(nameOrId: string, change: VmChange): Promise<VmInfo>;
+  /** Shuts the guest down and starts the VM again, so that pending changes take effect. */
+  rebootVm(nameOrId: string): Promise<VmInfo>;
+  /** Presses the reset button. */
+  resetVm(nameOrId: string): Promise<VmInfo>;
+  setCdromEjected(nameOrId: string, ejected: boolean): Promise<VmInfo>;
   /** Resolves when the guest's process runs. `on`: the host to start it on. */
   startVm(nameOrId: string, options: { readonly on?: HostId }): Promise<VmInfo>;
   /** Asks the guest to switch itself off; ends it after a grace time, or at once with `force`. */

@@ -19,8 +19,7 @@ export interface LocalVm extends GuestWatch {
   readonly name: string;
   epoch: Epoch;
   readonly life: LifeCycle;
-  /** The specification as the directory showed it first; null until then. Later changes (`boot`, `required`) are not in
-   * it. */
+  /** The specification that the guest runs with; null until the directory shows it. Later changes are not in it. */
   spec: VmSpec | null;
   guest: Guest | null;
   /** IP addresses that the guest agent reported last. */
@@ -94,7 +93,7 @@ export function createLocalVms(options: {
   /** Returns the VM's specification, which is kept here because the list of running VMs is made often: with every
    * change of any VM's state. */
   function spec(entry: LocalVm): VmSpec | null {
-    entry.spec ??= storage.vm(entry.vm)?.spec ?? null;
+    entry.spec ??= storage.vm(entry.vm)?.activeSpec ?? null;
     return entry.spec;
   }
 
@@ -124,13 +123,23 @@ export function createLocalVms(options: {
   function newEntry(vm: VmId, name: string, epoch: Epoch, state: GuestState): LocalVm {
     const noted = () => changed(entry);
     const life = new LifeCycle(name, state, log, noted);
+    // The VM may be renamed while it runs.
+    const named = {
+      vm,
+      get name() {
+        return storage.vm(vm)?.name ?? name;
+      },
+    };
     const watch = watchGuest({
-      ...{ clock, emit, changed: noted, timings: options.timings, vm: { vm, name } },
+      ...{ clock, emit, changed: noted, timings: options.timings, vm: named },
       isRunning: () => life.is('running'),
       activity: () => activity(entry),
     });
     const entry: LocalVm = {
-      ...{ vm, name, epoch, life, ...watch },
+      ...{ vm, epoch, life, ...watch },
+      get name() {
+        return named.name;
+      },
       spec: null,
       guest: null,
       addresses: [],

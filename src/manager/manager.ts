@@ -3,6 +3,7 @@
 
 import type { Ha, HaHostView } from '../ha/api.ts';
 import { placeable } from '../ha/placement.ts';
+import { unmetRequirement, unmetText } from '../model/capabilities.ts';
 import { asHoldfastError, HoldfastError, isError } from '../model/errors.ts';
 import { type Epoch, type HostId, objectId, type VmId } from '../model/ids.ts';
 import type { JsonValue } from '../model/json.ts';
@@ -11,7 +12,7 @@ import { policyText, type StoragePolicy } from '../model/policy.ts';
 import { shallRun } from '../model/protection.ts';
 import { formatSize } from '../model/quantities.ts';
 import { readProofOfDeath, restartKey } from '../model/restart.ts';
-import { type PowerState, runnerService, type VmSpec } from '../model/vm.ts';
+import { type PowerState, requirementsOf, runnerService } from '../model/vm.ts';
 import type { Peer } from '../peer/peer.ts';
 import { type Clock, pause } from '../ports/clock.ts';
 import type { GuestConsoles } from '../ports/consoles.ts';
@@ -25,17 +26,20 @@ import type {
   Policies,
   VmDetail,
   VmInfo,
-  VmRequest,
 } from './api.ts';
 import type { DiskService, DiskServiceRequest, DiskServices } from './disk-service.ts';
-import type { EventLog } from './event-log.ts';
+import type { Emit, EventLog } from './event-log.ts';
 import { createHostRemoval } from './host-removal.ts';
 import { failing } from './replies.ts';
 import type { Runner } from './runner.ts';
 import type { Upgrade } from './settings/upgrade.ts';
+import { createVmChanges } from './vm/change.ts';
 import { createConsoles } from './vm/console.ts';
+import { createVmControl } from './vm/control.ts';
+import { createVmCreation } from './vm/create.ts';
+import { createVmImports } from './vm/import.ts';
 import { createVmMetadata } from './vm-metadata.ts';
-import { assertObjectDisk, assertPathsFree, toSpec } from './vm-spec.ts';
+import { assertObjectDisk } from './vm-spec.ts';
 import { createVmViews, isHeard, isOnHaNetwork, type Place } from './vm-views.ts';
 
 const startTimeoutMs = 60_000;
@@ -68,6 +72,11 @@ export function createManager(options: {
   const views = createVmViews(options);
   const { find, running, info, again, infos, powerWhenNotRunning, servedBy } = views;
   const consoles = createConsoles({ ...options, views });
+  const emit: Emit = (type, text, vm) => events.emit(type, text, vm);
+  const create = createVmCreation({ ...options, emit });
+  const changes = createVmChanges({ ...options, emit });
+  const control = createVmControl({ ...options, views });
+  const imports = createVmImports({ ...options, self });
 
   peer.on('manager.start', (from, body, _payload, reply) => {
     const { vm, knowledge } = body as { vm: VmId; knowledge: JsonValue };
@@ -122,6 +131,7 @@ export function createManager(options: {
       storage: storageState,
       problem: hasLeft ? 'it was removed from the cluster' : (store?.problem ?? null),
       site: store?.site ?? null,
+      capabilities: known.offer ?? null,
       vms: known.running.length,
       cpus: known.cpus,
       memoryBytes: known.memoryBytes,
@@ -191,14 +201,21 @@ export function createManager(options: {
     return (await storage.lockStatus(vm)).remainingMs === 0;
   }
 
-  function noPlaceText({ name, spec }: VmView): string {
+  function noPlaceText({ name, spec, needs }: VmView): string {
+    const online = ha.hosts().filter((host) => isHeard(host) && host.memoryBytes > 0);
+    const requires = requirementsOf(spec, needs);
+    const unmet = unmetText(requires, online);
+    if (unmet !== null && online.every(({ offer }) => unmetRequirement(requires, offer) !== null)) {
+      return `VM ${name}: ${unmet}`;
+    }
+    const but = unmet === null ? '' : `${unmet}, and otherwise `;
     const known = new Set<string>(ha.hosts().map(({ host }) => host));
     const { affinity } = placeable(spec, (host) => known.has(host));
     const cpus = spec.cpus > 1 ? `${spec.cpus} processors, and ` : '';
     const free = `that reaches all its objects has ${cpus}${formatSize(spec.memoryBytes)} of memory free`;
-    if (affinity?.required !== true) return `VM ${name}: no host ${free}`;
+    if (affinity?.required !== true) return `VM ${name}: ${but}no host ${free}`;
     const only = `its affinity lets it run only on ${affinity.hosts.join(', ')}`;
-    return `VM ${name}: ${only}, and none of these ${free}; to start it elsewhere all the same, name the host`;
+    return `VM ${name}: ${but}${only}, and none of these ${free}; to start it elsewhere all the same, name the host`;
   }
 
   async function assertNotServed(view: VmView): Promise<void> {
@@ -362,25 +379,24 @@ export function createManager(options: {
     );
   }
 
-  function assertPossible({ name, after = [], affinity }: VmSpec): void {
-    const known = ha.hosts().map(({ host }) => host as string);
-    const unknown = affinity?.hosts.find((host) => !known.includes(host));
-    if (unknown !== undefined) {
-      const text = `affinity.hosts: there is no host ${unknown}; there are ${known.join(', ')}`;
-      throw new HoldfastError('bad-request', text);
-    }
-    if (after.includes(name)) {
-      throw new HoldfastError('bad-request', `after: ${name} can not start after itself`);
-    }
+  async function setCdromEjected(nameOrId: string, ejected: boolean): Promise<VmInfo> {
+    const { vm, name } = find(nameOrId);
+    await changes.setCdromEjected(find(vm), ejected);
+    await control(find(vm), 'syncCdrom').catch((error: unknown) => {
+      if (isError(error, 'not-running')) return;
+      const { code, message } = asHoldfastError(error, 'internal');
+      throw new HoldfastError(code, `The running guest of VM ${name} did not follow: ${message}`, {
+        todo: 'The change takes effect at its next start, or when you repeat the command.',
+      });
+    });
+    return again(vm);
   }
 
-  async function createVm(request: VmRequest): Promise<VmInfo> {
-    const spec = await toSpec(request, options.policies);
-    assertPossible(spec);
-    assertPathsFree(spec, () => storage.vms());
-    const vm = await storage.createVm(spec, request);
-    events.emit('vm.created', `VM ${spec.name} was made`, { vm, name: spec.name });
-    return again(vm);
+  /** Returns the VM as it is after the work. */
+  async function after(nameOrId: string, work: (view: VmView) => Promise<void>): Promise<VmInfo> {
+    const view = find(nameOrId);
+    await work(view);
+    return again(view.vm);
   }
 
   async function setDiskPolicy(
@@ -406,6 +422,7 @@ export function createManager(options: {
     consoles,
     async stop() {
       consoles.stop();
+      imports.stop();
     },
     status,
     hosts,
@@ -420,7 +437,12 @@ export function createManager(options: {
     },
     objects,
     object,
-    createVm,
+    createVm: async (request) => again(await create(request)),
+    importVm: (request) => imports.begin((fill) => create(request, fill)),
+    changeVm: (nameOrId, change) => after(nameOrId, (view) => changes.change(view, change)),
+    rebootVm: (nameOrId) => after(nameOrId, (view) => control(view, 'reboot')),
+    resetVm: (nameOrId) => after(nameOrId, (view) => control(view, 'reset')),
+    setCdromEjected,
     startVm,
     stopVm,
     serveDisk,
@@ -432,14 +454,7 @@ export function createManager(options: {
       await storage.setRequired(view.vm, disk, required);
       return again(view.vm);
     },
-    async setBoot(nameOrId, boot) {
-      const { vm } = find(nameOrId);
-      // Otherwise a typing error would be noticed only when the VM is to be restarted.
-      const problem = await runner.bootProblem(boot);
-      if (problem !== null) throw new HoldfastError('bad-request', `boot: ${problem}`);
-      await storage.setBoot(vm, boot);
-      return again(vm);
-    },
+    setBoot: (nameOrId, boot) => after(nameOrId, (view) => changes.setBoot(view, boot)),
     async removeVm(nameOrId) {
       const view = find(nameOrId);
       const at = running(view);

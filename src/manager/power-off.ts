@@ -23,6 +23,8 @@ export interface PowerOff {
   stopVm(vm: VmId, options: { readonly force: boolean }): Promise<void>;
   /** Ends a VM's guest, if it has not ended, and records that the VM is switched off. */
   endForGood(entry: LocalVm): Promise<void>;
+  /** Shuts a guest down, then calls `release`. Resolves with false if a user has asked for the VM to be off meanwhile. */
+  shutDownToRestart(entry: LocalVm, release: (entry: LocalVm) => Promise<void>): Promise<boolean>;
   /** Records that the VM was switched off, at this epoch, on another host that can not record it. */
   keepOff(vm: VmId, epoch: Epoch): Promise<void>;
   /** Sets the function that has other hosts record a power-off that this host can not record. It resolves with whether
@@ -50,6 +52,8 @@ export function createPowerOff(options: {
   const { entries, step, spec, changed, forget, end, closeDisks } = vms;
   /** Power-offs in progress that users have asked for. */
   const ends = new Map<LocalVm, Promise<void>>();
+  /** The guests among these that are to be started again. */
+  const restarts = new Set<LocalVm>();
   let recordElsewhere: RecordElsewhere = async () => false;
 
   /** Ends the lock and the protection in one change; if that is impossible now, the store keeps trying. What is left of
@@ -154,7 +158,7 @@ export function createPowerOff(options: {
     const end = ends.get(entry);
     if (end !== undefined) {
       if (force) entry.onExit?.(); // the guest has been asked already: do not wait for it any longer
-      return end;
+      return restarts.delete(entry) ? stopInstead(vm, end) : end;
     }
     if (entry.life.is('stopping')) {
       await entry.steps; // a crashed guest is being ended, and HA would start it again
@@ -162,6 +166,33 @@ export function createPowerOff(options: {
       throw new HoldfastError('conflict', `VM ${entry.name} is ${entry.life.state}`);
     }
     return underWay(entry, endGuest(entry, force));
+  }
+
+  /** Turns a reboot into a power-off. If its lock is being released already, the protection has yet to end. */
+  async function stopInstead(vm: VmId, shutdown: Promise<void>): Promise<void> {
+    await shutdown;
+    if (entries.has(vm)) return; // the power-off is being recorded
+    await keepOff(vm).catch((error: unknown) => {
+      if (!isError(error, 'not-running')) throw error;
+    });
+  }
+
+  async function shutDownToRestart(
+    entry: LocalVm,
+    release: (entry: LocalVm) => Promise<void>,
+  ): Promise<boolean> {
+    const shutDown = async (): Promise<void> => {
+      entry.life.become('stopping', 'its user wants it rebooted');
+      const isLate = (await powerDown(entry)) === 'late';
+      await (restarts.has(entry) ? release(entry) : finishPowerOff(entry, isLate));
+    };
+    restarts.add(entry);
+    try {
+      await underWay(entry, shutDown());
+      return restarts.has(entry);
+    } finally {
+      restarts.delete(entry);
+    }
   }
 
   function underWay(entry: LocalVm, ended: Promise<void>): Promise<void> {
@@ -175,7 +206,10 @@ export function createPowerOff(options: {
     // A paused guest can not switch itself off.
     const atOnce = force || entry.life.is('paused') || entry.disks === null;
     entry.life.become('stopping', 'its user wants it off');
-    const isLate = !atOnce && (await powerDown(entry)) === 'late';
+    await finishPowerOff(entry, !atOnce && (await powerDown(entry)) === 'late');
+  }
+
+  async function finishPowerOff(entry: LocalVm, isLate: boolean): Promise<void> {
     const finish = async () => {
       if (entry.guest?.state !== 'exited') await entry.guest?.switchOff();
       const how = isLate ? 'was ended: its guest did not switch itself off' : 'was switched off';
@@ -211,6 +245,7 @@ export function createPowerOff(options: {
 
   return {
     stopVm,
+    shutDownToRestart,
     endForGood,
     async keepOff(vm, epoch) {
       const entry = entries.get(vm);

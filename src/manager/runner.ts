@@ -4,31 +4,28 @@
 // is in local-vms.ts, how a VM is switched off in power-off.ts.
 
 import type { StartOptions, VmRunner } from '../ha/api.ts';
+import { unmetRequirement } from '../model/capabilities.ts';
 import { asHoldfastError, HoldfastError, isError } from '../model/errors.ts';
 import type { HostKind } from '../model/host.ts';
 import type { Epoch, HostId, VmId } from '../model/ids.ts';
 import type { Timings } from '../model/limits.ts';
 import { unusableText } from '../model/path-disk.ts';
 import { restartKey } from '../model/restart.ts';
-import {
-  type Boot,
-  isPathDisk,
-  objectDisks,
-  pathDisks,
-  runnerService,
-  type VmSpec,
-} from '../model/vm.ts';
+import { type Boot, objectDisks, pathDisks, requirementsOf, runnerService } from '../model/vm.ts';
 import type { Clock } from '../ports/clock.ts';
-import type { Guest, GuestDisk, GuestDriver, GuestEvent } from '../ports/guests.ts';
+import type { Guest, GuestDriver, GuestEvent } from '../ports/guests.ts';
 import type { Log } from '../ports/log.ts';
 import type { Probe } from '../ports/probe.ts';
 import type { OpenDisks, Storage, VmView } from '../storage/api.ts';
 import { createAbsentDisks } from './absent-disks.ts';
 import type { Emit } from './event-log.ts';
+import { createGuestControl, type GuestControl } from './guest-control.ts';
+import { launchOf } from './launch.ts';
 import { createLocalVms, type LocalVm } from './local-vms.ts';
+import { createOffer } from './offer.ts';
 import { createPowerOff, type PowerOff } from './power-off.ts';
 
-export interface Runner extends VmRunner, Pick<PowerOff, 'keepOff' | 'onUnrecorded'> {
+export interface Runner extends VmRunner, GuestControl, Pick<PowerOff, 'keepOff' | 'onUnrecorded'> {
   /** Finds the guests that an earlier daemon left, and takes them over. */
   recover(): Promise<void>;
   /** Switches off a VM that runs here. Its protection ends in the same change of the record as its lock. */
@@ -72,6 +69,17 @@ export function createRunner(options: {
   /** This host was removed from the cluster. */
   let hasLeft = false;
   const absentDisks = createAbsentDisks({ storage, clock, log, emit, timings: options.timings });
+
+  const offer = createOffer(options);
+  const control = createGuestControl({
+    ...{ ...options, vms, powerOff, start },
+    settled: async (vm) => starts.get(vm),
+    release: (entry) =>
+      undo(entry, entry.epoch).catch((error: unknown) => {
+        step(entry, 'end for a reboot', () => undo(entry, entry.epoch));
+        throw error;
+      }),
+  });
 
   function assertStartable(vm: VmId): VmView {
     const view = storage.vm(vm);
@@ -137,6 +145,8 @@ export function createRunner(options: {
           ? {}
           : { set: { service: runnerService, key: restartKey, value: { ...proof } } }),
       });
+      // The definition that counts is the one at the moment the lock was taken.
+      entry.spec = (storage.vm(vm) ?? view).activeSpec;
       vms.setEpoch(entry, locked);
       assertWanted(view, isWanted); // the lock may have taken long to get
       entry.disks = await openDisks(entry, false);
@@ -152,15 +162,12 @@ export function createRunner(options: {
       assertNotEnding();
       assertNotLost(entry);
       assertNothingLost(entry); // even a new guest can not use such a disk: it answers nobody
+      // Disks and the CD-ROM drive change at once, so they are as the record has them now.
+      const defined = { ...entry.spec, disks: (storage.vm(vm) ?? view).spec.disks };
       const guest = await guests.start({
         vm,
-        name: view.name,
         epoch: locked,
-        cpus: view.spec.cpus,
-        memoryBytes: view.spec.memoryBytes,
-        boot: view.spec.boot,
-        disks: inOrder(view.spec, entry.disks),
-        absentDisks: entry.disks.missing.map((one) => one.name),
+        ...launchOf(defined, entry.disks),
         deadlineMs,
       });
       attach(entry, guest);
@@ -212,9 +219,13 @@ export function createRunner(options: {
     throw new HoldfastError('guest-failed', `VM ${name}: ${what}`);
   }
 
-  /** Throws `path-unusable` if this host can not use the VM's boot image or one of its disks at paths. Another host may
-   * be able to. */
-  async function lookAround({ name, spec }: VmView): Promise<void> {
+  /** Throws `path-unusable` if this host lacks what the VM requires, or cannot use its boot image or one of its disks
+   * at paths. Another host may be able to. */
+  async function lookAround({ name, spec, needs }: VmView): Promise<void> {
+    const unmet = unmetRequirement(requirementsOf(spec, needs), offer());
+    if (unmet !== null) {
+      throw new HoldfastError('path-unusable', `VM ${name}: ${options.self} has no ${unmet}`);
+    }
     const bootProblem = await guests.bootProblem(spec.boot);
     if (bootProblem !== null) {
       const text = `VM ${name} can not be started on ${options.self}: ${bootProblem}`;
@@ -322,6 +333,7 @@ export function createRunner(options: {
       case 'reset':
         log.info(`guest of ${entry.name} was reset`, { vm: entry.vm });
         entry.heartbeat.reset();
+        entry.addresses = [];
         expectNothing(entry);
         return;
       case 'mute':
@@ -522,7 +534,7 @@ export function createRunner(options: {
       if (entry === undefined || entry.isLost || vms.isClosed) return;
       entry.stoodStill = () => {
         stoodStill();
-        if (spec(entry)?.isolationResponse === 'kill') {
+        if ((storage.vm(vm)?.spec ?? spec(entry))?.isolationResponse === 'kill') {
           clock.after(listedMs, () => endLapsed(entry));
         }
       };
@@ -575,6 +587,8 @@ export function createRunner(options: {
   }
 
   return {
+    ...control,
+    offer,
     start,
     endHung,
     async stopVm(vm, wanted) {
@@ -607,12 +621,4 @@ export function createRunner(options: {
       await Promise.allSettled(disks.map((one) => one.close()));
     },
   };
-}
-
-/** Returns the disks that the guest can have, in the order of the specification. Disks of the store come with the
- * socket where they are served. */
-function inOrder({ disks }: VmSpec, opened: OpenDisks): GuestDisk[] {
-  return disks.flatMap((disk): readonly GuestDisk[] =>
-    isPathDisk(disk) ? [disk] : opened.disks.filter(({ name }) => name === disk.name),
-  );
 }

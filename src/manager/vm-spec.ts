@@ -7,6 +7,7 @@ import { formatOf, isPlainPath } from '../model/path-disk.ts';
 import type { StoragePolicy } from '../model/policy.ts';
 import {
   canBoot,
+  cdromName,
   type DiskSpec,
   isPathDisk,
   objectDisks,
@@ -16,17 +17,10 @@ import {
 } from '../model/vm.ts';
 import type { VmView } from '../storage/api.ts';
 import type { DiskRequest, Policies, VmRequest } from './api.ts';
+import { refused } from './vm/refused.ts';
 
 export async function toSpec(request: VmRequest, policies: Policies): Promise<VmSpec> {
-  if (
-    !/^[a-z0-9]([a-z0-9-]*[a-z0-9])?$/.test(request.name) ||
-    request.name.length > limits.maxNameLength
-  ) {
-    throw refused(
-      'name',
-      `expected 1 to ${limits.maxNameLength} lower-case letters, digits and inner hyphens, found "${request.name}"`,
-    );
-  }
+  assertName(request.name);
   within('memoryBytes', request.memoryBytes, limits.minMemoryBytes, limits.maxMemoryBytes);
   within('cpus', request.cpus ?? 1, 1, limits.maxCpus);
   within('number of disks', request.disks.length, 1, limits.maxDisks);
@@ -34,6 +28,7 @@ export async function toSpec(request: VmRequest, policies: Policies): Promise<Vm
   const disks = await Promise.all(
     request.disks.map((disk, index) => toDisk(disk, index, common, policies)),
   );
+  if (request.cdrom !== undefined) disks.push(toCdrom(request.cdrom.sizeBytes, common));
   if (request.policy !== undefined && objectDisks(disks).length === 0) {
     throw refused('policy', 'the VM has no disk object that it could be for');
   }
@@ -44,11 +39,27 @@ export async function toSpec(request: VmRequest, policies: Policies): Promise<Vm
     name: request.name,
     cpus: request.cpus ?? 1,
     memoryBytes: request.memoryBytes,
-    boot: request.boot ?? 'counter',
+    boot: request.boot ?? (request.cdrom === undefined ? 'counter' : 'disk'),
     disks,
     protected: request.protected ?? true,
     ...rulesOf({ ...request, priority: request.priority ?? 'medium' }),
   };
+}
+
+export function assertName(name: string): void {
+  if (/^[a-z0-9]([a-z0-9-]*[a-z0-9])?$/.test(name) && name.length <= limits.maxNameLength) return;
+  throw refused(
+    'name',
+    `expected 1 to ${limits.maxNameLength} lower-case letters, digits and inner hyphens, found "${name}"`,
+  );
+}
+
+/** The guest does not wait for its CD-ROM: a VM must restart even if its installer is lost. */
+function toCdrom(imageBytes: number, policy: StoragePolicy): DiskSpec {
+  within('cdrom.sizeBytes', imageBytes, 1, limits.maxDiskBytes);
+  const blocks = Math.ceil(Math.max(imageBytes, limits.minDiskBytes) / limits.blockBytes);
+  const sizeBytes = blocks * limits.blockBytes;
+  return { name: cdromName, sizeBytes, policy, required: false, media: 'cdrom' };
 }
 
 async function toDisk(
@@ -113,11 +124,7 @@ export function assertObjectDisk({ name, spec }: VmView, disk: string): void {
   );
 }
 
-function within(key: string, value: number, min: number, max: number): void {
+export function within(key: string, value: number, min: number, max: number): void {
   if (Number.isInteger(value) && value >= min && value <= max) return;
   throw refused(key, `expected a whole number from ${min} to ${max}, found ${value}`);
-}
-
-function refused(key: string, text: string): HoldfastError {
-  return new HoldfastError('bad-request', `${key}: ${text}`);
 }

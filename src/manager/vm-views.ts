@@ -6,9 +6,9 @@ import { HoldfastError } from '../model/errors.ts';
 import type { HostId, VmId } from '../model/ids.ts';
 import type { Timings } from '../model/limits.ts';
 import type { ProtectionStatus } from '../model/protection.ts';
-import type { PowerState } from '../model/vm.ts';
+import { type PowerState, startFields } from '../model/vm.ts';
 import type { Accessibility, Storage, VmView } from '../storage/api.ts';
-import type { VmInfo } from './api.ts';
+import type { PendingChange, VmInfo } from './api.ts';
 import type { DiskServices } from './disk-service.ts';
 
 /** Where a VM runs. */
@@ -110,6 +110,8 @@ export function createVmViews(options: {
       epoch: view.lock.epoch,
       note: noteOf(view, at, now, served),
       detached: at === null ? [] : view.detached,
+      addresses: at?.guest.addresses ?? [],
+      pending: at === null ? [] : pendingOf(view),
     };
   }
 
@@ -183,6 +185,13 @@ export function createVmViews(options: {
     powerWhenNotRunning: (view) => powerOf(view, null),
     servedBy,
   };
+}
+
+function pendingOf({ spec, activeSpec }: VmView): PendingChange[] {
+  if (activeSpec === spec) return [];
+  return startFields
+    .filter((field) => JSON.stringify(spec[field]) !== JSON.stringify(activeSpec[field]))
+    .map((field) => ({ field, active: activeSpec[field] ?? null }));
 }
 
 /** Returns where the VM runs. A host that is cut off goes on listing a guest whose lock another host has taken since;

@@ -1,6 +1,6 @@
 // What a host can offer to guests, what a VM requires of its host, and whether the two match.
 
-export interface HostCapabilities {
+export type HostCapabilities = {
   /** `kvm`, or `tcg` for emulation. Drivers without QEMU use other words. */
   readonly accelerator: string;
   /** Why the host emulates although it was not configured to; absent if it does not. */
@@ -11,7 +11,7 @@ export interface HostCapabilities {
   /** Versioned q35 machine types. Empty if the host's guests are not virtual machines. */
   readonly machineTypes: readonly string[];
   readonly cpuModels: readonly string[];
-}
+};
 
 export type Requirements = {
   readonly bridges?: readonly string[];
@@ -23,10 +23,10 @@ export type Requirements = {
 };
 
 /** What a host tells the others. */
-export interface Offer extends HostCapabilities {
+export type Offer = HostCapabilities & {
   /** The `needs` that its build knows. */
   readonly features: readonly string[];
-}
+};
 
 /** Returns what the host lacks, such as `bridge br0`; null if it can run the VM. A host that has announced nothing
  * offers nothing. */
@@ -51,7 +51,7 @@ export function unmetRequirement(
   return null;
 }
 
-/** Says which hosts lack what, such as `h2, h3: no bridge br0`; null if none lacks anything. */
+/** Says which hosts lack what, such as `h2, h3 have no bridge br0`; null if none lacks anything. */
 export function unmetText(
   requires: Requirements | undefined,
   hosts: readonly { readonly host: string; readonly offer?: Offer | undefined }[],

@@ -17,3 +17,13 @@ export interface CloudInit {
   /** Handed to the guest unchanged. */
   readonly userData?: string;
 }
+
+/** Both are kept in the VM's record, which every change of its lock rewrites. */
+export const maxUserDataBytes = 32 * 1024;
+export const maxSshKeysBytes = 16 * 1024;
+
+/** Whether the text is one line of `authorized_keys`: options if any, type, key, comment if any. */
+export function isPublicKey(line: string): boolean {
+  const key = /(^|\s)(ssh|ecdsa|sk)-[\w@.-]+ AAAA[A-Za-z0-9+/]{20,}={0,2}( |$)/;
+  return key.test(line) && !/[\p{Cc}\p{Zl}\p{Zp}]/u.test(line);
+}

@@ -85,6 +85,10 @@ export class FakeRunner implements VmRunner {
     this.#cluster = cluster;
   }
 
+  offer(): undefined {
+    return undefined;
+  }
+
   async start(vm: VmId, options: StartOptions): Promise<Epoch> {
     const fake = this.#cluster.vm(vm);
     this.starts.push(vm);

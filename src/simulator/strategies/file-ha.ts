@@ -122,6 +122,7 @@ function withoutGuard(runner: VmRunner, read: () => States | null, noted: () => 
     },
     endHung: (vm, epoch) => runner.endHung(vm, epoch),
     running: () => runner.running(),
+    offer: () => runner.offer(),
     capacity: () => runner.capacity(),
     onChange: (listener) => runner.onChange(listener),
   };

@@ -1,0 +1,136 @@
+// The client's side of an import (see `server/import-routes.ts`). The open connection keeps the import alive.
+
+import { type IncomingMessage, request } from 'node:http';
+import { createInterface } from 'node:readline';
+import { ApiError, createClient } from '../client.ts';
+import type { ImportBegun, ImportEnded } from '../schema/vm-change.ts';
+import type { ErrorReply, VmReply, VmRequestBody } from '../schemas.ts';
+
+/** The host sends a keep-alive every 5 s. */
+const silenceMs = 30_000;
+
+/** Writes the content. It must stop when `signal` is aborted: the host has ended the import, or the user has. */
+export type Fill = (disks: ImportBegun['disks'], signal: AbortSignal) => Promise<void>;
+
+/** Creates a VM through the host at `socketPath`. Rejects with `signal`'s reason, with the host's error, or with that of
+ * `fill`, in this order. If the host still answers, the VM has been removed by then. */
+export async function importVm(
+  socketPath: string,
+  body: VmRequestBody,
+  fill: Fill,
+  signal: AbortSignal,
+): Promise<VmReply> {
+  const response = await post(socketPath, body, signal);
+  const lines = linesOf(response, socketPath);
+  try {
+    const first = (await lines.next()).value;
+    if (response.statusCode !== 200) throw new ApiError(first as ErrorReply);
+    const { id, disks } = first as ImportBegun;
+    const over = new AbortController();
+    const last = lines.next().then(({ value }) => value as ImportEnded);
+    const stop = (): void => over.abort();
+    void last.then(stop, stop);
+    signal.addEventListener('abort', stop, { once: true });
+    const host = createClient([socketPath]);
+    const cancel = (): void =>
+      void host.command('DELETE', `/v1/imports/${id}`, null).catch(() => undefined);
+    const failure = await fill(disks, over.signal).then(
+      () => null,
+      (error: unknown) => error as Error,
+    );
+    if (failure !== null || signal.aborted) {
+      cancel();
+      const end = await last.catch((error: unknown) => error);
+      signal.throwIfAborted();
+      throw causeOf(end, failure);
+    }
+    // A flush may wait for a host. The answer says whether a cancellation came in time.
+    signal.addEventListener('abort', cancel, { once: true });
+    await host.command('POST', `/v1/imports/${id}/finish`, {}).catch(() => response.destroy());
+    const end = await last.catch(() => Promise.reject(unknownOutcome(body.name)));
+    if ('created' in end) return end.created;
+    signal.throwIfAborted();
+    throw new ApiError(end.ended);
+  } finally {
+    response.destroy();
+  }
+}
+
+/** Writing fails when the host has ended the import, and then the host's reason says more. */
+function causeOf(end: unknown, failure: Error | null): Error {
+  if (end instanceof Error) return end;
+  const { ended } = end as { readonly ended: ErrorReply };
+  const isOwnDoing = ended.message === 'The import was cancelled';
+  return isOwnDoing && failure !== null ? failure : new ApiError(ended);
+}
+
+function hostGone(socketPath: string): ApiError {
+  return new ApiError({
+    code: 'unreachable',
+    message: `The host at ${socketPath} stopped answering during the import.`,
+    todo: 'The other hosts remove the unfinished VM within a minute. Then run the command again.',
+  });
+}
+
+function unknownOutcome(name: string): ApiError {
+  return new ApiError({
+    code: 'outcome-unknown',
+    message: `The host stopped answering while it completed VM ${name}.`,
+    todo: `Look at \`holdfast vm list\` in a minute: if ${name} is there, it is complete.`,
+  });
+}
+
+async function* linesOf(response: IncomingMessage, socketPath: string): AsyncGenerator<unknown> {
+  const reader = createInterface({ input: response });
+  const silence = setTimeout(() => {
+    // If this process was suspended, what has arrived meanwhile is read before the next turn.
+    const over = setImmediate(() => response.destroy());
+    response.once('data', () => clearImmediate(over));
+  }, silenceMs);
+  response.on('data', () => silence.refresh());
+  response.once('close', () => {
+    clearTimeout(silence);
+    reader.close();
+  });
+  try {
+    for await (const line of reader) if (line !== '') yield JSON.parse(line);
+  } catch {
+    // A broken connection and a closed one mean the same here.
+  }
+  throw hostGone(socketPath);
+}
+
+function post(
+  socketPath: string,
+  body: VmRequestBody,
+  signal: AbortSignal,
+): Promise<IncomingMessage> {
+  return new Promise((resolve, reject) => {
+    signal.throwIfAborted();
+    const headers = { 'content-type': 'application/json' };
+    const call = request({
+      socketPath,
+      path: '/v1/imports',
+      method: 'POST',
+      agent: false,
+      headers,
+    });
+    const leave = (): void => void call.destroy();
+    const silence = setTimeout(leave, silenceMs);
+    const settle = (): void => {
+      clearTimeout(silence);
+      signal.removeEventListener('abort', leave);
+    };
+    signal.addEventListener('abort', leave, { once: true });
+    call.on('information', () => silence.refresh());
+    call.once('response', (response) => {
+      settle();
+      resolve(response);
+    });
+    call.on('error', () => {
+      settle();
+      reject(signal.aborted ? (signal.reason as Error) : hostGone(socketPath));
+    });
+    call.end(JSON.stringify(body));
+  });
+}

@@ -1,0 +1,95 @@
+// Creates a VM from a request that names image files. All images are examined first. Then the host creates the VM and
+// serves its disks, and `qemu-img` copies each image's data into its disk.
+
+import { type Fill, importVm } from '../../api/client/import.ts';
+import { type ApiClient, ApiError } from '../../api/client.ts';
+import type { VmReply, VmRequestBody } from '../../api/schemas.ts';
+import { limits } from '../../model/limits.ts';
+import { formatSize } from '../../model/quantities.ts';
+import { cdromName } from '../../model/vm.ts';
+import { UsageError } from '../failure.ts';
+import type { Session } from '../session.ts';
+import { roundSize } from '../tables.ts';
+import { type Image, inspectDiskImage, inspectIso } from './inspect.ts';
+import { progressBar } from './progress.ts';
+import { convert, type ImageFormat, nbdImage } from './qemu-img.ts';
+
+type DiskBody = VmRequestBody['disks'][number];
+
+/** A disk as the user describes it. `image` is the file that a new disk gets its content from. */
+export type DiskSource = DiskBody & {
+  readonly image?: { readonly file: string; readonly format?: ImageFormat };
+};
+
+/** A request whose images are still files. */
+export interface VmSource extends Omit<VmRequestBody, 'disks' | 'cdrom'> {
+  readonly disks: readonly DiskSource[];
+  /** The path of an ISO image. */
+  readonly cdrom?: string;
+}
+
+export interface ImportPlan {
+  readonly body: VmRequestBody;
+  /** By the name of the disk. */
+  readonly images: ReadonlyMap<string, Image>;
+}
+
+export async function planImport({ disks, cdrom, ...rest }: VmSource): Promise<ImportPlan> {
+  const images = new Map<string, Image>();
+  const sized: DiskBody[] = [];
+  for (const [index, { image: source, ...disk }] of disks.entries()) {
+    const image = source === undefined ? null : await inspectDiskImage(source.file, source.format);
+    if (image !== null) images.set(`disk${index}`, image);
+    sized.push(image === null ? disk : { ...disk, sizeBytes: diskSize(image, disk.sizeBytes) });
+  }
+  if (cdrom === undefined) return { body: { ...rest, disks: sized }, images };
+  const iso = await inspectIso(cdrom);
+  images.set(cdromName, iso);
+  return { body: { ...rest, disks: sized, cdrom: { sizeBytes: iso.sizeBytes } }, images };
+}
+
+function diskSize({ path, sizeBytes }: Image, wantedBytes: number | undefined): number {
+  const blocks = Math.ceil(Math.max(sizeBytes, limits.minDiskBytes) / limits.blockBytes);
+  if (wantedBytes === undefined) return blocks * limits.blockBytes;
+  if (wantedBytes >= sizeBytes) return wantedBytes;
+  const least = formatSize(Math.ceil(sizeBytes / 2 ** 20) * 2 ** 20);
+  throw new UsageError(
+    `${path} holds a disk of ${roundSize(sizeBytes)}, which does not fit into size=${formatSize(wantedBytes)}.`,
+    `Give a size of at least ${least}, or leave the size out.`,
+  );
+}
+
+/** Creates the VM with the content of its images. If this rejects, the VM is gone, or the error says when it will be. */
+export async function createWithImages(
+  session: Session,
+  client: ApiClient,
+  { body, images }: ImportPlan,
+  signal: AbortSignal,
+): Promise<VmReply> {
+  const fill: Fill = async (disks, stop) => {
+    for (const { name, socket } of disks) {
+      const image = images.get(name);
+      if (image === undefined) continue;
+      const bar = progressBar(session, `importing ${body.name}/${name}`);
+      // A new disk reads as zeros, so holes are skipped. `writeback` makes qemu-img flush at the end.
+      const options = ['-n', '--target-is-zero', '-W', '-t', 'writeback', '-f', image.format];
+      const args = [...options, image.path, nbdImage(socket, name)];
+      const { status, complaint } = await convert(args, bar.update, stop).finally(bar.end);
+      if (status !== 0) throw copyFailed(image, body.name, complaint || 'qemu-img was killed');
+    }
+  };
+  return importVm(await client.answeringSocket(), body, fill, signal);
+}
+
+function copyFailed({ path }: Image, vm: string, why: string): ApiError {
+  const message = `Importing ${path} failed: ${why}. VM ${vm} was not created.`;
+  if (why.includes('No space left')) {
+    const todo =
+      'A device is full: see `holdfast host list`. Free space or add a device, and retry.';
+    return new ApiError({ code: 'disk-full', message, todo });
+  }
+  const todo = why.includes('while reading')
+    ? 'The image is damaged. Download or copy it again.'
+    : 'Check the hosts with `holdfast host list`, and run the command again.';
+  return new ApiError({ code: 'disk-error', message, todo });
+}

@@ -1,0 +1,43 @@
+// Shows on standard error how far a copy is: as a bar on a terminal, otherwise as a line for each tenth.
+
+import type { Session } from '../session.ts';
+
+export interface ProgressBar {
+  /** `part` is from 0 to 1. */
+  update(part: number): void;
+  end(): void;
+}
+
+const barWidth = 24;
+
+export function progressBar({ io, json }: Session, label: string): ProgressBar {
+  if (json) return { update() {}, end() {} };
+  const begunMs = Date.now();
+  let part = 0;
+  let tenth = -1;
+
+  function show(): void {
+    const percent = `${Math.floor(part * 100)}%`;
+    if (io.errIsTerminal) {
+      const bar = '#'.repeat(Math.round(part * barWidth)).padEnd(barWidth, '.');
+      const seconds = Math.floor((Date.now() - begunMs) / 1000);
+      io.err(`\r${label} [${bar}] ${percent.padStart(4)}  ${seconds} s\u001b[K`);
+    } else if (Math.floor(part * 10) > tenth) {
+      tenth = Math.floor(part * 10);
+      io.err(`${label} ... ${percent}\n`);
+    }
+  }
+
+  show();
+  const timer = setInterval(show, 1000);
+  return {
+    update(done) {
+      part = done;
+      show();
+    },
+    end() {
+      clearInterval(timer);
+      if (io.errIsTerminal) io.err('\r\u001b[K');
+    },
+  };
+}

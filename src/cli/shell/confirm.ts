@@ -1,0 +1,21 @@
+// Asks a person at a terminal before something is destroyed.
+
+import { createInterface } from 'node:readline';
+import type { Io } from '../io.ts';
+
+/** Scripts are never asked. */
+export function isInteractive(io: Io): boolean {
+  return io.errIsTerminal && process.stdin.isTTY;
+}
+
+/** Anything but yes is no, and so is the end of the input. */
+export async function confirm(io: Io, question: string): Promise<boolean> {
+  io.err(`${question} [y/N] `);
+  const lines = createInterface({ input: process.stdin, terminal: false });
+  try {
+    for await (const line of lines) return /^y(es)?$/i.test(line.trim());
+    return false;
+  } finally {
+    lines.close();
+  }
+}

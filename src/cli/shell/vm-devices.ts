@@ -1,0 +1,73 @@
+// A VM's network cards, hardware, cloud-init settings and pending changes, as text for people.
+
+import type { VmReply } from '../../api/schemas.ts';
+import { formatSize } from '../../model/quantities.ts';
+
+type Spec = VmReply['spec'];
+type Nic = NonNullable<Spec['nics']>[number];
+type Row = readonly [label: string, value: string];
+
+/** In the syntax of `--nic`, so that it can be copied into `vm set`. */
+function nicText({ bridge, vlan, mac, model, mtu, forwards = [], restrict }: Nic): string {
+  return [
+    bridge === undefined ? 'user' : `bridge=${bridge}`,
+    ...(vlan === undefined ? [] : [`vlan=${vlan}`]),
+    ...forwards.map(({ protocol, hostAddress, hostPort, guestPort }) => {
+      return `forward=${protocol === 'udp' ? 'udp:' : ''}${hostAddress}:${hostPort}:${guestPort}`;
+    }),
+    ...(restrict === true ? ['restrict=yes'] : []),
+    ...[`mac=${mac}`, `model=${model}`],
+    ...(mtu === undefined ? [] : [`mtu=${mtu}`]),
+  ].join(',');
+}
+
+function cloudInitText({
+  sshKeys = [],
+  ip = {},
+  userData,
+}: NonNullable<Spec['cloudInit']>): string {
+  const addresses = Object.entries(ip).map(([nic, config]) => {
+    if (config === 'dhcp') return `${nic} dhcp`;
+    return `${nic} ${config.address}${config.gateway === undefined ? '' : ` via ${config.gateway}`}`;
+  });
+  const keys = `${sshKeys.length} SSH ${sshKeys.length === 1 ? 'key' : 'keys'}`;
+  return [keys, ...addresses, ...(userData === undefined ? [] : ['user data'])].join(', ');
+}
+
+export function deviceRows({ spec, addresses = [] }: VmReply): Row[] {
+  const { hardware, bootOrder, nics = [], cloudInit } = spec;
+  const cdrom = spec.disks.find((disk) => 'media' in disk);
+  const rows: (readonly [string, string | undefined])[] = [
+    ['Boot order', bootOrder?.join(', ')],
+    ['CD-ROM', cdrom && ('ejected' in cdrom && cdrom.ejected ? 'ejected' : 'inserted')],
+    ['Machine type', hardware?.machineType],
+    ['CPU model', hardware?.cpuModel],
+    ...nics.map((nic): Row => [nic.name, nicText(nic)]),
+    ['Addresses', addresses.length === 0 ? undefined : addresses.join(', ')],
+    ['cloud-init', cloudInit && cloudInitText(cloudInit)],
+  ];
+  return rows.filter((row): row is Row => row[1] !== undefined);
+}
+
+/** The settings that wait for a start, each under the name that people know. */
+function startSettings(spec: Spec): Map<string, string | undefined> {
+  return new Map([
+    ['memory', formatSize(spec.memoryBytes)],
+    ['CPUs', String(spec.cpus)],
+    ['boot', spec.boot],
+    ['boot order', spec.bootOrder?.join(',')],
+    ['machine type', spec.hardware?.machineType],
+    ['CPU model', spec.hardware?.cpuModel],
+    ...(spec.nics ?? []).map((nic) => [nic.name, nicText(nic)] as const),
+  ]);
+}
+
+/** One line for each setting that the running guest does not have yet, such as `memory: 1GiB -> 2GiB`. */
+export function pendingLines({ spec, pending = [] }: VmReply): string[] {
+  const values = pending.map(({ field, active }) => [field, active ?? undefined]);
+  const now = startSettings({ ...spec, ...(Object.fromEntries(values) as Partial<Spec>) });
+  const next = startSettings(spec);
+  return [...new Set([...now.keys(), ...next.keys()])]
+    .filter((name) => now.get(name) !== next.get(name))
+    .map((name) => `${name}: ${now.get(name) ?? 'none'} -> ${next.get(name) ?? 'none'}`);
+}

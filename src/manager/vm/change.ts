@@ -1,0 +1,156 @@
+// Changes the definition of an existing VM. All changes of one request are one change of the VM's record. Name, rules
+// and protection take effect at once; the fields of `startFields` at the VM's next start.
+
+import type { Ha } from '../../ha/api.ts';
+import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import type { VmId } from '../../model/ids.ts';
+import { limits } from '../../model/limits.ts';
+import { cdromOf, type HaRules, type VmSpec } from '../../model/vm.ts';
+import type { Storage, VmView } from '../../storage/api.ts';
+import type { Emit } from '../event-log.ts';
+import type { Runner } from '../runner.ts';
+import type { Upgrade } from '../settings/upgrade.ts';
+import { assertName, within } from '../vm-spec.ts';
+import { assertSomeHostCanRun, type HardwareRequest, withChangedHardware } from './hardware.ts';
+import { changedNics, macOwners, type NicChanges } from './nics.ts';
+import { refused } from './refused.ts';
+import { assertBootOrder, assertNotMedium, assertRules } from './rules.ts';
+
+type Settable = Pick<VmSpec, 'name' | 'cpus' | 'memoryBytes' | 'boot' | 'protected' | 'priority'>;
+type Removable = Omit<HaRules, 'priority'> & Pick<VmSpec, 'bootOrder'>;
+
+/** Absent fields stay as they are; null removes a setting. */
+export type VmChange = Partial<Settable> & {
+  readonly [Key in keyof Removable]?: NonNullable<Removable[Key]> | null;
+} & NicChanges &
+  HardwareRequest;
+
+export interface VmChanges {
+  change(view: VmView, change: VmChange): Promise<void>;
+  setBoot(view: VmView, boot: string): Promise<void>;
+  setCdromEjected(view: VmView, ejected: boolean): Promise<void>;
+}
+
+export function createVmChanges(options: {
+  readonly storage: Storage;
+  readonly ha: Ha;
+  readonly runner: Runner;
+  readonly upgrade: Upgrade;
+  readonly emit: Emit;
+}): VmChanges {
+  const { storage, ha, runner, upgrade, emit } = options;
+
+  /** Otherwise a typing error would be noticed only when the VM is to be restarted. */
+  async function assertBootable(boot: string): Promise<void> {
+    await assertNotMedium(boot, runner);
+    const problem = await runner.bootProblem(boot);
+    if (problem !== null) throw refused('boot', problem);
+  }
+
+  function assertValues(vm: VmId, { name, memoryBytes, cpus }: VmChange): void {
+    if (memoryBytes !== undefined) {
+      within('memoryBytes', memoryBytes, limits.minMemoryBytes, limits.maxMemoryBytes);
+    }
+    if (cpus !== undefined) within('cpus', cpus, 1, limits.maxCpus);
+    if (name === undefined) return;
+    assertName(name);
+    if (storage.vmsNamed(name).every((other) => other.vm === vm)) return;
+    throw new HoldfastError('name-in-use', `There is a VM named ${name} already`);
+  }
+
+  /** Returns a pure function, because the register may call it several times. */
+  function editor(vm: VmId, change: VmChange): (current: VmSpec) => VmSpec {
+    const { nics, addNics, machineType, cpuModel, ...plain } = change;
+    const hosts = ha.hosts();
+    const touchesNics = nics !== undefined || addNics !== undefined;
+    const owners = macOwners(touchesNics ? storage.vms().filter((one) => one.vm !== vm) : []);
+    return (current) => {
+      let spec = merged(current, plain);
+      if (touchesNics) spec = withCards(spec, changedNics(vm, spec.nics ?? [], change, owners));
+      if (touchesNics || machineType !== undefined || cpuModel !== undefined) {
+        spec = withChangedHardware(spec, change, hosts);
+        assertSomeHostCanRun(spec, hosts);
+      }
+      // Only a new affinity is checked: an older one may name a host that was removed since.
+      const { affinity: _, ...others } = spec;
+      assertRules(plain.affinity ? spec : others, hosts);
+      if (plain.bootOrder || touchesNics) assertBootOrder(spec);
+      return spec;
+    };
+  }
+
+  /** Other VMs name this one in `after`. Each has its own record, so these changes are separate. */
+  async function followRename(from: string, to: string): Promise<void> {
+    if (storage.vmsNamed(from).length > 0) return;
+    const rename = (spec: VmSpec): VmSpec => ({
+      ...spec,
+      after: (spec.after ?? []).map((name) => (name === from ? to : name)),
+    });
+    const failures: string[] = [];
+    for (const { vm, name } of storage.vms().filter(({ spec }) => spec.after?.includes(from))) {
+      await storage.changeSpec(vm, rename).catch((error: unknown) => {
+        failures.push(`${name} still starts after "${from}" (${asHoldfastError(error).message})`);
+      });
+    }
+    if (failures.length === 0) return;
+    throw new HoldfastError('conflict', `VM ${from} is ${to} now, but ${failures.join('; ')}`, {
+      todo: `Correct that with \`holdfast vm set NAME --after ${to}\`.`,
+    });
+  }
+
+  async function change({ vm, name }: VmView, wanted: VmChange): Promise<void> {
+    upgrade.require(1, "Changing a VM's definition");
+    if (wanted.boot !== undefined) await assertBootable(wanted.boot);
+    await storage.caughtUp(); // for the names and MAC addresses of other VMs
+    assertValues(vm, wanted);
+    await storage.changeSpec(vm, editor(vm, wanted));
+    const now = wanted.name ?? name;
+    const was = now === name ? '' : ` (formerly ${name})`;
+    const fields = Object.keys(wanted).join(', ');
+    emit('vm.changed', `VM ${now}${was} was changed: ${fields}`, { vm, name: now });
+    if (now !== name) await followRename(name, now);
+  }
+
+  return {
+    change,
+    async setBoot({ vm }, boot) {
+      await assertBootable(boot);
+      if (upgrade.level >= 1) await storage.changeSpec(vm, (spec) => ({ ...spec, boot }));
+      else await storage.setBoot(vm, boot);
+    },
+    async setCdromEjected({ vm, name, spec }, ejected) {
+      const cdrom = cdromOf(spec);
+      if (cdrom === null) {
+        const todo = 'A VM gets one when it is created: `holdfast vm create --cdrom FILE`.';
+        throw new HoldfastError('bad-request', `VM ${name} has no CD-ROM`, { todo });
+      }
+      await storage.changeSpec(vm, (current) => ({
+        ...current,
+        disks: current.disks.map((disk) =>
+          disk.name === cdrom.name ? { ...disk, ejected } : disk,
+        ),
+      }));
+      const text = `The CD-ROM of VM ${name} was ${ejected ? 'ejected' : 'inserted'}`;
+      emit('vm.changed', text, { vm, name });
+    },
+  };
+}
+
+function merged(
+  spec: VmSpec,
+  values: Omit<VmChange, keyof (NicChanges & HardwareRequest)>,
+): VmSpec {
+  const entries = Object.entries({ ...spec, ...values }).filter(([, value]) => value !== null);
+  return Object.fromEntries(entries) as Partial<VmSpec> as VmSpec;
+}
+
+/** A card that is removed takes its cloud-init address along. */
+function withCards(spec: VmSpec, nics: NonNullable<VmSpec['nics']>): VmSpec {
+  const { nics: _, ...rest } = spec;
+  const cards = nics.length === 0 ? rest : { ...spec, nics };
+  if (spec.cloudInit?.ip === undefined) return cards;
+  const kept = Object.entries(spec.cloudInit.ip).filter(([one]) =>
+    nics.some((n) => n.name === one),
+  );
+  return { ...cards, cloudInit: { ...spec.cloudInit, ip: Object.fromEntries(kept) } };
+}

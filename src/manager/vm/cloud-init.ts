@@ -1,0 +1,64 @@
+// Checks what cloud-init is to be told. A mistake here would otherwise show only as a guest that nobody can log in to.
+
+import {
+  type CloudInit,
+  isPublicKey,
+  maxSshKeysBytes,
+  maxUserDataBytes,
+  type StaticAddress,
+} from '../../model/cloud-init.ts';
+import { inSameSubnet, ipVersion } from '../../model/ip.ts';
+import type { Nic } from '../../model/nic.ts';
+import { formatSize } from '../../model/quantities.ts';
+import { refused } from './refused.ts';
+
+export function assertCloudInit(
+  { sshKeys = [], ip = {}, userData }: CloudInit,
+  nics: readonly Nic[],
+): void {
+  const notKey = sshKeys.findIndex((key) => !isPublicKey(key));
+  if (notKey >= 0) {
+    throw refused(`cloudInit.sshKeys[${notKey}]`, 'expected one line with an OpenSSH public key');
+  }
+  assertSize('cloudInit.sshKeys', sshKeys.join('\n'), maxSshKeysBytes);
+  for (const [name, config] of Object.entries(ip)) {
+    if (!nics.some((nic) => nic.name === name)) {
+      const todo = 'Give the VM a network card (`--nic bridge=NAME`) for each address.';
+      throw refused('ip', `the VM has no network card ${name}`, todo);
+    }
+    if (config !== 'dhcp') assertAddress(`ip of ${name}`, config);
+  }
+  if (userData !== undefined) assertUserData(userData);
+}
+
+function assertAddress(key: string, { address, gateway, dns = [] }: StaticAddress): void {
+  const [, host = '', digits = ''] = /^([^/]+)\/(\d{1,3})$/.exec(address) ?? [];
+  const version = ipVersion(host);
+  const prefix = Number(digits);
+  if (version === null || prefix < 1 || prefix > (version === 4 ? 32 : 128)) {
+    throw refused(key, `expected ADDRESS/PREFIX, such as 192.0.2.50/24, found "${address}"`);
+  }
+  if (gateway !== undefined && ipVersion(gateway) !== version) {
+    throw refused(key, `expected an IPv${version} address as gateway, found "${gateway}"`);
+  }
+  if (gateway !== undefined && version === 4 && !inSameSubnet(host, gateway, prefix)) {
+    throw refused(key, `the gateway ${gateway} is outside the subnet of ${address}`);
+  }
+  const wrong = dns.find((server) => ipVersion(server) === null);
+  if (wrong !== undefined) throw refused(key, `expected an IP address as dns, found "${wrong}"`);
+}
+
+function assertUserData(userData: string): void {
+  const todo = 'Put the rest on a web server, and name it under `#include`.';
+  assertSize('user data', userData, maxUserDataBytes, todo);
+  if (/^(#|content-type:|mime-version:)/i.test(userData)) return;
+  const header = 'Begin it with `#cloud-config`, or with `#!/bin/sh` if it is a script.';
+  throw refused('user data', 'cloud-init would ignore it, because it has no header line', header);
+}
+
+/** Measured as stored: JSON makes up to six bytes of a control character. */
+function assertSize(key: string, text: string, mostBytes: number, todo?: string): void {
+  const bytes = new TextEncoder().encode(JSON.stringify(text)).length;
+  if (bytes <= mostBytes) return;
+  throw refused(key, `it takes ${bytes} bytes, and the limit is ${formatSize(mostBytes)}`, todo);
+}

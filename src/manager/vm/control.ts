@@ -1,0 +1,62 @@
+// Carries reboot, reset and CD-ROM requests to the host that runs the VM.
+
+import type { Ha } from '../../ha/api.ts';
+import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import type { VmId } from '../../model/ids.ts';
+import type { JsonValue } from '../../model/json.ts';
+import type { Timings } from '../../model/limits.ts';
+import type { Peer } from '../../peer/peer.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { Storage, VmView } from '../../storage/api.ts';
+import type { GuestControl } from '../guest-control.ts';
+import { failing } from '../replies.ts';
+import type { VmViews } from '../vm-views.ts';
+
+type Action = keyof GuestControl;
+
+const actions: readonly Action[] = ['reboot', 'reset', 'syncCdrom'];
+const answerTimeoutMs = 60_000;
+
+/** The returned function rejects with `not-running` if no host runs the VM. */
+export function createVmControl(options: {
+  readonly peer: Peer;
+  readonly storage: Storage;
+  readonly ha: Ha;
+  readonly runner: GuestControl;
+  readonly views: VmViews;
+  readonly clock: Clock;
+  readonly timings: Timings;
+}): (view: VmView, action: Action) => Promise<void> {
+  const { peer, storage, ha, runner, views, clock, timings } = options;
+
+  for (const action of actions) {
+    peer.on(`manager.${action}`, (_from, body, _payload, reply) => {
+      const { vm, knowledge } = body as { vm: VmId; knowledge: JsonValue };
+      // After a stall, drop queued requests: the caller may have given up long ago.
+      if (ha.stoodStillSince(clock.now())) {
+        throw new HoldfastError('unreachable', `${peer.self} was stalled; try again`);
+      }
+      storage.learn(knowledge);
+      runner[action](vm).then(() => reply.ok(null), failing(reply));
+    });
+  }
+
+  return async (view, action) => {
+    const { vm, name } = view;
+    const at = views.running(view);
+    if (at === null && views.powerWhenNotRunning(view) === 'off') {
+      const todo = `Start it: \`holdfast vm start ${name}\`.`;
+      throw new HoldfastError('not-running', `VM ${name} is not running`, { todo });
+    }
+    if (at === null) {
+      throw new HoldfastError('unreachable', `The host that ran VM ${name} last is not online`);
+    }
+    const request = { vm, knowledge: storage.knowledge(vm) };
+    const timeoutMs = answerTimeoutMs + timings.powerOffGraceMs;
+    await peer.ask(at.host, `manager.${action}`, request, timeoutMs).catch((error: unknown) => {
+      if (!asHoldfastError(error).message.includes('knows no message')) throw error;
+      const text = `${at.host}, which runs VM ${name}, has a release that cannot do this`;
+      throw new HoldfastError('upgrade-required', text);
+    });
+  };
+}

@@ -1,0 +1,76 @@
+// Turns a request into the complete definition of a new VM, and creates the VM.
+
+import type { Ha } from '../../ha/api.ts';
+import type { VmId } from '../../model/ids.ts';
+import type { VmSpec } from '../../model/vm.ts';
+import type { Creation, Storage } from '../../storage/api.ts';
+import type { Policies, VmRequest } from '../api.ts';
+import type { Emit } from '../event-log.ts';
+import type { Runner } from '../runner.ts';
+import type { Upgrade } from '../settings/upgrade.ts';
+import { assertPathsFree, toSpec } from '../vm-spec.ts';
+import { assertCloudInit } from './cloud-init.ts';
+import { assertSomeHostCanRun, withNewHardware } from './hardware.ts';
+import { changedNics, macOwners } from './nics.ts';
+import { assertBootOrder, assertNotMedium, assertRules } from './rules.ts';
+
+export type CreateVm = (request: VmRequest, fill?: Creation['fill']) => Promise<VmId>;
+
+/** What needs feature level 1, as an error names it. */
+const levelOneFeatures = {
+  nics: 'A network card',
+  cdrom: 'A CD-ROM',
+  cloudInit: 'cloud-init',
+  bootOrder: 'A boot order',
+  cpuModel: 'A CPU model',
+  machineType: 'A machine type',
+} as const;
+
+export function createVmCreation(options: {
+  readonly storage: Storage;
+  readonly ha: Ha;
+  readonly runner: Runner;
+  readonly policies: Policies;
+  readonly upgrade: Upgrade;
+  readonly emit: Emit;
+}): CreateVm {
+  const { storage, ha, runner, policies, upgrade, emit } = options;
+
+  /** Adds what exists from feature level 1 on. `vm` is set if the VM has network cards. */
+  function withDevices(base: VmSpec, request: VmRequest, vm: VmId | undefined): VmSpec {
+    const { nics: addNics = [], cloudInit, bootOrder } = request;
+    const nics = vm === undefined ? [] : changedNics(vm, [], { addNics }, macOwners(storage.vms()));
+    if (cloudInit !== undefined) assertCloudInit(cloudInit, nics);
+    const devices = {
+      ...(nics.length === 0 ? {} : { nics }),
+      ...(cloudInit === undefined ? {} : { cloudInit }),
+      ...(bootOrder === undefined ? {} : { bootOrder }),
+    };
+    const hosts = ha.hosts();
+    const spec = withNewHardware({ ...base, ...devices }, request, hosts);
+    assertBootOrder(spec);
+    assertSomeHostCanRun(spec, hosts);
+    return spec;
+  }
+
+  return async (request, fill) => {
+    const hasNics = (request.nics?.length ?? 0) > 0;
+    for (const [key, feature] of Object.entries(levelOneFeatures)) {
+      const isUsed = key === 'nics' ? hasNics : request[key as keyof VmRequest] !== undefined;
+      if (isUsed) upgrade.require(1, feature);
+    }
+    const base = await toSpec(request, policies);
+    await assertNotMedium(base.boot, runner);
+    if (hasNics) await storage.caughtUp(); // for the MAC addresses of other VMs
+    assertRules(base, ha.hosts());
+    assertPathsFree(base, () => storage.vms());
+    const id = hasNics ? storage.newVmId() : undefined;
+    const spec = upgrade.level >= 1 ? withDevices(base, request, id) : base;
+    const vm = await storage.createVm(spec, request, {
+      ...(id === undefined ? {} : { vm: id }),
+      ...(fill === undefined ? {} : { fill }),
+    });
+    emit('vm.created', `VM ${spec.name} was made`, { vm, name: spec.name });
+    return vm;
+  };
+}

@@ -1,0 +1,93 @@
+// Chooses a VM's machine type and CPU model so that every host can run it, and checks that some host can.
+
+import type { HaHostView } from '../../ha/api.ts';
+import { type Offer, unmetRequirement, unmetText } from '../../model/capabilities.ts';
+import {
+  type CpuModel,
+  type Hardware,
+  legacyHardware,
+  newHardware,
+  withNics,
+} from '../../model/hardware.ts';
+import { cdromOf, requirementsOf, type VmSpec } from '../../model/vm.ts';
+import { nicNames } from './nics.ts';
+import { refused } from './refused.ts';
+
+export interface HardwareRequest {
+  readonly machineType?: string;
+  readonly cpuModel?: CpuModel;
+}
+
+type Hosts = readonly Pick<HaHostView, 'host' | 'offer'>[];
+
+/** Best first. Newer models are left to the user: a host that joins later might not have them. */
+const defaultCpuModels: readonly CpuModel[] = ['x86-64-v2-AES', 'x86-64-v2', 'qemu64'];
+
+function hypervisors(hosts: Hosts): Offer[] {
+  return hosts.flatMap(({ offer }) => (offer?.machineTypes.length ? [offer] : []));
+}
+
+/** The newest of the machine types that most hosts have; null if no host runs virtual machines. */
+function commonMachineType(offers: readonly Offer[]): string | null {
+  const count = (type: string): number =>
+    offers.filter(({ machineTypes }) => machineTypes.includes(type)).length;
+  const version = (type: string): number => {
+    const [major = 0, minor = 0] =
+      type
+        .replace(/^pc-q35-/, '')
+        .match(/\d+/g)
+        ?.map(Number) ?? [];
+    return major * 1000 + minor;
+  };
+  const types = [...new Set(offers.flatMap(({ machineTypes }) => machineTypes))];
+  return types.sort((a, b) => count(b) - count(a) || version(b) - version(a))[0] ?? null;
+}
+
+function diskNames(spec: VmSpec): string[] {
+  return spec.disks.filter((disk) => disk !== cdromOf(spec)).map(({ name }) => name);
+}
+
+/** A card's address follows from its name, so removing one card does not move the others. */
+function withCards(hardware: Hardware, { nics = [] }: VmSpec): Hardware {
+  const unused = nicNames.filter((name) => !nics.some((nic) => nic.name === name));
+  const places = Object.entries(withNics(hardware, nicNames).pci);
+  return { ...hardware, pci: Object.fromEntries(places.filter(([one]) => !unused.includes(one))) };
+}
+
+/** Returns a new VM's definition with its hardware; without, if no host runs virtual machines. */
+export function withNewHardware(spec: VmSpec, wanted: HardwareRequest, hosts: Hosts): VmSpec {
+  const offers = hypervisors(hosts);
+  const machineType = wanted.machineType ?? commonMachineType(offers);
+  if (machineType === null) return spec;
+  const isCommon = (model: CpuModel): boolean =>
+    offers.every(({ cpuModels }) => cpuModels.includes(model));
+  const cpuModel = wanted.cpuModel ?? defaultCpuModels.find(isCommon) ?? 'qemu64';
+  const hardware = newHardware(machineType, cpuModel, { disks: diskNames(spec), nics: [] });
+  return { ...spec, hardware: withCards(hardware, spec) };
+}
+
+/** Returns the definition with hardware that has its cards. A VM from feature level 0 keeps what its guest knows. */
+export function withChangedHardware(spec: VmSpec, wanted: HardwareRequest, hosts: Hosts): VmSpec {
+  const machineType =
+    wanted.machineType ?? spec.hardware?.machineType ?? commonMachineType(hypervisors(hosts));
+  if (machineType === null) return spec;
+  const before = spec.hardware ?? legacyHardware(machineType, diskNames(spec));
+  const cpuModel = wanted.cpuModel ?? before.cpuModel;
+  return { ...spec, hardware: withCards({ ...before, machineType, cpuModel }, spec) };
+}
+
+/** Throws if no host has all that the VM requires. */
+export function assertSomeHostCanRun(spec: VmSpec, hosts: Hosts): void {
+  const requires = requirementsOf(spec);
+  if (hosts.some(({ offer }) => unmetRequirement(requires, offer) === null)) return;
+  const heard = hosts.filter(({ offer }) => offer !== undefined);
+  const why = unmetText(requires, heard) ?? 'none that runs VMs is online';
+  const bridges = [...new Set(heard.flatMap(({ offer }) => offer?.bridges ?? []))].sort();
+  const existing = bridges.length === 0 ? 'No host has any' : `There are: ${bridges.join(', ')}`;
+  const todo = why.includes('VLAN')
+    ? 'Turn it on, on each host: `ip link set BRIDGE type bridge vlan_filtering 1`.'
+    : why.includes('bridge')
+      ? `Create the bridge on the hosts, or name another. ${existing}.`
+      : '`holdfast host show NAME` lists what a host offers.';
+  throw refused(`No host can run VM ${spec.name}`, why, todo);
+}

@@ -1,0 +1,122 @@
+// Creates a VM whose disks get their content from a client. The VM stays in the lifecycle `creating`, under this host's
+// lock, while the client writes through NBD. It becomes `ready` only when the client says that it is done and all writes
+// are durable. So an interrupted import leaves nothing: this host removes the VM, or, if this host has died, the host
+// that finds the VM unfinished and its lease over.
+
+import { HoldfastError } from '../../model/errors.ts';
+import type { Epoch, HostId, VmId } from '../../model/ids.ts';
+import type { Timings } from '../../model/limits.ts';
+import type { Clock, Timer } from '../../ports/clock.ts';
+import type { OpenDisks, Storage } from '../../storage/api.ts';
+
+export interface VmImport {
+  readonly vm: VmId;
+  /** NBD sockets on this host. The disks read as zeros. */
+  readonly disks: OpenDisks['disks'];
+  /** Resolves when the VM is ready. Rejects, after the clean-up, if the import has failed or was aborted. */
+  readonly done: Promise<void>;
+  /** Says that all content has been written. */
+  finish(): void;
+  abort(reason: HoldfastError): void;
+}
+
+export interface VmImports {
+  /** `create` creates the VM, and calls `fill` when its disks exist. */
+  begin(
+    create: (fill: (vm: VmId, epoch: Epoch) => Promise<void>) => Promise<unknown>,
+  ): Promise<VmImport>;
+  /** Aborts all imports, because the daemon stops. What is not removed in time is removed later. */
+  stop(): void;
+}
+
+/** One import, from the moment its disks exist. */
+class Filling {
+  reason: HoldfastError | null = null;
+  lapse: Timer | null = null;
+  finish: () => void = () => {};
+  #aborted: () => void = () => {};
+  readonly finished = new Promise<void>((resolve) => {
+    this.finish = resolve;
+  });
+  readonly aborted = new Promise<void>((resolve) => {
+    this.#aborted = resolve;
+  });
+
+  abort(reason: HoldfastError): void {
+    this.reason ??= reason;
+    this.#aborted();
+  }
+}
+
+export function createVmImports(options: {
+  readonly self: HostId;
+  readonly storage: Storage;
+  readonly clock: Clock;
+  readonly timings: Timings;
+}): VmImports {
+  const { self, storage, clock, timings } = options;
+  const fillings = new Map<VmId, Filling>();
+  let isListening = false;
+
+  function followLeases(): void {
+    if (isListening) return;
+    isListening = true;
+    const cutOff = (): HoldfastError =>
+      new HoldfastError('inaccessible', `${self} lost contact with the other hosts`);
+    storage.onLease({
+      extended() {},
+      lapsed(vm, quiesced) {
+        const filling = fillings.get(vm);
+        if (filling === undefined) return;
+        quiesced(); // writes wait in the disks until the lease is valid again
+        filling.lapse?.cancel();
+        filling.lapse = clock.after(timings.changeTimeoutMs, () => filling.abort(cutOff()));
+      },
+      regained: (vm) => fillings.get(vm)?.lapse?.cancel(),
+      lost: (vm) => fillings.get(vm)?.abort(cutOff()),
+    });
+  }
+
+  async function fill(
+    { vm, epoch }: { readonly vm: VmId; readonly epoch: Epoch },
+    filling: Filling,
+    onOpen: (disks: OpenDisks['disks']) => void,
+  ): Promise<void> {
+    const onWritesLost = (): void =>
+      filling.abort(new HoldfastError('disk-error', 'A host failed and lost imported data'));
+    fillings.set(vm, filling);
+    try {
+      const opened = await storage.openDisks(vm, { epoch, guestRuns: false, onWritesLost });
+      for (const { name, reason } of opened.missing) {
+        filling.abort(new HoldfastError('inaccessible', `${name} cannot be opened: ${reason}`));
+      }
+      if (filling.reason === null) onOpen(opened.disks);
+      await Promise.race([filling.finished, filling.aborted]);
+      await opened.close(filling.reason === null ? filling.aborted : undefined);
+      if (filling.reason !== null) throw filling.reason;
+    } finally {
+      filling.lapse?.cancel();
+      fillings.delete(vm);
+    }
+  }
+
+  return {
+    begin: (create) =>
+      new Promise((resolve, reject) => {
+        followLeases();
+        const filling = new Filling();
+        const controls = {
+          finish: () => filling.finish(),
+          abort: (reason: HoldfastError) => filling.abort(reason),
+        };
+        const done: Promise<void> = create((vm, epoch) =>
+          fill({ vm, epoch }, filling, (disks) => resolve({ vm, disks, done, ...controls })),
+        ).then(() => undefined);
+        done.catch(reject);
+      }),
+    stop() {
+      const reason = new HoldfastError('stopped', `The daemon of ${self} is stopping`);
+      for (const filling of fillings.values()) filling.abort(reason);
+    },
+  };
+}

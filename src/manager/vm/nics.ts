@@ -1,0 +1,134 @@
+// Makes the network cards of a VM's definition from a request, and checks them against the other VMs.
+
+import { crc32 } from '../../model/crc32.ts';
+import { HoldfastError } from '../../model/errors.ts';
+import type { VmId } from '../../model/ids.ts';
+import { maxNics, type Nic, type NicModel, type PortForward } from '../../model/nic.ts';
+import type { VmView } from '../../storage/api.ts';
+import { refused } from './refused.ts';
+
+export interface NicRequest {
+  /** Exactly one of `bridge` and `user`. */
+  readonly bridge?: string;
+  readonly user?: boolean;
+  readonly vlan?: number;
+  readonly mac?: string;
+  readonly model?: NicModel;
+  readonly mtu?: number;
+  readonly forwards?: readonly (Pick<PortForward, 'hostPort' | 'guestPort'> &
+    Partial<PortForward>)[];
+  readonly restrict?: boolean;
+}
+
+export interface NicChanges {
+  /** By the card's name. A card that is replaced keeps its MAC address unless another is given; null removes it. */
+  readonly nics?: Readonly<Record<string, NicRequest | null>>;
+  /** New cards, which get the first free names. */
+  readonly addNics?: readonly NicRequest[];
+}
+
+export const nicNames: readonly string[] = Array.from({ length: maxNics }, (_, i) => `nic${i}`);
+
+/** Who has which MAC address. The directory may lag, so this catches mistakes and guarantees nothing. */
+export type MacOwners = ReadonlyMap<string, string>;
+
+export function macOwners(others: readonly VmView[]): MacOwners {
+  return new Map(
+    others.flatMap(({ name, spec, activeSpec }) =>
+      [...(activeSpec.nics ?? []), ...(spec.nics ?? [])].map(
+        (nic) => [nic.mac, `${nic.name} of VM ${name}`] as const,
+      ),
+    ),
+  );
+}
+
+/** Returns the VM's cards after the changes, ordered by name. */
+export function changedNics(
+  vm: VmId,
+  current: readonly Nic[],
+  { nics = {}, addNics = [] }: NicChanges,
+  owners: MacOwners,
+): Nic[] {
+  const cards = new Map(current.map((nic) => [nic.name, nic]));
+  const wanted = new Map<string, NicRequest>();
+  for (const [name, request] of Object.entries(nics)) {
+    if (!nicNames.includes(name)) throw refused('nics', `expected nic0 to nic7, found "${name}"`);
+    if (request !== null) wanted.set(name, request);
+    else if (!cards.delete(name)) throw refused(name, 'the VM has no such network card');
+  }
+  for (const request of addNics) {
+    const name = nicNames.find((one) => !cards.has(one) && !wanted.has(one));
+    if (name === undefined) throw refused('nics', `a VM has at most ${maxNics} network cards`);
+    wanted.set(name, request);
+  }
+  for (const [name, request] of wanted) {
+    const mac = request.mac ?? cards.get(name)?.mac ?? derivedMac(vm, name, owners);
+    cards.set(name, toNic(name, checkedMac(name, mac), request));
+  }
+  const result = nicNames.flatMap((name) => cards.get(name) ?? []);
+  assertDistinct(result, (name) => (wanted.has(name) ? owners : new Map()));
+  return result;
+}
+
+function toNic(name: string, mac: string, request: NicRequest): Nic {
+  const { bridge, user = false, vlan, model = 'virtio', mtu, forwards = [], restrict } = request;
+  if ((bridge === undefined) !== user) throw refused(name, 'expected either a bridge or `user`');
+  const common = { name, mac, model, ...(mtu === undefined ? {} : { mtu }) };
+  if (bridge !== undefined) {
+    if (forwards.length > 0 || restrict !== undefined) {
+      throw refused(name, 'only user networking has forwards and `restrict`');
+    }
+    return { ...common, bridge, ...(vlan === undefined ? {} : { vlan }) };
+  }
+  if (vlan !== undefined) throw refused(name, 'only a card on a bridge has a VLAN');
+  const complete = forwards.map(
+    ({ protocol = 'tcp', hostAddress = '127.0.0.1', hostPort, guestPort }): PortForward => ({
+      ...{ protocol, hostAddress, hostPort, guestPort },
+    }),
+  );
+  return {
+    ...{ ...common, user: true },
+    ...(complete.length === 0 ? {} : { forwards: complete }),
+    ...(restrict === true ? { restrict } : {}),
+  };
+}
+
+function checkedMac(name: string, given: string): string {
+  const mac = given.toLowerCase().replaceAll('-', ':');
+  if (!/^[0-9a-f]{2}(:[0-9a-f]{2}){5}$/.test(mac)) {
+    throw refused(name, `expected a MAC address such as 52:54:00:12:34:56, found "${given}"`);
+  }
+  const isMulticast = Number.parseInt(mac.slice(0, 2), 16) % 2 === 1;
+  if (isMulticast || mac === '00:00:00:00:00:00') {
+    throw refused(name, `${mac} is not a unicast MAC address: the first byte must be even`);
+  }
+  return mac;
+}
+
+/** A locally administered address. It is derived, because a cluster without a quorum cannot allocate numbers. */
+function derivedMac(vm: VmId, name: string, owners: MacOwners): string {
+  for (let attempt = 0; ; attempt += 1) {
+    const hash = crc32(new TextEncoder().encode(`${vm}/${name}/${attempt}`)) >>> 0;
+    const mac = `5248${hash.toString(16).padStart(8, '0')}`.replace(/(..)(?!$)/g, '$1:');
+    if (!owners.has(mac)) return mac;
+  }
+}
+
+function assertDistinct(nics: readonly Nic[], ownersFor: (name: string) => MacOwners): void {
+  const own = new Map<string, string>();
+  const ports = new Set<string>();
+  for (const nic of nics) {
+    const owner = own.get(nic.mac) ?? ownersFor(nic.name).get(nic.mac);
+    if (owner !== undefined) {
+      throw new HoldfastError('name-in-use', `The MAC address ${nic.mac} is in use by ${owner}`, {
+        todo: 'Choose another address, or leave `mac` out to get a free one.',
+      });
+    }
+    own.set(nic.mac, `${nic.name} of this VM`);
+    for (const { protocol, hostAddress, hostPort } of ('user' in nic ? nic.forwards : []) ?? []) {
+      const port = `${protocol} port ${hostAddress}:${hostPort}`;
+      if (ports.has(port)) throw refused(nic.name, `${port} is forwarded twice`);
+      ports.add(port);
+    }
+  }
+}

@@ -1,0 +1,43 @@
+// Checks of a VM's definition that creating and changing a VM share.
+
+import type { HaHostView } from '../../ha/api.ts';
+import { type Boot, cdromOf, type VmSpec } from '../../model/vm.ts';
+import type { Runner } from '../runner.ts';
+import { refused } from './refused.ts';
+
+export function assertRules(
+  { name, after = [], affinity }: Pick<VmSpec, 'name' | 'after' | 'affinity'>,
+  hosts: readonly HaHostView[],
+): void {
+  const known = hosts.map(({ host }) => host as string);
+  const unknown = affinity?.hosts.find((host) => !known.includes(host));
+  if (unknown !== undefined) {
+    throw refused('affinity.hosts', `there is no host ${unknown}; there are ${known.join(', ')}`);
+  }
+  if (after.includes(name)) throw refused('after', `${name} can not start after itself`);
+}
+
+export function assertBootOrder(spec: VmSpec): void {
+  const { boot, bootOrder, nics = [] } = spec;
+  if (bootOrder === undefined) return;
+  if (boot !== 'disk') {
+    const todo = 'Add `--boot disk`, which lets the firmware boot the VM.';
+    throw refused('bootOrder', `the VM boots the image ${boot} directly`, todo);
+  }
+  if (new Set(bootOrder).size < bootOrder.length) {
+    throw refused('bootOrder', 'it names a device twice');
+  }
+  if (bootOrder.includes('cdrom') && cdromOf(spec) === null) {
+    throw refused('bootOrder', 'the VM has no CD-ROM', 'Create it with `--cdrom FILE`.');
+  }
+  if (bootOrder.includes('net') && nics.length === 0) {
+    throw refused('bootOrder', 'the VM has no network card', 'Add one with `--nic`.');
+  }
+}
+
+/** Throws if `boot` names an ISO file or a boot device, and no boot image. */
+export async function assertNotMedium(boot: Boot, runner: Runner): Promise<void> {
+  if (!/\.iso$|^cdrom$|^net$/i.test(boot) || (await runner.bootProblem(boot)) === null) return;
+  const todo = 'Attach an ISO with `--cdrom FILE`, and choose what boots with `--boot-order`.';
+  throw refused('boot', `expected \`disk\` or the name of a boot image, found "${boot}"`, todo);
+}
