@@ -60,6 +60,11 @@ it.each(Array.from({ length: seeds }, (_, index) => index + 1))('seed %d', async
     const { host, virtual } = pick(members);
     if (virtual.build === thisBuild) host?.manager.upgrade.finish().catch(() => {});
   };
+  const joinOldHost = () => {
+    if (members.length === 3 && join(pick(members).name, firstRelease)) {
+      members.push(cluster.machine('host-4'));
+    }
+  };
   const faults = [
     finish,
     () => pick(members).crash(),
@@ -80,15 +85,12 @@ it.each(Array.from({ length: seeds }, (_, index) => index + 1))('seed %d', async
     () => world.isolate(pick(['storage', 'ha', 'both'] as const), pick(members).name),
     () => world.block('both', pick(members).name, pick(members).name),
     () => world.heal('both'),
-    () => {
-      if (members.length === 3 && join(pick(members).name, firstRelease)) {
-        members.push(cluster.machine('host-4'));
-      }
-    },
+    joinOldHost,
   ];
 
   // Undisturbed, the steps of the upgrade take some 15 ms together.
   finish();
+  if (random.next() < 0.25) joinOldHost();
   for (let count = 0; count < 4; count += 1) {
     await run(random.next() * 6, 0.5);
     pick(faults)();
