@@ -1,0 +1,111 @@
+// Earlier releases, built from the git history, and a real cluster whose hosts may run different ones.
+
+import { type ChildProcess, execFile, spawn } from 'node:child_process';
+import {
+  closeSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  openSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+} from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import { type Ran, RealCluster } from './real-cluster.ts';
+
+const checkout = fileURLToPath(new URL('../../..', import.meta.url));
+const execute = promisify(execFile);
+
+export const currentProgram = join(checkout, 'bin/holdfast');
+
+/** Builds a commit under `build/releases/`, unless it is there already, and returns its `holdfast` program. */
+export async function buildRelease(commit: string): Promise<string> {
+  const releases = join(checkout, 'build/releases');
+  const folder = join(releases, commit);
+  if (!existsSync(folder)) {
+    await assertInHistory(commit);
+    mkdirSync(releases, { recursive: true });
+    const draft = mkdtempSync(`${folder}.`);
+    try {
+      await buildIn(draft, commit);
+      renameSync(draft, folder);
+    } finally {
+      rmSync(draft, { recursive: true, force: true });
+    }
+  }
+  return join(folder, 'bin/holdfast');
+}
+
+async function assertInHistory(commit: string): Promise<void> {
+  try {
+    await execute('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd: checkout });
+  } catch (cause) {
+    const text = `This test builds commit ${commit}, which is not in the git history of this checkout`;
+    throw new Error(`${text}. Run \`git fetch --unshallow\`, or use a full clone.`, { cause });
+  }
+}
+
+async function buildIn(folder: string, commit: string): Promise<void> {
+  const archive = join(folder, 'source.tar');
+  await execute('git', ['archive', '--output', archive, commit], { cwd: checkout });
+  await execute('tar', ['-xf', archive], { cwd: folder });
+  if (hasSamePackages(folder)) symlinkSync('../../../node_modules', join(folder, 'node_modules'));
+  else await execute('npm', ['ci', '--loglevel=error'], { cwd: folder });
+  await execute('make', ['-o', 'packages', '-o', 'node_modules/.stamp', 'build'], { cwd: folder });
+  // The guest is only the workload, so that of this checkout will do.
+  mkdirSync(join(folder, 'build'));
+  symlinkSync('../../../guest', join(folder, 'build/guest'));
+  for (const name of ['source.tar', 'node_modules', 'src', 'test']) {
+    rmSync(join(folder, name), { recursive: true });
+  }
+}
+
+/** Whether this checkout has installed every package of the release, in the same version. */
+function hasSamePackages(folder: string): boolean {
+  const [wanted, installed] = [folder, checkout].map(
+    (root) => JSON.parse(readFileSync(join(root, 'package-lock.json'), 'utf8')).packages,
+  );
+  return Object.keys(wanted).every(
+    (name) => name === '' || wanted[name].version === installed[name]?.version,
+  );
+}
+
+export class MixedCluster extends RealCluster {
+  /** The program for the next command or daemon. */
+  program = currentProgram;
+
+  override run(...args: string[]): Promise<Ran> {
+    return new Promise((resolve) => {
+      execFile(process.execPath, [this.program, ...args], (error, out, err) => {
+        resolve({ status: error === null ? 0 : Number(error.code ?? 1), out, err });
+      });
+    });
+  }
+
+  override spawn(host: string): ChildProcess {
+    const log = openSync(this.log(host), 'a');
+    const config = join(this.folder, host, 'config.yaml');
+    const child = spawn(process.execPath, [this.program, 'host', 'run', '--config', config], {
+      detached: true,
+      stdio: ['ignore', log, log],
+    });
+    closeSync(log);
+    this.daemons.set(host, child);
+    return child;
+  }
+
+  /** Runs `work` with another program. */
+  async using<T>(program: string, work: () => Promise<T>): Promise<T> {
+    const before = this.program;
+    this.program = program;
+    try {
+      return await work();
+    } finally {
+      this.program = before;
+    }
+  }
+}
