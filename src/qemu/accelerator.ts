@@ -61,7 +61,7 @@ function firmwareBoot(image: string): Boot {
       ...['-device', 'isa-debug-exit,iobase=0x501,iosize=1'],
       ...['-blockdev', JSON.stringify(disk), '-device', 'virtio-blk-pci,drive=boot,bootindex=0'],
     ],
-    kvmSeconds: 1,
+    kvmSeconds: 2,
     succeeded: (status) => status === 2 * 0x2a + 1,
   };
 }

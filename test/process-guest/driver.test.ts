@@ -129,13 +129,10 @@ test('offers no hardware, and refuses the devices and the reset that it lacks', 
   const driver = await open(tempFolder());
   expect(driver.capabilities()).toMatchObject({ bridges: [], machineTypes: [], cpuModels: [] });
   const nics = [{ name: 'nic0', mac: '52:54:00:00:00:01', model: 'virtio', user: true }];
-  for (const [other, what] of [
-    [{ nics }, 'network cards'],
-    [{ cdrom: { disk: 'cdrom', ejected: false } }, 'CD-ROM drive'],
-    [{ cloudInit: {} }, 'cloud-init'],
-  ]) {
-    await expect(driver.start(launchOf(null, other))).rejects.toThrow(`has no ${what}`);
-  }
+  const start = (other) => driver.start(launchOf(null, other));
+  await expect(start({ nics })).rejects.toThrow('has no network cards');
+  await expect(start({ cdrom: { disk: 'cdrom' } })).rejects.toThrow('has no CD-ROM drive');
+  await expect(start({ cloudInit: {} })).rejects.toThrow('has no cloud-init');
   const guest = await driver.start(launchOf(null));
   await expect(guest.reset()).rejects.toThrow('has no reset button');
 });

@@ -16,7 +16,8 @@ const mac = '52:54:00:12:34:56';
 const withNic = (nic) => launchOf(null, { nics: [{ name: 'nic0', mac, model: 'virtio', ...nic }] });
 
 const ip = (line) => execFileSync('ip', line.split(' '), { encoding: 'utf8' });
-const taps = () => JSON.parse(ip('-json link show')).filter(({ ifname }) => /^hf/.test(ifname));
+const taps = () =>
+  JSON.parse(ip('-json link show')).filter(({ ifname }) => ifname.startsWith('hf'));
 const learned = () => execFileSync('bridge', ['fdb', 'show'], { encoding: 'utf8' }).includes(mac);
 const forget = () => ip('link set br0 type bridge fdb_flush');
 
