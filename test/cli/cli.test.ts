@@ -390,7 +390,7 @@ describe('vm', () => {
     );
     expect({ status, out, err }).toEqual({
       status: 0,
-      out: 'web is there, id id-web, switched off.\n',
+      out: 'Created VM web (id id-web). It is powered off.\n',
       err: 'creating web ...\n',
     });
     expect(manager.calls).toEqual([
@@ -447,7 +447,7 @@ describe('vm', () => {
     expect((await cli('vm', 'list')).out).toMatch(/^There are no VMs/);
     manager.add('web');
     const list = (await cli('vm', 'list')).out;
-    expect(list).toMatch(/^NAME +POWER +HOST +READY +PROTECTION +MEMORY +DISKS +NOTE\n/);
+    expect(list).toMatch(/^NAME +POWER +HOST +READY +PROTECTION +MEMORY +DISKS +ADDRESSES +NOTE\n/);
     expect(list).toMatch(/\nweb +off +- +no +unprotected: it is switched off +128 MiB +256 MiB\n$/);
     const reason = 'its power-off is recorded later';
     const protection = { status: 'pending', reason } as const;

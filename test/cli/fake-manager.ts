@@ -70,6 +70,7 @@ export class FakeManager implements Manager {
       storage: 'reachable',
       problem: null,
       site: null,
+      capabilities: null,
       vms: 1,
       cpus: 2,
       memoryBytes: 2 ** 31,
@@ -320,6 +321,8 @@ export class FakeManager implements Manager {
       epoch: 0,
       note: null,
       detached: [],
+      addresses: [],
+      pending: [],
     };
     this.known.set(name, info);
     return info;

@@ -4,6 +4,7 @@
 import { open, stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { UsageError } from '../failure.ts';
+import { compressedEnd } from './qcow2-end.ts';
 import { formatOfName, type ImageFormat, imageFormats, qemuImg } from './qemu-img.ts';
 
 export interface Image {
@@ -197,7 +198,7 @@ async function assertComplete({ path, format }: Image, info: Info): Promise<void
   }
   const file = await stat(path);
   if (!file.isFile() || extents.some(({ filename }) => filename !== path)) return;
-  let endBytes = 0;
+  let endBytes = format === 'qcow2' ? await compressedEnd(path) : 0;
   await qemuImg(['map', '--output=json', '-f', format, path], (line) => {
     const [, length, offset] = /"length": (\d+).*"data": true.*"offset": (\d+)/.exec(line) ?? [];
     if (offset !== undefined) endBytes = Math.max(endBytes, Number(offset) + Number(length));

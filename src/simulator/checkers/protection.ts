@@ -5,6 +5,7 @@
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import { haService, protectionKey, readProtection } from '../../model/protection.ts';
 import type { NamespaceRecord } from '../../model/record.ts';
+import { specOf } from '../../model/vm.ts';
 import type { Report } from './violation.ts';
 
 interface Acknowledged {
@@ -75,6 +76,12 @@ export class Protection {
     }
     const known = this.#acknowledged.get(vm);
     if (known === undefined) return;
+    if (specOf(record).protected === false) {
+      // Its user has turned protection off, which is the one way to end it while the guest runs.
+      this.#acknowledged.delete(vm);
+      if (state?.protected === true) this.#say(vm, name, 'it is protected against its definition');
+      return;
+    }
     if (state === null || state.epoch < known.epoch) {
       const what = state === null ? 'no state' : `the state of epoch ${state.epoch}`;
       this.#say(
