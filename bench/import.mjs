@@ -28,11 +28,21 @@ const create = (disk) => ['vm', 'create', 'vm', '--memory', '96MiB', '--disk', d
 
 async function startHost(number, ...command) {
   const host = `h${number}`;
-  const addresses = ['--storage-address', `127.0.77.${number}:7480`, '--ha-address', `127.0.77.${number}:7481`];
+  const addresses = [
+    '--storage-address',
+    `127.0.77.${number}:7480`,
+    '--ha-address',
+    `127.0.77.${number}:7481`,
+  ];
   await run(process.execPath, [program, ...command, host, '--dir', at(host), ...addresses]);
   const config = at(`${host}/config.yaml`);
-  writeFileSync(config, readFileSync(config, 'utf8').replace('hypervisor:', '$&\n  driver: process'));
-  const daemon = start(process.execPath, [program, 'host', 'run', '--config', config], { log: at(`${host}.log`) });
+  writeFileSync(
+    config,
+    readFileSync(config, 'utf8').replace('hypervisor:', '$&\n  driver: process'),
+  );
+  const daemon = start(process.execPath, [program, 'host', 'run', '--config', config], {
+    log: at(`${host}.log`),
+  });
   const isOnline = async () => {
     const hosts = JSON.parse(await holdfast('--output', 'json', 'host', 'list').catch(() => '[]'));
     return hosts.filter(({ storage }) => storage === 'reachable').length === number;
@@ -63,7 +73,9 @@ function residentMiB(pid) {
 /** The whole command, until the VM exists. */
 async function measureImport(daemon) {
   const begunMs = performance.now();
-  const child = spawn(process.execPath, [...viaFirst, ...create(`from=${at('image.qcow2')}`)], { stdio: 'ignore' });
+  const child = spawn(process.execPath, [...viaFirst, ...create(`from=${at('image.qcow2')}`)], {
+    stdio: 'ignore',
+  });
   const peak = { command: 0, daemon: 0 };
   const sampler = setInterval(() => {
     peak.command = Math.max(peak.command, residentMiB(child.pid));
@@ -97,7 +109,14 @@ async function removeVm() {
 try {
   const daemon = await startHost(1, 'cluster', 'init', '--host');
   for (const number of [2, 3]) {
-    await startHost(number, 'host', 'join', '--token', (await holdfast('host', 'token')).trim(), '--name');
+    await startHost(
+      number,
+      'host',
+      'join',
+      '--token',
+      (await holdfast('host', 'token')).trim(),
+      '--name',
+    );
   }
   for (const mebibytes of values.sizes.split(',').map(Number)) {
     await makeImage(mebibytes);

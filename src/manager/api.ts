@@ -11,46 +11,19 @@ import type { HostId, VmId } from '../model/ids.ts';
 import type { JsonValue } from '../model/json.ts';
 import type { DiskFormat } from '../model/path-disk.ts';
 import type { StoragePolicy } from '../model/policy.ts';
-import type { ProtectionStatus } from '../model/protection.ts';
 import type { VmRecovery } from '../model/recovery.ts';
 import type { ProofOfDeath } from '../model/restart.ts';
-import type { Boot, BootDevice, HaRules, PowerState, VmSpec } from '../model/vm.ts';
+import type { Boot, BootDevice, HaRules, VmSpec } from '../model/vm.ts';
 import type { DeviceView, ObjectView, VmPlacement } from '../storage/api.ts';
 import type { DiskService, DiskServiceRequest } from './disk-service.ts';
 import type { Upgrade } from './settings/upgrade.ts';
-import type { VmChange } from './vm/change.ts';
 import type { Consoles } from './vm/console.ts';
 import type { HardwareRequest } from './vm/hardware.ts';
 import type { VmImport } from './vm/import.ts';
-import type { NicRequest } from './vm/nics.ts';
+import type { VmInfo } from './vm/info.ts';
+import type { NicChanges, NicRequest } from './vm/nics.ts';
 
-export interface VmInfo {
-  readonly id: VmId;
-  readonly name: string;
-  readonly power: PowerState;
-  /** Where the VM runs, as far as this host knows. */
-  readonly host: HostId | null;
-  readonly ready: boolean;
-  readonly protection: ProtectionStatus;
-  readonly accessible: boolean;
-  readonly spec: VmSpec;
-  readonly epoch: number;
-  /** Why the VM does not run although it should, or what its objects lack; null if all is well. */
-  readonly note: string | null;
-  /** Disks that the guest runs without; it gets them when they can be reached. */
-  readonly detached: readonly string[];
-  /** IP addresses that its guest agent reports. */
-  readonly addresses: readonly string[];
-  /** Changes of the definition that the running guest gets at its next start. */
-  readonly pending: readonly PendingChange[];
-}
-
-export interface PendingChange {
-  /** A field of `spec`. */
-  readonly field: string;
-  /** What the guest runs with; null: the field was absent. */
-  readonly active: unknown;
-}
+export type { VmInfo };
 
 export interface VmDetail extends VmInfo {
   /** Why HA was allowed to start the VM, the last time that it did; null: it never did, or the VM's record is out of
@@ -115,6 +88,15 @@ export interface VmRequest extends VmPlacement, HardwareRequest, Partial<HaRules
   readonly bootOrder?: readonly BootDevice[];
   readonly cloudInit?: CloudInit;
 }
+
+type Settable = Pick<VmSpec, 'name' | 'cpus' | 'memoryBytes' | 'boot' | 'protected' | 'priority'>;
+type Removable = Omit<HaRules, 'priority'> & Pick<VmSpec, 'bootOrder'>;
+
+/** Absent fields stay as they are; null removes a setting. */
+export type VmChange = Partial<Settable> & {
+  readonly [Key in keyof Removable]?: NonNullable<Removable[Key]> | null;
+} & NicChanges &
+  HardwareRequest;
 
 export interface MetadataRequest {
   /** Name or id. */

@@ -8,8 +8,8 @@ import type { Timings } from '../model/limits.ts';
 import type { ProtectionStatus } from '../model/protection.ts';
 import { type PowerState, startFields } from '../model/vm.ts';
 import type { Accessibility, Storage, VmView } from '../storage/api.ts';
-import type { PendingChange, VmInfo } from './api.ts';
 import type { DiskServices } from './disk-service.ts';
+import type { PendingChange, VmInfo } from './vm/info.ts';
 
 /** Where a VM runs. */
 export interface Place {

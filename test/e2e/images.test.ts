@@ -42,13 +42,10 @@ async function nothingIsLeft(on = hosts): Promise<void> {
 
 /** Starts an import through host-1, and resolves when it has begun to copy. */
 async function importUnderWay() {
-  const args = [
-    program,
-    '--socket',
-    cluster.socket('host-1'),
-    ...create('big', `from=${at('big.raw')}`),
-  ];
-  const child = spawn(process.execPath, args, { stdio: ['ignore', 'ignore', 'pipe'] });
+  const args = [program, ...create('big', `from=${at('big.raw')}`)];
+  // Not an argument: a power cut kills all processes that name the host's folder.
+  const env = { ...process.env, HOLDFAST_CONTEXT: at('host-1/context.yaml') };
+  const child = spawn(process.execPath, args, { env, stdio: ['ignore', 'ignore', 'pipe'] });
   let said = '';
   const ended = once(child, 'close').then(([status]) => ({ status, said }));
   const copying = new Promise((resolve) => {

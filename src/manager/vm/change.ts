@@ -5,8 +5,9 @@ import type { Ha } from '../../ha/api.ts';
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
-import { cdromOf, type HaRules, type VmSpec } from '../../model/vm.ts';
+import { cdromOf, type VmSpec } from '../../model/vm.ts';
 import type { Storage, VmView } from '../../storage/api.ts';
+import type { VmChange } from '../api.ts';
 import type { Emit } from '../event-log.ts';
 import type { Runner } from '../runner.ts';
 import type { Upgrade } from '../settings/upgrade.ts';
@@ -15,15 +16,6 @@ import { assertSomeHostCanRun, type HardwareRequest, withChangedHardware } from 
 import { changedNics, macOwners, type NicChanges } from './nics.ts';
 import { refused } from './refused.ts';
 import { assertBootOrder, assertNotMedium, assertRules } from './rules.ts';
-
-type Settable = Pick<VmSpec, 'name' | 'cpus' | 'memoryBytes' | 'boot' | 'protected' | 'priority'>;
-type Removable = Omit<HaRules, 'priority'> & Pick<VmSpec, 'bootOrder'>;
-
-/** Absent fields stay as they are; null removes a setting. */
-export type VmChange = Partial<Settable> & {
-  readonly [Key in keyof Removable]?: NonNullable<Removable[Key]> | null;
-} & NicChanges &
-  HardwareRequest;
 
 export interface VmChanges {
   change(view: VmView, change: VmChange): Promise<void>;
