@@ -57,7 +57,7 @@ it('leaves the old file alone when a screenshot breaks off', async () => {
   writeFileSync(file, 'old');
   consoles.open = async () => ({
     read: vi
-      .fn()
+      .fn<() => Promise<Uint8Array>>()
       .mockResolvedValueOnce(new Uint8Array(100))
       .mockRejectedValue(new HoldfastError('unreachable', 'gone')),
     close() {},

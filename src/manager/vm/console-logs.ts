@@ -9,9 +9,9 @@ import { noPayload } from '../../peer/frame.ts';
 import { type Clock, pause } from '../../ports/clock.ts';
 import type { LogSource } from '../../ports/consoles.ts';
 import type { VmView } from '../../storage/api.ts';
-import { isOnHaNetwork, type VmViews } from '../vm-views.ts';
 import { advance, type Cursor, formatCursor, parseCursor } from './console-cursor.ts';
 import type { ConsoleRpc, LogPosition } from './console-rpc.ts';
+import { type ConsoleViews, hostOf } from './console-views.ts';
 
 /** How long a follower is held when there is no host to read from. */
 const retryMs = 250;
@@ -45,7 +45,7 @@ export interface LogPage {
 }
 
 interface Options {
-  readonly views: VmViews;
+  readonly views: ConsoleViews;
   readonly ha: Ha;
   readonly clock: Clock;
   readonly timings: Timings;
@@ -59,13 +59,6 @@ interface Survey {
 }
 
 type Output = Pick<LogPage, 'host' | 'bytes' | 'cursor' | 'remainingBytes' | 'problem'>;
-
-/** Returns the host that runs the VM. The lock often names it before its first report arrives. */
-export function hostOf(views: VmViews, view: VmView): HostId | null {
-  const place = views.running(view);
-  if (place !== null) return place.host;
-  return view.lock.use === undefined ? views.info(view).host : null;
-}
 
 export class LogReader {
   readonly #options: Options;
@@ -100,7 +93,10 @@ export class LogReader {
 
   #onlineHosts(): HostId[] {
     const { ha, timings } = this.#options;
-    return ha.hosts().flatMap((one) => (isOnHaNetwork(one, timings) ? [one.host] : []));
+    return ha
+      .hosts()
+      .filter(({ silentForMs }) => silentForMs !== null && silentForMs < timings.failAfterMs)
+      .map(({ host }) => host);
   }
 
   async #survey(vm: VmId, source: LogSource): Promise<Survey> {

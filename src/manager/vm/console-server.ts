@@ -7,7 +7,6 @@ import { noPayload } from '../../peer/frame.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { type Clock, pause } from '../../ports/clock.ts';
 import type { ConsoleChannel, ConsoleDevice, GuestConsoles } from '../../ports/consoles.ts';
-import type { VmViews } from '../vm-views.ts';
 import { ChannelTable } from './console-channels.ts';
 import {
   type Answer,
@@ -18,6 +17,7 @@ import {
   type LogPosition,
   type RequestOf,
 } from './console-rpc.ts';
+import type { ConsoleViews } from './console-views.ts';
 
 /** How long a follower's request is held if the log does not grow. */
 const longPollMs = 1000;
@@ -29,7 +29,7 @@ const noFile: LogPosition = { file: 0, offset: 0 };
 interface Options {
   readonly peer: Peer;
   readonly guestConsoles: GuestConsoles | null;
-  readonly views: VmViews;
+  readonly views: ConsoleViews;
   readonly clock: Clock;
 }
 

@@ -9,11 +9,11 @@ import type { Peer } from '../../peer/peer.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { ConsoleChannel, ConsoleDevice, GuestConsoles } from '../../ports/consoles.ts';
 import type { Storage, VmView } from '../../storage/api.ts';
-import type { VmViews } from '../vm-views.ts';
 import { openRemoteChannel } from './console-channels.ts';
-import { hostOf, type LogPage, type LogQuery, LogReader } from './console-logs.ts';
+import { type LogPage, type LogQuery, LogReader } from './console-logs.ts';
 import { type ChannelKind, ConsoleRpc } from './console-rpc.ts';
 import { ConsoleServer, notRunning } from './console-server.ts';
+import { type ConsoleViews, hostOf } from './console-views.ts';
 
 export interface ConsolePlace {
   readonly vm: VmId;
@@ -39,7 +39,7 @@ export function createConsoles(options: {
   readonly peer: Peer;
   /** Null if this host's guests have no consoles. */
   readonly guestConsoles: GuestConsoles | null;
-  readonly views: VmViews;
+  readonly views: ConsoleViews;
   readonly storage: Storage;
   readonly ha: Ha;
   readonly clock: Clock;
