@@ -186,6 +186,10 @@ export function createTlsTransport(options: TlsTransportOptions): TlsTransport {
       if (options.onJoin === undefined) return refuse(socket, 'nobody can join here');
       return serveJoin(socket, identity, options.onJoin, log);
     }
+    if (!isAdmitted(identity.name, negotiatedLevel(socket))) {
+      logRefusal(identity.name, tooOld);
+      return open(identity.name, socket).writer.write([upgradeRequired]);
+    }
     // A host that is not known here is accepted: it may know more, such as the cluster's current hosts and their
     // addresses. So is a host that can not be found at the address that is known here.
     const isToBeDialled = identity.name > self && peers.has(identity.name);
@@ -198,8 +202,7 @@ export function createTlsTransport(options: TlsTransportOptions): TlsTransport {
       log.warn(`${where}: other hosts may not either. Is there a firewall?`, { network });
     }
     const session = open(identity.name, socket);
-    if (isTooOld(session)) logRefusal(identity.name, tooOld);
-    session.writer.write([isTooOld(session) ? upgradeRequired : hello]);
+    session.writer.write([hello]);
   }
 
   /** Whether the host could not be dialled either since it has called. */

@@ -522,8 +522,9 @@ export function createLocks(options: {
 }
 
 /** Keeps the fields that a newer build has added. */
-function withoutUse({ use: _, ...lock }: Lock): Lock {
-  return lock;
+function withoutUse(lock: Lock): Lock {
+  const { use: _, ...rest } = lock;
+  return rest;
 }
 
 function withProtection(record: NamespaceRecord, protection: JsonValue): NamespaceRecord {

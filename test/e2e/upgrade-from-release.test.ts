@@ -159,6 +159,7 @@ describe('an upgrade from 0.1.0', () => {
     await until('host-3 is refused', () =>
       ['host-1', 'host-2'].every((host) => /host-3: its build is older/.test(logOf(host))),
     );
+    await until('host-3 logs why', () => logOf('host-3').includes('speaks another protocol'));
     const seen = await api('host-3').hosts();
     expect(seen.slice(0, 2).map(({ storage }) => storage)).toEqual(['unreachable', 'unreachable']);
     expect(await api('host-3').vms()).toEqual([]);
