@@ -3,12 +3,21 @@
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { existsSync, readdirSync, statSync, truncateSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  statfsSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { canMount } from '../support/can-mount.ts';
 import { RealCluster, until } from './support/real-cluster.ts';
 
 const MiB = 2 ** 20;
@@ -41,8 +50,8 @@ async function nothingIsLeft(on = hosts): Promise<void> {
 }
 
 /** Starts an import through host-1, and resolves when it has begun to copy. */
-async function importUnderWay() {
-  const args = [program, ...create('big', `from=${at('big.raw')}`)];
+async function importUnderWay(settings = '') {
+  const args = [program, ...create('big', `from=${at('big.raw')}${settings}`)];
   // Not an argument: a power cut kills all processes that name the host's folder.
   const env = { ...process.env, HOLDFAST_CONTEXT: at('host-1/context.yaml') };
   const child = spawn(process.execPath, args, { env, stdio: ['ignore', 'ignore', 'pipe'] });
@@ -171,4 +180,53 @@ it('leaves nothing when the host dies', async () => {
   await nothingIsLeft(['host-2', 'host-3']);
   await cluster.boot('host-1');
   await nothingIsLeft();
+});
+
+it.runIf(canMount)('leaves nothing when a device becomes full', async () => {
+  const device = at('device');
+  mkdirSync(device);
+  execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=1G', 'none', device]);
+  try {
+    const config = at('host-1/config.yaml');
+    await cluster.stopDaemon('host-1');
+    await cluster.ask(
+      'host-1',
+      'host',
+      'add-device',
+      device,
+      '--class',
+      'fast',
+      '--config',
+      config,
+    );
+    await cluster.boot('host-1');
+    await cluster.ask(
+      'host-1',
+      'policy',
+      'create',
+      'quick',
+      '--failures-to-tolerate',
+      '0',
+      '--class',
+      'fast',
+    );
+    const { ended } = await importUnderWay(',policy=quick');
+    // Shrinking fails while more than that is in use.
+    await until('the device is shrunk', async () => {
+      const { blocks, bfree, bsize } = statfsSync(device);
+      const size = (blocks - bfree) * bsize + 32 * MiB;
+      return spawnSync('mount', ['-o', `remount,size=${size}`, device]).status === 0;
+    });
+    expect(await ended).toEqual({
+      status: 1,
+      said: expect.stringContaining('A device became full'),
+    });
+    await nothingIsLeft();
+    await until(
+      'its space is free',
+      async () => readdirSync(join(device, 'components')).length === 0,
+    );
+  } finally {
+    execFileSync('umount', ['--lazy', device]);
+  }
 });

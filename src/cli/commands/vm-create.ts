@@ -115,7 +115,15 @@ async function create(session: Session, client: ApiClient, plan: ImportPlan): Pr
   const { body, images } = plan;
   if (images.size === 0) return session.during(`creating ${body.name}`, client.createVm(body));
   const stop = interruption('The import', `VM ${body.name} was not created.`);
-  return createWithImages(session, client, plan, stop.signal).finally(stop.release);
+  const vm = await createWithImages(session, client, plan, stop.signal).finally(stop.release);
+  // A host with a replica may have failed during the import.
+  const degraded = session.json
+    ? []
+    : await client.objects({ vm: vm.id, problems: true }).catch(() => []);
+  for (const { label, problems } of degraded) {
+    session.io.err(`warning: ${vm.name}/${label}: ${problems.join('; ')}\n`);
+  }
+  return vm;
 }
 
 /** An empty disk boots nothing, so a VM with only empty disks gets the guest that comes with Holdfast. That guest writes

@@ -83,11 +83,6 @@ export async function createWithImages(
 
 function copyFailed({ path }: Image, vm: string, why: string): ApiError {
   const message = `Importing ${path} failed: ${why}. VM ${vm} was not created.`;
-  if (why.includes('No space left')) {
-    const todo =
-      'A device is full: see `holdfast host list`. Free space or add a device, and retry.';
-    return new ApiError({ code: 'disk-full', message, todo });
-  }
   const todo = why.includes('while reading')
     ? 'The image is damaged. Download or copy it again.'
     : 'Check the hosts with `holdfast host list`, and run the command again.';

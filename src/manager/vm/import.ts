@@ -8,6 +8,9 @@ import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 import type { OpenDisks, Storage } from '../../storage/api.ts';
+import type { EventLog } from '../event-log.ts';
+
+const notCreated = 'the VM was not created';
 
 export interface VmImport {
   readonly vm: VmId;
@@ -32,7 +35,7 @@ export interface VmImports {
 /** One import, from the moment its disks exist. */
 class Filling {
   reason: HoldfastError | null = null;
-  lapse: Timer | null = null;
+  timer: Timer | null = null;
   finish: () => void = () => {};
   #aborted: () => void = () => {};
   readonly finished = new Promise<void>((resolve) => {
@@ -51,6 +54,7 @@ class Filling {
 export function createVmImports(options: {
   readonly self: HostId;
   readonly storage: Storage;
+  readonly events: EventLog;
   readonly clock: Clock;
   readonly timings: Timings;
 }): VmImports {
@@ -58,22 +62,46 @@ export function createVmImports(options: {
   const fillings = new Map<VmId, Filling>();
   let isListening = false;
 
-  function followLeases(): void {
+  const cutOff = (): HoldfastError =>
+    new HoldfastError('inaccessible', `${self} lost contact with the other hosts; ${notCreated}`);
+
+  function listen(): void {
     if (isListening) return;
     isListening = true;
-    const cutOff = (): HoldfastError =>
-      new HoldfastError('inaccessible', `${self} lost contact with the other hosts`);
     storage.onLease({
       extended() {},
-      lapsed(vm, quiesced) {
-        const filling = fillings.get(vm);
-        if (filling === undefined) return;
-        quiesced(); // writes wait in the disks until the lease is valid again
-        filling.lapse?.cancel();
-        filling.lapse = clock.after(timings.changeTimeoutMs, () => filling.abort(cutOff()));
-      },
-      regained: (vm) => fillings.get(vm)?.lapse?.cancel(),
+      // Writes wait in the disks until the lease is valid again.
+      lapsed: (vm, quiesced) => void (fillings.has(vm) && quiesced()),
+      regained() {},
       lost: (vm) => fillings.get(vm)?.abort(cutOff()),
+    });
+    // A guest's writes wait for free space, or go on with fewer replicas. Neither is what an import is for.
+    options.events.onEvent(({ type, vm, vmName }) => {
+      if (type !== 'storage.full' || vm === undefined) return;
+      const todo =
+        'See `holdfast host list`. Free space or add a device, and run the command again.';
+      const text = `A device became full during the import of ${vmName}; ${notCreated}`;
+      fillings.get(vm)?.abort(new HoldfastError('disk-full', text, { todo }));
+    });
+  }
+
+  /** Returns why nothing can be written at present; null if it can. */
+  function blocker(vm: VmId): HoldfastError | null {
+    if (storage.leaseDeadline(vm) === null) return cutOff();
+    for (const { accessible } of storage.objects(vm)) {
+      if (accessible.accessible) continue;
+      return new HoldfastError('inaccessible', `${accessible.text}; ${notCreated}`);
+    }
+    return null;
+  }
+
+  /** Aborts an import that has been blocked for longer than the restart of a daemon takes. */
+  function watch(vm: VmId, filling: Filling, workedAtMs: number): void {
+    filling.timer = clock.after(timings.resyncRetryMs, () => {
+      const reason = storage.vm(vm) === null ? cutOff() : blocker(vm);
+      if (reason === null) watch(vm, filling, clock.now());
+      else if (clock.now() - workedAtMs < timings.changeTimeoutMs) watch(vm, filling, workedAtMs);
+      else filling.abort(reason);
     });
   }
 
@@ -90,12 +118,13 @@ export function createVmImports(options: {
       for (const { name, reason } of opened.missing) {
         filling.abort(new HoldfastError('inaccessible', `${name} cannot be opened: ${reason}`));
       }
+      watch(vm, filling, clock.now());
       if (filling.reason === null) onOpen(opened.disks);
       await Promise.race([filling.finished, filling.aborted]);
       await opened.close(filling.reason === null ? filling.aborted : undefined);
       if (filling.reason !== null) throw filling.reason;
     } finally {
-      filling.lapse?.cancel();
+      filling.timer?.cancel();
       fillings.delete(vm);
     }
   }
@@ -103,7 +132,7 @@ export function createVmImports(options: {
   return {
     begin: (create) =>
       new Promise((resolve, reject) => {
-        followLeases();
+        listen();
         const filling = new Filling();
         const controls = {
           finish: () => filling.finish(),

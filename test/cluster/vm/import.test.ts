@@ -67,3 +67,18 @@ it('fails, and is removed later, when its host loses the others', async () => {
     90_000,
   );
 });
+
+it('fails when the hosts of all replicas are gone, although its lease is valid', async () => {
+  cluster.assertSafe();
+  cluster = await threeHosts();
+  const single = [{ ...disks[0], policy: 'single' }];
+  const placed = { ...request, disks: single, objectHosts: { disk0: ['host-3'] } };
+  work = await cluster.wait(on('host-1').importVm(placed));
+  cluster.machine('host-3').crash();
+  await expect(cluster.wait(work.done)).rejects.toThrow(/host-3.*the VM was not created/);
+  await cluster.machine('host-3').boot();
+  await cluster.until(
+    () => cluster.machines.every((one) => one.manager.vms().length === 0),
+    90_000,
+  );
+});

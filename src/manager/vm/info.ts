@@ -1,0 +1,33 @@
+// What users are told of one VM.
+
+import type { HostId, VmId } from '../../model/ids.ts';
+import type { ProtectionStatus } from '../../model/protection.ts';
+import type { PowerState, VmSpec } from '../../model/vm.ts';
+
+export interface VmInfo {
+  readonly id: VmId;
+  readonly name: string;
+  readonly power: PowerState;
+  /** Where the VM runs, as far as this host knows. */
+  readonly host: HostId | null;
+  readonly ready: boolean;
+  readonly protection: ProtectionStatus;
+  readonly accessible: boolean;
+  readonly spec: VmSpec;
+  readonly epoch: number;
+  /** Why the VM does not run although it should, or what its objects lack; null if all is well. */
+  readonly note: string | null;
+  /** Disks that the guest runs without; it gets them when they can be reached. */
+  readonly detached: readonly string[];
+  /** IP addresses that its guest agent reports. */
+  readonly addresses: readonly string[];
+  /** Changes of the definition that the running guest gets at its next start. */
+  readonly pending: readonly PendingChange[];
+}
+
+export interface PendingChange {
+  /** A field of `spec`. */
+  readonly field: string;
+  /** What the guest runs with; null: the field was absent. */
+  readonly active: unknown;
+}
