@@ -1,10 +1,11 @@
 /*
  * The guest's HTTP service. Every request on port 80 gets the same answer:
  *
- *   {"counter":57,"counterAtBoot":41,"intact":true}
+ *   {"counter":57,"counterAtBoot":41,"intact":true,"boot":"0c5e4f0a-..."}
  *
  * `counter` is the last number that was flushed, `counterAtBoot` the number found on the disk at this boot, and
- * `intact` the result of the check at this boot. The port opens when the first number has been flushed.
+ * `intact` the result of the check at this boot; `boot` is the kernel's boot id.
+ * The port opens when the first number has been flushed.
  */
 #define HTTP_PORT 80
 #define HTTP_CLIENTS_MAX 32
@@ -13,6 +14,16 @@ struct http_client {
 	int fd;       /* -1: unused */
 	int newlines; /* consecutive ones at the end of what was received; two end the request */
 };
+
+static char boot_id[37];
+
+static void boot_id_read(void)
+{
+	int fd = open("/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC);
+	if (fd < 0 || read(fd, boot_id, sizeof boot_id - 1) < 0)
+		network_fail("boot id");
+	close(fd);
+}
 
 static int http_listen(void)
 {
@@ -25,10 +36,11 @@ static int http_listen(void)
 
 static void http_answer(int fd)
 {
-	char body[128], response[256];
-	int body_bytes = snprintf(body, sizeof body, "{\"counter\":%llu,\"counterAtBoot\":%llu,\"intact\":%s}\n",
+	char body[192], response[320];
+	int body_bytes = snprintf(body, sizeof body,
+				  "{\"counter\":%llu,\"counterAtBoot\":%llu,\"intact\":%s,\"boot\":\"%s\"}\n",
 				  (unsigned long long)progress->flushed, (unsigned long long)progress->at_boot,
-				  progress->intact ? "true" : "false");
+				  progress->intact ? "true" : "false", boot_id);
 	int bytes = snprintf(response, sizeof response,
 			     "HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nContent-Length: %d\r\n"
 			     "Connection: close\r\n\r\n%s",
@@ -65,6 +77,7 @@ static void http_serve(void)
 		clients[i] = (struct http_client){ .fd = -1 };
 	while (progress->flushed == 0)
 		poll(NULL, 0, 10);
+	boot_id_read();
 	int server = http_listen();
 	for (int next = 0;;) {
 		for (int i = 0; i < HTTP_CLIENTS_MAX; i++)

@@ -139,8 +139,11 @@ static void power_off(void)
 
 /* ---- the disk ------------------------------------------------------------------------------- */
 
+static void network_relay_lines(void);
+
 static void pause_ms(long ms)
 {
+	network_relay_lines();
 	do {
 		/* Meanwhile keeps trying to greet: an observer should not wait a whole interval for it. */
 		long slice = port_greet() || ms < 20 ? ms : 20;

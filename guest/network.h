@@ -61,8 +61,17 @@ static struct card card_open(const char *name)
 	struct card card = { .name = name, .control = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0) };
 	struct ifreq reply = card_control(&card, SIOCGIFHWADDR, (struct ifreq){ 0 });
 	memcpy(card.mac, reply.ifr_hwaddr.sa_data, sizeof card.mac);
-	card_control(&card, SIOCSIFFLAGS, (struct ifreq){ .ifr_flags = IFF_UP | IFF_MULTICAST });
 	return card;
+}
+
+/* A card that has an address announces it when it comes up, so that clients need not wait for their next ARP request. */
+static void card_up(const struct card *card)
+{
+	int fd = open("/proc/sys/net/ipv4/conf/all/arp_notify", O_WRONLY | O_CLOEXEC);
+	if (fd < 0 || write(fd, "1", 1) != 1)
+		network_fail("arp_notify");
+	close(fd);
+	card_control(card, SIOCSIFFLAGS, (struct ifreq){ .ifr_flags = IFF_UP | IFF_MULTICAST });
 }
 
 static struct sockaddr socket_address(in_addr_t address)
@@ -79,6 +88,7 @@ static void card_configure(const struct card *card, struct ip_config config)
 	card_control(card, SIOCSIFADDR, (struct ifreq){ .ifr_addr = socket_address(config.address) });
 	if (config.netmask != 0)
 		card_control(card, SIOCSIFNETMASK, (struct ifreq){ .ifr_netmask = socket_address(config.netmask) });
+	card_up(card);
 	dprintf(console.fd, "holdfast: address %s\n", inet_ntoa((struct in_addr){ config.address }));
 	struct rtentry route = { .rt_dst = socket_address(0), .rt_genmask = socket_address(0),
 				 .rt_gateway = socket_address(config.gateway), .rt_flags = RTF_UP | RTF_GATEWAY };
@@ -97,11 +107,29 @@ static void network_configure(void)
 		card_configure(&card, config);
 		return;
 	}
+	card_up(&card);
 	for (struct ip_config applied = { 0 };; applied = config) {
 		uint32_t seconds = dhcp_lease(&card, &config) / 2;
 		if (memcmp(&config, &applied, sizeof config) != 0)
 			card_configure(&card, config);
 		sleep(seconds < RENEWAL_SECONDS_MIN ? RENEWAL_SECONDS_MIN : seconds);
+	}
+}
+
+/*
+ * The network's processes send their console lines to the counter's process, which writes them. A non-blocking write to
+ * a terminal fails while another process writes to it, so sharing the console would lose reports.
+ */
+static int relay[2] = { -1, -1 };
+
+static void network_relay_lines(void)
+{
+	char line[LINE_BYTES];
+	for (ssize_t bytes; relay[0] >= 0 && (bytes = recv(relay[0], line, sizeof line - 1, MSG_PEEK | MSG_DONTWAIT)) > 0;) {
+		line[bytes] = '\0';
+		if (!channel_send(&console, line))
+			return;
+		recv(relay[0], line, sizeof line, 0);
 	}
 }
 
@@ -112,6 +140,7 @@ static void run_in_child(void (*job)(void))
 		report("error network: fork: %s", strerror(errno));
 	if (child != 0)
 		return;
+	console.fd = relay[1];
 	job();
 	_exit(0);
 }
@@ -121,7 +150,7 @@ static void network_start(void)
 	if (!has_virtio_device(VIRTIO_ID_NET))
 		return;
 	void *shared = mmap(NULL, sizeof *progress, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-	if (shared == MAP_FAILED)
+	if (shared == MAP_FAILED || socketpair(AF_UNIX, SOCK_DGRAM, 0, relay) != 0)
 		abort();
 	progress = shared;
 	run_in_child(network_configure);
