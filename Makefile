@@ -4,14 +4,14 @@
 NODE := node
 SOURCES := $(shell find src -name '*.ts' -not -name '*.test.ts')
 
-.PHONY: golden explore build setup packages packages-test node24 guest demo test test-unit test-e2e lint crash-test bench-sim bench-storage bench-failover soak format clean
+.PHONY: golden explore build setup packages packages-debian packages-test node24 guest debian-image demo test test-unit test-e2e lint crash-test bench-sim bench-storage bench-failover soak format clean
 .DELETE_ON_ERROR:
 
 build: dist/.built dist/qemu/guard dist/process-guest/process-guest ## compile the program into dist/
 
 setup: packages-test node_modules/.stamp ## Debian packages and npm packages, for everything
 
-demo: packages build guest ## the main job on real parts; ARGS="--hosts 3 --vms 2"
+demo: packages build guest $(if $(filter --debian,$(ARGS)),debian-image) ## the main job on real parts; ARGS="--hosts 3 --vms 2", ARGS=--debian
 	@bin/holdfast demo $(ARGS)
 
 test: ## every check and every test
@@ -23,7 +23,8 @@ test-unit: packages-test node_modules/.stamp ## unit tests only; ARGS="src/stora
 golden: packages-test node_modules/.stamp ## write the logs in scenarios/ anew; read the difference before you commit it
 	@UPDATE_GOLDEN=1 $(NODE) node_modules/vitest/vitest.mjs run --project unit test/simulator/scenarios.test.ts
 
-test-e2e: packages-test build guest ## end-to-end tests only
+# The Debian image takes a minute or two to build, so a run of other tests does not wait for it.
+test-e2e: packages-test build guest $(if $(ARGS),$(if $(findstring debian,$(ARGS)),debian-image),debian-image) ## end-to-end tests only
 	@$(NODE) node_modules/vitest/vitest.mjs run --project e2e $(ARGS)
 
 lint: node_modules/.stamp ## format, lint, types, import rules, unused code
@@ -60,6 +61,9 @@ clean: ## remove what was made (not node_modules)
 packages:
 	@scripts/setup.sh demo
 
+packages-debian:
+	@scripts/setup.sh debian
+
 packages-test:
 	@scripts/setup.sh test
 
@@ -90,5 +94,9 @@ dist/process-guest/process-guest: src/process-guest/guest.c guest/counter.h | pa
 	@mv $@.new $@
 
 guest: build/guest/VERSION ## the guest image, from Debian's kernel and guest/init.c
-build/guest/VERSION: guest/init.c guest/counter.h guest/build.sh guest/cpio.mjs | packages
+build/guest/VERSION: $(wildcard guest/*.[ch]) guest/build.sh guest/cpio.mjs | packages
 	@guest/build.sh
+
+debian-image: build/debian/debian.qcow2 ## a Debian server image, from Debian's packages; needs root or sudo
+build/debian/debian.qcow2: $(shell find guest/debian) | packages-debian
+	@guest/debian/build.sh

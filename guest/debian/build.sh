@@ -1,0 +1,153 @@
+#!/bin/bash
+# Builds build/debian/debian.qcow2: a Debian server for demos and tests, made of Debian's packages and the files in
+# guest/debian/root. It boots with BIOS (syslinux) and UEFI (systemd-boot), and has sshd, cloud-init, the QEMU guest
+# agent and a service that commits rows to SQLite and serves their count over HTTP.
+#
+# The release and the package sources are this machine's. Installing packages into a folder needs root; loop devices
+# are not used. Remove build/debian to rebuild the image from the archive's newest packages.
+set -euo pipefail
+
+cd "$(dirname "$0")/../.."
+out=$PWD/build/debian
+image=$out/debian.qcow2
+work=$out/work
+root=$work/root
+
+# tiny-initramfs mounts the root file system without starting udev, which saves seconds under emulation.
+packages=linux-image-cloud-amd64,tiny-initramfs,systemd-sysv,systemd-boot-efi,udev,dbus,kmod,e2fsprogs
+packages+=,iproute2,iputils-ping,sudo,openssh-server,qemu-guest-agent,sqlite3,cloud-init,cloud-guest-utils
+# cloud-init looks for its seed before udev runs, so the initramfs loads the drivers of every device that may hold it.
+early_modules=virtio_pci,virtio_blk,virtio_scsi,sr_mod,sd_mod,virtio_net
+masked='systemd-networkd-wait-online.service e2scrub_reap.service e2scrub_all.timer apt-daily.timer
+apt-daily-upgrade.timer dpkg-db-backup.timer fstrim.timer getty-static.service systemd-pstore.service
+systemd-binfmt.service proc-sys-fs-binfmt_misc.automount dev-hugepages.mount sys-kernel-debug.mount
+sys-kernel-tracing.mount sys-kernel-config.mount sys-fs-fuse-connections.mount modprobe@.service
+systemd-update-utmp.service systemd-update-utmp-runlevel.service systemd-network-generator.service
+network-pre.target'
+masked_generators='cryptsetup debug gpt-auto hibernate-resume integritysetup rc-local run system-update sysv veritysetup'
+
+root_uuid=8f1d6c0e-52b7-4c39-9a64-3e0b7d21c5aa
+kernel_line="root=UUID=$root_uuid rootfstype=ext4 rw console=tty0 console=ttyS0,115200 quiet"
+kernel_line+=' mitigations=off cryptomgr.notests no_timer_check init_on_alloc=0 apparmor=0 selinux=0 audit=0'
+kernel_line+=' scsi_mod.scan=sync net.ifnames=0'
+disk_mib=1024
+root_start_mib=64
+
+fail() {
+    echo "guest/debian/build.sh: $*" >&2
+    exit 1
+}
+
+# Prints the machine's sources that are Debian's own, as lines of a sources.list.
+debian_sources() {
+    local keyring=/usr/share/keyrings/debian-archive-keyring.gpg
+    apt-get indextargets --format "deb [signed-by=$keyring] \$(REPO_URI) \$(RELEASE) main" \
+        'Created-By: Packages' 'Origin: Debian' 'Component: main' "Codename: $1" | sort -u
+}
+
+write_sources() {
+    # apt knows the origin of a source only when it has the source's lists.
+    [ -n "$(debian_sources "$release")" ] || apt-get -qq update || true
+    for suite in "$release" "$release-updates" "$release-security"; do
+        debian_sources "$suite"
+    done >"$work/sources.list"
+    [ -s "$work/sources.list" ] || fail "apt has no Debian source for $release; the image is built on Debian only"
+    apt-config dump | grep -iE '^Acquire::https?::Proxy' >"$work/apt.conf" || true
+}
+
+# In a mount namespace of its own, so that /proc and /dev do not stay mounted in the tree if the build is killed.
+install_packages() {
+    unshare --mount mmdebstrap --mode=root --variant=essential --include="$packages" --aptopt="$work/apt.conf" \
+        --dpkgopt=force-unsafe-io --dpkgopt='path-exclude=/usr/share/man/*' \
+        --dpkgopt='path-exclude=/usr/share/locale/*' --dpkgopt='path-exclude=/usr/share/doc/*' \
+        --dpkgopt='path-include=/usr/share/doc/*/copyright' \
+        --essential-hook='mkdir -p "$1/etc/tiny-initramfs"' \
+        --essential-hook="printf '%s\\n' AUTO_MODULES=no MICROCODE=no INCLUDE_MODULES=$early_modules \
+            >\"\$1/etc/tiny-initramfs/tiny-initramfs.conf\"" \
+        "$release" "$root" "$work/sources.list"
+}
+
+configure() {
+    tar -C guest/debian/root --owner=0 --group=0 --mode=u=rwX,go=rX -c . | tar -C "$root" -x
+    chroot "$root" systemctl enable counter.service systemd-networkd.service
+    chroot "$root" systemctl mask $masked
+    mkdir -p "$root/etc/systemd/system-generators"
+    for name in $masked_generators; do
+        ln -s /dev/null "$root/etc/systemd/system-generators/systemd-$name-generator"
+    done
+    # Without jsonschema, cloud-init skips the validation of its configuration, which takes seconds at each stage.
+    rm -r "$root/usr/lib/python3/dist-packages/jsonschema"
+    # Every VM made from the image gets an identity of its own, and nothing of the machine that built it.
+    rm -f "$root"/etc/ssh/ssh_host_* "$root/etc/resolv.conf" "$root/etc/apt/apt.conf.d/99mmdebstrap"
+    rm -f "$root/etc/dpkg/dpkg.cfg.d/99mmdebstrap"
+    : >"$root/etc/machine-id"
+    # Otherwise the first boot rebuilds the linker cache and the catalogs.
+    touch -r "$root/usr" "$root/etc/.updated" "$root/var/.updated"
+}
+
+make_boot_partition() {
+    local esp=$work/esp
+    mkfs.vfat -n ESP -C "$esp" $(((root_start_mib - 1) * 1024))
+    mmd -i "$esp" ::EFI ::EFI/BOOT ::loader ::loader/entries
+    mcopy -i "$esp" "$root"/boot/vmlinuz-* ::vmlinuz
+    mcopy -i "$esp" "$root"/boot/initrd.img-* ::initrd
+    mcopy -i "$esp" "$root/usr/lib/systemd/boot/efi/systemd-bootx64.efi" ::EFI/BOOT/BOOTX64.EFI
+    printf 'SERIAL 0 115200\nDEFAULT debian\nLABEL debian\n LINUX /vmlinuz\n INITRD /initrd\n APPEND %s\n' \
+        "$kernel_line" | mcopy -i "$esp" - ::syslinux.cfg
+    printf 'title Debian\nlinux /vmlinuz\ninitrd /initrd\noptions %s\n' "$kernel_line" |
+        mcopy -i "$esp" - ::loader/entries/debian.conf
+}
+
+make_disk() {
+    local raw=$work/raw
+    truncate -s "${disk_mib}M" "$raw"
+    printf 'label: dos\n2048,%d,ef,*\n%d,,83\n' $(((root_start_mib - 1) * 2048)) $((root_start_mib * 2048)) |
+        sfdisk -q "$raw"
+    dd if=/usr/lib/syslinux/mbr/mbr.bin of="$raw" bs=440 count=1 conv=notrunc status=none
+    dd if="$work/esp" of="$raw" bs=1M seek=1 conv=notrunc,sparse status=none
+    syslinux --offset $((1 << 20)) --install "$raw"
+    mke2fs -q -F -t ext4 -L root -U "$root_uuid" -d "$root" -E "offset=$((root_start_mib << 20))" \
+        "$raw" "$((disk_mib - root_start_mib))M"
+    qemu-img convert -f raw -O qcow2 "$raw" "$work/debian.qcow2"
+}
+
+build() {
+    write_sources
+    install_packages
+    configure
+    make_boot_partition
+    make_disk
+}
+
+[ "$(dpkg --print-architecture)" = amd64 ] || fail 'the image is built on amd64 only'
+mkdir -p "$out"
+if [ "$(id -u)" != 0 ]; then
+    if command -v sudo >/dev/null && { [ -t 0 ] || sudo -n true 2>/dev/null; }; then
+        exec sudo guest/debian/build.sh
+    fi
+    fail 'only root can build the Debian image. As root, run: make debian-image'
+fi
+release=$(. /etc/os-release && echo "$VERSION_CODENAME")
+
+# One build at a time. The one that waited has nothing left to do.
+exec 9<"$out"
+flock 9
+if [ -f "$image" ] && [ -z "$(find guest/debian -newer "$image")" ]; then
+    exit 0
+fi
+
+echo 'debian: building the image, which takes a minute or two' >&2
+finish() {
+    local status=$?
+    [ "$status" = 0 ] || tail -n 30 "$work/log" >&3
+    rm -rf --one-file-system "$work"
+}
+rm -rf --one-file-system "$work"
+mkdir "$work"
+exec 3>&2
+trap finish EXIT
+build >"$work/log" 2>&1
+chown --reference="$out" "$work/debian.qcow2"
+chmod 644 "$work/debian.qcow2"
+mv "$work/debian.qcow2" "$image"
+echo "debian: built build/debian/debian.qcow2 ($(du -h "$image" | cut -f 1))" >&2
