@@ -9,7 +9,8 @@ export function demoCommand(open: OpenSession): Command {
   const demo = new Command('demo')
     .description('start a cluster on this machine, kill a host, and watch its VMs run elsewhere')
     .option('--hosts <number>', 'hosts to start', wholeNumber(3, 9), 3)
-    .option('--vms <number>', 'VMs to start', wholeNumber(1, 20), 2)
+    .option('--vms <number>', 'VMs to start (default: 2, or 1 with --debian)', wholeNumber(1, 20))
+    .option('--debian', 'run Debian guests, from the image that `make debian-image` builds')
     .option('--json', 'the result as one line of JSON, last on standard output')
     .option('--keep', 'leave the cluster running afterwards')
     .option('--dir <dir>', 'folder to work in; absent or empty (default: a new temporary one)')
@@ -27,9 +28,10 @@ export function demoCommand(open: OpenSession): Command {
         return;
       }
       const { runDemo } = await import('./demo/demo.ts');
-      const done = await runDemo(io, {
+      const done = await runDemo(session, {
         hosts: options.hosts,
-        vms: options.vms,
+        vms: options.vms ?? (options.debian ? 1 : 2),
+        debian: options.debian === true,
         json,
         keep: options.keep === true,
         ...(options.dir === undefined ? {} : { dir: options.dir }),

@@ -4,8 +4,10 @@
 import { type ApiClient, createClient } from '../api/client.ts';
 import { defaultHost } from '../scenario/defaults.ts';
 import type { Scenario, ScenarioHost, Step } from '../scenario/scenario.ts';
+import type { HostSettings } from './config-file.ts';
 import { Cuts } from './cuts.ts';
-import { type HostSettings, LabHost } from './host.ts';
+import { makeGuestNetwork } from './guest-network.ts';
+import { LabHost } from './host.ts';
 import type { LabRecord } from './labs.ts';
 import { inHost, makeNamespaces } from './namespaces.ts';
 import { run } from './program.ts';
@@ -18,6 +20,10 @@ export interface ClusterOptions {
   readonly scenario: Scenario;
   /** How long guests pause between two numbers that they write; null for their default. */
   readonly guestIntervalMs: number | null;
+  /** Whether the hosts get a bridge for guests (guest-network.ts). */
+  readonly guestNetwork?: boolean;
+  /** Absent: the first host finds out which one works. */
+  readonly accelerator?: string;
   readonly signal: AbortSignal;
   readonly say: (text: string) => void;
   /** Called when a daemon ended that nobody had told to. */
@@ -49,6 +55,7 @@ export class LabCluster {
     const cuts = new Cuts(names, cluster.networks, cluster.loss);
     const { networks } = cuts;
     await makeNamespaces({ lab: lab.id, hosts: names, networks });
+    if (options.guestNetwork === true) await makeGuestNetwork(lab.id, names);
     const hosts = cluster.hosts.map(
       (host, index) => new LabHost({ lab: lab.id, labFolder: lab.folder, index, host, networks }),
     );
@@ -83,7 +90,8 @@ export class LabCluster {
       scenario.cluster.hosts.find(({ name }) => name === host.name) as ScenarioHost;
     const first = this.hosts.find((host) => specOf(host).kind === 'full');
     if (first === undefined) throw new Error('a cluster needs a host that is no witness');
-    await this.#make(first, settingsOf(scenario, specOf(first), null), null);
+    const given = this.#options.accelerator ?? null;
+    await this.#make(first, settingsOf(scenario, specOf(first), given), null);
     await this.#devices(first);
     await this.#boot(first);
     signal.throwIfAborted();

@@ -12,6 +12,7 @@ import { parse, stringify } from 'yaml';
 import { type ApiClient, createClient } from '../api/client.ts';
 import { HoldfastError } from '../model/errors.ts';
 import type { Network, ScenarioDevice, ScenarioHost } from '../scenario/scenario.ts';
+import { changeConfig, type HostSettings } from './config-file.ts';
 import { LabDevice } from './devices.ts';
 import {
   addressOf,
@@ -37,9 +38,6 @@ export interface HostOptions {
   readonly host: ScenarioHost;
   readonly networks: readonly Network[];
 }
-
-/** Keys of a host's configuration, and groups of keys. */
-export type HostSettings = Record<string, string | object>;
 
 /** The part of the configuration that `cluster init` and `host join` write for the built-in guest
  * (cli/built-in-guest.ts). */
@@ -108,13 +106,8 @@ export class LabHost {
     writeFileSync(join(this.folder, 'context.yaml'), stringify({ sockets: [this.socket] }));
   }
 
-  /** Changes keys of the configuration, and keys within groups; a daemon reads it when it starts. */
   configure(settings: HostSettings): void {
-    const config = parse(readFileSync(this.configFile, 'utf8')) as HostSettings;
-    for (const [key, value] of Object.entries(settings)) {
-      config[key] = typeof value === 'string' ? value : { ...(config[key] as object), ...value };
-    }
-    writeFileSync(this.configFile, stringify(config));
+    changeConfig(this.configFile, settings);
   }
 
   /** Sets how long the host's built-in guests pause between two numbers. Call it before its daemon runs for the first

@@ -18,6 +18,7 @@ import {
   processesOfDemo,
 } from '../../src/cli/demo/processes.ts';
 import { faults, lostWrites, sinceKill, type VmResult } from '../../src/cli/demo/result.ts';
+import { firstAnswerAfterRestart, reportsOfAnswers } from '../../src/cli/demo/service.ts';
 import { stopDemo } from '../../src/cli/demo/stop.ts';
 import { readStat } from '../../src/lab/processes.ts';
 
@@ -42,6 +43,37 @@ describe('guest reports', () => {
       reads: [0, 5],
       lastWrote: null,
       damage: ['verify bad 4'],
+    });
+  });
+});
+
+describe('answers of the service', () => {
+  const answer = (boot, counterAtBoot, counter, intact = true) => ({
+    boot,
+    counterAtBoot,
+    counter,
+    intact,
+  });
+
+  it('end the outage only when they come from a new boot', () => {
+    const old = [answer('a', 0, 7), answer('a', 0, 8)];
+    expect(firstAnswerAfterRestart([])).toBeUndefined();
+    expect(firstAnswerAfterRestart(old)).toBeUndefined();
+    expect(firstAnswerAfterRestart([...old, answer('b', 8, 9), answer('b', 8, 10)]).counter).toBe(
+      9,
+    );
+  });
+
+  it('report the highest number of the last boot, in whatever order they arrive', () => {
+    expect(reportsOfAnswers([])).toEqual({ reads: [], lastWrote: null, damage: [] });
+    expect(reportsOfAnswers([answer('a', 0, 8), answer('a', 0, 7)]).lastWrote).toBe(8);
+  });
+
+  it('show a guest that has lost everything, and a damaged database', () => {
+    expect(reportsOfAnswers([answer('a', 0, 8), answer('b', 0, 1, false)])).toEqual({
+      reads: [0, 0],
+      lastWrote: 1,
+      damage: ['the database failed its check'],
     });
   });
 });

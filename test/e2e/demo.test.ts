@@ -1,112 +1,40 @@
 // The demo as its users run it: real daemons, a real object store, real guests, one host killed. Its
 // contract is checked field by field, and so is that nothing of it stays behind.
 
-import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { existsSync, mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { existsSync } from 'node:fs';
+import { describe, expect, it } from 'vitest';
+import { run } from '../../src/lab/program.ts';
+import {
+  commandAfter,
+  expectNothingLeft,
+  folder,
+  holdfast,
+  holdfastBehind,
+  namespacesLeft,
+  processesLeft,
+  timelineOf,
+} from './support/demo-run.ts';
 
-const program = fileURLToPath(new URL('../../bin/holdfast', import.meta.url));
+/** Root without the capabilities that namespaces and taps need. Unlike another user, it can read the checkout. */
+const unprivileged = ['setpriv', '--bounding-set=-sys_admin,-net_admin', '--inh-caps=-all', '--'];
 
-let folder: string;
-const running = new Set<ChildProcess>();
-beforeEach(() => {
-  folder = join(realpathSync(mkdtempSync(join(tmpdir(), 'hf-e2e-'))), 'demo');
-});
-afterEach(async () => {
-  for (const child of running) {
-    child.kill('SIGTERM');
-    await once(child, 'exit');
-  }
-  // What a failing demo has left names the folder of this test.
-  for (const line of processesLeft()) {
-    try {
-      process.kill(Number(line.split(' ')[0]), 'SIGKILL');
-    } catch {
-      // It has ended by itself.
-    }
-  }
-  rmSync(join(folder, '..'), { recursive: true, force: true });
-});
-
-interface Finished {
-  readonly status: number | null;
-  readonly out: string;
-  readonly err: string;
-}
-
-interface Running {
-  readonly child: ChildProcess;
-  readonly finished: Promise<Finished>;
-  /** Resolves when the text has been said on standard error. */
-  said(text: string): Promise<void>;
-}
-
-function holdfast(...args: string[]): Running {
-  const child = spawn(process.execPath, [program, ...args], {
-    stdio: ['ignore', 'pipe', 'pipe'],
-    // Where a demo that fails leaves its logs.
-    env: { ...process.env, TMPDIR: join(folder, '..') },
-  });
-  running.add(child);
-  let out = '';
-  let err = '';
-  child.stdout.on('data', (part) => (out += part));
-  child.stderr.on('data', (part) => (err += part));
-  const finished = once(child, 'close').then(([status]): Finished => {
-    running.delete(child);
-    return { status: status as number | null, out, err };
-  });
-  return {
-    child,
-    finished,
-    async said(text) {
-      while (!err.includes(text)) {
-        const over = await Promise.race([finished, once(child.stderr, 'data').then(() => null)]);
-        if (over !== null && !err.includes(text)) throw new Error(`"${text}" was not said: ${err}`);
-      }
-    },
-  };
-}
-
-/** Processes that name the demo's folder, whoever started them. */
-function processesLeft(): string[] {
-  return readdirSync('/proc')
-    .filter((name) => /^\d+$/.test(name) && Number(name) !== process.pid)
-    .map((pid) => {
-      try {
-        return `${pid} ${readFileSync(`/proc/${pid}/cmdline`, 'utf8').replaceAll('\0', ' ')}`;
-      } catch {
-        return '';
-      }
-    })
-    .filter((line) => line.includes(folder));
-}
-
-/** Unix sockets of the demo that some process still serves. */
-const socketsLeft = (): string[] =>
-  readFileSync('/proc/net/unix', 'utf8')
-    .split('\n')
-    .filter((line) => line.includes(folder));
-
-async function expectNothingLeft(): Promise<void> {
-  expect(processesLeft()).toEqual([]);
-  // The kernel closes them when the last thread of a killed process is gone.
-  await vi.waitFor(() => expect(socketsLeft()).toEqual([]), 5_000);
-  expect(existsSync(folder)).toBe(false);
+/** Fetches the URL of the `curl` command that the demo has printed, from where that command would. */
+async function askService(err: string) {
+  const command = commandAfter(err, 'Reach the service of vm-1 with:');
+  const get = `fetch('${command.at(-1)}').then((reply) => reply.text()).then(console.log)`;
+  return JSON.parse(
+    await run([...command.slice(0, command.indexOf('curl')), process.execPath, '-e', get]),
+  );
 }
 
 describe('the demo', () => {
-  it('shows that a VM runs on elsewhere with all its data', async () => {
+  it('shows that a VM runs on elsewhere with all its data, and answers at the same address', async () => {
     const { status, out, err } = await holdfast('demo', '--json', '--dir', folder).finished;
     const lines = out.trim().split('\n');
     const result = JSON.parse(lines.at(-1) as string);
     expect({ status, ok: result.ok, err }).toEqual({ status: 0, ok: true, err });
     expect(Object.keys(result).sort()).toEqual(
-      ['accelerator', 'hosts', 'maxInstancesAtOnce', 'ok', 'vms'].sort(),
+      ['accelerator', 'hosts', 'maxInstancesAtOnce', 'ok', 'serviceDownMs', 'vms'].sort(),
     );
     expect(result).toMatchObject({
       hosts: 3,
@@ -152,24 +80,49 @@ describe('the demo', () => {
     for (const moment of ['detected', 'lock free', 'placed', 'started', 'first guest report']) {
       expect(err).toMatch(new RegExp(`\\d s +${moment} `));
     }
-    await expectNothingLeft();
-  });
-
-  it('keeps the cluster if it shall, and ends it when told', async () => {
-    const { status, out, err } = await holdfast('demo', '--json', '--keep', '--dir', folder)
-      .finished;
-    expect({ status, err }).toEqual({ status: 0, err });
-    const { context } = JSON.parse(out.trim().split('\n').at(-1) as string);
-    const list = await holdfast('vm', 'list', '--output', 'json', '--context', context).finished;
-    expect(JSON.parse(list.out)).toMatchObject([{ power: 'running' }, { power: 'running' }]);
-    const stopped = await holdfast('demo', '--stop', '--context', context).finished;
-    expect(stopped).toMatchObject({ status: 0 });
+    expect(err).toContain('each host is a network namespace');
+    expect(timelineOf(err).at(-1)).toEqual({
+      seconds: (result.serviceDownMs / 1000).toFixed(2),
+      what: 'service answers',
+      text: expect.stringContaining('http://192.0.2.11/'),
+    });
+    expect(result.serviceDownMs).toBeGreaterThan(placedAtMs);
     await expectNothingLeft();
   });
 
   it.each([
+    { network: 'namespaces', prefix: [], says: 'each host is a network namespace', namespaces: 4 },
+    {
+      network: 'user networking',
+      prefix: unprivileged,
+      says: 'using restricted user networking',
+      namespaces: 0,
+    },
+  ])(
+    'keeps the cluster and its service with $network, and ends it when told',
+    async ({ prefix, says, namespaces }) => {
+      const demo = holdfastBehind(prefix, 'demo', '--json', '--keep', '--dir', folder);
+      const { status, out, err } = await demo.finished;
+      expect({ status, err }).toEqual({ status: 0, err: expect.stringContaining(says) });
+      expect(timelineOf(err).at(-1).what).toBe('service answers');
+      expect(namespacesLeft()).toHaveLength(namespaces);
+      const { context, vms } = JSON.parse(out.trim().split('\n').at(-1) as string);
+      expect(await askService(err)).toMatchObject({
+        counterAtBoot: vms[0].firstReadAfter,
+        intact: true,
+      });
+      const list = await holdfast('vm', 'list', '--output', 'json', '--context', context).finished;
+      expect(JSON.parse(list.out)).toMatchObject([{ power: 'running' }, { power: 'running' }]);
+      const stopped = await holdfast('demo', '--stop', '--context', context).finished;
+      expect(stopped).toMatchObject({ status: 0 });
+      await expectNothingLeft();
+    },
+  );
+
+  it.each([
     ['SIGINT', 'started vm-1 on host-1'],
     ['SIGTERM', 'started host-2 on'],
+    ['SIGHUP', 'working in'],
   ] as const)('leaves nothing behind after %s', async (signal, moment) => {
     const demo = holdfast('demo', '--json', '--dir', folder);
     await demo.said(moment);
@@ -185,7 +138,7 @@ describe('the demo', () => {
 
   it('leaves nothing behind when it is killed itself', async () => {
     const demo = holdfast('demo', '--dir', folder, '--json');
-    await demo.said('started host-1 on');
+    await demo.said('started vm-1 on host-1');
     demo.child.kill('SIGKILL');
     await demo.finished;
     await expect

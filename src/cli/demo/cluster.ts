@@ -1,24 +1,20 @@
-// The demo's cluster: one folder, one loopback address and one real daemon per host. The first host
-// makes the cluster, the others join it with tokens, through the same code as on real machines.
+// The demo's cluster: one folder, one address and one real daemon per host. The first host
+// makes the cluster, the others join it with tokens, with the same commands as on real machines.
 
 import { type ChildProcess, spawn } from 'node:child_process';
-import { randomInt } from 'node:crypto';
-import { mkdir, open, readFile } from 'node:fs/promises';
-import { createServer } from 'node:net';
-import { join } from 'node:path';
+import { mkdir, open, readFile, writeFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { stringify } from 'yaml';
 import { type ApiClient, createClient } from '../../api/client.ts';
-import { initCluster, joinCluster, type OptionalSettings } from '../../daemon/cluster-init.ts';
 import { readConfig } from '../../daemon/config.ts';
+import { changeConfig } from '../../lab/config-file.ts';
 import { signal as sendSignal } from '../../lab/processes.ts';
-import { holdfast } from '../../lab/program.ts';
+import { holdfast, run } from '../../lab/program.ts';
 import { waitUntil } from '../../lab/waiting.ts';
 import { HoldfastError } from '../../model/errors.ts';
-import { builtInGuestSettings } from '../built-in-guest.ts';
-import { demoMarker } from './processes.ts';
+import { type DemoNetwork, hostPorts } from './network.ts';
 import type { Reporter } from './reporter.ts';
 
-const storagePort = 7440;
-const haPort = 7441;
 const startTimeoutMs = 60_000;
 
 export interface DemoHost {
@@ -40,6 +36,7 @@ export interface DemoCluster {
 export interface ClusterOptions {
   readonly folder: string;
   readonly hosts: number;
+  readonly network: DemoNetwork;
   readonly reporter: Reporter;
   readonly signal: AbortSignal;
   /** Called when a daemon ends by itself. */
@@ -52,27 +49,18 @@ export function socketsOf(folder: string, hosts: number): string[] {
 }
 
 export async function startCluster(options: ClusterOptions): Promise<DemoCluster> {
-  const { folder, reporter, signal } = options;
-  const names = hostNames(options.hosts);
-  const network = await findNetwork(names.length);
+  const { network, reporter, signal } = options;
   const hosts: DemoHost[] = [];
   let accelerator = 'auto';
-  for (const [index, name] of names.entries()) {
+  for (const [index, name] of hostNames(options.hosts).entries()) {
     signal.throwIfAborted();
-    const address = `${network}.${index + 1}`;
-    const host = {
-      dir: join(folder, name),
-      name,
-      storageAddress: `${address}:${storagePort}`,
-      haAddress: `${address}:${haPort}`,
-      settings: settings(accelerator),
-    };
-    const first = hosts[0];
-    const { configFile } =
-      first === undefined
-        ? await initCluster({ ...host, cluster: 'demo' })
-        : await joinCluster({ ...host, token: await createClient([first.socket]).createToken() });
-    const started = await startHost(configFile, host.dir, options);
+    const address = network.hostAddress(index);
+    const [first] = hosts;
+    const token = first === undefined ? null : await createClient([first.socket]).createToken();
+    const configFile = await makeHost(options, name, address, token);
+    // An earlier host has found out which accelerator works, so this one need not.
+    changeConfig(configFile, { hypervisor: { accelerator } });
+    const started = await startHost(configFile, options);
     hosts.push(started);
     accelerator = (await createClient([started.socket]).cluster()).accelerator;
     reporter.say(`started ${name} on ${address}`);
@@ -84,35 +72,54 @@ export async function startCluster(options: ClusterOptions): Promise<DemoCluster
   return { hosts, client, accelerator };
 }
 
-const hostNames = (count: number): string[] =>
+export const hostNames = (count: number): string[] =>
   Array.from({ length: count }, (_, index) => `host-${index + 1}`);
 
-/** `accelerator` is what an earlier host has found out, so that this one need not. */
-function settings(accelerator: string): OptionalSettings {
-  const { hypervisor } = builtInGuestSettings();
-  return {
-    runDir: 'run',
-    api: { socket: 'run/api.sock' },
-    hypervisor: { ...hypervisor, accelerator: accelerator as 'kvm' | 'tcg' },
-  };
+/** Makes a new cluster, or joins the token's. Returns the host's configuration file. */
+async function makeHost(
+  { folder, network, signal }: ClusterOptions,
+  name: string,
+  address: string,
+  token: string | null,
+): Promise<string> {
+  const dir = join(folder, name);
+  const command =
+    token === null
+      ? ['cluster', 'init', '--name', 'demo', '--host', name]
+      : ['host', 'join', '--token-file', '-', '--name', name];
+  signal.throwIfAborted();
+  await run(
+    [
+      ...[...network.onHost(name), process.execPath, holdfast, ...command, '--dir', dir],
+      ...['--storage-address', `${address}:${hostPorts.storage}`],
+      ...['--ha-address', `${address}:${hostPorts.ha}`],
+    ],
+    token ?? '',
+  );
+  const configFile = join(dir, 'config.yaml');
+  const socket = 'run/api.sock';
+  changeConfig(configFile, { runDir: 'run', api: { socket } });
+  await writeFile(join(dir, 'context.yaml'), stringify({ sockets: [socket] }));
+  return configFile;
 }
 
 async function startHost(
   configFile: string,
-  folder: string,
-  { folder: demoFolder, signal, onDaemonExit }: ClusterOptions,
+  { network, signal, onDaemonExit }: ClusterOptions,
 ): Promise<DemoHost> {
+  const folder = dirname(configFile);
   const config = await readConfig(configFile);
   await mkdir(config.runDir, { recursive: true, mode: 0o700 });
   const logFile = join(folder, 'daemon.log');
   const log = await open(logFile, 'a', 0o600);
   signal.throwIfAborted();
-  const child = spawn(process.execPath, [holdfast, 'host', 'run', '--config', configFile], {
+  const daemon = [process.execPath, holdfast, 'host', 'run', '--config', configFile];
+  const [program = '', ...args] = [...network.onHost(config.name), ...daemon];
+  const child = spawn(program, args, {
     cwd: folder,
     // A group of its own: Ctrl-C is for the demo, which then ends everything in order.
     detached: true,
     stdio: ['ignore', log.fd, log.fd],
-    env: { ...process.env, [demoMarker]: demoFolder },
   });
   await log.close();
   let ended: string | null = null;
@@ -172,30 +179,6 @@ async function waitForCluster(hosts: readonly DemoHost[], signal: AbortSignal): 
     return masters.size === 1 && !masters.has(null) ? null : 'there is no common master';
   };
   await waitUntil('the cluster is complete', missing, { timeoutMs: startTimeoutMs, signal });
-}
-
-/** The first three bytes of a loopback network on which nobody uses the demo's ports. So several demos can run at
- * once, and no outgoing connection takes one of the ports (those come from 127.0.0.1). */
-async function findNetwork(hosts: number): Promise<string> {
-  for (let attempt = 0; attempt < 20; attempt += 1) {
-    const network = `127.${randomInt(1, 255)}.${randomInt(0, 256)}`;
-    const free = await Promise.all(
-      Array.from({ length: hosts }, (_, index) => `${network}.${index + 1}`).flatMap((address) => [
-        isFree(address, storagePort),
-        isFree(address, haPort),
-      ]),
-    );
-    if (free.every(Boolean)) return network;
-  }
-  throw new Error(`no loopback addresses with free ports ${storagePort} and ${haPort} were found`);
-}
-
-function isFree(host: string, port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const server = createServer();
-    server.once('error', () => resolve(false));
-    server.listen({ host, port }, () => server.close(() => resolve(true)));
-  });
 }
 
 /** Kills processes in `process.on('exit')`, where nothing can be awaited. */

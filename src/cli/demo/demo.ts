@@ -2,53 +2,67 @@
 // happens is watched from outside. However the demo ends, nothing of it is left behind, unless it was asked to keep the
 // cluster and all went well.
 
-import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { holdfast } from '../../lab/program.ts';
 import { waitUntil } from '../../lab/waiting.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { describe, Interrupted } from '../failure.ts';
 import { type Interruption, interruption } from '../interruption.ts';
-import type { Io } from '../io.ts';
 import { startReaper } from '../reaper.ts';
-import { type DemoCluster, killAtExit, socketsOf, startCluster } from './cluster.ts';
+import type { Session } from '../session.ts';
+import { type DemoCluster, hostNames, killAtExit, socketsOf, startCluster } from './cluster.ts';
 import { makeFolder, removeFolder, saveLogs, writeContext } from './folder.ts';
+import { assertDebianImage, counterGuest, debianGuest } from './guests.ts';
+import { type KeptDemo, keptText } from './kept.ts';
+import { type DemoNetwork, makeNetwork, removeNetwork } from './network.ts';
 import { type Observation, observe } from './observer.ts';
 import { cutPower } from './power-cut.ts';
-import { endDemoProcesses, processesBelow, processesOfDemo } from './processes.ts';
-import { followEvents, type VmBefore, watchRecovery } from './recovery.ts';
+import { demoMarker, endDemoProcesses, processesBelow, processesOfDemo } from './processes.ts';
+import {
+  collectResults,
+  type Failure,
+  followEvents,
+  type VmBefore,
+  watchTimeline,
+} from './recovery.ts';
 import { createReporter, type Reporter } from './reporter.ts';
 import { type DemoResult, faults, leastRateHz, maxInstances, startBoundMs } from './result.ts';
-import { createVms, reportsOn, startVms, waitForVms } from './workload.ts';
+import { createWorkload, startVms, type Workload, waitForVms } from './workload.ts';
 
 export interface DemoOptions {
   readonly hosts: number;
   readonly vms: number;
+  /** Run Debian instead of the built-in guest. */
+  readonly debian: boolean;
   readonly json: boolean;
   readonly keep: boolean;
   readonly dir?: string;
 }
 
 /** Runs the demo and reports on it; resolves with whether all is well. Rejects if the demo did not come to its end. */
-export async function runDemo(io: Io, options: DemoOptions): Promise<boolean> {
+export async function runDemo(session: Session, options: DemoOptions): Promise<boolean> {
+  const { io } = session;
+  if (options.debian) assertDebianImage();
   const reporter = createReporter(io, options.json);
   const folder = await makeFolder(options.dir);
   const context = await writeContext(folder, socketsOf(folder, options.hosts));
   const reaper = startReaper(holdfast, ['demo', '--stop', '--context', context]);
+  // Marks every process that is started from now on.
+  process.env[demoMarker] = folder;
   const stop = interruption('The demo');
   // The last resort, for when this process exits before the end of this function.
   const lastResort = (): void => killAtExit(processesOfDemo(folder));
   process.on('exit', lastResort);
 
-  const story = tell(folder, options, reporter, stop);
-  let result: DemoResult | null = null;
+  const story = perform({ session, folder, options, reporter, stop, killed: new Set() });
+  let outcome: Outcome | null = null;
   let failure: unknown = null;
   try {
-    result = await Promise.race([story, stop.promise]);
+    outcome = await Promise.race([story, stop.promise]);
   } catch (error) {
     failure = stop.signal.aborted ? stop.signal.reason : error;
   }
-  const keep = options.keep && result?.ok === true;
+  const keep = options.keep && outcome?.result.ok === true;
   try {
     if (!keep) {
       stop.abort(new Error('the demo ends'));
@@ -62,8 +76,9 @@ export async function runDemo(io: Io, options: DemoOptions): Promise<boolean> {
     await reaper.dismiss();
   }
 
-  if (result !== null && failure === null) {
-    if (keep) explain(reporter, context, result, folder);
+  if (outcome !== null && failure === null) {
+    const { result } = outcome;
+    if (keep) reporter.say(keptText(outcome, context));
     if (options.json) io.out(`${JSON.stringify(keep ? { ...result, context } : result)}\n`);
     return result.ok;
   }
@@ -79,48 +94,61 @@ function failed(options: DemoOptions, error: ReturnType<typeof describe>): objec
     vms: [],
     maxInstancesAtOnce: 0,
     accelerator: null,
+    serviceDownMs: null,
     error,
   };
 }
 
-async function tell(
-  folder: string,
-  options: DemoOptions,
-  reporter: Reporter,
-  stop: Interruption,
-): Promise<DemoResult> {
+interface Demo {
+  readonly session: Session;
+  readonly folder: string;
+  readonly options: DemoOptions;
+  readonly reporter: Reporter;
+  readonly stop: Interruption;
+  /** Names of the hosts whose daemons are meant to end. */
+  readonly killed: Set<string>;
+}
+
+interface Stage {
+  readonly network: DemoNetwork;
+  readonly cluster: DemoCluster;
+  readonly workload: Workload;
+}
+
+interface Outcome extends KeptDemo {
+  readonly result: DemoResult;
+}
+
+async function setUp({ session, folder, options, reporter, stop, killed }: Demo): Promise<Stage> {
   const { signal } = stop;
-  const expected = new Set<string>();
   reporter.say(`working in ${folder}`);
+  const network = await makeNetwork(folder, hostNames(options.hosts), reporter, signal);
   const cluster = await startCluster({
-    folder,
+    ...{ folder, network, reporter, signal },
     hosts: options.hosts,
-    reporter,
-    signal,
     onDaemonExit(host, why) {
-      if (expected.has(host)) return;
+      if (killed.has(host)) return;
       stop.abort(new HoldfastError('unreachable', `The daemon of ${host} ended: ${why}`));
     },
   });
-  const vms = await createVms(cluster.client, options.vms, reporter);
-  signal.throwIfAborted();
-  const endObservation = observe(
-    cluster.hosts,
-    vms.map((vm) => vm.id),
-  );
-  await startVms(cluster, vms, reporter);
-  await waitForVms(cluster, vms, signal);
-  reporter.say('every guest runs, is protected and has written some numbers');
+  const kind = options.debian ? await debianGuest(session, folder, signal) : counterGuest;
+  const count = options.vms;
+  const workload = await createWorkload({ cluster, network, kind, count, reporter, signal });
+  return { network, cluster, workload };
+}
 
+/** Cuts the power of the host that runs the first VM. */
+async function failHost(demo: Demo, { cluster, workload }: Stage): Promise<Failure> {
+  const { reporter } = demo;
+  const { signal } = demo.stop;
   const hostOf = new Map((await cluster.client.vms()).map((vm) => [vm.id, vm.host]));
-  const victim = cluster.hosts.find((host) => host.name === hostOf.get(vms[0]?.id ?? ''));
-  if (victim === undefined) throw new Error('nobody knows where vm-1 runs');
+  const victim = cluster.hosts.find((host) => host.name === hostOf.get(workload.first.id));
+  if (victim === undefined) throw new Error(`no host runs ${workload.first.name}`);
   const survivors = cluster.hosts.filter((host) => host !== victim);
   const events = followEvents(survivors, reporter);
   await delay(500, undefined, { signal });
 
-  signal.throwIfAborted();
-  expected.add(victim.name);
+  demo.killed.add(victim.name);
   const cut = cutPower(victim.folder, victim.daemon);
   reporter.failed(cut.at, `${victim.name} lost its power: ${cut.killed} processes were killed`);
   await waitUntil(
@@ -130,31 +158,41 @@ async function tell(
   );
   // The logs of the host's guests are complete only now.
   const before: VmBefore[] = [];
-  for (const vm of vms) {
-    const host = hostOf.get(vm.id) ?? 'no host';
-    before.push({ vm, host, reports: await reportsOn(cluster, host, vm) });
+  for (const vm of workload.vms) {
+    before.push({ vm, host: hostOf.get(vm.id) ?? 'no host', reports: await workload.reports(vm) });
   }
-  const results = await watchRecovery(
-    cluster,
-    before,
-    victim.name,
-    cut.at,
-    reporter,
-    signal,
-    events,
+  return { cluster, workload, victim, killedAt: cut.at, before, events, reporter, signal };
+}
+
+async function perform(demo: Demo): Promise<Outcome> {
+  const { reporter } = demo;
+  const stage = await setUp(demo);
+  const { network, cluster, workload } = stage;
+  const endObservation = observe(
+    cluster.hosts,
+    workload.vms.map((vm) => vm.id),
   );
-  await events.stop();
+  await startVms(cluster, workload, reporter);
+  await waitForVms(cluster, workload, demo.stop.signal);
+  reporter.say('every guest runs, is protected and has written some numbers');
+  reporter.say(`${workload.first.link.url} answers, and is polled ten times a second`);
+
+  const failure = await failHost(demo, stage);
+  const serviceDownMs = await watchTimeline(failure);
+  const vms = await collectResults(failure);
+  await Promise.all([failure.events.stop(), workload.services.stop()]);
   const observation = await endObservation();
-  const found = faults(results, victim.name, observation);
+  const found = faults(vms, failure.victim.name, observation);
   const result: DemoResult = {
     ok: found.length === 0,
-    hosts: options.hosts,
-    vms: results,
+    hosts: cluster.hosts.length,
+    vms,
     maxInstancesAtOnce: maxInstances(observation),
     accelerator: cluster.accelerator,
+    serviceDownMs,
   };
   summarise(reporter, result, found, observation, cluster);
-  return result;
+  return { result, network, workload, victim: failure.victim };
 }
 
 function summarise(
@@ -183,6 +221,7 @@ function summarise(
       );
     }
   }
+  reporter.say(`The service was down for ${(result.serviceDownMs / 1000).toFixed(2)} s.`);
   reporter.say(
     `Never more than ${result.maxInstancesAtOnce} running instance of a VM, looked at ` +
       `${observation.rateHz.toFixed(0)} times a second (at least ${leastRateHz} needed; longest gap ` +
@@ -190,17 +229,6 @@ function summarise(
   );
   for (const fault of found) reporter.say(`NOT WELL: ${fault}`);
   reporter.say(result.ok ? 'All is well.' : 'All is not well.');
-}
-
-function explain(reporter: Reporter, context: string, result: DemoResult, folder: string): void {
-  const victim = result.vms[0]?.from ?? 'host-1';
-  reporter.say(`
-The cluster goes on. Talk to it with:
-  holdfast --context ${context} cluster status
-Bring ${victim} back with:
-  holdfast host run --config ${join(folder, victim, 'config.yaml')}
-End all of it with:
-  holdfast demo --stop --context ${context}`);
 }
 
 async function cleanUp(
@@ -214,6 +242,7 @@ async function cleanUp(
   await Promise.race([story.catch(() => undefined), delay(3000)]);
   await endDemoProcesses(folder);
   const logs = wantLogs ? await saveLogs(folder) : null;
+  await removeNetwork(folder);
   await removeFolder(folder);
   if (logs !== null) reporter.say(`The logs are in ${logs}`);
 }

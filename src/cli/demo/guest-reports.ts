@@ -14,8 +14,6 @@ export interface GuestReports {
   readonly damage: readonly string[];
 }
 
-const noReports: GuestReports = { reads: [], lastWrote: null, damage: [] };
-
 /** Reads a console's text. A last line without a newline is still being written and does not count. */
 export function parseReports(text: string): GuestReports {
   const reads: number[] = [];
@@ -31,8 +29,11 @@ export function parseReports(text: string): GuestReports {
   return { reads, lastWrote, damage };
 }
 
-/** Reads the reports of a VM's guest on one host. No log means no reports: the guest never ran there. */
-export async function readReports(runDir: string, vm: string): Promise<GuestReports> {
-  const text = await readFile(join(runDir, vm, 'serial.log'), 'latin1').catch(() => null);
-  return text === null ? noReports : parseReports(text);
+/** Reads the reports of a VM's guests on these hosts, in this order. A host on which the VM never ran has no log. */
+export async function readReports(runDirs: readonly string[], vm: string): Promise<GuestReports> {
+  const wholeLines = async (runDir: string): Promise<string> => {
+    const text = await readFile(join(runDir, vm, 'serial.log'), 'latin1').catch(() => '');
+    return text.slice(0, text.lastIndexOf('\n') + 1);
+  };
+  return parseReports((await Promise.all(runDirs.map(wholeLines))).join(''));
 }

@@ -1,16 +1,17 @@
-// Watches the survivors after the failure: their events for the timeline, their APIs and the guests'
-// own reports for the result.
+// Watches the survivors after the failure: their events and the service for the timeline, their APIs and the
+// guests' own reports for the result.
 
 import { createClient } from '../../api/client.ts';
 import type { EventReply, RecoveryReply } from '../../api/schemas.ts';
 import { waitUntil } from '../../lab/waiting.ts';
 import type { DemoCluster, DemoHost } from './cluster.ts';
 import type { GuestReports } from './guest-reports.ts';
+import type { Answer } from './poller.ts';
 import type { Reporter } from './reporter.ts';
 import { lostWrites, sinceKill, type VmResult } from './result.ts';
-import { type DemoVm, reportsOn } from './workload.ts';
+import { firstAnswerAfterRestart } from './service.ts';
+import type { DemoVm, Workload } from './workload.ts';
 
-const recoveryTimeoutMs = 90_000;
 /** How many more numbers a guest must write to count as going on: after a restart it must not only have booted. */
 const numbersAfter = 3;
 
@@ -46,115 +47,115 @@ export function followEvents(hosts: readonly DemoHost[], reporter: Reporter): Ev
   };
 }
 
-export async function watchRecovery(
-  cluster: DemoCluster,
-  before: readonly VmBefore[],
-  victim: string,
-  killedAt: number,
-  reporter: Reporter,
-  signal: AbortSignal,
-  events: EventLog,
-): Promise<VmResult[]> {
-  const survivors = cluster.hosts.filter((host) => host.name !== victim);
+/** What the watchers of one failure share. */
+export interface Failure {
+  readonly cluster: DemoCluster;
+  readonly workload: Workload;
+  readonly victim: DemoHost;
+  /** In ms since 1970. */
+  readonly killedAt: number;
+  readonly before: readonly VmBefore[];
+  readonly events: EventLog;
+  readonly reporter: Reporter;
+  readonly signal: AbortSignal;
+}
+
+function waitFor(
+  { workload, signal }: Failure,
+  what: string,
+  missing: () => Promise<string | null>,
+): Promise<void> {
+  return waitUntil(what, missing, { timeoutMs: workload.kind.bootTimeoutMs, signal, everyMs: 50 });
+}
+
+/** Follows the timeline to its end, and returns how long the service was down, counted from the failure. */
+export async function watchTimeline(failure: Failure): Promise<number> {
+  const { before, victim, workload, reporter, killedAt } = failure;
+  const moved = before.filter(({ host }) => host === victim.name);
+  await Promise.all(moved.map((vm) => waitForBoot(failure, vm)));
+  const { name, link } = workload.first;
+  const again = (): Answer | undefined =>
+    firstAnswerAfterRestart(workload.services.answers(link.url));
+  await waitFor(failure, `${link.url} answers again`, async () =>
+    again() === undefined ? 'no answer' : null,
+  );
+  const { at, counter } = again() as Answer;
+  reporter.lastMoment(at, 'service answers', `${name}: ${link.url} says counter ${counter}.`);
+  return at - killedAt;
+}
+
+async function waitForBoot(failure: Failure, { vm, reports: old }: VmBefore): Promise<void> {
+  const { cluster, workload, reporter } = failure;
+  let read: number | undefined;
+  await waitFor(failure, `${vm.name} runs again`, async () => {
+    read = (await workload.reports(vm)).reads[old.reads.length];
+    if (read !== undefined) return null;
+    const info = await cluster.client.vm(vm.id);
+    return info.note ?? `it is ${info.power} on ${info.host ?? 'no host'}`;
+  });
+  if (workload.kind.reportsOn !== 'console') return;
+  const text = `${vm.name}: the guest read ${read}; the last acknowledged was ${old.lastWrote}.`;
+  reporter.moment(Date.now(), 'first guest report', text);
+}
+
+/** Waits until every guest has written some more numbers, and returns what became of each VM. */
+export function collectResults(failure: Failure): Promise<VmResult[]> {
+  const { before, victim } = failure;
   return Promise.all(
-    before.map((vm) =>
-      vm.host === victim
-        ? restarted(cluster, survivors, vm, killedAt, reporter, signal, events)
-        : ranOn(cluster, vm, signal),
-    ),
+    before.map((vm) => (vm.host === victim.name ? restarted(failure, vm) : ranOn(failure, vm))),
   );
 }
 
-async function restarted(
-  cluster: DemoCluster,
-  survivors: readonly DemoHost[],
-  { vm, host: from, reports: old }: VmBefore,
-  killedAt: number,
-  reporter: Reporter,
-  signal: AbortSignal,
-  events: EventLog,
-): Promise<VmResult> {
-  let to: string | null = null;
-  let now: GuestReports | null = null;
-  let said = false;
-  const missing = async (): Promise<string | null> => {
-    for (const host of survivors) {
-      const reports = await reportsOn(cluster, host.name, vm);
-      const first = reports.reads[0];
-      if (first === undefined) continue;
-      [to, now] = [host.name, reports];
-      if (!said) {
-        said = true;
-        reporter.moment(
-          Date.now(),
-          'first guest report',
-          `${vm.name}: on ${host.name} the guest read ${first}; the last acknowledged was ${old.lastWrote}.`,
-        );
-      }
-      return (reports.lastWrote ?? 0) >= first + numbersAfter ? null : 'its guest does not go on';
-    }
-    const info = await cluster.client.vm(vm.id);
-    return info.note ?? `it is ${info.power} on ${info.host ?? 'no host'}`;
-  };
-  const options = { timeoutMs: recoveryTimeoutMs, signal, everyMs: 50 };
-  await waitUntil(`${vm.name} runs again`, missing, options);
+async function waitForNumber(failure: Failure, vm: DemoVm, number: number): Promise<GuestReports> {
+  const { workload } = failure;
+  await waitFor(failure, `${vm.name} keeps counting`, async () => {
+    const { lastWrote } = await workload.reports(vm);
+    return (lastWrote ?? 0) >= number ? null : `its guest is at ${lastWrote}`;
+  });
+  return workload.reports(vm);
+}
 
-  const record = await findRecord(survivors, vm, signal);
-  const reports = now as GuestReports | null;
-  const firstReadAfter = reports?.reads[0] ?? 0;
+async function restarted(
+  failure: Failure,
+  { vm, host: from, reports: old }: VmBefore,
+): Promise<VmResult> {
+  const firstReadAfter = (await failure.workload.reports(vm)).reads[old.reads.length] ?? 0;
+  const { damage } = await waitForNumber(failure, vm, firstReadAfter + numbersAfter);
+  const record = await findRecord(failure, vm);
   const lastAcknowledged = old.lastWrote ?? 0;
   return {
     name: vm.name,
     from,
-    to: to ?? from,
+    to: (await failure.cluster.client.vm(vm.id)).host ?? from,
     lastAcknowledged,
     firstReadAfter,
-    lost: lostWrites(lastAcknowledged, firstReadAfter, reports?.damage ?? []),
-    recovery: sinceKill(record, events.seen, killedAt),
+    lost: lostWrites(lastAcknowledged, firstReadAfter, damage),
+    recovery: sinceKill(record, failure.events.seen, failure.killedAt),
   };
 }
 
 /** Finds the master's record of the failover; any of the survivors may be the master. */
-async function findRecord(
-  survivors: readonly DemoHost[],
-  vm: DemoVm,
-  signal: AbortSignal,
-): Promise<RecoveryReply> {
+async function findRecord(failure: Failure, vm: DemoVm): Promise<RecoveryReply> {
+  const survivors = failure.cluster.hosts.filter((host) => host !== failure.victim);
   let record: RecoveryReply | undefined;
-  const missing = async (): Promise<string | null> => {
+  await waitFor(failure, `the record of the recovery of ${vm.name}`, async () => {
     for (const host of survivors) {
       const found = (await createClient([host.socket]).recoveries()).filter((r) => r.vm === vm.id);
       record = found.at(-1) ?? record;
       if (record !== undefined && record.recovery.guestReadyAtMs !== null) return null;
     }
-    return record === undefined ? 'no host has a record' : 'the guest was not heard';
-  };
-  await waitUntil(`the record of the recovery of ${vm.name}`, missing, {
-    timeoutMs: 15_000,
-    signal,
+    return record === undefined ? 'no host has a record' : 'the guest has sent no heartbeat';
   });
   return record as RecoveryReply;
 }
 
-/** A VM whose host did not fail must have gone on, without a restart. */
-async function ranOn(
-  cluster: DemoCluster,
-  { vm, host, reports: old }: VmBefore,
-  signal: AbortSignal,
-): Promise<VmResult> {
-  let now = old;
-  const missing = async (): Promise<string | null> => {
-    now = await reportsOn(cluster, host, vm);
-    return (now.lastWrote ?? 0) >= (old.lastWrote ?? 0) + numbersAfter
-      ? null
-      : `its guest stands at ${now.lastWrote}`;
-  };
-  const options = { timeoutMs: recoveryTimeoutMs, signal };
-  await waitUntil(`${vm.name} runs on, on ${host}`, missing, options);
+/** A VM whose host did not fail must have kept running, without a restart. */
+async function ranOn(failure: Failure, { vm, host, reports: old }: VmBefore): Promise<VmResult> {
+  const lastAcknowledged = old.lastWrote ?? 0;
+  const now = await waitForNumber(failure, vm, lastAcknowledged + numbersAfter);
   const restart = now.reads.at(-1);
   const again = now.reads.length > old.reads.length;
-  const lastAcknowledged = old.lastWrote ?? 0;
-  const info = await cluster.client.vm(vm.id);
+  const info = await failure.cluster.client.vm(vm.id);
   return {
     name: vm.name,
     from: host,

@@ -11,6 +11,8 @@ export interface Reporter {
   failed(killedAt: number, text: string): void;
   /** Reports a moment of the timeline. */
   moment(at: number, what: string, text: string): void;
+  /** Reports the moment that ends the timeline. */
+  lastMoment(at: number, what: string, text: string): void;
   /** Reports a host's event, if it belongs to the timeline. */
   event(event: EventReply): void;
 }
@@ -43,6 +45,10 @@ export function createReporter(io: Io, json: boolean): Reporter {
       moment(at, 'failure', text);
     },
     moment,
+    lastMoment(at, what, text) {
+      moment(at, what, text);
+      killedAt = null;
+    },
     event(event) {
       const what = moments[event.type];
       if (what === undefined || killedAt === null || event.at < killedAt) return;

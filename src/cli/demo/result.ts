@@ -26,6 +26,8 @@ export interface DemoResult {
   readonly vms: readonly VmResult[];
   readonly maxInstancesAtOnce: number;
   readonly accelerator: string;
+  /** From the failure until the service of the first VM answered again at the same address. */
+  readonly serviceDownMs: number;
   /** Path of the context file, with --keep only. */
   readonly context?: string;
 }

@@ -1,10 +1,11 @@
-// Ends a demo that was kept, or one whose own process was killed: its processes, then its folder.
+// Ends a demo that was kept, or one whose own process was killed: its processes, its network, then its folder.
 
 import { realpath } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { readContext } from '../context.ts';
 import { UsageError } from '../failure.ts';
 import { removeFolder } from './folder.ts';
+import { removeNetwork } from './network.ts';
 import { endDemoProcesses } from './processes.ts';
 
 /** Resolves with the path of the removed folder. */
@@ -17,6 +18,7 @@ export async function stopDemo(contextFile: string): Promise<string> {
     throw new UsageError(`${contextFile} is not in the demo's folder ${demo}.`);
   }
   await endDemoProcesses(demo);
+  await removeNetwork(demo);
   await removeFolder(demo);
   return demo;
 }

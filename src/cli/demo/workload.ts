@@ -1,86 +1,113 @@
-// The demo's VMs: each runs the guest that counts on its disk. They are ready for the failure when
-// HA protects them and each has acknowledged some numbers.
+// The demo's VMs. They are ready for the failure when HA protects them, each has acknowledged some numbers, and the
+// service of the first one answers.
 
-import type { ApiClient } from '../../api/client.ts';
 import { waitUntil } from '../../lab/waiting.ts';
-import { builtInGuest } from '../built-in-guest.ts';
 import type { DemoCluster, DemoHost } from './cluster.ts';
 import { type GuestReports, readReports } from './guest-reports.ts';
+import type { GuestKind } from './guests.ts';
+import type { DemoNetwork, GuestLink } from './network.ts';
 import type { Reporter } from './reporter.ts';
+import { pollServices, reportsOfAnswers, type ServiceLog } from './service.ts';
 
-const memoryBytes = 96 * 2 ** 20;
-const diskBytes = 256 * 2 ** 20;
 const enoughNumbers = 5;
-/** Generous, because emulated guests boot slowly when several start at once on few processors. */
-const readyTimeoutMs = 90_000;
 
 export interface DemoVm {
   readonly id: string;
   readonly name: string;
+  /** The host that it is started on. */
+  readonly firstHost: DemoHost;
+  readonly link: GuestLink;
 }
 
-export async function createVms(
-  client: ApiClient,
-  count: number,
-  reporter: Reporter,
-): Promise<DemoVm[]> {
+export interface Workload {
+  readonly kind: GuestKind;
+  readonly vms: readonly DemoVm[];
+  /** The VM whose host fails, and whose service the timeline follows. */
+  readonly first: DemoVm;
+  readonly services: ServiceLog;
+  /** What the VM's guests have reported, over all their boots. */
+  reports(vm: DemoVm): Promise<GuestReports>;
+}
+
+export interface WorkloadOptions {
+  readonly cluster: DemoCluster;
+  readonly network: DemoNetwork;
+  readonly kind: GuestKind;
+  readonly count: number;
+  readonly reporter: Reporter;
+  readonly signal: AbortSignal;
+}
+
+export async function createWorkload(options: WorkloadOptions): Promise<Workload> {
+  const { cluster, network, kind, signal } = options;
+  const vms = await createVms(options);
+  const first = vms[0] as DemoVm;
+  const polled = kind.reportsOn === 'service' ? vms : [first];
+  signal.throwIfAborted();
+  const services = pollServices(
+    network.onClient,
+    polled.map(({ link }) => link.url),
+  );
+  const reports = async (vm: DemoVm): Promise<GuestReports> => {
+    if (kind.reportsOn === 'service') return reportsOfAnswers(services.answers(vm.link.url));
+    const runDirs = new Set([vm.firstHost, ...cluster.hosts].map(({ runDir }) => runDir));
+    return readReports([...runDirs], vm.id);
+  };
+  return { kind, vms, first, services, reports };
+}
+
+/** VM 1 is meant for host 1, VM 2 for host 2, and so on, in turn. */
+async function createVms(options: WorkloadOptions): Promise<DemoVm[]> {
+  const { cluster, network, kind, count, reporter } = options;
   const vms: DemoVm[] = [];
-  for (let number = 1; number <= count; number += 1) {
-    const name = `vm-${number}`;
-    const { id } = await client.createVm({
-      name,
-      memoryBytes,
-      disks: [{ sizeBytes: diskBytes }],
-      boot: builtInGuest,
-    });
-    vms.push({ id, name });
-    reporter.say(`created ${name}`);
+  for (let index = 0; index < count; index += 1) {
+    const name = `vm-${index + 1}`;
+    const link = network.guestLink(index);
+    const { id } = await kind.create(cluster.client, name, link);
+    const firstHost = cluster.hosts[index % cluster.hosts.length] as DemoHost;
+    vms.push({ id, name, firstHost, link });
+    reporter.say(`created ${name}, to serve ${link.url}`);
   }
   return vms;
 }
 
-/** Starts VM 1 on host 1, VM 2 on host 2, and so on, in turn. */
 export async function startVms(
-  cluster: DemoCluster,
-  vms: readonly DemoVm[],
+  { client }: DemoCluster,
+  { vms }: Workload,
   reporter: Reporter,
 ): Promise<void> {
-  const { hosts, client } = cluster;
-  for (const [index, vm] of vms.entries()) {
-    const host = hosts[index % hosts.length] as DemoHost;
-    await client.startVm(vm.id, { on: host.name });
-    reporter.say(`started ${vm.name} on ${host.name}`);
+  for (const { id, name, firstHost } of vms) {
+    await client.startVm(id, { on: firstHost.name });
+    reporter.say(`started ${name} on ${firstHost.name}`);
   }
 }
 
 export async function waitForVms(
   cluster: DemoCluster,
-  vms: readonly DemoVm[],
+  workload: Workload,
   signal: AbortSignal,
 ): Promise<void> {
+  const { kind, vms, first, services } = workload;
+  const options = { timeoutMs: kind.bootTimeoutMs, signal };
   for (const vm of vms) {
-    const missing = async (): Promise<string | null> => {
-      const info = await cluster.client.vm(vm.id);
-      if (info.power !== 'running') return `it is ${info.power}`;
-      if (!info.ready) return 'its guest was not heard yet';
-      if (info.protection.status !== 'protected') {
-        const { status } = info.protection;
-        return status === 'unprotected'
-          ? `${status}: ${info.protection.reason}`
-          : `it is ${status}`;
-      }
-      const { lastWrote } = await reportsOn(cluster, info.host, vm);
-      return (lastWrote ?? 0) >= enoughNumbers ? null : `its guest wrote ${lastWrote ?? 'nothing'}`;
-    };
-    await waitUntil(`${vm.name} runs, protected`, missing, { timeoutMs: readyTimeoutMs, signal });
+    await waitUntil(`${vm.name} runs, protected`, () => lacking(cluster, workload, vm), options);
   }
+  const { url } = first.link;
+  const silent = async (): Promise<string | null> =>
+    services.answers(url).length > 0 ? null : 'no answer';
+  await waitUntil(`${url} answers`, silent, options);
 }
 
-export async function reportsOn(
-  cluster: DemoCluster,
-  hostName: string | null,
+async function lacking(
+  { client }: DemoCluster,
+  workload: Workload,
   vm: DemoVm,
-): Promise<GuestReports> {
-  const host = cluster.hosts.find(({ name }) => name === hostName);
-  return readReports(host?.runDir ?? '/nonexistent', vm.id);
+): Promise<string | null> {
+  const { power, ready, protection } = await client.vm(vm.id);
+  if (power !== 'running') return `it is ${power}`;
+  if (!ready) return 'its guest has sent no heartbeat yet';
+  if (protection.status === 'unprotected') return `unprotected: ${protection.reason}`;
+  if (protection.status !== 'protected') return `it is ${protection.status}`;
+  const { lastWrote } = await workload.reports(vm);
+  return (lastWrote ?? 0) >= enoughNumbers ? null : `its guest wrote ${lastWrote ?? 'nothing'}`;
 }

@@ -1,0 +1,36 @@
+// What `--keep` prints: the commands with which to use the cluster that stays.
+
+import { dirname, join } from 'node:path';
+import type { DemoHost } from './cluster.ts';
+import type { DemoNetwork } from './network.ts';
+import type { Workload } from './workload.ts';
+
+export interface KeptDemo {
+  readonly network: DemoNetwork;
+  readonly workload: Workload;
+  readonly victim: DemoHost;
+}
+
+export function keptText({ network, workload, victim }: KeptDemo, context: string): string {
+  const { name, link } = workload.first;
+  const { sshKeyFile } = workload.kind;
+  const steps: string[] = [];
+  const step = (title: string, prefix: readonly string[], command: string): void => {
+    steps.push(`${title}\n  ${[...prefix, command].join(' ')}`);
+  };
+  step(
+    'The cluster keeps running. Talk to it with:',
+    [],
+    `holdfast --context ${context} cluster status`,
+  );
+  step(`Reach the service of ${name} with:`, network.onClient, `curl ${link.url}`);
+  if (sshKeyFile !== null) {
+    const knownHosts = `-o UserKnownHostsFile=${join(dirname(context), 'known_hosts')}`;
+    const ssh = `ssh -i ${sshKeyFile} ${knownHosts} -p ${link.sshPort} debian@${link.address}`;
+    step(`Log in to ${name} with:`, network.onClient, ssh);
+  }
+  const daemon = `holdfast host run --config ${victim.configFile}`;
+  step(`Bring ${victim.name} back with:`, network.onHost(victim.name), daemon);
+  step('End all of it with:', [], `holdfast demo --stop --context ${context}`);
+  return `\n${steps.join('\n')}`;
+}
