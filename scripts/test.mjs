@@ -20,11 +20,14 @@ const MINUTE_MS = 60_000;
 const computing = ['--maxWorkers=100%', '--no-isolate', `--testTimeout=${10 * MINUTE_MS}`];
 const waiting = ['--maxWorkers=2'];
 const explore = 'test/e2e/explore.test.ts';
+/** Matches the files of all tests that boot Debian. */
+const debian = 'test/e2e/debian';
 
 /**
  * `runs: 'tests'`: its output is shown and ends in a closing line that is added up; of any other step
  * only the output of a failure is shown. Those of one line run one after the other, beside those of the other lines.
- * @typedef {'computing' | 'parts' | 'daemons'} Line
+ * A step waits for those that it `needs`, on whichever line they are.
+ * @typedef {'computing' | 'parts' | 'daemons' | 'image'} Line
  * @typedef {{ name: string, runs: 'set-up' | 'check' | 'tests', line?: Line, needs?: string[], command: string[] }} Step
  */
 /** @type {Step[]} */
@@ -39,6 +42,14 @@ const steps = [
     command: make('build'),
   },
   { name: 'guest image', runs: 'set-up', needs: ['Debian packages'], command: make('guest') },
+  // Takes a minute or two, and only the Debian tests wait for it.
+  {
+    name: 'Debian image',
+    runs: 'set-up',
+    line: 'image',
+    needs: ['Debian packages'],
+    command: make('debian-image'),
+  },
   // A lock file that `npm ci` refuses stays unseen where the packages are already installed.
   {
     name: 'lock file',
@@ -94,12 +105,20 @@ const steps = [
     needs: ['guest image', 'build', 'npm packages', 'Node 24'],
     command: [node24, ...vitest, 'unit', ...waiting, ...machineTests],
   },
+  // On this line, because that of the daemons is the longest.
+  {
+    name: 'Debian guests',
+    runs: 'tests',
+    line: 'parts',
+    needs: ['Debian image', 'guest image', 'build', 'npm packages'],
+    command: [process.execPath, ...vitest, 'e2e', debian],
+  },
   {
     name: 'end-to-end tests',
     runs: 'tests',
     line: 'daemons',
     needs: ['guest image', 'build', 'npm packages'],
-    command: [process.execPath, ...vitest, 'e2e', `--exclude=${explore}`],
+    command: [process.execPath, ...vitest, 'e2e', `--exclude=${explore}`, without(debian)],
   },
 ];
 
@@ -218,7 +237,8 @@ async function perform({ name, runs, line, needs = [], command }) {
   const isShown = isTests && line === 'daemons';
   if (isShown) console.log(`----  ${name}`);
   const startMs = performance.now();
-  const lowered = line === 'computing' ? ['nice', '-n', '19', ...command] : command;
+  const lowered =
+    line === 'computing' || line === 'image' ? ['nice', '-n', '19', ...command] : command;
   const result = await run(lowered, isShown, (isTests ? 40 : 15) * MINUTE_MS);
   const seconds = ((performance.now() - startMs) / 1000).toFixed(1);
   const count = isTests
@@ -236,17 +256,26 @@ async function perform({ name, runs, line, needs = [], command }) {
   console.log(`${count.failed > 0 ? 'FAIL' : 'ok  '}  ${name} (${seconds} s)`);
 }
 
+/** The steps that have begun, by name.
+ * @type {Map<string, Promise<void>>} */
+const begun = new Map();
+
 /** @param {Step[]} some */
 async function inOrder(some) {
-  for (const step of some) await perform(step);
+  for (const step of some) {
+    const needed = (step.needs ?? []).flatMap((need) => begun.get(need) ?? []);
+    const done = Promise.all(needed).then(() => perform(step));
+    begun.set(step.name, done);
+    await done;
+  }
 }
 
 if (only === 'checks') {
   await inOrder(steps.filter(({ runs }) => runs === 'check'));
 } else {
-  await inOrder(steps.filter(({ runs }) => runs === 'set-up'));
+  await inOrder(steps.filter(({ line }) => line === undefined));
   /** @type {Line[]} */
-  const lines = ['daemons', 'parts', 'computing'];
+  const lines = ['image', 'daemons', 'parts', 'computing'];
   await Promise.all(lines.map((one) => inOrder(steps.filter(({ line }) => line === one))));
 }
 
