@@ -1,6 +1,7 @@
 // Ctrl-C and its relatives as something that a command can wait for, so that it ends in order.
 
 import { Interrupted } from './failure.ts';
+import { watchHangup } from './shell/hangup.ts';
 
 export interface Interruption {
   readonly signal: AbortSignal;
@@ -22,6 +23,7 @@ export function interruption(what: string, todo?: string): Interruption {
   const names = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
   const interrupt = (name: NodeJS.Signals): void =>
     controller.abort(new Interrupted(`${what} was interrupted by ${name}.`, todo));
+  const exitIfHungUp = watchHangup();
   for (const name of names) process.on(name, interrupt);
   return {
     signal,
@@ -29,6 +31,8 @@ export function interruption(what: string, todo?: string): Interruption {
     abort: (reason) => controller.abort(reason),
     release() {
       for (const name of names) process.off(name, interrupt);
+      // At the exit, because the caller may have more to clean up.
+      if (exitIfHungUp !== null) process.once('exit', exitIfHungUp);
     },
   };
 }

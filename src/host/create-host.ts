@@ -224,9 +224,7 @@ export async function createHost(
     upgrade,
     guestConsoles: ports.consoles ?? null,
     peer: haPeer,
-    storagePeer,
     clock,
-    log,
     timings,
     upSinceMs: () => upSinceMs ?? clock.now(),
   });

@@ -16,7 +16,6 @@ import { type PowerState, requirementsOf, runnerService } from '../model/vm.ts';
 import type { Peer } from '../peer/peer.ts';
 import { type Clock, pause } from '../ports/clock.ts';
 import type { GuestConsoles } from '../ports/consoles.ts';
-import type { Log } from '../ports/log.ts';
 import type { ObjectView, Storage, StorageHostView, VmView } from '../storage/api.ts';
 import type {
   ClusterStatus,
@@ -58,11 +57,9 @@ export function createManager(options: {
   readonly diskServices: DiskServices;
   /** This host's peer on the HA network. */
   readonly peer: Peer;
-  readonly storagePeer: Peer;
   readonly upgrade: Upgrade;
   readonly guestConsoles: GuestConsoles | null;
   readonly clock: Clock;
-  readonly log: Log;
   readonly timings: Timings;
   /** Since when this host listens to the others. */
   readonly upSinceMs: () => number;

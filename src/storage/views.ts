@@ -367,7 +367,7 @@ export function createViews(options: {
     objects: (record) => [objectView(record), ...diskViews(record)],
     object(object) {
       const record = directory.get(object)?.record;
-      return record === undefined || record.kind === 'tombstone' ? null : objectView(record);
+      return record?.kind === 'namespace' || record?.kind === 'disk' ? objectView(record) : null;
     },
     hosts: () => options.members().map(storageHostView),
     placementHosts: () => options.members().flatMap((member) => placementHost(member) ?? []),

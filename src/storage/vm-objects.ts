@@ -272,7 +272,7 @@ export function createVmObjects(options: {
         return {
           ...current,
           lifecycle: 'ready',
-          lock: { holder: null, epoch: current.lock.epoch },
+          lock: { ...current.lock, holder: null },
         };
       });
       letGo(vm);

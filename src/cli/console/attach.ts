@@ -9,7 +9,6 @@ import { interruption } from '../interruption.ts';
 import type { Session } from '../session.ts';
 import { escapeKeyName } from './escape-key.ts';
 import { followLog } from './follow.ts';
-import { watchHangup } from './hangup.ts';
 import { type GuestPort, sendKeys, sendPiped } from './input.ts';
 import { rawScreen, type Screen, textScreen } from './screen.ts';
 
@@ -36,7 +35,6 @@ export async function attachConsole(
     if (!options.wait || !isAway) throw error;
   });
   const signals = interruption('The console');
-  const exitIfHungUp = watchHangup();
   const quit = (): void => ended.abort();
   process.on('SIGQUIT', quit);
   io.closed.addEventListener('abort', quit);
@@ -52,7 +50,6 @@ export async function attachConsole(
     process.stdin.destroy();
     process.off('SIGQUIT', quit);
     signals.release();
-    exitIfHungUp();
   }
 }
 

@@ -10,7 +10,6 @@ import { HoldfastError } from '../../model/errors.ts';
 import { describe } from '../failure.ts';
 import { interruption } from '../interruption.ts';
 import type { Session } from '../session.ts';
-import { watchHangup } from './hangup.ts';
 
 const address = '127.0.0.1';
 /** The ports of the VNC displays :0 to :99. */
@@ -30,7 +29,6 @@ export async function serveVnc(session: Session, nameOrId: string, port?: number
   });
   const listening = await listen(server, port === undefined ? usualPorts : [port]);
   const signals = interruption('The VNC proxy');
-  const exitIfHungUp = watchHangup();
   session.print(
     { vm, name, address, port: listening },
     () => `The display of ${name} is at vnc://${address}:${listening}. Press Ctrl-C to stop.\n`,
@@ -39,7 +37,6 @@ export async function serveVnc(session: Session, nameOrId: string, port?: number
   signals.release();
   server.close();
   ended.abort();
-  exitIfHungUp();
 }
 
 /** Rejects only if the display cannot be reached. */

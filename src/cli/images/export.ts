@@ -38,7 +38,11 @@ export async function exportDisk(
       link(partial, file).catch(() => assertWritable(request).then(() => rename(partial, file)));
     await (overwrite ? rename(partial, file) : linked());
     const folder = await open(dirname(file));
-    await folder.sync().finally(() => folder.close());
+    try {
+      await folder.sync();
+    } finally {
+      await folder.close();
+    }
     return sizeBytes;
   } finally {
     await rm(partial, { force: true });

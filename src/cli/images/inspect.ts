@@ -90,8 +90,11 @@ async function readHead(path: string): Promise<Buffer> {
     const kind = await stat(path);
     if (!kind.isFile() && !kind.isBlockDevice()) throw new Error('it is not a file or a disk');
     const file = await open(path);
-    const { bytesRead } = await file.read(head, 0, headBytes, 0).finally(() => file.close());
-    if (bytesRead === 0) throw new Error('it is empty');
+    try {
+      if ((await file.read(head, 0, headBytes, 0)).bytesRead === 0) throw new Error('it is empty');
+    } finally {
+      await file.close();
+    }
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
     const why = { ENOENT: 'there is no such file', EACCES: 'permission denied' }[code ?? ''];

@@ -4,6 +4,8 @@ import type { VmReply } from '../../api/schemas.ts';
 import { formatSize } from '../../model/quantities.ts';
 
 type Spec = VmReply['spec'];
+/** A daemon of release 0.1.0 sends neither of the two. */
+type AnyVm = Pick<VmReply, 'spec'> & Partial<Pick<VmReply, 'addresses' | 'pending'>>;
 type Nic = NonNullable<Spec['nics']>[number];
 type Row = readonly [label: string, value: string];
 
@@ -34,7 +36,7 @@ function cloudInitText({
   return [keys, ...addresses, ...(userData === undefined ? [] : ['user data'])].join(', ');
 }
 
-export function deviceRows({ spec, addresses = [] }: VmReply): Row[] {
+export function deviceRows({ spec, addresses = [] }: AnyVm): Row[] {
   const { hardware, bootOrder, nics = [], cloudInit } = spec;
   const cdrom = spec.disks.find((disk) => 'media' in disk);
   const rows: (readonly [string, string | undefined])[] = [
@@ -63,7 +65,7 @@ function startSettings(spec: Spec): Map<string, string | undefined> {
 }
 
 /** One line for each setting that the running guest does not have yet, such as `memory: 1GiB -> 2GiB`. */
-export function pendingLines({ spec, pending = [] }: VmReply): string[] {
+export function pendingLines({ spec, pending = [] }: AnyVm): string[] {
   const values = pending.map(({ field, active }) => [field, active ?? undefined]);
   const now = startSettings({ ...spec, ...(Object.fromEntries(values) as Partial<Spec>) });
   const next = startSettings(spec);

@@ -3,9 +3,10 @@
 
 import { isatty } from 'node:tty';
 
-/** Returns the function to call after cleaning up, when SIGHUP is no longer handled. */
-export function watchHangup(): () => void {
+/** Returns the function to call after cleaning up, when SIGHUP is no longer handled; null without a terminal. */
+export function watchHangup(): (() => void) | null {
   const terminals = [0, 1, 2].filter((descriptor) => isatty(descriptor));
+  if (terminals.length === 0) return null;
   return () => {
     if (terminals.some((descriptor) => !isatty(descriptor))) process.kill(process.pid, 'SIGHUP');
   };
