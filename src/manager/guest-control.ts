@@ -1,12 +1,12 @@
 // What users ask of a guest that runs on this host, besides switching it off: reboot, reset, and the CD-ROM drive.
 
 import type { StartOptions } from '../ha/api.ts';
-import { HoldfastError } from '../model/errors.ts';
+import { asHoldfastError, HoldfastError } from '../model/errors.ts';
 import type { Epoch, HostId, VmId } from '../model/ids.ts';
 import { haService, protectionKey, readProtection } from '../model/protection.ts';
 import { cdromOf } from '../model/vm.ts';
 import type { Guest } from '../ports/guests.ts';
-import type { Storage } from '../storage/api.ts';
+import type { Storage, VmView } from '../storage/api.ts';
 import type { Emit } from './event-log.ts';
 import type { LocalVm, LocalVms } from './local-vms.ts';
 import type { PowerOff } from './power-off.ts';
@@ -29,6 +29,8 @@ export function createGuestControl(options: {
   readonly start: (vm: VmId, options: StartOptions) => Promise<Epoch>;
   /** Resolves when no start of the VM is in progress. */
   readonly settled: (vm: VmId) => Promise<unknown>;
+  /** Throws if this host could not start the VM as it is defined now. */
+  readonly assertRestartable: (entry: LocalVm, view: VmView) => Promise<void>;
   /** Ends the guest and releases the lock, and leaves the protection as it is. */
   readonly release: (entry: LocalVm) => Promise<void>;
 }): GuestControl {
@@ -47,6 +49,24 @@ export function createGuestControl(options: {
     return { entry, guest: entry.guest };
   }
 
+  /** A running guest is not shut down for a start that is known to fail. */
+  async function assertCanComeBack(entry: LocalVm): Promise<void> {
+    const view = storage.vm(entry.vm);
+    if (view === null) throw new HoldfastError('unknown-vm', `VM ${entry.name} was removed`);
+    try {
+      const { affinity } = view.spec;
+      if (affinity?.required === true && !affinity.hosts.includes(self)) {
+        throw new HoldfastError('conflict', `it may run only on ${affinity.hosts.join(', ')}`);
+      }
+      await options.assertRestartable(entry, view);
+    } catch (error) {
+      const { code, message } = asHoldfastError(error, 'internal');
+      const why = message.replace(`VM ${view.name}: `, '');
+      const advice = 'To move it to another host, stop it and start it';
+      throw new HoldfastError(code, `VM ${view.name} was not rebooted: ${why}. ${advice}`);
+    }
+  }
+
   function isProtected(vm: VmId): boolean {
     const { values } = storage.getMetadata(haService, protectionKey, [vm], 'namespace');
     return readProtection(values[0]?.value)?.protected === true;
@@ -55,6 +75,7 @@ export function createGuestControl(options: {
   return {
     async reboot(vm) {
       await options.settled(vm);
+      await assertCanComeBack(runningHere(vm).entry);
       const { entry } = runningHere(vm);
       const wasProtected = isProtected(vm);
       emit('vm.rebooting', `VM ${entry.name} is rebooting`, entry);

@@ -158,7 +158,7 @@ export function createPowerOff(options: {
     const end = ends.get(entry);
     if (end !== undefined) {
       if (force) entry.onExit?.(); // the guest has been asked already: do not wait for it any longer
-      return restarts.delete(entry) ? stopInstead(vm, end) : end;
+      return restarts.delete(entry) ? stopInstead(entry, end) : end;
     }
     if (entry.life.is('stopping')) {
       await entry.steps; // a crashed guest is being ended, and HA would start it again
@@ -169,11 +169,19 @@ export function createPowerOff(options: {
   }
 
   /** Turns a reboot into a power-off. If its lock is being released already, the protection has yet to end. */
-  async function stopInstead(vm: VmId, shutdown: Promise<void>): Promise<void> {
+  async function stopInstead(entry: LocalVm, shutdown: Promise<void>): Promise<void> {
+    const { vm } = entry;
+    await expectRestart(entry, false);
     await shutdown;
     if (entries.has(vm)) return; // the power-off is being recorded
     await keepOff(vm).catch((error: unknown) => {
       if (!isError(error, 'not-running')) throw error;
+    });
+  }
+
+  async function expectRestart({ guest, name, vm }: LocalVm, isExpected: boolean): Promise<void> {
+    await guest?.expectRestart(isExpected).catch((error: unknown) => {
+      log.warn(`only this daemon knows whether ${name} is to restart: ${String(error)}`, { vm });
     });
   }
 
@@ -183,8 +191,17 @@ export function createPowerOff(options: {
   ): Promise<boolean> {
     const shutDown = async (): Promise<void> => {
       entry.life.become('stopping', 'its user wants it rebooted');
-      const isLate = (await powerDown(entry)) === 'late';
-      await (restarts.has(entry) ? release(entry) : finishPowerOff(entry, isLate));
+      // Both at once: the guest's exit must not be missed, and writing the note takes less time than any shutdown.
+      const [, how] = await Promise.all([expectRestart(entry, true), powerDown(entry)]);
+      if (!restarts.has(entry)) return finishPowerOff(entry, how === 'late');
+      if (how === 'late') {
+        emit(
+          'vm.exited',
+          `VM ${entry.name} was killed for its reboot: it did not shut down`,
+          entry,
+        );
+      }
+      await release(entry);
     };
     restarts.add(entry);
     try {

@@ -73,6 +73,10 @@ export function createRunner(options: {
   const offer = createOffer(options);
   const control = createGuestControl({
     ...{ ...options, vms, powerOff, start },
+    async assertRestartable(entry, view) {
+      assertMemory(view, spec(entry)?.memoryBytes ?? 0);
+      await lookAround(view);
+    },
     settled: async (vm) => starts.get(vm),
     release: (entry) =>
       undo(entry, entry.epoch).catch((error: unknown) => {
@@ -101,17 +105,22 @@ export function createRunner(options: {
         `VM ${view.name}: this host is a witness and runs no VMs`,
       );
     }
-    const free = guests.capacity().memoryBytes - vms.usedMemory();
+    assertMemory(view, 0);
+    if (!view.accessible.accessible) {
+      throw new HoldfastError('inaccessible', `VM ${view.name}: ${view.accessible.text}`);
+    }
+    return view;
+  }
+
+  /** `ownBytes`: memory that the VM uses here now, and gives back before it starts. */
+  function assertMemory(view: VmView, ownBytes: number): void {
+    const free = guests.capacity().memoryBytes - vms.usedMemory() + ownBytes;
     if (view.spec.memoryBytes > free) {
       throw new HoldfastError(
         'no-capacity',
         `VM ${view.name} needs ${view.spec.memoryBytes} bytes of memory, and ${Math.max(0, free)} are free here`,
       );
     }
-    if (!view.accessible.accessible) {
-      throw new HoldfastError('inaccessible', `VM ${view.name}: ${view.accessible.text}`);
-    }
-    return view;
   }
 
   function start(vm: VmId, wanted: StartOptions): Promise<Epoch> {

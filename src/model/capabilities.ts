@@ -8,6 +8,8 @@ export type HostCapabilities = {
   readonly bridges: readonly string[];
   /** The bridges that have VLAN filtering on. */
   readonly vlanBridges: readonly string[];
+  /** By the name of the bridge; 1500 if it is not listed. */
+  readonly bridgeMtus?: Readonly<Record<string, number>>;
   /** Versioned q35 machine types. Empty if the host's guests are not virtual machines. */
   readonly machineTypes: readonly string[];
   readonly cpuModels: readonly string[];
@@ -16,6 +18,8 @@ export type HostCapabilities = {
 export type Requirements = {
   readonly bridges?: readonly string[];
   readonly vlanBridges?: readonly string[];
+  /** The least MTU that these bridges must have. */
+  readonly bridgeMtus?: Readonly<Record<string, number>>;
   readonly machineType?: string;
   readonly cpuModel?: string;
   /** The `needs` of the VM's record: features that the host's build must know. */
@@ -47,6 +51,9 @@ export function unmetRequirement(
   for (const [what, wanted = [], offered = []] of checks) {
     const missing = [wanted].flat().find((one) => !offered.includes(one));
     if (missing !== undefined) return `${what} ${missing}`;
+  }
+  for (const [bridge, mtu] of Object.entries(requires.bridgeMtus ?? {})) {
+    if (mtu > (offer?.bridgeMtus?.[bridge] ?? 1500)) return `MTU of ${mtu} on bridge ${bridge}`;
   }
   return null;
 }

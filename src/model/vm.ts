@@ -148,7 +148,12 @@ export function requirementsOf(
   const bridged = nics.filter(isBridged);
   const bridges = [...new Set(bridged.map(({ bridge }) => bridge))];
   const tagged = bridged.filter(({ vlan }) => vlan !== undefined).map(({ bridge }) => bridge);
+  // In ascending order, so that the largest of a bridge stays.
+  const mtus = bridged
+    .flatMap(({ bridge, mtu }) => (mtu === undefined ? [] : [[bridge, mtu] as const]))
+    .sort(([, a], [, b]) => a - b);
   const requires: Requirements = {
+    ...(mtus.length === 0 ? {} : { bridgeMtus: Object.fromEntries(mtus) }),
     ...(bridges.length === 0 ? {} : { bridges }),
     ...(tagged.length === 0 ? {} : { vlanBridges: [...new Set(tagged)] }),
     ...(hardware === undefined

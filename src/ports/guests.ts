@@ -92,6 +92,9 @@ export interface Guest {
   resume(deadlineMs: number): Promise<void>;
   /** Asks the guest to switch itself off (ACPI). */
   powerDown(): Promise<void>;
+  /** Records, also for a later daemon, whether the guest shuts down to be started again. If so, its exit is not reported
+   * as clean, so that HA restarts the VM if this daemon cannot. */
+  expectRestart(isExpected: boolean): Promise<void>;
   /** Resets the machine, like its reset button. The event `reset` follows. */
   reset(): Promise<void>;
   /** Empties the CD-ROM drive, even if the guest has locked it, or puts the VM's image back. Does nothing if the drive is

@@ -309,6 +309,15 @@ export class QemuGuest implements Guest {
     this.#askAgain();
   }
 
+  async expectRestart(restarts: boolean): Promise<void> {
+    if (this.#over) return;
+    const kept = this.#remember({ restarts });
+    if (!(await endsInTime(kept, this.#clock, filesTimeoutMs))) {
+      throw unanswered(this.name, this.#context.files);
+    }
+    await kept;
+  }
+
   /** Repeats the power-down request: a guest that was still booting has missed it, and one that got it takes the
    * repeat for the same request. */
   #askAgain(): void {
@@ -512,7 +521,8 @@ export class QemuGuest implements Guest {
         ? { type: 'exited', clean: true, detail: 'its user wanted it off' }
         : await exitEvent(exit, endReason, files, logOffset, this.#clock);
     this.#contactFailed(guestFailed(`VM ${this.name}: ${event.detail}`));
-    this.#emit(event);
+    const isReboot = event.clean && this.#launch?.restarts === true && this.#launch.off !== true;
+    this.#emit(isReboot ? { ...event, clean: false, detail: 'it shut down for a reboot' } : event);
   }
 
   #onGuardClosed(guard: GuardClient | null): void {
@@ -572,6 +582,7 @@ export class QemuGuest implements Guest {
     this.#comesUp = this.#launch?.comesUp === true;
     if (this.#comesUp) this.#mustAnswer();
     if (this.#launch?.ends !== undefined) this.#mustEnd();
+    if (this.#launch?.restarts === true) this.#askAgain();
   }
 
   #mustEnd(): void {

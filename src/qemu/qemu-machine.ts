@@ -77,6 +77,7 @@ export class QemuMachine implements GuestMachine {
       accelerator: this.#accelerator,
       ...(this.#fallbackReason === null ? {} : { fallbackReason: this.#fallbackReason }),
       bridges: bridges.map(({ name }) => name).sort(),
+      bridgeMtus: Object.fromEntries(bridges.map(({ name, mtu }) => [name, mtu])),
       vlanBridges: bridges.flatMap(({ name, filtersVlans }) => (filtersVlans ? [name] : [])).sort(),
       ...this.#features,
     };

@@ -99,6 +99,8 @@ export interface LaunchRecord {
   readonly mute?: boolean;
   /** The guest was ended because its user wanted it off. */
   readonly off?: boolean;
+  /** The guest shuts down to be started again. */
+  readonly restarts?: boolean;
   /** QEMU has not answered yet. */
   readonly comesUp?: boolean;
   /** QEMU has said that it ends, and why. */

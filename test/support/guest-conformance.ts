@@ -118,6 +118,20 @@ export function guestConformance(open: OpenDriver): void {
       expect(await until(() => typed(seen, 'exited'))).toMatchObject({ clean: true });
     });
 
+    test('that shuts down for a reboot has not exited cleanly for the next daemon', async () => {
+      const runDir = tempFolder();
+      const guest = await (await open(runDir)).start(launchOf(null));
+      await guest.expectRestart(true);
+      guest.detach();
+      // The next daemon presses the power button by itself.
+      const [found] = await (await open(runDir)).recover();
+      expect(await exitOf(found)).toMatchObject({
+        clean: false,
+        detail: 'it shut down for a reboot',
+      });
+      await found.kill();
+    });
+
     test('is paused when its deadline passes, and killed while paused', async () => {
       const runDir = tempFolder();
       const driver = await open(runDir);

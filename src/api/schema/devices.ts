@@ -117,6 +117,7 @@ export const CapabilitiesReply = closed({
   fallbackReason: Type.Optional(Type.String()),
   bridges: Type.Array(Type.String()),
   vlanBridges: Type.Array(Type.String()),
+  bridgeMtus: Type.Optional(Type.Record(Type.String(), Type.Integer())),
   machineTypes: Type.Array(Type.String()),
   cpuModels: Type.Array(Type.String()),
   features: Type.Optional(Type.Array(Type.String())),

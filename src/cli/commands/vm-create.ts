@@ -32,7 +32,6 @@ import { interruption } from '../interruption.ts';
 import type { Session } from '../session.ts';
 import { defined, withHome } from '../shell/settings.ts';
 import { readVmFile } from '../vm-file.ts';
-import { warnIfOneHost } from './bridge-warning.ts';
 import { readSshKeys, readUserData } from './cloud-init-files.ts';
 import {
   bootArgument,
@@ -42,6 +41,7 @@ import {
   nicArgument,
   nicSyntax,
 } from './device-arguments.ts';
+import { warnIfOneHost } from './failover-warning.ts';
 
 const examples = `
 Examples:

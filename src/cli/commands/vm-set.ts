@@ -13,8 +13,8 @@ import { UsageError } from '../failure.ts';
 import type { Session } from '../session.ts';
 import { defined, oneOf } from '../shell/settings.ts';
 import { pendingLines } from '../shell/vm-devices.ts';
-import { warnIfOneHost } from './bridge-warning.ts';
 import { bootArgument, bootOrderArgument, each, nicArgument } from './device-arguments.ts';
+import { warnIfOneHost } from './failover-warning.ts';
 
 const examples = `
 Memory, CPUs, network cards and what boots take effect at the next start or \`vm reboot\`; the rest at once.
@@ -143,7 +143,7 @@ async function apply(session: Session, name: string, change: VmChangeBody): Prom
   }
   const info = await client.changeVm(name, change);
   session.print(info, changedText);
-  if ((change.nics ?? change.addNics) !== undefined) await warnIfOneHost(session, client, info);
+  await warnIfOneHost(session, client, info);
 }
 
 function changedText(vm: VmReply): string {

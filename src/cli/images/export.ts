@@ -2,7 +2,7 @@
 
 import { link, lstat, mkdtemp, open, rename, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { type ApiClient, ApiError } from '../../api/client.ts';
 import { UsageError } from '../failure.ts';
 import type { Session } from '../session.ts';
@@ -27,8 +27,7 @@ export async function exportDisk(
 ): Promise<number> {
   const { file, overwrite } = request;
   await assertWritable(request);
-  const partial = join(dirname(file), `.holdfast-export-${process.pid}.partial`);
-  await createEmpty(partial, file);
+  const partial = await createPartial(file);
   const socketDir = await mkdtemp(join(tmpdir(), 'holdfast-export-'));
   try {
     const places = { socket: join(socketDir, 'disk.sock'), target: partial };
@@ -45,7 +44,7 @@ export async function exportDisk(
     }
     return sizeBytes;
   } finally {
-    await rm(partial, { force: true });
+    await rm(dirname(partial), { recursive: true, force: true });
     await rm(socketDir, { recursive: true, force: true });
   }
 }
@@ -57,10 +56,13 @@ async function assertWritable({ file, overwrite }: ExportRequest): Promise<void>
   throw new UsageError(`${file} exists.`, 'Name another file, or replace it with --force.');
 }
 
-/** A disk holds secrets, so only its owner may read the copy. */
-async function createEmpty(partial: string, file: string): Promise<void> {
+/** Creates an empty file in a hidden folder beside `file`. It has the final name, because a VMDK records its own. A disk
+ * holds secrets, so only its owner may read the copy. */
+async function createPartial(file: string): Promise<string> {
   try {
+    const partial = join(await mkdtemp(join(dirname(file), '.holdfast-partial-')), basename(file));
     await (await open(partial, 'wx', 0o600)).close();
+    return partial;
   } catch (error) {
     const { code = 'error' } = error as NodeJS.ErrnoException;
     const why = { ENOENT: 'there is no such folder', EACCES: 'permission denied' }[code] ?? code;

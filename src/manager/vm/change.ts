@@ -12,7 +12,12 @@ import type { Emit } from '../event-log.ts';
 import type { Runner } from '../runner.ts';
 import type { Upgrade } from '../settings/upgrade.ts';
 import { assertName, within } from '../vm-spec.ts';
-import { assertSomeHostCanRun, type HardwareRequest, withChangedHardware } from './hardware.ts';
+import {
+  assertSomeHostCanRun,
+  assertSomeHostIsLargeEnough,
+  type HardwareRequest,
+  withChangedHardware,
+} from './hardware.ts';
 import { changedNics, macOwners, type NicChanges } from './nics.ts';
 import { refused } from './refused.ts';
 import { assertBootOrder, assertNotMedium, assertRules } from './rules.ts';
@@ -63,6 +68,8 @@ export function createVmChanges(options: {
         spec = withChangedHardware(spec, change, hosts);
         assertSomeHostCanRun(spec, hosts);
       }
+      if (plain.cpus ?? plain.memoryBytes ?? plain.affinity)
+        assertSomeHostIsLargeEnough(spec, hosts);
       // Only a new affinity is checked: an older one may name a host that was removed since.
       const { affinity: _, ...others } = spec;
       assertRules(plain.affinity ? spec : others, hosts);
@@ -136,13 +143,8 @@ function merged(
   return Object.fromEntries(entries) as Partial<VmSpec> as VmSpec;
 }
 
-/** A card that is removed takes its cloud-init address along. */
+/** The cloud-init address of a removed card stays, for the next card of that name. */
 function withCards(spec: VmSpec, nics: NonNullable<VmSpec['nics']>): VmSpec {
   const { nics: _, ...rest } = spec;
-  const cards = nics.length === 0 ? rest : { ...spec, nics };
-  if (spec.cloudInit?.ip === undefined) return cards;
-  const kept = Object.entries(spec.cloudInit.ip).filter(([one]) =>
-    nics.some((n) => n.name === one),
-  );
-  return { ...cards, cloudInit: { ...spec.cloudInit, ip: Object.fromEntries(kept) } };
+  return nics.length === 0 ? rest : { ...spec, nics };
 }

@@ -9,6 +9,7 @@ import {
   newHardware,
   withNics,
 } from '../../model/hardware.ts';
+import { formatSize } from '../../model/quantities.ts';
 import { cdromOf, requirementsOf, type VmSpec } from '../../model/vm.ts';
 import { nicNames } from './nics.ts';
 import { refused } from './refused.ts';
@@ -86,8 +87,24 @@ export function assertSomeHostCanRun(spec: VmSpec, hosts: Hosts): void {
   const existing = bridges.length === 0 ? 'No host has any' : `There are: ${bridges.join(', ')}`;
   const todo = why.includes('VLAN')
     ? 'Turn it on, on each host: `ip link set BRIDGE type bridge vlan_filtering 1`.'
-    : why.includes('bridge')
+    : why.includes('no bridge')
       ? `Create the bridge on the hosts, or name another. ${existing}.`
       : '`holdfast host show NAME` lists what a host offers.';
   throw refused(`No host can run VM ${spec.name}`, why, todo);
+}
+
+/** Throws if no host that the VM may run on is large enough for it, even when empty. A protected VM that runs would
+ * otherwise look protected, and not come back after its next failure. */
+export function assertSomeHostIsLargeEnough(spec: VmSpec, hosts: readonly HaHostView[]): void {
+  const { name, cpus, memoryBytes, affinity } = spec;
+  const only = affinity?.required === true ? affinity.hosts : [];
+  const bound = hosts.filter(({ host }) => only.includes(host));
+  const allowed = bound.length > 0 ? bound : hosts;
+  const mayFit = (host: HaHostView): boolean =>
+    host.silentForMs === null || (cpus <= host.cpus && memoryBytes <= host.memoryBytes);
+  if (allowed.some(mayFit)) return;
+  const where = bound.length > 0 ? `none of ${only.join(', ')} has` : 'none has';
+  const need = `${cpus} ${cpus === 1 ? 'CPU' : 'CPUs'} and ${formatSize(memoryBytes)} of memory`;
+  const todo = '`holdfast host list` shows the size of each host.';
+  throw refused(`No host can run VM ${name}`, `${where} ${need}`, todo);
 }

@@ -60,6 +60,10 @@ export class GuestHandle implements Guest {
     if (this.#daemon.isAlive) this.#guest.powerDown();
   }
 
+  async expectRestart(isExpected: boolean): Promise<void> {
+    if (this.#daemon.isAlive) this.#guest.restarts = isExpected;
+  }
+
   /** A simulated guest has neither firmware nor a CD-ROM drive: these two change nothing that is modelled. */
   async reset(): Promise<void> {}
 

@@ -116,11 +116,14 @@ export class VirtualGuest implements DiskWriter {
     this.#with.changed(this);
   }
 
+  /** It shuts down to be started again. */
+  restarts = false;
+
   powerDown(): void {
     if (this.isHung) return;
     this.#with.time.after(
       300,
-      () => this.exit(true, 'the guest switched itself off'),
+      () => this.exit(!this.restarts, 'the guest switched itself off'),
       this.#process,
     );
   }

@@ -69,6 +69,26 @@ describe('a change', () => {
     expect(() => on('host-3').vm('web')).toThrow('There is no VM web');
   });
 
+  it.each([{ cpus: 64 }, { memoryBytes: 2 ** 40 }])(
+    'to %j, which no host has, is refused',
+    async (change) => {
+      await running();
+      await expect(cluster.wait(on('host-2').changeVm('web', change))).rejects.toThrow(
+        'No host can run VM web',
+      );
+    },
+  );
+
+  it('that removes a card and adds it again keeps its static address', async () => {
+    const cloudInit = { ip: { nic0: { address: '192.0.2.5/24' } } };
+    await running({ nics: [{ user: true }], cloudInit });
+    await cluster.wait(on('host-2').changeVm('web', { nics: { nic0: null } }));
+    const { spec } = await cluster.wait(
+      on('host-2').changeVm('web', { addNics: [{ user: true }] }),
+    );
+    expect(spec.cloudInit).toEqual(cloudInit);
+  });
+
   it('turns protection on for a running VM', async () => {
     await running({ protected: false });
     await cluster.wait(on('host-2').changeVm('web', { protected: true }));
@@ -115,6 +135,32 @@ describe('a reboot', () => {
       ...{ power: 'running', host: 'host-1', pending: [], protection: { status: 'protected' } },
     });
     expect(cluster.machines.flatMap(({ manager }) => manager.recoveries())).toEqual([]);
+  });
+
+  it.each([
+    [{ addNics: [{ bridge: 'br1' }] }, 'host-1 has no bridge br1'],
+    [{ affinity: { hosts: ['host-2'], required: true } }, 'it may run only on host-2'],
+  ])('leaves the guest running if its host cannot start it after %j', async (change, why) => {
+    cluster = await threeHosts([{}, { bridges: ['br1'] }]);
+    await cluster.runWeb({ disks });
+    await cluster.wait(on('host-2').changeVm('web', change));
+    await expect(cluster.wait(on('host-2').rebootVm('web'))).rejects.toThrow(why);
+    await cluster.run(2000);
+    expect([cluster.running('web'), cluster.boots('web')]).toEqual([['host-1'], 1]);
+  });
+
+  it('ends with a running VM if the daemon dies while the guest shuts down', async () => {
+    await running();
+    on('host-2')
+      .rebootVm('web')
+      .catch(() => undefined);
+    await cluster.run(100);
+    expect(cluster.machine('host-1').guest('web').state).toBe('running');
+    cluster.machine('host-1').killDaemon();
+    await cluster.run(500);
+    await cluster.machine('host-1').boot();
+    await cluster.run(15_000);
+    expect([cluster.running('web').length, cluster.boots('web')]).toEqual([1, 2]);
   });
 
   it('is refused for a VM that is off', async () => {

@@ -61,6 +61,7 @@ it('refuses a start on a host without the bridge, before the lock is taken', asy
 it.each([
   [{ nics: [{ bridge: 'br9' }] }, 'host-1, host-2, host-3 have no bridge br9'],
   [{ nics: [{ bridge: 'br0', vlan: 5 }] }, 'host-1 has no VLAN filtering on bridge br0'],
+  [{ nics: [{ bridge: 'br0', mtu: 9000 }] }, 'host-1 has no MTU of 9000 on bridge br0'],
   [{ nics: [{ bridge: 'br0', user: true }] }, 'expected either a bridge or `user`'],
   [{ nics: [{ user: true, mac: '01:00:00:00:00:01' }] }, 'is not a unicast MAC address'],
   [{ machineType: 'pc-q35-99.0' }, 'have no machine type pc-q35-99.0'],

@@ -1,0 +1,32 @@
+// Warns of a protected VM that cannot fail over, because only one host can run it.
+
+import type { ApiClient } from '../../api/client.ts';
+import type { HostReply, VmReply } from '../../api/schemas.ts';
+import { unmetRequirement } from '../../model/capabilities.ts';
+import { requirementsOf, type VmSpec } from '../../model/vm.ts';
+import type { Session } from '../session.ts';
+
+export async function warnIfOneHost(
+  session: Session,
+  client: ApiClient,
+  { name, spec }: VmReply,
+): Promise<void> {
+  if (session.json || !spec.protected) return;
+  const warn = (why: string): void =>
+    session.io.err(`warning: ${name} cannot be restarted on another host: ${why}.\n`);
+  const bound = (spec.nics ?? [])
+    .flatMap(({ forwards = [] }) => forwards)
+    .find(({ hostAddress = '' }) => !/^(127\.|0\.0\.0\.0$)/.test(hostAddress));
+  if (bound !== undefined) return warn(`it forwards a port of ${bound.hostAddress}; use 0.0.0.0`);
+  const hosts = (await client.hosts().catch(() => [])).filter((host) => host.capabilities);
+  const lacks = hosts.flatMap((host) => lackOf(host, spec) ?? []);
+  if (lacks.length > 0 && lacks.length === hosts.length - 1) warn(lacks.slice(0, 3).join('; '));
+}
+
+function lackOf(host: HostReply, spec: VmReply['spec']): string | null {
+  const { name, cpus, memoryBytes, capabilities } = host;
+  const offer = capabilities === null ? undefined : { features: [], ...capabilities };
+  const unmet = unmetRequirement(requirementsOf(spec as VmSpec), offer);
+  if (unmet !== null) return `${name} has no ${unmet}`;
+  return spec.cpus > cpus || spec.memoryBytes > memoryBytes ? `${name} is too small` : null;
+}
