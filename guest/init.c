@@ -318,8 +318,8 @@ static void modules_load(const char *folder)
 		if (entries[i]->d_name[0] == '.')
 			continue;
 		snprintf(path, sizeof path, "%.30s/%s", folder, entries[i]->d_name);
-		/* The CD-ROM drives must exist when the last driver has been loaded. */
-		const char *parameters = strstr(path, "scsi_mod") != NULL ? "scan=sync" : "";
+		/* See `seed_scan_drives`. */
+		const char *parameters = strstr(path, "scsi_mod") != NULL ? "scan=manual" : "";
 		int fd = open(path, O_RDONLY | O_CLOEXEC);
 		if (fd < 0 || (syscall(SYS_finit_module, fd, parameters, 0) != 0 && errno != EEXIST))
 			dprintf(console.fd, "holdfast: error module %s: %s\n", entries[i]->d_name, strerror(errno));

@@ -36,9 +36,26 @@ static bool seed_read_network_config(int fd, char *text, size_t capacity)
 	return false;
 }
 
+/* Probes the first device of each SCSI controller, where the seed is. A scan of all 256 targets takes seconds. */
+static void seed_scan_drives(void)
+{
+	static const char first[] = "0 0 0";
+	for (int controller = 0;; controller++) {
+		char path[64];
+		snprintf(path, sizeof path, "/sys/class/scsi_host/host%d/scan", controller);
+		int fd = open(path, O_WRONLY | O_CLOEXEC);
+		if (fd < 0)
+			return;
+		if (write(fd, first, strlen(first)) < 0)
+			network_fail("SCSI scan");
+		close(fd);
+	}
+}
+
 /* Looks for the seed on every CD-ROM drive. */
 static bool seed_find_network_config(char *text, size_t capacity)
 {
+	seed_scan_drives();
 	DIR *devices = opendir("/sys/block");
 	bool found = false;
 	for (struct dirent *entry; !found && devices != NULL && (entry = readdir(devices)) != NULL;) {

@@ -10,7 +10,7 @@ export const guestBridge = 'br0';
 /** The address of a machine on the segment. 192.0.2.0/24 is reserved for documentation (RFC 5737). */
 export const segmentAddress = (number: number): string => `192.0.2.${number}`;
 export const segmentPrefixLength = 24;
-export const clientAddress = segmentAddress(1);
+const clientAddress = segmentAddress(1);
 
 const uplink = 'guests0';
 
