@@ -4,7 +4,7 @@
 NODE := node
 SOURCES := $(shell find src -name '*.ts' -not -name '*.test.ts')
 
-.PHONY: golden explore build setup packages packages-debian packages-test node24 guest debian-image demo test test-unit test-e2e lint crash-test bench-sim bench-storage bench-failover soak format clean
+.PHONY: golden explore build setup packages packages-debian packages-test node24 guest debian-image demo test test-unit test-e2e lint crash-test bench-sim bench-storage bench-failover bench-import soak format clean
 .DELETE_ON_ERROR:
 
 build: dist/.built dist/qemu/guard dist/process-guest/process-guest ## compile the program into dist/
@@ -39,6 +39,9 @@ bench-storage: build ## the object store beside etcd, qemu-nbd, nbdkit and Ceph;
 
 bench-failover: packages-test build guest ## how long VMs are gone when hosts and networks fail; ARGS="crash --failures 10 --qemu"
 	@$(NODE) bench/failover.mjs $(ARGS)
+
+bench-import: packages build ## an import beside qemu-img into a served disk; ARGS="--sizes 256,2048"
+	@$(NODE) bench/import.mjs $(ARGS)
 
 HOURS := 2
 soak: packages-test build guest ## random faults on real daemons, for hours; HOURS=0.1 SEED=7
