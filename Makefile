@@ -40,7 +40,7 @@ bench-storage: build ## the object store beside etcd, qemu-nbd, nbdkit and Ceph;
 bench-failover: packages-test build guest ## how long VMs are gone when hosts and networks fail; ARGS="crash --failures 10 --qemu"
 	@$(NODE) bench/failover.mjs $(ARGS)
 
-bench-import: packages build ## an import beside qemu-img into a served disk; ARGS="--sizes 256,2048"
+bench-import: packages build ## an import beside qemu-img into a served disk; ARGS="--sizes 256,1024"
 	@$(NODE) bench/import.mjs $(ARGS)
 
 HOURS := 2

@@ -1,7 +1,7 @@
 // How long `vm create --disk from=` takes beside `qemu-img convert -n` into `disk serve`, and whether its memory grows
 // with the image. Three real daemons on loopback; the two ways take turns.
 //
-//   node bench/import.mjs [--sizes 256,2048] [--repetitions 3]        (MiB of data in a qcow2 image)
+//   node bench/import.mjs [--sizes 256,1024] [--repetitions 3]        (MiB of data in a qcow2 image)
 
 import { execFile, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -14,7 +14,7 @@ import { median } from './storage/samples.mjs';
 
 const { values } = parseArgs({
   options: {
-    sizes: { type: 'string', default: '256,2048' },
+    sizes: { type: 'string', default: '256,1024' },
     repetitions: { type: 'string', default: '3' },
   },
 });
@@ -106,6 +106,9 @@ async function removeVm() {
   await run('sync');
 }
 
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
+  process.once(signal, () => void endAll().finally(() => process.exit(130)));
+}
 try {
   const daemon = await startHost(1, 'cluster', 'init', '--host');
   for (const number of [2, 3]) {

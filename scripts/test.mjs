@@ -111,7 +111,8 @@ const steps = [
     runs: 'tests',
     line: 'parts',
     needs: ['Debian image', 'guest image', 'build', 'npm packages'],
-    command: [process.execPath, ...vitest, 'e2e', debian],
+    // The demo's Debian variant boots Debian twice more, so it is left to `make test-e2e`.
+    command: [process.execPath, ...vitest, 'e2e', `${debian}.test.ts`],
   },
   {
     name: 'end-to-end tests',

@@ -35,7 +35,7 @@ export interface HostOptions {
   readonly policyFile: SmallFile;
   /** Where this host keeps the cluster's feature level. It must not be in the store, which may be emptied. */
   readonly levelFile: SmallFile;
-  /** The release that this host runs; absent: this one. The simulator also runs older ones. */
+  /** The release that this host runs; absent: this one. */
   readonly build?: Build;
   readonly timings: Timings;
   readonly socketPath: (vm: VmId, disk: string) => string;

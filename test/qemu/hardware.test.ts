@@ -103,14 +103,14 @@ describe('an absent disk', { timeout: patience }, () => {
     const second = fileDisk('disk1');
     const launch = { disks: [second], absentDisks: ['disk0'], diskOrder: ['disk0', 'disk1'] };
     const first = await driver.start(launchOf(null, { ...launch, hardware }));
-    // The guest counts on /dev/vda.
+    // The guest counts on /dev/vda, and waits while that has size zero.
     const before = events(first);
-    await until(() => lines(before).some((line) => line.startsWith('error read')));
+    await until(() => lines(before).some((line) => line.startsWith('error open /dev/vda')));
     first.detach();
 
     const [guest] = await (await qemuHost(runDir)).driver.recover();
     const seen = events(guest);
-    await until(() => lines(seen).length > 0 && guest.pathActivity());
+    await until(() => guest.pathActivity());
     const late = { name: 'disk0', socket: (await disk(tempFolder())).socket };
     await guest.attachDisk(late);
     await untilItCounts(seen);

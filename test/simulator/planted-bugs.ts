@@ -82,9 +82,15 @@ export const plantedBugs: readonly PlantedBug[] = [
     name: 'directory as authority',
     why: 'a lock is taken in what the directory has of the record, which lags',
     file: 'storage/locks.ts',
-    find: '...current,\n          lock: { holder: self, epoch: asEpoch(current.lock.epoch + 1), ...use },',
-    replace:
-      '...known(vm),\n          lock: { holder: self, epoch: asEpoch(known(vm).lock.epoch + 1), ...use },',
+    find: `...current,
+          lock: {
+            ...withoutUse(current.lock),
+            holder: self,
+            epoch: asEpoch(current.lock.epoch + 1),`,
+    replace: `...known(vm),
+          lock: {
+            holder: self,
+            epoch: asEpoch(known(vm).lock.epoch + 1),`,
     seed: 117,
   },
   {
