@@ -14,7 +14,7 @@ export function assertRules(
   if (unknown !== undefined) {
     throw refused('affinity.hosts', `there is no host ${unknown}; there are ${known.join(', ')}`);
   }
-  if (after.includes(name)) throw refused('after', `${name} can not start after itself`);
+  if (after.includes(name)) throw refused('after', `${name} cannot start after itself`);
 }
 
 export function assertBootOrder(spec: VmSpec): void {
