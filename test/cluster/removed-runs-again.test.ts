@@ -51,7 +51,9 @@ it('a removed VM does not run again when a disk is put back', async () => {
   await cluster.run(2000);
   await cluster.wait(by.removeVm('web'));
   await cluster.run(60_000);
-  // Its user gives its disk to another VM.
+  // Its user gives its disk to another VM, whose guest then reads what the first one wrote.
+  cluster.assertSafe();
+  cluster.allowViolation('no-lost-write');
   await cluster.wait(
     by.createVm({ name: 'shop', memoryBytes: 96 * 2 ** 20, disks: [{ path: '/mnt/nfs/web.img' }] }),
   );

@@ -1,6 +1,7 @@
 // The virtual world as tests use it: small clusters of equal hosts, calls that wait, and a summary of what an outsider
-// saw. All invariants of the simulator are checked along the way.
+// saw. A test fails at its end if an invariant of the simulator was violated, unless it calls `allowViolation`.
 
+import { onTestFinished } from 'vitest';
 import type { Host } from '../../src/host/create-host.ts';
 import type { VmRequest } from '../../src/manager/api.ts';
 import { firstRelease } from '../../src/model/feature-level.ts';
@@ -10,6 +11,7 @@ import { isPathDisk } from '../../src/model/vm.ts';
 import { inOwnTurn, settlePromises } from '../../src/platform/promises.ts';
 import type { Point } from '../../src/ports/probe.ts';
 import { Invariants } from '../../src/simulator/checkers/invariants.ts';
+import type { InvariantName } from '../../src/simulator/checkers/violation.ts';
 import type { DeviceSize } from '../../src/simulator/world/devices.ts';
 import type { VirtualGuest } from '../../src/simulator/world/guest.ts';
 import type { Machine as VirtualMachine } from '../../src/simulator/world/machine.ts';
@@ -26,6 +28,7 @@ export class Cluster {
   readonly log: string[] = [];
   readonly points: Point[] = [];
   readonly #invariants: Invariants;
+  readonly #allowed = new Set<InvariantName>();
   readonly #writes = new Map<string, number>();
   readonly #boots = new Map<string, number>();
   readonly #known = new Set<VirtualGuest>();
@@ -70,6 +73,10 @@ export class Cluster {
     }
     this.machines = this.world.machines.map((machine) => new Machine(this, machine));
     this.#invariants = new Invariants(this.world);
+    onTestFinished(() => {
+      this.#invariants.finish();
+      this.assertSafe();
+    });
     this.world.begin();
     this.world.observe({
       reached: (_, point) => this.points.push(point),
@@ -158,10 +165,20 @@ export class Cluster {
     return this.#boots.get(name) ?? 0;
   }
 
-  /** Throws if an invariant has been broken. */
+  /** Exempts invariants, for a test that loses data on purpose. Say why in a comment at the call. */
+  allowViolation(...invariants: InvariantName[]): void {
+    for (const invariant of invariants) this.#allowed.add(invariant);
+  }
+
+  /** Throws if an invariant has been violated. Runs by itself at the end of each test. */
   assertSafe(): void {
-    const [first] = this.#invariants.violations;
-    if (first !== undefined) throw new Error(`${first.invariant}: ${first.text}`);
+    // By the counts: the list of violations is capped, and allowed ones may have filled it.
+    const broken = this.#invariants
+      .results()
+      .find(({ name, violations }) => violations > 0 && !this.#allowed.has(name));
+    if (broken === undefined) return;
+    const first = this.#invariants.violations.find(({ invariant }) => invariant === broken.name);
+    throw new Error(`Invariant ${broken.name} violated: ${first?.text ?? ''}`);
   }
 }
 
