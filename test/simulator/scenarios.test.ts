@@ -1,69 +1,86 @@
-// The scenarios in scenarios/: each is run, and what `sim run` prints of it must be its golden log, to
-// the letter. UPDATE_GOLDEN=1 (or `make golden`) writes the logs anew; a reviewer reads what changed.
+// Runs each scenario in scenarios/. Its checks and all invariants must hold, and the transitions of its hosts and VMs
+// must equal its golden log. `make golden` rewrites the logs; read the difference before you commit it.
 
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
-import { describe, expect, test } from 'vitest';
-import { resultLines } from '../../src/cli/sim/run-command.ts';
+import { expect, test } from 'vitest';
 import { inOwnTurn, settlePromises } from '../../src/platform/promises.ts';
 import { readScenario } from '../../src/scenario/read.ts';
-import type { Scenario } from '../../src/scenario/scenario.ts';
-import { runScenario, type ScenarioRun } from '../../src/simulator/run/run.ts';
+import { runScenario } from '../../src/simulator/run/run.ts';
 import { notYetPossible } from '../../src/simulator/run/set-up.ts';
 import { scenarioFiles } from './scenario-files.ts';
+import { Transitions } from './transitions.ts';
 
 const isUpdate = process.env['UPDATE_GOLDEN'] === '1';
 
-interface Told {
-  readonly run: ScenarioRun;
-  /** What is printed, but for how long it really took. */
-  readonly text: string;
-}
-
-async function tell(scenario: Scenario): Promise<Told> {
-  const story: string[] = [];
+async function simulate(text: string) {
+  const scenario = readScenario(text);
+  const trace: string[] = [];
+  const transitions = new Transitions();
   const run = await inOwnTurn(() =>
     runScenario(scenario, {
       settle: settlePromises(),
       realTime: () => 0,
-      log: (line) => void story.push(line),
+      observer: transitions,
+      log: (line) => {
+        trace.push(line);
+        transitions.traceLine(line);
+      },
     }),
   );
-  return { run, text: `${[...story, '', ...resultLines(run.result)].join('\n')}\n` };
+  return { scenario, run, trace, transitions: transitions.toString() };
 }
 
-describe.each(scenarioFiles())('%s', (_name, file) => {
+test.each(scenarioFiles())('%s', async (_name, file) => {
   const text = readFileSync(file, 'utf8');
+  expect(text, 'a scenario opens with a comment on what it shows').toMatch(/^# \S/);
+  const { scenario, run, trace, transitions } = await simulate(text);
 
-  test('says what it shows', () => {
-    expect(text.split('\n')[0]).toMatch(/^# \S/);
-  });
+  expect(run.violations).toEqual([]);
+  const failed = run.result.checks.filter((check) => !check.ok);
+  if (scenario.pending === null) {
+    expect(failed).toEqual([]);
+    expect(notYetPossible(scenario)).toEqual([]);
+  } else {
+    // If no check fails, the capability exists and `pending` must go.
+    expect(failed.length).toBeGreaterThan(0);
+    expect(failed.every((check) => check.pending === scenario.pending)).toBe(true);
+  }
+  expect(run.result.ok).toBe(true);
+  expect(trace.join('\n'), 'the trace names VMs and disks').not.toMatch(/[0-9a-f]{32}/);
 
-  test('is told as in its golden log', async () => {
-    const scenario = readScenario(text);
-    const { run, text: told } = await tell(scenario);
-    const golden = file.replace(/\.yaml$/, '.log');
-    if (isUpdate) {
-      expect((await tell(scenario)).text).toBe(told);
-      writeFileSync(golden, told);
-    }
-    expect(existsSync(golden), `${golden} is missing; UPDATE_GOLDEN=1 writes it`).toBe(true);
-    expect(told).toBe(readFileSync(golden, 'utf8'));
+  const golden = file.replace(/\.yaml$/, '.log');
+  if (isUpdate) writeFileSync(golden, transitions);
+  expect(existsSync(golden), `${golden} is missing; \`make golden\` writes it`).toBe(true);
+  expect(transitions).toBe(readFileSync(golden, 'utf8'));
+});
 
-    expect(run.violations).toEqual([]);
-    expect(run.result.ok).toBe(true);
-    const failed = run.result.checks.filter((check) => !check.ok);
-    if (scenario.pending === null) {
-      expect(failed).toEqual([]);
-      expect(notYetPossible(scenario)).toEqual([]);
-    } else {
-      // Else the capability is there, and the mark must go.
-      expect(failed.length).toBeGreaterThan(0);
-      expect(failed.every((check) => check.pending === scenario.pending)).toBe(true);
-    }
-  });
+test('the same seed gives the same trace, times included', async () => {
+  const text = readFileSync('scenarios/3-failover-a-host-dies.yaml', 'utf8');
+  const [first, second] = [await simulate(text), await simulate(text)];
+  expect(first.trace.length).toBeGreaterThan(10);
+  expect(second.trace).toEqual(first.trace);
+  expect(second.run.result).toEqual(first.run.result);
+});
 
-  test('has no ids where names are meant', () => {
-    const golden = file.replace(/\.yaml$/, '.log');
-    expect(readFileSync(golden, 'utf8')).not.toMatch(/[0-9a-f]{32}/);
-  });
+test('a `never` check fails on a state that began before its span', async () => {
+  const { run } = await simulate(`
+name: Checks that must fail
+duration: 13s
+cluster: { hosts: 3 }
+vms:
+  - { name: a, on: h1 }
+  - { name: b, on: h3 }
+steps:
+  - { at: 2s, partition: storage, groups: [[h1], [h2], [h3]] }
+expect:
+  - { from: 510ms, to: 520ms, vm: a, never: running }
+  - { from: 8s, to: 12s, vm: b, never: paused }
+  - { from: 8s, to: 12s, vm: b, never: running }
+`);
+  expect(run.result.checks.map(({ ok, saw }) => [ok, saw])).toEqual([
+    [false, 'a on h1 at 0.510s'],
+    [false, 'b on h3 at 8.000s'],
+    [true, 'never'],
+  ]);
+  expect(run.result.ok).toBe(false);
 });

@@ -23,6 +23,7 @@ export class Checks implements Observer {
   readonly #record: RunRecord;
   readonly #checks: readonly Check[];
   readonly #results = new Map<Check, CheckResult>();
+  readonly #begun: CheckOf<'never'>[] = [];
   readonly #broken = new Map<Check, string>();
 
   constructor(world: World, checks: readonly Check[], record: RunRecord) {
@@ -35,6 +36,21 @@ export class Checks implements Observer {
   /** Makes a check of one moment, at that moment. */
   now(check: Check): void {
     this.#results.set(check, { check: check.text, ...this.#look(check) });
+  }
+
+  /** Begins the `never` checks whose span starts now. Call it after the steps of that time: a VM whose host crashes
+   * at 10 s is never running from 10 s on. */
+  beginSpans(atMs: number): void {
+    for (const check of this.#checks) {
+      if (check.kind !== 'never' || check.fromMs !== atMs) continue;
+      this.#begun.push(check);
+      for (const machine of this.#world.machines) {
+        for (const guest of check.vms.map((vm) => machine.guest(vm))) {
+          if (guest !== null) this.guestChanged(machine, guest);
+        }
+      }
+      this.sample();
+    }
   }
 
   /** Looks for VMs that wait or are off and never should be; guests report their own states (`guestChanged`). */
@@ -75,10 +91,7 @@ export class Checks implements Observer {
 
   #nevers(): CheckOf<'never'>[] {
     const nowMs = this.#world.nowMs();
-    return this.#checks.filter(
-      (check): check is CheckOf<'never'> =>
-        check.kind === 'never' && nowMs >= check.fromMs && nowMs <= check.toMs,
-    );
+    return this.#begun.filter((check) => nowMs <= check.toMs);
   }
 
   #break(check: Check, who: string): void {

@@ -7,7 +7,7 @@ import type { CheckResult, Scenario, ScenarioResult } from '../../scenario/scena
 import { Invariants, type Violation } from '../checkers/invariants.ts';
 import { createShared, type StrategyCounters } from '../strategies/shared.ts';
 import { countingPartsFor, partsFor } from '../strategies/strategies.ts';
-import type { World } from '../world/world.ts';
+import type { Observer, World } from '../world/world.ts';
 import { Checks } from './checks.ts';
 import { RunRecord } from './record.ts';
 import { createWorld, type SetUpOptions, setUp } from './set-up.ts';
@@ -18,6 +18,8 @@ export interface RunOptions extends Omit<SetUpOptions, 'parts'> {
   readonly realTime: () => number;
   /** Counts what HA asks of the storage layer, for a comparison of strategies. */
   readonly isComparison?: boolean;
+  /** Observes the world from time 0 on. */
+  readonly observer?: Observer;
 }
 
 export interface ScenarioRun {
@@ -43,6 +45,7 @@ export function runScenario(scenario: Scenario, options: RunOptions): ScenarioRu
   const checks = new Checks(world, scenario.expect, record);
   const problems = setUp(world, scenario);
   record.begin();
+  if (options.observer !== undefined) world.observe(options.observer);
 
   const hostsOfGuest = (vm: string) =>
     world.machines.filter((one) => one.guest(vm) !== null).map(({ name }) => name);
@@ -58,6 +61,7 @@ export function runScenario(scenario: Scenario, options: RunOptions): ScenarioRu
       if (step.kind === 'powerOff') record.switchedOff(step.vm);
       apply(world, step, scenario.vms);
     }
+    checks.beginSpans(atMs);
   }
   invariants.finish();
   const results = [...setUpResult(problems, scenario), ...checks.results(scenario.pending)];
@@ -106,6 +110,7 @@ function moments(scenario: Scenario): number[] {
   for (const check of scenario.expect) {
     if ('atMs' in check) times.add(check.atMs);
     if (check.kind !== 'never') continue;
+    times.add(check.fromMs);
     const firstMs = Math.ceil(check.fromMs / sampleMs) * sampleMs;
     for (let atMs = firstMs; atMs <= check.toMs; atMs += sampleMs) times.add(atMs);
   }
