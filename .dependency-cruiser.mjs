@@ -1,95 +1,109 @@
-// The rooms of the source and who may import whom: the table of docs/architecture.md as a check.
+// The modules of the source and what each may import. docs/internals/architecture.md explains the layers.
 //
-// What decides is inside and pure; what touches the machine is outside. The inside rooms may
-// therefore import neither Node nor a package, which is what lets a simulator run them unchanged.
-// Where a room shows the others only one file, that file is named here. Tests may import anything.
+// The core decides, and imports neither Node nor a package, so the simulator runs it unchanged. Modules that touch the
+// machine are outside of it. Where a module shows others only a part of itself, that part is named. Tests may import anything.
 
 import { machineTests } from './scripts/test-groups.mjs';
 
-const inside = ['model', 'ports', 'peer', 'storage', 'hypervisor', 'ha', 'manager', 'host'];
+export const core = [
+  'model',
+  'ports',
+  'peer',
+  'telemetry',
+  'storage',
+  'runner',
+  'ha',
+  'manager',
+  'host',
+];
 
-/** Room -> the rooms, or single files of rooms, that it may import besides itself. */
-const mayImport = {
+/** Module -> the modules, or parts of modules, that it may import besides itself. */
+export const mayImport = {
   model: [],
   ports: ['model'],
   peer: ['model', 'ports'],
+  telemetry: ['model', 'ports'],
   storage: ['model', 'ports', 'peer'],
-  hypervisor: ['model', 'ports'],
-  ha: ['model', 'ports', 'peer', 'storage/api.ts', 'hypervisor'],
-  manager: ['model', 'ports', 'peer', 'storage/api.ts', 'hypervisor', 'ha'],
-  host: ['model', 'ports', 'peer', 'storage', 'hypervisor', 'ha', 'manager'],
+  runner: ['model', 'ports', 'peer', 'telemetry', 'storage/api/', 'ha/api.ts'],
+  ha: ['model', 'ports', 'peer', 'storage/api/', 'runner'],
+  manager: ['model', 'ports', 'peer', 'telemetry', 'storage/api/', 'runner', 'ha'],
+  host: ['model', 'ports', 'peer', 'telemetry', 'storage', 'runner', 'ha', 'manager'],
   platform: ['model', 'ports'],
-  qemu: ['model', 'ports', 'hypervisor', 'platform/flock', 'platform/boot-id'],
+  qemu: [
+    'model',
+    'ports',
+    'runner/heartbeat.ts',
+    'runner/life-cycle.ts',
+    'platform/linux/flock.ts',
+    'platform/linux/boot-id.ts',
+  ],
   'process-guest': ['model', 'ports', 'qemu'],
-  ceph: ['model', 'ports', 'storage/api.ts'],
-  api: ['model', 'ports', 'peer', 'storage/api.ts', 'hypervisor', 'ha', 'manager'],
-  daemon: [...inside, 'platform', 'qemu', 'process-guest', 'ceph', 'api'],
+  api: ['model', 'ports', 'peer', 'storage/api/', 'ha', 'manager'],
+  daemon: [...core, 'platform', 'qemu', 'process-guest', 'api'],
   scenario: ['model'],
-  // What reads files is not for it.
+  // Not the parts of `scenario` that read files.
   simulator: [
-    ...inside,
-    'scenario/befallen.ts',
+    ...core,
+    'scenario/affected-hosts.ts',
     'scenario/run-counts.ts',
     'scenario/scenario.ts',
     'scenario/step-text.ts',
-    'scenario/told-events.ts',
+    'scenario/logged-events.ts',
     'scenario/verdicts.ts',
   ],
-  lab: ['model', 'api/client', 'api/schemas', 'scenario'],
+  lab: ['model', 'api/client/', 'api/schema/', 'scenario'],
   cli: [
     'model',
-    'api/client',
-    'api/schema',
-    'api/storage-schemas',
-    'api/problems',
+    'api/client/',
+    'api/schema/',
     'daemon',
-    'platform/pki',
-    'platform/promises',
+    'platform/net/pki.ts',
+    'platform/promises.ts',
     'scenario',
     'lab',
     'simulator',
   ],
 };
 
-/** `ha` is a whole room, `storage/api.ts` one file, `api/client` all files that begin so. */
+/** `ha` is a whole module; a target with a slash is a folder or a file of one. */
 const pattern = (target) =>
   target.includes('/') ? `^src/${target.replaceAll('.', '\\.')}` : `^src/${target}/`;
 
 const test = '\\.test\\.ts$';
-const knownRooms = `^src/(${Object.keys(mayImport).join('|')})/`;
-const pureRooms = `^src/(${[...inside, 'simulator'].join('|')})/`;
+const knownModules = `^src/(${Object.keys(mayImport).join('|')})/`;
+const pureModules = `^src/(${[...core, 'simulator'].join('|')})/`;
 
-const roomRules = Object.entries(mayImport).map(([room, targets]) => ({
-  name: `room-${room}`,
-  comment: `src/${room} may import only: ${targets.join(', ') || 'nothing'}`,
+const moduleRules = Object.entries(mayImport).map(([module, targets]) => ({
+  name: `module-${module}`,
+  comment: `src/${module} may import only: ${targets.join(', ') || 'nothing'}`,
   severity: 'error',
-  from: { path: `^src/${room}/`, pathNot: test },
-  to: { path: '^src/', pathNot: [`^src/${room}/`, ...targets.map(pattern)] },
+  from: { path: `^src/${module}/`, pathNot: test },
+  to: { path: '^src/', pathNot: [`^src/${module}/`, ...targets.map(pattern)] },
 }));
 
 /** @type {import('dependency-cruiser').IConfiguration} */
 export default {
   forbidden: [
-    ...roomRules,
+    ...moduleRules,
     {
-      name: 'unknown-room',
-      comment: 'A new folder of src/ needs its row in the table of rooms, and here.',
+      name: 'unknown-module',
+      comment: 'A new folder of src/ needs an entry in `mayImport`.',
       severity: 'error',
       from: {},
-      to: { path: '^src/', pathNot: knownRooms },
+      to: { path: '^src/', pathNot: knownModules },
     },
     {
-      name: 'unknown-room-imports',
-      comment: 'A new folder of src/ needs its row in the table of rooms, and here.',
+      name: 'unknown-module-imports',
+      comment: 'A new folder of src/ needs an entry in `mayImport`.',
       severity: 'error',
-      from: { path: '^src/', pathNot: knownRooms },
+      from: { path: '^src/', pathNot: knownModules },
       to: {},
     },
     {
-      name: 'inside-is-pure',
-      comment: 'The inside rooms import neither Node nor packages: use a port.',
+      name: 'core-is-pure',
+      comment: 'The core imports neither Node nor packages: use a port.',
       severity: 'error',
-      from: { path: pureRooms, pathNot: test },
+      from: { path: pureModules, pathNot: test },
       to: { pathNot: '^src/' },
     },
     {
@@ -118,9 +132,10 @@ export default {
     },
     {
       name: 'virtual-time-is-virtual',
-      comment: 'A unit test that meets the real machine lies in a room of scripts/test-groups.mjs.',
+      comment:
+        'A unit test that meets the real machine belongs in a folder listed in scripts/test-groups.mjs.',
       severity: 'error',
-      from: { path: test, pathNot: [...machineTests, 'test/e2e/'].map((room) => `^${room}`) },
+      from: { path: test, pathNot: [...machineTests, 'test/e2e/'].map((module) => `^${module}`) },
       to: {
         path: [
           '^(node:)?(net|tls|dgram|https?|child_process|worker_threads|perf_hooks|timers)(/|$)',

@@ -85,7 +85,7 @@ dist/.built: $(SOURCES) tsconfig.json tsconfig.build.json scripts/bundle.mjs nod
 	@touch $@
 
 # Renamed into place: the old one may be running, and goes on.
-dist/qemu/guard: src/qemu/guard.c | packages
+dist/qemu/guard: src/qemu/guard/guard.c | packages
 	@mkdir -p $(@D)
 	@gcc -O2 -Wall -Wextra -Werror -o $@.new $<
 	@mv $@.new $@

@@ -10,7 +10,7 @@ const port = 7470;
 const daemonArgv = ['--max-semi-space-size=8'];
 
 export async function startCluster({ dist, folder, network, execArgv = [] }) {
-  const pki = await import(pathToFileURL(path.join(dist, 'platform/pki.js')).href);
+  const pki = await import(pathToFileURL(path.join(dist, 'platform/net/pki.js')).href);
   const authority = await pki.createAuthority('bench');
   const names = ['host-1', 'host-2', 'host-3'];
   const members = names.map((host, index) => ({

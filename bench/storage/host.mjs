@@ -14,7 +14,7 @@ const [{ createClock }, { openLocalDisk }, { createLog }, { createRandom }, { cr
   await Promise.all(
     ['clock', 'disk', 'log', 'random', 'streams'].map((name) => load(`platform/${name}.js`)),
   );
-const { createTlsTransport } = await load('platform/tls-transport.js');
+const { createTlsTransport } = await load('platform/net/tls-transport.js');
 const { createPeer } = await load('peer/peer.js');
 const { createStore } = await load('storage/store.js');
 const { noProbe } = await load('ports/probe.js');

@@ -1,6 +1,6 @@
 // The entry of the program `holdfast`.
 
-import { processIo } from './io.ts';
 import { runCli } from './program.ts';
+import { processIo } from './shell/io.ts';
 
 process.exitCode = await runCli(process.argv.slice(2), processIo());

@@ -8,19 +8,19 @@ import {
   Option,
 } from '@commander-js/extra-typings';
 import { version } from '../model/version.ts';
-import { clusterCommands } from './cluster-commands.ts';
-import { sessions } from './command.ts';
-import { demoCommand } from './demo-command.ts';
-import { diskCommands } from './disk-commands.ts';
-import { eventCommand } from './event-commands.ts';
-import { exitStatus, printFailure, UsageError } from './failure.ts';
-import { hostCommands } from './host-commands.ts';
-import type { Io } from './io.ts';
+import { clusterCommands } from './commands/cluster.ts';
+import { diskCommands } from './commands/disk.ts';
+import { eventCommand } from './commands/events.ts';
+import { hostCommands } from './commands/host.ts';
+import { objectCommands } from './commands/object.ts';
+import { policyCommands } from './commands/policy.ts';
+import { vmCommands } from './commands/vm.ts';
+import { demoCommand } from './demo/demo-command.ts';
 import { labCommands } from './lab/lab-command.ts';
-import { objectCommands } from './object-commands.ts';
-import { policyCommands } from './policy-commands.ts';
+import { sessions } from './shell/command.ts';
+import { exitStatus, printFailure, UsageError } from './shell/failure.ts';
+import type { Io } from './shell/io.ts';
 import { simCommands } from './sim/sim-command.ts';
-import { vmCommands } from './vm-commands.ts';
 
 /** Runs one command; resolves with its exit status and never rejects. */
 export async function runCli(args: readonly string[], io: Io): Promise<number> {

@@ -25,9 +25,9 @@ import {
 import type { HostKind } from '../model/host.ts';
 import { hostId } from '../model/ids.ts';
 import type { JsonValue } from '../model/json.ts';
-import { smallFile, syncFolder, writeFileDurably } from '../platform/durable-file.ts';
-import { requestJoin } from '../platform/join-channel.ts';
-import { type Member, openMembers, readMembers } from '../platform/members.ts';
+import { smallFile, syncFolder, writeFileDurably } from '../platform/disk/durable-file.ts';
+import { requestJoin } from '../platform/net/join-channel.ts';
+import { type Member, openMembers, readMembers } from '../platform/net/members.ts';
 import {
   createAuthority,
   createHostRequest,
@@ -36,7 +36,7 @@ import {
   type JoinToken,
   readJoinToken,
   signHost,
-} from '../platform/pki.ts';
+} from '../platform/net/pki.ts';
 import { type ConfigSettings, formatConfig, parseConfig, statePaths } from './config.ts';
 import { isAnywhere } from './own-entry.ts';
 

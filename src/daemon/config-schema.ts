@@ -5,8 +5,8 @@ import Type, { type Static, type TString } from 'typebox';
 import { deviceClasses } from '../model/device.ts';
 import { limits, timings } from '../model/limits.ts';
 import { durationSyntax, sizeSyntax } from '../model/quantities.ts';
-import { nameSyntax } from '../platform/identity.ts';
 import { logLevels } from '../platform/log.ts';
+import { nameSyntax } from '../platform/net/identity.ts';
 
 const closed = { additionalProperties: false } as const;
 const text = (expected: string) => Type.String({ description: expected, minLength: 1 });

@@ -18,9 +18,9 @@ import {
   timingsProblem,
 } from '../model/limits.ts';
 import { durationSyntax, parseDuration, parseSize, sizeSyntax } from '../model/quantities.ts';
-import { isName, nameSyntax } from '../platform/identity.ts';
 import type { LogLevel } from '../platform/log.ts';
-import { maxSocketPathBytes } from '../platform/streams.ts';
+import { isName, nameSyntax } from '../platform/net/identity.ts';
+import { maxSocketPathBytes } from '../platform/net/streams.ts';
 import { runFiles } from '../qemu/run-files.ts';
 import {
   type ConfigSettings,

@@ -7,11 +7,11 @@
 import { existsSync } from 'node:fs';
 import { open, readdir, rmdir, stat, statfs, unlink } from 'node:fs/promises';
 import { vmId } from '../model/ids.ts';
-import { punchHole } from '../platform/punch-hole.ts';
+import { punchHole } from '../platform/linux/fallocate.ts';
 import type { Log } from '../ports/log.ts';
 import { deletedLogs } from '../qemu/processes.ts';
+import { keepSpareRoom } from '../qemu/reserved-space.ts';
 import { isPlainWord, type RunFiles, runFiles } from '../qemu/run-files.ts';
-import { keepSpareRoom } from '../qemu/spare-room.ts';
 
 const mebibyte = 1024 * 1024;
 /** At least this much of each log is kept, and at most twice as much. */

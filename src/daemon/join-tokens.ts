@@ -11,16 +11,16 @@ import { HoldfastError } from '../model/errors.ts';
 import { isLevel, type Levels } from '../model/feature-level.ts';
 import type { HostId } from '../model/ids.ts';
 import type { JsonValue } from '../model/json.ts';
-import { writeFileDurably } from '../platform/durable-file.ts';
-import type { JoinHandler, JoinTicket } from '../platform/join-channel.ts';
-import { changed, type Members, readMembers } from '../platform/members.ts';
+import { writeFileDurably } from '../platform/disk/durable-file.ts';
+import type { JoinHandler, JoinTicket } from '../platform/net/join-channel.ts';
+import { changed, type Members, readMembers } from '../platform/net/members.ts';
 import {
   type Authority,
   createJoinToken,
   fingerprint,
   signHost,
   tokenValidityMs,
-} from '../platform/pki.ts';
+} from '../platform/net/pki.ts';
 import { type HostConfig, statePaths } from './config.ts';
 import { told } from './own-entry.ts';
 

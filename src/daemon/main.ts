@@ -9,14 +9,14 @@ import { createHost, type Host } from '../host/create-host.ts';
 import type { Member as HostMember } from '../host/members.ts';
 import { HoldfastError } from '../model/errors.ts';
 import { createClock } from '../platform/clock.ts';
-import { openDeviceFolder, openLocalDisk } from '../platform/disk.ts';
-import { smallFile } from '../platform/durable-file.ts';
-import { readIdentity, type TlsCredentials } from '../platform/identity.ts';
+import { openDeviceFolder, openLocalDisk } from '../platform/disk/disk.ts';
+import { smallFile } from '../platform/disk/durable-file.ts';
 import { createLog, leaveProcess } from '../platform/log.ts';
-import { type Member, openMembers, readMembers } from '../platform/members.ts';
+import { readIdentity, type TlsCredentials } from '../platform/net/identity.ts';
+import { type Member, openMembers, readMembers } from '../platform/net/members.ts';
+import { createStreams } from '../platform/net/streams.ts';
+import { createTlsTransport } from '../platform/net/tls-transport.ts';
 import { createRandom } from '../platform/random.ts';
-import { createStreams } from '../platform/streams.ts';
-import { createTlsTransport } from '../platform/tls-transport.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { DevicePort } from '../ports/device.ts';
 import type { GuestDriver } from '../ports/guests.ts';
@@ -32,13 +32,13 @@ import {
   readConfig,
   statePaths,
 } from './config.ts';
+import { restAfterShortLives } from './crash-loop.ts';
 import { keepRunDir, removeOldLogs } from './guest-logs.ts';
 import { createJoinTokens } from './join-tokens.ts';
 import { correctOwnEntry } from './own-entry.ts';
-import { pointLog } from './points.ts';
+import { pointLog } from './probe-log.ts';
 import { runDirInUse } from './run-dir.ts';
 import { serveUntilStopped } from './serve.ts';
-import { restAfterShortLives } from './short-lives.ts';
 
 /** Opening the store usually takes milliseconds. */
 const patienceMs = 5000;

@@ -4,7 +4,7 @@
 // corrected, too.
 
 import { formatAddress, parseAddress } from '../model/address.ts';
-import { changed, type Member, type Members } from '../platform/members.ts';
+import { changed, type Member, type Members } from '../platform/net/members.ts';
 import type { HostConfig } from './config.ts';
 
 /** Corrects this host's own entry in the list of members. Returns whether that was necessary. */

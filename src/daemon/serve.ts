@@ -2,7 +2,7 @@
 // the API is closed first, so that nobody gets half an answer, and the host after it. The guests stay under their
 // guards: stopping the daemon is how it is upgraded.
 
-import { type ApiServer, type HostCommands, serveApi } from '../api/server.ts';
+import { type ApiServer, type HostCommands, serveApi } from '../api/server/server.ts';
 import type { Manager } from '../manager/api.ts';
 import { HoldfastError } from '../model/errors.ts';
 import type { Log } from '../ports/log.ts';

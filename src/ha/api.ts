@@ -1,11 +1,11 @@
 // The HA module as the manager and the host see it, and what HA needs from its host: a runner that starts VMs there.
 
-import type { Offer } from '../model/capabilities.ts';
 import type { Epoch, HostId, Term, VmId } from '../model/ids.ts';
 import type { ProtectionStatus } from '../model/protection.ts';
 import type { VmRecovery, WaitReason } from '../model/recovery.ts';
 import type { ProofOfDeath } from '../model/restart.ts';
-import type { GuestState } from '../model/vm.ts';
+import type { Offer } from '../model/vm/capabilities.ts';
+import type { GuestState } from '../model/vm/vm.ts';
 
 /** vSphere's names. `unknown`: the host has not been heard since this agent started. */
 export type HostState =

@@ -1,15 +1,15 @@
 // Messages between HA modules over the HA network. Their bodies are plain JSON. The peer layer has authenticated the
 // sender, so the shape of a body is not checked again.
 
-import type { Offer } from '../model/capabilities.ts';
 import type { ErrorCode } from '../model/errors.ts';
 import type { HostKind } from '../model/host.ts';
 import type { Epoch, HostId, Term, VmId } from '../model/ids.ts';
 import type { ProtectionState, RestartFacts } from '../model/protection.ts';
 import type { Attempts, ProofOfDeath } from '../model/restart.ts';
+import type { Offer } from '../model/vm/capabilities.ts';
 import type { RunningVm } from './api.ts';
-import type { HaState } from './protection-view.ts';
-import type { SeenVm } from './vm-access.ts';
+import type { HaState } from './view/protection-view.ts';
+import type { SeenVm } from './view/vm-access.ts';
 
 export type Role = 'election' | 'agent' | 'master';
 

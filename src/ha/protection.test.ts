@@ -2,9 +2,9 @@ import { expect, test } from 'vitest';
 import { HaCluster } from '../../test/support/ha-cluster.ts';
 import { epoch, hostId, vmId } from '../model/ids.ts';
 import { readProtection } from '../model/protection.ts';
-import type { VmView } from '../storage/api.ts';
+import type { VmView } from '../storage/api/storage.ts';
+import { ProtectionAgent } from './agent/protection-agent.ts';
 import type { RunningVm } from './api.ts';
-import { ProtectionAgent } from './protection-agent.ts';
 
 async function cluster(): Promise<HaCluster> {
   const made = new HaCluster(['h1', 'h2', 'h3']);

@@ -4,11 +4,9 @@
 
 import { createHa } from '../ha/ha.ts';
 import type { Manager } from '../manager/api.ts';
-import { createDiskServices } from '../manager/disk-service.ts';
-import { createEventLog } from '../manager/event-log.ts';
+import { createDiskServices } from '../manager/disk/export.ts';
 import { createManager } from '../manager/manager.ts';
-import { createPolicies } from '../manager/policies.ts';
-import { createRunner } from '../manager/runner.ts';
+import { createPolicies } from '../manager/policy/policies.ts';
 import { loadLevels } from '../manager/settings/level-setting.ts';
 import { ClusterUpgrade } from '../manager/settings/upgrade.ts';
 import type { DeviceClass } from '../model/device.ts';
@@ -20,9 +18,11 @@ import { createPeer } from '../peer/peer.ts';
 import type { HostPorts } from '../ports/ports.ts';
 import type { SmallFile } from '../ports/small-file.ts';
 import type { Transport } from '../ports/transport.ts';
-import type { Storage } from '../storage/api.ts';
-import type { FillThresholds } from '../storage/fill.ts';
+import { createRunner } from '../runner/runner.ts';
+import type { Storage } from '../storage/api/storage.ts';
+import type { FillThresholds } from '../storage/devices/fullness.ts';
 import { createStore } from '../storage/store.ts';
+import { createEventLog } from '../telemetry/event-log.ts';
 import { watchFailedStore } from './failed-store.ts';
 import { type Member, type MemberList, shareMembers } from './members.ts';
 

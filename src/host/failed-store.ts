@@ -8,7 +8,7 @@ import type { Clock, Timer } from '../ports/clock.ts';
 import type { LocalDisk } from '../ports/disk.ts';
 import { tryDevice } from '../ports/disk-calls.ts';
 import type { Log } from '../ports/log.ts';
-import { ageFile } from '../storage/devices/age.ts';
+import { ageFile } from '../storage/devices/generation.ts';
 import { tryOut } from '../storage/devices/pooled-device.ts';
 import { assertReadable } from '../storage/journal/readable.ts';
 import { storeFolder } from '../storage/store.ts';

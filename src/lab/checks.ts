@@ -1,7 +1,7 @@
 // Compares what a scenario expects with what was seen: guests as the kernel shows them, and hosts as they answer a
 // user. Timing is noisy on real machines, so a restart only fails if it takes more than three times its bound.
 
-import type { ClusterReply, VmReply } from '../api/schemas.ts';
+import type { ClusterReply, VmReply } from '../api/schema/vm.ts';
 import type { CheckResult } from '../scenario/scenario.ts';
 import {
   type CheckOf,
@@ -15,8 +15,8 @@ import {
   type Verdict,
 } from '../scenario/verdicts.ts';
 import type { LabHost } from './host.ts';
-import { type Instances, stateOf } from './instances.ts';
-import type { RunRecord } from './record.ts';
+import { type Instances, stateOf } from './observe/instances.ts';
+import type { RunRecord } from './observe/record.ts';
 
 const tolerance = 3;
 

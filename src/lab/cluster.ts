@@ -1,15 +1,15 @@
 // A scenario's cluster on this machine: namespaces, hosts and daemons, set up with the same commands that a user has.
 // The first full host makes the cluster, the others join it with tokens.
 
-import { type ApiClient, createClient } from '../api/client.ts';
+import { type ApiClient, createClient } from '../api/client/client.ts';
 import { defaultHost } from '../scenario/defaults.ts';
 import type { Scenario, ScenarioHost, Step } from '../scenario/scenario.ts';
-import type { HostSettings } from './config-file.ts';
-import { Cuts } from './cuts.ts';
-import { makeGuestNetwork } from './guest-network.ts';
 import { LabHost } from './host.ts';
+import type { HostSettings } from './infra/config-file.ts';
+import { makeGuestNetwork } from './infra/guest-network.ts';
+import { Cuts } from './infra/link-faults.ts';
+import { inHost, makeNamespaces } from './infra/namespaces.ts';
 import type { LabRecord } from './labs.ts';
-import { inHost, makeNamespaces } from './namespaces.ts';
 import { run } from './program.ts';
 import { waitUntil } from './waiting.ts';
 

@@ -9,11 +9,11 @@ import { closeSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'nod
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parse, stringify } from 'yaml';
-import { type ApiClient, createClient } from '../api/client.ts';
+import { type ApiClient, createClient } from '../api/client/client.ts';
 import { HoldfastError } from '../model/errors.ts';
 import type { Network, ScenarioDevice, ScenarioHost } from '../scenario/scenario.ts';
-import { changeConfig, type HostSettings } from './config-file.ts';
-import { LabDevice } from './devices.ts';
+import { changeConfig, type HostSettings } from './infra/config-file.ts';
+import { LabDevice } from './infra/devices.ts';
 import {
   addressOf,
   besideHosts,
@@ -22,8 +22,8 @@ import {
   namespaceOf,
   processesIn,
   setLinks,
-} from './namespaces.ts';
-import { readArguments, readOrNull, signal } from './processes.ts';
+} from './infra/namespaces.ts';
+import { readArguments, readOrNull, signal } from './infra/processes.ts';
 import { holdfast, run } from './program.ts';
 
 const ports = { storage: 7440, ha: 7441 } as const;
@@ -40,7 +40,7 @@ export interface HostOptions {
 }
 
 /** The part of the configuration that `cluster init` and `host join` write for the built-in guest
- * (cli/built-in-guest.ts). */
+ * (cli/shell/built-in-guest.ts). */
 interface BuiltInGuest {
   readonly hypervisor: { readonly images: { readonly counter: { append: string } } };
 }

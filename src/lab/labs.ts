@@ -6,9 +6,9 @@ import { rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { HoldfastError } from '../model/errors.ts';
-import { detachLoops } from './devices.ts';
-import { inodeOf, namespacesOf, processesIn, removeNamespaces } from './namespaces.ts';
-import { readStat, signal } from './processes.ts';
+import { detachLoops } from './infra/devices.ts';
+import { inodeOf, namespacesOf, processesIn, removeNamespaces } from './infra/namespaces.ts';
+import { readStat, signal } from './infra/processes.ts';
 import { run } from './program.ts';
 
 const registry = '/run/holdfast-lab';

@@ -3,17 +3,17 @@
 
 import { setTimeout as delay } from 'node:timers/promises';
 import { HoldfastError } from '../model/errors.ts';
-import { befallen } from '../scenario/befallen.ts';
+import { befallen } from '../scenario/affected-hosts.ts';
 import type { Check, CheckResult, Scenario, ScenarioResult } from '../scenario/scenario.ts';
 import { askAll, checkNow, checkRecord, vmState } from './checks.ts';
 import { LabCluster } from './cluster.ts';
-import { Diary, type Entry, isTold } from './diary.ts';
+import { whatIsWrong } from './health.ts';
 import type { LabRecord } from './labs.ts';
-import { type Happened, type RunRecord, recordOf } from './record.ts';
+import { Diary, type Entry, isTold } from './observe/host-logs.ts';
+import { type Happened, type RunRecord, recordOf } from './observe/record.ts';
+import { type Violation, Watch } from './observe/watch.ts';
 import { apply, guestsOf, type World } from './steps.ts';
 import { makeVms, startVms, waitForVms } from './vms.ts';
-import { type Violation, Watch } from './watch.ts';
-import { whatIsWrong } from './well.ts';
 
 /** Below this rate, too much can happen between two looks at the processes. */
 const leastRateHz = 20;

@@ -7,7 +7,7 @@ import type { StepKind } from '../scenario/scenario.ts';
 import { stepText } from '../scenario/step-text.ts';
 import type { LabCluster } from './cluster.ts';
 import type { LabHost } from './host.ts';
-import { signal as send } from './processes.ts';
+import { signal as send } from './infra/processes.ts';
 
 export interface World {
   readonly cluster: LabCluster;

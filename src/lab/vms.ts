@@ -1,13 +1,13 @@
 // Makes and starts the VMs of a scenario, as a user would. Time 0 comes when all that should run do, are protected if
 // they should be, and have acknowledged some numbers: a lost write can only be noticed if there was one.
 
-import type { ApiClient } from '../api/client.ts';
-import type { VmReply } from '../api/schemas.ts';
+import type { ApiClient } from '../api/client/client.ts';
+import type { VmReply } from '../api/schema/vm.ts';
 import { haRulesOf, type Scenario, type ScenarioVm } from '../scenario/scenario.ts';
 import type { LabCluster } from './cluster.ts';
-import { sharedDisks } from './shared-storage.ts';
+import { sharedDisks } from './infra/shared-storage.ts';
+import type { Watch, WatchedVm } from './observe/watch.ts';
 import { waitUntil } from './waiting.ts';
-import type { Watch, WatchedVm } from './watch.ts';
 
 /** The guest that comes with Holdfast and counts on its disk. */
 const image = 'counter';

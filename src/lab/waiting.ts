@@ -1,7 +1,7 @@
 // Waits for something to become true, with a time limit. What was still missing then is part of the error.
 
 import { setTimeout as delay } from 'node:timers/promises';
-import { ApiError } from '../api/client.ts';
+import { ApiError } from '../api/client/client.ts';
 import { HoldfastError } from '../model/errors.ts';
 
 export interface WaitOptions {

@@ -2,22 +2,22 @@
 // part of the cluster that it can reach.
 
 import type { HostState, Waiting } from '../ha/api.ts';
-import type { HostCapabilities } from '../model/capabilities.ts';
-import type { CloudInit } from '../model/cloud-init.ts';
 import type { DeviceClass } from '../model/device.ts';
 import type { ErrorCode } from '../model/errors.ts';
 import type { ClusterEvent } from '../model/events.ts';
 import type { HostId, VmId } from '../model/ids.ts';
 import type { JsonValue } from '../model/json.ts';
-import type { DiskFormat } from '../model/path-disk.ts';
 import type { StoragePolicy } from '../model/policy.ts';
 import type { VmRecovery } from '../model/recovery.ts';
 import type { ProofOfDeath } from '../model/restart.ts';
-import type { Boot, BootDevice, HaRules, VmSpec } from '../model/vm.ts';
-import type { DeviceView, ObjectView, VmPlacement } from '../storage/api.ts';
-import type { DiskService, DiskServiceRequest } from './disk-service.ts';
+import type { HostCapabilities } from '../model/vm/capabilities.ts';
+import type { CloudInit } from '../model/vm/cloud-init.ts';
+import type { DiskFormat } from '../model/vm/path-disk.ts';
+import type { Boot, BootDevice, HaRules, VmSpec } from '../model/vm/vm.ts';
+import type { DeviceView, ObjectView, VmPlacement } from '../storage/api/storage.ts';
+import type { Consoles } from './console/consoles.ts';
+import type { DiskService, DiskServiceRequest } from './disk/export.ts';
 import type { Upgrade } from './settings/upgrade.ts';
-import type { Consoles } from './vm/console.ts';
 import type { HardwareRequest } from './vm/hardware.ts';
 import type { VmImport } from './vm/import.ts';
 import type { VmInfo } from './vm/info.ts';

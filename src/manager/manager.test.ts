@@ -5,7 +5,7 @@ import type { Ha } from '../ha/api.ts';
 import { epoch, hostId, vmId } from '../model/ids.ts';
 import { timings } from '../model/limits.ts';
 import type { Peer } from '../peer/peer.ts';
-import type { Storage, VmView } from '../storage/api.ts';
+import type { Storage, VmView } from '../storage/api/storage.ts';
 import { createManager } from './manager.ts';
 
 it('asks HA once for the list of all VMs, and not for each of them', () => {

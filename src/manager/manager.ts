@@ -2,8 +2,7 @@
 // host that it concerns. Any host can be asked; each answers for what it can reach.
 
 import type { Ha, HaHostView } from '../ha/api.ts';
-import { placeable } from '../ha/placement.ts';
-import { unmetRequirement, unmetText } from '../model/capabilities.ts';
+import { placeable } from '../ha/placement/placement.ts';
 import { asHoldfastError, HoldfastError, isError } from '../model/errors.ts';
 import { type Epoch, type HostId, objectId, type VmId } from '../model/ids.ts';
 import type { JsonValue } from '../model/json.ts';
@@ -12,11 +11,15 @@ import { policyText, type StoragePolicy } from '../model/policy.ts';
 import { shallRun } from '../model/protection.ts';
 import { formatSize } from '../model/quantities.ts';
 import { readProofOfDeath, restartKey } from '../model/restart.ts';
-import { type PowerState, requirementsOf, runnerService } from '../model/vm.ts';
+import { unmetRequirement, unmetText } from '../model/vm/capabilities.ts';
+import { type PowerState, requirementsOf, runnerService } from '../model/vm/vm.ts';
 import type { Peer } from '../peer/peer.ts';
+import { failing } from '../peer/replies.ts';
 import { type Clock, pause } from '../ports/clock.ts';
 import type { GuestConsoles } from '../ports/consoles.ts';
-import type { ObjectView, Storage, StorageHostView, VmView } from '../storage/api.ts';
+import type { Runner } from '../runner/runner.ts';
+import type { ObjectView, Storage, StorageHostView, VmView } from '../storage/api/storage.ts';
+import type { Emit, EventLog } from '../telemetry/event-log.ts';
 import type {
   ClusterStatus,
   HostInfo,
@@ -26,20 +29,17 @@ import type {
   VmDetail,
   VmInfo,
 } from './api.ts';
-import type { DiskService, DiskServiceRequest, DiskServices } from './disk-service.ts';
-import type { Emit, EventLog } from './event-log.ts';
-import { createHostRemoval } from './host-removal.ts';
-import { failing } from './replies.ts';
-import type { Runner } from './runner.ts';
+import { createConsoles } from './console/consoles.ts';
+import type { DiskService, DiskServiceRequest, DiskServices } from './disk/export.ts';
+import { createHostRemoval } from './host/removal.ts';
 import type { Upgrade } from './settings/upgrade.ts';
 import { createVmChanges } from './vm/change.ts';
-import { createConsoles } from './vm/console.ts';
 import { createVmControl } from './vm/control.ts';
 import { createVmCreation } from './vm/create.ts';
 import { createVmImports } from './vm/import.ts';
-import { createVmMetadata } from './vm-metadata.ts';
-import { assertObjectDisk } from './vm-spec.ts';
-import { createVmViews, isHeard, isOnHaNetwork, type Place } from './vm-views.ts';
+import { createVmMetadata } from './vm/metadata.ts';
+import { assertObjectDisk } from './vm/spec.ts';
+import { createVmViews, isHeard, isOnHaNetwork, type Place } from './vm/views.ts';
 
 const startTimeoutMs = 60_000;
 

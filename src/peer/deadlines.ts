@@ -5,7 +5,7 @@
 // When a process stood still (SIGSTOP, a starved machine), its timers fire before it reads what arrived meanwhile. A
 // host that answered in time must not count as silent for that reason, so a timer that is this late is postponed once.
 
-import { type InLine, Line } from '../model/line.ts';
+import { type InLine, Line } from '../model/linked-list.ts';
 import type { Clock, Timer } from '../ports/clock.ts';
 
 /** An item with the time at which it is due, by the host's clock. */

@@ -1,4 +1,4 @@
-// The requests that wait for an answer, by their numbers. This is not a Map, for the reason given in model/line.ts, but
+// The requests that wait for an answer, by their numbers. This is not a Map, for the reason given in model/linked-list.ts, but
 // a table whose places are used again. Each number belongs to one place, and a number whose place is taken is skipped.
 
 const firstPlaces = 64;

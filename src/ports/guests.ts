@@ -1,13 +1,13 @@
 // The guests of one machine, each a process under its own guard. The guard outlives the daemon. It pauses the guest
 // when the deadline that the daemon set last has passed; only `resume` undoes that.
 
-import type { HostCapabilities } from '../model/capabilities.ts';
-import type { CloudInit } from '../model/cloud-init.ts';
-import type { Hardware } from '../model/hardware.ts';
 import type { Epoch, VmId } from '../model/ids.ts';
-import type { Nic } from '../model/nic.ts';
-import type { PathDisk } from '../model/path-disk.ts';
-import type { BootDevice } from '../model/vm.ts';
+import type { HostCapabilities } from '../model/vm/capabilities.ts';
+import type { CloudInit } from '../model/vm/cloud-init.ts';
+import type { Hardware } from '../model/vm/hardware.ts';
+import type { Nic } from '../model/vm/nic.ts';
+import type { PathDisk } from '../model/vm/path-disk.ts';
+import type { BootDevice } from '../model/vm/vm.ts';
 
 /** A disk object, which the host serves to the guest. */
 export interface ServedDisk {

@@ -9,7 +9,7 @@ import { access, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promise
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { epoch, vmId } from '../model/ids.ts';
-import { bootId } from '../platform/boot-id.ts';
+import { bootId } from '../platform/linux/boot-id.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { GuestLaunch } from '../ports/guests.ts';
 import type { Log } from '../ports/log.ts';

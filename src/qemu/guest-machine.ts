@@ -1,6 +1,6 @@
 // The program that runs a guest, as the driver sees it. Like QEMU, it speaks QMP and has a heartbeat port.
 
-import type { HostCapabilities } from '../model/capabilities.ts';
+import type { HostCapabilities } from '../model/vm/capabilities.ts';
 import type { GuestLaunch } from '../ports/guests.ts';
 import type { BootImage } from './command-line.ts';
 import type { PathKind } from './path-kind.ts';

@@ -8,16 +8,16 @@ import type { Epoch, VmId } from '../model/ids.ts';
 import type { Clock, Timer } from '../ports/clock.ts';
 import type { DiskActivity, Guest, GuestEvent, ServedDisk } from '../ports/guests.ts';
 import type { Log } from '../ports/log.ts';
-import { blockActivity } from './block-activity.ts';
+import { GuestAgent } from './agent/guest-agent.ts';
+import { HeartbeatReader } from './agent/heartbeat.ts';
 import { LiveDevices } from './devices/live-devices.ts';
-import { type Exited, exitEvent } from './exit.ts';
-import { GuardClient, type GuardStatus, type GuestExit } from './guard-client.ts';
-import { GuestAgent } from './guest-agent.ts';
-import { HeartbeatReader } from './heartbeat.ts';
+import { GuardClient, type GuardStatus, type GuestExit } from './guard/client.ts';
+import { type Exited, exitEvent } from './guard/exit.ts';
 import { nobodyListens } from './line-socket.ts';
-import { Monitor } from './monitor.ts';
 import { endProcessesOf, stopProcess } from './processes.ts';
-import type { QmpClient } from './qmp.ts';
+import { blockActivity } from './qmp/block-activity.ts';
+import { Monitor } from './qmp/monitor.ts';
+import type { QmpClient } from './qmp/qmp.ts';
 import {
   endsInTime,
   guestFailed,

@@ -5,7 +5,7 @@
 import { existsSync } from 'node:fs';
 import { open, readdir, readFile, readlink } from 'node:fs/promises';
 import type { VmId } from '../model/ids.ts';
-import { flock } from '../platform/flock.ts';
+import { flock } from '../platform/linux/flock.ts';
 import { type Clock, pause } from '../ports/clock.ts';
 import { qmpChardev, vmOfQmpChardev } from './command-line.ts';
 import type { RunFiles } from './run-files.ts';

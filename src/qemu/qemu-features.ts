@@ -5,9 +5,9 @@ import { spawn } from 'node:child_process';
 import { readFile, stat, writeFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { createInterface } from 'node:readline';
-import { bootId } from '../platform/boot-id.ts';
+import { bootId } from '../platform/linux/boot-id.ts';
 import { type Accelerator, runnableCpuModels } from './devices/cpu.ts';
-import { type QmpObject, textOf } from './qmp.ts';
+import { type QmpObject, textOf } from './qmp/qmp.ts';
 
 export interface QemuFeatures {
   /** Newest first. */

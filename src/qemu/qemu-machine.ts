@@ -2,8 +2,8 @@
 // the command line.
 
 import { join, resolve } from 'node:path';
-import type { HostCapabilities } from '../model/capabilities.ts';
 import { HoldfastError } from '../model/errors.ts';
+import type { HostCapabilities } from '../model/vm/capabilities.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { GuestLaunch } from '../ports/guests.ts';
 import type { Log } from '../ports/log.ts';

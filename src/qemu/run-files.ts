@@ -5,10 +5,10 @@ import { mkdir, open, readFile, rename, rm, stat, writeFile } from 'node:fs/prom
 import { dirname, join } from 'node:path';
 import { HoldfastError } from '../model/errors.ts';
 import type { Epoch, VmId } from '../model/ids.ts';
-import { bootId } from '../platform/boot-id.ts';
+import { bootId } from '../platform/linux/boot-id.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { GuestLaunch } from '../ports/guests.ts';
-import { withSpareRoom } from './spare-room.ts';
+import { withSpareRoom } from './reserved-space.ts';
 
 export interface RunFiles {
   readonly dir: string;

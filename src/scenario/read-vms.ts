@@ -4,7 +4,7 @@
 import { type DeviceClass, deviceClasses } from '../model/device.ts';
 import { limits } from '../model/limits.ts';
 import { hostsNeeded, type StoragePolicy } from '../model/policy.ts';
-import type { HostAffinity } from '../model/vm.ts';
+import type { HostAffinity } from '../model/vm/vm.ts';
 import { defaultVm, mebibyte } from './defaults.ts';
 import {
   amount,

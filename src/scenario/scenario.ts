@@ -6,7 +6,7 @@ import type { DeviceClass } from '../model/device.ts';
 import type { HostKind } from '../model/host.ts';
 import type { StoragePolicy } from '../model/policy.ts';
 import type { WaitReason } from '../model/recovery.ts';
-import { type HaRules, type HostAffinity, type RestartPriority, rulesOf } from '../model/vm.ts';
+import { type HaRules, type HostAffinity, type RestartPriority, rulesOf } from '../model/vm/vm.ts';
 
 export interface Scenario {
   readonly name: string;

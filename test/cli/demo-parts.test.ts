@@ -20,7 +20,7 @@ import {
 import { faults, lostWrites, sinceKill, type VmResult } from '../../src/cli/demo/result.ts';
 import { firstAnswerAfterRestart, reportsOfAnswers } from '../../src/cli/demo/service.ts';
 import { stopDemo } from '../../src/cli/demo/stop.ts';
-import { readStat } from '../../src/lab/processes.ts';
+import { readStat } from '../../src/lab/infra/processes.ts';
 
 let folder: string;
 beforeEach(() => {

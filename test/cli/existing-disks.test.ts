@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { assertFormats, assertUnused } from '../../src/cli/existing-disks.ts';
+import { assertFormats, assertUnused } from '../../src/cli/commands/existing-disks.ts';
 
 let folder: string;
 beforeEach(() => {

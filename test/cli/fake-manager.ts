@@ -14,8 +14,8 @@ import type {
   VmInfo,
   VmRequest,
 } from '../../src/manager/api.ts';
-import type { DiskService } from '../../src/manager/disk-service.ts';
-import { createPolicies } from '../../src/manager/policies.ts';
+import type { DiskService } from '../../src/manager/disk/export.ts';
+import { createPolicies } from '../../src/manager/policy/policies.ts';
 import { HoldfastError } from '../../src/model/errors.ts';
 import type { ClusterEvent } from '../../src/model/events.ts';
 import { componentId, epoch, hostId, objectId, storeId, term, vmId } from '../../src/model/ids.ts';

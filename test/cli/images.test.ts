@@ -15,9 +15,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterAll, expect, it } from 'vitest';
-import { diskArguments } from '../../src/cli/arguments.ts';
 import { planImport } from '../../src/cli/images/import.ts';
 import { inspectDiskImage, inspectIso } from '../../src/cli/images/inspect.ts';
+import { diskArguments } from '../../src/cli/shell/arguments.ts';
 
 const MiB = 2 ** 20;
 const folder = mkdtempSync(join(tmpdir(), 'hf-images-'));

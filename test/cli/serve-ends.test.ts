@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it, vi } from 'vitest';
-import { serveApi } from '../../src/api/server.ts';
+import { serveApi } from '../../src/api/server/server.ts';
 import { runCli } from '../../src/cli/program.ts';
 import { HoldfastError } from '../../src/model/errors.ts';
 import { FakeManager, silentLog } from './fake-manager.ts';

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { type ApiServer, serveApi } from '../../src/api/server.ts';
+import { type ApiServer, serveApi } from '../../src/api/server/server.ts';
 import { runCli } from '../../src/cli/program.ts';
 import { FakeManager, silentLog } from './fake-manager.ts';
 

@@ -2,7 +2,7 @@
 // is used once. A SET whose outcome is not known leaves two values possible, until one that follows
 // from one of them is acknowledged: from then on the other can not turn up any more.
 
-import type { ApiClient, ApiError } from '../../src/api/client.ts';
+import type { ApiClient, ApiError } from '../../src/api/client/client.ts';
 import type { JsonValue } from '../../src/model/json.ts';
 import type { SeededRandom } from '../support/seeded-random.ts';
 import { type Findings, sleep } from './findings.ts';

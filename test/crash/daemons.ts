@@ -5,7 +5,7 @@
 import { type ChildProcess } from 'node:child_process';
 import { readFileSync, watch } from 'node:fs';
 import { join } from 'node:path';
-import { type ApiClient, createClient } from '../../src/api/client.ts';
+import { type ApiClient, createClient } from '../../src/api/client/client.ts';
 import { RealCluster } from '../e2e/support/real-cluster.ts';
 import type { SeededRandom } from '../support/seeded-random.ts';
 import { type Findings, within } from './findings.ts';

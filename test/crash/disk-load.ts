@@ -4,7 +4,7 @@
 
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
-import type { ApiClient } from '../../src/api/client.ts';
+import type { ApiClient } from '../../src/api/client/client.ts';
 import type { SeededRandom } from '../support/seeded-random.ts';
 import { type Findings, sleep } from './findings.ts';
 import { ConnectionGone, NbdClient } from './nbd-client.ts';

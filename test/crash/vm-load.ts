@@ -1,7 +1,7 @@
 // VMs that come and go: one whose creation was acknowledged is known to every host, and one whose
 // removal was acknowledged to none; what is not known lasts until everybody agrees.
 
-import type { ApiClient } from '../../src/api/client.ts';
+import type { ApiClient } from '../../src/api/client/client.ts';
 import { type Findings, sleep } from './findings.ts';
 
 const MiB = 1024 * 1024;

@@ -5,9 +5,9 @@
 import { cpSync, mkdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { type ApiClient, createClient } from '../../src/api/client.ts';
-import type { ObjectReply } from '../../src/api/storage-schemas.ts';
-import type { AgeFile } from '../../src/storage/devices/age.ts';
+import { type ApiClient, createClient } from '../../src/api/client/client.ts';
+import type { ObjectReply } from '../../src/api/schema/storage.ts';
+import type { AgeFile } from '../../src/storage/devices/generation.ts';
 import { difference } from '../crash/copies.ts';
 import { DiskLoad } from '../crash/disk-load.ts';
 import { Findings } from '../crash/findings.ts';

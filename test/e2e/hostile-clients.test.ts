@@ -4,7 +4,7 @@
 import { readFileSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { createClient } from '../../src/api/client.ts';
+import { createClient } from '../../src/api/client/client.ts';
 import { NbdClient } from '../crash/nbd-client.ts';
 import { CMD, clientFlags, enter, goData, OPT, optionOf, requestOf } from '../nbd/client-wire.ts';
 import { DiskServices, type Service, Tools } from './support/disk-service.ts';

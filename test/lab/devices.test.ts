@@ -12,8 +12,8 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { detachLoops, LabDevice } from '../../src/lab/devices.ts';
-import { listPids, mentions, readArguments, signal } from '../../src/lab/processes.ts';
+import { detachLoops, LabDevice } from '../../src/lab/infra/devices.ts';
+import { listPids, mentions, readArguments, signal } from '../../src/lab/infra/processes.ts';
 import { run } from '../../src/lab/program.ts';
 import { canMount } from '../support/can-mount.ts';
 

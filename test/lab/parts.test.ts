@@ -2,12 +2,12 @@
 // processes, and what follows from both.
 
 import { describe, expect, it } from 'vitest';
-import { Cuts } from '../../src/lab/cuts.ts';
-import type { Entry } from '../../src/lab/diary.ts';
-import { type InstanceState, Instances } from '../../src/lab/instances.ts';
-import { Numbers } from '../../src/lab/numbers.ts';
-import { type Happened, recordOf } from '../../src/lab/record.ts';
-import { refusals } from '../../src/lab/refusals.ts';
+import { Cuts } from '../../src/lab/infra/link-faults.ts';
+import type { Entry } from '../../src/lab/observe/host-logs.ts';
+import { type InstanceState, Instances } from '../../src/lab/observe/instances.ts';
+import { type Happened, recordOf } from '../../src/lab/observe/record.ts';
+import { Numbers } from '../../src/lab/observe/write-ledger.ts';
+import { refusals } from '../../src/lab/unsupported.ts';
 import { readScenario } from '../../src/scenario/read.ts';
 
 describe('numbers that guests report', () => {

@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { Sampler } from '../../src/lab/sampler.ts';
+import { Sampler } from '../../src/lab/observe/sampler.ts';
 
 let root: string;
 beforeEach(() => {

@@ -8,9 +8,9 @@ import { accessSync, constants, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { afterEach, beforeAll, beforeEach, expect, test, vi } from 'vitest';
-import { createStreams } from '../../src/platform/streams.ts';
+import { createStreams } from '../../src/platform/net/streams.ts';
 import type { Streams } from '../../src/ports/streams.ts';
-import { type NbdServer, serveNbd } from '../../src/storage/nbd/server.ts';
+import { type NbdServer, serveNbd } from '../../src/storage/export/nbd/server.ts';
 import { MemoryLog } from './fixture.ts';
 import { MemoryDevice } from './memory-device.ts';
 

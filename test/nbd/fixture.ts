@@ -1,7 +1,7 @@
 // A server on fake streams over a disk in memory, with its log kept.
 
 import type { Log, LogFields } from '../../src/ports/log.ts';
-import { type NbdServer, serveNbd } from '../../src/storage/nbd/server.ts';
+import { type NbdServer, serveNbd } from '../../src/storage/export/nbd/server.ts';
 import { enter } from './client-wire.ts';
 import { FakeStream, FakeStreams } from './fake-streams.ts';
 import { MemoryDevice } from './memory-device.ts';

@@ -5,8 +5,8 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { HoldfastError } from '../../src/model/errors.ts';
-import { connectionBounds } from '../../src/storage/nbd/connection.ts';
-import { maxUnsentBytes } from '../../src/storage/nbd/server.ts';
+import { connectionBounds } from '../../src/storage/export/nbd/connection.ts';
+import { maxUnsentBytes } from '../../src/storage/export/nbd/server.ts';
 import { CMD, enter, OPT, optionOf, parseReplies, requestOf, u32 } from './client-wire.ts';
 import { FakeStream } from './fake-streams.ts';
 import { enterTransmission, type Fixture, serve } from './fixture.ts';

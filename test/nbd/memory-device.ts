@@ -2,7 +2,7 @@
 // a test likes, as a disk does whose storage is away.
 
 import type { HoldfastError } from '../../src/model/errors.ts';
-import type { BlockDevice, ZeroOptions } from '../../src/storage/disk/block-device.ts';
+import type { BlockDevice, ZeroOptions } from '../../src/storage/block/block-device.ts';
 
 export class MemoryDevice implements BlockDevice {
   readonly bytes: Uint8Array;

@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest';
 import { HoldfastError } from '../../src/model/errors.ts';
-import { connectionBounds } from '../../src/storage/nbd/connection.ts';
+import { connectionBounds } from '../../src/storage/export/nbd/connection.ts';
 import { CMD, DF, enter, FAST_ZERO, FUA, NO_HOLE, parseReplies, requestOf } from './client-wire.ts';
 import { FakeStream } from './fake-streams.ts';
 import { enterTransmission, serve } from './fixture.ts';

@@ -6,8 +6,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, it } from 'vitest';
-import { createStreams } from '../../src/platform/streams.ts';
-import { serveNbd } from '../../src/storage/nbd/server.ts';
+import { createStreams } from '../../src/platform/net/streams.ts';
+import { serveNbd } from '../../src/storage/export/nbd/server.ts';
 import { MemoryLog } from './fixture.ts';
 import { MemoryDevice } from './memory-device.ts';
 

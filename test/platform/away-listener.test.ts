@@ -4,8 +4,8 @@ import dns from 'node:dns';
 import { syncBuiltinESMExports } from 'node:module';
 import { expect, it, vi } from 'vitest';
 import { hostId } from '../../src/model/ids.ts';
+import { createTlsTransport } from '../../src/platform/net/tls-transport.ts';
 import { createRandom } from '../../src/platform/random.ts';
-import { createTlsTransport } from '../../src/platform/tls-transport.ts';
 import { cleanUp, clock, credentialsOf, quietLog, until } from './fixture.ts';
 
 /** Each look-up fails with the next of these codes, then the name is this machine's. */

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { CallLine } from '../../src/platform/call-line.ts';
+import { CallLine } from '../../src/platform/linux/call-limiter.ts';
 
 it('begins as many calls as may run at once, in their order', () => {
   const line = new CallLine(2);

@@ -3,7 +3,7 @@ import { performance } from 'node:perf_hooks';
 import { describe, expect, it } from 'vitest';
 import { epoch, hostId } from '../../src/model/ids.ts';
 import { createClock } from '../../src/platform/clock.ts';
-import { createLeaseVoter } from '../../src/storage/lease/voter.ts';
+import { createLeaseVoter } from '../../src/storage/lock/voter.ts';
 
 describe('the clock of the real machine', () => {
   it('agrees with the uptime and is never ahead of it', () => {

@@ -6,7 +6,7 @@ import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { expect, it, vi } from 'vitest';
-import { openDiskFile } from '../../src/platform/disk-file.ts';
+import { openDiskFile } from '../../src/platform/disk/disk-file.ts';
 import { cleanUp, temporaryFolder } from './fixture.ts';
 
 const device = vi.hoisted(() => ({ refuse: [] as (() => void)[] }));

@@ -5,7 +5,7 @@ import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
 import { afterEach, expect, it, vi } from 'vitest';
 import { hostId } from '../../src/model/ids.ts';
-import { openLocalDisk } from '../../src/platform/disk.ts';
+import { openLocalDisk } from '../../src/platform/disk/disk.ts';
 import { createRandom } from '../../src/platform/random.ts';
 import { readFrom, writeTo } from '../../src/ports/disk-calls.ts';
 import { openJournal } from '../../src/storage/journal/journal.ts';

@@ -18,16 +18,16 @@ import { runInNewContext } from 'node:vm';
 import fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
 import { crc32 } from '../../src/model/crc32.ts';
-import { openLocalDisk } from '../../src/platform/disk.ts';
-import { openDiskFile } from '../../src/platform/disk-file.ts';
-import { writeFileDurably } from '../../src/platform/durable-file.ts';
+import { openLocalDisk } from '../../src/platform/disk/disk.ts';
+import { openDiskFile } from '../../src/platform/disk/disk-file.ts';
+import { writeFileDurably } from '../../src/platform/disk/durable-file.ts';
 import { DiskError, type DiskFile } from '../../src/ports/disk.ts';
 import { canMount } from '../support/can-mount.ts';
 import { cleanUp, compiled, temporaryFolder, unmount } from './fixture.ts';
 
 const lockHook = vi.hoisted(() => ({ asked: () => {} }));
-vi.mock('../../src/platform/flock.ts', async (original) => {
-  const real = await original<typeof import('../../src/platform/flock.ts')>();
+vi.mock('../../src/platform/linux/flock.ts', async (original) => {
+  const real = await original<typeof import('../../src/platform/linux/flock.ts')>();
   const flock = (descriptor: number, path: string) => {
     const hasIt = real.flock(descriptor, path);
     lockHook.asked();
@@ -643,7 +643,7 @@ describe('the store', () => {
       const child = spawn('sleep', ['60'], { detached: true, stdio: 'ignore' });
       console.log(child.pid);
       setInterval(() => {}, 1000);`;
-    const module = await compiled('platform/store-lock.ts');
+    const module = await compiled('platform/disk/store-lock.ts');
     const holder = spawn(process.execPath, [
       '--input-type=module',
       '-e',

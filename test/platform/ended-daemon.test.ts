@@ -25,7 +25,7 @@ it('a look at storage that hangs does not keep the process of a daemon that has 
     mode: 0o700,
   });
   cleanUp(() => process.kill(Number(readFileSync(join(bin, 'pid'), 'utf8'))));
-  const looks = dirname(await compiled('qemu/path-looks.ts'));
+  const looks = dirname(await compiled('qemu/path-probes.ts'));
   const child = await daemonThat(
     `import { PathLooks } from '${looks}/path-looks.js';
     const after = (ms, callback) => {

@@ -20,7 +20,7 @@ vi.mock('koffi', async (original) => {
 });
 
 it('keeps nobody else waiting', async () => {
-  const { punchHole } = await import('../../src/platform/punch-hole.ts');
+  const { punchHole } = await import('../../src/platform/linux/fallocate.ts');
   let lastMs = performance.now();
   let longestMs = 0;
   const beat = setInterval(() => {

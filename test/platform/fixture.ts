@@ -10,17 +10,17 @@ import { afterEach, vi } from 'vitest';
 import { parseAddress } from '../../src/model/address.ts';
 import { type HostId, hostId } from '../../src/model/ids.ts';
 import { createClock } from '../../src/platform/clock.ts';
-import type { TlsCredentials } from '../../src/platform/identity.ts';
-import type { JoinHandler } from '../../src/platform/join-channel.ts';
+import type { TlsCredentials } from '../../src/platform/net/identity.ts';
+import type { JoinHandler } from '../../src/platform/net/join-channel.ts';
 import {
   type Authority,
   createAuthority,
   createHostRequest,
   signHost,
   type Validity,
-} from '../../src/platform/pki.ts';
+} from '../../src/platform/net/pki.ts';
+import { createTlsTransport, type TlsTransport } from '../../src/platform/net/tls-transport.ts';
 import { createRandom } from '../../src/platform/random.ts';
-import { createTlsTransport, type TlsTransport } from '../../src/platform/tls-transport.ts';
 import type { Log } from '../../src/ports/log.ts';
 
 const cleanups: (() => unknown)[] = [];

@@ -7,7 +7,7 @@ import { existsSync } from 'node:fs';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { openDeviceFolder, openLocalDisk } from '../../src/platform/disk.ts';
+import { openDeviceFolder, openLocalDisk } from '../../src/platform/disk/disk.ts';
 import { identityFile } from '../../src/ports/device.ts';
 import type { DiskFile, LocalDisk } from '../../src/ports/disk.ts';
 import { readFrom, syncFile, writeTo } from '../../src/ports/disk-calls.ts';

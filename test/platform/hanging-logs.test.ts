@@ -9,7 +9,7 @@ import { SilentLog } from '../support/silent-log.ts';
 import { cleanUp, temporaryFolder } from './fixture.ts';
 
 const calls = vi.hoisted(() => ({ underWay: 0 }));
-vi.mock('../../src/platform/punch-hole.ts', () => ({
+vi.mock('../../src/platform/linux/fallocate.ts', () => ({
   punchHole: () => {
     calls.underWay += 1;
   },

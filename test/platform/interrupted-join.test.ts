@@ -12,9 +12,9 @@ import { createJoinTokens } from '../../src/daemon/join-tokens.ts';
 import { correctOwnEntry } from '../../src/daemon/own-entry.ts';
 import { newClusterLevels } from '../../src/model/feature-level.ts';
 import { hostId } from '../../src/model/ids.ts';
-import { type Members, openMembers } from '../../src/platform/members.ts';
+import { type Members, openMembers } from '../../src/platform/net/members.ts';
+import { createTlsTransport } from '../../src/platform/net/tls-transport.ts';
 import { createRandom } from '../../src/platform/random.ts';
-import { createTlsTransport } from '../../src/platform/tls-transport.ts';
 import { cleanUp, clock, quietLog, temporaryFolder } from './fixture.ts';
 
 const all = ['host-1', 'host-3', 'host-4'].map(hostId);

@@ -16,17 +16,17 @@ import {
 } from '../../src/model/feature-level.ts';
 import { type HostId, hostId } from '../../src/model/ids.ts';
 import type { JsonValue } from '../../src/model/json.ts';
-import { requestJoin } from '../../src/platform/join-channel.ts';
-import { openMembers } from '../../src/platform/members.ts';
+import { requestJoin } from '../../src/platform/net/join-channel.ts';
+import { openMembers } from '../../src/platform/net/members.ts';
 import {
   createAuthority,
   createHostRequest,
   createJoinToken,
   readJoinToken,
   signHost,
-} from '../../src/platform/pki.ts';
+} from '../../src/platform/net/pki.ts';
+import { createTlsTransport } from '../../src/platform/net/tls-transport.ts';
 import { createRandom } from '../../src/platform/random.ts';
-import { createTlsTransport } from '../../src/platform/tls-transport.ts';
 import {
   cleanUp,
   clock,

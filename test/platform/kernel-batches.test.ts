@@ -1,7 +1,7 @@
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { type FileCall, maxBatch, runBatch } from '../../src/platform/kernel-batches.ts';
+import { type FileCall, maxBatch, runBatch } from '../../src/platform/linux/aio.ts';
 import { cleanUp, temporaryFolder } from './fixture.ts';
 
 type Outcome = readonly boolean[] | null | 'not now';

@@ -3,13 +3,13 @@
 import { join } from 'node:path';
 import { afterEach, expect, it, vi } from 'vitest';
 import { hostId } from '../../src/model/ids.ts';
-import { openMembers } from '../../src/platform/members.ts';
+import { openMembers } from '../../src/platform/net/members.ts';
 import { temporaryFolder } from './fixture.ts';
 
 const { hangs } = vi.hoisted(() => ({ hangs: { isSo: false } }));
 
-vi.mock('../../src/platform/durable-file.ts', async (original) => {
-  const real = await original<typeof import('../../src/platform/durable-file.ts')>();
+vi.mock('../../src/platform/disk/durable-file.ts', async (original) => {
+  const real = await original<typeof import('../../src/platform/disk/durable-file.ts')>();
   const writeFileDurably: typeof real.writeFileDurably = (...file) =>
     hangs.isSo ? new Promise(() => {}) : real.writeFileDurably(...file);
   return { ...real, writeFileDurably };

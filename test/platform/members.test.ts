@@ -2,7 +2,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { hostId } from '../../src/model/ids.ts';
-import { type Member, openMembers, readMembers } from '../../src/platform/members.ts';
+import { type Member, openMembers, readMembers } from '../../src/platform/net/members.ts';
 import { temporaryFolder } from './fixture.ts';
 
 function member(name: string, port = 7400): Member {

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { BootNotes } from '../../src/platform/boot-notes.ts';
+import { BootNotes } from '../../src/platform/disk/sync-failure-marks.ts';
 
 const answers = vi.hoisted(() => [] as ((error: null, result: number) => void)[]);
 vi.mock('koffi', () => ({

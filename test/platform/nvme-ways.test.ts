@@ -3,7 +3,7 @@
 import { mkdir, stat, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { deviceBelow } from '../../src/platform/device-below.ts';
+import { deviceBelow } from '../../src/platform/linux/block-device-info.ts';
 import { temporaryFolder } from './fixture.ts';
 
 const statOf = (writes: number) => `  10  0  80  1  ${writes}  0  800  2  0  3  3\n`;

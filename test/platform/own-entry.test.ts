@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import type { HostConfig } from '../../src/daemon/config.ts';
 import { correctOwnEntry } from '../../src/daemon/own-entry.ts';
 import { hostId } from '../../src/model/ids.ts';
-import { type Member, openMembers } from '../../src/platform/members.ts';
+import { type Member, openMembers } from '../../src/platform/net/members.ts';
 import { cleanUp, temporaryFolder } from './fixture.ts';
 
 const member = (name: string, address: string): Member => ({

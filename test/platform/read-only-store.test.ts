@@ -5,7 +5,7 @@ import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { openLocalDisk } from '../../src/platform/disk.ts';
+import { openLocalDisk } from '../../src/platform/disk/disk.ts';
 
 test.runIf(process.getuid?.() === 0)(
   'opens the folder of a store on a device that is read-only',

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { runDirInUse } from '../../src/daemon/run-dir.ts';
 import { vmId } from '../../src/model/ids.ts';
-import { smallFile } from '../../src/platform/durable-file.ts';
+import { smallFile } from '../../src/platform/disk/durable-file.ts';
 import { qmpChardev } from '../../src/qemu/command-line.ts';
 import { runFiles } from '../../src/qemu/run-files.ts';
 import { cleanUp, quietLog, temporaryFolder } from './fixture.ts';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { restAfterShortLives } from '../../src/daemon/short-lives.ts';
+import { restAfterShortLives } from '../../src/daemon/crash-loop.ts';
 import { SilentLog } from '../support/silent-log.ts';
 import { VirtualClock } from '../support/virtual-clock.ts';
 

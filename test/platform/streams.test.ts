@@ -3,7 +3,7 @@ import { existsSync, statSync, writeFileSync } from 'node:fs';
 import { createConnection, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { createStreams } from '../../src/platform/streams.ts';
+import { createStreams } from '../../src/platform/net/streams.ts';
 import type { Stream } from '../../src/ports/streams.ts';
 import { cleanUp, temporaryFolder, until } from './fixture.ts';
 

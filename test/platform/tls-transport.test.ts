@@ -5,8 +5,8 @@ import fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
 import { hostId } from '../../src/model/ids.ts';
 import { limits } from '../../src/model/limits.ts';
-import { FrameReader } from '../../src/platform/frame-stream.ts';
-import { createAuthority, createJoinToken, readJoinToken } from '../../src/platform/pki.ts';
+import { FrameReader } from '../../src/platform/net/frame-stream.ts';
+import { createAuthority, createJoinToken, readJoinToken } from '../../src/platform/net/pki.ts';
 import {
   authority,
   cleanUp,

@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { closeSync, mkdirSync, openSync, truncateSync, writeFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, expect, test } from 'vitest';
-import { keepSpareRoom } from '../../src/qemu/spare-room.ts';
+import { keepSpareRoom } from '../../src/qemu/reserved-space.ts';
 import { cleanUp, removeFolders, tempFolder } from '../qemu/support.ts';
 import { canMount } from '../support/can-mount.ts';
 import { launchOf } from '../support/guests.ts';

@@ -2,7 +2,7 @@
 
 import { afterAll, afterEach } from 'vitest';
 import { createQemuDriver } from '../../src/qemu/driver.ts';
-import { QmpClient } from '../../src/qemu/qmp.ts';
+import { QmpClient } from '../../src/qemu/qmp/qmp.ts';
 import { runFiles } from '../../src/qemu/run-files.ts';
 import { bootImages, clock, launchOf, log } from '../support/guests.ts';
 import { cleanUp, compileGuard, removeFolders, tempFolder } from './support.ts';

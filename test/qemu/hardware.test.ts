@@ -3,7 +3,7 @@
 import { readFileSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { legacyHardware, newHardware, withNics } from '../../src/model/hardware.ts';
+import { legacyHardware, newHardware, withNics } from '../../src/model/vm/hardware.ts';
 import { runnableCpuModels } from '../../src/qemu/devices/cpu.ts';
 import { patience } from '../support/guest-conformance.ts';
 import { disk, events, launchOf, lines, typed, untilItCounts } from '../support/guests.ts';

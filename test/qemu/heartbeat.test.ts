@@ -6,7 +6,7 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { setImmediate as turn } from 'node:timers/promises';
 import { afterAll, expect, test } from 'vitest';
-import { HeartbeatReader } from '../../src/qemu/heartbeat.ts';
+import { HeartbeatReader } from '../../src/qemu/agent/heartbeat.ts';
 import { log } from '../support/guests.ts';
 import { VirtualClock } from '../support/virtual-clock.ts';
 import { removeFolders, tempFolder, until } from './support.ts';

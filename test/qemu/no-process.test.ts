@@ -1,7 +1,7 @@
 // Where the kernel has no memory for another process, Node does not report that as other errors: it throws.
 
 import { expect, test, vi } from 'vitest';
-import { PathLooks } from '../../src/qemu/path-looks.ts';
+import { PathLooks } from '../../src/qemu/path-probes.ts';
 import { clock } from '../support/guests.ts';
 
 vi.mock('node:child_process', async (original) => ({

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterAll, afterEach, beforeEach, expect, test } from 'vitest';
 import { createClock } from '../../src/platform/clock.ts';
 import type { Log } from '../../src/ports/log.ts';
-import { QmpClient, type QmpObject } from '../../src/qemu/qmp.ts';
+import { QmpClient, type QmpObject } from '../../src/qemu/qmp/qmp.ts';
 import { removeFolders, tempFolder, until } from './support.ts';
 
 const clock = createClock();

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import type { QmpClient } from '../../src/qemu/qmp.ts';
-import { ReportPorts } from '../../src/qemu/report-ports.ts';
+import type { QmpClient } from '../../src/qemu/qmp/qmp.ts';
+import { ReportPorts } from '../../src/qemu/qmp/report-ports.ts';
 
 const qemuWith = (open: readonly string[]) =>
   ({

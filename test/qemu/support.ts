@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { LineReader } from '../../src/qemu/lines.ts';
 
-const source = new URL('../../src/qemu/guard.c', import.meta.url).pathname;
+const source = new URL('../../src/qemu/guard/guard.c', import.meta.url).pathname;
 
 /** Folders of this run; every process that carries one of their names in its arguments is ours. */
 const folders: string[] = [];

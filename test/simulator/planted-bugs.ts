@@ -19,7 +19,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'lease without the voters refusal',
     why: 'a voter lets others end a lock whose holder it has promised to protect',
-    file: 'storage/lease/voter.ts',
+    file: 'storage/lock/voter.ts',
     find: 'if (holder === null) return 0;\n    const now = clock.now();',
     replace: 'if (holder !== undefined) return 0;\n    const now = clock.now();',
     seed: 5,
@@ -27,7 +27,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'voter forgets its promises when it restarts',
     why: 'after a restart it ends locks at once, though it may have promised not to',
-    file: 'storage/lease/voter.ts',
+    file: 'storage/lock/voter.ts',
     find: 'const cautious = Math.max(startedAtMs, inTouchSince(record, from)) + options.longestLeaseMs();',
     replace: 'const cautious = 0;',
     seed: 22,
@@ -35,7 +35,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'paused guest resumed without a majority',
     why: 'a lapsed lease is taken for one that has just begun',
-    file: 'manager/runner.ts',
+    file: 'runner/runner.ts',
     find: `async function resume(entry: LocalVm): Promise<void> {
     const deadlineMs = deadlineOf(entry);`,
     replace: `async function resume(entry: LocalVm): Promise<void> {
@@ -45,7 +45,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'guard gets a later deadline than the lease has',
     why: 'where the daemon stands still, nobody stops the guest in time',
-    file: 'manager/runner.ts',
+    file: 'runner/runner.ts',
     find: 'entry.guest?.extend(deadlineMs);\n      if (entry.reopening)',
     replace: 'entry.guest?.extend(deadlineMs + 4000);\n      if (entry.reopening)',
     seed: 1,
@@ -73,7 +73,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'no safety margin',
     why: 'clocks that run at different rates end the lease at different times',
-    file: 'storage/lease/holder.ts',
+    file: 'storage/lock/holder.ts',
     find: '+ options.leaseDurationMs - options.safetyMarginMs;',
     replace: '+ options.leaseDurationMs;',
     seed: 40,
@@ -81,7 +81,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'directory as authority',
     why: 'a lock is taken in what the directory has of the record, which lags',
-    file: 'storage/locks.ts',
+    file: 'storage/lock/locks.ts',
     find: `...current,
           lock: {
             ...withoutUse(current.lock),
@@ -97,7 +97,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     name: 'HA starts what is not protected any more',
     // In that step alone it is out of reach of random faults: the voters tell whoever asks about the lock before.
     why: 'neither the voters that are asked about the lock nor the step that takes it look at the record',
-    file: 'storage/locks.ts',
+    file: 'storage/lock/locks.ts',
     find: "protectionOf, readProtection } from '../model/protection.ts';",
     replace: `protectionOf as recorded, readProtection } from '../model/protection.ts';
 const protectionOf = (record) => recorded(record) && { ...recorded(record), protected: true };`,
@@ -106,7 +106,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
   {
     name: 'protection reported without commit',
     why: 'the master says protected before the record does',
-    file: 'ha/protector.ts',
+    file: 'ha/master/protector.ts',
     find: 'await this.#vmAccess.protect(vm, value);',
     replace: 'void this.#vmAccess.protect(vm, value);',
     seed: 1,
@@ -149,7 +149,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
   {
     name: 'take-over that skips the disks epoch',
     why: 'a component lets an older epoch in again',
-    file: 'storage/disk/component.ts',
+    file: 'storage/component/component.ts',
     find: 'if (compareFences(fence, head.meta.fence) < 0) {',
     replace: 'if (fence.epoch < 0) {',
     seed: 39,
@@ -157,7 +157,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
   {
     name: 'resync joins before it is complete',
     why: 'the record counts a copy that does not hold everything yet',
-    file: 'storage/disk/catch-up.ts',
+    file: 'storage/disk/resync.ts',
     find: 'mirror.resync(missed, copy, { isWanted: isCurrent, pace, meter, keepEveryMs }, () => {',
     replace: `mirror.resync(missed, copy, { isWanted: isCurrent, pace, meter, keepEveryMs }, () => {});
       Promise.resolve().then(() => {`,
@@ -166,7 +166,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
   {
     name: 'returning copy counts without resync',
     why: 'what it missed is not copied to it',
-    file: 'storage/disk/catch-up.ts',
+    file: 'storage/disk/resync.ts',
     find: 'missed.addAll(regions);',
     replace: 'missed.deleteAll(missed);',
     seed: 6,
@@ -174,7 +174,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
   {
     name: 'FLUSH of one copy only',
     why: 'the others may lose what was flushed',
-    file: 'storage/disk/mirror.ts',
+    file: 'storage/mirror/mirror.ts',
     find: 'this.toAll(this.targets(), (copy, landed) => copy.flush(landed), done);',
     replace: 'this.toAll(this.targets().slice(0, 1), (copy, landed) => copy.flush(landed), done);',
     seed: 76,
@@ -182,7 +182,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
   {
     name: 'loss of un-synced writes not noticed',
     why: 'a copy whose machine lost power goes on as if nothing was lost',
-    file: 'storage/disk/copy.ts',
+    file: 'storage/mirror/replica.ts',
     find: 'if (mayHaveLost && !this.isClean) return this.loseWrites();',
     replace: '',
     seed: 17,
@@ -190,7 +190,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
   {
     name: 'a read does not verify its checksum',
     why: 'what a device makes of the data is passed on as what was written',
-    file: 'storage/disk/component.ts',
+    file: 'storage/component/component.ts',
     find: 'done(blocks.mismatch(first, whole, adopt), bytes);',
     replace: 'done(null, bytes);',
     seed: 20,
@@ -198,7 +198,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
   {
     name: 'no range locks',
     why: 'a resync overwrites what a guest writes meanwhile',
-    file: 'storage/disk/range-locks.ts',
+    file: 'storage/mirror/range-locks.ts',
     find: 'return (a.exclusive || b.exclusive) && a.from < b.to && b.from < a.to;',
     replace: 'return a.from > b.to && b.from > a.to;',
     seed: 591,
@@ -206,7 +206,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
   {
     name: 'write-intent cleared too early',
     why: 'bits are cleared when a write is acknowledged, whoever else still lacks it',
-    file: 'storage/disk/mirror.ts',
+    file: 'storage/mirror/mirror.ts',
     find: `          if (!isRefused) finished();
           release();`,
     replace: `          finished();
@@ -219,7 +219,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
   {
     name: 'nobody remembers how old devices are',
     why: 'a disk that was put back from an image vouches for what it has forgotten',
-    file: 'storage/devices/age.ts',
+    file: 'storage/devices/generation.ts',
     find: 'return age <= (known?.[1] ?? beforeThem);',
     replace: 'return known !== null;',
     seed: 72,

@@ -5,8 +5,8 @@ import { incarnation, objectId } from '../../src/model/ids.ts';
 import { timings } from '../../src/model/limits.ts';
 import { votingOf } from '../../src/model/record.ts';
 import { noProbe } from '../../src/ports/probe.ts';
-import { Patience } from '../../src/storage/register/patience.ts';
 import { createProposer } from '../../src/storage/register/proposer.ts';
+import { Patience } from '../../src/storage/register/timeouts.ts';
 import { LeaseWorld } from '../support/lease-world.ts';
 
 const repairDelayMs = 5000;

@@ -7,13 +7,13 @@ import type { VmRequest } from '../../src/manager/api.ts';
 import { firstRelease } from '../../src/model/feature-level.ts';
 import type { HostId } from '../../src/model/ids.ts';
 import { type Timings, timings } from '../../src/model/limits.ts';
-import { isPathDisk } from '../../src/model/vm.ts';
+import { isPathDisk } from '../../src/model/vm/vm.ts';
 import { inOwnTurn, settlePromises } from '../../src/platform/promises.ts';
 import type { Point } from '../../src/ports/probe.ts';
 import { Invariants } from '../../src/simulator/checkers/invariants.ts';
 import type { InvariantName } from '../../src/simulator/checkers/violation.ts';
-import type { DeviceSize } from '../../src/simulator/world/devices.ts';
-import type { VirtualGuest } from '../../src/simulator/world/guest.ts';
+import type { DeviceSize } from '../../src/simulator/world/disk/devices.ts';
+import type { VirtualGuest } from '../../src/simulator/world/guest/guest.ts';
 import type { Machine as VirtualMachine } from '../../src/simulator/world/machine.ts';
 import { World } from '../../src/simulator/world/world.ts';
 

@@ -24,16 +24,13 @@ import { createPeer, type Peer } from '../../src/peer/peer.ts';
 import type { Clock } from '../../src/ports/clock.ts';
 import { DiskError } from '../../src/ports/disk.ts';
 import { noProbe } from '../../src/ports/probe.ts';
+import type { BadBlock } from '../../src/storage/block/messages.ts';
+import { type ComponentStore, createComponentStore } from '../../src/storage/component/store.ts';
 import { type Device, type DevicePool, soleDevice } from '../../src/storage/devices/pool.ts';
-import {
-  type ComponentStore,
-  createComponentStore,
-} from '../../src/storage/disk/component-store.ts';
 import { openDisk } from '../../src/storage/disk/disk.ts';
-import type { BadBlock } from '../../src/storage/disk/messages.ts';
-import type { Gate } from '../../src/storage/disk/mirror.ts';
+import { Refusals } from '../../src/storage/disk/failing-replicas.ts';
 import type { OpenDisk } from '../../src/storage/disk/open-disk.ts';
-import { Refusals } from '../../src/storage/disk/refusals.ts';
+import type { Gate } from '../../src/storage/mirror/mirror.ts';
 import { BlockOracle, blockBytes } from './block-oracle.ts';
 import { MemoryDisk } from './memory-disk.ts';
 import { MemoryNetwork } from './memory-network.ts';

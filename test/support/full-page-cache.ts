@@ -1,4 +1,4 @@
-import type { PageCache } from '../../src/storage/disk/block-checksums.ts';
+import type { PageCache } from '../../src/storage/component/block-checksums.ts';
 
 /** Crowds the cache, as on a host with more than 128 GiB of data whose scrub goes round: no page stays that can go. */
 export function crowd(cache: PageCache): void {

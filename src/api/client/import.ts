@@ -2,9 +2,9 @@
 
 import { type IncomingMessage, request } from 'node:http';
 import { createInterface } from 'node:readline';
-import { ApiError, createClient } from '../client.ts';
+import type { ErrorReply, VmReply, VmRequestBody } from '../schema/vm.ts';
 import type { ImportBegun, ImportEnded } from '../schema/vm-change.ts';
-import type { ErrorReply, VmReply, VmRequestBody } from '../schemas.ts';
+import { ApiError, createClient } from './client.ts';
 
 /** The host sends a keep-alive every 5 s. */
 const silenceMs = 30_000;

@@ -1,7 +1,7 @@
 // Client calls for the cluster's feature level.
 
-import { type ApiClient, ApiError } from '../client.ts';
 import type { UpgradeReply } from '../schema/upgrade.ts';
+import { type ApiClient, ApiError } from './client.ts';
 
 export function upgradeStatus(client: ApiClient): Promise<UpgradeReply> {
   return client.ask<UpgradeReply>('/v1/cluster/upgrade').catch(explainOldDaemon);

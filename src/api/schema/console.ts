@@ -1,8 +1,8 @@
 // Requests and replies of the console routes. Bytes travel as Base64.
 
 import { Type } from 'typebox';
-import type { PowerState } from '../../model/vm.ts';
-import { closed, Name } from '../schemas.ts';
+import type { PowerState } from '../../model/vm/vm.ts';
+import { closed, Name } from './vm.ts';
 
 export const defaultLogLines = 100;
 export const maxLogLines = 9_999_999;

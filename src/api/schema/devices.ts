@@ -1,10 +1,10 @@
 // Schemas of a VM's network cards, cloud-init settings and virtual hardware.
 
 import { type Static, Type } from 'typebox';
-import { cpuModels } from '../../model/hardware.ts';
-import { ipv4Pattern } from '../../model/ip.ts';
-import { maxNics, nicModels } from '../../model/nic.ts';
-import { bootDevices } from '../../model/vm.ts';
+import { cpuModels } from '../../model/vm/hardware.ts';
+import { ipv4Pattern } from '../../model/vm/ip.ts';
+import { maxNics, nicModels } from '../../model/vm/nic.ts';
+import { bootDevices } from '../../model/vm/vm.ts';
 import { closed, type DeepReadonly } from './common.ts';
 
 const between = (minimum: number, maximum: number, what: string) =>

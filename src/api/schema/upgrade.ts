@@ -1,7 +1,7 @@
 // What the API says about the cluster's feature level.
 
 import { type Static, Type } from 'typebox';
-import { closed, type DeepReadonly } from '../schemas.ts';
+import { closed, type DeepReadonly } from './vm.ts';
 
 const LevelOrNull = Type.Union([Type.Integer(), Type.Null()]);
 const TextOrNull = Type.Union([Type.String(), Type.Null()]);

@@ -1,9 +1,9 @@
 // Schemas of changes to an existing VM, and of an import.
 
 import { type Static, type TSchema, Type } from 'typebox';
-import { type ErrorReply, haRules, type VmReply, VmRequestSchema } from '../schemas.ts';
 import { closed, type DeepReadonly } from './common.ts';
 import { BootOrder, hardwareChoice, NicRequest, NicRequests } from './devices.ts';
+import { type ErrorReply, haRules, type VmReply, VmRequestSchema } from './vm.ts';
 
 /** Null removes the setting. */
 function removable<Schema extends TSchema>(schema: Schema, expected: string) {

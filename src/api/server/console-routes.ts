@@ -6,7 +6,7 @@ import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import type { Manager } from '../../manager/api.ts';
-import { chunkBytes } from '../../manager/vm/console-rpc.ts';
+import { chunkBytes } from '../../manager/console/rpc.ts';
 import { hostId } from '../../model/ids.ts';
 import type { ConsoleChannel } from '../../ports/consoles.ts';
 import {
@@ -18,9 +18,9 @@ import {
   type LogReply,
   vncProtocol,
 } from '../schema/console.ts';
-import { VmParamsSchema } from '../schemas.ts';
-import type { App } from '../storage-routes.ts';
+import { VmParamsSchema } from '../schema/vm.ts';
 import { assertUpgrade, routeUpgrades, switchProtocol } from './console-upgrade.ts';
+import type { App } from './storage-routes.ts';
 
 const params = VmParamsSchema;
 

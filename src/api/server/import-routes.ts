@@ -8,9 +8,9 @@ import type { ServerResponse } from 'node:http';
 import type { Manager } from '../../manager/api.ts';
 import type { VmImport } from '../../manager/vm/import.ts';
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import { NothingSchema, VmParamsSchema, VmRequestSchema } from '../schema/vm.ts';
 import type { ImportBegun, ImportEnded } from '../schema/vm-change.ts';
-import { NothingSchema, VmParamsSchema, VmRequestSchema } from '../schemas.ts';
-import type { App } from '../storage-routes.ts';
+import type { App } from './storage-routes.ts';
 import { toRequest } from './vm-routes.ts';
 
 const keepAliveMs = 5000;

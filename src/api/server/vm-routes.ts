@@ -3,15 +3,15 @@
 import type { Manager, VmRequest } from '../../manager/api.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { hostId } from '../../model/ids.ts';
-import { CdromRequestSchema, VmChangeSchema } from '../schema/vm-change.ts';
 import {
   NothingSchema,
   VmParamsSchema,
   type VmReply,
   type VmRequestBody,
   VmRequestSchema,
-} from '../schemas.ts';
-import type { App } from '../storage-routes.ts';
+} from '../schema/vm.ts';
+import { CdromRequestSchema, VmChangeSchema } from '../schema/vm-change.ts';
+import type { App } from './storage-routes.ts';
 
 export function addVmRoutes(app: App, manager: Manager): void {
   const params = VmParamsSchema;

@@ -2,9 +2,9 @@
 
 import { createReadStream } from 'node:fs';
 import { parseDocument } from 'yaml';
-import { isPublicKey, maxUserDataBytes } from '../../model/cloud-init.ts';
 import { formatSize } from '../../model/quantities.ts';
-import { UsageError } from '../failure.ts';
+import { isPublicKey, maxUserDataBytes } from '../../model/vm/cloud-init.ts';
+import { UsageError } from '../shell/failure.ts';
 import { withHome } from '../shell/settings.ts';
 
 /** Returns the text with Unix line ends. A file that is far too large is not read to its end. */

@@ -3,14 +3,14 @@
 import { type Command, InvalidArgumentError, Option } from '@commander-js/extra-typings';
 import { defaultLogLines, maxLogLines } from '../../api/schema/console.ts';
 import { durationSyntax, parseDuration } from '../../model/quantities.ts';
-import { plainName, wholeNumber } from '../arguments.ts';
-import type { OpenSession } from '../command.ts';
 import { attachConsole } from '../console/attach.ts';
 import { defaultEscapeKey, parseEscapeKey } from '../console/escape-key.ts';
 import { printLog } from '../console/logs.ts';
 import { saveScreenshot } from '../console/screenshot.ts';
 import { serveVnc } from '../console/vnc-proxy.ts';
-import { UsageError } from '../failure.ts';
+import { plainName, wholeNumber } from '../shell/arguments.ts';
+import type { OpenSession } from '../shell/command.ts';
+import { UsageError } from '../shell/failure.ts';
 
 const maxLingerMs = 24 * 3_600_000;
 

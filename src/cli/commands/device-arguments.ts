@@ -2,10 +2,10 @@
 
 import { InvalidArgumentError } from '@commander-js/extra-typings';
 import type { NicRequestBody } from '../../api/schema/devices.ts';
-import type { IpConfig } from '../../model/cloud-init.ts';
-import { nicModels } from '../../model/nic.ts';
-import { type BootDevice, bootDevices } from '../../model/vm.ts';
-import { wholeNumber, yesOrNo } from '../arguments.ts';
+import type { IpConfig } from '../../model/vm/cloud-init.ts';
+import { nicModels } from '../../model/vm/nic.ts';
+import { type BootDevice, bootDevices } from '../../model/vm/vm.ts';
+import { wholeNumber, yesOrNo } from '../shell/arguments.ts';
 import { oneOf, Settings } from '../shell/settings.ts';
 
 export const nicSyntax =

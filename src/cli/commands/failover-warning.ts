@@ -1,10 +1,10 @@
 // Warns of a protected VM that cannot fail over, because only one host can run it.
 
-import type { ApiClient } from '../../api/client.ts';
-import type { HostReply, VmReply } from '../../api/schemas.ts';
-import { unmetRequirement } from '../../model/capabilities.ts';
-import { requirementsOf, type VmSpec } from '../../model/vm.ts';
-import type { Session } from '../session.ts';
+import type { ApiClient } from '../../api/client/client.ts';
+import type { HostReply, VmReply } from '../../api/schema/vm.ts';
+import { unmetRequirement } from '../../model/vm/capabilities.ts';
+import { requirementsOf, type VmSpec } from '../../model/vm/vm.ts';
+import type { Session } from '../shell/session.ts';
 
 export async function warnIfOneHost(
   session: Session,

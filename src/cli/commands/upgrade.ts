@@ -3,9 +3,9 @@
 import { Command } from '@commander-js/extra-typings';
 import { finishUpgrade, upgradeStatus } from '../../api/client/upgrade.ts';
 import type { UpgradeReply } from '../../api/schema/upgrade.ts';
-import type { OpenSession } from '../command.ts';
-import type { Io } from '../io.ts';
-import { columns, pairs } from '../tables.ts';
+import type { OpenSession } from '../shell/command.ts';
+import type { Io } from '../shell/io.ts';
+import { columns, pairs } from '../shell/tables.ts';
 
 export function upgradeCommands(open: OpenSession): Command {
   const upgrade = new Command('upgrade').description('rolling upgrades and the feature level');

@@ -1,25 +1,13 @@
 // `holdfast vm create`: a VM from options or from a file.
 
 import { type Command, Option } from '@commander-js/extra-typings';
-import type { ApiClient } from '../../api/client.ts';
+import type { ApiClient } from '../../api/client/client.ts';
 import type { CloudInitBody, NicRequestBody } from '../../api/schema/devices.ts';
-import type { VmReply } from '../../api/schemas.ts';
-import type { IpConfig } from '../../model/cloud-init.ts';
-import { type CpuModel, cpuModels } from '../../model/hardware.ts';
+import type { VmReply } from '../../api/schema/vm.ts';
 import { limits } from '../../model/limits.ts';
-import type { BootDevice, RestartPriority } from '../../model/vm.ts';
-import {
-  diskArguments,
-  hostNames,
-  memorySize,
-  plainName,
-  vmNames,
-  wholeNumber,
-} from '../arguments.ts';
-import { builtInGuest } from '../built-in-guest.ts';
-import type { OpenSession } from '../command.ts';
-import { assertFormats } from '../existing-disks.ts';
-import { UsageError } from '../failure.ts';
+import type { IpConfig } from '../../model/vm/cloud-init.ts';
+import { type CpuModel, cpuModels } from '../../model/vm/hardware.ts';
+import type { BootDevice, RestartPriority } from '../../model/vm/vm.ts';
 import {
   createWithImages,
   type DiskSource,
@@ -27,11 +15,21 @@ import {
   planImport,
   type VmSource,
 } from '../images/import.ts';
-import { readInput } from '../input.ts';
-import { interruption } from '../interruption.ts';
-import type { Session } from '../session.ts';
+import {
+  diskArguments,
+  hostNames,
+  memorySize,
+  plainName,
+  vmNames,
+  wholeNumber,
+} from '../shell/arguments.ts';
+import { builtInGuest } from '../shell/built-in-guest.ts';
+import type { OpenSession } from '../shell/command.ts';
+import { UsageError } from '../shell/failure.ts';
+import { readInput } from '../shell/input.ts';
+import type { Session } from '../shell/session.ts';
 import { defined, withHome } from '../shell/settings.ts';
-import { readVmFile } from '../vm-file.ts';
+import { interruption } from '../shell/signals.ts';
 import { readSshKeys, readUserData } from './cloud-init-files.ts';
 import {
   bootArgument,
@@ -41,7 +39,9 @@ import {
   nicArgument,
   nicSyntax,
 } from './device-arguments.ts';
+import { assertFormats } from './existing-disks.ts';
 import { warnIfOneHost } from './failover-warning.ts';
+import { readVmFile } from './vm-file.ts';
 
 const examples = `
 Examples:

@@ -2,15 +2,22 @@
 
 import { type Command, InvalidArgumentError, Option } from '@commander-js/extra-typings';
 import type { NicRequestBody } from '../../api/schema/devices.ts';
+import type { VmReply } from '../../api/schema/vm.ts';
 import type { VmChangeBody } from '../../api/schema/vm-change.ts';
-import type { VmReply } from '../../api/schemas.ts';
-import { cpuModels } from '../../model/hardware.ts';
 import { limits } from '../../model/limits.ts';
-import type { HostAffinity } from '../../model/vm.ts';
-import { hostNames, memorySize, plainName, vmNames, wholeNumber, yesOrNo } from '../arguments.ts';
-import type { OpenSession } from '../command.ts';
-import { UsageError } from '../failure.ts';
-import type { Session } from '../session.ts';
+import { cpuModels } from '../../model/vm/hardware.ts';
+import type { HostAffinity } from '../../model/vm/vm.ts';
+import {
+  hostNames,
+  memorySize,
+  plainName,
+  vmNames,
+  wholeNumber,
+  yesOrNo,
+} from '../shell/arguments.ts';
+import type { OpenSession } from '../shell/command.ts';
+import { UsageError } from '../shell/failure.ts';
+import type { Session } from '../shell/session.ts';
 import { defined, oneOf } from '../shell/settings.ts';
 import { pendingLines } from '../shell/vm-devices.ts';
 import { bootArgument, bootOrderArgument, each, nicArgument } from './device-arguments.ts';

@@ -3,10 +3,10 @@
 
 import { EventEmitter, once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { ApiError } from '../../api/client/client.ts';
 import { ConsoleClient } from '../../api/client/console.ts';
-import { ApiError } from '../../api/client.ts';
-import { interruption } from '../interruption.ts';
-import type { Session } from '../session.ts';
+import type { Session } from '../shell/session.ts';
+import { interruption } from '../shell/signals.ts';
 import { escapeKeyName } from './escape-key.ts';
 import { followLog } from './follow.ts';
 import { type GuestPort, sendKeys, sendPiped } from './input.ts';

@@ -2,8 +2,8 @@
 // the command talks to. The cursor makes sure that nothing is shown twice.
 
 import { setTimeout as sleep } from 'node:timers/promises';
+import { ApiError } from '../../api/client/client.ts';
 import type { ConsoleClient, LogRequest } from '../../api/client/console.ts';
-import { ApiError } from '../../api/client.ts';
 import type { LogReply } from '../../api/schema/console.ts';
 
 const retryMs = 500;

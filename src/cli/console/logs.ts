@@ -2,7 +2,7 @@
 
 import { ConsoleClient, type LogRequest } from '../../api/client/console.ts';
 import type { LogReply } from '../../api/schema/console.ts';
-import type { Session } from '../session.ts';
+import type { Session } from '../shell/session.ts';
 import { followLog } from './follow.ts';
 import { writePaced } from './output.ts';
 import { PlainText } from './plain-text.ts';

@@ -1,7 +1,7 @@
 // Writes a guest's output at the speed of whoever reads it, so that a slow reader does not grow this process.
 
 import { once } from 'node:events';
-import type { Io } from '../io.ts';
+import type { Io } from '../shell/io.ts';
 
 export async function writePaced(io: Io, text: string, signal: AbortSignal): Promise<void> {
   if (text !== '') io.out(text);

@@ -2,7 +2,7 @@
 // mode; anywhere else they become plain text.
 
 import { spawnSync } from 'node:child_process';
-import type { Io } from '../io.ts';
+import type { Io } from '../shell/io.ts';
 import { drained, writePaced } from './output.ts';
 import { PlainText } from './plain-text.ts';
 

@@ -7,9 +7,9 @@ import { addAbortSignal } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { ConsoleClient } from '../../api/client/console.ts';
 import { HoldfastError } from '../../model/errors.ts';
-import { describe } from '../failure.ts';
-import { interruption } from '../interruption.ts';
-import type { Session } from '../session.ts';
+import { describe } from '../shell/failure.ts';
+import type { Session } from '../shell/session.ts';
+import { interruption } from '../shell/signals.ts';
 
 const address = '127.0.0.1';
 /** The ports of the VNC displays :0 to :99. */

@@ -15,8 +15,8 @@ import {
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { stringify } from 'yaml';
-import type { Context } from '../context.ts';
-import { UsageError } from '../failure.ts';
+import type { Context } from '../shell/context.ts';
+import { UsageError } from '../shell/failure.ts';
 
 const markFile = '.holdfast-demo';
 const contextFile = 'context.yaml';

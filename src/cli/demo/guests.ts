@@ -5,13 +5,13 @@ import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import type { ApiClient } from '../../api/client.ts';
-import type { VmReply } from '../../api/schemas.ts';
+import type { ApiClient } from '../../api/client/client.ts';
+import type { VmReply } from '../../api/schema/vm.ts';
 import { run } from '../../lab/program.ts';
-import { builtInGuest } from '../built-in-guest.ts';
-import { UsageError } from '../failure.ts';
 import { createWithImages, planImport } from '../images/import.ts';
-import type { Session } from '../session.ts';
+import { builtInGuest } from '../shell/built-in-guest.ts';
+import { UsageError } from '../shell/failure.ts';
+import type { Session } from '../shell/session.ts';
 import type { GuestLink } from './network.ts';
 
 const MiB = 2 ** 20;

@@ -10,16 +10,16 @@ import {
   makeGuestNetwork,
   segmentAddress,
   segmentPrefixLength,
-} from '../../lab/guest-network.ts';
+} from '../../lab/infra/guest-network.ts';
 import {
   addressOf,
   besideHosts,
   inHost,
   makeNamespaces,
   removeNamespaces,
-} from '../../lab/namespaces.ts';
+} from '../../lab/infra/namespaces.ts';
 import { run } from '../../lab/program.ts';
-import type { IpConfig } from '../../model/cloud-init.ts';
+import type { IpConfig } from '../../model/vm/cloud-init.ts';
 import type { Reporter } from './reporter.ts';
 
 export const hostPorts = { storage: 7440, ha: 7441 } as const;

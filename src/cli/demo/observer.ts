@@ -1,6 +1,6 @@
 // Counts, from outside, how many processes run each VM at once.
 
-import { Observer } from '../../lab/observer.ts';
+import { Observer } from '../../lab/observe/observer.ts';
 import type { DemoHost } from './cluster.ts';
 
 export interface Observation {

@@ -1,7 +1,7 @@
 // Cuts a host's power, as far as that is possible for a part of a machine: all its processes end by SIGKILL, without a
 // word to anybody. The daemon is frozen first, so that it can neither notice nor tell others that its guests end.
 
-import { signal } from '../../lab/processes.ts';
+import { signal } from '../../lab/infra/processes.ts';
 import { processesBelow } from './processes.ts';
 
 export interface PowerCut {

@@ -13,7 +13,7 @@ import {
   readOrNull,
   readStat,
   signal,
-} from '../../lab/processes.ts';
+} from '../../lab/infra/processes.ts';
 
 export const demoMarker = 'HOLDFAST_DEMO';
 

@@ -1,8 +1,8 @@
 // Watches the survivors after the failure: their events and the service for the timeline, their APIs and the
 // guests' own reports for the result.
 
-import { createClient } from '../../api/client.ts';
-import type { EventReply, RecoveryReply } from '../../api/schemas.ts';
+import { createClient } from '../../api/client/client.ts';
+import type { EventReply, RecoveryReply } from '../../api/schema/vm.ts';
 import { waitUntil } from '../../lab/waiting.ts';
 import type { DemoCluster, DemoHost } from './cluster.ts';
 import type { GuestReports } from './guest-reports.ts';

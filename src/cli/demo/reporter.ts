@@ -1,8 +1,8 @@
 // What the demo prints while it works: a line per step, and after the failure a timeline that counts from it. With
 // --json all of that goes to standard error, because standard output is for the result.
 
-import type { EventReply } from '../../api/schemas.ts';
-import type { Io } from '../io.ts';
+import type { EventReply } from '../../api/schema/vm.ts';
+import type { Io } from '../shell/io.ts';
 
 export interface Reporter {
   /** Reports a step of the preparation or of the end. */

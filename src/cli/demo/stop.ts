@@ -2,8 +2,8 @@
 
 import { realpath } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { readContext } from '../context.ts';
-import { UsageError } from '../failure.ts';
+import { readContext } from '../shell/context.ts';
+import { UsageError } from '../shell/failure.ts';
 import { removeFolder } from './folder.ts';
 import { removeNetwork } from './network.ts';
 import { endDemoProcesses } from './processes.ts';

@@ -3,9 +3,9 @@
 import { link, lstat, mkdtemp, open, rename, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
-import { type ApiClient, ApiError } from '../../api/client.ts';
-import { UsageError } from '../failure.ts';
-import type { Session } from '../session.ts';
+import { type ApiClient, ApiError } from '../../api/client/client.ts';
+import { UsageError } from '../shell/failure.ts';
+import type { Session } from '../shell/session.ts';
 import { progressBar } from './progress.ts';
 import { convert, type ImageFormat, nbdImage, type Outcome } from './qemu-img.ts';
 

@@ -1,15 +1,15 @@
 // Creates a VM from a request that names image files. All images are examined first. Then the host creates the VM and
 // serves its disks, and `qemu-img` copies each image's data into its disk.
 
+import { type ApiClient, ApiError } from '../../api/client/client.ts';
 import { type Fill, importVm } from '../../api/client/import.ts';
-import { type ApiClient, ApiError } from '../../api/client.ts';
-import type { VmReply, VmRequestBody } from '../../api/schemas.ts';
+import type { VmReply, VmRequestBody } from '../../api/schema/vm.ts';
 import { limits } from '../../model/limits.ts';
 import { formatSize } from '../../model/quantities.ts';
-import { cdromName } from '../../model/vm.ts';
-import { UsageError } from '../failure.ts';
-import type { Session } from '../session.ts';
-import { roundSize } from '../tables.ts';
+import { cdromName } from '../../model/vm/vm.ts';
+import { UsageError } from '../shell/failure.ts';
+import type { Session } from '../shell/session.ts';
+import { roundSize } from '../shell/tables.ts';
 import { type Image, inspectDiskImage, inspectIso } from './inspect.ts';
 import { progressBar } from './progress.ts';
 import { convert, type ImageFormat, nbdImage } from './qemu-img.ts';

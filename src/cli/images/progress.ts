@@ -1,6 +1,6 @@
 // Shows on standard error how far a copy is: as a bar on a terminal, otherwise as a line for each tenth.
 
-import type { Session } from '../session.ts';
+import type { Session } from '../shell/session.ts';
 
 export interface ProgressBar {
   /** `part` is from 0 to 1. */

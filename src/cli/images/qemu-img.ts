@@ -2,7 +2,7 @@
 
 import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
-import { UsageError } from '../failure.ts';
+import { UsageError } from '../shell/failure.ts';
 
 export const imageFormats = ['raw', 'qcow2', 'vmdk', 'vhdx', 'vdi'] as const;
 export type ImageFormat = (typeof imageFormats)[number];

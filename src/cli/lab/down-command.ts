@@ -2,8 +2,8 @@
 
 import type { Command } from '@commander-js/extra-typings';
 import { isAtWork, type LabRecord, labs, remove } from '../../lab/labs.ts';
-import type { OpenSession } from '../command.ts';
-import { UsageError } from '../failure.ts';
+import type { OpenSession } from '../shell/command.ts';
+import { UsageError } from '../shell/failure.ts';
 
 export function addDown(lab: Command, open: OpenSession): void {
   lab

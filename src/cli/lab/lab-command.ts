@@ -1,10 +1,10 @@
 // `holdfast lab ...`: clusters of real daemons on this machine.
 
 import { Command } from '@commander-js/extra-typings';
-import type { OpenSession } from '../command.ts';
+import type { OpenSession } from '../shell/command.ts';
 import { addDown } from './down-command.ts';
+import { addExec, addStatus, addUp } from './persistent-commands.ts';
 import { addRun } from './run-command.ts';
-import { addExec, addStatus, addUp } from './stand-commands.ts';
 
 export function labCommands(open: OpenSession): Command {
   const lab = new Command('lab').description(

@@ -3,10 +3,10 @@
 import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { holdfast } from '../../lab/program.ts';
-import { refusals } from '../../lab/refusals.ts';
+import { refusals } from '../../lab/unsupported.ts';
 import type { Scenario } from '../../scenario/scenario.ts';
-import { UsageError } from '../failure.ts';
-import type { Io } from '../io.ts';
+import { UsageError } from '../shell/failure.ts';
+import type { Io } from '../shell/io.ts';
 import { parseScenario, readText } from '../sim/scenario-file.ts';
 
 /** Throws UsageError, after it has printed the problems to standard error. */

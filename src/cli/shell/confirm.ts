@@ -1,7 +1,7 @@
 // Asks a person at a terminal before something is destroyed.
 
 import { createInterface } from 'node:readline';
-import type { Io } from '../io.ts';
+import type { Io } from './io.ts';
 
 /** Scripts are never asked. */
 export function isInteractive(io: Io): boolean {

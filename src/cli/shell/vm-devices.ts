@@ -1,6 +1,6 @@
 // A VM's network cards, hardware, cloud-init settings and pending changes, as text for people.
 
-import type { VmReply } from '../../api/schemas.ts';
+import type { VmReply } from '../../api/schema/vm.ts';
 import { formatSize } from '../../model/quantities.ts';
 
 type Spec = VmReply['spec'];

@@ -5,9 +5,9 @@ import { crc32 } from 'node:zlib';
 import type { Command } from '@commander-js/extra-typings';
 import { inOwnTurn, settlePromises } from '../../platform/promises.ts';
 import { type ComparisonRow, compare, ways } from '../../simulator/run/compare.ts';
-import type { OpenSession } from '../command.ts';
-import type { Io } from '../io.ts';
-import { columns } from '../tables.ts';
+import type { OpenSession } from '../shell/command.ts';
+import type { Io } from '../shell/io.ts';
+import { columns } from '../shell/tables.ts';
 import { readScenarioFile } from './scenario-file.ts';
 
 export function addCompare(sim: Command, open: OpenSession): void {

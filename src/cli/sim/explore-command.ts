@@ -7,12 +7,12 @@ import { join } from 'node:path';
 import type { Command } from '@commander-js/extra-typings';
 import { inOwnTurn, settlePromises } from '../../platform/promises.ts';
 import { stepText } from '../../scenario/step-text.ts';
+import { strikeText } from '../../simulator/explore/fault-points.ts';
 import { planOf } from '../../simulator/explore/plan.ts';
-import { strikeText } from '../../simulator/explore/strikes.ts';
-import { wholeNumber } from '../arguments.ts';
-import type { OpenSession } from '../command.ts';
-import { AlreadySaid, UsageError } from '../failure.ts';
-import type { Io } from '../io.ts';
+import { wholeNumber } from '../shell/arguments.ts';
+import type { OpenSession } from '../shell/command.ts';
+import { AlreadySaid, UsageError } from '../shell/failure.ts';
+import type { Io } from '../shell/io.ts';
 import { explorePool, type PoolResult, type Progress } from './explore-pool.ts';
 import { type Finding, findingOf, runSeed } from './explore-seed.ts';
 

@@ -7,9 +7,9 @@ import type { Scenario } from '../../scenario/scenario.ts';
 import { writeScenario } from '../../scenario/write.ts';
 import { asScenario } from '../../simulator/explore/as-scenario.ts';
 import { type Exploration, explore } from '../../simulator/explore/explore-run.ts';
+import { strikeText } from '../../simulator/explore/fault-points.ts';
 import type { Plan } from '../../simulator/explore/plan.ts';
 import { shrink } from '../../simulator/explore/shrink.ts';
-import { strikeText } from '../../simulator/explore/strikes.ts';
 import { runScenario } from '../../simulator/run/run.ts';
 
 export interface Finding {

@@ -5,10 +5,10 @@ import type { Command } from '@commander-js/extra-typings';
 import { inOwnTurn, settlePromises } from '../../platform/promises.ts';
 import type { ScenarioResult } from '../../scenario/scenario.ts';
 import { runScenario, type ScenarioRun } from '../../simulator/run/run.ts';
-import { wholeNumber } from '../arguments.ts';
-import type { OpenSession } from '../command.ts';
-import { AlreadySaid } from '../failure.ts';
-import type { Io } from '../io.ts';
+import { wholeNumber } from '../shell/arguments.ts';
+import type { OpenSession } from '../shell/command.ts';
+import { AlreadySaid } from '../shell/failure.ts';
+import type { Io } from '../shell/io.ts';
 import { readScenarioFile } from './scenario-file.ts';
 
 export function addRun(sim: Command, open: OpenSession): void {

@@ -5,8 +5,8 @@ import { readFile } from 'node:fs/promises';
 import { readScenario, ScenarioError } from '../../scenario/read.ts';
 import type { Scenario } from '../../scenario/scenario.ts';
 import { notYetPossible } from '../../simulator/run/set-up.ts';
-import { UsageError } from '../failure.ts';
-import type { Io } from '../io.ts';
+import { UsageError } from '../shell/failure.ts';
+import type { Io } from '../shell/io.ts';
 
 /** Throws UsageError, after it has printed the problems to standard error. */
 export async function readScenarioFile(io: Io, file: string): Promise<Scenario> {

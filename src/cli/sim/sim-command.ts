@@ -1,7 +1,7 @@
 // `holdfast sim ...`: clusters on virtual time, with the production code.
 
 import { Command } from '@commander-js/extra-typings';
-import type { OpenSession } from '../command.ts';
+import type { OpenSession } from '../shell/command.ts';
 import { addCompare } from './compare-command.ts';
 import { addExplore } from './explore-command.ts';
 import { addRun } from './run-command.ts';

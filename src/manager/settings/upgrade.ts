@@ -8,7 +8,7 @@ import type { HostId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { pause } from '../../ports/clock.ts';
-import type { Emit } from '../event-log.ts';
+import type { Emit } from '../../telemetry/event-log.ts';
 import { firstReleaseReport, type LevelReport, readReport } from './level-report.ts';
 import { LevelSetting, type LevelSettingOptions } from './level-setting.ts';
 import {

@@ -5,13 +5,12 @@ import type { Ha } from '../../ha/api.ts';
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
-import { cdromOf, type VmSpec } from '../../model/vm.ts';
-import type { Storage, VmView } from '../../storage/api.ts';
+import { cdromOf, type VmSpec } from '../../model/vm/vm.ts';
+import type { Runner } from '../../runner/runner.ts';
+import type { Storage, VmView } from '../../storage/api/storage.ts';
+import type { Emit } from '../../telemetry/event-log.ts';
 import type { VmChange } from '../api.ts';
-import type { Emit } from '../event-log.ts';
-import type { Runner } from '../runner.ts';
 import type { Upgrade } from '../settings/upgrade.ts';
-import { assertName, within } from '../vm-spec.ts';
 import {
   assertSomeHostCanRun,
   assertSomeHostIsLargeEnough,
@@ -21,6 +20,7 @@ import {
 import { changedNics, macOwners, type NicChanges } from './nics.ts';
 import { refused } from './refused.ts';
 import { assertBootOrder, assertNotMedium, assertRules } from './rules.ts';
+import { assertName, within } from './spec.ts';
 
 export interface VmChanges {
   change(view: VmView, change: VmChange): Promise<void>;

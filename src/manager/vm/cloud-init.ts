@@ -1,15 +1,15 @@
 // Checks what cloud-init is to be told. A mistake here would otherwise show only as a guest that nobody can log in to.
 
+import { formatSize } from '../../model/quantities.ts';
 import {
   type CloudInit,
   isPublicKey,
   maxSshKeysBytes,
   maxUserDataBytes,
   type StaticAddress,
-} from '../../model/cloud-init.ts';
-import { inSameSubnet, ipVersion } from '../../model/ip.ts';
-import type { Nic } from '../../model/nic.ts';
-import { formatSize } from '../../model/quantities.ts';
+} from '../../model/vm/cloud-init.ts';
+import { inSameSubnet, ipVersion } from '../../model/vm/ip.ts';
+import type { Nic } from '../../model/vm/nic.ts';
 import { refused } from './refused.ts';
 
 export function assertCloudInit(

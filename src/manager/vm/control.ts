@@ -6,11 +6,11 @@ import type { VmId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import type { Timings } from '../../model/limits.ts';
 import type { Peer } from '../../peer/peer.ts';
+import { failing } from '../../peer/replies.ts';
 import type { Clock } from '../../ports/clock.ts';
-import type { Storage, VmView } from '../../storage/api.ts';
-import type { GuestControl } from '../guest-control.ts';
-import { failing } from '../replies.ts';
-import type { VmViews } from '../vm-views.ts';
+import type { GuestControl } from '../../runner/guest-control.ts';
+import type { Storage, VmView } from '../../storage/api/storage.ts';
+import type { VmViews } from './views.ts';
 
 type Action = keyof GuestControl;
 

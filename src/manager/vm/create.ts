@@ -2,17 +2,17 @@
 
 import type { Ha } from '../../ha/api.ts';
 import type { VmId } from '../../model/ids.ts';
-import type { VmSpec } from '../../model/vm.ts';
-import type { Creation, Storage } from '../../storage/api.ts';
+import type { VmSpec } from '../../model/vm/vm.ts';
+import type { Runner } from '../../runner/runner.ts';
+import type { Creation, Storage } from '../../storage/api/storage.ts';
+import type { Emit } from '../../telemetry/event-log.ts';
 import type { Policies, VmRequest } from '../api.ts';
-import type { Emit } from '../event-log.ts';
-import type { Runner } from '../runner.ts';
 import type { Upgrade } from '../settings/upgrade.ts';
-import { assertPathsFree, toSpec } from '../vm-spec.ts';
 import { assertCloudInit } from './cloud-init.ts';
 import { assertSomeHostCanRun, withNewHardware } from './hardware.ts';
 import { changedNics, macOwners } from './nics.ts';
 import { assertBootOrder, assertNotMedium, assertRules } from './rules.ts';
+import { assertPathsFree, toSpec } from './spec.ts';
 
 export type CreateVm = (request: VmRequest, fill?: Creation['fill']) => Promise<VmId>;
 

@@ -1,16 +1,16 @@
 // Chooses a VM's machine type and CPU model so that every host can run it, and checks that some host can.
 
 import type { HaHostView } from '../../ha/api.ts';
-import { type Offer, unmetRequirement, unmetText } from '../../model/capabilities.ts';
+import { formatSize } from '../../model/quantities.ts';
+import { type Offer, unmetRequirement, unmetText } from '../../model/vm/capabilities.ts';
 import {
   type CpuModel,
   type Hardware,
   legacyHardware,
   newHardware,
   withNics,
-} from '../../model/hardware.ts';
-import { formatSize } from '../../model/quantities.ts';
-import { cdromOf, requirementsOf, type VmSpec } from '../../model/vm.ts';
+} from '../../model/vm/hardware.ts';
+import { cdromOf, requirementsOf, type VmSpec } from '../../model/vm/vm.ts';
 import { nicNames } from './nics.ts';
 import { refused } from './refused.ts';
 

@@ -7,8 +7,8 @@ import { HoldfastError } from '../../model/errors.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
-import type { OpenDisks, Storage } from '../../storage/api.ts';
-import type { EventLog } from '../event-log.ts';
+import type { OpenDisks, Storage } from '../../storage/api/storage.ts';
+import type { EventLog } from '../../telemetry/event-log.ts';
 
 const notCreated = 'the VM was not created';
 

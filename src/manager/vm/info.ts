@@ -2,7 +2,7 @@
 
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { ProtectionStatus } from '../../model/protection.ts';
-import type { PowerState, VmSpec } from '../../model/vm.ts';
+import type { PowerState, VmSpec } from '../../model/vm/vm.ts';
 
 export interface VmInfo {
   readonly id: VmId;

@@ -3,8 +3,8 @@
 import { crc32 } from '../../model/crc32.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
-import { maxNics, type Nic, type NicModel, type PortForward } from '../../model/nic.ts';
-import type { VmView } from '../../storage/api.ts';
+import { maxNics, type Nic, type NicModel, type PortForward } from '../../model/vm/nic.ts';
+import type { VmView } from '../../storage/api/storage.ts';
 import { refused } from './refused.ts';
 
 export interface NicRequest {

@@ -1,8 +1,8 @@
 // Checks of a VM's definition that creating and changing a VM share.
 
 import type { HaHostView } from '../../ha/api.ts';
-import { type Boot, cdromOf, type VmSpec } from '../../model/vm.ts';
-import type { Runner } from '../runner.ts';
+import { type Boot, cdromOf, type VmSpec } from '../../model/vm/vm.ts';
+import type { Runner } from '../../runner/runner.ts';
 import { refused } from './refused.ts';
 
 export function assertRules(

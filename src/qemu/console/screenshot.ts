@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import type { Readable } from 'node:stream';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
-import { QmpClient } from '../qmp.ts';
+import { QmpClient } from '../qmp/qmp.ts';
 import type { RunFiles } from '../run-files.ts';
 
 /** Returns the content of a PNG file that has no name any more. Only one capture of a guest may run at a time. */

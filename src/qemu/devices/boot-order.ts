@@ -1,6 +1,6 @@
 // The order in which the firmware tries the guest's devices.
 
-import type { BootDevice } from '../../model/vm.ts';
+import type { BootDevice } from '../../model/vm/vm.ts';
 import type { GuestLaunch } from '../../ports/guests.ts';
 import { diskOrderOf } from './pci.ts';
 

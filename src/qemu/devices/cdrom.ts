@@ -2,8 +2,8 @@
 // whenever the host serves the image; ejecting only takes it out of the drive.
 
 import type { GuestLaunch, ServedDisk } from '../../ports/guests.ts';
+import type { QmpClient, QmpObject } from '../qmp/qmp.ts';
 import { blockNodes } from '../qmp/queries.ts';
-import type { QmpClient, QmpObject } from '../qmp.ts';
 import type { BootIndexes } from './boot-order.ts';
 import { nbdNode } from './disks.ts';
 import { blockdev, device } from './options.ts';

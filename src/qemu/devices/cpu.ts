@@ -1,7 +1,7 @@
 // The CPU models. Each is QEMU's `qemu64` plus explicit flags, and is enforced: QEMU refuses to start rather than leave
 // out a flag that the host lacks. The levels are those of the x86-64 psABI.
 
-import { type CpuModel, cpuModels } from '../../model/hardware.ts';
+import { type CpuModel, cpuModels } from '../../model/vm/hardware.ts';
 
 export type Accelerator = 'kvm' | 'tcg';
 

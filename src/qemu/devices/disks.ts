@@ -10,7 +10,7 @@
 // - Linux names disks in the order in which it finds them. So an absent disk is represented by a placeholder of size
 //   zero, which keeps its name from the next disk. The last disk needs none, and gets an empty root port.
 
-import type { PathDisk } from '../../model/path-disk.ts';
+import type { PathDisk } from '../../model/vm/path-disk.ts';
 import type { GuestDisk, GuestLaunch, ServedDisk } from '../../ports/guests.ts';
 import type { PathKind } from '../path-kind.ts';
 import type { BootIndexes } from './boot-order.ts';

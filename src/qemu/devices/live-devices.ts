@@ -7,7 +7,7 @@ import type { Clock, Timer } from '../../ports/clock.ts';
 import type { ServedDisk } from '../../ports/guests.ts';
 import type { Log } from '../../ports/log.ts';
 import { plugIn } from '../qmp/hotplug.ts';
-import type { QmpClient } from '../qmp.ts';
+import type { QmpClient } from '../qmp/qmp.ts';
 import { guestFailed, type LaunchRecord } from '../run-files.ts';
 import { addImage, updateDrive } from './cdrom.ts';
 import { nicUnusable } from './nic-problems.ts';

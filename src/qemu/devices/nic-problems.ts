@@ -5,7 +5,7 @@ import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { HoldfastError } from '../../model/errors.ts';
-import { isBridged, type PortForward } from '../../model/nic.ts';
+import { isBridged, type PortForward } from '../../model/vm/nic.ts';
 import type { GuestLaunch } from '../../ports/guests.ts';
 import type { RunFiles } from '../run-files.ts';
 import { type Bridge, listBridges } from './links.ts';

@@ -1,7 +1,7 @@
 // The guest's network cards. All their traffic passes through QEMU's own process (no vhost), so a guest that its guard
 // has stopped neither sends nor answers anything.
 
-import { isBridged, type Nic, type PortForward, type UserNic } from '../../model/nic.ts';
+import { isBridged, type Nic, type PortForward, type UserNic } from '../../model/vm/nic.ts';
 import type { GuestLaunch } from '../../ports/guests.ts';
 import type { RunFiles } from '../run-files.ts';
 import type { BootIndexes } from './boot-order.ts';

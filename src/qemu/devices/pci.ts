@@ -1,7 +1,7 @@
 // The guest's PCI bus. No address is left to QEMU: disks and network cards have theirs from the VM's definition, and all
 // other devices have fixed ones. docs/internals/guest-hardware.md shows the whole layout.
 
-import { type Hardware, legacyHardware, type PciPlace, withNics } from '../../model/hardware.ts';
+import { type Hardware, legacyHardware, type PciPlace, withNics } from '../../model/vm/hardware.ts';
 import type { GuestLaunch } from '../../ports/guests.ts';
 import { guestFailed } from '../run-files.ts';
 import { device, type Properties } from './options.ts';

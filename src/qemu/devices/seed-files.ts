@@ -3,8 +3,8 @@
 
 import { isIPv6 } from 'node:net';
 import { stringify } from 'yaml';
-import type { CloudInit, IpConfig } from '../../model/cloud-init.ts';
-import type { Nic } from '../../model/nic.ts';
+import type { CloudInit, IpConfig } from '../../model/vm/cloud-init.ts';
+import type { Nic } from '../../model/vm/nic.ts';
 import type { GuestLaunch } from '../../ports/guests.ts';
 
 export type SeedSource = Pick<GuestLaunch, 'vm' | 'name' | 'nics'>;

@@ -3,7 +3,7 @@
 // step: no frame passes before the VLAN is set, and a tap that is up needs no more work.
 
 import { createHash } from 'node:crypto';
-import { isBridged } from '../../model/nic.ts';
+import { isBridged } from '../../model/vm/nic.ts';
 import type { GuestLaunch } from '../../ports/guests.ts';
 import type { RunFiles, Tap } from '../run-files.ts';
 import { runTool } from '../tool.ts';

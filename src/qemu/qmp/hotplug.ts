@@ -13,7 +13,7 @@ import {
   placeholderNode,
 } from '../devices/disks.ts';
 import { slotId } from '../devices/pci.ts';
-import type { QmpClient } from '../qmp.ts';
+import type { QmpClient } from './qmp.ts';
 import { blockNodes, deviceIds } from './queries.ts';
 
 /** Rejects with `guest-failed` if QEMU refuses the disk; then nothing of it is left in QEMU. */

@@ -1,6 +1,6 @@
 // What a running QEMU has: its block nodes and its devices.
 
-import { type QmpClient, type QmpObject, textOf } from '../qmp.ts';
+import { type QmpClient, type QmpObject, textOf } from './qmp.ts';
 
 /** The block nodes by name, each with its size in bytes. */
 export async function blockNodes(qmp: QmpClient): Promise<ReadonlyMap<string, number>> {

@@ -4,9 +4,9 @@
 import type { ComponentId, Epoch, HostId, ObjectId, VmId } from '../../model/ids.ts';
 import { type Component, compareFences, type DiskRecord } from '../../model/record.ts';
 import type { Point } from '../../ports/probe.ts';
-import { blockBytes, type Stamp } from '../world/disk-truth.ts';
-import { Copies } from './copies.ts';
+import { blockBytes, type Stamp } from '../world/guest/disk-truth.ts';
 import type { Ledger } from './ledger.ts';
+import { Copies } from './replicas.ts';
 import type { Report } from './violation.ts';
 
 type InSyncChanged = Extract<Point, { at: 'disk.inSyncChanged' }>;

@@ -3,7 +3,7 @@
 // the VM's lock.
 
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
-import { diskName } from '../../model/vm.ts';
+import { diskName } from '../../model/vm/vm.ts';
 import type { Guest } from '../../ports/guests.ts';
 import type { Ledger } from './ledger.ts';
 import type { Report } from './violation.ts';

@@ -3,7 +3,7 @@ import { hostId } from '../../model/ids.ts';
 import { timings } from '../../model/limits.ts';
 import { inOwnTurn, settlePromises } from '../../platform/promises.ts';
 import { DiskError } from '../../ports/disk.ts';
-import type { VirtualGuest } from '../world/guest.ts';
+import type { VirtualGuest } from '../world/guest/guest.ts';
 import { World } from '../world/world.ts';
 import { Invariants } from './invariants.ts';
 import { liveness } from './liveness.ts';

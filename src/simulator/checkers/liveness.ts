@@ -5,9 +5,9 @@
 import type { VmDetail } from '../../manager/api.ts';
 import type { HostId, ObjectId } from '../../model/ids.ts';
 import type { Voting } from '../../model/record.ts';
-import type { VirtualGuest } from '../world/guest.ts';
+import type { VirtualGuest } from '../world/guest/guest.ts';
 import type { World } from '../world/world.ts';
-import { parts, Reach, type Working, working } from './reach.ts';
+import { parts, Reach, type Working, working } from './reachability.ts';
 import { waitingProblems } from './waiting.ts';
 
 export interface Expected {

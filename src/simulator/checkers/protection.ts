@@ -5,7 +5,7 @@
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import { haService, protectionKey, readProtection } from '../../model/protection.ts';
 import type { NamespaceRecord } from '../../model/record.ts';
-import { specOf } from '../../model/vm.ts';
+import { specOf } from '../../model/vm/vm.ts';
 import type { Report } from './violation.ts';
 
 interface Acknowledged {

@@ -2,9 +2,9 @@
 // that is not true waits for ever.
 
 import type { VmId } from '../../model/ids.ts';
-import { objectDisks } from '../../model/vm.ts';
+import { objectDisks } from '../../model/vm/vm.ts';
 import type { World } from '../world/world.ts';
-import type { Reach, Working } from './reach.ts';
+import type { Reach, Working } from './reachability.ts';
 
 type Seen = Pick<World, 'machines' | 'areLinked' | 'options'>;
 

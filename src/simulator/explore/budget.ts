@@ -20,7 +20,7 @@ import {
 } from '../../model/record.ts';
 import type { Point } from '../../ports/probe.ts';
 import type { StepKind } from '../../scenario/scenario.ts';
-import type { VirtualDisk } from '../world/disk.ts';
+import type { VirtualDisk } from '../world/disk/disk.ts';
 import type { Machine } from '../world/machine.ts';
 import type { Observer, World } from '../world/world.ts';
 

@@ -9,7 +9,7 @@ import { createWorld, setUp } from '../run/set-up.ts';
 import type { Machine } from '../world/machine.ts';
 import type { World } from '../world/world.ts';
 import { isUseless } from './budget.ts';
-import { dueVms, leftovers, reachable } from './due.ts';
+import { dueVms, leftovers, reachable } from './expected-state.ts';
 import { type Done, Faults } from './faults.ts';
 import type { Plan } from './plan.ts';
 

@@ -7,8 +7,8 @@ import { apply } from '../run/steps.ts';
 import type { Machine } from '../world/machine.ts';
 import type { Observer, World } from '../world/world.ts';
 import { Budget } from './budget.ts';
+import { type Strike, stepsOf } from './fault-points.ts';
 import type { Plan } from './plan.ts';
-import { type Strike, stepsOf } from './strikes.ts';
 
 export interface Done {
   /** Milliseconds of the story; not a whole number for a strike. */

@@ -14,7 +14,7 @@ import {
   type ScenarioHost,
   type ScenarioVm,
 } from '../../scenario/scenario.ts';
-import type { Workload } from '../world/program.ts';
+import type { Workload } from '../world/guest/program.ts';
 import { SeededRandom } from '../world/random.ts';
 import type { Mercy } from './budget.ts';
 import { drawClasses, drawDeviceFaults, drawDevices } from './draw-devices.ts';
@@ -28,7 +28,7 @@ import {
   drawStrikesAtServices,
   drawStrikesDuring,
   type Strike,
-} from './strikes.ts';
+} from './fault-points.ts';
 
 export interface Plan {
   readonly scenario: Scenario;

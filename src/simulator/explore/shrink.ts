@@ -6,8 +6,8 @@
 
 import type { Scenario, ScenarioHost, ScenarioVm, Step } from '../../scenario/scenario.ts';
 import { usualWorkload } from '../run/set-up.ts';
+import type { Strike } from './fault-points.ts';
 import type { Plan } from './plan.ts';
-import type { Strike } from './strikes.ts';
 
 /** Runs a plan. Returns when it failed in the way that is looked for, in the time of its story; null: it did not. */
 export type Fails = (plan: Plan) => { readonly atMs: number } | null;

@@ -12,7 +12,7 @@ import {
   statesVerdict,
   type Verdict,
 } from '../../scenario/verdicts.ts';
-import type { VirtualGuest } from '../world/guest.ts';
+import type { VirtualGuest } from '../world/guest/guest.ts';
 import type { Machine } from '../world/machine.ts';
 import type { Observer, World } from '../world/world.ts';
 import type { RunRecord } from './record.ts';

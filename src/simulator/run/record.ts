@@ -11,7 +11,7 @@ import {
   noMoments,
 } from '../../scenario/run-counts.ts';
 import type { CounterName, RecoveryResult } from '../../scenario/scenario.ts';
-import type { VirtualGuest } from '../world/guest.ts';
+import type { VirtualGuest } from '../world/guest/guest.ts';
 import type { Machine } from '../world/machine.ts';
 import type { Observer, World } from '../world/world.ts';
 

@@ -2,7 +2,7 @@
 // hold. Everything runs in one call, which must be made outside of all promises (in a turn of the event loop of its
 // own).
 
-import { befallen } from '../../scenario/befallen.ts';
+import { befallen } from '../../scenario/affected-hosts.ts';
 import type { CheckResult, Scenario, ScenarioResult } from '../../scenario/scenario.ts';
 import { Invariants, type Violation } from '../checkers/invariants.ts';
 import { createShared, type StrategyCounters } from '../strategies/shared.ts';

@@ -7,9 +7,9 @@ import { type HostId, hostId } from '../../model/ids.ts';
 import { type Timings, timings } from '../../model/limits.ts';
 import { haRulesOf, type Scenario, type ScenarioVm } from '../../scenario/scenario.ts';
 import { hiddenVms } from '../strategies/hidden-vms.ts';
+import type { Workload } from '../world/guest/program.ts';
 import type { Machine } from '../world/machine.ts';
 import type { Process } from '../world/process.ts';
-import type { Workload } from '../world/program.ts';
 import { World } from '../world/world.ts';
 
 type OwnDisks = Pick<VmRequest, 'disks' | 'policy'>;

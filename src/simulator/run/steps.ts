@@ -2,7 +2,7 @@
 
 import type { ScenarioVm, StepKind } from '../../scenario/scenario.ts';
 import { stepText } from '../../scenario/step-text.ts';
-import type { VirtualGuest } from '../world/guest.ts';
+import type { VirtualGuest } from '../world/guest/guest.ts';
 import type { Machine } from '../world/machine.ts';
 import type { World } from '../world/world.ts';
 import { requestOf } from './set-up.ts';

@@ -7,8 +7,8 @@
 import type { ReachQuestion } from '../../ha/messages.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { Peer } from '../../peer/peer.ts';
-import type { Storage } from '../../storage/api.ts';
-import type { Life } from './life.ts';
+import type { Storage } from '../../storage/api/storage.ts';
+import type { Life } from './periodic-tasks.ts';
 
 const publishIntervalMs = 1000;
 

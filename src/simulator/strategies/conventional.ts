@@ -4,7 +4,7 @@
 
 import { isError } from '../../model/errors.ts';
 import { epoch, type VmId } from '../../model/ids.ts';
-import type { Accessibility, Storage } from '../../storage/api.ts';
+import type { Accessibility, Storage } from '../../storage/api/storage.ts';
 
 export function withoutAsking(storage: Storage): Storage {
   return {

@@ -6,9 +6,10 @@
 import type { VmRunner } from '../../ha/api.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
-import { rulesOf } from '../../model/vm.ts';
+import { rulesOf } from '../../model/vm/vm.ts';
 import type { Clock } from '../../ports/clock.ts';
-import type { Life } from './life.ts';
+import type { Life } from './periodic-tasks.ts';
+import { SwitchOffs } from './power-offs.ts';
 import {
   countRefused,
   newest,
@@ -17,7 +18,6 @@ import {
   storeInFile,
 } from './protection-file.ts';
 import { type CreateHa, changed, type HaOptions, type RunningHa, type Shared } from './shared.ts';
-import { SwitchOffs } from './switch-offs.ts';
 
 /** Interval at which a new master's GET is checked for being complete, besides at each change. */
 const lookMs = 100;

@@ -9,7 +9,7 @@ import { type HostId, hostId, type VmId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import type { NamespaceRecord, ObjectRecord } from '../../model/record.ts';
 import type { ScenarioHost, ScenarioVm, Strategies } from '../../scenario/scenario.ts';
-import type { Storage } from '../../storage/api.ts';
+import type { Storage } from '../../storage/api/storage.ts';
 
 /** The metadata service of the file's content: one key per VM, because one value is at most 16 KiB. */
 export const fileService = 'ha-file';

@@ -2,7 +2,7 @@
 // workflow remains the same, but the start of a VM that lacks a disk is tried, and fails.
 
 import type { VmId } from '../../model/ids.ts';
-import type { Accessibility, Storage, VmView } from '../../storage/api.ts';
+import type { Accessibility, Storage, VmView } from '../../storage/api/storage.ts';
 
 export function namespaceOnly(storage: Storage): Storage {
   const accessOf = (vm: VmId) => storage.accessibility([vm], 'namespace').get(vm) as Accessibility;

@@ -6,7 +6,7 @@
 // would otherwise hide what is to be measured.
 
 import type { VmId } from '../../model/ids.ts';
-import type { Accessibility, Storage } from '../../storage/api.ts';
+import type { Accessibility, Storage } from '../../storage/api/storage.ts';
 
 export const noticeIntervalMs = 60_000;
 

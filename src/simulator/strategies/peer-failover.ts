@@ -1,23 +1,23 @@
 // What a peer does about VMs that should run and do not. It asks for the lock, waits until the lock is free and then
 // for its own turn, and starts the VM here if all its objects can be reached from here and there is room. Its turn
 // comes after that of each host that placement would prefer; a host does not ask why another one has let its turn pass.
-// The product's state machine (ha/failover.ts) has a list and a notice for each of these steps; a peer has one time per
+// The product's state machine (ha/failover/failover.ts) has a list and a notice for each of these steps; a peer has one time per
 // VM at which it looks again.
 
 import type { VmRunner, Waiting } from '../../ha/api.ts';
-import type { Candidate } from '../../ha/failover-entry.ts';
-import type { Note, NoteType } from '../../ha/failover-world.ts';
+import type { Candidate } from '../../ha/failover/entry.ts';
+import type { Note, NoteType } from '../../ha/failover/io.ts';
 import { haLimits } from '../../ha/limits.ts';
-import { choose, fits, type Target } from '../../ha/placement.ts';
+import { choose, fits, type Target } from '../../ha/placement/placement.ts';
 import { asHoldfastError } from '../../model/errors.ts';
 import type { EventType } from '../../model/events.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import type { WaitReason } from '../../model/recovery.ts';
-import type { RestartPriority } from '../../model/vm.ts';
+import type { RestartPriority } from '../../model/vm/vm.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Probe } from '../../ports/probe.ts';
 import type { Random } from '../../ports/random.ts';
-import type { Storage } from '../../storage/api.ts';
+import type { Storage } from '../../storage/api/storage.ts';
 
 /** How long each host waits for each one before it. */
 const turnMs = 500;

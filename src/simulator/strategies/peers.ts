@@ -6,19 +6,19 @@
 // itself what a master does, and whoever waits for the cluster to have a master can go on. So every host that is up
 // calls itself master, and a check for one master per partition has no meaning.
 
+import { ProtectionAgent } from '../../ha/agent/protection-agent.ts';
 import type { Ha, HaHostView, HostState } from '../../ha/api.ts';
-import { HeartbeatSender } from '../../ha/heartbeat-sender.ts';
-import { HostStates } from '../../ha/host-states.ts';
-import { describe, stateOf, viewOf } from '../../ha/host-view.ts';
-import { Membership } from '../../ha/membership.ts';
+import { Recoveries } from '../../ha/failover/recoveries.ts';
+import { Monitor } from '../../ha/master/monitor.ts';
+import { Protector } from '../../ha/master/protector.ts';
+import { HeartbeatSender } from '../../ha/membership/heartbeat-sender.ts';
+import { HostStates } from '../../ha/membership/host-states.ts';
+import { describe, stateOf, viewOf } from '../../ha/membership/host-view.ts';
+import { Membership } from '../../ha/membership/membership.ts';
 import type { Heartbeat, VmList } from '../../ha/messages.ts';
-import { Monitor } from '../../ha/monitor.ts';
-import { ProtectionAgent } from '../../ha/protection-agent.ts';
-import { ProtectionView } from '../../ha/protection-view.ts';
-import { Protector } from '../../ha/protector.ts';
-import { Recoveries } from '../../ha/recoveries.ts';
-import { Targets } from '../../ha/targets.ts';
-import { ownVmAccess } from '../../ha/vm-access.ts';
+import { Targets } from '../../ha/placement/targets.ts';
+import { ProtectionView } from '../../ha/view/protection-view.ts';
+import { ownVmAccess } from '../../ha/view/vm-access.ts';
 import type { EventType } from '../../model/events.ts';
 import { type Epoch, type HostId, term, type VmId } from '../../model/ids.ts';
 import { haService } from '../../model/protection.ts';

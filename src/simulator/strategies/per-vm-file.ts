@@ -13,7 +13,7 @@ import {
   readProtection,
 } from '../../model/protection.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
-import type { SetCondition, Storage } from '../../storage/api.ts';
+import type { SetCondition, Storage } from '../../storage/api/storage.ts';
 import { recordOf } from './hidden-vms.ts';
 import { Differences, newest, type ProtectionFile, type States } from './protection-file.ts';
 import type { Shared } from './shared.ts';

@@ -12,7 +12,7 @@ import {
   protectionKey,
   readProtection,
 } from '../../model/protection.ts';
-import type { SetCondition, Storage } from '../../storage/api.ts';
+import type { SetCondition, Storage } from '../../storage/api/storage.ts';
 import type { Shared } from './shared.ts';
 
 export type States = ReadonlyMap<VmId, ProtectionState>;

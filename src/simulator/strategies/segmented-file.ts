@@ -11,7 +11,7 @@ import type { HostId, VmId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import { type ProtectionState, readProtection } from '../../model/protection.ts';
 import type { Clock } from '../../ports/clock.ts';
-import type { Storage } from '../../storage/api.ts';
+import type { Storage } from '../../storage/api/storage.ts';
 import { fileService, HiddenVm, segmentName } from './hidden-vms.ts';
 import {
   assertNewer,

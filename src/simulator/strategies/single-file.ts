@@ -10,7 +10,7 @@
 import { HoldfastError, isError } from '../../model/errors.ts';
 import type { Epoch, VmId } from '../../model/ids.ts';
 import type { ProtectionState } from '../../model/protection.ts';
-import type { Storage } from '../../storage/api.ts';
+import type { Storage } from '../../storage/api/storage.ts';
 import { fileName, fileService, HiddenVm } from './hidden-vms.ts';
 import { assertNewer, Differences, type ProtectionFile, statesIn } from './protection-file.ts';
 

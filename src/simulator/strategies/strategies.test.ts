@@ -6,14 +6,14 @@ import { hostId, vmId } from '../../model/ids.ts';
 import { timings } from '../../model/limits.ts';
 import type { Point } from '../../ports/probe.ts';
 import { productStrategies, type Strategies } from '../../scenario/scenario.ts';
-import type { Storage } from '../../storage/api.ts';
+import type { Storage } from '../../storage/api/storage.ts';
 import { MachineClock, Process } from '../world/process.ts';
 import { VirtualTime } from '../world/time.ts';
 import { World } from '../world/world.ts';
 import { published } from './access.ts';
 import { hiddenVms, isHidden } from './hidden-vms.ts';
-import { Life } from './life.ts';
 import { noticeIntervalMs } from './notify.ts';
+import { Life } from './periodic-tasks.ts';
 import { createShared, type Shared } from './shared.ts';
 import { countingPartsFor, partsFor } from './strategies.ts';
 

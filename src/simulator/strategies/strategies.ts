@@ -6,15 +6,15 @@
 
 import { createHa } from '../../ha/ha.ts';
 import { productStrategies, type Strategies } from '../../scenario/scenario.ts';
-import type { Storage } from '../../storage/api.ts';
+import type { Storage } from '../../storage/api/storage.ts';
 import { alwaysYes, answering, published } from './access.ts';
 import { withoutAsking } from './conventional.ts';
 import { createHaOnFile } from './file-ha.ts';
-import { Life } from './life.ts';
 import { namespaceOnly } from './namespace-only.ts';
 import { notifyByInterval, notifyOfObjects } from './notify.ts';
 import { createPeersHa } from './peers.ts';
 import { PerVmFiles } from './per-vm-file.ts';
+import { Life } from './periodic-tasks.ts';
 import type { ProtectionFile } from './protection-file.ts';
 import { SegmentedFile } from './segmented-file.ts';
 import { type CreateHa, changed, type HaOptions, type RunningHa, type Shared } from './shared.ts';

@@ -4,7 +4,6 @@
 import { createHost, type Host, type HostParts } from '../../host/create-host.ts';
 import type { Member } from '../../host/members.ts';
 import type { Manager } from '../../manager/api.ts';
-import type { HostCapabilities } from '../../model/capabilities.ts';
 import type { DeviceClass } from '../../model/device.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { ClusterEvent } from '../../model/events.ts';
@@ -14,27 +13,28 @@ import {
   newClusterLevels,
   thisBuild,
 } from '../../model/feature-level.ts';
-import { cpuModels } from '../../model/hardware.ts';
 import { epoch, type HostId, type VmId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
+import type { HostCapabilities } from '../../model/vm/capabilities.ts';
+import { cpuModels } from '../../model/vm/hardware.ts';
 import type { GuestDriver, GuestLaunch } from '../../ports/guests.ts';
 import type { Log, LogFields } from '../../ports/log.ts';
 import type { Point } from '../../ports/probe.ts';
 import type { SmallFile } from '../../ports/small-file.ts';
-import { type DeviceSize, VirtualDevice, virtualCluster } from './devices.ts';
-import { VirtualDisk } from './disk.ts';
-import type { DiskTruth, Stamp } from './disk-truth.ts';
-import { DiskUser } from './disk-user.ts';
-import { type GuestSurroundings, VirtualGuest } from './guest.ts';
-import { GuestHandle } from './guest-handle.ts';
+import { type DeviceSize, VirtualDevice, virtualCluster } from './disk/devices.ts';
+import { VirtualDisk } from './disk/disk.ts';
+import type { SharedDisk } from './disk/shared-disk.ts';
+import type { DiskTruth, Stamp } from './guest/disk-truth.ts';
+import { DiskUser } from './guest/disk-user.ts';
+import { type GuestSurroundings, VirtualGuest } from './guest/guest.ts';
+import { GuestHandle } from './guest/guest-handle.ts';
+import type { DisksOfVm, DiskWriter, ProgramSurroundings, Workload } from './guest/program.ts';
 import type { VirtualNetwork } from './network.ts';
 import { MachineClock, Process } from './process.ts';
-import type { DisksOfVm, DiskWriter, ProgramSurroundings, Workload } from './program.ts';
 import type { SeededRandom } from './random.ts';
-import type { SharedDisk } from './shared-disk.ts';
-import { isTold } from './story.ts';
 import { LocalStreams } from './streams.ts';
 import type { VirtualTime } from './time.ts';
+import { isTold } from './trace.ts';
 
 /** What a machine needs of the world around it. */
 export interface Surroundings {

@@ -10,16 +10,16 @@ import type { HostKind } from '../../model/host.ts';
 import { type HostId, hostId, type VmId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
 import type { Point } from '../../ports/probe.ts';
-import { DiskTruth, type Stamp } from './disk-truth.ts';
-import type { VirtualGuest } from './guest.ts';
+import { SharedDisk } from './disk/shared-disk.ts';
+import { DiskTruth, type Stamp } from './guest/disk-truth.ts';
+import type { VirtualGuest } from './guest/guest.ts';
+import type { DisksOfVm, DiskWriter, Workload } from './guest/program.ts';
 import { Machine, type MachineSize, type Surroundings } from './machine.ts';
 import { VirtualNetwork } from './network.ts';
 import type { Process } from './process.ts';
-import type { DisksOfVm, DiskWriter, Workload } from './program.ts';
 import { SeededRandom } from './random.ts';
-import { SharedDisk } from './shared-disk.ts';
-import { Names } from './story.ts';
 import { VirtualTime } from './time.ts';
+import { Names } from './trace.ts';
 
 export interface WorldHost extends MachineSize {
   readonly name: string;

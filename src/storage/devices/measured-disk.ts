@@ -1,7 +1,7 @@
 // A device as its host uses it, observed in two ways: how long a small write and its sync take, and which operations
 // fail. Nothing is written only to be measured; one write is timed at a time.
 
-import { type InLine, Line } from '../../model/line.ts';
+import { type InLine, Line } from '../../model/linked-list.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { DiskError, DiskFile, LocalDisk } from '../../ports/disk.ts';
 

@@ -8,12 +8,12 @@ import type { Clock } from '../../ports/clock.ts';
 import type { DevicePort } from '../../ports/device.ts';
 import type { LocalDisk } from '../../ports/disk.ts';
 import type { Log } from '../../ports/log.ts';
-import { type FillThresholds, watchFill } from '../fill.ts';
 import type { StoreUsage } from '../placement/usage.ts';
-import type { Ages } from './ages.ts';
+import { type FillThresholds, watchFill } from './fullness.ts';
 import type { MeasuredDisk } from './measured-disk.ts';
 import { PooledDevice, rounded, spaceOf, whatIsFree } from './pooled-device.ts';
 import { type DeviceReport, nameOf, type StoreReport } from './report.ts';
+import type { Ages } from './rollback-detector.ts';
 
 /** A device, for code that keeps components on it. */
 export interface Device {

@@ -14,10 +14,10 @@ import type { DevicePort, OpenedDevice } from '../../ports/device.ts';
 import { DiskError, type LocalDisk } from '../../ports/disk.ts';
 import { tryDevice } from '../../ports/disk-calls.ts';
 import type { StoreUsage } from '../placement/usage.ts';
-import type { Ages } from './ages.ts';
 import { countLoss, type DeviceIdentity, readIdentity } from './identity.ts';
 import { type MeasuredDisk, measured } from './measured-disk.ts';
 import type { DeviceReport } from './report.ts';
+import type { Ages } from './rollback-detector.ts';
 
 export const lookEveryMs = 5000;
 /** A look that takes this many intervals means that the device does not answer. A device that has much to write, or

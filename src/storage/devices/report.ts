@@ -2,7 +2,7 @@
 
 import { type DeviceClass, mainDeviceName, usualClass } from '../../model/device.ts';
 import type { StoreId } from '../../model/ids.ts';
-import type { FillThresholds } from '../fill.ts';
+import type { FillThresholds } from './fullness.ts';
 
 export interface DeviceReport {
   /** Null: unknown, because the device could never be read and the configuration does not name its id. */

@@ -12,7 +12,7 @@ import {
   type NamespaceRecord,
   type ObjectRecord,
 } from '../../model/record.ts';
-import type { Accessibility } from '../api.ts';
+import type { Accessibility } from '../api/storage.ts';
 import type { Directory } from './directory.ts';
 
 /** Whether the host answers, and its store is the named one and works. */

@@ -19,7 +19,7 @@ import {
   type NamespaceRecord,
   type ObjectRecord,
 } from '../../model/record.ts';
-import type { AccessScope } from '../api.ts';
+import type { AccessScope } from '../api/storage.ts';
 import type { StoreReachable } from './accessibility.ts';
 import type { Directory } from './directory.ts';
 

@@ -5,7 +5,7 @@
 import type { VmId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import type { Metadata } from '../../model/record.ts';
-import type { ValueOfVm } from '../api.ts';
+import type { ValueOfVm } from '../api/storage.ts';
 import type { AccessibleVms, IndexedVm } from './accessible-vms.ts';
 import type { Directory } from './directory.ts';
 

@@ -4,13 +4,13 @@
 import { HoldfastError } from '../../model/errors.ts';
 import type { ComponentId, Epoch } from '../../model/ids.ts';
 import type { Fence } from '../../model/record.ts';
-import type { Copy } from './copy.ts';
-import type { Mirror } from './mirror.ts';
-import { type NextTree, type Tree, treeOf } from './next-tree.ts';
+import type { ProgressMeter } from '../api/progress.ts';
+import type { Mirror } from '../mirror/mirror.ts';
+import type { Copy } from '../mirror/replica.ts';
+import { GuestLoad } from '../mirror/resync-throttle.ts';
 import type { DiskOptions } from './open-disk.ts';
-import { GuestLoad } from './pace.ts';
-import type { ProgressMeter } from './progress.ts';
 import type { DiskIo } from './striped-io.ts';
+import { type NextTree, type Tree, treeOf } from './target-layout.ts';
 
 /** `meter` is null until it is known what the copy has missed. */
 export interface Attempt {

@@ -6,7 +6,7 @@ import { type HoldfastError, isError } from '../../model/errors.ts';
 import type { ComponentId } from '../../model/ids.ts';
 import type { DiskRecord } from '../../model/record.ts';
 import type { Timer } from '../../ports/clock.ts';
-import { type Copy, isOfDevice, type LossDecision, type Trouble } from './copy.ts';
+import { type Copy, isOfDevice, type LossDecision, type Trouble } from '../mirror/replica.ts';
 import { type DiskState, idsOf } from './disk-state.ts';
 import type { RecordChanges } from './record-changes.ts';
 import { joined, without } from './record-steps.ts';

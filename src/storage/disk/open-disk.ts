@@ -7,10 +7,10 @@ import type { Peer } from '../../peer/peer.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Probe } from '../../ports/probe.ts';
-import type { BlockDevice } from './block-device.ts';
-import type { Gate } from './mirror.ts';
-import type { Progress } from './progress.ts';
-import type { Refusals } from './refusals.ts';
+import type { Progress } from '../api/progress.ts';
+import type { BlockDevice } from '../block/block-device.ts';
+import type { Gate } from '../mirror/mirror.ts';
+import type { Refusals } from './failing-replicas.ts';
 
 /** Changes the disk's record; rejects if the change is refused or its outcome is not known. */
 export type ChangeDisk = (

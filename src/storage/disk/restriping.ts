@@ -4,16 +4,16 @@
 import { asHoldfastError, isError } from '../../model/errors.ts';
 import { type Blueprint, components } from '../../model/record.ts';
 import { pause } from '../../ports/clock.ts';
-import type { CatchUp } from './catch-up.ts';
+import { ProgressMeter } from '../api/progress.ts';
+import { Pace } from '../mirror/resync-throttle.ts';
+import type { TreeMaker } from './build-layout.ts';
 import { type DiskState, stopped } from './disk-state.ts';
-import type { Hold } from './hold.ts';
-import type { TreeMaker } from './make-tree.ts';
-import { NextTree } from './next-tree.ts';
-import { Pace } from './pace.ts';
-import { ProgressMeter } from './progress.ts';
+import { hostsOf } from './layout-changes.ts';
+import type { Hold } from './quiesce.ts';
 import { type RecordChanges, RefusedError } from './record-changes.ts';
 import { naming, swapped, withNext, withNextGivenUp } from './record-steps.ts';
-import { hostsOf } from './tree-changes.ts';
+import type { CatchUp } from './resync.ts';
+import { NextTree } from './target-layout.ts';
 
 export class Restriping {
   private readonly state: DiskState;

@@ -3,9 +3,9 @@
 
 import type { HoldfastError } from '../../model/errors.ts';
 import { InFlight } from '../../model/in-flight.ts';
-import type { ZeroOptions } from './block-device.ts';
-import { segments, stripeRanges } from './layout.ts';
-import type { Mirror } from './mirror.ts';
+import type { ZeroOptions } from '../block/block-device.ts';
+import type { Mirror } from '../mirror/mirror.ts';
+import { segments, stripeRanges } from './stripe-map.ts';
 
 /** `isRefused`: see `Written`. */
 type Done = (isRefused?: boolean) => void;

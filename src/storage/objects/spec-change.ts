@@ -7,8 +7,8 @@ import type { Epoch } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import { haService, protectionKey, protectionOf, restartFacts } from '../../model/protection.ts';
 import type { NamespaceRecord } from '../../model/record.ts';
-import { runnerService, specOf, startFields, type VmSpec } from '../../model/vm.ts';
-import { bootable } from '../required.ts';
+import { runnerService, specOf, startFields, type VmSpec } from '../../model/vm/vm.ts';
+import { bootable } from './optional-disks.ts';
 
 const startedWithKey = 'startedWith';
 

@@ -5,7 +5,7 @@ import { HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import { hostsNeeded, type StoragePolicy } from '../../model/policy.ts';
-import type { VmPlacement } from '../api.ts';
+import type { VmPlacement } from '../api/storage.ts';
 import { type Offer, offerOf } from './offers.ts';
 import { fillText, type Placed, type PlacementHost, placedOn } from './placement.ts';
 

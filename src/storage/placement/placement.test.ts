@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { hostId, objectId, storeId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import { hostsNeeded } from '../../model/policy.ts';
-import { segments } from '../disk/layout.ts';
+import { segments } from '../disk/stripe-map.ts';
 import { blueprint, type PlacementHost, placeAnother, placeObject } from './placement.ts';
 
 function host(

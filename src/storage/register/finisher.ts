@@ -17,8 +17,8 @@ import type { Log } from '../../ports/log.ts';
 import type { Random } from '../../ports/random.ts';
 import type { AcceptorState } from './acceptor-state.ts';
 import type { Outcome } from './outcome.ts';
-import type { Patience } from './patience.ts';
 import type { Proposer } from './proposer.ts';
+import type { Patience } from './timeouts.ts';
 
 /** How long a register may stay empty: far longer than a creation takes, retries included. */
 const emptyBoundMs = 60_000;

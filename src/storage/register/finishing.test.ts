@@ -24,8 +24,8 @@ import { type AcceptedState, lockOf } from './acceptor.ts';
 import type { Admission } from './admission.ts';
 import { createFinisher } from './finisher.ts';
 import type { Outcome } from './outcome.ts';
-import { Patience } from './patience.ts';
 import { sameLock } from './quorum.ts';
+import { Patience } from './timeouts.ts';
 
 const [h1, h2, h3, h4, h5] = ['host-1', 'host-2', 'host-3', 'host-4', 'host-5'].map((name) =>
   hostId(name),

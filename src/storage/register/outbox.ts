@@ -14,7 +14,7 @@ import {
   encodeChanges,
 } from './change-batch.ts';
 import type { AcceptorAnswer, ChosenNews } from './messages.ts';
-import type { Patience } from './patience.ts';
+import type { Patience } from './timeouts.ts';
 
 /** A change in progress, the same for all its voters. */
 export interface Proposal {

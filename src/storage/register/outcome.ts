@@ -9,9 +9,9 @@ import type { Probe } from '../../ports/probe.ts';
 import type { Random } from '../../ports/random.ts';
 import type { AcceptorAnswer } from './messages.ts';
 import type { Proposal } from './outbox.ts';
-import type { Patience } from './patience.ts';
 import type { Found } from './quorum.ts';
 import type { Lagging } from './tally.ts';
+import type { Patience } from './timeouts.ts';
 
 export interface Target {
   readonly object: ObjectId;

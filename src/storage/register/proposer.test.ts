@@ -25,8 +25,8 @@ import type { Point } from '../../ports/probe.ts';
 import { decodeChanges, type Change as RecordChange } from './change-batch.ts';
 import type { AcceptorAnswer, AcceptRequest, PrepareRequest } from './messages.ts';
 import type { ChangeOptions, Decide, Outcome } from './outcome.ts';
-import { Patience } from './patience.ts';
 import { createProposer } from './proposer.ts';
+import { Patience } from './timeouts.ts';
 
 const object = objectId('object-1');
 const self = hostId('me');

@@ -25,7 +25,7 @@ import type {
   Remembered,
   Target,
 } from './outcome.ts';
-import type { Patience } from './patience.ts';
+import type { Patience } from './timeouts.ts';
 
 export interface Proposer {
   /**

@@ -27,8 +27,8 @@ import { type ChangesHead, decodeChanges } from './change-batch.ts';
 import { createFinisher, type Finisher } from './finisher.ts';
 import type { AcceptRequest, ChosenNews, LearnRequest, PrepareRequest } from './messages.ts';
 import type { ChangeOptions, Decide, Outcome, Target } from './outcome.ts';
-import { type CommitMs, Patience } from './patience.ts';
 import { createProposer } from './proposer.ts';
+import { type CommitMs, Patience } from './timeouts.ts';
 
 export interface Registers {
   /** Identity of this host's store; null if the store could not be opened. */

@@ -5,9 +5,9 @@
 import type { HostId, StoreId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
 import type { Clock } from '../../ports/clock.ts';
+import { fillOf } from '../devices/fullness.ts';
 import { devicesOf, deviceWith } from '../devices/report.ts';
-import { fillOf } from '../fill.ts';
-import type { Heartbeats } from '../lease/heartbeat.ts';
+import type { Heartbeats } from '../lock/heartbeat.ts';
 import type { Usage } from '../placement/usage.ts';
 
 export interface Absence {

@@ -15,11 +15,12 @@ import {
 } from '../../model/record.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { type Clock, pause } from '../../ports/clock.ts';
+import type { CreateComponent } from '../block/messages.ts';
+import { isLeftover } from '../block/orphans.ts';
 import type { Directory } from '../directory/directory.ts';
-import { isOfDevice } from '../disk/copy.ts';
-import { isLeftover } from '../disk/leftovers.ts';
-import type { CreateComponent } from '../disk/messages.ts';
 import type { OpenDisk } from '../disk/open-disk.ts';
+import { isOfDevice } from '../mirror/replica.ts';
+import type { UnfitDevices } from '../placement/device-backoff.ts';
 import {
   blueprint,
   type PlacementHost,
@@ -28,7 +29,6 @@ import {
 } from '../placement/placement.ts';
 import { type Sites, sitesFor } from '../placement/sites.ts';
 import { hostsOfOthers, type LayoutStep, layoutStep } from './layout-step.ts';
-import type { UnfitDevices } from './unfit-devices.ts';
 
 const createTimeoutMs = 60_000;
 const abandonAgainMs = 5000;

@@ -12,11 +12,11 @@ import {
   type NamespaceRecord,
   underPolicy,
 } from '../../model/record.ts';
-import { isPathDisk, objectDisks, pathDisks, specOf } from '../../model/vm.ts';
+import { isPathDisk, objectDisks, pathDisks, specOf } from '../../model/vm/vm.ts';
 import type { Directory } from '../directory/directory.ts';
 import { assertSupported } from '../directory/needs.ts';
+import type { Records } from '../directory/records.ts';
 import { hasRoom, type PlacementHost } from '../placement/placement.ts';
-import type { Records } from '../records.ts';
 
 export interface PolicyChange {
   /** Rejects with `unknown-object`, with `policy-unsatisfiable` or `no-capacity` if the hosts within reach do not allow

@@ -9,7 +9,7 @@ import { revision } from '../../model/ids.ts';
 import { timings } from '../../model/limits.ts';
 import type { ObjectRecord } from '../../model/record.ts';
 import { createDirectory } from '../directory/directory.ts';
-import { Refusals } from '../disk/refusals.ts';
+import { Refusals } from '../disk/failing-replicas.ts';
 import { createPolicyChange } from './policy-change.ts';
 import { createRepair } from './repair.ts';
 

@@ -13,8 +13,8 @@ import {
 } from '../../model/record.ts';
 import type { Probe } from '../../ports/probe.ts';
 import type { StoreReachable } from '../directory/accessibility.ts';
-import type { LeaseHolder } from '../lease/holder.ts';
-import type { Records } from '../records.ts';
+import type { Records } from '../directory/records.ts';
+import type { LeaseHolder } from '../lock/holder.ts';
 
 export interface VoterChange {
   /** Puts `next` beside the present voters in the record. Rejects with `conflict` if the record has changed, and with

@@ -1,6 +1,6 @@
 // A small virtual cluster whose hosts offer what a test says.
 
-import type { HostCapabilities } from '../../../src/model/capabilities.ts';
+import type { HostCapabilities } from '../../../src/model/vm/capabilities.ts';
 import { Cluster } from '../../support/cluster.ts';
 
 export const MiB = 2 ** 20;

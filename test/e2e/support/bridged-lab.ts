@@ -3,11 +3,11 @@
 
 import { spawn } from 'node:child_process';
 import { onTestFinished } from 'vitest';
-import { startReaper } from '../../../src/cli/reaper.ts';
+import { startReaper } from '../../../src/cli/shell/reaper.ts';
 import { LabCluster } from '../../../src/lab/cluster.ts';
 import type { LabHost } from '../../../src/lab/host.ts';
+import { besideHosts, inHost } from '../../../src/lab/infra/namespaces.ts';
 import { enter, remove } from '../../../src/lab/labs.ts';
-import { besideHosts, inHost } from '../../../src/lab/namespaces.ts';
 import { holdfast, run } from '../../../src/lab/program.ts';
 import { readScenario } from '../../../src/scenario/read.ts';
 

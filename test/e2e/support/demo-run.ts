@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, expect, vi } from 'vitest';
 import { labOf } from '../../../src/cli/demo/network.ts';
-import { namespacesOf, removeNamespaces } from '../../../src/lab/namespaces.ts';
+import { namespacesOf, removeNamespaces } from '../../../src/lab/infra/namespaces.ts';
 
 const program = fileURLToPath(new URL('../../../bin/holdfast', import.meta.url));
 

@@ -17,7 +17,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { createClient } from '../../../src/api/client.ts';
+import { createClient } from '../../../src/api/client/client.ts';
 
 const program = fileURLToPath(new URL('../../../bin/holdfast', import.meta.url));
 const pollMs = 50;

@@ -1,0 +1,54 @@
+// Where a command writes to. It is no fault if the reader goes away (`holdfast vm list | head -1`): what is written
+// after that is dropped, and `closed` tells commands that would go on writing for ever.
+
+import { fstatSync } from 'node:fs';
+import { styleText } from 'node:util';
+
+type Format = Parameters<typeof styleText>[0];
+
+export interface Io {
+  out(text: string): void;
+  err(text: string): void;
+  /** Aborted when nobody reads standard output any more. */
+  readonly closed: AbortSignal;
+  readonly errIsTerminal: boolean;
+  readonly env: Readonly<Record<string, string | undefined>>;
+  style(format: Format, text: string): string;
+}
+
+const leaving = ['EPIPE', 'ECONNRESET'];
+
+export function processIo(): Io {
+  const closed = new AbortController();
+  const { stdout, stderr, env } = process;
+  stdout.on('error', (error: NodeJS.ErrnoException) => {
+    if (closed.signal.aborted) return;
+    closed.abort();
+    if (leaving.includes(error.code ?? '')) return;
+    stderr.write(`error: what the command has to say can not be written: ${error.message}\n`);
+    process.once('exit', () => (process.exitCode = 1));
+  });
+  stderr.on('error', () => undefined);
+  const output = fstatSync(1);
+  // A command that writes nothing is not told that its reader is gone, so this looks once a second.
+  if (output.isFIFO() || output.isSocket()) {
+    const look = async (): Promise<void> => {
+      const { hasReader } = await import('./pipe-reader.ts');
+      if (!hasReader(1)) closed.abort();
+      if (closed.signal.aborted) clearInterval(watch);
+    };
+    const watch = setInterval(() => {
+      look().catch(() => clearInterval(watch)); // an upgrade has just replaced the program's files
+    }, 1000);
+    watch.unref();
+  }
+  const color = stdout.isTTY && !env['NO_COLOR'] && env['TERM'] !== 'dumb';
+  return {
+    out: (text) => void (closed.signal.aborted || stdout.write(text)),
+    err: (text) => void stderr.write(text),
+    closed: closed.signal,
+    errIsTerminal: stderr.isTTY === true,
+    env,
+    style: (format, text) => (color ? styleText(format, text) : text),
+  };
+}

@@ -1,0 +1,160 @@
+// Counts how often in a row HA failed to keep a VM running: starts that failed, and guests that ended soon after a
+// start. The pauses between attempts follow from these counts. The counts are kept in the VM's own metadata, so that a
+// new master goes on where the last one stopped. They are removed from there when nothing has been wrong with the VM
+// for a while. On which hosts the attempts failed is known to this master alone.
+
+import type { HostId, VmId } from '../../model/ids.ts';
+import { type Attempts, noAttempts } from '../../model/restart.ts';
+import { haLimits } from '../limits.ts';
+
+interface Row {
+  attempts: Attempts;
+  /** The counts in the VM's record, as far as is known. */
+  recorded: Attempts;
+  /** Since when nothing is wrong with the VM: it was started, or its record was read; null: it is missing. */
+  fineSinceMs: number | null;
+  /** A start of the VM by this master has been acknowledged. */
+  started: boolean;
+  /** Hosts where the VM was tried in vain: it could not be started, or its guest ended soon. The latest is last. */
+  inVain: readonly HostId[];
+  isSaving: boolean;
+  saveAtMs: number;
+}
+
+/** Counts to record for a VM; null: remove them from its record. */
+export interface AttemptsToSave {
+  readonly vm: VmId;
+  readonly attempts: Attempts | null;
+}
+
+/** What took a VM away from where it ran; `unknown`: nobody knows where that was. */
+type Loss = 'guest' | 'host' | 'unknown';
+
+export class AttemptLog {
+  readonly #rows = new Map<VmId, Row>();
+  /** VMs whose records do not have the current counts. */
+  readonly #unsaved = new Set<VmId>();
+  #sweepAtMs = Number.POSITIVE_INFINITY;
+
+  /** Takes the counts from a VM's record. Those that this master has counted itself are newer and stay. */
+  know(vm: VmId, recorded: Attempts, nowMs: number): void {
+    if (isSame(recorded, noAttempts) || this.#rows.has(vm)) return;
+    const row = this.#row(vm, nowMs);
+    row.attempts = recorded;
+    row.recorded = recorded;
+    row.fineSinceMs = nowMs;
+  }
+
+  failed(vm: VmId): number {
+    return this.#rows.get(vm)?.attempts.failed ?? 0;
+  }
+
+  /** The hosts where the VM could not be started, or its guest ended soon after the start. The latest is last. */
+  inVain(vm: VmId): readonly HostId[] {
+    return this.#rows.get(vm)?.inVain ?? [];
+  }
+
+  /** Counts a failed start. `on`: the host where it failed; null if that is no single host's doing. */
+  startFailed(vm: VmId, on: HostId | null, nowMs: number): void {
+    const row = this.#row(vm, nowMs);
+    noteInVain(row, on);
+    this.#count(vm, row, { ...row.attempts, failed: row.attempts.failed + 1 });
+  }
+
+  started(vm: VmId, nowMs: number): void {
+    const row = this.#row(vm, nowMs);
+    row.fineSinceMs = nowMs;
+    row.started = true;
+    this.#count(vm, row, { ...row.attempts, failed: 0 });
+  }
+
+  /** The VM is missing. Returns how long to wait, in milliseconds, before it is started again, because its guest
+   * keeps ending. `atMs`: when there was the last sign of it; `endedOn`: the living host on which its guest ended. */
+  missing(vm: VmId, loss: Loss, atMs: number, endedOn: HostId | null = null): number {
+    const row = this.#rows.get(vm);
+    if (row === undefined || row.fineSinceMs === null) return 0; // it has been missing all the time
+    const { started, fineSinceMs, attempts } = row;
+    const isSoon = atMs - fineSinceMs < haLimits.settledMs;
+    row.fineSinceMs = null;
+    if (!isSoon) this.#forget(vm, row);
+    else if (started && loss === 'guest')
+      this.#count(vm, row, { ...attempts, endedSoon: attempts.endedSoon + 1 });
+    if (row.attempts.endedSoon > 0) noteInVain(row, endedOn); // also if an earlier master had started the VM
+    if (started ? loss !== 'guest' : loss === 'host') return 0;
+    const over = row.attempts.endedSoon - haLimits.quickFailures;
+    if (over < 0) return 0;
+    return Math.min(haLimits.quickPauseMaxMs, haLimits.quickPauseMinMs * 2 ** over);
+  }
+
+  /** The VM is not missing any more: a host runs it, or it should not run. */
+  over(vm: VmId, nowMs: number): void {
+    const row = this.#rows.get(vm);
+    if (row === undefined) return;
+    row.fineSinceMs ??= nowMs;
+    this.#count(vm, row, { ...row.attempts, failed: 0 });
+  }
+
+  /** Returns the counts to record now. None of them is urgent, so it is enough to call this at every turn. */
+  toSave(nowMs: number): AttemptsToSave[] {
+    if (nowMs >= this.#sweepAtMs) this.#sweep(nowMs);
+    return [...this.#unsaved].flatMap((vm) => {
+      const row = this.#rows.get(vm) as Row;
+      if (row.isSaving || nowMs < row.saveAtMs) return [];
+      row.isSaving = true;
+      return [{ vm, attempts: isSame(row.attempts, noAttempts) ? null : row.attempts }];
+    });
+  }
+
+  saved({ vm, attempts }: AttemptsToSave, isDone: boolean, nowMs: number): void {
+    const row = this.#rows.get(vm) as Row; // a row is kept until it is saved
+    row.isSaving = false;
+    if (isDone) row.recorded = attempts ?? noAttempts;
+    else row.saveAtMs = nowMs + haLimits.saveAgainMs;
+    this.#count(vm, row, row.attempts);
+  }
+
+  #count(vm: VmId, row: Row, attempts: Attempts): void {
+    row.attempts = attempts;
+    if (isSame(attempts, row.recorded) && !row.isSaving) this.#unsaved.delete(vm);
+    else this.#unsaved.add(vm);
+  }
+
+  #forget(vm: VmId, row: Row): void {
+    row.inVain = [];
+    this.#count(vm, row, noAttempts);
+  }
+
+  #sweep(nowMs: number): void {
+    for (const [vm, row] of this.#rows) {
+      if (row.fineSinceMs === null || nowMs - row.fineSinceMs < haLimits.forgetMs) continue;
+      this.#forget(vm, row);
+      if (!this.#unsaved.has(vm)) this.#rows.delete(vm);
+    }
+    this.#sweepAtMs = this.#rows.size === 0 ? Number.POSITIVE_INFINITY : nowMs + haLimits.sweepMs;
+  }
+
+  #row(vm: VmId, nowMs: number): Row {
+    const known = this.#rows.get(vm);
+    if (known !== undefined) return known;
+    const row: Row = {
+      attempts: noAttempts,
+      recorded: noAttempts,
+      fineSinceMs: null,
+      started: false,
+      inVain: [],
+      isSaving: false,
+      saveAtMs: nowMs,
+    };
+    this.#rows.set(vm, row);
+    this.#sweepAtMs = Math.min(this.#sweepAtMs, nowMs + haLimits.sweepMs);
+    return row;
+  }
+}
+
+function noteInVain(row: Row, host: HostId | null): void {
+  if (host !== null) row.inVain = [...row.inVain.filter((one) => one !== host), host];
+}
+
+function isSame(a: Attempts, b: Attempts): boolean {
+  return a.failed === b.failed && a.endedSoon === b.endedSoon;
+}

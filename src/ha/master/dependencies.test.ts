@@ -1,0 +1,136 @@
+import { describe, expect, test } from 'vitest';
+import { epoch, hostId, type VmId, vmId } from '../../model/ids.ts';
+import type { ProtectionState } from '../../model/protection.ts';
+import type { GuestState, HaRules } from '../../model/vm/vm.ts';
+import { Relations } from './dependencies.ts';
+
+const running = new Map<VmId, { host: string; state: GuestState; wasHeard: boolean }>();
+const elsewhere = new Set<VmId>();
+const relations = () => {
+  running.clear();
+  elsewhere.clear();
+  const report = (vm: VmId) => {
+    const found = running.get(vm);
+    if (found === undefined) return null;
+    const { host, state, wasHeard } = found;
+    const row = {
+      vm,
+      name: vm,
+      epoch: epoch(1),
+      state,
+      ready: false, // the guest may be silent by now
+      wasHeard,
+      hung: false,
+      cpus: 1,
+      memoryBytes: 1,
+    };
+    return { host: hostId(host), row };
+  };
+  return new Relations(report, (vm) => elsewhere.has(vm));
+};
+
+function know(it: Relations, name: string, rules: Partial<HaRules> & { isOff?: boolean } = {}) {
+  const { isOff = false, ...rest } = rules;
+  const state: ProtectionState = {
+    ...{ protected: !isOff, name, epoch: epoch(1), memoryBytes: 1, cpus: 1, priority: 'medium' },
+    ...rest,
+  };
+  it.know(vmId(name), state);
+}
+
+const run = (name: string, host = 'h1', state: GuestState = 'running', wasHeard = false) =>
+  running.set(vmId(name), { host, state, wasHeard });
+const unmet = (it: Relations, ...after: string[]) =>
+  it.unmet({ name: 'web', priority: 'medium', after });
+
+describe('what a VM starts after', () => {
+  test('is waited for until it runs, and where it says so until its guest reports', () => {
+    const it = relations();
+    know(it, 'db');
+    know(it, 'dns', { readyWhen: 'heard' });
+    expect(unmet(it, 'db', 'dns')).toBe('db, which it starts after, does not run yet');
+    run('db', 'h1', 'starting');
+    expect(unmet(it, 'db')).not.toBeNull();
+    run('db');
+    run('dns');
+    expect(unmet(it, 'db', 'dns')).toContain('the guest of dns');
+    run('dns', 'h1', 'running', true);
+    expect(unmet(it, 'db', 'dns')).toBeNull();
+  });
+
+  test('is not waited for where nobody will start it', () => {
+    const it = relations();
+    know(it, 'db', { isOff: true });
+    expect(unmet(it, 'db', 'unheard-of')).toBeNull();
+    know(it, 'db');
+    expect(unmet(it, 'db')).not.toBeNull();
+    it.know(vmId('db'), null);
+    expect(unmet(it, 'db')).toBeNull();
+  });
+
+  test('is not waited for where another partition runs it', () => {
+    const it = relations();
+    know(it, 'db');
+    elsewhere.add(vmId('db'));
+    expect(unmet(it, 'db')).toBeNull();
+  });
+
+  test('is not waited for in a circle', () => {
+    const it = relations();
+    know(it, 'web', { after: ['db'] });
+    know(it, 'db', { after: ['app', 'dns'] });
+    know(it, 'app', { after: ['web'] });
+    know(it, 'dns', { after: ['ntp', 'dns'] });
+    expect(unmet(it, 'db')).toBeNull();
+    expect(unmet(it, 'dns')).not.toBeNull();
+  });
+});
+
+test('hosts are counted by how many VMs of a label they have', () => {
+  const it = relations();
+  for (const name of ['a', 'b', 'c', 'd']) know(it, name, { separate: 'web' });
+  run('a');
+  run('b');
+  run('c', 'h2');
+  run('d', 'h3');
+  const crowd = (label: string | undefined) => [...it.crowd(label, vmId('d'))];
+  expect(crowd('web')).toEqual([
+    ['h1', 2],
+    ['h2', 1],
+  ]);
+  expect([crowd(undefined), crowd('other')]).toEqual([[], []]);
+  know(it, 'a', {});
+  expect(crowd('web')).toEqual([
+    ['h1', 1],
+    ['h2', 1],
+  ]);
+});
+
+test('what it takes to find out whether a VM must wait does not grow with what those before it wait for', () => {
+  const it = relations();
+  let reads = 0;
+  const tiers = [250, 250, 250, 250, 250, 250, 250, 250].map((size, tier) =>
+    Array.from({ length: size }, (_, index) => ({ tier, index, name: `t${tier}-${index}` })),
+  );
+  const all = tiers.flat().map(({ tier, index, name }) => {
+    const before = tiers[tier - 1] ?? [];
+    const after =
+      before.length === 0
+        ? []
+        : [1, 2, 3, 4, 5, 6, 7, 8].map((step) => {
+            return before[(index * 7 + step * 13) % before.length]?.name as string;
+          });
+    const state: ProtectionState = {
+      ...{ protected: true, name, epoch: epoch(1), memoryBytes: 1, cpus: 1, priority: 'medium' },
+      get after() {
+        reads += 1;
+        return after;
+      },
+    };
+    it.know(vmId(name), state);
+    return { name, priority: 'medium' as const, after };
+  });
+  reads = 0;
+  for (const one of all) it.unmet(one);
+  expect(reads).toBeLessThan(10 * all.length);
+});

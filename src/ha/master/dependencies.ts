@@ -1,0 +1,117 @@
+// How the restart of one VM depends on others: which of them must run before it, and which should be on other hosts.
+// This is kept from the protection states that a master has read. What runs where is asked when it matters.
+
+import type { HostId, VmId } from '../../model/ids.ts';
+import type { ProtectionState } from '../../model/protection.ts';
+import type { HaRules } from '../../model/vm/vm.ts';
+import type { RunningVm } from '../api.ts';
+
+/** The host that reports a VM, and what it reports. */
+export type Report = { readonly host: HostId; readonly row: RunningVm };
+
+export class Relations {
+  readonly #states = new Map<VmId, ProtectionState>();
+  readonly #byName = new Map<string, VmId>();
+  readonly #byLabel = new Map<string, Set<VmId>>();
+  /** Names of VMs that neither are in a circle nor start after one that is, not even indirectly; null: to be found
+   * again. */
+  #straight: ReadonlySet<string> | null = null;
+  readonly #report: (vm: VmId) => Report | null;
+  readonly #runsElsewhere: (vm: VmId) => boolean;
+
+  /** `runsElsewhere`: whether a host of another partition of the HA network holds the VM's lock. */
+  constructor(report: (vm: VmId) => Report | null, runsElsewhere: (vm: VmId) => boolean) {
+    this.#report = report;
+    this.#runsElsewhere = runsElsewhere;
+  }
+
+  /** Takes the protection state of a VM; null: the VM is gone. */
+  know(vm: VmId, state: ProtectionState | null): void {
+    const before = this.#states.get(vm);
+    if (before === state) return; // the usual case
+    if (before?.name !== state?.name || before?.after?.join() !== state?.after?.join()) {
+      this.#straight = null;
+    }
+    if (before !== undefined) {
+      if (this.#byName.get(before.name) === vm) this.#byName.delete(before.name);
+      this.#byLabel.get(before.separate ?? '')?.delete(vm);
+      this.#states.delete(vm);
+    }
+    if (state === null) return;
+    this.#states.set(vm, state);
+    this.#byName.set(state.name, vm);
+    if (state.separate === undefined) return;
+    const others = this.#byLabel.get(state.separate) ?? new Set();
+    this.#byLabel.set(state.separate, others.add(vm));
+  }
+
+  /** Says in words which of the VMs that must run before this one does not run yet; null: it need not wait. It does
+   * not wait for a VM that nobody will start, because that is switched off or not protected, nor for one that waits for
+   * this one. */
+  unmet({ name, after = [] }: HaRules & { readonly name: string }): string | null {
+    for (const other of after) {
+      const vm = this.#byName.get(other);
+      const state = vm === undefined ? undefined : this.#states.get(vm);
+      if (vm === undefined || state?.protected !== true || this.#waitsFor(state, name)) continue;
+      const row = this.#report(vm)?.row;
+      if (row === undefined && this.#runsElsewhere(vm)) continue;
+      if (row?.state !== 'running') return `${other}, which it starts after, does not run yet`;
+      if (state.readyWhen === 'heard' && !row.wasHeard) {
+        return `the guest of ${other}, which it starts after, has not been heard yet`;
+      }
+    }
+    return null;
+  }
+
+  /** How many VMs with this label each host runs, not counting the VM `except`. */
+  crowd(label: string | undefined, except: VmId): Map<HostId, number> {
+    const crowd = new Map<HostId, number>();
+    for (const vm of (label === undefined ? undefined : this.#byLabel.get(label)) ?? []) {
+      const host = vm === except ? undefined : this.#report(vm)?.host;
+      if (host !== undefined) crowd.set(host, (crowd.get(host) ?? 0) + 1);
+    }
+    return crowd;
+  }
+
+  /** Whether `from` starts after `name`, directly or not. `name` starts after `from`, so that is a circle, in which
+   * nobody would ever start. */
+  #waitsFor(from: ProtectionState, name: string): boolean {
+    this.#straight ??= this.#findStraight();
+    if (this.#straight.has(from.name)) return false; // nearly always so, and this is asked often and of many VMs
+    const seen = new Set<string>();
+    const open = [...(from.after ?? [])];
+    for (let other = open.pop(); other !== undefined; other = open.pop()) {
+      if (other === name) return true;
+      if (seen.has(other)) continue;
+      seen.add(other);
+      const vm = this.#byName.get(other);
+      open.push(...((vm === undefined ? undefined : this.#states.get(vm)?.after) ?? []));
+    }
+    return false;
+  }
+
+  /** Finds the VMs for `#straight`, beginning with those that start after none. */
+  #findStraight(): ReadonlySet<string> {
+    const followers = new Map<string, string[]>();
+    const open = new Map<string, number>();
+    const straight = new Set<string>();
+    for (const { name, after = [] } of this.#states.values()) {
+      const known = after.filter((other) => this.#byName.has(other));
+      open.set(name, known.length);
+      if (known.length === 0) straight.add(name);
+      for (const other of known) {
+        const others = followers.get(other) ?? [];
+        followers.set(other, others);
+        others.push(name);
+      }
+    }
+    for (const name of straight) {
+      for (const follower of followers.get(name) ?? []) {
+        const left = (open.get(follower) ?? 0) - 1;
+        open.set(follower, left);
+        if (left === 0) straight.add(follower); // this very loop comes to it later
+      }
+    }
+    return straight;
+  }
+}

@@ -1,0 +1,355 @@
+// The master of a partition. It connects the monitor, the failover machine and the protector, and carries out what they
+// ask for. A `Master` lives from one election to the next abdication. Work that is under way is dropped with it, and
+// answers that come later find it closed.
+
+import { asHoldfastError, isError } from '../../model/errors.ts';
+import type { EventType } from '../../model/events.ts';
+import type { HostId, Term, VmId } from '../../model/ids.ts';
+import type { Timings } from '../../model/limits.ts';
+import { noPayload } from '../../peer/frame.ts';
+import type { Peer } from '../../peer/peer.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { Log } from '../../ports/log.ts';
+import type { Probe } from '../../ports/probe.ts';
+import type { Random } from '../../ports/random.ts';
+import type { Storage } from '../../storage/api/storage.ts';
+import type { Waiting } from '../api.ts';
+import type { AttemptsToSave } from '../failover/attempts.ts';
+import { Failover } from '../failover/failover.ts';
+import type { Action, LockView, Note } from '../failover/io.ts';
+import type { Recoveries } from '../failover/recoveries.ts';
+import { proofOfDeath, type Sign } from '../failover/restart-reason.ts';
+import { haLimits } from '../limits.ts';
+import type { Membership } from '../membership/membership.ts';
+import type { EndOrder, ReachQuestion } from '../messages.ts';
+import type { Targets } from '../placement/targets.ts';
+import type { VmAccess } from '../view/vm-access.ts';
+import { type EndHung, HungGuests } from './hung-guests.ts';
+import { Monitor } from './monitor.ts';
+import { PartitionVmAccess } from './partition-vm-access.ts';
+import { Protector } from './protector.ts';
+
+interface MasterOptions {
+  readonly self: HostId;
+  readonly peer: Peer;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Log;
+  readonly probe: Probe;
+  readonly storage: Storage;
+  readonly membership: Membership;
+  readonly targets: Targets;
+  /** What this host itself sees of VMs, without the help of agents. */
+  readonly own: VmAccess;
+  readonly recoveries: Recoveries;
+  readonly timings: Timings;
+  /** The term for which this master was elected. */
+  readonly term: Term;
+  readonly tell: (type: EventType, text: string, vm: { id: VmId; name: string }) => void;
+  /** Called when something came in and `advance` is due soon. */
+  readonly poke: () => void;
+}
+
+const eventOf: Partial<Record<Note['type'], EventType>> = {
+  detected: 'failover.detected',
+  waiting: 'failover.waiting',
+  lockFree: 'failover.lockFree',
+  accessible: 'failover.accessible',
+  placed: 'failover.placed',
+  started: 'failover.started',
+  failed: 'failover.failed',
+};
+
+export class Master {
+  readonly protector: Protector;
+  readonly vmAccess: PartitionVmAccess;
+  readonly #options: MasterOptions;
+  readonly #electedAtMs: number;
+  readonly #monitor: Monitor;
+  readonly #failover: Failover;
+  readonly #hung: HungGuests;
+  /** VMs whose protection state must be read again; null: all of them. */
+  #getDue: Set<VmId> | null = null;
+  #isComparisonDue = true;
+  #comparedVersion = -1;
+  #comparedDepartures = 0;
+  /** No comparison starts before `#compareAtMs`. `#compareDueMs` is when to make one that was put off for that
+   * reason. */
+  #compareAtMs = 0;
+  #compareDueMs = Number.POSITIVE_INFINITY;
+  #closed = false;
+
+  constructor(options: MasterOptions) {
+    this.#options = options;
+    const { self, storage, membership, targets, random, log, probe, clock } = options;
+    this.#electedAtMs = clock.now();
+    this.vmAccess = new PartitionVmAccess({
+      ...{ self, own: options.own, storage, membership, clock, log },
+      peer: options.peer,
+      onNews: (vms) => this.#newsThroughAgents(vms),
+    });
+    const { vmAccess } = this;
+    this.#monitor = new Monitor({
+      ...{ self, vmAccess, membership },
+      onAttempts: (vm, attempts) => this.#failover.attemptsRead(vm, attempts, clock.now()),
+    });
+    this.#failover = new Failover(
+      {
+        accessibility: (vms) => vmAccess.accessibility(vms),
+        lock: (vm) => this.#lock(vm),
+        targets: () => targets.list(clock.now(), self),
+        dataHosts: (vm) => vmAccess.vm(vm)?.dataHosts ?? [],
+        condition: (host) => this.#condition(host),
+        isStarting: (vm) => membership.report(vm)?.row.state === 'starting',
+        unmet: (candidate) => this.#monitor.relations.unmet(candidate),
+        crowd: ({ separate, vm }) => this.#monitor.relations.crowd(separate, vm),
+      },
+      options.timings.leaseDurationMs,
+      random.stream('failover'),
+      log,
+      probe,
+    );
+    this.#hung = new HungGuests(
+      {
+        hung: () => membership.hung(),
+        state: (vm) => this.#monitor.state(vm),
+        isAccessible: (vm) => vmAccess.accessibility([vm]).get(vm)?.accessible === true,
+      },
+      ({ vm, name }, text) => options.tell('vm.hung', text, { id: vm, name }),
+    );
+    this.protector = new Protector({
+      vmAccess,
+      clock,
+      random: random.stream('protector'),
+      log,
+      probe,
+      onSettled: options.poke,
+    });
+  }
+
+  accessibilityChanged(vms: readonly VmId[]): void {
+    this.#getAgain(vms); // some of them may be new to this master
+    this.protector.storageChanged(vms);
+    this.#failover.storageChanged(vms);
+  }
+
+  metadataChanged(vms: readonly VmId[]): void {
+    this.#getAgain(vms);
+    this.#failover.metadataChanged(vms);
+  }
+
+  #newsThroughAgents(vms: readonly VmId[]): void {
+    this.accessibilityChanged(vms);
+    this.#failover.metadataChanged(vms);
+    this.#options.poke();
+  }
+
+  #getAgain(vms: readonly VmId[]): void {
+    for (const vm of vms) this.#getDue?.add(vm);
+  }
+
+  runningChanged(): void {
+    this.#isComparisonDue = true;
+  }
+
+  advance(nowMs: number): void {
+    this.vmAccess.advance(nowMs);
+    this.protector.advance(nowMs);
+    const isReady = this.#isReady(nowMs);
+    if (isReady) {
+      this.#compare(nowMs);
+      for (const order of this.#hung.advance(nowMs)) this.#endHung(order);
+    }
+    // Room that was freed since the last comparison may be needed by the very VM that left it, to be restarted there.
+    // So nothing is placed until the next comparison has found such VMs.
+    const mayPlace = !isReady || this.#comparedDepartures === this.#options.membership.departures;
+    for (const action of this.#failover.advance(nowMs, mayPlace)) this.#act(action);
+  }
+
+  nextWakeMs(): number {
+    const gatheredAtMs = this.#gatheredAtMs();
+    const isGathering = this.#options.clock.now() < gatheredAtMs;
+    const gather = isGathering ? gatheredAtMs : Number.POSITIVE_INFINITY;
+    const parts = [this.protector, this.vmAccess, this.#failover, this.#hung];
+    return Math.min(gather, this.#compareDueMs, ...parts.map((part) => part.nextWakeMs()));
+  }
+
+  waiting(): Waiting[] {
+    return this.#failover.waiting();
+  }
+
+  ordered(): ReturnType<Failover['ordered']> {
+    return this.#failover.ordered();
+  }
+
+  close(): void {
+    this.#closed = true;
+    this.#options.membership.forgetTouched();
+    this.protector.close();
+    this.vmAccess.close();
+    this.#options.recoveries.abandon();
+  }
+
+  /** Until this time the master waits for agents to say that they follow it. */
+  #gatheredAtMs(): number {
+    return this.#electedAtMs + this.#options.timings.suspectAfterMs;
+  }
+
+  /** True once every member has told what it runs or counts as failed, and every member that is heard follows this
+   * master. It does not wait for followers beyond `#gatheredAtMs`. */
+  #isReady(nowMs: number): boolean {
+    const { membership, self } = this.#options;
+    if (!membership.isComplete()) return false;
+    if (nowMs >= this.#gatheredAtMs()) return true; // those that do not follow by now never will
+    return membership.linked().every((member) => member.beat?.master === self);
+  }
+
+  #compare(nowMs: number): void {
+    const { membership } = this.#options;
+    const due = this.#getDue;
+    const isUnchanged = due?.size === 0 && !this.#isComparisonDue;
+    const isIdle = this.#failover.isIdle && !membership.hasPaused;
+    const isRecent = nowMs - this.#compareAtMs < haLimits.slowLookMs;
+    if (isUnchanged && isIdle && isRecent && this.#comparedVersion === membership.version) return;
+    if (nowMs < this.#compareAtMs) {
+      this.#compareDueMs = this.#compareAtMs;
+      this.#isComparisonDue = true; // even if the reason for it is gone by then
+      return;
+    }
+    this.#compareDueMs = Number.POSITIVE_INFINITY;
+    if (due === null || due.size > 0) {
+      const values = this.#monitor.get(due === null ? null : [...due]);
+      this.#options.probe.reached({ at: 'ha.metadataGet', values });
+    }
+    this.#getDue = new Set();
+    this.#isComparisonDue = false;
+    this.#comparedVersion = membership.version;
+    this.#comparedDepartures = membership.departures;
+    const candidates = this.#monitor.compare(nowMs);
+    this.#failover.compare(candidates, (vm) => membership.runsOn(vm), nowMs);
+    const endedAtMs = this.#options.clock.now();
+    const pauseMs = (endedAtMs - nowMs) * (1 / haLimits.comparePart - 1);
+    this.#compareAtMs = endedAtMs + Math.max(haLimits.comparePauseMs, pauseMs);
+  }
+
+  #condition(host: HostId) {
+    if (host === this.#options.self) return 'linked';
+    return this.#options.membership.member(host)?.condition ?? 'failed';
+  }
+
+  #lock(vm: VmId): LockView | null {
+    const lock = this.vmAccess.vm(vm)?.lock;
+    if (lock === undefined) return null;
+    const { holder, epoch } = lock;
+    if (holder === null) return { holder, epoch, holderIs: 'silent' };
+    if (this.#condition(holder) !== 'failed') return { holder, epoch, holderIs: 'here' };
+    return { holder, epoch, holderIs: this.vmAccess.reaches(holder) ? 'elsewhere' : 'silent' };
+  }
+
+  #act(action: Action): void {
+    switch (action.kind) {
+      case 'askLock':
+        return void this.#askLock(action.vm);
+      case 'askReach':
+        return this.#askReach(action);
+      case 'start':
+        return this.#start(action);
+      case 'save':
+        return void this.#saveAttempts(action.save);
+      case 'note':
+        return this.#note(action.note);
+    }
+  }
+
+  /** Passes an answer on, unless the master was closed meanwhile. */
+  #answered(give: (nowMs: number) => void): void {
+    if (this.#closed) return;
+    give(this.#options.clock.now());
+    this.#options.poke();
+  }
+
+  async #askLock(vm: VmId): Promise<void> {
+    try {
+      const status = await this.vmAccess.lockStatus(vm);
+      this.#answered((nowMs) => this.#failover.lockAnswered(vm, { ok: true, status }, nowMs));
+    } catch (thrown) {
+      const { code, message } = asHoldfastError(thrown);
+      const answer = { ok: false, code, text: message } as const;
+      this.#answered((nowMs) => this.#failover.lockAnswered(vm, answer, nowMs));
+    }
+  }
+
+  #askReach({ question, vms, hosts, timeoutMs }: Extract<Action, { kind: 'askReach' }>): void {
+    const body: ReachQuestion = { vms };
+    const answers = new Map<HostId, ReadonlySet<VmId>>();
+    let open = hosts.length;
+    for (const host of hosts) {
+      const { peer } = this.#options;
+      peer.request(host, 'ha.canReach', { ...body }, noPayload, timeoutMs, (error, answer) => {
+        open -= 1;
+        if (error === null) answers.set(host, new Set((answer as unknown as ReachQuestion).vms));
+        if (open === 0)
+          this.#answered((nowMs) => this.#failover.reachAnswered(question, answers, nowMs));
+      });
+    }
+  }
+
+  async #saveAttempts(save: AttemptsToSave): Promise<void> {
+    let isDone = true;
+    try {
+      await this.vmAccess.saveAttempts(save.vm, save.attempts);
+    } catch (error) {
+      isDone = isError(error, 'unknown-vm');
+      this.#options.log.debug(`attempts of ${save.vm} are recorded later: ${String(error)}`);
+    }
+    this.#answered((nowMs) => this.#failover.attemptsSaved(save, isDone, nowMs));
+  }
+
+  /** What the master knows about a host on which a VM may have run. */
+  #sign(host: HostId): Sign {
+    const { self, membership, clock } = this.#options;
+    const member = membership.member(host);
+    const heardAtMs = member?.heardAtMs ?? null;
+    return {
+      isHeard: this.#condition(host) !== 'failed',
+      silentForMs: host === self ? 0 : heardAtMs === null ? null : clock.now() - heardAtMs,
+      hasClosed: member?.hasClosed === true,
+      isReached: this.vmAccess.reaches(host),
+    };
+  }
+
+  #start({ vm, host, candidate, lock }: Extract<Action, { kind: 'start' }>): void {
+    const { peer, probe, self, term, clock } = this.#options;
+    const sign = candidate.from === null ? null : this.#sign(candidate.from);
+    const proof = proofOfDeath({ candidate, lock, sign, master: self, term, at: clock.wallTime() });
+    probe.reached({ at: 'ha.restarting', vm, on: host });
+    const order = { vm, proof: { ...proof } };
+    peer.request(host, 'ha.start', order, noPayload, haLimits.startTimeoutMs, (error) => {
+      if (error !== null) {
+        probe.reached({ at: 'ha.restartFailed', vm, on: host, code: error.code });
+      }
+      const result =
+        error === null
+          ? ({ ok: true } as const)
+          : { ok: false as const, code: error.code, text: error.message };
+      this.#answered((nowMs) => this.#failover.startAnswered(vm, result, nowMs));
+    });
+  }
+
+  #endHung({ vm, name, host, epoch }: EndHung): void {
+    const { peer, log } = this.#options;
+    log.info(`${name}: hangs on ${host}, which is told to end it`, { vm });
+    const order: EndOrder = { vm, epoch };
+    peer.request(host, 'ha.endHung', { ...order }, noPayload, haLimits.hungTimeoutMs, (error) => {
+      if (error !== null) log.info(`${name}: is not ended: ${error.message}`, { vm });
+      this.#answered((nowMs) => this.#hung.answered(vm, error === null, nowMs));
+    });
+  }
+
+  #note(note: Note): void {
+    this.#options.recoveries.note(note);
+    const type = eventOf[note.type];
+    if (type === undefined) return;
+    this.#options.tell(type, note.text, { id: note.candidate.vm, name: note.candidate.name });
+  }
+}

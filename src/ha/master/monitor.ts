@@ -1,0 +1,223 @@
+// Finds VMs that should run and do not. The master remembers every protection state that it has read, even if the
+// object becomes inaccessible later. For objects that it never reached, it goes by what its directory heard last. It
+// compares these states with what the agents of its partition report. Of 10,000 VMs, only those are compared again
+// about which something was heard. Every few seconds all of them are, so that no change can be missed for good.
+
+import type { HostId, VmId } from '../../model/ids.ts';
+import type { Attempts } from '../../model/restart.ts';
+import { rulesOf } from '../../model/vm/vm.ts';
+import type { Candidate } from '../failover/entry.ts';
+import { haLimits } from '../limits.ts';
+import type { Membership } from '../membership/membership.ts';
+import { placeable } from '../placement/placement.ts';
+import type { HaState } from '../view/protection-view.ts';
+import type { VmAccess } from '../view/vm-access.ts';
+import { Relations } from './dependencies.ts';
+
+export class Monitor {
+  readonly relations: Relations;
+  readonly #self: HostId;
+  readonly #vmAccess: VmAccess;
+  readonly #membership: Membership;
+  readonly #known = new Map<VmId, HaState>();
+  /** VMs in `#known` whose namespace objects have been out of reach ever since this master was elected. */
+  readonly #hearsay = new Set<VmId>();
+  /** Called with the attempts that were read from a VM's record. */
+  readonly #onAttempts: (vm: VmId, attempts: Attempts) => void;
+  /** Protected VMs that no host reports as running. */
+  #missing = new Set<VmId>();
+  /** VMs to look at in the next comparison, mostly because their states were read since the last one. */
+  #read = new Set<VmId>();
+  /** Paused VMs whose objects others can reach, and since when. */
+  #reached = new Map<VmId, number>();
+  #comparedAllAtMs = Number.NEGATIVE_INFINITY;
+  #watchedAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(options: {
+    readonly self: HostId;
+    readonly vmAccess: VmAccess;
+    readonly membership: Membership;
+    readonly onAttempts: (vm: VmId, attempts: Attempts) => void;
+  }) {
+    this.#self = options.self;
+    this.#vmAccess = options.vmAccess;
+    this.#membership = options.membership;
+    this.#onAttempts = options.onAttempts;
+    this.relations = new Relations(
+      (vm) => options.membership.report(vm),
+      (vm) => this.#runsElsewhere(vm),
+    );
+  }
+
+  /** Makes the generic GET, for all VMs or for these, and merges the result into what is known. Returns the number
+   * of values that were read from accessible objects. */
+  get(vms: readonly VmId[] | null = null): number {
+    const { current, hearsay } = this.#vmAccess.states(vms);
+    for (const vm of vms ?? current.keys()) {
+      const state = current.get(vm);
+      if (state === undefined) continue;
+      this.#hearsay.delete(vm);
+      this.#know(vm, state);
+      if (state.attempts !== undefined) this.#onAttempts(vm, state.attempts);
+    }
+    for (const vm of vms ?? hearsay.keys()) {
+      const state = hearsay.get(vm);
+      // What was read while the object was accessible may be newer than this: a lookout may have told it.
+      if (state === undefined || (this.#known.has(vm) && !this.#hearsay.has(vm))) continue;
+      this.#hearsay.add(vm);
+      this.#know(vm, state);
+    }
+    return current.size;
+  }
+
+  #know(vm: VmId, state: HaState): void {
+    this.#known.set(vm, state);
+    this.relations.know(vm, state);
+    this.#read.add(vm);
+  }
+
+  /** Forgets a VM that was removed. Should it come back, so does its metadata. */
+  #forget(vm: VmId): void {
+    this.#known.delete(vm);
+    this.#hearsay.delete(vm);
+    this.relations.know(vm, null);
+    this.#membership.forgetVm(vm);
+  }
+
+  /** The state that was last read of the VM; null: none was. */
+  state(vm: VmId): HaState | null {
+    return this.#known.get(vm) ?? null;
+  }
+
+  /** Returns the VMs that are to be started. */
+  compare(nowMs: number): Candidate[] {
+    this.#findMissing(nowMs);
+    const candidates: Candidate[] = [];
+    // Read their states again. When a VM is switched off, the list without it may come before the news of its record.
+    if (this.#missing.size > 0) this.get([...this.#missing]);
+    for (const vm of this.#missing) {
+      const state = this.#known.get(vm) as HaState;
+      if (!state.protected) {
+        this.#missing.delete(vm);
+        continue;
+      }
+      const view = this.#vmAccess.vm(vm);
+      if (view === null) {
+        this.#missing.delete(vm);
+        this.#forget(vm);
+        continue;
+      }
+      const { memoryBytes, cpus, requires, specVersion } = state;
+      const needs = { memoryBytes, cpus, requires, specVersion };
+      const past = this.#past(vm, view.lock.holder, nowMs);
+      const rules = placeable(rulesOf(state), (host) => this.#membership.has(host));
+      const isHearsay = this.#hearsay.has(vm);
+      candidates.push({ vm, name: view.name, ...needs, ...rules, ...past, isHearsay });
+    }
+    return candidates;
+  }
+
+  /** True if the host that holds the VM's lock is silent on the HA network, but reached over the storage network. */
+  #runsElsewhere(vm: VmId): boolean {
+    const holder = this.#vmAccess.vm(vm)?.lock.holder ?? null;
+    if (holder === null || this.#membership.member(holder)?.condition !== 'failed') return false;
+    return this.#vmAccess.reaches(holder);
+  }
+
+  #findMissing(nowMs: number): void {
+    this.#watchPaused(nowMs);
+    const touched = this.#membership.takeTouched();
+    const isFull = nowMs - this.#comparedAllAtMs >= haLimits.slowLookMs;
+    if (touched === null || isFull) {
+      this.#comparedAllAtMs = nowMs;
+      this.#missing = new Set();
+      for (const [vm, state] of this.#known) {
+        if (!state.protected && this.#vmAccess.vm(vm) === null) this.#forget(vm);
+        else this.#look(vm);
+      }
+    } else {
+      for (const vm of touched) this.#look(vm);
+      for (const vm of this.#read) this.#look(vm);
+    }
+    this.#read = new Set();
+  }
+
+  /** Notes which paused VMs have objects that others can reach. If such a VM stays paused for a while, its host does
+   * not reach the objects, or can not open them, and it seems that it will not soon. */
+  #watchPaused(nowMs: number): void {
+    if (nowMs - this.#watchedAtMs < haLimits.outlookMs) return;
+    this.#watchedAtMs = nowMs;
+    const before = this.#reached;
+    const paused = [...this.#membership.paused()];
+    if (paused.length === 0 && before.size === 0) return;
+    const access = this.#vmAccess.accessibility(paused);
+    const reached = paused.filter((vm) => access.get(vm)?.accessible === true);
+    this.#reached = new Map(reached.map((vm) => [vm, before.get(vm) ?? nowMs]));
+    for (const vm of [...before.keys(), ...reached]) this.#read.add(vm);
+  }
+
+  /** Since when the VM is paused on a host that is cut off from its objects; null: it is not. */
+  #cutOffSince(vm: VmId): number | null {
+    const pausedMs = this.#membership.pausedSince(vm);
+    if (pausedMs === null || this.#isLeftover(vm)) return null;
+    // Its objects may have been watched since before this pause: another host, too, may list it as paused, and for much
+    // longer.
+    const sinceMs = Math.max(pausedMs, this.#reached.get(vm) ?? this.#watchedAtMs);
+    return this.#watchedAtMs - sinceMs < haLimits.cutOffGraceMs ? null : pausedMs;
+  }
+
+  #look(vm: VmId): void {
+    const isGone =
+      this.#membership.runsOn(vm) === null ||
+      this.#isLeftover(vm) ||
+      this.#cutOffSince(vm) !== null;
+    const isMissing = this.#known.get(vm)?.protected === true && isGone;
+    if (isMissing) this.#missing.add(vm);
+    else this.#missing.delete(vm);
+  }
+
+  /** True if only a leftover of the VM is listed: its host has paused it, or has switched it off and could not
+   * record that, and another host has had the lock since. */
+  #isLeftover(vm: VmId): boolean {
+    const still = this.#membership.stillOn(vm);
+    const lock = still === null ? null : this.#vmAccess.vm(vm)?.lock;
+    return still !== null && lock != null && lock.epoch > still.epoch && lock.holder !== still.host;
+  }
+
+  /** Where the VM was, and when there was the last sign of it. */
+  #past(
+    vm: VmId,
+    holder: HostId | null,
+    nowMs: number,
+  ): Pick<Candidate, 'from' | 'failedAtMs' | 'prefer' | 'isCutOff' | 'hasHung' | 'hasStood'> {
+    const cutOffMs = this.#cutOffSince(vm);
+    if (cutOffMs !== null) {
+      const from = this.#membership.runsOn(vm);
+      const how = { isCutOff: true, hasHung: false, hasStood: false };
+      return { from, failedAtMs: cutOffMs, prefer: null, ...how };
+    }
+    return { ...this.#lastSign(vm, holder, nowMs), isCutOff: false };
+  }
+
+  #lastSign(
+    vm: VmId,
+    holder: HostId | null,
+    nowMs: number,
+  ): Pick<Candidate, 'from' | 'failedAtMs' | 'prefer' | 'hasHung' | 'hasStood'> {
+    const seen = this.#membership.lastSeen(vm);
+    const isLater = holder !== null && holder !== seen?.host; // it moved to the holder, unseen
+    const from = isLater ? holder : (seen?.host ?? null);
+    const unknown = { prefer: null, hasHung: false, hasStood: false };
+    if (from === null) return { from, failedAtMs: nowMs, ...unknown };
+    const member = this.#membership.member(from);
+    const isAlive = from === this.#self || member?.condition === 'linked';
+    const goneAtMs = isLater ? null : (seen?.goneAtMs ?? null);
+    if (goneAtMs !== null) {
+      const prefer = isAlive ? from : null;
+      const { hasHung = false, hasStood = false } = seen ?? {};
+      return { from, failedAtMs: goneAtMs, prefer, hasHung, hasStood };
+    }
+    const failedAtMs = isAlive ? nowMs : (member?.heardAtMs ?? nowMs);
+    return { from, failedAtMs, ...unknown };
+  }
+}

@@ -1,0 +1,55 @@
+// What a host sees of VMs: their protection states, their locks, whether their objects are accessible, and how to reach
+// their voters. By itself a host sees what its own store says. A master sees more (`partition-vm-access.ts`).
+
+import type { HostId, VmId } from '../../model/ids.ts';
+import { haService, type ProtectionState, protectionKey } from '../../model/protection.ts';
+import type { Lock } from '../../model/record.ts';
+import { type Attempts, attemptsKey } from '../../model/restart.ts';
+import type { Accessibility, LockStatus, Storage } from '../../storage/api/storage.ts';
+import type { HaStates, ProtectionView } from './protection-view.ts';
+
+export interface SeenVm {
+  readonly name: string;
+  readonly lock: Pick<Lock, 'holder' | 'epoch'>;
+  readonly dataHosts: readonly HostId[];
+}
+
+export interface VmAccess {
+  /** The generic GET, for all VMs that have a state (null) or for these. */
+  states(vms: readonly VmId[] | null): HaStates;
+  /** Null: there is no such VM, or it is being created or removed. */
+  vm(vm: VmId): SeenVm | null;
+  accessibility(vms: readonly VmId[]): ReadonlyMap<VmId, Accessibility>;
+  /** Whether anybody who is asked reaches this host over the storage network. */
+  reaches(host: HostId): boolean;
+  /** Asks the voters. Rejects as the storage's `lockStatus` does, or because an agent does not answer. */
+  lockStatus(vm: VmId): Promise<LockStatus>;
+  /** The generic SET of the protection state, on condition that the lock is held at its epoch and that the VM's
+   * definition has not changed since the state was derived from it. */
+  protect(vm: VmId, state: ProtectionState): Promise<void>;
+  /** The generic SET of the attempts so far; null: there are none. */
+  saveAttempts(vm: VmId, attempts: Attempts | null): Promise<void>;
+}
+
+export function ownVmAccess(storage: Storage, view: ProtectionView): VmAccess {
+  return {
+    states: (vms) => (vms === null ? view.all() : view.of(vms)),
+    vm(vm) {
+      const found = storage.vm(vm);
+      return found?.lifecycle === 'ready' ? found : null;
+    },
+    accessibility: (vms) => storage.accessibility(vms),
+    reaches: (host) => storage.reachableHosts().includes(host),
+    lockStatus: (vm) => storage.lockStatus(vm),
+    protect: (vm, state) =>
+      storage.setMetadata(
+        vm,
+        haService,
+        protectionKey,
+        { ...state },
+        { heldAtEpoch: state.epoch, specVersion: state.specVersion ?? 0 },
+      ),
+    saveAttempts: (vm, attempts) =>
+      storage.setMetadata(vm, haService, attemptsKey, attempts === null ? null : { ...attempts }),
+  };
+}

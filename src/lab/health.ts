@@ -1,0 +1,48 @@
+// Checks whether all is well when no fault is left. That the process of a guest or a daemon exists says little: it may
+// wait for ever for something that nobody answers.
+
+import { setTimeout as delay } from 'node:timers/promises';
+import { askAll } from './checks.ts';
+import type { LabHost } from './host.ts';
+import type { Watch } from './observe/watch.ts';
+
+/** Generous: a guest writes each second, but may be busy. */
+const patienceMs = 15_000;
+const lookEachMs = 500;
+
+/** Waits until all is well, and returns what is still wrong after a time limit. `vms` are those whose guests must
+ * write. */
+export async function whatIsWrong(
+  hosts: readonly LabHost[],
+  vms: readonly string[],
+  watch: Pick<Watch, 'numbers'>,
+): Promise<string[]> {
+  const before = new Map(vms.map((vm) => [vm, watch.numbers(vm).wrote]));
+  const endMs = Date.now() + patienceMs;
+  for (;;) {
+    const silent = vms.filter((vm) => watch.numbers(vm).wrote <= (before.get(vm) ?? 0));
+    const problems = [
+      ...(await troubles(hosts)),
+      ...silent.map((vm) => `the guest of ${vm} writes nothing`),
+    ];
+    if (problems.length === 0 || Date.now() > endMs) return problems;
+    await delay(lookEachMs);
+  }
+}
+
+async function troubles(hosts: readonly LabHost[]): Promise<string[]> {
+  const answers = await askAll(hosts);
+  const mute = hosts.filter(({ name }) => !answers.some(({ host }) => host === name));
+  return [
+    ...mute.map(({ name }) => `the daemon of ${name} does not answer`),
+    ...answers.flatMap(({ host, status }) =>
+      status.hosts
+        .filter(({ state, storage }) => !isInTouch(state) || storage !== 'reachable')
+        .map(
+          ({ name, state, storage }) => `for ${host}, ${name} is ${state}, its store ${storage}`,
+        ),
+    ),
+  ];
+}
+
+const isInTouch = (state: string): boolean => state === 'master' || state === 'connectedToMaster';

@@ -1,0 +1,39 @@
+// The network of a lab's guests: a bridge on each host, all joined to one segment. The only other machine on the
+// segment is the client, in the namespace of the switches (`besideHosts`). No route leads out of it.
+
+import { run } from '../program.ts';
+import { besideHosts, inHost, namespaceOf } from './namespaces.ts';
+
+/** The name of the bridge on each host. */
+export const guestBridge = 'br0';
+
+/** The address of a machine on the segment. 192.0.2.0/24 is reserved for documentation (RFC 5737). */
+export const segmentAddress = (number: number): string => `192.0.2.${number}`;
+export const segmentPrefixLength = 24;
+const clientAddress = segmentAddress(1);
+
+const uplink = 'guests0';
+
+function ip(prefix: readonly string[], lines: readonly string[]): Promise<string> {
+  return run([...prefix, 'ip', '-batch', '-'], `${lines.join('\n')}\n`);
+}
+
+/** Adds the segment to a lab whose namespaces exist; it is removed with them. */
+export async function makeGuestNetwork(lab: string, hosts: readonly string[]): Promise<void> {
+  const ports = hosts.flatMap((host, index) => [
+    `link add guests${index + 1} type veth peer name ${uplink} netns ${namespaceOf(lab, host)}`,
+    `link set guests${index + 1} master guests up`,
+  ]);
+  await ip(besideHosts(lab), [
+    'link set lo up',
+    'link add guests up type bridge',
+    `addr add ${clientAddress}/${segmentPrefixLength} dev guests`,
+    ...ports,
+  ]);
+  for (const host of hosts) {
+    await ip(inHost(lab, host), [
+      `link add ${guestBridge} up type bridge`,
+      `link set ${uplink} master ${guestBridge} up`,
+    ]);
+  }
+}

@@ -1,0 +1,76 @@
+// What the hosts of a lab say about themselves: their logs, which survive the hosts' deaths, read as they grow. Each
+// event of a host is also in its log, so the story of a run and the times of its failovers come from here.
+
+import type { EventType } from '../../model/events.ts';
+import { toldEvents } from '../../scenario/logged-events.ts';
+import { Tail } from './tail.ts';
+
+export interface Entry {
+  /** Milliseconds since 1970. */
+  readonly at: number;
+  readonly host: string;
+  readonly level: string;
+  readonly room: string;
+  readonly message: string;
+  /** The event's type, if the line is about an event. */
+  readonly event: EventType | null;
+  /** The point of HA that was reached, if the line is about one. */
+  readonly point: string | null;
+  readonly vm: string | null;
+}
+
+export class Diary {
+  readonly #tails: readonly { readonly host: string; readonly tail: Tail }[];
+
+  constructor(logs: readonly { readonly name: string; readonly log: string }[]) {
+    this.#tails = logs.map(({ name, log }) => ({ host: name, tail: new Tail(log) }));
+  }
+
+  /** New entries since the last call, sorted by time. */
+  news(): Entry[] {
+    const entries = this.#tails.flatMap(({ host, tail }) =>
+      tail.lines().flatMap((line) => entryOf(host, line) ?? []),
+    );
+    return entries.sort((a, b) => a.at - b.at);
+  }
+}
+
+/** Null for an empty line. A line that is not JSON, such as a crash of Node, is taken as an error. */
+function entryOf(host: string, line: string): Entry | null {
+  let fields: Record<string, unknown>;
+  try {
+    fields = JSON.parse(line) as Record<string, unknown>;
+  } catch {
+    return line === ''
+      ? null
+      : {
+          at: Date.now(),
+          host,
+          level: 'error',
+          room: 'node',
+          message: line,
+          event: null,
+          point: null,
+          vm: null,
+        };
+  }
+  const text = (key: string): string => (typeof fields[key] === 'string' ? fields[key] : '');
+  const event = text('event');
+  const room = text('room');
+  return {
+    at: Date.parse(text('time')),
+    host,
+    level: text('level'),
+    room: (room.startsWith(`${host}/`) ? room.slice(host.length + 1) : room) || 'daemon',
+    message: text('message'),
+    event: event === '' ? null : (event as EventType),
+    point: text('point') || null,
+    vm: text('vm') || null,
+  };
+}
+
+/** Whether the entry belongs in the story of a run. */
+export function isTold({ room, event, level }: Entry): boolean {
+  if (level === 'debug') return false;
+  return room !== 'events' || toldEvents.has(event);
+}

@@ -1,0 +1,61 @@
+// A lab that is left standing, to play with. It is brought up as for a run, but without the scenario's steps and
+// checks, and stays when the command that made it ends. Other commands find all they need to know of it in its record.
+
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { stringify } from 'yaml';
+import { HoldfastError } from '../model/errors.ts';
+import type { Scenario } from '../scenario/scenario.ts';
+import { LabCluster } from './cluster.ts';
+import type { LabRecord } from './labs.ts';
+import { Diary } from './observe/host-logs.ts';
+import { Watch } from './observe/watch.ts';
+import { makeVms, startVms, waitForVms } from './vms.ts';
+
+export interface StandOptions {
+  readonly lab: LabRecord;
+  readonly scenario: Scenario;
+  /** See `ClusterOptions`. */
+  readonly guestIntervalMs: number | null;
+  readonly signal: AbortSignal;
+  readonly say: (text: string) => void;
+}
+
+export const contextOf = (lab: Pick<LabRecord, 'folder'>): string =>
+  join(lab.folder, 'context.yaml');
+export const socketOf = (lab: Pick<LabRecord, 'folder'>, host: string): string =>
+  join(lab.folder, host, 'run', 'api.sock');
+
+/** Brings the lab up; resolves when all its VMs run and are protected. */
+export async function bringUp(options: StandOptions): Promise<void> {
+  const { lab, scenario, guestIntervalMs, signal, say } = options;
+  const died = new AbortController();
+  const ended = AbortSignal.any([signal, died.signal]);
+  const cluster = await LabCluster.start({
+    lab,
+    scenario,
+    guestIntervalMs,
+    signal: ended,
+    say,
+    onDaemonExit: (host, why) => {
+      died.abort(new HoldfastError('unreachable', `The daemon of ${host} ended: ${why}`));
+    },
+  });
+  const vms = await makeVms(cluster);
+  const watch = new Watch({
+    hosts: cluster.hosts,
+    vms,
+    diary: new Diary(cluster.hosts),
+    onViolation: ({ text }) => say(text),
+    onEntry: () => undefined,
+    onChange: () => undefined,
+  });
+  try {
+    await startVms(cluster);
+    await waitForVms(cluster, watch, ended);
+  } finally {
+    watch.abandon();
+  }
+  const sockets = lab.hosts.map((host) => socketOf(lab, host));
+  writeFileSync(contextOf(lab), stringify({ sockets }), { mode: 0o600 });
+}

@@ -1,0 +1,130 @@
+// Makes the specification of a VM from what a user asks for. What is left out is filled in; what is impossible is
+// refused with `bad-request`, naming the key.
+
+import { HoldfastError } from '../../model/errors.ts';
+import { limits } from '../../model/limits.ts';
+import type { StoragePolicy } from '../../model/policy.ts';
+import { formatOf, isPlainPath } from '../../model/vm/path-disk.ts';
+import {
+  canBoot,
+  cdromName,
+  type DiskSpec,
+  isPathDisk,
+  objectDisks,
+  pathDisks,
+  rulesOf,
+  type VmSpec,
+} from '../../model/vm/vm.ts';
+import type { VmView } from '../../storage/api/storage.ts';
+import type { DiskRequest, Policies, VmRequest } from '../api.ts';
+import { refused } from './refused.ts';
+
+export async function toSpec(request: VmRequest, policies: Policies): Promise<VmSpec> {
+  assertName(request.name);
+  within('memoryBytes', request.memoryBytes, limits.minMemoryBytes, limits.maxMemoryBytes);
+  within('cpus', request.cpus ?? 1, 1, limits.maxCpus);
+  within('number of disks', request.disks.length, 1, limits.maxDisks);
+  const common = await policies.resolve('policy', request.policy);
+  const disks = await Promise.all(
+    request.disks.map((disk, index) => toDisk(disk, index, common, policies)),
+  );
+  if (request.cdrom !== undefined) disks.push(toCdrom(request.cdrom.sizeBytes, common));
+  if (request.policy !== undefined && objectDisks(disks).length === 0) {
+    throw refused('policy', 'the VM has no disk object that it could be for');
+  }
+  if (!canBoot({ boot: request.boot, disks })) {
+    throw refused('disks[0].required', 'the VM boots from this disk, and can not do without');
+  }
+  return {
+    name: request.name,
+    cpus: request.cpus ?? 1,
+    memoryBytes: request.memoryBytes,
+    boot: request.boot ?? (request.cdrom === undefined ? 'counter' : 'disk'),
+    disks,
+    protected: request.protected ?? true,
+    ...rulesOf({ ...request, priority: request.priority ?? 'medium' }),
+  };
+}
+
+export function assertName(name: string): void {
+  if (/^[a-z0-9]([a-z0-9-]*[a-z0-9])?$/.test(name) && name.length <= limits.maxNameLength) return;
+  throw refused(
+    'name',
+    `expected 1 to ${limits.maxNameLength} lower-case letters, digits and inner hyphens, found "${name}"`,
+  );
+}
+
+/** The guest does not wait for its CD-ROM: a VM must restart even if its installer is lost. */
+function toCdrom(imageBytes: number, policy: StoragePolicy): DiskSpec {
+  within('cdrom.sizeBytes', imageBytes, 1, limits.maxDiskBytes);
+  const blocks = Math.ceil(Math.max(imageBytes, limits.minDiskBytes) / limits.blockBytes);
+  const sizeBytes = blocks * limits.blockBytes;
+  return { name: cdromName, sizeBytes, policy, required: false, media: 'cdrom' };
+}
+
+async function toDisk(
+  { sizeBytes, policy, required, path, format }: DiskRequest,
+  index: number,
+  common: StoragePolicy,
+  policies: Policies,
+): Promise<DiskSpec> {
+  const key = `disks[${index}]`;
+  const name = `disk${index}`;
+  if (path !== undefined) {
+    for (const [other, value] of Object.entries({ sizeBytes, policy, required })) {
+      if (value !== undefined) {
+        throw refused(`${key}.${other}`, 'a disk with a `path` is what lies there, and no object');
+      }
+    }
+    if (!isPlainPath(path)) {
+      throw refused(
+        `${key}.path`,
+        `expected an absolute path of at most ${limits.maxPathLength} characters without \`.\`, \`..\`, empty steps and control characters, found ${JSON.stringify(path)}`,
+      );
+    }
+    return { name, path, format: format ?? formatOf(path) };
+  }
+  if (format !== undefined) throw refused(`${key}.format`, 'only a disk with a `path` has one');
+  if (sizeBytes === undefined) {
+    throw refused(key, 'expected sizeBytes, for a new disk, or the path of one that is there');
+  }
+  within(`${key}.sizeBytes`, sizeBytes, limits.minDiskBytes, limits.maxDiskBytes);
+  return {
+    name,
+    sizeBytes: Math.ceil(sizeBytes / limits.blockBytes) * limits.blockBytes,
+    policy: policy === undefined ? common : await policies.resolve(`${key}.policy`, policy),
+    ...(required === false ? { required } : {}),
+  };
+}
+
+/** Throws if two VMs, or two disks of one VM, would write to the same path: nothing would keep them apart. This is a
+ * help, not a guard: the directory may lag, and one file may have two paths. */
+export function assertPathsFree(spec: VmSpec, others: () => readonly VmView[]): void {
+  const disks = pathDisks(spec.disks);
+  if (disks.length === 0) return; // the usual case, and there may be thousands of other VMs
+  const users = new Map(
+    others().flatMap((vm) => pathDisks(vm.spec.disks).map(({ path }) => [path, `VM ${vm.name}`])),
+  );
+  for (const { name, path } of disks) {
+    const user = users.get(path);
+    if (user !== undefined) {
+      throw new HoldfastError('name-in-use', `${name} of VM ${spec.name}: ${user} has ${path}`);
+    }
+    users.set(path, `its ${name}`);
+  }
+}
+
+/** Throws if the disk is not an object of the store: Holdfast can neither serve it nor set anything for it. */
+export function assertObjectDisk({ name, spec }: VmView, disk: string): void {
+  const found = spec.disks.find((one) => one.name === disk);
+  if (found === undefined || !isPathDisk(found)) return;
+  throw new HoldfastError(
+    'bad-request',
+    `disk: ${disk} of VM ${name} is ${found.path}, which Holdfast neither stores nor serves`,
+  );
+}
+
+export function within(key: string, value: number, min: number, max: number): void {
+  if (Number.isInteger(value) && value >= min && value <= max) return;
+  throw refused(key, `expected a whole number from ${min} to ${max}, found ${value}`);
+}

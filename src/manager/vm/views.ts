@@ -1,0 +1,217 @@
+// What users are told of VMs. Each view is put together when it is asked for: from the VM's objects, from what the
+// hosts report of their guests, and from what HA waits for.
+
+import type { Ha, HaHostView, RunningVm } from '../../ha/api.ts';
+import { HoldfastError } from '../../model/errors.ts';
+import type { HostId, VmId } from '../../model/ids.ts';
+import type { Timings } from '../../model/limits.ts';
+import type { ProtectionStatus } from '../../model/protection.ts';
+import { type PowerState, startFields } from '../../model/vm/vm.ts';
+import type { Accessibility, Storage, VmView } from '../../storage/api/storage.ts';
+import type { DiskServices } from '../disk/export.ts';
+import type { PendingChange, VmInfo } from './info.ts';
+
+/** Where a VM runs. */
+export interface Place {
+  readonly host: HostId;
+  readonly guest: RunningVm;
+}
+
+/** What HA says at the moment, by host and by VM. Putting it together takes longer than looking at one VM. */
+interface HaSnapshot {
+  readonly hosts: ReadonlyMap<HostId, HaHostView>;
+  /** Why VMs on the wait list wait. */
+  readonly waiting: ReadonlyMap<VmId, string>;
+}
+
+export interface VmViews {
+  /** Throws `unknown-vm`, or `conflict` where several have the name. */
+  find(nameOrId: string): VmView;
+  /** Returns where the VM runs, according to the reports of the hosts. */
+  running(view: VmView): Place | null;
+  info(view: VmView): VmInfo;
+  /** Returns the VM as it is by now. Throws `unknown-vm`. */
+  again(vm: VmId): VmInfo;
+  infos(): VmInfo[];
+  /** Returns the power state of a VM that runs nowhere, as far as is known. */
+  powerWhenNotRunning(view: VmView): PowerState;
+  /** Returns a sentence that says who serves a disk of the VM; null: nobody does. */
+  servedBy(view: VmView): string | null;
+}
+
+export function createVmViews(options: {
+  readonly storage: Storage;
+  readonly ha: Ha;
+  readonly diskServices: DiskServices;
+  readonly timings: Timings;
+}): VmViews {
+  const { storage, ha, diskServices } = options;
+
+  function outlook(): HaSnapshot {
+    return {
+      hosts: new Map(ha.hosts().map((host) => [host.host, host])),
+      waiting: new Map(ha.waiting().map(({ vm, text }) => [vm, text])),
+    };
+  }
+
+  function running(view: VmView): Place | null {
+    const reports = ha.hosts().flatMap(({ host, running }) => {
+      const guest = running.find((one) => one.vm === view.vm);
+      return guest === undefined ? [] : [{ host, guest }];
+    });
+    return placeOf(view, reports);
+  }
+
+  /** Returns `info` of all VMs. It goes through the hosts' reports once, not once for each VM. */
+  function infos(): VmInfo[] {
+    const reports = new Map<VmId, Place[]>();
+    const now = outlook();
+    for (const { host, running } of now.hosts.values()) {
+      for (const guest of running) {
+        const known = reports.get(guest.vm);
+        if (known === undefined) reports.set(guest.vm, [{ host, guest }]);
+        else known.push({ host, guest });
+      }
+    }
+    return storage.vms().map((view) => info(view, placeOf(view, reports.get(view.vm) ?? []), now));
+  }
+
+  function powerOf(view: VmView, at: Place | null, now = outlook()): PowerState {
+    if (at !== null) return at.guest.state;
+    const holder = holderOf(view, now);
+    const isKnown = holder === null ? isLockKnown(view) : isOnHaNetwork(holder, options.timings);
+    return isKnown ? 'off' : 'unknown';
+  }
+
+  /** Whether the state of a VM's lock is known. If most of the voters are out of reach, somebody may have taken the
+   * lock since. */
+  function isLockKnown({ vm, accessible }: VmView): boolean {
+    if (accessible.accessible) return true;
+    return storage.accessibility([vm], 'namespace').get(vm)?.accessible === true;
+  }
+
+  /** Returns the holder of a VM's lock. A host that was removed from the cluster runs nothing, whatever the lock
+   * says. */
+  function holderOf({ lock }: VmView, now: HaSnapshot): HaHostView | null {
+    return lock.holder === null ? null : (now.hosts.get(lock.holder) ?? null);
+  }
+
+  function info(view: VmView, at: Place | null = running(view), now = outlook()): VmInfo {
+    const served = servedBy(view, now);
+    return {
+      id: view.vm,
+      name: view.name,
+      power: powerOf(view, at, now),
+      host: at?.host ?? holderOf(view, now)?.host ?? null,
+      ready: at?.guest.ready ?? false,
+      protection: protectionOf(view, at, served !== null),
+      accessible: view.accessible.accessible,
+      spec: view.spec,
+      epoch: view.lock.epoch,
+      note: noteOf(view, at, now, served),
+      detached: at === null ? [] : view.detached,
+      addresses: at?.guest.addresses ?? [],
+      pending: at === null ? [] : pendingOf(view),
+    };
+  }
+
+  function protectionOf(view: VmView, at: Place | null, isServed: boolean): ProtectionStatus {
+    if (at === null && isServed) return { status: 'unprotected', reason: 'it is powered off' };
+    const reason = view.spec.protected ? unrecorded(view, at) : null;
+    return reason === null ? ha.protectionStatus(view.vm) : { status: 'pending', reason };
+  }
+
+  /** Returns a sentence about the VM's power-off if that can not be recorded at present, and null otherwise. */
+  function unrecorded({ accessible }: VmView, at: Place | null): string | null {
+    if (at?.guest.state !== 'stopping' || accessible.accessible) return null;
+    return `its power-off is recorded when its objects are accessible again: ${accessible.text}`;
+  }
+
+  function noteOf(
+    view: VmView,
+    at: Place | null,
+    now: HaSnapshot,
+    served: string | null,
+  ): string | null {
+    if (view.lifecycle !== 'ready')
+      return view.lifecycle === 'creating' ? 'it is being made' : 'it is being removed';
+    const late = unrecorded(view, at);
+    if (late !== null) return late;
+    if (served !== null) return served;
+    if (view.repairedBy !== null && at === null) {
+      return `${view.repairedBy} brings its disks up to date; it can be started at any time`;
+    }
+    const waiting = now.waiting.get(view.vm);
+    if (waiting !== undefined) return waiting;
+    if (at?.guest.hung === true)
+      return 'its guest hangs: it is silent, and asks nothing of its disks';
+    const accessible: Accessibility = view.accessible;
+    if (at !== null && view.detached.length > 0 && accessible.accessible) {
+      return `its guest runs without ${view.detached.join(', ')}, and gets it when it can be reached`;
+    }
+    return accessible.accessible ? null : accessible.text;
+  }
+
+  function find(nameOrId: string): VmView {
+    const named = storage.vmsNamed(nameOrId);
+    if (named.length > 1) {
+      const ids = named.map(({ vm }) => vm).sort();
+      const text = `There are ${ids.length} VMs named ${nameOrId}: say which by its id, ${ids.join(' or ')}`;
+      throw new HoldfastError('conflict', text);
+    }
+    const view = named[0] ?? storage.vm(nameOrId as VmId);
+    if (view === null) throw new HoldfastError('unknown-vm', `There is no VM ${nameOrId}`);
+    return view;
+  }
+
+  function again(vm: VmId): VmInfo {
+    const view = storage.vm(vm);
+    if (view === null) throw new HoldfastError('unknown-vm', `VM ${vm} is gone`);
+    return info(view);
+  }
+
+  /** A host that is gone serves nothing: only its lock is left, and that ends with its lease. */
+  function servedBy(view: VmView, now = outlook()): string | null {
+    const holder = holderOf(view, now);
+    return holder !== null && isHeard(holder) ? diskServices.servedBy(view) : null;
+  }
+
+  return {
+    find,
+    running,
+    info,
+    again,
+    infos,
+    powerWhenNotRunning: (view) => powerOf(view, null),
+    servedBy,
+  };
+}
+
+function pendingOf({ spec, activeSpec }: VmView): PendingChange[] {
+  if (activeSpec === spec) return [];
+  return startFields
+    .filter((field) => JSON.stringify(spec[field]) !== JSON.stringify(activeSpec[field]))
+    .map((field) => ({ field, active: activeSpec[field] ?? null }));
+}
+
+/** Returns where the VM runs. A host that is cut off goes on listing a guest whose lock another host has taken since;
+ * that guest is not the VM. A host that is just starting the VM has no epoch yet (0). */
+function placeOf({ lock }: VmView, reports: readonly Place[]): Place | null {
+  let place: Place | null = null;
+  for (const one of reports) {
+    const { epoch } = one.guest;
+    if (epoch !== 0 && epoch < lock.epoch) continue;
+    if (place === null || epoch > place.guest.epoch) place = one;
+  }
+  return place;
+}
+
+export function isHeard(host: HaHostView): boolean {
+  return host.state !== 'hostDown' && host.state !== 'unknown';
+}
+
+/** Whether a host is heard on the HA network. If only the storage network reaches it, nobody here knows what it runs,
+ * and it can not be asked. */
+export function isOnHaNetwork({ silentForMs }: HaHostView, { failAfterMs }: Timings): boolean {
+  return silentForMs !== null && silentForMs < failAfterMs;
+}

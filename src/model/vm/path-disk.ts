@@ -1,0 +1,42 @@
+// A disk that is not an object of the store: an existing file or block device on storage that every host sees under the
+// same path. Holdfast neither creates nor removes it, and keeps no copy of it. It only starts a guest with the disk,
+// under the lock of the VM's namespace object (docs/decisions/0012-disks-on-shared-storage.md).
+
+import { limits } from '../limits.ts';
+
+/** Format of the file. It is never guessed from the content, because the guest writes the content. */
+export const diskFormats = ['raw', 'qcow2'] as const;
+export type DiskFormat = (typeof diskFormats)[number];
+
+export interface PathDisk {
+  readonly name: string;
+  readonly path: string;
+  readonly format: DiskFormat;
+}
+
+/** Returns the format of a path for which the user names none. */
+export function formatOf(path: string): DiskFormat {
+  return path.endsWith('.qcow2') ? 'qcow2' : 'raw';
+}
+
+/** Whether a path is absolute and has only one spelling, so that it means the same on every host. */
+export function isPlainPath(path: string): boolean {
+  const [root, ...steps] = path.split('/');
+  return (
+    root === '' &&
+    steps.length > 0 &&
+    path.length <= limits.maxPathLength &&
+    !/\p{Cc}/u.test(path) &&
+    steps.every((step) => step !== '' && step !== '.' && step !== '..')
+  );
+}
+
+/** Returns the message that tells people why a guest can not use the disk on that host. */
+export function unusableText(
+  vm: string,
+  { name, path }: PathDisk,
+  host: string,
+  why: string,
+): string {
+  return `VM ${vm}: its ${name}, ${path}, can not be used on ${host}: ${why}`;
+}

@@ -1,0 +1,191 @@
+// What a VM is to its user: the specification that stands in `vm.json` of its namespace object.
+
+import type { ObjectId } from '../ids.ts';
+import type { StoragePolicy } from '../policy.ts';
+import type { NamespaceRecord } from '../record.ts';
+import type { Requirements } from './capabilities.ts';
+import type { CloudInit } from './cloud-init.ts';
+import type { Hardware } from './hardware.ts';
+import { isBridged, type Nic } from './nic.ts';
+import type { PathDisk } from './path-disk.ts';
+
+/** `disk`: the firmware boots from the first disk. Anything else is the name of a boot image that the hosts'
+ * configuration defines (kernel, initial RAM disk, command line). */
+export type Boot = string;
+
+/** A disk object of the store. */
+export interface ObjectDisk {
+  readonly name: string;
+  readonly sizeBytes: number;
+  readonly policy: StoragePolicy;
+  /** False: the VM is accessible, and can be started, without this disk. */
+  readonly required?: boolean;
+  /** The object holds an ISO image, which the guest sees read-only in a CD-ROM drive. */
+  readonly media?: 'cdrom';
+  /** The drive is empty. The image stays in the store. */
+  readonly ejected?: boolean;
+}
+
+/** Name of the disk object in a VM's CD-ROM drive. */
+export const cdromName = 'cdrom';
+
+export const bootDevices = ['disk', 'cdrom', 'net'] as const;
+export type BootDevice = (typeof bootDevices)[number];
+
+export type DiskSpec = ObjectDisk | PathDisk;
+
+export function isPathDisk(disk: DiskSpec): disk is PathDisk {
+  return 'path' in disk;
+}
+
+export function objectDisks(disks: readonly DiskSpec[]): ObjectDisk[] {
+  return disks.filter((disk): disk is ObjectDisk => !isPathDisk(disk));
+}
+
+/** False if the VM boots from its first disk but does not require it. Without that disk its guest would run and do
+ * nothing, even when the disk is back. */
+export function canBoot({
+  boot,
+  disks = [],
+}: {
+  readonly boot?: Boot | undefined;
+  readonly disks?: readonly DiskSpec[];
+}): boolean {
+  const [first] = disks;
+  return boot !== 'disk' || first === undefined || isPathDisk(first) || first.required !== false;
+}
+
+/** Returns the specification kept in a VM's record; empty if the record is incomplete. */
+export function specOf({ files }: Pick<NamespaceRecord, 'files'>): Partial<VmSpec> {
+  return JSON.parse(files['vm.json'] ?? '{}') as Partial<VmSpec>;
+}
+
+/** Returns the name of a disk object as its VM's record has it: the disk's own record may not be known here yet. */
+export function diskName(
+  record: Pick<NamespaceRecord, 'files' | 'disks'>,
+  object: ObjectId,
+): string {
+  const index = record.disks.indexOf(object);
+  return objectDisks(specOf(record).disks ?? [])[index]?.name ?? object;
+}
+
+/** Returns the record with `change` applied to its VM's specification. */
+export function withSpec(record: NamespaceRecord, change: Partial<VmSpec>): NamespaceRecord {
+  const files = {
+    ...record.files,
+    'vm.json': JSON.stringify({ ...specOf(record), ...change }),
+  };
+  return { ...record, files };
+}
+
+export function pathDisks(disks: readonly DiskSpec[]): PathDisk[] {
+  return disks.filter(isPathDisk);
+}
+
+export type RestartPriority = 'highest' | 'high' | 'medium' | 'low' | 'lowest';
+
+/** Rules that HA follows when it restarts a VM or when the VM's host is cut off. They are part of the VM's protection
+ * state, from which any master can read them. */
+export interface HaRules {
+  readonly priority: RestartPriority;
+  /** Names of VMs that must run before HA starts this one. HA does not wait for those that are not protected. */
+  readonly after?: readonly string[];
+  /** When this VM counts as running for VMs that start after it; absent: `started`. */
+  readonly readyWhen?: 'started' | 'heard';
+  /** VMs with the same label are placed on different hosts where possible. */
+  readonly separate?: string;
+  readonly affinity?: HostAffinity;
+  /** What happens to the guest when its lease lapses; absent: `pause`. */
+  readonly isolationResponse?: 'pause' | 'kill';
+  /** What happens to the guest if it hangs; absent: `restart`. */
+  readonly whenHung?: 'restart' | 'leave';
+}
+
+export type HostAffinity = {
+  /** Hosts on which HA starts the VM if it can. */
+  readonly hosts: readonly string[];
+  /** HA starts the VM on no other host. */
+  readonly required?: boolean;
+};
+
+export interface VmSpec extends HaRules {
+  readonly name: string;
+  readonly cpus: number;
+  readonly memoryBytes: number;
+  readonly boot: Boot;
+  readonly disks: readonly DiskSpec[];
+  readonly protected: boolean;
+  // The fields below exist from feature level 1 on.
+  /** Absent: the VM has the hardware of level 0 (`legacyHardware`), on the host's newest machine type. */
+  readonly hardware?: Hardware;
+  readonly nics?: readonly Nic[];
+  readonly cloudInit?: CloudInit;
+  /** What the firmware tries, if `boot` is `disk`; absent: the disks, then the CD-ROM. */
+  readonly bootOrder?: readonly BootDevice[];
+  /** Counts the changes that HA must know of; absent: 0. */
+  readonly version?: number;
+}
+
+/** The fields whose changes take effect at the VM's next start. */
+export const startFields = [
+  'cpus',
+  'memoryBytes',
+  'boot',
+  'bootOrder',
+  'nics',
+  'hardware',
+] as const;
+
+export function cdromOf({ disks }: Pick<VmSpec, 'disks'>): ObjectDisk | null {
+  return objectDisks(disks).find(({ media }) => media === 'cdrom') ?? null;
+}
+
+/** Returns what a host must offer to run the VM; undefined: any host can. */
+export function requirementsOf(
+  { nics = [], hardware }: Pick<VmSpec, 'nics' | 'hardware'>,
+  needs: readonly string[] = [],
+): Requirements | undefined {
+  const bridged = nics.filter(isBridged);
+  const bridges = [...new Set(bridged.map(({ bridge }) => bridge))];
+  const tagged = bridged.filter(({ vlan }) => vlan !== undefined).map(({ bridge }) => bridge);
+  // In ascending order, so that the largest of a bridge stays.
+  const mtus = bridged
+    .flatMap(({ bridge, mtu }) => (mtu === undefined ? [] : [[bridge, mtu] as const]))
+    .sort(([, a], [, b]) => a - b);
+  const requires: Requirements = {
+    ...(mtus.length === 0 ? {} : { bridgeMtus: Object.fromEntries(mtus) }),
+    ...(bridges.length === 0 ? {} : { bridges }),
+    ...(tagged.length === 0 ? {} : { vlanBridges: [...new Set(tagged)] }),
+    ...(hardware === undefined
+      ? {}
+      : { machineType: hardware.machineType, cpuModel: hardware.cpuModel }),
+    ...(needs.length === 0 ? {} : { needs }),
+  };
+  return Object.keys(requires).length === 0 ? undefined : requires;
+}
+
+/** Returns only the HA rules of `from`. */
+export function rulesOf(from: HaRules): HaRules {
+  const { priority, after, readyWhen, separate, affinity, isolationResponse, whenHung } = from;
+  return {
+    priority,
+    ...(after === undefined ? {} : { after }),
+    ...(readyWhen === undefined ? {} : { readyWhen }),
+    ...(separate === undefined ? {} : { separate }),
+    ...(affinity === undefined ? {} : { affinity }),
+    ...(isolationResponse === undefined ? {} : { isolationResponse }),
+    ...(whenHung === undefined ? {} : { whenHung }),
+  };
+}
+
+/** What a VM's guest does on the host that answers for it. */
+export type GuestState = 'starting' | 'running' | 'paused' | 'stopping';
+
+export type PowerState = 'off' | GuestState | 'unknown';
+
+/** Service whose metadata in the namespace object is written by the host that runs the VM. */
+export const runnerService = 'runner';
+/** Metadata key of the disks that the guest of an epoch was started without (`DetachedDisks`). */
+export const detachedKey = 'detached';
+
+export type DetachedDisks = { readonly epoch: number; readonly disks: readonly string[] };

@@ -1,0 +1,60 @@
+// Batches small reads, or small writes, of one file: those of one turn of the event loop are handed to a thread
+// together. That pays off because callers have many requests under way, which come in groups: a client's requests
+// arrive by one read of its socket, and what was done together is answered together.
+//
+// Reads and writes are kept apart, and so are files: a read does not wait for a write that waits for its device, nor
+// does one device wait for another.
+
+import type { FileHandle } from 'node:fs/promises';
+import { type FileCall, maxBatch, runBatch } from '../linux/aio.ts';
+import type { CallLine } from '../linux/call-limiter.ts';
+
+interface Gathered extends FileCall {
+  readonly done: (isWhole: boolean) => void;
+}
+
+export class SmallCalls {
+  readonly #kind: 'read' | 'write';
+  readonly #handle: FileHandle;
+  readonly #line: CallLine;
+  #gathered: Gathered[] = [];
+  /** The kernel does not support batches for this file. */
+  #isRefused = false;
+
+  constructor(kind: 'read' | 'write', handle: FileHandle, line: CallLine) {
+    this.#kind = kind;
+    this.#handle = handle;
+    this.#line = line;
+  }
+
+  /** Adds one call. If it was not done whole, nothing is known of its outcome, and it must be done in the usual way.
+   * `bytes` must not be used by others until `done` is called. */
+  add(offset: number, bytes: Uint8Array, done: (isWhole: boolean) => void): void {
+    if (this.#isRefused) return done(false);
+    this.#gathered.push({ offset, bytes, done });
+    if (this.#gathered.length === 1) setImmediate(() => this.#submit());
+  }
+
+  #submit(): void {
+    const calls = this.#gathered;
+    this.#gathered = [];
+    for (let from = 0; from < calls.length; from += maxBatch) {
+      const batch = calls.slice(from, from + maxBatch);
+      if (batch.length > 1) this.#run(batch);
+      else for (const { done } of batch) done(false);
+    }
+  }
+
+  #run(batch: readonly Gathered[]): void {
+    this.#line.run((ended) => {
+      const isTaken = runBatch(this.#kind, this.#handle.fd, batch, (whole) => {
+        ended();
+        if (whole === null) this.#isRefused = true;
+        for (const [index, { done }] of batch.entries()) done(whole?.[index] ?? false);
+      });
+      if (isTaken) return;
+      ended();
+      for (const { done } of batch) done(false);
+    });
+  }
+}

@@ -1,0 +1,287 @@
+// One file of the store, read and written at offsets. This class adds what the port promises and the system does not:
+// short reads and writes are continued, the size is known without asking, and a failed sync stays failed. Linux reports
+// a lost write only once, to one fdatasync, and takes the pages for clean afterwards. So only one sync runs at a time,
+// all who ask meanwhile share the next one, and after an error the file takes no more writes and syncs until it is
+// opened again.
+//
+// Calls name the file by its descriptor, a number that goes to the next opened file once this one is closed. A call
+// that still waits for a device would then be done on the other file. So this file is closed only when all its calls
+// have ended. Nobody waits for its reads, though: a device may take minutes to refuse one.
+
+import { fdatasync, read, writev } from 'node:fs';
+import type { FileHandle } from 'node:fs/promises';
+import { InFlight } from '../../model/in-flight.ts';
+import { DiskError, type DiskFile } from '../../ports/disk.ts';
+import { DeviceLines } from '../linux/call-limiter.ts';
+import { dropCached } from '../linux/fadvise.ts';
+import { punchHole } from '../linux/fallocate.ts';
+import { isHole } from '../linux/seek-data.ts';
+import { SmallCalls } from './batcher.ts';
+
+type Done = (error: DiskError | null) => void;
+
+/** Larger reads and writes are not batched: for them the hand-over to a thread is a small part of the cost. */
+const maxSmallBytes = 16 * 1024;
+
+/** From this size on, reads look for a hole first. It is the size of a region, which is what copying a disk reads at
+ * once. */
+const maybeHoleBytes = 1024 * 1024;
+
+/** Closes files that nobody refers to any more, such as those of a device that could only be opened in part. If this
+ * was left to Node, it would end the process: before Node 25 if closing fails, from then on always. */
+const forgotten = new FinalizationRegistry<FileHandle>((handle) => {
+  handle.close().catch(() => undefined);
+});
+
+/** Written by discards if the file system has no holes. */
+const zeros = new Uint8Array(1024 * 1024);
+
+export function toDiskError(error: unknown, what: string): DiskError {
+  if (error instanceof DiskError) return error;
+  const { code, message } = error as NodeJS.ErrnoException;
+  const kind =
+    code === 'ENOSPC' || code === 'EDQUOT' ? 'full' : code === 'ENOENT' ? 'missing' : 'failed';
+  return new DiskError(kind, `${what}: ${message}`, { cause: error });
+}
+
+export async function openDiskFile(
+  handle: FileHandle,
+  name: string,
+  lines = new DeviceLines(),
+): Promise<DiskFile> {
+  return new NodeDiskFile(handle, name, (await handle.stat()).size, lines);
+}
+
+class NodeDiskFile implements DiskFile {
+  sizeBytes: number;
+  readonly #handle: FileHandle;
+  readonly #name: string;
+  readonly #lines: DeviceLines;
+  readonly #reads: SmallCalls;
+  readonly #writes: SmallCalls;
+  #failure: DiskError | null = null;
+  #syncing = false;
+  #waiting: Done[] = [];
+  readonly #underWay = { reads: new InFlight(), changes: new InFlight() };
+  #closed: Promise<void> | null = null;
+
+  constructor(handle: FileHandle, name: string, sizeBytes: number, lines: DeviceLines) {
+    this.#handle = handle;
+    this.#name = name;
+    this.#lines = lines;
+    this.sizeBytes = sizeBytes;
+    this.#reads = new SmallCalls('read', handle, lines.calls);
+    this.#writes = new SmallCalls('write', handle, lines.calls);
+    forgotten.register(this, handle);
+  }
+
+  /** Counts a call as begun, and returns the callback that ends it. Null if the file is closed; `done` then gets the
+   * error. */
+  #asked(what: string, done: Done, calls = this.#underWay.changes): Done | null {
+    if (this.#closed !== null) {
+      setImmediate(done, new DiskError('failed', `${what} ${this.#name}: it is closed`));
+      return null;
+    }
+    calls.began();
+    return (error) => {
+      calls.ended();
+      done(error);
+    };
+  }
+
+  read(offset: number, target: Uint8Array, done: Done): void {
+    const ended = this.#asked('reading', done, this.#underWay.reads);
+    if (ended !== null) this.#read(offset, target, ended);
+  }
+
+  #read(offset: number, target: Uint8Array, done: Done): void {
+    if (target.length === 0) return void setImmediate(done, null);
+    if (target.length >= maybeHoleBytes) return this.#readUnlessHole(offset, target, done);
+    if (target.length > maxSmallBytes) return this.#readSingly(offset, target, done);
+    this.#reads.add(offset, target, (isWhole) => {
+      if (isWhole) done(null);
+      else this.#readSingly(offset, target, done);
+    });
+  }
+
+  #readUnlessHole(offset: number, target: Uint8Array, done: Done): void {
+    this.#lines.calls.run((ended) =>
+      isHole(this.#handle.fd, offset, target.length, (isEmpty) => {
+        ended();
+        if (!isEmpty) return this.#readSingly(offset, target, done);
+        target.fill(0);
+        done(null);
+      }),
+    );
+  }
+
+  #readSingly(offset: number, target: Uint8Array, done: Done): void {
+    this.#lines.calls.run((ended) =>
+      read(this.#handle.fd, target, 0, target.length, offset, (error, bytesRead) => {
+        ended();
+        if (error !== null) return done(toDiskError(error, `reading ${this.#name}`));
+        if (bytesRead === target.length) return done(null);
+        if (bytesRead > 0) {
+          return this.#readSingly(offset + bytesRead, target.subarray(bytesRead), done);
+        }
+        target.fill(0);
+        done(null);
+      }),
+    );
+  }
+
+  write(offset: number, chunks: readonly Uint8Array[], done: Done): void {
+    const ended = this.#asked('writing', done);
+    if (ended !== null) this.#write(offset, chunks, ended);
+  }
+
+  #write(offset: number, chunks: readonly Uint8Array[], done: Done): void {
+    if (this.#failure !== null) return void setImmediate(done, this.#failure);
+    let length = 0;
+    for (const chunk of chunks) length += chunk.length;
+    if (length === 0) return void setImmediate(done, null);
+    const [only] = chunks;
+    if (only === undefined || chunks.length > 1 || length > maxSmallBytes) {
+      return this.#writeSingly(offset, chunks, length, done);
+    }
+    this.#writes.add(offset, only, (isWhole) => {
+      if (!isWhole) return this.#writeSingly(offset, chunks, length, done);
+      this.#reaches(offset + length);
+      done(null);
+    });
+  }
+
+  #writeSingly(offset: number, chunks: readonly Uint8Array[], length: number, done: Done): void {
+    this.#lines.calls.run((ended) =>
+      writev(this.#handle.fd, chunks, offset, (error, bytesWritten) => {
+        ended();
+        if (error !== null) return done(toDiskError(error, `writing ${this.#name}`));
+        const end = offset + bytesWritten;
+        this.#reaches(end);
+        if (bytesWritten === length) return done(null);
+        if (bytesWritten > 0) return this.#write(end, skip(chunks, bytesWritten), done);
+        done(new DiskError('failed', `writing ${this.#name}: the device takes no bytes`));
+      }),
+    );
+  }
+
+  #reaches(end: number): void {
+    if (end > this.sizeBytes) this.sizeBytes = end;
+  }
+
+  discard(offset: number, length: number, done: Done): void {
+    const ended = this.#asked('discarding of', done);
+    if (ended !== null) this.#discard(offset, length, ended);
+  }
+
+  #discard(offset: number, length: number, done: Done): void {
+    if (this.#failure !== null) return void setImmediate(done, this.#failure);
+    if (offset + length > this.sizeBytes) {
+      const range = `${offset}+${length} of ${this.sizeBytes} bytes`;
+      const error = new DiskError('failed', `discarding ${range} of ${this.#name}: beyond its end`);
+      return void setImmediate(done, error);
+    }
+    if (length === 0) return void setImmediate(done, null);
+    const { calls, discards } = this.#lines;
+    discards.run((over) =>
+      calls.run((ended) =>
+        punchHole(this.#handle.fd, offset, length, (outcome) => {
+          ended();
+          over();
+          if (outcome === 'punched') done(null);
+          else if (outcome === 'unsupported') this.#writeZeros(offset, length, done);
+          else done(toDiskError(outcome, `discarding of ${this.#name}`));
+        }),
+      ),
+    );
+  }
+
+  #writeZeros(offset: number, length: number, done: Done): void {
+    const piece = Math.min(zeros.length, length);
+    this.#write(offset, [zeros.subarray(0, piece)], (error) => {
+      if (error !== null || piece === length) done(error);
+      else this.#writeZeros(offset + piece, length - piece, done);
+    });
+  }
+
+  sync(done: Done): void {
+    const ended = this.#asked('syncing', done);
+    if (ended === null) return;
+    this.#waiting.push(ended);
+    if (!this.#syncing) this.#syncNext();
+  }
+
+  #syncNext(): void {
+    const served = this.#waiting;
+    this.#waiting = [];
+    this.#syncing = true;
+    const finish = (error: DiskError | null) => {
+      this.#failure ??= error;
+      this.#syncing = false;
+      for (const done of served) done(this.#failure);
+      // A callback may have begun the next one already.
+      if (this.#waiting.length > 0 && !this.#syncing) this.#syncNext();
+    };
+    if (this.#failure !== null) return void setImmediate(finish, null);
+    this.#lines.syncs.run((ended) => {
+      const isKnown = this.#lines.syncBegan();
+      fdatasync(this.#handle.fd, (error) => {
+        ended();
+        finish(error === null ? null : toDiskError(error, `syncing ${this.#name}`));
+        isKnown(error !== null);
+      });
+    });
+  }
+
+  get isSpent(): boolean {
+    return this.#failure !== null;
+  }
+
+  async dropCached(): Promise<void> {
+    try {
+      await this.#lines.calls.take(() => dropCached(this.#handle.fd));
+    } catch (error) {
+      throw toDiskError(error, `reading ${this.#name} anew`);
+    }
+  }
+
+  async resize(sizeBytes: number): Promise<void> {
+    if (this.#failure !== null) throw this.#failure;
+    try {
+      await this.#lines.calls.take(() => this.#handle.truncate(sizeBytes));
+    } catch (error) {
+      throw toDiskError(error, `resizing ${this.#name}`);
+    }
+    this.sizeBytes = sizeBytes;
+  }
+
+  close(): Promise<void> {
+    this.#closed ??= this.#close();
+    return this.#closed;
+  }
+
+  async #close(): Promise<void> {
+    const { reads, changes } = this.#underWay;
+    await idle(changes);
+    const closed = idle(reads).then(() => this.#handle.close());
+    if (!reads.isIdle) return void closed.catch(() => undefined);
+    try {
+      await closed;
+    } catch (error) {
+      throw toDiskError(error, `closing ${this.#name}`);
+    }
+  }
+}
+
+const idle = (calls: InFlight): Promise<void> => new Promise((resolve) => calls.idle(resolve));
+
+/** The chunks without their first `bytes` bytes. */
+function skip(chunks: readonly Uint8Array[], bytes: number): Uint8Array[] {
+  const rest: Uint8Array[] = [];
+  let left = bytes;
+  for (const chunk of chunks) {
+    if (left < chunk.length) rest.push(left === 0 ? chunk : chunk.subarray(left));
+    left = Math.max(0, left - chunk.length);
+  }
+  return rest;
+}

@@ -1,0 +1,126 @@
+// Notes for the next daemon about a device, which it may not learn from the device itself. They live exactly as long as
+// data that was written but not synced: in the memory of the machine, until it is switched off.
+//
+// A device that fails may be unable to store a note of a failed sync. And if a daemon is killed while it waits for a
+// sync that fails in the end, the kernel reports that to the dead process alone: whoever opens the file later reads
+// data that is not on the device, and syncs it without an error. syncfs(2) does report it for the whole file system,
+// once (Linux 5.8), but takes as long as writing everything. So a note is made of each sync that takes long, and a
+// daemon that finds one calls syncfs.
+
+import { existsSync, mkdirSync, readFileSync, rmdirSync, rmSync, writeFileSync } from 'node:fs';
+import { open } from 'node:fs/promises';
+import { join } from 'node:path';
+import koffi from 'koffi';
+import type { Doubts } from '../../ports/disk.ts';
+
+/** Syncs get a note after this time. If the daemon is killed during a shorter one, it is taken for successful: the
+ * kill and the failure would have to coincide. */
+const longSyncMs = 1000;
+
+/** Note: a sync is taking long. */
+const syncing = '.syncing';
+/** Note: syncfs was called meanwhile, and may have got the one error that was meant for that sync as well. */
+const asked = '.asked';
+const losses = '.losses';
+
+const syncfs = koffi.load('libc.so.6').func('int syncfs(int fd)');
+
+export class BootNotes implements Doubts {
+  readonly #folder: string;
+  readonly #storeFolder: string;
+  #longSyncs = 0;
+  #isAsking = false;
+
+  /** `store` identifies the store, with its device and this boot; `folder` is its path. */
+  constructor(store: string, folder: string) {
+    this.#storeFolder = folder;
+    const user = process.getuid?.() ?? 0;
+    const home = user === 0 ? '/run/holdfast' : `/dev/shm/holdfast-${user}`;
+    this.#folder = join(home, 'notes', encodeURIComponent(store));
+  }
+
+  has(name: string): boolean {
+    return existsSync(this.#at(name));
+  }
+
+  add(name: string, text = ''): void {
+    try {
+      mkdirSync(this.#folder, { recursive: true, mode: 0o700 });
+      writeFileSync(this.#at(name), text);
+    } catch {
+      // If even this memory can not be written, there is no way to tell the next daemon.
+    }
+  }
+
+  delete(name: string): void {
+    try {
+      rmSync(this.#at(name), { force: true });
+      rmdirSync(this.#folder);
+    } catch {
+      // There was no such note, or the folder holds others.
+    }
+  }
+
+  #at(name: string): string {
+    return join(this.#folder, encodeURIComponent(name));
+  }
+
+  /** Call this when a sync begins, and the returned function when it has ended and its caller knows how. */
+  syncBegan(): (hasFailed: boolean) => void {
+    let isLong = false;
+    const timer = setTimeout(() => {
+      isLong = true;
+      this.#longSyncs += 1;
+      this.add(syncing);
+    }, longSyncMs);
+    timer.unref();
+    return (hasFailed) => {
+      clearTimeout(timer);
+      if (isLong) this.#longSyncs -= 1;
+      // This failure is known now, so the kernel must not report it to a later daemon again.
+      if (hasFailed) void this.#isAllWritten().then(() => this.#clear());
+      else if (isLong) this.#clear();
+    };
+  }
+
+  /** How often in this boot writes were lost without the daemon of that time living to hear of it. */
+  async losses(): Promise<number> {
+    const before = this.has(losses) ? Number(readFileSync(this.#at(losses), 'latin1')) : 0;
+    if (!this.has(syncing)) {
+      this.delete(asked);
+      return before;
+    }
+    const mayBeTold = this.has(asked);
+    const isLost = !(await this.#isAllWritten()) || mayBeTold;
+    if (isLost) this.add(losses, String(before + 1));
+    this.#clear();
+    return before + Number(isLost);
+  }
+
+  /** Deletes the notes, but not while a loss may still go unnoticed. */
+  #clear(): void {
+    if (this.#isAsking || this.#longSyncs > 0) return;
+    this.delete(asked);
+    this.delete(syncing);
+  }
+
+  /** Calls syncfs. False if something of the file system could not be written, and nobody has asked since. If several
+   * stores share the file system, as in tests, only one of them hears of that. */
+  async #isAllWritten(): Promise<boolean> {
+    if (this.#isAsking) return true; // the call under way gets the answer
+    this.#isAsking = true;
+    this.add(asked);
+    const handle = await open(this.#storeFolder).catch(() => null);
+    try {
+      if (handle === null) return false;
+      return await new Promise((resolve) => {
+        syncfs.async(handle.fd, (error: Error | null, result: number) =>
+          resolve(error === null && result === 0),
+        );
+      });
+    } finally {
+      await handle?.close().catch(() => undefined);
+      this.#isAsking = false;
+    }
+  }
+}

@@ -1,0 +1,26 @@
+// posix_fadvise(2) with POSIX_FADV_DONTNEED: drops the cached pages of a file that the system takes for clean. After a
+// failed sync some of them differ from what is on the device. Node has no call for this.
+
+import koffi from 'koffi';
+import { CallLine } from './call-limiter.ts';
+
+const dontNeed = 4;
+/** Limited, because after a reboot all components of a host are opened at once. */
+const line = new CallLine(16);
+
+const fadvise = koffi
+  .load('libc.so.6')
+  .func('int posix_fadvise(int fd, int64_t offset, int64_t length, int advice)');
+
+/** Runs on libuv's threads, like Node's own file calls. Rejects with the error's number. */
+export function dropCached(fd: number): Promise<void> {
+  return new Promise((resolve, reject) => {
+    line.run((ended) =>
+      fadvise.async(fd, 0, 0, dontNeed, (error: Error | null, result: number) => {
+        ended();
+        if (error === null && result === 0) resolve();
+        else reject(error ?? new Error(`posix_fadvise: error ${result}`));
+      }),
+    );
+  });
+}

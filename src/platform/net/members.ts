@@ -1,0 +1,215 @@
+// The hosts of the cluster that this host knows of, durable in one JSON file. Hosts tell each other about them. The
+// list only grows, so hearing old news does no harm: a removed host stays in it, marked as removed, and its name is not
+// given again. Each host knows best about itself: the entry that it tells about itself replaces what others have,
+// except for its removal. A host that was away at that time takes the latest entry from anybody. Fields
+// and kinds of hosts that a newer build has added are kept as they are.
+
+import { readFile } from 'node:fs/promises';
+import { setTimeout as pause } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
+import { parseAddress } from '../../model/address.ts';
+import { HoldfastError } from '../../model/errors.ts';
+import type { HostId } from '../../model/ids.ts';
+import type { JsonValue } from '../../model/json.ts';
+import { writeFileDurably } from '../disk/durable-file.ts';
+import { isName } from './identity.ts';
+
+// A type, not an interface: it is sent as JSON.
+export type Member = {
+  readonly name: HostId;
+  /** A `HostKind`, or a kind that only newer builds know. */
+  readonly kind: string;
+  readonly storageAddress: string;
+  readonly haAddress: string;
+  /** Whether the host has the key of the cluster's authority, and so can make join tokens. */
+  readonly issuer: boolean;
+  /** A place whose hosts may fail together: a building, a room. */
+  readonly site?: string;
+  /** Identifies the request with which the host joined: another machine that asks for the same name has another one. */
+  readonly joinedWith?: string;
+  /** When the host last changed this entry, in Unix milliseconds; absent if never. It grows with each change, whatever
+   * the host's clock does. */
+  readonly changedAtMs?: number;
+  readonly removed?: true;
+};
+
+export interface Members {
+  /** All members except removed ones, sorted by name. */
+  list(): readonly Member[];
+  /** All members, removed ones included, sorted by name. */
+  all(): readonly Member[];
+  /** Marks a host as removed; resolves when that is durable, or if the device takes too long for it. */
+  remove(name: HostId): Promise<void>;
+  /** The member with this name, even if it was removed. */
+  get(name: HostId): Member | undefined;
+  /** Takes over new members, later entries of known ones, and the `teller`'s entry about itself. Resolves when that is
+   * durable, to whether the list has changed. */
+  merge(told: readonly Member[], teller?: HostId): Promise<boolean>;
+  /** Like `merge`, for news that other hosts know, too: it counts at once, and is written when the device takes it. If
+   * this host's device is full or dead, its guests need the new hosts more than anybody's. */
+  hear(told: readonly Member[], teller: HostId): boolean;
+}
+
+const writeAgainMs = 10_000;
+/** Whoever removes a host waits no longer than this for the device. */
+const savedWithinMs = 10_000;
+
+/** Throws `bad-request` for a file that can not be understood; a missing one is an empty list. */
+export async function openMembers(path: string): Promise<Members> {
+  const { members: loaded, otherFields } = await load(path);
+  const format = (members: ReadonlyMap<HostId, Member>): string =>
+    `${JSON.stringify({ members: sorted(members), ...otherFields }, null, 2)}\n`;
+  let known = loaded;
+  let written = format(known);
+  let last: Promise<unknown> = Promise.resolve();
+
+  /** Runs the steps one at a time. */
+  function next<T>(step: () => Promise<T>): Promise<T> {
+    const result = last.then(step);
+    last = result.catch(() => {});
+    return result;
+  }
+
+  async function write(members: ReadonlyMap<HostId, Member>): Promise<void> {
+    const text = format(members);
+    if (text === written) return;
+    await writeFileDurably(path, text);
+    written = text;
+  }
+
+  function writeSoon(): void {
+    next(() => write(known)).catch(() => void setTimeout(writeSoon, writeAgainMs).unref());
+  }
+
+  function hear(told: readonly Member[], teller?: HostId): boolean {
+    const before = format(known);
+    known = merged(known, told, teller);
+    return format(known) !== before;
+  }
+
+  function merge(told: readonly Member[], teller?: HostId): Promise<boolean> {
+    return next(async () => {
+      await write(merged(known, told, teller));
+      return hear(told, teller); // others may have been heard of meanwhile
+    });
+  }
+
+  return {
+    list: () => sorted(known).filter((member) => !member.removed),
+    all: () => sorted(known),
+    async remove(name) {
+      const member = known.get(name);
+      if (member === undefined) return;
+      const told = [{ ...member, removed: true as const }];
+      const saved = merge(told);
+      if ((await Promise.race([saved, pause(savedWithinMs, null, { ref: false })])) !== null)
+        return;
+      // The device hangs. The other hosts save it, too.
+      hear(told);
+      saved.catch(writeSoon);
+    },
+    get: (name) => known.get(name),
+    merge,
+    hear(told, teller) {
+      const isNews = hear(told, teller);
+      if (isNews) writeSoon();
+      return isNews;
+    },
+  };
+}
+
+function merged(
+  known: ReadonlyMap<HostId, Member>,
+  told: readonly Member[],
+  teller: HostId | undefined,
+): ReadonlyMap<HostId, Member> {
+  const next = new Map(known);
+  for (const member of told) {
+    const before = next.get(member.name);
+    if (before?.removed) continue;
+    if (member.removed) next.set(member.name, { ...(before ?? member), removed: true });
+    else if (before === undefined || member.name === teller || isLater(member, before))
+      next.set(member.name, member);
+  }
+  return next;
+}
+
+/** The changed entry, with a time that makes it replace the earlier one even when other hosts tell of it. */
+export function changed(before: Member, entry: Member): Member {
+  const { changedAtMs = 0 } = before;
+  const isSame = isDeepStrictEqual({ ...entry, changedAtMs }, { ...before, changedAtMs });
+  return isSame ? before : { ...entry, changedAtMs: Math.max(Date.now(), changedAtMs + 1) };
+}
+
+const isLater = (one: Member, other: Member): boolean =>
+  (one.changedAtMs ?? 0) > (other.changedAtMs ?? 0);
+
+/** The members in a message or file; throws `bad-request` naming what is wrong. */
+export function readMembers(value: JsonValue | undefined): Member[] {
+  if (!Array.isArray(value)) throw new HoldfastError('bad-request', 'The member list is no list');
+  return value.map((entry: JsonValue) => {
+    const member = entry as Record<string, JsonValue> | null;
+    const {
+      name,
+      kind,
+      storageAddress,
+      haAddress,
+      issuer,
+      site,
+      joinedWith,
+      changedAtMs,
+      removed,
+      ...otherFields
+    } = member ?? {};
+    const valid =
+      typeof name === 'string' &&
+      isName(name) &&
+      typeof kind === 'string' &&
+      typeof storageAddress === 'string' &&
+      parseAddress(storageAddress) !== null &&
+      typeof haAddress === 'string' &&
+      parseAddress(haAddress) !== null &&
+      typeof issuer === 'boolean' &&
+      (site === undefined || (typeof site === 'string' && isName(site))) &&
+      (joinedWith === undefined || typeof joinedWith === 'string') &&
+      (changedAtMs === undefined || typeof changedAtMs === 'number') &&
+      (removed === undefined || removed === true);
+    if (!valid) {
+      throw new HoldfastError('bad-request', `${JSON.stringify(entry)} does not describe a host`);
+    }
+    return {
+      name: name as HostId,
+      kind,
+      storageAddress,
+      haAddress,
+      issuer,
+      ...(site === undefined ? {} : { site }),
+      ...(joinedWith === undefined ? {} : { joinedWith }),
+      ...(changedAtMs === undefined ? {} : { changedAtMs }),
+      ...(removed === undefined ? {} : { removed }),
+      ...otherFields,
+    };
+  });
+}
+
+interface MembersFile {
+  readonly members: ReadonlyMap<HostId, Member>;
+  readonly otherFields: Readonly<Record<string, JsonValue>>;
+}
+
+async function load(path: string): Promise<MembersFile> {
+  try {
+    const text = await readFile(path, 'utf8');
+    const { members, ...otherFields } = JSON.parse(text) as Record<string, JsonValue>;
+    return { members: new Map(readMembers(members).map((one) => [one.name, one])), otherFields };
+  } catch (cause) {
+    if ((cause as NodeJS.ErrnoException).code === 'ENOENT')
+      return { members: new Map(), otherFields: {} };
+    const why = cause instanceof Error ? cause.message : String(cause);
+    throw new HoldfastError('bad-request', `${path} can not be read: ${why}`, { cause });
+  }
+}
+
+function sorted(members: ReadonlyMap<HostId, Member>): Member[] {
+  return [...members.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
+}

@@ -1,0 +1,187 @@
+// Asks a guest's QEMU guest agent, if it has one, whether it is alive: each answer counts as a heartbeat. The protocol
+// is JSON, one object a line (docs/interop/qemu-ga.rst and qga/qapi-schema.json of QEMU). `guest-sync` comes first,
+// because answers to an earlier connection's questions may arrive on this one; then `guest-ping`, or in its
+// place the question for the guest's addresses.
+//
+// Nobody says whether a guest has an agent. If nothing reads the port, what is written to it would pile up. So there is
+// one question at a time, and one without an answer ends the connection; the next connection asks anew. A guest may
+// also send more than it was asked for, without end. So the port is read only while a question is open, and only up to
+// a limit.
+
+import type { Clock, Timer } from '../../ports/clock.ts';
+import { LineSocket } from '../line-socket.ts';
+import { addressesIn } from './addresses.ts';
+
+const pingMs = 5000;
+/** Once addresses are known, one question in so many asks for them. */
+const addressesEvery = 3;
+/** A guest that has one processor of many may take its time. */
+const answerMs = 10_000;
+const addressesCommand = 'guest-network-get-interfaces';
+const connectMs = 5000;
+const maxLineBytes = 64 * 1024;
+/** Limit for answers to the questions of earlier connections. */
+const maxStaleLines = 100;
+/** Limit for what is read per question, answers to earlier questions included. */
+const maxHeardBytes = 1024 * 1024;
+
+export interface GuestAgentOptions {
+  readonly path: string;
+  readonly clock: Clock;
+  /** A guest that is not running is not asked, and its silence does not end the connection. */
+  readonly isRunning: () => boolean;
+  readonly onAnswer: () => void;
+  /** Called when the guest's addresses have changed. */
+  readonly onAddresses: (addresses: readonly string[]) => void;
+}
+
+export class GuestAgent {
+  readonly #options: GuestAgentOptions;
+  #isOn = false;
+  #socket: LineSocket | null = null;
+  #timer: Timer | null = null;
+  #lastSync = 0;
+  #isSynced = false;
+  #staleLines = 0;
+  #heardBytes = 0;
+  /** Whether a question is open. */
+  #isAsking = false;
+  #addresses: readonly string[] = [];
+  #questions = 0;
+  /** The open question is that for the addresses. */
+  #asksAddresses = false;
+  /** False once the answer to that question was too long. */
+  #tellsAddresses = true;
+
+  constructor(options: GuestAgentOptions) {
+    this.#options = options;
+  }
+
+  start(): void {
+    if (this.#isOn) return;
+    this.#isOn = true;
+    void this.#connect();
+  }
+
+  stop(): void {
+    this.#isOn = false;
+    this.#timer?.cancel();
+    const socket = this.#socket;
+    this.#socket = null;
+    socket?.close();
+  }
+
+  /** To be called when the guest has been reset. */
+  forgetAddresses(): void {
+    this.#asksAddresses = false;
+    this.#tellsAddresses = true;
+    this.#setAddresses([]);
+  }
+
+  #setAddresses(addresses: readonly string[]): void {
+    if (addresses.join() === this.#addresses.join()) return;
+    this.#addresses = addresses;
+    this.#options.onAddresses(addresses);
+  }
+
+  async #connect(): Promise<void> {
+    const { path, clock } = this.#options;
+    let socket: LineSocket;
+    try {
+      socket = await LineSocket.connect(path, { clock, timeoutMs: connectMs, maxLineBytes });
+    } catch {
+      return this.#later(pingMs, () => void this.#connect());
+    }
+    socket.handle({
+      bytes: (count) => {
+        this.#heardBytes += count;
+        if (this.#heardBytes > maxHeardBytes) socket.hold();
+        if (this.#asksAddresses && this.#heardBytes > maxLineBytes) this.#answerTooLong();
+      },
+      line: (text) => {
+        if (this.#socket === socket) this.#heard(text);
+      },
+      closed: () => {
+        if (this.#socket !== socket) return;
+        this.#socket = null;
+        this.#later(pingMs, () => void this.#connect());
+      },
+    });
+    if (!this.#isOn) return socket.close();
+    this.#socket = socket;
+    this.#isSynced = false;
+    this.#staleLines = 0;
+    this.#lastSync += 1;
+    this.#ask('guest-sync', { id: this.#lastSync });
+  }
+
+  #ask(command: string, args?: Readonly<Record<string, number>>): void {
+    const question = { execute: command, ...(args === undefined ? {} : { arguments: args }) };
+    this.#isAsking = true;
+    this.#asksAddresses = command === addressesCommand;
+    this.#heardBytes = 0;
+    this.#socket?.write(JSON.stringify(question));
+    this.#socket?.proceed();
+    this.#await();
+  }
+
+  #await(): void {
+    this.#later(answerMs, () => {
+      if (this.#options.isRunning()) this.#socket?.close();
+      else this.#await();
+    });
+  }
+
+  #heard(text: string): void {
+    if (!this.#isAsking) return; // it came with the answer
+    if (!this.#isSynced && answerIn(text) !== this.#lastSync) {
+      this.#staleLines += 1; // an answer to an earlier connection's question
+      if (this.#staleLines >= maxStaleLines) this.#listenNoMore();
+      return;
+    }
+    this.#isSynced = true;
+    if (this.#asksAddresses) this.#setAddresses(addressesIn(answerIn(text)) ?? this.#addresses);
+    this.#answered();
+  }
+
+  /** A guest with hundreds of interfaces sends a line that is dropped. It has answered all the same. */
+  #answerTooLong(): void {
+    this.#tellsAddresses = false;
+    this.#answered();
+  }
+
+  #answered(): void {
+    this.#asksAddresses = false;
+    this.#listenNoMore();
+    this.#options.onAnswer();
+    this.#later(pingMs, () => this.#ping());
+  }
+
+  /** Stops reading until the next question, or until the connection ends for want of an answer. */
+  #listenNoMore(): void {
+    this.#isAsking = false;
+    this.#socket?.hold();
+  }
+
+  #ping(): void {
+    if (!this.#options.isRunning()) return this.#later(pingMs, () => this.#ping());
+    this.#questions += 1;
+    const isDue = this.#addresses.length === 0 || this.#questions % addressesEvery === 0;
+    this.#ask(this.#tellsAddresses && isDue ? addressesCommand : 'guest-ping');
+  }
+
+  #later(delayMs: number, what: () => void): void {
+    this.#timer?.cancel();
+    this.#timer = this.#options.clock.after(delayMs, () => {
+      if (this.#isOn) what();
+    });
+  }
+}
+
+function answerIn(text: string): unknown {
+  try {
+    return (JSON.parse(text) as { readonly return?: unknown } | null)?.return;
+  } catch {
+    return undefined; // a guest may say anything
+  }
+}

@@ -1,0 +1,233 @@
+// What QEMU itself reports about its guest: that it panicked, was reset, stopped after an error, or ends. The QMP
+// connection may break, and is made again for as long as the guest is to run. While the guest is paused, QEMU is
+// stopped too, and silent.
+
+import { isError } from '../../model/errors.ts';
+import type { Clock, Timer } from '../../ports/clock.ts';
+import type { Log } from '../../ports/log.ts';
+import { nobodyListens } from '../line-socket.ts';
+import { QmpClient, type QmpObject, textOf } from './qmp.ts';
+import { ReportPorts } from './report-ports.ts';
+
+export interface MonitorOptions {
+  readonly path: string;
+  /** The VM's name, for people. */
+  readonly vm: string;
+  readonly clock: Clock;
+  readonly log: Log;
+  /** Whether the machine has ports whose opening and closing says something about the guest. */
+  readonly hasAgentPort: boolean;
+  /** The connection is made again only while this is true. */
+  readonly isWanted: () => boolean;
+  readonly on: {
+    connected(): void;
+    /** The guest has none of its reporting ports open, so nothing in it can be heard. */
+    mute(): void;
+    panicked(): void;
+    reset(): void;
+    /** The guest's processors have stopped after an error of this block node. */
+    ioError(node: string, reason: string): void;
+    /** QEMU has said that it ends. */
+    ending(reason: string): void;
+  };
+}
+
+const retryMs = 250;
+/** How long news about a port may take: QEMU reports changes of the same port once a second. */
+const portNewsMs = 2000;
+/** How long its last words may take to arrive after the guard has said that QEMU is gone. */
+const lastWordsMs = 1000;
+
+export class Monitor {
+  readonly #options: MonitorOptions;
+  readonly #ports = new ReportPorts();
+  #client: QmpClient | null = null;
+  #isSought = false;
+  #isClosed = false;
+  #look: Timer | null = null;
+  #onDisconnected: (() => void) | null = null;
+  /** Whether this was reported already: QEMU repeats it for each request, and this class after each reconnect. */
+  #hasPanicked = false;
+  #isStoppedByError = false;
+  #endReason: string | null = null;
+
+  constructor(options: MonitorOptions) {
+    this.#options = options;
+  }
+
+  /** Null while there is no connection. */
+  get client(): QmpClient | null {
+    return this.#client;
+  }
+
+  /** Why QEMU ends, in its own word; null if it has not said that it does. */
+  get endReason(): string | null {
+    return this.#endReason;
+  }
+
+  seek(): void {
+    if (!this.#isSought) void this.#seek();
+  }
+
+  /** Continues a guest that has stopped after an error of its disks. */
+  async continue(): Promise<void> {
+    if (this.#isStoppedByError) await this.#client?.execute('cont');
+  }
+
+  /** To be called whenever the guest has been heard. What is known of its ports may be older than what was heard, so
+   * they are looked at again a little later. */
+  heard(): void {
+    if (this.#client === null || !this.#isMute) return;
+    this.#look ??= this.#options.clock.after(portNewsMs, () => {
+      this.#look = null;
+      this.#tellIfMute();
+    });
+  }
+
+  /** Resolves once no more events will come from a QEMU that has ended, or after a time limit. */
+  async lastWords(): Promise<void> {
+    if (this.#client === null) return;
+    await new Promise<void>((resolve) => {
+      const timer = this.#options.clock.after(lastWordsMs, resolve);
+      this.#onDisconnected = () => {
+        timer.cancel();
+        resolve();
+      };
+    });
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#client?.close();
+    this.#look?.cancel();
+  }
+
+  async #seek(): Promise<void> {
+    const { vm, log, isWanted } = this.#options;
+    this.#isSought = true;
+    while (!this.#isClosed && isWanted() && this.#client === null) {
+      try {
+        await this.#connect();
+      } catch (error) {
+        if (!nobodyListens(error)) log.debug('QEMU does not answer', { vm, error: String(error) });
+        // A new QEMU takes a tenth of a second to listen.
+        await this.#wait(isError(error, 'unreachable') ? retryMs / 5 : retryMs);
+      }
+    }
+    this.#isSought = false;
+  }
+
+  async #connect(): Promise<void> {
+    const { path, clock, log, on } = this.#options;
+    const client = await QmpClient.connect(
+      path,
+      { clock, log },
+      {
+        event: (name, data) => this.#heard(name, data),
+        closed: () => {
+          this.#client = null;
+          this.#onDisconnected?.();
+          void this.#wait(retryMs).then(() => this.seek());
+        },
+      },
+    );
+    if (this.#isClosed) return client.close();
+    this.#client = client;
+    on.connected();
+    await this.#ask(client, () => this.#catchUp(client));
+  }
+
+  /** If QEMU does not answer in time, the connection is closed, and the next one asks again. */
+  async #ask(client: QmpClient, question: () => Promise<void>): Promise<void> {
+    try {
+      await question();
+    } catch (error) {
+      if (isError(error, 'timeout')) client.close();
+      throw error;
+    }
+  }
+
+  /** Catches up with what happened while there was no connection. */
+  async #catchUp(client: QmpClient): Promise<void> {
+    await this.#lookAtState(client);
+    if (!this.#options.hasAgentPort) return;
+    await this.#ports.look(client);
+    this.#tellIfMute();
+  }
+
+  /** Finds out why the guest's processors have stopped, if they have. After an error of KVM they never run again, and
+   * no event tells of that. */
+  async #lookAtState(client: QmpClient): Promise<void> {
+    const { vm, log } = this.#options;
+    const { status } = (await client.execute('query-status')) as QmpObject;
+    if (status === 'guest-panicked') this.#panicked();
+    if (status === 'io-error') this.#stoppedByError({});
+    if (status === 'suspended') {
+      log.info('the guest has put itself to sleep, and is woken: nobody else would do that', {
+        vm,
+      });
+      await client.execute('system_wakeup');
+    }
+    if (status !== 'internal-error') return;
+    log.error('the guest stands after an error of its hypervisor', { vm });
+    this.#panicked();
+  }
+
+  #heard(name: string, data: QmpObject): void {
+    const { on } = this.#options;
+    if (name === 'SHUTDOWN') {
+      this.#endReason = textOf(data['reason'], 'unknown');
+      on.ending(this.#endReason);
+    } else if (name === 'RESET') {
+      this.#hasPanicked = false;
+      on.reset();
+    } else if (name === 'VSERPORT_CHANGE') {
+      this.#ports.changed(data);
+      this.#tellIfMute();
+    } else if (name === 'STOP' || name === 'SUSPEND') {
+      this.#stopped();
+    } else if (name === 'RESUME') {
+      this.#isStoppedByError = false;
+    } else if (name === 'GUEST_PANICKED') {
+      this.#panicked();
+    } else if (name === 'BLOCK_IO_ERROR' && data['action'] !== 'report') {
+      this.#stoppedByError(data);
+    }
+  }
+
+  #panicked(): void {
+    if (this.#hasPanicked) return;
+    this.#hasPanicked = true;
+    this.#options.on.panicked();
+  }
+
+  #stoppedByError(data: QmpObject): void {
+    if (this.#isStoppedByError) return;
+    this.#isStoppedByError = true;
+    this.#options.on.ioError(textOf(data['node-name'], ''), textOf(data['reason'], 'an I/O error'));
+  }
+
+  #stopped(): void {
+    const client = this.#client;
+    // While there is no connection nothing is asked: each new connection asks anyway. Nor is a QEMU asked that is
+    // ending.
+    if (client === null || this.#endReason !== null) return;
+    this.#ask(client, () => this.#lookAtState(client)).catch((error: unknown) => {
+      this.#options.log.debug('why a guest has stopped is not known', { error: String(error) });
+    });
+  }
+
+  get #isMute(): boolean {
+    return this.#options.hasAgentPort && this.#ports.isMute;
+  }
+
+  #tellIfMute(): void {
+    if (this.#isMute) this.#options.on.mute();
+  }
+
+  #wait(delayMs: number): Promise<void> {
+    return new Promise((resolve) => {
+      this.#options.clock.after(delayMs, resolve);
+    });
+  }
+}

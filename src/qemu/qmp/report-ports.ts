@@ -1,0 +1,33 @@
+// Tracks which of its reporting ports a guest has open. A program that ends closes its port, and so does a guest that
+// reboots; one that hangs keeps it open. That distinguishes a guest that hangs from one whose agent was stopped by its
+// user.
+
+import { portId, reportPorts } from '../command-line.ts';
+import type { QmpClient, QmpObject } from './qmp.ts';
+
+export class ReportPorts {
+  readonly #open = new Set<string>();
+
+  get isMute(): boolean {
+    return this.#open.size === 0;
+  }
+
+  /** Asks QEMU which ports are open, because events may have been missed. */
+  async look(qmp: QmpClient): Promise<void> {
+    const devices = (await qmp.execute('query-chardev')) as readonly QmpObject[];
+    for (const port of reportPorts) {
+      const device = devices.find(({ label }) => label === port);
+      this.#set(portId(port), device?.['frontend-open'] === true);
+    }
+  }
+
+  /** Takes the data of a VSERPORT_CHANGE event. */
+  changed({ id, open }: QmpObject): void {
+    if (reportPorts.some((port) => portId(port) === id)) this.#set(id as string, open === true);
+  }
+
+  #set(id: string, isOpen: boolean): void {
+    if (isOpen) this.#open.add(id);
+    else this.#open.delete(id);
+  }
+}

@@ -1,0 +1,26 @@
+// Turns a VM's specification and its open disks into what the guest driver starts.
+
+import { cdromOf, isPathDisk, type VmSpec } from '../model/vm/vm.ts';
+import type { GuestDisk, GuestLaunch } from '../ports/guests.ts';
+import type { OpenDisks } from '../storage/api/storage.ts';
+
+export function launchOf(
+  spec: VmSpec,
+  opened: OpenDisks,
+): Omit<GuestLaunch, 'vm' | 'epoch' | 'deadlineMs'> {
+  const { name, cpus, memoryBytes, boot, hardware, nics, cloudInit, bootOrder } = spec;
+  const cdrom = cdromOf(spec);
+  return {
+    ...{ name, cpus, memoryBytes, boot },
+    disks: spec.disks.flatMap((disk): readonly GuestDisk[] =>
+      isPathDisk(disk) ? [disk] : opened.disks.filter((one) => one.name === disk.name),
+    ),
+    absentDisks: opened.missing.map((one) => one.name),
+    diskOrder: spec.disks.filter((disk) => disk !== cdrom).map((disk) => disk.name),
+    ...(cdrom === null ? {} : { cdrom: { disk: cdrom.name, ejected: cdrom.ejected === true } }),
+    ...(hardware === undefined ? {} : { hardware }),
+    ...(nics === undefined ? {} : { nics }),
+    ...(cloudInit === undefined ? {} : { cloudInit }),
+    ...(bootOrder === undefined ? {} : { bootOrder }),
+  };
+}

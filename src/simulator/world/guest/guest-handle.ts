@@ -1,0 +1,91 @@
+// A guest as one run of the daemon holds it. The guest outlives the daemon; what a dead daemon still asks of it on its
+// way out has no effect.
+
+import type { DiskActivity, Guest, GuestEvent, ServedDisk } from '../../../ports/guests.ts';
+import type { Process } from '../process.ts';
+import type { VirtualGuest } from './guest.ts';
+
+export class GuestHandle implements Guest {
+  readonly #guest: VirtualGuest;
+  readonly #daemon: Process;
+
+  constructor(guest: VirtualGuest, daemon: Process) {
+    this.#guest = guest;
+    this.#daemon = daemon;
+  }
+
+  get vm() {
+    return this.#guest.vm;
+  }
+
+  get name() {
+    return this.#guest.name;
+  }
+
+  get epoch() {
+    return this.#guest.epoch;
+  }
+
+  get state() {
+    return this.#guest.state;
+  }
+
+  get disks() {
+    return this.#guest.diskNames;
+  }
+
+  get wasHeard() {
+    return this.#guest.wasHeard;
+  }
+
+  readonly isMute = false;
+
+  async pathActivity(): Promise<DiskActivity | null> {
+    return this.#daemon.isAlive ? this.#guest.pathActivity : null;
+  }
+
+  extend(deadlineMs: number): void {
+    if (this.#daemon.isAlive) this.#guest.extend(deadlineMs);
+  }
+
+  async pause(): Promise<void> {
+    if (this.#daemon.isAlive) this.#guest.pause();
+  }
+
+  async resume(deadlineMs: number): Promise<void> {
+    if (this.#daemon.isAlive) this.#guest.resume(deadlineMs);
+  }
+
+  async powerDown(): Promise<void> {
+    if (this.#daemon.isAlive) this.#guest.powerDown();
+  }
+
+  async expectRestart(isExpected: boolean): Promise<void> {
+    if (this.#daemon.isAlive) this.#guest.restarts = isExpected;
+  }
+
+  /** A simulated guest has neither firmware nor a CD-ROM drive: these two change nothing that is modelled. */
+  async reset(): Promise<void> {}
+
+  async setCdromEjected(): Promise<void> {}
+
+  attachDisk(disk: ServedDisk): Promise<void> {
+    return this.#daemon.isAlive ? this.#guest.attachDisk(disk) : new Promise(() => {});
+  }
+
+  async switchOff(): Promise<void> {
+    if (this.#daemon.isAlive) this.#guest.switchOff();
+  }
+
+  async kill(): Promise<void> {
+    if (this.#daemon.isAlive) this.#guest.kill();
+  }
+
+  handle(onEvent: (event: GuestEvent) => void): void {
+    if (this.#daemon.isAlive) this.#guest.attach(this.#daemon, onEvent);
+  }
+
+  detach(): void {
+    if (this.#daemon.isAlive) this.#guest.detach();
+  }
+}

@@ -1,0 +1,217 @@
+// A guest under its guard. The program in it uses its disks (`Program`). The guard is a process of its own: it stops
+// the guest at the deadline, with or without a daemon.
+
+import { HoldfastError } from '../../../model/errors.ts';
+import type { Epoch, VmId } from '../../../model/ids.ts';
+import type {
+  DiskActivity,
+  Guest,
+  GuestEvent,
+  GuestLaunch,
+  ServedDisk,
+} from '../../../ports/guests.ts';
+import { type MachineClock, Process } from '../process.ts';
+import type { Receiver } from '../time.ts';
+import {
+  type AttachedDisk,
+  type DiskWriter,
+  numberOf,
+  Program,
+  type ProgramSurroundings,
+} from './program.ts';
+
+export interface GuestSurroundings extends ProgramSurroundings {
+  readonly clock: MachineClock;
+  /** Called after each change of the guest's state. */
+  changed(guest: VirtualGuest): void;
+}
+
+export class VirtualGuest implements DiskWriter {
+  readonly vm: VmId;
+  readonly name: string;
+  readonly epoch: Epoch;
+  readonly #with: GuestSurroundings;
+  readonly #process: Process;
+  readonly #disks: AttachedDisk[];
+  #state: Guest['state'] = 'running';
+  #deadlineMs: number;
+  #program: Program;
+  #daemon: { readonly receiver: Receiver; readonly tell: (event: GuestEvent) => void } | null =
+    null;
+  #last: GuestEvent | null = null;
+  /** A daemon has cleared the guest away. Until then its guard keeps how it ended, for any daemon that asks. */
+  isClearedAway = false;
+  /** The guest hangs: it is still there, but sends no heartbeats and begins nothing new on its disks. */
+  isHung = false;
+  /** One of its disks failed, and the guest does not know how to go on. */
+  #hasGivenUp = false;
+  /** The guest has completed its first read since it was started. */
+  hasRead = false;
+  /** A daemon has heard a heartbeat since the guest was started. */
+  wasHeard = false;
+
+  constructor(surroundings: GuestSurroundings, launch: GuestLaunch) {
+    this.vm = launch.vm;
+    this.name = launch.name;
+    this.epoch = launch.epoch;
+    this.#with = surroundings;
+    this.#process = new Process(surroundings.time, surroundings.clock);
+    this.#disks = launch.disks.map((disk) => ({ number: numberOf(disk.name), disk }));
+    this.#deadlineMs = launch.deadlineMs;
+    this.#armGuard();
+    this.#program = this.#boot();
+  }
+
+  get diskNames(): string[] {
+    return this.#disks.map((disk) => `disk${disk.number}`);
+  }
+
+  hasOnPath(number: number): boolean {
+    return this.#disks.some((one) => one.number === number && 'path' in one.disk);
+  }
+
+  get state(): Guest['state'] {
+    return this.#state;
+  }
+
+  get doesNothing(): boolean {
+    return this.isHung || this.#hasGivenUp;
+  }
+
+  missedDisks(forMs: number): readonly string[] {
+    return this.#program.missed(forMs).map((number) => `disk${number}`);
+  }
+
+  get pathActivity(): DiskActivity {
+    return this.#program.pathActivity;
+  }
+
+  extend(deadlineMs: number): void {
+    this.#deadlineMs = Math.max(this.#deadlineMs, deadlineMs);
+  }
+
+  /** Stops the guest's processors at once. */
+  pause(): void {
+    this.#stand();
+  }
+
+  resume(deadlineMs: number): void {
+    if (this.#state !== 'paused' || deadlineMs <= this.#with.clock.now()) return;
+    this.#deadlineMs = deadlineMs;
+    this.#enter('running');
+    this.#armGuard();
+    this.#process.thaw();
+  }
+
+  /** Plugs a disk in. This takes a running processor, so it rejects with `not-running` if the guest is paused. */
+  async attachDisk(served: ServedDisk): Promise<void> {
+    const { name } = served;
+    if (this.#state !== 'running') {
+      throw new HoldfastError('not-running', `the guest of ${this.name} is ${this.#state}`);
+    }
+    if (this.diskNames.includes(name)) return;
+    const disk = { number: numberOf(name), disk: served };
+    this.#disks.push(disk);
+    this.#program.attach(disk);
+    this.#with.changed(this);
+  }
+
+  /** It shuts down to be started again. */
+  restarts = false;
+
+  powerDown(): void {
+    if (this.isHung) return;
+    this.#with.time.after(
+      300,
+      () => this.exit(!this.restarts, 'the guest switched itself off'),
+      this.#process,
+    );
+  }
+
+  /** Ends the guest. Only the next daemon is told of that, because this one asked for it. */
+  switchOff(): void {
+    this.#end({ type: 'exited', clean: true, detail: 'its user wanted it off' });
+  }
+
+  kill(): void {
+    this.isClearedAway = true;
+    this.#end(null);
+    this.#with.changed(this);
+  }
+
+  /** The guest's process ends, by itself or through something else than the daemon. */
+  exit(clean: boolean, detail: string): void {
+    if (this.#state === 'exited') return;
+    const event: GuestEvent = { type: 'exited', clean, detail };
+    this.#end(event);
+    this.#tell(event);
+  }
+
+  #end(last: GuestEvent | null): void {
+    if (this.#state === 'exited') return;
+    this.#program.end();
+    this.#process.kill();
+    this.#last = last;
+    this.#enter('exited');
+  }
+
+  /** The guest's kernel panics, and reports that. */
+  panic(): void {
+    this.#tell({ type: 'panicked' });
+  }
+
+  /** A daemon has found the guest, and is told of its events from now on. */
+  attach(receiver: Receiver, tell: (event: GuestEvent) => void): void {
+    this.#daemon = { receiver, tell };
+    if (this.#last !== null) this.#tell(this.#last);
+  }
+
+  detach(): void {
+    this.#daemon = null;
+  }
+
+  #boot(): Program {
+    this.hasRead = false;
+    this.wasHeard = false;
+    return new Program(this.#with, this.#process, this.#disks, this, {
+      isHung: () => this.isHung,
+      read: () => {
+        this.hasRead = true;
+      },
+      heartbeat: (line) => {
+        this.wasHeard ||= this.#daemon !== null;
+        this.#tell({ type: 'heartbeat', line });
+      },
+      gaveUp: () => {
+        this.#hasGivenUp = true;
+      },
+    });
+  }
+
+  #armGuard(): void {
+    const { time, clock } = this.#with;
+    time.after(clock.trueDelay(this.#deadlineMs - clock.now()), () => {
+      if (this.#state !== 'running') return;
+      if (this.#deadlineMs > clock.now()) return this.#armGuard();
+      this.#stand();
+      this.#tell({ type: 'paused' });
+    });
+  }
+
+  #stand(): void {
+    if (this.#state !== 'running') return;
+    this.#process.freeze();
+    this.#enter('paused');
+  }
+
+  #enter(state: Guest['state']): void {
+    this.#state = state;
+    this.#with.changed(this);
+  }
+
+  #tell(event: GuestEvent): void {
+    const daemon = this.#daemon;
+    if (daemon === null) return;
+    this.#with.time.after(0.1, () => daemon.tell(event), daemon.receiver);
+  }
+}

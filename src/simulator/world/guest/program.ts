@@ -1,0 +1,227 @@
+// The program that uses the disks of a VM, from one boot of its guest to the next. It reads them all, then for ever
+// writes, flushes and reads back, and compares what it reads with what it was told before (`DiskTruth`).
+
+import type { Epoch, VmId } from '../../../model/ids.ts';
+import type { DiskActivity, GuestDisk, GuestLaunch } from '../../../ports/guests.ts';
+import type { DiskClient, SharedDisk } from '../disk/shared-disk.ts';
+import type { Process } from '../process.ts';
+import type { SeededRandom } from '../random.ts';
+import type { LocalStreams } from '../streams.ts';
+import type { VirtualTime } from '../time.ts';
+import {
+  blockBytes,
+  type DiskTruth,
+  type Stamp,
+  stampBlock,
+  type WriteToken,
+} from './disk-truth.ts';
+import { NbdClient } from './nbd-client.ts';
+
+/** How much a guest does with its disks. */
+export interface Workload {
+  /** Pause between two rounds; each round writes one block. */
+  readonly intervalMs: number;
+  /** Blocks of each disk that the guest uses, spread over the disk; 0: it leaves its disks alone. */
+  readonly blocks: number;
+  /** After it has read all disks, the guest uses only the first: nothing is asked of the others for long. */
+  readonly usesFirstOnly?: boolean;
+  /** How long QEMU does not answer after it was started, as on a loaded host; absent: it answers at once. */
+  readonly comesUpMs?: number;
+}
+
+/** Who uses a disk: a guest, or a user of `DiskUser`. */
+export interface DiskWriter {
+  readonly vm: VmId;
+  readonly name: string;
+  readonly epoch: Epoch;
+  /** Whether the disk of this number lies at a path, and is not an object. */
+  hasOnPath(number: number): boolean;
+}
+
+export type DisksOfVm = Pick<GuestLaunch, 'vm' | 'name' | 'disks'>;
+
+export interface ProgramSurroundings {
+  readonly time: VirtualTime;
+  readonly streams: LocalStreams;
+  readonly truth: DiskTruth;
+  readonly random: SeededRandom;
+  readonly workload: Workload;
+  readonly diskBytes: readonly number[];
+  /** The disk at this path, on storage that all hosts see. */
+  sharedDisk(path: string): SharedDisk;
+  /** The reader was given data that it can not have been given if the disk is correct. */
+  misread(reader: DiskWriter, problem: string): void;
+  /** One of the writer's writes was acknowledged, as durable or not. */
+  acknowledged(writer: DiskWriter, stamp: Stamp, isDurable: boolean): void;
+}
+
+export interface AttachedDisk {
+  /** `disk1` is number 1, whichever other disks the guest has. */
+  readonly number: number;
+  readonly disk: GuestDisk;
+}
+
+export const numberOf = (name: string) => Number(name.replace(/^disk/, ''));
+
+export interface ProgramEvents {
+  isHung(): boolean;
+  read(): void;
+  heartbeat(line: string): void;
+  gaveUp(): void;
+}
+
+export class Program {
+  readonly #with: ProgramSurroundings;
+  readonly #process: Process;
+  readonly #events: ProgramEvents;
+  readonly #writer: DiskWriter;
+  /** Numbers of the VM's disks that it uses: the guest may have been started without some. */
+  readonly #numbers: number[];
+  readonly #clients: DiskClient[];
+  readonly #paths: DiskActivity[] = [];
+  /** Disks from this index on were attached while the guest ran, and have not been read yet. */
+  #known: number;
+  readonly #boot: number;
+  readonly #unflushed: WriteToken[][];
+  #round = 0;
+  #isOver = false;
+
+  constructor(
+    surroundings: ProgramSurroundings,
+    process: Process,
+    disks: readonly AttachedDisk[],
+    writer: DiskWriter,
+    events: ProgramEvents,
+  ) {
+    this.#with = surroundings;
+    this.#process = process;
+    this.#writer = writer;
+    this.#events = events;
+    this.#numbers = disks.map((disk) => disk.number);
+    this.#clients = disks.map(({ disk }) => this.#open(disk));
+    this.#unflushed = disks.map(() => []);
+    this.#known = disks.length;
+    this.#boot = surroundings.truth.booted();
+    this.#readAll(0, 0);
+  }
+
+  /** Adds a disk. It is read whole before it is written to, as are the disks that were there at the boot. */
+  attach({ number, disk }: AttachedDisk): void {
+    if (this.#isOver) return;
+    this.#numbers.push(number);
+    this.#clients.push(this.#open(disk));
+    this.#unflushed.push([]);
+  }
+
+  #open(disk: GuestDisk): DiskClient {
+    const { time, streams } = this.#with;
+    if (!('path' in disk)) return new NbdClient(time, streams, disk.socket, this.#process);
+    const client = this.#with.sharedDisk(disk.path).open(this.#writer.epoch, this.#process);
+    this.#paths.push(client.activity);
+    return client;
+  }
+
+  get pathActivity(): DiskActivity {
+    const sum = (count: (one: DiskActivity) => number) =>
+      this.#paths.reduce((all, one) => all + count(one), 0);
+    return { requests: sum((one) => one.requests), inFlight: sum((one) => one.inFlight) };
+  }
+
+  /** Numbers of the disks that the program waits for, and that nobody has served for `forMs`. */
+  missed(forMs: number): number[] {
+    return this.#numbers.filter((_, index) => this.#clients[index]?.isMissed(forMs) === true);
+  }
+
+  end(): void {
+    this.#isOver = true;
+    for (const client of this.#clients) client.close();
+  }
+
+  #numberOf(disk: number): number {
+    return this.#numbers[disk] ?? disk;
+  }
+
+  /** The block of the disk that is number `index` of the workload. */
+  #blockAt(disk: number, index: number): number {
+    const bytes = this.#with.diskBytes[this.#numberOf(disk)] ?? blockBytes;
+    const blocks = Math.floor(bytes / blockBytes);
+    return Math.floor((index * blocks) / this.#with.workload.blocks);
+  }
+
+  #readAll(disk: number, index: number): void {
+    const client = this.#clients[disk];
+    if (client === undefined || this.#with.workload.blocks === 0) return this.#idle();
+    if (index >= this.#with.workload.blocks) return this.#readAll(disk + 1, 0);
+    this.#read(disk, index, () => this.#readAll(disk, index + 1));
+  }
+
+  #read(disk: number, index: number, then: () => void): void {
+    const block = this.#blockAt(disk, index);
+    const number = this.#numberOf(disk);
+    this.#clients[disk]?.read(block * blockBytes, blockBytes, (data, error) => {
+      if (this.#isOver) return;
+      // Like most file systems, it does not touch a disk any more that has failed.
+      if (error !== 0) {
+        this.#events.gaveUp();
+        return this.#events.heartbeat(`disk${number} error ${error}`);
+      }
+      const problem = this.#with.truth.check(number, block, data);
+      if (problem !== null) this.#with.misread(this.#writer, problem);
+      this.#events.read();
+      then();
+    });
+  }
+
+  /** Sends a heartbeat, and begins the next round after the interval. */
+  #idle(): void {
+    if (!this.#events.isHung()) this.#events.heartbeat(`round ${this.#round}`);
+    const { time, workload } = this.#with;
+    time.after(workload.intervalMs, () => this.#work(), this.#process);
+  }
+
+  #work(): void {
+    if (this.#isOver || this.#events.isHung()) return;
+    this.#round += 1;
+    const { workload, random, truth } = this.#with;
+    if (this.#known < this.#clients.length) {
+      const first = this.#known;
+      this.#known = this.#clients.length;
+      return this.#readAll(first, 0);
+    }
+    if (workload.blocks === 0 || this.#clients.length === 0) return this.#idle();
+    const disk = workload.usesFirstOnly === true ? 0 : this.#round % this.#clients.length;
+    const index = random.below(workload.blocks);
+    const block = this.#blockAt(disk, index);
+    const serial = truth.nextSerial();
+    const fua = random.chance(0.25);
+    const number = this.#numberOf(disk);
+    const stamp = { vm: truth.vm, disk: number, block, serial, epoch: this.#writer.epoch };
+    const token = truth.write(number, block, serial);
+    this.#clients[disk]?.write(block * blockBytes, stampBlock(stamp), fua, (error) => {
+      if (this.#isOver) return;
+      if (error !== 0) return this.#events.gaveUp();
+      truth.acknowledged(token, fua, this.#boot);
+      this.#with.acknowledged(this.#writer, stamp, fua);
+      if (!fua) this.#unflushed[disk]?.push(token);
+      if (fua || random.chance(0.2)) this.#lookBack(disk);
+      else this.#flush(disk);
+    });
+  }
+
+  #flush(disk: number): void {
+    const tokens = this.#unflushed[disk] ?? [];
+    this.#unflushed[disk] = [];
+    this.#clients[disk]?.flush((error) => {
+      if (this.#isOver) return;
+      if (error !== 0) return this.#events.gaveUp();
+      this.#with.truth.flushed(tokens, this.#boot);
+      this.#lookBack(disk);
+    });
+  }
+
+  #lookBack(disk: number): void {
+    const { random, workload } = this.#with;
+    if (!random.chance(0.25)) return this.#idle();
+    this.#read(disk, random.below(workload.blocks), () => this.#idle());
+  }
+}

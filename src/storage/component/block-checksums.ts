@@ -1,0 +1,449 @@
+// The checksums of one component's data: 32 bits for each block of 4 KiB, in a table behind the data in the same file,
+// so that one sync makes both durable. A page of the table covers 4 MiB of data. Pages are read when first needed, and
+// changed ones are written out before a sync.
+//
+// An entry is the block's CRC-32, XORed with that of a block of zeros. What was never written reads as zeros and has
+// the entry 0, so a new component needs no table. One value, which no block's checksum takes, says that the block is
+// known to be bad, whatever it holds.
+//
+// While the daemon lives, the table in memory is exact. After a crash it is exact only where the write-intent bits are
+// clear. Blocks of other regions are *unsettled* until they are found to match, are overwritten, or are taken as they
+// are (`adopt`) because no copy has a better one. docs/protocols/disk.md says why that is safe.
+
+import { limits } from '../../model/limits.ts';
+import { DiskError, type DiskFile } from '../../ports/disk.ts';
+import { RegionSet } from '../block/region-set.ts';
+import { type BlockReads, UnreadableError } from './block-reads.ts';
+import type { WriteIntent } from './write-intent.ts';
+
+type Done = (error: DiskError | null) => void;
+
+const { blockBytes } = limits;
+const entriesPerPage = blockBytes / 4;
+const knownBad = 0xa5000001;
+/** How many pages stay in memory although nobody needs them now, of all components of a host. They take 128 MiB and
+ * cover 128 GiB of data. */
+const maxPages = 32_768;
+
+interface Page {
+  /** The pages of its component. */
+  readonly home: Map<number, Page>;
+  readonly index: number;
+  /** In the byte order of the machine: the file never leaves it. */
+  readonly entries: Uint32Array;
+  isRead: boolean;
+  /** Changed since it was last written out. */
+  isDirty: boolean;
+  /** Written out, but not known to be durable. */
+  isUnsynced: boolean;
+  wasUsed: boolean;
+  users: number;
+  waiting: Done[];
+}
+
+/** The pages of all components, the oldest first. */
+export class PageCache {
+  private readonly pages = new Set<Page>();
+
+  add(page: Page): void {
+    this.pages.add(page);
+  }
+
+  delete(page: Page): void {
+    this.pages.delete(page);
+  }
+
+  /** If there are too many pages, drops those that were not used since `trim` last passed them. Pages that the file
+   * does not hold for certain stay. */
+  trim(): void {
+    if (this.pages.size <= maxPages) return;
+    for (const page of this.pages) {
+      if (this.pages.size <= maxPages) return;
+      if (page.users > 0 || page.isDirty || page.isUnsynced || !page.isRead) continue;
+      this.pages.delete(page);
+      if (page.wasUsed) this.pages.add(page);
+      else page.home.delete(page.index);
+      page.wasUsed = false;
+    }
+  }
+}
+
+export type Verdict = 'good' | 'unsettled' | 'bad';
+
+export class BlockChecksums {
+  private readonly file: DiskFile;
+  private readonly reads: BlockReads;
+  private readonly intent: WriteIntent;
+  private readonly dataBytes: number;
+  private readonly crc: (bytes: Uint8Array) => number;
+  private readonly crcOfZeros: number;
+  private readonly cache: PageCache;
+  private readonly pages = new Map<number, Page>();
+  private readonly dirty = new Set<Page>();
+  private unsynced = new Set<Page>();
+  /** Pages that the device refused. True: it has taken them since, but they are not known to be durable. */
+  private readonly refused = new Map<Page, boolean>();
+  private writingOut = false;
+  private queue: Done[] = [];
+  /** Regions of which all blocks are unsettled. */
+  private readonly unsettled = new RegionSet();
+  /** By region, for all others: the unsettled blocks, one bit each. */
+  private readonly partlyUnsettled = new Map<number, Uint8Array>();
+  /** Regions with blocks that were adopted since the last flush, and when (counted in adoptions). */
+  private readonly adopted = new Map<number, number>();
+  private adoptions = 0;
+  private isClosed = false;
+
+  constructor(
+    file: DiskFile,
+    sizeBytes: number,
+    crc: (bytes: Uint8Array) => number,
+    reads: BlockReads,
+    intent: WriteIntent,
+    cache: PageCache,
+  ) {
+    this.cache = cache;
+    this.file = file;
+    this.reads = reads;
+    this.intent = intent;
+    this.dataBytes = roundedUp(sizeBytes);
+    this.crc = crc;
+    this.crcOfZeros = crc(new Uint8Array(blockBytes));
+  }
+
+  /** The size of the file, with data and table. */
+  static fileBytes(sizeBytes: number): number {
+    const blocks = roundedUp(sizeBytes) / blockBytes;
+    return roundedUp(sizeBytes) + Math.ceil(blocks / entriesPerPage) * blockBytes;
+  }
+
+  /** Makes these regions unsettled, because the table can not be relied upon there. */
+  unsettle(regions: RegionSet): void {
+    this.unsettled.addAll(regions);
+    for (const region of [...this.partlyUnsettled.keys()]) {
+      if (regions.has(region)) this.partlyUnsettled.delete(region);
+    }
+  }
+
+  /** Calls back when the entries of these blocks are in memory, at once if they are. They stay there until `then`
+   * returns. Fails if the component is closed by then: nobody waits for slow reads to close it. */
+  load(firstBlock: number, lastBlock: number, then: Done): void {
+    const first = Math.floor(firstBlock / entriesPerPage);
+    const last = Math.floor(lastBlock / entriesPerPage);
+    if (first === last) {
+      const page = this.pages.get(first);
+      if (page?.isRead) {
+        page.wasUsed = true;
+        return then(null);
+      }
+    }
+    if (this.isClosed) return then(closed());
+    let missing = 1;
+    let failure: DiskError | null = null;
+    const used: Page[] = [];
+    const landed = (error: DiskError | null) => {
+      failure ??= error;
+      missing -= 1;
+      if (missing > 0) return;
+      then(this.isClosed ? closed() : failure);
+      for (const page of used) page.users -= 1;
+      this.cache.trim();
+    };
+    for (let index = first; index <= last; index += 1) {
+      const page = this.pages.get(index) ?? this.read(index);
+      page.users += 1;
+      page.wasUsed = true;
+      used.push(page);
+      if (page.isRead) continue;
+      missing += 1;
+      page.waiting.push(landed);
+    }
+    landed(null);
+  }
+
+  /** Compares a whole block (the last one padded with zeros) with its entry, which must be loaded. */
+  check(block: number, bytes: Uint8Array): Verdict {
+    const sum = this.sumOf(bytes);
+    const entry = this.get(block);
+    if (entry === sum) {
+      if (this.isUnsettled) this.settle(block);
+      return 'good';
+    }
+    const isUnsettled = entry !== knownBad && this.isUnsettled && this.isUnsettledBlock(block);
+    return isUnsettled ? 'unsettled' : 'bad';
+  }
+
+  /** Takes an unsettled block as it is from now on. */
+  adopt(block: number, bytes: Uint8Array): void {
+    this.adoptions += 1;
+    this.adopted.set(regionOf(block), this.adoptions);
+    this.put(block, bytes);
+  }
+
+  /** Enters the checksum of the bytes with which the block is, or will be, overwritten. */
+  put(block: number, bytes: Uint8Array): void {
+    this.change(block, this.sumOf(bytes));
+  }
+
+  putZeros(firstBlock: number, lastBlock: number): void {
+    for (let block = firstBlock; block <= lastBlock; block += 1) this.change(block, 0);
+  }
+
+  /** Marks blocks as bad, whatever they hold. Only overwriting heals them. */
+  putBad(firstBlock: number, lastBlock: number): void {
+    for (let block = firstBlock; block <= lastBlock; block += 1) this.change(block, knownBad);
+  }
+
+  /** Returns those of the blocks that were marked by `putBad` and not overwritten since. */
+  knownBad(firstBlock: number, lastBlock: number): number[] {
+    const found: number[] = [];
+    for (let block = firstBlock; block <= lastBlock; block += 1)
+      if (this.get(block) === knownBad) found.push(block);
+    return found;
+  }
+
+  /**
+   * Makes blocks unsettled after a failed write: nobody knows what they hold, and nobody has acknowledged the write.
+   */
+  lose(firstBlock: number, lastBlock: number): void {
+    const blocks = blocksPerRegion();
+    for (let block = firstBlock; block <= lastBlock; block += 1) {
+      const region = regionOf(block);
+      if (this.unsettled.has(region)) continue;
+      let bits = this.partlyUnsettled.get(region);
+      if (bits === undefined) {
+        bits = new Uint8Array(Math.ceil(blocks / 8));
+        this.partlyUnsettled.set(region, bits);
+      }
+      const at = block % blocks;
+      bits[at >> 3] = (bits[at >> 3] as number) | (1 << (at & 7));
+    }
+  }
+
+  /** Whether any block is unsettled. */
+  get isUnsettled(): boolean {
+    return this.unsettled.size > 0 || this.partlyUnsettled.size > 0;
+  }
+
+  /** Returns those of the regions for which the table is exact, and durable since the last flush. */
+  settledOf(regions: RegionSet): RegionSet {
+    const settled = regions.copy();
+    settled.deleteAll(this.unsettled);
+    for (const region of this.partlyUnsettled.keys()) settled.delete(region);
+    for (const region of this.adopted.keys()) settled.delete(region);
+    for (const { index } of this.refused.keys()) {
+      const last = regionOf((index + 1) * entriesPerPage - 1);
+      for (let region = regionOf(index * entriesPerPage); region <= last; region += 1)
+        settled.delete(region);
+    }
+    return settled;
+  }
+
+  /** Writes out the changed pages; a sync has to follow. */
+  writeOut(done: Done): void {
+    if (this.dirty.size === 0 && !this.writingOut) return done(null);
+    this.queue.push(done);
+    if (!this.writingOut) this.writeNext();
+  }
+
+  /** To be called when a sync begins; the returned function when it has ended. */
+  syncing(): (isDurable: boolean) => void {
+    const covered = this.unsynced;
+    if (covered.size > 0) this.unsynced = new Set();
+    const taken = [...this.refused].flatMap(([page, isTaken]) => (isTaken ? page : []));
+    return (isDurable) => {
+      if (isDurable)
+        for (const page of taken) if (this.refused.get(page)) this.refused.delete(page);
+      for (const page of covered) {
+        if (!this.unsynced.has(page)) page.isUnsynced = false;
+        // After a failed sync the system may have dropped the page, and takes it for written.
+        if (!isDurable) this.markDirty(page);
+      }
+    };
+  }
+
+  /** To be called when a flush begins, before anything is written out; the returned function when it is done. */
+  flushing(): () => void {
+    const { adoptions } = this;
+    return () => {
+      for (const [region, at] of this.adopted) if (at <= adoptions) this.adopted.delete(region);
+    };
+  }
+
+  /** Drops all pages. To be called when the component is closed. */
+  close(): void {
+    this.isClosed = true;
+    for (const page of this.pages.values()) this.cache.delete(page);
+    this.pages.clear();
+  }
+
+  private get(block: number): number {
+    const page = this.pages.get(Math.floor(block / entriesPerPage));
+    if (!page?.isRead) throw new Error(`the checksum of block ${block} is not loaded`);
+    return page.entries[block % entriesPerPage] as number;
+  }
+
+  private change(block: number, entry: number): void {
+    const page = this.pages.get(Math.floor(block / entriesPerPage));
+    if (!page?.isRead) throw new Error(`the checksum of block ${block} is not loaded`);
+    page.entries[block % entriesPerPage] = entry;
+    if (!page.isDirty) this.markDirty(page);
+    if (this.isUnsettled) this.settle(block);
+  }
+
+  private markDirty(page: Page): void {
+    page.isDirty = true;
+    this.dirty.add(page);
+  }
+
+  private sumOf(bytes: Uint8Array): number {
+    const sum = (this.crc(bytes) ^ this.crcOfZeros) >>> 0;
+    return sum === knownBad ? sum + 1 : sum;
+  }
+
+  private isUnsettledBlock(block: number): boolean {
+    const region = regionOf(block);
+    if (this.unsettled.has(region)) return true;
+    const at = block % blocksPerRegion();
+    return ((this.partlyUnsettled.get(region)?.[at >> 3] ?? 0) & (1 << (at & 7))) !== 0;
+  }
+
+  private settle(block: number): void {
+    const region = regionOf(block);
+    const blocks = blocksPerRegion();
+    if (this.unsettled.delete(region)) {
+      const held = Math.min(blocks, this.dataBytes / blockBytes - region * blocks);
+      const all = new Uint8Array(Math.ceil(blocks / 8));
+      for (let at = 0; at < held; at += 1) {
+        all[at >> 3] = (all[at >> 3] as number) | (1 << (at & 7));
+      }
+      this.partlyUnsettled.set(region, all);
+    }
+    const bits = this.partlyUnsettled.get(region);
+    if (bits === undefined) return;
+    const at = block % blocks;
+    bits[at >> 3] = (bits[at >> 3] as number) & ~(1 << (at & 7));
+    if (bits.every((byte) => byte === 0)) this.partlyUnsettled.delete(region);
+  }
+
+  private read(index: number): Page {
+    const page: Page = {
+      home: this.pages,
+      index,
+      entries: new Uint32Array(entriesPerPage),
+      isRead: false,
+      isDirty: false,
+      isUnsynced: false,
+      wasUsed: true,
+      users: 0,
+      waiting: [],
+    };
+    this.pages.set(index, page);
+    this.cache.add(page);
+    const bytes = new Uint8Array(page.entries.buffer);
+    const landed = (error: DiskError | null) => {
+      if (error === null) page.isRead = true;
+      else {
+        this.pages.delete(index);
+        this.cache.delete(page);
+      }
+      const { waiting } = page;
+      page.waiting = [];
+      for (const done of waiting) done(error);
+    };
+    this.reads.read(this.offsetOf(index), bytes, (error) => {
+      if (error instanceof UnreadableError && !this.isClosed) this.beginAnew(page, landed);
+      else landed(error);
+    });
+    return page;
+  }
+
+  /** Makes a new page in place of one that can not be read. The blocks that it is for are unsettled, as after a crash,
+   * so the write-intent bits of their regions have to be set. */
+  private beginAnew(page: Page, done: Done): void {
+    const firstBlock = page.index * entriesPerPage;
+    const lastBlock = Math.min(firstBlock + entriesPerPage, this.dataBytes / blockBytes) - 1;
+    const first = regionOf(firstBlock);
+    const last = regionOf(lastBlock);
+    this.intent.set(first, last, (error) => {
+      if (error !== null) return done(error);
+      page.entries.fill(0);
+      this.unsettle(
+        RegionSet.of(Array.from({ length: last - first + 1 }, (_, index) => first + index)),
+      );
+      this.markDirty(page);
+      done(null);
+    });
+  }
+
+  private offsetOf(index: number): number {
+    return this.dataBytes + index * blockBytes;
+  }
+
+  /** One batch at a time, so that no older image of a page lands on a newer one. */
+  private writeNext(): void {
+    const batch = this.queue;
+    this.queue = [];
+    const pages = [...this.dirty].sort((a, b) => a.index - b.index);
+    this.writingOut = true;
+    let missing = 1;
+    let failure: DiskError | null = null;
+    const landed = (error: DiskError | null) => {
+      failure ??= error;
+      missing -= 1;
+      if (missing > 0) return;
+      this.writingOut = false;
+      for (const page of pages) {
+        page.users -= 1;
+        page.isUnsynced = true;
+        this.unsynced.add(page);
+        if (failure !== null) this.markDirty(page);
+        if (failure !== null || this.refused.has(page)) this.refused.set(page, failure === null);
+      }
+      for (const done of batch) done(failure);
+      if (this.queue.length > 0 && !this.writingOut) this.writeNext();
+    };
+    for (let from = 0; from < pages.length; ) {
+      const run = adjoining(pages, from);
+      from += run.length;
+      missing += 1;
+      const images = run.map((page) => {
+        page.isDirty = false;
+        page.users += 1; // keeps the page in memory: it must not be read again before this has landed
+        this.dirty.delete(page);
+        return new Uint8Array(page.entries.slice().buffer);
+      });
+      const at = this.offsetOf((run[0] as Page).index);
+      this.file.write(at, images, (error) => {
+        if (error === null) this.reads.written(at, run.length * blockBytes);
+        landed(error);
+      });
+    }
+    landed(null);
+  }
+}
+
+function roundedUp(bytes: number): number {
+  return Math.ceil(bytes / blockBytes) * blockBytes;
+}
+
+function blocksPerRegion(): number {
+  return limits.regionBytes / blockBytes;
+}
+
+function regionOf(block: number): number {
+  return Math.floor((block * blockBytes) / limits.regionBytes);
+}
+
+const closed = (): DiskError => new DiskError('failed', 'it is closed');
+
+/** The pages from index `from` on that follow each other in the file. */
+function adjoining(pages: readonly Page[], from: number): Page[] {
+  const run: Page[] = [];
+  for (let at = from; at < pages.length; at += 1) {
+    const page = pages[at] as Page;
+    if (run.length > 0 && page.index !== (run.at(-1) as Page).index + 1) break;
+    run.push(page);
+  }
+  return run;
+}

@@ -1,0 +1,176 @@
+// The data of an open component in whole blocks, each beside its checksum: what is read is what was written, or it is
+// said not to be.
+
+import { HoldfastError } from '../../model/errors.ts';
+import { limits } from '../../model/limits.ts';
+import type { DiskError, DiskFile } from '../../ports/disk.ts';
+import type { BlockChecksums } from './block-checksums.ts';
+import { type BlockReads, UnreadableError } from './block-reads.ts';
+import { componentError } from './errors.ts';
+import { dataOf } from './files.ts';
+import type { ComponentMeta } from './meta.ts';
+import type { ComponentSyncs } from './syncs.ts';
+
+type Done = (error: DiskError | null) => void;
+type WithBytes = (error: DiskError | null, bytes: Uint8Array) => void;
+
+const { blockBytes } = limits;
+
+/** What a range is overwritten with. */
+export interface Content {
+  readonly offset: number;
+  readonly length: number;
+  /** Null: zeros. */
+  readonly bytes: Uint8Array | null;
+}
+
+export class CheckedBlocks {
+  isClosed = false;
+  private readonly meta: ComponentMeta;
+  private readonly data: DiskFile;
+  private readonly reads: BlockReads;
+  private readonly sums: BlockChecksums;
+  private readonly syncs: ComponentSyncs;
+
+  constructor(
+    meta: ComponentMeta,
+    data: DiskFile,
+    reads: BlockReads,
+    sums: BlockChecksums,
+    syncs: ComponentSyncs,
+  ) {
+    this.meta = meta;
+    this.data = data;
+    this.reads = reads;
+    this.sums = sums;
+    this.syncs = syncs;
+  }
+
+  /** Reads whole blocks, and has their checksums in memory when it calls back. `UnreadableError`: at least one can not
+   * be read. */
+  read(firstBlock: number, lastBlock: number, done: WithBytes, isForCertain = false): void {
+    const bytes = new Uint8Array((lastBlock - firstBlock + 1) * blockBytes);
+    const landed = (error: DiskError | null) => {
+      if (error !== null) return done(error, bytes);
+      this.sums.load(firstBlock, lastBlock, (failure) => done(failure, bytes));
+    };
+    this.reads.read(firstBlock * blockBytes, bytes, landed, isForCertain);
+  }
+
+  /**
+   * Checks the bytes of whole blocks. Returns null if all are what was written, or else the error for one that is not.
+   */
+  mismatch(firstBlock: number, bytes: Uint8Array, adopt: boolean): HoldfastError | null {
+    let unsettled: HoldfastError | null = null;
+    for (let at = 0; at < bytes.length; at += blockBytes) {
+      const block = firstBlock + at / blockBytes;
+      const one = bytes.length === blockBytes ? bytes : bytes.subarray(at, at + blockBytes);
+      const verdict = this.sums.check(block, one);
+      if (verdict === 'good') continue;
+      const { component, object } = this.meta;
+      const what = `${dataOf(component)} of object ${object}: the block at offset ${block * blockBytes}`;
+      if (verdict === 'bad') {
+        return new HoldfastError('bad-block', `${what} does not match its checksum`);
+      }
+      if (adopt) this.sums.adopt(block, one);
+      else {
+        unsettled ??= new HoldfastError(
+          'unsettled-block',
+          `${what} may be left half written by a crash`,
+        );
+      }
+    }
+    return unsettled;
+  }
+
+  /** Returns the offsets of the blocks that are not what was written, or can not be read. */
+  badOffsets(firstBlock: number, lastBlock: number): Promise<number[]> {
+    return new Promise((resolve, reject) => {
+      this.read(firstBlock, lastBlock, (error, bytes) => {
+        if (error instanceof UnreadableError) {
+          const isOne = firstBlock === lastBlock;
+          resolve(isOne ? [firstBlock * blockBytes] : this.singly(firstBlock, lastBlock));
+          return;
+        }
+        if (error !== null) return reject(componentError(error, this.meta.component));
+        const bad: number[] = [];
+        for (let at = 0; at < bytes.length; at += blockBytes) {
+          const block = firstBlock + at / blockBytes;
+          const verdict = this.sums.check(block, bytes.subarray(at, at + blockBytes));
+          if (verdict === 'bad') bad.push(block * blockBytes);
+        }
+        resolve(bad);
+      });
+    });
+  }
+
+  private async singly(firstBlock: number, lastBlock: number): Promise<number[]> {
+    const bad: number[] = [];
+    for (let block = firstBlock; block <= lastBlock; block += 1) {
+      bad.push(...(await this.badOffsets(block, block)));
+    }
+    return bad;
+  }
+
+  /** Reads a block that is to be written in part. If it can not be read, or is not what was written, the rest of it is
+   * lost: it is marked as bad, and from then on it can be read and written. */
+  readEdge(block: number, done: WithBytes): void {
+    const landed = (error: DiskError | null, held: Uint8Array) => {
+      const isUnreadable = error instanceof UnreadableError;
+      if (error !== null && !isUnreadable) return done(error, held);
+      if (!isUnreadable && this.sums.check(block, held) !== 'bad') return done(null, held);
+      const bytes = isUnreadable ? new Uint8Array(blockBytes) : held;
+      const finish = (failure: DiskError | null) => done(failure, bytes);
+      this.giveUp(block, block, (failure) => {
+        if (failure !== null || !isUnreadable) finish(failure);
+        else this.data.write(block * blockBytes, [bytes], finish);
+      });
+    };
+    this.read(block, block, landed, true);
+  }
+
+  /** Marks blocks as bad, whatever they hold. The mark is durable when `done` is called without an error, so that
+   * nothing that a crash leaves there is taken for what was written. */
+  giveUp(firstBlock: number, lastBlock: number, done: Done): void {
+    this.sums.load(firstBlock, lastBlock, (loadError) => {
+      if (loadError !== null) return done(loadError);
+      this.sums.putBad(firstBlock, lastBlock);
+      this.syncs.syncAll(done, done);
+    });
+  }
+
+  /** Enters the checksums of blocks that are overwritten as a whole. */
+  putWhole(firstBlock: number, lastBlock: number, { bytes, offset }: Content): void {
+    if (bytes === null) return this.sums.putZeros(firstBlock, lastBlock);
+    for (let block = firstBlock; block <= lastBlock; block += 1) {
+      const at = block * blockBytes - offset;
+      const one =
+        at === 0 && bytes.length === blockBytes ? bytes : bytes.subarray(at, at + blockBytes);
+      this.sums.put(block, one);
+    }
+  }
+
+  /** Enters the checksum of a block that is overwritten in part, and holds `held` until then. A block that was not good
+   * before keeps its entry, so the rest of it is not taken for good. */
+  putPart(block: number, held: Uint8Array, { offset, length, bytes }: Content): void {
+    const verdict = this.sums.check(block, held);
+    const from = Math.max(offset, block * blockBytes);
+    const to = Math.min(offset + length, (block + 1) * blockBytes);
+    const part = held.subarray(from - block * blockBytes, to - block * blockBytes);
+    if (bytes === null) part.fill(0);
+    else part.set(bytes.subarray(from - offset, to - offset));
+    if (verdict === 'good') this.sums.put(block, held);
+  }
+
+  /** Reads fail from now on. Writes out the checksums and drops them. This is not needed for safety, because the
+   * write-intent bits are set. It spares whoever opens the component next from settling what they cover. */
+  close(): Promise<void> {
+    this.isClosed = true;
+    return new Promise((resolve) => {
+      this.sums.writeOut(() => {
+        this.sums.close();
+        resolve();
+      });
+    });
+  }
+}

@@ -1,0 +1,133 @@
+// The two files of a component. The head says what the component is and who has taken it, in two slots that are written
+// in turn; the write-intent bitmap follows them. The data file has the checksums behind the data.
+
+import { limits } from '../../model/limits.ts';
+import type { Fence } from '../../model/record.ts';
+import type { DiskFile, LocalDisk } from '../../ports/disk.ts';
+import { readFrom, syncFile, writeTo } from '../../ports/disk-calls.ts';
+import { BlockChecksums } from './block-checksums.ts';
+import { type ComponentMeta, decodeSlots, encodeSlot, slotBytes } from './meta.ts';
+import { createWriteIntent, type WriteIntent } from './write-intent.ts';
+
+export const headOf = (component: string): string => `components/${component}.head`;
+export const dataOf = (component: string): string => `components/${component}.data`;
+const bitmapOffset = 2 * slotBytes;
+
+export async function createComponentFiles(
+  disk: LocalDisk,
+  meta: Omit<ComponentMeta, 'fence' | 'incarnation'> & { readonly fence: Fence },
+  /** All regions are to be copied to the component, and its bitmap says so until that is done. */
+  mustCopyAll = false,
+): Promise<void> {
+  await disk.settled;
+  await made(disk, dataOf(meta.component), (data) =>
+    data.resize(BlockChecksums.fileBytes(meta.sizeBytes)),
+  );
+  // The head comes last: a component exists when its head does.
+  await made(disk, headOf(meta.component), async (head) => {
+    // All of the file is written, zeros too, so that the component can be taken and written to even if its device is
+    // full by then.
+    const rest = new Uint8Array(slotBytes + bitmapBytes(meta.sizeBytes));
+    if (mustCopyAll) rest.set(allRegions(meta.sizeBytes), slotBytes);
+    await writeTo(head, slotBytes, rest);
+    await writeTo(head, 0, encodeSlot({ ...meta, incarnation: disk.incarnation }, 1));
+  });
+}
+
+/** Makes a file, fills it, and makes that durable. */
+async function made(
+  disk: LocalDisk,
+  name: string,
+  fill: (file: DiskFile) => Promise<void>,
+): Promise<void> {
+  const file = await disk.open(name, { create: true });
+  try {
+    await fill(file);
+    await syncFile(file);
+  } finally {
+    await file.close();
+  }
+}
+
+export async function removeComponentFiles(disk: LocalDisk, component: string): Promise<void> {
+  await disk.remove(headOf(component));
+  await disk.remove(dataOf(component));
+  disk.doubts.delete(component);
+}
+
+interface ComponentFiles {
+  readonly head: DiskFile;
+  readonly data: DiskFile;
+  readonly meta: ComponentMeta;
+  /** The sequence number of the head's newest slot. */
+  readonly sequence: number;
+  readonly intent: WriteIntent;
+}
+
+/** Rejects with DiskError `missing`, or with `store-damaged`. */
+export async function openComponentFiles(
+  disk: LocalDisk,
+  component: string,
+): Promise<ComponentFiles> {
+  await disk.settled;
+  const head = await disk.open(headOf(component), { create: false });
+  try {
+    return await readHead(disk, component, head);
+  } catch (error) {
+    await head.close();
+    throw error;
+  }
+}
+
+async function readHead(
+  disk: LocalDisk,
+  component: string,
+  head: DiskFile,
+): Promise<ComponentFiles> {
+  const slots = new Uint8Array(2 * slotBytes);
+  await readFrom(head, 0, slots);
+  const { meta, sequence } = decodeSlots(slots, component);
+  // A daemon that died may have left the newest slot written but not synced. The other slot must not be written before
+  // this one is durable.
+  await writeTo(head, (sequence % 2) * slotBytes, encodeSlot(meta, sequence));
+  await syncFile(head);
+  const bits = new Uint8Array(bitmapBytes(meta.sizeBytes));
+  await readFrom(head, bitmapOffset, bits);
+  const intent = createWriteIntent(head, bitmapOffset, bits);
+  const data = await disk.open(dataOf(component), { create: false });
+  try {
+    await makeRoomForChecksums(data, meta.sizeBytes, intent);
+  } catch (error) {
+    await data.close();
+    throw error;
+  }
+  return { head, data, meta, sequence, intent };
+}
+
+/** Adds the table of checksums to a component that was made before there were any. What it holds is taken as it is,
+ * region by region. */
+async function makeRoomForChecksums(
+  data: DiskFile,
+  sizeBytes: number,
+  intent: WriteIntent,
+): Promise<void> {
+  if (data.sizeBytes >= BlockChecksums.fileBytes(sizeBytes)) return;
+  await new Promise<void>((resolve, reject) => {
+    const last = Math.ceil(sizeBytes / limits.regionBytes) - 1;
+    intent.set(0, last, (error) => (error === null ? resolve() : reject(error)));
+  });
+  await data.resize(BlockChecksums.fileBytes(sizeBytes));
+  await syncFile(data);
+}
+
+/** The bitmap of all regions of so many bytes. */
+export function allRegions(sizeBytes: number): Uint8Array<ArrayBuffer> {
+  const bits = new Uint8Array(bitmapBytes(sizeBytes)).fill(0xff);
+  const inLast = Math.ceil(sizeBytes / limits.regionBytes) % 8;
+  if (inLast > 0) bits[bits.length - 1] = (1 << inLast) - 1;
+  return bits;
+}
+
+function bitmapBytes(sizeBytes: number): number {
+  return Math.ceil(Math.ceil(sizeBytes / limits.regionBytes) / 8);
+}

@@ -1,0 +1,67 @@
+// The head of an open component. Changes are written one at a time, each into the slot of the older state. After a
+// failed write the same slot is used again.
+
+import type { DiskFile, LocalDisk } from '../../ports/disk.ts';
+import { syncFile, writeTo } from '../../ports/disk-calls.ts';
+import { headOf } from './files.ts';
+import { type ComponentMeta, encodeSlot, slotBytes } from './meta.ts';
+
+export class ComponentHead {
+  /** What the last change that succeeded has made durable, except for a loss that was only noted here (`loses`). */
+  meta: ComponentMeta;
+  /** Resolves when no change is in flight, whatever came of the last one. */
+  settled: Promise<unknown> = Promise.resolve();
+  private readonly disk: LocalDisk;
+  private readonly file: DiskFile;
+  private sequence: number;
+
+  constructor(disk: LocalDisk, file: DiskFile, meta: ComponentMeta, sequence: number) {
+    this.disk = disk;
+    this.file = file;
+    this.meta = meta;
+    this.sequence = sequence;
+  }
+
+  /** Whether acknowledged writes that were not flushed may be lost. */
+  get mayHaveLost(): boolean {
+    return this.meta.incarnation !== this.disk.incarnation;
+  }
+
+  get isSpent(): boolean {
+    return this.file.isSpent;
+  }
+
+  change(change: Partial<ComponentMeta>): Promise<void> {
+    const result = this.settled.then(async () => {
+      const next = { ...this.meta, ...change };
+      // After a failed sync the open file takes no more changes. The failure has to be noted in it all the same,
+      // because the daemon may end, so the file is opened again.
+      const file = this.file.isSpent
+        ? await this.disk.open(headOf(next.component), { create: false })
+        : this.file;
+      try {
+        await writeTo(
+          file,
+          ((this.sequence + 1) % 2) * slotBytes,
+          encodeSlot(next, this.sequence + 1),
+        );
+        await syncFile(file);
+      } finally {
+        if (file !== this.file) await file.close();
+      }
+      this.sequence += 1;
+      this.meta = next;
+    });
+    this.settled = result.catch(() => undefined);
+    return result;
+  }
+
+  /** Notes in memory alone that writes may be lost. */
+  loses(): void {
+    this.meta = { ...this.meta, incarnation: '' };
+  }
+
+  close(): Promise<void> {
+    return this.file.close();
+  }
+}

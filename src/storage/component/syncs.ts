@@ -1,0 +1,133 @@
+// Makes the changes of an open component durable. After a failed sync the system may have dropped what it could not
+// write: what was acknowledged before is in doubt, and another sync would succeed without it. So the loss is noted in
+// the component's head, and until that succeeds outside of the file system (`LocalDisk.doubts`): a file system that
+// fails may take no note of it, nor let this daemon go on.
+
+import type { InFlight } from '../../model/in-flight.ts';
+import { DiskError, type DiskFile, type LocalDisk } from '../../ports/disk.ts';
+import type { BlockChecksums } from './block-checksums.ts';
+import type { ComponentHead } from './header.ts';
+import type { WriteIntent } from './write-intent.ts';
+
+type Done = (error: DiskError | null) => void;
+
+/** After this many bytes the component begins a sync that nobody has asked for. The next sync that a request waits for,
+ * of any component on the device, then has less to write. */
+const mostUnsyncedBytes = 256 * 1024 * 1024;
+
+interface Parts {
+  readonly disk: LocalDisk;
+  readonly head: ComponentHead;
+  readonly data: DiskFile;
+  readonly intent: WriteIntent;
+  readonly sums: BlockChecksums;
+  /** Changes of the component, and syncs that nobody waits for. */
+  readonly inFlight: InFlight;
+  /** A sync has failed. */
+  readonly failed: () => void;
+}
+
+export class ComponentSyncs {
+  /** A sync has failed, and the head does not say so yet. */
+  isLossUntold = false;
+  private readonly parts: Parts;
+  private failedSyncs = 0;
+  private isInDoubt = false;
+  /** Counts writes. Whatever an earlier run may have left unsynced counts as one. */
+  private writes: number;
+  private syncedWrites = 0;
+  private unsyncedBytes = 0;
+
+  constructor(parts: Parts) {
+    this.parts = parts;
+    this.writes = parts.intent.regions().size > 0 ? 1 : 0;
+  }
+
+  /** To be called for each write that has landed. */
+  wrote(bytes: number): void {
+    const { inFlight } = this.parts;
+    this.writes += 1;
+    this.unsyncedBytes += bytes;
+    if (this.unsyncedBytes < mostUnsyncedBytes) return;
+    inFlight.began();
+    // If this sync fails, the next request hears of it.
+    this.syncData(() => inFlight.ended());
+  }
+
+  /** Syncs the data, and those checksums that are written out. */
+  syncData(done: Done): void {
+    const { data, sums, intent, head, failed } = this.parts;
+    this.unsyncedBytes = 0;
+    const failedBefore = this.failedSyncs;
+    const writesBefore = this.writes;
+    const landed = sums.syncing();
+    data.sync((error) => {
+      const isDurable = error === null && this.failedSyncs === failedBefore;
+      if (isDurable) {
+        this.syncedWrites = Math.max(this.syncedWrites, writesBefore);
+        if (!this.isLossUntold) this.trust();
+      }
+      landed(isDurable);
+      if (isDurable) return done(null);
+      sums.unsettle(intent.regions());
+      if (error !== null) {
+        this.failedSyncs += 1;
+        failed();
+        head.loses();
+        this.isLossUntold = true;
+        this.doubt();
+        void this.tellLoss();
+      }
+      done(error ?? new DiskError('failed', 'another sync failed at the same time'));
+    });
+  }
+
+  /** Writes out the checksums, then syncs them and the data. `refused`: the device does not take the checksums, and
+   * nothing was synced. */
+  syncAll(refused: (error: DiskError) => void, synced: Done): void {
+    this.parts.sums.writeOut((error) => {
+      if (error === null) return this.syncData(synced);
+      if (error.kind === 'failed') this.doubt();
+      refused(error);
+    });
+  }
+
+  /** After a flush, stops reporting a loss: the writer knows what was lost, and has replaced it or does without it. */
+  settleLosses(done: (error: unknown) => void): void {
+    const { head, disk } = this.parts;
+    if (!head.mayHaveLost) return done(null);
+    const failedBefore = this.failedSyncs;
+    head.change({ incarnation: disk.incarnation }).then(() => {
+      if (this.failedSyncs === failedBefore) return done(null);
+      head.loses();
+      done(new DiskError('failed', 'a sync failed at the same time'));
+    }, done);
+  }
+
+  /** The device refuses changes: what is not synced may be lost. */
+  doubt(): void {
+    if (this.writes === this.syncedWrites) return;
+    this.isInDoubt = true;
+    this.parts.disk.doubts.add(this.component);
+  }
+
+  private trust(): void {
+    if (this.isInDoubt) this.parts.disk.doubts.delete(this.component);
+    this.isInDoubt = false;
+  }
+
+  /** Notes the loss in the head, durably, if that is possible. */
+  async tellLoss(): Promise<void> {
+    try {
+      await this.parts.head.change({ incarnation: '' });
+      this.isLossUntold = false;
+      this.trust();
+    } catch {
+      // The next take in this run opens the component anew, and that reports the loss.
+    }
+  }
+
+  private get component(): string {
+    return this.parts.head.meta.component;
+  }
+}

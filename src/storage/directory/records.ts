@@ -1,0 +1,199 @@
+// Changes the records of objects that the directory knows. Each call is one change of the object's register, or an
+// error that says what to do. A committed change is in the directory before the call returns.
+// Objects that this build does not support are refused, except by `changeNamespace`: any host may write metadata, and
+// must be able to release a lock.
+
+import { HoldfastError } from '../../model/errors.ts';
+import { type HostId, type ObjectId, revision, type VmId } from '../../model/ids.ts';
+import {
+  type DiskRecord,
+  type NamespaceRecord,
+  type ObjectRecord,
+  type Tombstone,
+  type Voting,
+  votingOf,
+} from '../../model/record.ts';
+import type { ChangeOptions, Decision, Target } from '../register/outcome.ts';
+import type { Registers } from '../register/registers.ts';
+import type { Directory } from './directory.ts';
+import { assertSupported, assertSupportedWithDisks } from './needs.ts';
+
+export type Prefer = (record: ObjectRecord | null) => boolean;
+
+export interface Records {
+  /** How many register reads and changes have been started so far. */
+  begun(): number;
+  /** Writes the first record of a new object. */
+  create(record: ObjectRecord): Promise<void>;
+  /** `decide` returns the new record, or the current one to keep it, or throws the reason to refuse. It may be called
+   * several times and must be pure. */
+  changeNamespace(
+    vm: VmId,
+    decide: (current: NamespaceRecord) => NamespaceRecord,
+    prefer?: Prefer,
+  ): Promise<NamespaceRecord>;
+  changeDisk(object: ObjectId, decide: (current: DiskRecord) => DiskRecord): Promise<DiskRecord>;
+  /** Takes one step of a change of voters. `decide` throws the reason to refuse; null: there is nothing to do. */
+  changeVoting(object: ObjectId, decide: (current: ObjectRecord) => Voting | null): Promise<void>;
+  /** Deletes an object, even if its first record may never have been written. */
+  bury(object: ObjectId, vm: VmId, voting: Voting): Promise<void>;
+  /** Deletes an object without a vote, if most of its voters are gone. This also works if no record of the object is
+   * known, because its components may turn up. */
+  abandon(object: ObjectId, vm: VmId, voting: Voting): void;
+}
+
+export function createRecords(options: {
+  readonly registers: Registers;
+  readonly directory: Directory;
+  readonly self: HostId;
+}): Records {
+  const { registers, directory, self } = options;
+
+  let begun = 0;
+
+  function run(
+    target: Target,
+    decide: (current: ObjectRecord | null) => Decision,
+    how: ChangeOptions = {},
+  ): Promise<ObjectRecord> {
+    begun += 1;
+    return new Promise((resolve, reject) =>
+      registers.change(target, decide, how, (outcome) => {
+        if (outcome.status === 'committed') resolve(outcome.record);
+        else reject(outcome.error);
+      }),
+    );
+  }
+
+  /** Changes an existing record of one kind. `decide` refuses by throwing, as in the public functions. */
+  function change<Kind extends ObjectRecord>(
+    object: ObjectId,
+    isKind: (record: ObjectRecord) => record is Kind,
+    decide: (current: Kind) => Kind,
+    prefer?: Prefer,
+  ): Promise<Kind> {
+    const known = directory.get(object)?.record;
+    if (known === undefined) {
+      const what = `Object ${object} is not known on ${self}`;
+      return Promise.reject(new HoldfastError('unknown-vm', what));
+    }
+    begun += 1;
+    return new Promise((resolve, reject) =>
+      registers.change(
+        { object, voting: votingOf(known) },
+        (current) => {
+          if (current === null || !isKind(current)) return { refuse: deleted(object) };
+          return attempt(() => next(current, decide(current)));
+        },
+        prefer === undefined ? {} : { prefer },
+        (outcome) => {
+          if (outcome.status !== 'committed') reject(outcome.error);
+          else if (isKind(outcome.record)) resolve(outcome.record);
+          else reject(deleted(object));
+        },
+      ),
+    );
+  }
+
+  function assertRemovable(object: ObjectId): void {
+    const known = directory.get(object);
+    if (known !== null) assertSupportedWithDisks(directory, known.record);
+  }
+
+  return {
+    begun: () => begun,
+    async create(record) {
+      await run({ object: record.id, voting: votingOf(record), create: true }, (current) =>
+        current === null
+          ? { write: record }
+          : {
+              refuse: new HoldfastError(
+                'conflict',
+                `Object ${record.id} was made or deleted meanwhile`,
+              ),
+            },
+      );
+    },
+    changeNamespace(vm, decide, prefer) {
+      const record = directory.namespace(vm);
+      if (record === null) {
+        return Promise.reject(new HoldfastError('unknown-vm', `VM ${vm} is not known on ${self}`));
+      }
+      return change(record.id, isNamespace, decide, prefer);
+    },
+    changeDisk: (object, decide) =>
+      change(object, isDisk, (current) => {
+        assertSupported(current);
+        return decide(current);
+      }),
+    async changeVoting(object, decide) {
+      await change(object, isLive, (current) => {
+        assertSupported(current);
+        const wanted = decide(current);
+        if (wanted === null) return current;
+        const { nextVoters, ...voting } = wanted;
+        const next = { ...current, ...voting, votersChanged: true as const };
+        if (nextVoters !== undefined) return { ...next, nextVoters };
+        delete next.nextVoters;
+        return next;
+      });
+    },
+    async bury(object, vm, voting) {
+      assertRemovable(object);
+      await run({ object, voting, create: true }, (current) => {
+        if (current?.kind === 'tombstone') return { write: current };
+        return attempt(() => {
+          if (current !== null) assertSupported(current);
+          return tombstoneOf(object, vm, current, voting);
+        });
+      });
+    },
+    abandon(object, vm, voting) {
+      assertRemovable(object);
+      const known = directory.get(object);
+      const tombstone = tombstoneOf(object, vm, known?.record ?? null, voting);
+      registers.abandon({ ...tombstone, abandoned: true }, known?.ballot ?? null);
+    },
+  };
+}
+
+/** Returns the same record if nothing changes, so that nothing is written. */
+function next<Kind extends ObjectRecord>(current: Kind, wanted: Kind): Kind {
+  return wanted === current ? current : { ...wanted, revision: revision(current.revision + 1) };
+}
+
+function tombstoneOf(
+  object: ObjectId,
+  vm: VmId,
+  current: ObjectRecord | null,
+  voting: Voting,
+): Tombstone {
+  return {
+    kind: 'tombstone',
+    id: object,
+    vm,
+    revision: revision((current?.revision ?? 0) + 1),
+    policy: current?.policy ?? { failuresToTolerate: 0, stripes: 1 },
+    ...(current?.kind === 'namespace' ? { endsVm: true } : {}),
+    ...votingOf(current ?? voting),
+    ...(current?.votersChanged === true ? { votersChanged: true } : {}),
+  };
+}
+
+const deleted = (object: ObjectId) =>
+  new HoldfastError('unknown-vm', `Object ${object} is deleted`);
+
+function attempt(write: () => ObjectRecord): Decision {
+  try {
+    return { write: write() };
+  } catch (error) {
+    if (error instanceof HoldfastError) return { refuse: error };
+    throw error;
+  }
+}
+
+const isLive = (record: ObjectRecord): record is NamespaceRecord | DiskRecord =>
+  record.kind !== 'tombstone';
+const isNamespace = (record: ObjectRecord): record is NamespaceRecord =>
+  record.kind === 'namespace';
+const isDisk = (record: ObjectRecord): record is DiskRecord => record.kind === 'disk';

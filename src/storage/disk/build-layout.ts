@@ -1,0 +1,107 @@
+// Makes the tree of copies that a blueprint describes, and passes the events of the copies to the parts of the disk
+// that handle them.
+
+import type { HoldfastError } from '../../model/errors.ts';
+import type { ComponentId, HostId } from '../../model/ids.ts';
+import type { Blueprint, Component } from '../../model/record.ts';
+import type { RegionSet } from '../block/region-set.ts';
+import { Mirror } from '../mirror/mirror.ts';
+import { Copy, type CopyState } from '../mirror/replica.ts';
+import type { DiskState } from './disk-state.ts';
+import type { InSyncSet } from './in-sync-set.ts';
+import { type Tree, treeOf } from './target-layout.ts';
+
+export class TreeMaker {
+  private readonly state: DiskState;
+  private readonly inSync: InSyncSet;
+  /** Called when there are regions to be cleared later. */
+  private readonly onDirty: () => void;
+  /** Bad blocks that were reported as unreadable. */
+  private readonly unreadable = new Set<string>();
+
+  constructor(state: DiskState, inSync: InSyncSet, onDirty: () => void) {
+    this.state = state;
+    this.inSync = inSync;
+    this.onDirty = onDirty;
+  }
+
+  /** `mayBeEmpty`: the tree may be given up, and then nobody needs what is written to it. */
+  tree(
+    blueprint: Blueprint,
+    stateOf: (component: ComponentId) => CopyState,
+    mayBeEmpty = false,
+  ): Tree {
+    const { clock, gate } = this.state.options;
+    const mirrors: Mirror[] = [];
+    const tree = treeOf(blueprint, mirrors);
+    for (let stripe = 0; stripe < (blueprint.mirrors[0]?.stripes.length ?? 0); stripe += 1) {
+      const copies = blueprint.mirrors.flatMap(({ stripes }) => {
+        const component = stripes[stripe];
+        if (component === undefined) return [];
+        return this.copy(component, tree, stripe, stateOf(component.id));
+      });
+      mirrors.push(
+        new Mirror(copies, {
+          clock,
+          gate,
+          canUnmap: blueprint.thick !== true,
+          mayBeEmpty,
+          onDirty: this.onDirty,
+          onBadBlock: (offset, hosts, error) => this.onBadBlock(stripe, offset, hosts, error),
+        }),
+      );
+    }
+    return tree;
+  }
+
+  copy(component: Component, tree: Tree, stripe: number, copyState: CopyState): Copy {
+    const { fence, options } = this.state;
+    const { peer, clock, timings } = options;
+    return new Copy(component, copyState, {
+      peer,
+      clock,
+      timings,
+      fence,
+      onTrouble: (copy, trouble, error) => this.inSync.onTrouble(copy, trouble, error),
+      onLoss: (copy) => this.inSync.onLoss(copy),
+      onRefused: (copy, error) => this.inSync.onRefused(copy, error),
+      onReady: (one, unsettled) => {
+        const mirror = tree.mirrors[stripe] as Mirror;
+        mirror.retryReads();
+        if (unsettled.size > 0) settle(mirror, one, unsettled);
+      },
+    });
+  }
+
+  /** `error`: no copy has the block right. Null: it was repaired. */
+  private onBadBlock(
+    stripe: number,
+    offset: number,
+    hosts: readonly HostId[],
+    error: HoldfastError | null,
+  ): void {
+    const { mirrors, options } = this.state;
+    const where = `${options.name}: the block at offset ${offset}${mirrors.length > 1 ? ` of stripe ${stripe}` : ''} on ${hosts.join(', ')}`;
+    if (error === null) {
+      options.onEvent(
+        'repaired',
+        `${where} could not be read as it had been written; it has been replaced from another copy`,
+      );
+      return;
+    }
+    const key = `${stripe}/${offset}`;
+    if (this.unreadable.has(key)) return; // whoever read it tries again
+    this.unreadable.add(key);
+    options.onEvent(
+      'unreadable',
+      `${where} can not be read as it had been written, and no other copy has it: it reads as an error until it is overwritten`,
+    );
+  }
+}
+
+/** Settles regions of a copy whose daemon was restarted, and which does not know for certain what it holds there. */
+function settle(mirror: Mirror, copy: Copy, regions: RegionSet): void {
+  if (copy.state !== 'inSync') return; // all that the copy may lack is copied to it anyway
+  mirror.markDirty(regions);
+  mirror.settle(regions, copy);
+}

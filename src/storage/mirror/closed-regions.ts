@@ -1,0 +1,56 @@
+// The regions of a stripe that no request may touch until they are reconciled. There may be a million of them. As range
+// locks, each would be compared with all others; here a request checks only its own regions.
+
+import { limits } from '../../model/limits.ts';
+import { RegionSet } from '../block/region-set.ts';
+
+export class ClosedRegions {
+  private readonly closed = new RegionSet();
+  /** The requests that wait, by the region that they wait for. */
+  private readonly waiting = new Map<number, (() => void)[]>();
+
+  get isEmpty(): boolean {
+    return this.closed.size === 0;
+  }
+
+  /** The region that has been waited for longest. Null: no request waits. */
+  wanted(): number | null {
+    const [first = null] = this.waiting.keys();
+    return first;
+  }
+
+  close(regions: RegionSet): void {
+    this.closed.addAll(regions);
+  }
+
+  open(region: number): void {
+    this.closed.delete(region);
+    this.resume(region);
+  }
+
+  openAll(regions: RegionSet): void {
+    this.closed.deleteAll(regions);
+    for (const region of [...this.waiting.keys()]) if (regions.has(region)) this.resume(region);
+  }
+
+  private resume(region: number): void {
+    const waiting = this.waiting.get(region);
+    if (waiting === undefined) return;
+    this.waiting.delete(region);
+    for (const resume of waiting) resume();
+  }
+
+  /** Calls `proceed` when all of the range is open, at once if it is. */
+  pass(offset: number, length: number, proceed: () => void): void {
+    const last = Math.floor((offset + length - 1) / limits.regionBytes);
+    for (let region = Math.floor(offset / limits.regionBytes); region <= last; region += 1) {
+      if (!this.closed.has(region)) continue;
+      const again = () => this.pass(offset, length, proceed);
+      const waiting = this.waiting.get(region);
+      if (waiting === undefined) this.waiting.set(region, [again]);
+      else waiting.push(again);
+      return;
+    }
+    proceed();
+  }
+}

@@ -1,0 +1,533 @@
+// One stripe of a disk with all its copies (RAID 1). A write goes to every copy that counts and is acknowledged when
+// all have it. A read comes from an in-sync copy, the local one if there is one. The disk decides what to do about a
+// copy in trouble; until then, requests wait.
+
+import type { HoldfastError } from '../../model/errors.ts';
+import { limits } from '../../model/limits.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { ProgressMeter } from '../api/progress.ts';
+import type { ZeroOptions } from '../block/block-device.ts';
+import { RegionSet } from '../block/region-set.ts';
+import { zeroRuns } from '../block/zero-runs.ts';
+import { ClosedRegions } from './closed-regions.ts';
+import { DirtyRegions } from './dirty-regions.ts';
+import { createRangeLocks } from './range-locks.ts';
+import { type BadBlock, type Repairing, readBlockwise, type Sources } from './read-repair.ts';
+import { type Copy, isOfBlock } from './replica.ts';
+import { type Range, Rounds } from './resync-passes.ts';
+import type { Pace } from './resync-throttle.ts';
+
+/** Lets requests through while the lease is valid. */
+export interface Gate {
+  isOpen(): boolean;
+  /** Calls `proceed` once the gate is open, at once if it already is. */
+  pass(proceed: () => void): void;
+}
+
+/** The most bytes that one message zeroes. Unmapping is quick, but writing zeros takes as long as any write, and a
+ * component that does not answer in time counts as silent. */
+export const zeroPieceBytes = { unmapped: 64 * 1024 * 1024, written: 4 * 1024 * 1024 } as const;
+
+/** `isRefused`: the device of the last copy did not take the change, so it has to be submitted again. */
+export type Written = (isRefused: boolean) => void;
+
+const usual: Sources = { also: [], first: null };
+
+export class Mirror {
+  readonly copies: Copy[];
+  private readonly locks = createRangeLocks();
+  private readonly closed = new ClosedRegions();
+  private readonly dirty: DirtyRegions;
+  private readonly clock: Clock;
+  private waitingReads: (() => void)[] = [];
+  private readonly gate: Gate;
+  private readonly canUnmap: boolean;
+  private readonly mayBeEmpty: boolean;
+  private readonly repairing: Repairing;
+  private clearing = false;
+
+  constructor(
+    copies: Copy[],
+    options: {
+      readonly clock: Clock;
+      readonly gate: Gate;
+      /** Zeroed space may be given back to the devices. */
+      readonly canUnmap: boolean;
+      /**
+       * The stripe may be left without copies: its tree may be given up, and then nobody needs what is written to it.
+       */
+      readonly mayBeEmpty?: boolean;
+      /** Called when the first region becomes dirty, so that there is something to clear later. */
+      readonly onDirty: () => void;
+      readonly onBadBlock: Repairing['tell'];
+    },
+  ) {
+    this.copies = copies;
+    this.clock = options.clock;
+    this.dirty = new DirtyRegions(options.clock, options.onDirty);
+    this.gate = options.gate;
+    this.canUnmap = options.canUnmap;
+    this.mayBeEmpty = options.mayBeEmpty ?? false;
+    this.repairing = {
+      copies,
+      gate: this.gate,
+      wait: (retry) => this.waitingReads.push(retry),
+      mark: (offset, length) => this.mark(offset, length),
+      tell: options.onBadBlock,
+    };
+  }
+
+  replace(old: Copy, added: Copy): void {
+    this.copies[this.copies.indexOf(old)] = added;
+  }
+
+  add(copy: Copy): void {
+    this.copies.push(copy);
+  }
+
+  remove(copy: Copy): void {
+    this.copies.splice(this.copies.indexOf(copy), 1);
+  }
+
+  read(
+    offset: number,
+    length: number,
+    done: (error: HoldfastError | null, bytes: Uint8Array) => void,
+  ): void {
+    this.lockBlocks(offset, length, false, (release) => {
+      this.readLocked(offset, length, usual, (bytes, bad) => {
+        release();
+        done(bad[0]?.error ?? null, bytes);
+      });
+    });
+  }
+
+  /** Checks a block of this copy that was reported as bad, and replaces it from another copy if it is. The block is
+   * locked, so no write in flight can make a good block look bad. */
+  verify(copy: Copy, offset: number): void {
+    const { blockBytes } = limits;
+    const { sizeBytes } = copy.component;
+    if (copy.state !== 'inSync' || offset < 0 || offset >= sizeBytes || offset % blockBytes !== 0) {
+      return;
+    }
+    this.lockBlocks(offset, blockBytes, false, (release) => {
+      const length = Math.min(blockBytes, sizeBytes - offset);
+      const range = { offset, length, sizeBytes };
+      readBlockwise(this.repairing, range, { also: [], first: copy }, release);
+    });
+  }
+
+  /**
+   * Reads the regions, from `copy` if possible: a crash of its host may have left blocks that do not match their
+   * checksums. The read finds out what these blocks should hold before anything clears the write-intent bits.
+   */
+  settle(regions: RegionSet, copy: Copy | null): void {
+    const step = (from: number) => {
+      const region = regions.next(from);
+      if (region === null) return;
+      const { offset, length } = this.rangeOf(region);
+      if (length === 0) return;
+      this.lockBlocks(offset, length, false, (release) => {
+        this.readLocked(offset, length, { also: [], first: copy }, () => {
+          release();
+          step(region + 1);
+        });
+      });
+    };
+    step(0);
+  }
+
+  write(offset: number, bytes: Uint8Array, fua: boolean, done: Written): void {
+    this.change(
+      offset,
+      bytes.length,
+      (copy, landed, refused) => copy.write(offset, bytes, fua, landed, refused),
+      done,
+    );
+  }
+
+  /** Zeroes the range piece by piece. Each piece is handled like a write, so all copies zero the same bytes. */
+  zero(offset: number, length: number, options: ZeroOptions, done: Written): void {
+    const unmap = options.unmap && this.canUnmap;
+    const most = unmap ? zeroPieceBytes.unmapped : zeroPieceBytes.written;
+    const isOne = length <= most;
+    // With several pieces, one flush at the end makes them all durable.
+    const piecewise = { unmap, fua: options.fua && isOne };
+    const end = offset + length;
+    const step = (at: number) => {
+      if (at === end) return options.fua && !isOne ? this.flush(() => done(false)) : done(false);
+      const piece = Math.min(most, end - at);
+      this.change(
+        at,
+        piece,
+        (copy, landed, refused) => copy.zero(at, piece, piecewise, landed, refused),
+        (isRefused) => (isRefused ? done(true) : step(at + piece)),
+      );
+    };
+    step(offset);
+  }
+
+  /** Marks these blocks as bad on every copy, because nobody knows what they should hold. */
+  writeBad(offset: number, length: number, done: () => void): void {
+    this.change(offset, length, (copy, landed) => copy.writeBad(offset, length, landed), done);
+  }
+
+  flush(done: () => void): void {
+    this.gate.pass(() => {
+      this.toAll(this.targets(), (copy, landed) => copy.flush(landed), done);
+    });
+  }
+
+  /** Adds regions in which the copies may differ according to their write-intent bitmaps. */
+  markDirty(regions: RegionSet): void {
+    this.dirty.add(regions);
+  }
+
+  get isDirty(): boolean {
+    return !this.dirty.isEmpty;
+  }
+
+  dirtyRegions(): RegionSet {
+    return this.dirty.all();
+  }
+
+  /**
+   * Makes the copies equal and durable in regions where the last writer may have left them otherwise. The regions are
+   * closed to requests at once, before the first request comes. Each one is opened when all copies durably hold what
+   * the in-sync copy holds.
+   */
+  reconcile(regions: RegionSet, targets: readonly Copy[], done: () => void): void {
+    this.closed.close(regions);
+    const left = regions.copy();
+    const step = (from: number) => {
+      // There may be a hundred thousand regions, so those that a request waits for come first.
+      const wanted = this.closed.wanted();
+      const region = wanted ?? left.next(from);
+      if (region === null || !targets.some(isBehind)) {
+        // No region is left, or no target is behind any more: there is nothing more to copy.
+        this.closed.openAll(regions);
+        return done();
+      }
+      this.copyRange(this.rangeOf(region), targets, true, () => {
+        left.delete(region);
+        this.closed.open(region);
+        step(wanted === null ? region + 1 : from);
+      });
+    };
+    // Flush every copy, not only the in-sync one: if that one fails, a target takes its place with what it holds by
+    // then.
+    this.toAll(
+      this.targets(),
+      (copy, landed) => copy.flush(landed),
+      () => step(0),
+    );
+  }
+
+  bytesOf(regions: RegionSet): number {
+    const size = this.copies[0]?.component.sizeBytes ?? 0;
+    const last = Math.ceil(size / limits.regionBytes) - 1;
+    const missing = regions.has(last) ? limits.regionBytes - this.rangeOf(last).length : 0;
+    return regions.size * limits.regionBytes - missing;
+  }
+
+  /**
+   * Brings a copy up to date, region by region, while requests go on. The copy holds everything durably when `done` is
+   * called. An interrupted resync need not start over: on the way, the copy's write-intent bits are cleared for copied
+   * regions whose bits are set on no other copy.
+   */
+  resync(
+    regions: RegionSet,
+    target: Copy,
+    how: {
+      readonly isWanted: () => boolean;
+      readonly pace: Pace;
+      readonly meter: ProgressMeter;
+      readonly keepEveryMs: number;
+    },
+    done: () => void,
+  ): void {
+    const { isWanted, pace, meter, keepEveryMs } = how;
+    const rounds = new Rounds(this.clock, regions, meter);
+    let copied = new RegionSet();
+    let keptAtMs = this.clock.now();
+    const keep = (then: () => void) =>
+      target.flush(() => {
+        if (!isWanted()) return;
+        // Regions that were written to since have their bits set on all copies, and keep them.
+        copied.deleteAll(this.dirty.all());
+        if (copied.size > 0) target.clearIntent(copied, true);
+        copied = new RegionSet();
+        keptAtMs = this.clock.now();
+        then();
+      });
+    const step = (from: number) => {
+      if (!isWanted()) return;
+      const region = rounds.next(from);
+      if (region === null) return keep(() => rounds.goOn(() => step(0), done));
+      if (this.clock.now() - keptAtMs >= keepEveryMs) return keep(() => step(from));
+      pace.next((ended) =>
+        this.lockRegion(region, (release) =>
+          rounds.copy(
+            region,
+            this.rangeOf(region),
+            (part, landed) => this.copyRange(part, [target], false, landed),
+            (isOver) => {
+              release();
+              ended();
+              if (isOver) copied.add(region);
+              step(region + 1);
+            },
+          ),
+        ),
+      );
+    };
+    step(0);
+  }
+
+  /** Retries reads that found no copy to read from. To be called when a copy is ready again or no longer counts. */
+  retryReads(): void {
+    const waiting = this.waitingReads;
+    this.waitingReads = [];
+    for (const retry of waiting) retry();
+  }
+
+  /** Clears the write-intent bits of regions that had no write for `quietMs` and are durable on every copy. */
+  clearQuiet(quietMs: number): void {
+    if (this.clearing || !this.dirty.settleQuiet(quietMs)) return;
+    if (!this.gate.isOpen() || !this.isWhole()) return;
+    const quiet = this.dirty.quietOnes();
+    this.clearing = true;
+    this.toAll(
+      [...this.copies],
+      (copy, landed) => copy.flush(landed),
+      () => {
+        this.clearing = false;
+        if (!this.isWhole()) return;
+        const regions = this.dirty.removeQuiet(quiet);
+        if (regions.size > 0) for (const copy of this.copies) copy.clearIntent(regions);
+      },
+    );
+  }
+
+  /** Whether every copy of the blueprint is in sync and answers. */
+  isWhole(): boolean {
+    return this.copies.every((copy) => copy.state === 'inSync' && copy.isReady);
+  }
+
+  /** Submits the same change to every copy that counts or is to count. */
+  private change(
+    offset: number,
+    length: number,
+    submit: (copy: Copy, landed: () => void, refused: () => void) => void,
+    done: Written,
+  ): void {
+    this.lockBlocks(offset, length, true, (release) => {
+      this.gate.pass(() => {
+        const finished = this.mark(offset, length);
+        const targets = this.targets();
+        if (targets.length === 0 && !this.mayBeEmpty) {
+          throw new Error('a mirror without a copy that counts');
+        }
+        let isRefused = false;
+        const submitTo = (copy: Copy, landed: () => void) =>
+          submit(copy, landed, () => {
+            isRefused = true;
+            landed();
+          });
+        this.toAll(targets, submitTo, () => {
+          // After a refusal the copies may differ, because others may have taken the change. So `finished` is not
+          // called, and the region stays dirty as if the write were still in flight.
+          if (!isRefused) finished();
+          release();
+          done(isRefused);
+        });
+      });
+    });
+  }
+
+  private targets(): Copy[] {
+    return this.copies.filter((copy) => copy.state !== 'absent');
+  }
+
+  private rangeOf(region: number): Range {
+    const offset = region * limits.regionBytes;
+    const size = this.copies[0]?.component.sizeBytes ?? 0;
+    return { offset, length: Math.max(0, Math.min(limits.regionBytes, size - offset)) };
+  }
+
+  private lockRegion(region: number, locked: (release: () => void) => void): void {
+    const { offset, length } = this.rangeOf(region);
+    this.lock(offset, length, true, locked);
+  }
+
+  /** Locks whole blocks, because a part of a block can not be read or written without the rest of it. */
+  private lockBlocks(
+    offset: number,
+    length: number,
+    exclusive: boolean,
+    locked: (release: () => void) => void,
+  ): void {
+    const from = offset - (offset % limits.blockBytes);
+    const end = Math.ceil((offset + length) / limits.blockBytes) * limits.blockBytes;
+    this.lock(from, end - from, exclusive, locked);
+  }
+
+  private lock(
+    offset: number,
+    length: number,
+    exclusive: boolean,
+    locked: (release: () => void) => void,
+  ): void {
+    const granted = this.closed.isEmpty ? locked : this.onceOpen(offset, length, locked);
+    this.locks.acquire(offset, length, exclusive, granted);
+  }
+
+  /** Waits for closed regions only once the range lock is granted, so that requests stay in their order of arrival. */
+  private onceOpen(
+    offset: number,
+    length: number,
+    locked: (release: () => void) => void,
+  ): (release: () => void) => void {
+    return (release) => this.closed.pass(offset, length, () => locked(release));
+  }
+
+  /** Copies whole blocks from an in-sync copy to the targets that are behind. The caller keeps requests out of them.
+   * Calls back with those that could not be read. */
+  private copyRange(
+    range: Range,
+    targets: readonly Copy[],
+    durable: boolean,
+    done: (unread: readonly Range[]) => void,
+  ): void {
+    const { offset, length } = range;
+    const behind = () => targets.filter(isBehind);
+    const before = behind();
+    if (length === 0 || before.length === 0) return done([]);
+    // Nobody has read anything of a region that is being reconciled, so blocks that a target holds are as good.
+    this.readLocked(offset, length, { also: durable ? targets : [], first: null }, (bytes, bad) => {
+      // A target that took the source's place meanwhile may hold something other than what was read from the source.
+      if (before.some((copy) => copy.state === 'inSync')) {
+        return this.copyRange(range, targets, durable, done);
+      }
+      // If the source fails, one of these copies may become the in-sync one before it has the bytes.
+      const written = behind();
+      // Its device may then have refused some of the bytes, so the others have to get what it holds.
+      const again = () => this.copyRange(range, targets, durable, done);
+      const over = () => (written.some((copy) => copy.state === 'inSync') ? again() : done(bad));
+      const flush = () => {
+        const counting = written.filter((copy) => copy.state !== 'absent');
+        if (durable) this.toAll(counting, (copy, landed) => copy.flush(landed), over);
+        else over();
+      };
+      this.toAll(
+        written,
+        (copy, landed) => this.copyAround(copy, offset, bytes, bad, landed),
+        flush,
+      );
+    });
+  }
+
+  /** Copies the bytes around bad blocks. A block that is bad in the source becomes bad in the target too, because what
+   * the target holds there may be old. */
+  private copyAround(
+    copy: Copy,
+    offset: number,
+    bytes: Uint8Array,
+    bad: readonly BadBlock[],
+    done: () => void,
+  ): void {
+    if (bad.length === 0) return this.copyBytes(copy, offset, bytes, done);
+    let missing = 1;
+    const landed = () => {
+      missing -= 1;
+      if (missing === 0) done();
+    };
+    const copyUpTo = (from: number, to: number) => {
+      if (from === to) return;
+      missing += 1;
+      this.copyBytes(copy, from, bytes.subarray(from - offset, to - offset), landed);
+    };
+    let from = offset;
+    for (const block of bad) {
+      copyUpTo(from, block.offset);
+      missing += 1;
+      copy.writeBad(block.offset, block.length, landed);
+      from = block.offset + block.length;
+    }
+    copyUpTo(from, offset + bytes.length);
+    landed();
+  }
+
+  /** Zeroes runs of zeros instead of writing them: where the source holds nothing, the target needs no space either. */
+  private copyBytes(copy: Copy, offset: number, bytes: Uint8Array, done: () => void): void {
+    const runs = zeroRuns(bytes, offset);
+    let missing = runs.length;
+    const landed = () => {
+      missing -= 1;
+      if (missing === 0) done();
+    };
+    for (const { at, length, isZero } of runs) {
+      const options = { unmap: this.canUnmap, fua: false };
+      // The copy may be the last one by now. Nothing waits for what the last copy's device refuses, so a refusal ends
+      // it too.
+      if (isZero) copy.zero(offset + at, length, options, landed, landed);
+      else copy.write(offset + at, bytes.subarray(at, at + length), false, landed, landed);
+    }
+  }
+
+  private toAll(
+    copies: readonly Copy[],
+    submit: (copy: Copy, landed: () => void) => void,
+    done: () => void,
+  ): void {
+    let missing = copies.length;
+    if (missing === 0) return done();
+    const landed = () => {
+      missing -= 1;
+      if (missing === 0) done();
+    };
+    for (const copy of copies) submit(copy, landed);
+  }
+
+  private readLocked(
+    offset: number,
+    length: number,
+    sources: Sources,
+    done: (bytes: Uint8Array, bad: readonly BadBlock[]) => void,
+  ): void {
+    this.gate.pass(() => {
+      const ready = this.copies.filter((copy) => copy.state === 'inSync' && copy.isReady);
+      const wanted = ready.find((copy) => copy === sources.first);
+      const source = wanted ?? ready.find((copy) => copy.isLocal) ?? ready[0];
+      const again = () => this.readLocked(offset, length, sources, done);
+      // What was read counts only if the lease still holds: otherwise another writer may have written since, without
+      // this copy.
+      const found = (bytes: Uint8Array, bad: readonly BadBlock[]) => {
+        if (this.gate.isOpen()) done(bytes, bad);
+        else again();
+      };
+      if (source === undefined) {
+        this.waitingReads.push(again);
+        return;
+      }
+      source.read(offset, length, false, (error: HoldfastError | null, bytes) => {
+        if (error !== null && isOfBlock(error)) {
+          const range = { offset, length, sizeBytes: source.component.sizeBytes };
+          readBlockwise(this.repairing, range, sources, found);
+        } else if (error !== null || source.state !== 'inSync') again();
+        else found(bytes, []);
+      });
+    });
+  }
+
+  private mark(offset: number, length: number): () => void {
+    const first = Math.floor(offset / limits.regionBytes);
+    const last = Math.floor((offset + Math.max(1, length) - 1) / limits.regionBytes);
+    return this.dirty.write(first, last);
+  }
+}
+
+/** Whether the copy is to have everything, but may not have it yet. */
+function isBehind(copy: Copy): boolean {
+  return copy.state !== 'absent' && copy.state !== 'inSync';
+}

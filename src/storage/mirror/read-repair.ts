@@ -1,0 +1,196 @@
+// Repeats a read block by block, after it met a block that is not what was written to it. Each block comes from
+// whichever copy has it right, and is written again where it is wrong. A copy whose block matches its checksum comes
+// first. Then comes a copy on which a crash may have left the block half written, as a disk without checksums would
+// serve it. If there is neither, the read fails.
+
+import { HoldfastError } from '../../model/errors.ts';
+import type { HostId } from '../../model/ids.ts';
+import { limits } from '../../model/limits.ts';
+import { type Copy, isOfBlock } from './replica.ts';
+
+/** A block that no copy has right. */
+export interface BadBlock {
+  readonly offset: number;
+  readonly length: number;
+  readonly error: HoldfastError;
+}
+
+/** The parts of the mirror that are needed here. */
+export interface Repairing {
+  readonly copies: readonly Copy[];
+  readonly gate: { isOpen(): boolean; pass(proceed: () => void): void };
+  /** Calls `retry` when a copy is ready again or no longer counts. */
+  readonly wait: (retry: () => void) => void;
+  /** Marks the range as being written until the returned function is called. */
+  readonly mark: (offset: number, length: number) => () => void;
+  /** Reports a block that was bad on these hosts. `error`: no copy has it right; null: it was repaired. */
+  readonly tell: (offset: number, hosts: readonly HostId[], error: HoldfastError | null) => void;
+}
+
+interface Range {
+  readonly offset: number;
+  readonly length: number;
+  /** The size of the component. */
+  readonly sizeBytes: number;
+}
+
+export interface Sources {
+  /** The copy that is asked before all others. Null: any. */
+  readonly first: Copy | null;
+  /** Copies that are not in sync, but whose blocks are as good for this read. */
+  readonly also: readonly Copy[];
+}
+
+/** The caller has locked the blocks. */
+export function readBlockwise(
+  mirror: Repairing,
+  range: Range,
+  sources: Sources,
+  done: (bytes: Uint8Array, bad: readonly BadBlock[]) => void,
+): void {
+  const whole = new Uint8Array(range.length);
+  const bad: BadBlock[] = [];
+  const { blockBytes } = limits;
+  const end = range.offset + range.length;
+  const step = (offset: number) => {
+    if (offset >= end) return done(whole, bad);
+    const length = Math.min(blockBytes, range.sizeBytes - offset);
+    readBlock(mirror, { ...range, offset, length }, sources, (error, bytes) => {
+      if (error !== null) bad.push({ offset, length, error });
+      else {
+        const from = Math.max(range.offset, offset);
+        const to = Math.min(end, offset + length);
+        whole.set(bytes.subarray(from - offset, to - offset), from - range.offset);
+      }
+      step(offset + length);
+    });
+  };
+  step(range.offset - (range.offset % blockBytes));
+}
+
+function readBlock(
+  mirror: Repairing,
+  block: Range,
+  sources: Sources,
+  done: (error: HoldfastError | null, bytes: Uint8Array) => void,
+): void {
+  const { offset, length } = block;
+  const again = () => readBlock(mirror, block, sources, done);
+  const failures: { readonly copy: Copy; readonly error: HoldfastError }[] = [];
+
+  function found(bytes: Uint8Array): void {
+    // The lease may have ended meanwhile, and another writer may have written.
+    if (!mirror.gate.isOpen()) return mirror.gate.pass(again);
+    repair(
+      mirror,
+      failures.map(({ copy }) => copy),
+      offset,
+      bytes,
+      () => {
+        const hosts = badHosts();
+        if (hosts.length > 0) mirror.tell(offset, hosts, null);
+        done(null, bytes);
+      },
+    );
+  }
+
+  function badHosts(): HostId[] {
+    return failures
+      .filter(({ error }) => error.code === 'bad-block')
+      .map(({ copy }) => copy.component.host);
+  }
+
+  function ask(copies: readonly Copy[], index: number): void {
+    const source = copies[index];
+    if (source === undefined) return noneMatches();
+    const { state } = source;
+    source.read(offset, length, false, (error, bytes) => {
+      if (source.state !== state) again();
+      else if (error === null) found(bytes);
+      else if (!isOfBlock(error)) again();
+      else {
+        failures.push({ copy: source, error });
+        ask(copies, index + 1);
+      }
+    });
+  }
+
+  function noneMatches(): void {
+    const index = failures.findIndex(({ error }) => error.code === 'unsettled-block');
+    // A reconciliation may take long, and its targets get what is adopted here. Any other copy that joins has everything.
+    const isReconciled = (copy: Copy) => copy.state === 'joining' && !copy.mayBeOut;
+    const others = mirror.copies.filter(
+      (copy) => mayHaveIt(copy) && (index < 0 || !isReconciled(copy)),
+    );
+    // One may have become ready while others were asked, and that is not announced again. If a copy stays away it is
+    // removed, and `again` is called then.
+    if (others.some(canBeAsked)) return again();
+    if (others.length > 0) return mirror.wait(again);
+    const [unsettled] = index < 0 ? [] : failures.splice(index, 1);
+    if (unsettled !== undefined) {
+      const { copy } = unsettled;
+      const { state } = copy;
+      copy.read(offset, length, true, (error, bytes) => {
+        if (error === null && copy.state === state) found(bytes);
+        else again();
+      });
+    } else {
+      const error = failures[0]?.error ?? new HoldfastError('internal', 'no copy was asked');
+      mirror.tell(offset, badHosts(), error);
+      done(error, new Uint8Array(0));
+    }
+  }
+
+  mirror.gate.pass(() => {
+    const ready = mirror.copies.filter(canBeAsked);
+    if (!ready.some((copy) => copy.state === 'inSync')) return mirror.wait(again);
+    ask(
+      ready.sort((a, b) => rank(a) - rank(b)),
+      0,
+    );
+  });
+
+  /** Until the record says otherwise, a copy that is to be removed may stay. */
+  function mayHaveIt(copy: Copy): boolean {
+    const { state } = copy;
+    const counts =
+      state === 'inSync' || state === 'joining' || (state === 'failing' && !copy.isReplaced);
+    return counts && !failures.some((one) => one.copy === copy);
+  }
+
+  function canBeAsked(copy: Copy): boolean {
+    return copy.isReady && (copy.state === 'inSync' || isTarget(copy));
+  }
+
+  function isTarget(copy: Copy): boolean {
+    return copy.state === 'joining' && sources.also.includes(copy);
+  }
+
+  /** The order in which copies are asked: `first`, the local one in sync, others in sync, all others. */
+  function rank(copy: Copy): number {
+    if (copy === sources.first) return 0;
+    return copy.state !== 'inSync' ? 3 : copy.isLocal ? 1 : 2;
+  }
+}
+
+function repair(
+  mirror: Repairing,
+  copies: readonly Copy[],
+  offset: number,
+  bytes: Uint8Array,
+  done: () => void,
+): void {
+  const targets = copies.filter((copy) => copy.state !== 'absent');
+  if (targets.length === 0) return done();
+  const finished = mirror.mark(offset, bytes.length);
+  let missing = targets.length;
+  for (const copy of targets) {
+    // The repair is durable, or a loss of power could bring the bad block back, as something that a crash has left.
+    copy.write(offset, bytes, true, () => {
+      missing -= 1;
+      if (missing > 0) return;
+      finished();
+      done();
+    });
+  }
+}

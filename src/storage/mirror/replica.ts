@@ -1,0 +1,493 @@
+// One component as the writer of its disk sees it: a link that carries writes and flushes until they are acknowledged,
+// whatever happens to the session or the daemon in between.
+//
+// When a request fails, the component is taken again (same fence, new token), and everything that it has not
+// acknowledged is sent once more. Writes in flight never overlap, so sending one twice is harmless. Trouble that lasts,
+// or can not pass, is reported to the disk, which decides through the object's register whether the copy still counts.
+
+import type { HoldfastError } from '../../model/errors.ts';
+import type { JsonValue } from '../../model/json.ts';
+import { limits, type Timings } from '../../model/limits.ts';
+import { type InLine, Line } from '../../model/linked-list.ts';
+import type { Component, Fence } from '../../model/record.ts';
+import { noPayload } from '../../peer/frame.ts';
+import type { Peer } from '../../peer/peer.ts';
+import type { Clock, Timer } from '../../ports/clock.ts';
+import type { ZeroOptions } from '../block/block-device.ts';
+import { decodeRegions, encodeRegions, type TakeAnswer } from '../block/messages.ts';
+import { RegionSet } from '../block/region-set.ts';
+
+/**
+ * `inSync`: the record counts the copy, and reads may use it. `joining`: the record may count it already, but guests'
+ * reads do not use it yet. `syncing`: it gets all writes, and what it missed is being copied to it. `failing`: the
+ * record counts it, and it is to be removed. `absent`: the record does not count it, and nothing is sent to it.
+ */
+export type CopyState = 'inSync' | 'joining' | 'syncing' | 'failing' | 'absent';
+
+/** `silent`: no answer for too long, or an error of its device. `fenced`: another writer has opened the disk. */
+export type Trouble = 'silent' | 'fenced';
+
+/** What becomes of a copy that may have lost acknowledged writes. `out`: it no longer counts, or soon will not. `wait`:
+ * another copy may still have the writes. `over`: no copy has them, and the disk stops answering. */
+export type LossDecision = 'out' | 'wait' | 'over';
+
+interface Operation extends InLine {
+  readonly type: 'component.write' | 'component.zero' | 'component.flush';
+  /** The fields of the request other than component and token. */
+  range: { readonly [key: string]: JsonValue };
+  readonly bytes: Uint8Array;
+  readonly fua: boolean;
+  /** For a flush: the number of writes acknowledged before it was submitted. */
+  readonly covers: number;
+  readonly done: () => void;
+  /** Called instead of `done` if the device does not take the operation at present and the copy stays. Null: the
+   * operation is sent again until the device takes it. */
+  readonly refused: (() => void) | null;
+}
+
+const retakePauseMs = 100;
+/** Pause between attempts with the last copy of a disk, whose trouble may be a full device. */
+const persistPauseMs = 500;
+
+export class Copy {
+  state: CopyState;
+  readonly component: Component;
+  /** The component can serve reads: it is taken, and not in trouble at present. */
+  isReady = false;
+  /** The copy is about to be replaced by another component, or removed without a replacement. */
+  isReplaced = false;
+  /** When the copy came back without writes that it had acknowledged. Null: it has lost none, as far as is known. */
+  lostSinceMs: number | null = null;
+  /** The record may not count the copy: its removal or its joining may or may not have been committed. */
+  mayBeOut = false;
+  /** When the device last refused data of this copy, for lack of space or with an error, or was too slow for too long.
+   * Null: never since the copy last joined. */
+  refusedAtMs: number | null = null;
+  /** At the last take, the host reported a failed sync of this component. */
+  hasFailedThere = false;
+  /** When it was decided last that the copy is to be removed. */
+  failingSinceMs = 0;
+  /** Send time of the newest request that the copy has answered with its device, not just from its host's memory. */
+  private heardMs = Number.NEGATIVE_INFINITY;
+  /** A sync of the component has failed. Its host may not have been able to note that. */
+  private hasFailedSync = false;
+  private token = '';
+  private incarnation: string | null = null;
+  private readonly outstanding = new Line<Operation>();
+  /** Starts at 1, which stands for everything that was written before this opening. */
+  private acknowledgedWrites = 1;
+  private flushedWrites = 0;
+  private troubleSinceMs: number | null = null;
+  private persisting = false;
+  private retaking = false;
+  private ended = false;
+  private timer: Timer | null = null;
+
+  private readonly options: {
+    readonly peer: Peer;
+    readonly clock: Clock;
+    readonly timings: Timings;
+    readonly fence: Fence;
+    readonly onTrouble: (copy: Copy, trouble: Trouble, error: HoldfastError | null) => void;
+    readonly onLoss: (copy: Copy) => LossDecision;
+    /** The device has refused a write. Returns whether the copy stays all the same. */
+    readonly onRefused: (copy: Copy, error: HoldfastError) => boolean;
+    /** `unsettled`: the regions in which the host does not know for certain what the component holds. */
+    readonly onReady: (copy: Copy, unsettled: RegionSet) => void;
+  };
+
+  constructor(component: Component, state: CopyState, options: Copy['options']) {
+    this.component = component;
+    this.state = state;
+    this.options = options;
+  }
+
+  get isLocal(): boolean {
+    return this.component.host === this.options.peer.self;
+  }
+
+  /** Whether all acknowledged writes are durable, so that a restart of the host loses nothing. */
+  get isClean(): boolean {
+    return this.flushedWrites === this.acknowledgedWrites;
+  }
+
+  /** Whether the copy has been in trouble for so long that it would be removed if it were not the last one. */
+  get isSilent(): boolean {
+    const { clock, timings } = this.options;
+    const sinceMs = this.troubleSinceMs;
+    return (
+      this.persisting || (sinceMs !== null && clock.now() - sinceMs >= timings.componentTimeoutMs)
+    );
+  }
+
+  /** Whether the device has carried out a request that was sent at `atMs` or later. Plain writes and reads prove
+   * nothing: when a device is dead, its host's memory goes on with them for a while. */
+  hasAnsweredSince(atMs: number): boolean {
+    return this.heardMs >= atMs;
+  }
+
+  private heard(sentAtMs: number): void {
+    if (sentAtMs > this.heardMs) this.heardMs = sentAtMs;
+  }
+
+  /** Marks the copy for removal from the record. It counts until the record says otherwise. */
+  fail(): void {
+    this.failingSinceMs = this.options.clock.now();
+    this.state = 'failing';
+    this.isReady = false;
+  }
+
+  /** Takes the component for this writer. `regions` are those whose write-intent bits are set. */
+  take(
+    done: (
+      error: HoldfastError | null,
+      mayHaveLost: boolean,
+      regions: RegionSet,
+      isUnsettled: boolean,
+    ) => void,
+  ): void {
+    if (this.ended) return;
+    const { peer, timings, fence, clock } = this.options;
+    const sentAtMs = clock.now();
+    const body = { component: this.component.id, fence: { epoch: fence.epoch, open: fence.open } };
+    peer.request(
+      this.component.host,
+      'component.take',
+      body,
+      noPayload,
+      timings.componentTimeoutMs,
+      (error, answer, payload) => {
+        if (this.ended) return;
+        if (error !== null) return done(error, false, new RegionSet(), false);
+        this.heard(sentAtMs);
+        const taken = answer as unknown as TakeAnswer;
+        this.token = taken.token;
+        this.hasFailedThere = taken.hasFailedSync === true;
+        const restarted = this.incarnation !== null && this.incarnation !== taken.incarnation;
+        this.incarnation = taken.incarnation;
+        this.troubleSinceMs = null;
+        this.persisting = false;
+        this.isReady = true;
+        const mayHaveLost = taken.mayHaveLost || restarted || this.hasFailedSync;
+        const regions = decodeRegions(payload);
+        // A bit is cleared only when everything that was written to its region is durable. So without any bits, all
+        // writes from before this opening are.
+        if (this.acknowledgedWrites === 1 && regions.size === 0) this.flushedWrites = 1;
+        done(null, mayHaveLost, regions, taken.isUnsettled);
+      },
+    );
+  }
+
+  write(
+    offset: number,
+    bytes: Uint8Array,
+    fua: boolean,
+    done: () => void,
+    refused: Operation['refused'] = null,
+  ): void {
+    this.submit('component.write', { offset, fua }, bytes, fua, 0, done, refused);
+  }
+
+  /** Marks whole blocks as bad, because nobody knows what they should hold. Whoever reads them gets an error. */
+  writeBad(offset: number, length: number, done: () => void): void {
+    const range = { offset, fua: false, badBytes: length };
+    this.submit('component.write', range, noPayload, false, 0, done);
+  }
+
+  /** Equals a write of zeros in every way, except that no bytes are sent. */
+  zero(
+    offset: number,
+    length: number,
+    options: ZeroOptions,
+    done: () => void,
+    refused: Operation['refused'] = null,
+  ): void {
+    const { fua, unmap } = options;
+    const range = { offset, length, fua, unmap };
+    this.submit('component.zero', range, noPayload, fua, 0, done, refused);
+  }
+
+  flush(done: () => void): void {
+    this.submit('component.flush', {}, noPayload, false, this.acknowledgedWrites, done);
+  }
+
+  /**
+   * Finds out whether the copy is there, by a flush that no request waits for. A copy whose device is full is there.
+   */
+  ask(done: (isThere: boolean) => void): void {
+    // A copy that is not ready may have lost writes, and would no longer report that after a flush.
+    if (!this.isReady) return done(false);
+    this.flushOnce((error, sentAtMs) => {
+      if (this.ended) return done(false);
+      const isThere = error === null || error.code === 'disk-full';
+      if (!isThere && isRefusal(error) && this.options.onRefused(this, error)) {
+        // A dead device refuses writes, too. So a read decides: a copy that can still be read is there.
+        const length = Math.min(limits.blockBytes, this.component.sizeBytes);
+        return this.readOnce(0, length, false, (failure) => {
+          const isReadable = !this.ended && (failure === null || isOfBlock(failure));
+          if (isReadable) this.heard(sentAtMs);
+          done(isReadable);
+        });
+      }
+      if (!isThere) this.trouble(error, sentAtMs);
+      done(isThere);
+    });
+  }
+
+  private flushOnce(done: (error: HoldfastError | null, sentAtMs: number) => void): void {
+    const { peer, timings, clock } = this.options;
+    const sentAtMs = clock.now();
+    const covers = this.acknowledgedWrites;
+    const body = { component: this.component.id, token: this.token };
+    peer.request(
+      this.component.host,
+      'component.flush',
+      body,
+      noPayload,
+      timings.componentTimeoutMs,
+      (error) => {
+        if (error === null) this.flushed(covers);
+        else this.hasFailedSync ||= error.code === 'sync-failed';
+        if (error === null || error.code === 'disk-full') this.heard(sentAtMs);
+        done(error, sentAtMs);
+      },
+    );
+  }
+
+  private flushed(covers: number): void {
+    this.flushedWrites = Math.max(this.flushedWrites, covers);
+    this.hasFailedSync = false;
+  }
+
+  /** The errors `bad-block` and `unsettled-block` say nothing against the copy as a whole. */
+  read(
+    offset: number,
+    length: number,
+    adopt: boolean,
+    done: (error: HoldfastError | null, bytes: Uint8Array) => void,
+  ): void {
+    this.readOnce(offset, length, adopt, (error, bytes) => {
+      if (!this.ended) done(error, bytes);
+    });
+  }
+
+  /** Like `read`, but also calls back after the disk was closed. */
+  private readOnce(
+    offset: number,
+    length: number,
+    adopt: boolean,
+    done: (error: HoldfastError | null, bytes: Uint8Array) => void,
+  ): void {
+    const { peer, timings, clock } = this.options;
+    const sentAtMs = clock.now();
+    const body = { component: this.component.id, token: this.token, offset, length, adopt };
+    peer.request(
+      this.component.host,
+      'component.read',
+      body,
+      noPayload,
+      timings.componentTimeoutMs,
+      (error, _body, bytes) => {
+        if (error !== null && !isOfBlock(error) && !this.ended) this.trouble(error, sentAtMs);
+        done(error, bytes);
+      },
+    );
+  }
+
+  /** Clears write-intent bits, best effort: a bit that stays set does no harm. `isSoon`: this becomes durable at once,
+   * not with the next bits that are set. */
+  clearIntent(regions: RegionSet, isSoon = false): void {
+    const body = { component: this.component.id, token: this.token, isSoon };
+    this.options.peer.send(this.component.host, 'component.clear', body, encodeRegions(regions));
+  }
+
+  /** Keeps the copy in spite of its trouble: tries until the copy is back, or until the disk, which is told of each
+   * failure, can do without it. */
+  persist(): void {
+    this.persisting = true;
+    this.retakeAfter(persistPauseMs);
+  }
+
+  /** Gives up a copy that the record does not count any more: no write waits for it. Reads in flight still end. */
+  drop(): void {
+    this.state = 'absent';
+    this.mayBeOut = false;
+    this.isReady = false;
+    this.lostSinceMs = null;
+    this.persisting = false;
+    this.troubleSinceMs = null;
+    this.incarnation = null;
+    this.hasFailedSync = false;
+    this.timer?.cancel();
+    this.timer = null;
+    for (const operation of this.outstanding.removeAll()) operation.done();
+  }
+
+  /** Ends all traffic, because the disk is closed, has another tree, or has stopped answering. Nothing is sent any
+   * more, and no read, write or flush calls back. */
+  end(): void {
+    this.ended = true;
+    this.isReady = false;
+    this.timer?.cancel();
+    this.outstanding.removeAll();
+  }
+
+  private submit(
+    type: Operation['type'],
+    range: Operation['range'],
+    bytes: Uint8Array,
+    fua: boolean,
+    covers: number,
+    done: () => void,
+    refused: Operation['refused'] = null,
+  ): void {
+    const operation = {
+      type,
+      range,
+      bytes,
+      fua,
+      covers,
+      done,
+      refused,
+      previous: null,
+      next: null,
+    };
+    this.outstanding.add(operation);
+    if (this.isReady) this.send(operation);
+  }
+
+  private send(operation: Operation): void {
+    const { peer, timings, clock } = this.options;
+    const sentAtMs = clock.now();
+    const { token } = this;
+    const body = { component: this.component.id, token, ...operation.range };
+    peer.request(
+      this.component.host,
+      operation.type,
+      body,
+      operation.bytes,
+      timings.componentTimeoutMs,
+      (error) => {
+        if (this.ended || !this.outstanding.has(operation)) return;
+        if (error !== null) {
+          this.hasFailedSync ||= error.code === 'sync-failed';
+          // An error for an older token says nothing: the operation has been sent again since.
+          if (token === this.token) this.notDone(operation, error, sentAtMs);
+          return;
+        }
+        if (operation.type === 'component.flush' || operation.fua) this.heard(sentAtMs);
+        this.outstanding.remove(operation);
+        if (operation.type === 'component.flush') {
+          this.flushed(operation.covers);
+        } else if (!operation.fua) {
+          this.acknowledgedWrites += 1;
+        }
+        operation.done();
+      },
+    );
+  }
+
+  private notDone(operation: Operation, error: HoldfastError, sentAtMs: number): void {
+    const { refused, type } = operation;
+    // A failed sync is not a mere refusal: it puts more than this operation in doubt.
+    const isRefused = isRefusal(error);
+    if (error.code === 'disk-full') this.heard(sentAtMs);
+    const mayStay = isRefused && (refused !== null || type === 'component.flush');
+    if (!mayStay || !this.options.onRefused(this, error)) return this.trouble(error, sentAtMs);
+    if (refused !== null) {
+      this.outstanding.remove(operation);
+      return refused();
+    }
+    // The copy can still be read. The flush is tried again until the device takes it.
+    operation.range = { isLast: true };
+    const { token } = this;
+    this.options.clock.after(persistPauseMs, () => {
+      const isSame = !this.ended && this.isReady && token === this.token;
+      if (isSame && this.outstanding.has(operation)) this.send(operation);
+    });
+  }
+
+  /** Whether the copy does not count, or soon will not, so that nothing is sent to it any more. */
+  private isOut(): boolean {
+    return this.state === 'absent' || this.state === 'failing';
+  }
+
+  private trouble(error: HoldfastError, sinceMs: number): void {
+    if (this.isOut()) return;
+    this.isReady = false;
+    const { clock, timings } = this.options;
+    const nowMs = clock.now();
+    // A request can only last this long if the host kept sending `working`, so the trouble starts now, not when the
+    // request was sent.
+    const wasWorking = error.code !== 'timeout' && nowMs - sinceMs > timings.componentTimeoutMs;
+    this.troubleSinceMs ??= wasWorking ? nowMs : sinceMs;
+    if (mayPass(error)) this.retake();
+    else this.options.onTrouble(this, 'silent', error);
+  }
+
+  private retakeAfter(pauseMs: number): void {
+    this.timer ??= this.options.clock.after(pauseMs, () => {
+      this.timer = null;
+      if (!this.isOut()) this.retake();
+    });
+  }
+
+  /** The copy has lost acknowledged writes and may not go on: its outstanding operations are not sent to it. */
+  private loseWrites(): void {
+    this.isReady = false;
+    this.lostSinceMs ??= this.options.clock.now();
+    if (this.options.onLoss(this) === 'wait') this.retakeAfter(retakePauseMs);
+  }
+
+  private retake(): void {
+    if (this.retaking || this.timer !== null || this.ended) return;
+    const { clock, timings } = this.options;
+    const troubleMs = clock.now() - (this.troubleSinceMs ?? clock.now());
+    if (troubleMs >= timings.componentTimeoutMs && !this.persisting) {
+      this.options.onTrouble(this, 'silent', null);
+      return;
+    }
+    this.retaking = true;
+    this.take((error, mayHaveLost, regions, isUnsettled) => {
+      this.retaking = false;
+      if (this.isOut()) {
+        this.isReady = false;
+        return;
+      }
+      if (error === null) {
+        if (mayHaveLost && !this.isClean) return this.loseWrites();
+        this.lostSinceMs = null;
+        for (const operation of this.outstanding.all()) this.send(operation);
+        // Without this flush, each later take would report a loss, although nothing was lost.
+        if (mayHaveLost) this.flushOnce(() => {});
+        this.options.onReady(this, isUnsettled ? regions : new RegionSet());
+      } else if (error.code === 'fenced') {
+        this.options.onTrouble(this, 'fenced', error);
+      } else if (mayPass(error) && !this.persisting) {
+        this.retakeAfter(retakePauseMs);
+      } else {
+        this.options.onTrouble(this, 'silent', error);
+      }
+    });
+  }
+}
+
+/** Whether the trouble may pass: the component could not be reached, or a restart of its host made the token void. */
+export function mayPass(error: HoldfastError): boolean {
+  return error.code === 'timeout' || error.code === 'unreachable' || error.code === 'fenced';
+}
+
+/** Whether the device does not take what is written, though it works as far as its host knows. */
+export function isOfDevice(error: HoldfastError | null): boolean {
+  return ['disk-full', 'disk-error', 'sync-failed'].includes(error?.code ?? '');
+}
+
+/** Whether the device refused just this operation, so that nothing else is in doubt. */
+function isRefusal(error: HoldfastError): boolean {
+  return isOfDevice(error) && error.code !== 'sync-failed';
+}
+
+/** Whether the error only says that some block is not, or may not be, what was written to it. */
+export function isOfBlock(error: HoldfastError): boolean {
+  return error.code === 'bad-block' || error.code === 'unsettled-block';
+}

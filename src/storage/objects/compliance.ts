@@ -1,0 +1,97 @@
+// Checks whether an object would survive now what its policy says it survives. An object that is accessible but out of
+// compliance still works, but the next failure may be one too many.
+
+import { hostsNeeded } from '../../model/policy.ts';
+import { type Blueprint, isOnClass } from '../../model/record.ts';
+import type { ComponentView, ObjectView } from '../api/storage.ts';
+import type { Sites } from '../placement/sites.ts';
+
+/** What the tree of a disk says about all its components. */
+type Tree = Pick<Blueprint, 'thick' | 'deviceClass'>;
+
+/** One sentence for each problem, the worst first; empty: the object complies. */
+export function complianceProblems(
+  object: Omit<ObjectView, 'problems'>,
+  tree: Tree,
+  sites: Sites,
+): string[] {
+  const problems: string[] = [];
+  if (!object.accessible.accessible)
+    problems.push(`It is not accessible: ${object.accessible.text}`);
+  const copies = copyProblem(object);
+  if (copies !== null) problems.push(copies);
+  const layout = layoutProblem(object, tree);
+  if (layout !== null) problems.push(layout);
+  const site = siteProblem(object, sites);
+  if (site !== null) problems.push(site);
+  const away = object.votes.filter((vote) => vote.state !== 'reachable');
+  if (away.length > 0) {
+    const hosts = away.map((vote) => `${vote.host} (${vote.role}, ${vote.state})`).join(', ');
+    problems.push(
+      `${away.length} of its ${object.votes.length} voters can not be reached: ${hosts}`,
+    );
+  }
+  const needed = hostsNeeded(object.policy);
+  const distinct = new Set(object.votes.map((vote) => vote.host)).size;
+  if (distinct < needed) {
+    problems.push(`Its voters are on ${distinct} hosts, and its policy needs ${needed}`);
+  }
+  return problems;
+}
+
+/** How the disk's layout differs from what its policy asks for, although it may survive what it has to; null: it does
+ * not differ. */
+function layoutProblem(object: Omit<ObjectView, 'problems'>, tree: Tree): string | null {
+  const { kind, components, next, policy } = object;
+  if (kind !== 'disk') return null;
+  const scattered = scatteredHosts(components);
+  if (scattered !== null) return `One of its copies is spread over ${scattered}, not on one host`;
+  const stripes = 1 + Math.max(0, ...components.map((part) => part.stripe));
+  const isThin = policy.thick === true && tree.thick !== true;
+  const isElsewhere = !isOnClass(tree, policy);
+  if (stripes === policy.stripes && !isThin && !isElsewhere) return null;
+  const kindOfParts = isThin ? ' of thick components' : '';
+  const where = isElsewhere ? ` on ${policy.deviceClass} devices` : '';
+  const asked = `${policy.stripes} ${policy.stripes === 1 ? 'stripe' : 'stripes'}${kindOfParts}${where}`;
+  const state = next.length === 0 ? '' : '; it is being copied to new components';
+  return `It has ${stripes} ${stripes === 1 ? 'stripe' : 'stripes'}, and its policy asks for ${asked}${state}`;
+}
+
+/** What should be at several sites, and has gathered at one: while another one was away, or before there were others. */
+function siteProblem(
+  { components, votes }: Omit<ObjectView, 'problems'>,
+  sites: Sites,
+): string | null {
+  const data = [...new Set(components.map(({ host }) => host))];
+  const voters = votes.map(({ host }) => host);
+  const isOfData = sites.couldSpread(data, 'data');
+  if (!isOfData && !sites.couldSpread(voters, 'votes')) return null;
+  const where = (isOfData ? data : voters).map((host) => `${host} (${sites.of(host)})`);
+  return `Its ${isOfData ? 'copies' : 'voters'} could be at more sites: they are on ${where.join(', ')}`;
+}
+
+function scatteredHosts(components: readonly ComponentView[]): string | null {
+  for (const { mirror } of components) {
+    const hosts = new Set(components.filter((one) => one.mirror === mirror).map((one) => one.host));
+    if (hosts.size > 1) return [...hosts].join(' and ');
+  }
+  return null;
+}
+
+function copyProblem({ kind, components, policy }: Omit<ObjectView, 'problems'>): string | null {
+  if (kind !== 'disk') return null;
+  const wanted = policy.failuresToTolerate + 1;
+  const mirrors = new Map<number, ComponentView[]>();
+  for (const part of components) {
+    mirrors.set(part.mirror, [...(mirrors.get(part.mirror) ?? []), part]);
+  }
+  const isWhole = (parts: readonly ComponentView[]) =>
+    parts.every((part) => part.state === 'active');
+  const whole = [...mirrors.values()].filter(isWhole).length;
+  if (whole >= wanted) return null;
+  const missing = components
+    .filter((part) => part.state !== 'active')
+    .map((part) => `${part.host} (${part.state})`);
+  const where = missing.length === 0 ? '' : `: ${[...new Set(missing)].join(', ')}`;
+  return `It has ${whole} of the ${wanted} whole copies that its policy asks for${where}`;
+}

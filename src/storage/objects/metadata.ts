@@ -1,0 +1,251 @@
+// Metadata of VMs: `service -> key -> value` in the namespace object's record. SET is a compare-and-swap of that record
+// at its own voters; GET reads the directory in memory, and no object. Each service decides what its keys mean; whoever
+// can start a VM can also read and write them.
+
+import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import type { VmId } from '../../model/ids.ts';
+import { type JsonValue, sameJson } from '../../model/json.ts';
+import { limits } from '../../model/limits.ts';
+import type { Metadata, NamespaceRecord } from '../../model/record.ts';
+import { specOf } from '../../model/vm/vm.ts';
+import type {
+  AccessScope,
+  MetadataChange,
+  MetadataValues,
+  SetCondition,
+  SetResult,
+  ValueOfVm,
+} from '../api/storage.ts';
+import type { AccessibleVms } from '../directory/accessible-vms.ts';
+import type { Directory } from '../directory/directory.ts';
+import type { Records } from '../directory/records.ts';
+import { Values, valueIn } from '../directory/values.ts';
+import type { Views } from './views.ts';
+
+/** How many changes of one batch run at a time. */
+const setsAtOnce = 64;
+
+const encoder = new TextEncoder();
+
+interface Found {
+  readonly values: ValueOfVm[];
+  readonly hearsay: ValueOfVm[];
+}
+
+export interface VmMetadata {
+  set(change: MetadataChange): Promise<void>;
+  /** Applies the changes in parallel; one that fails does not hold up the others. Results are in the same order. */
+  setAll(changes: readonly MetadataChange[]): Promise<SetResult[]>;
+  get(service: string, key: string, vms?: readonly VmId[], scope?: AccessScope): MetadataValues;
+}
+
+export function createMetadata(options: {
+  readonly directory: Directory;
+  readonly records: Records;
+  readonly accessibleVms: (scope: AccessScope) => AccessibleVms;
+  readonly accessibility: Views['accessibilityAmong'];
+}): VmMetadata {
+  const { directory, records, accessibleVms } = options;
+  const values = new Map<AccessScope, Values>();
+
+  async function set(change: MetadataChange): Promise<void> {
+    await begin(change);
+  }
+
+  function begin(change: MetadataChange): Promise<NamespaceRecord> {
+    const { vm, service, key, value, condition = {} } = change;
+    assertWritable(service, key, value);
+    return records.changeNamespace(vm, (current) => {
+      assertHolds(current, service, key, condition);
+      const metadata = withValue(current.metadata, service, key, value);
+      assertWithin(current.name, service, key, metadata, condition.withinBytes);
+      return { ...current, metadata };
+    });
+  }
+
+  async function setAll(changes: readonly MetadataChange[]): Promise<SetResult[]> {
+    const results: SetResult[] = [];
+    let next = 0;
+    const worker = async () => {
+      while (next < changes.length) {
+        const index = next;
+        next += 1;
+        const change = changes[index] as MetadataChange;
+        results[index] = await set(change).then(
+          () => ({ vm: change.vm, error: null }),
+          (error: unknown) => ({ vm: change.vm, error: asHoldfastError(error, 'internal') }),
+        );
+      }
+    };
+    await Promise.all(Array.from({ length: Math.min(setsAtOnce, changes.length) }, worker));
+    return results;
+  }
+
+  function valuesOf(scope: AccessScope): Values {
+    let its = values.get(scope);
+    if (its === undefined) values.set(scope, (its = new Values(directory, accessibleVms(scope))));
+    return its;
+  }
+
+  function ofAll(service: string, key: string, scope: AccessScope): Found {
+    const found: Found = { values: [], hearsay: [] };
+    accessibleVms(scope).look();
+    for (const { of, answer } of valuesOf(scope).all(service, key)) {
+      (of.unmet === 0 ? found.values : found.hearsay).push(answer);
+    }
+    return found;
+  }
+
+  function ofSome(service: string, key: string, vms: readonly VmId[], scope: AccessScope): Found {
+    const found: Found = { values: [], hearsay: [] };
+    const wanted = [...new Set(vms)].flatMap((vm) => directory.namespace(vm) ?? []);
+    const accessibility = options.accessibility(wanted, scope);
+    for (const record of wanted) {
+      const { vm } = record;
+      const value = valueIn(record.metadata, service, key);
+      if (value === undefined) continue;
+      (accessibility(record).accessible ? found.values : found.hearsay).push({ vm, value });
+    }
+    return found;
+  }
+
+  return {
+    set,
+    setAll,
+    get(service, key, vms, scope = 'vm') {
+      const before = records.begun();
+      const found =
+        vms === undefined ? ofAll(service, key, scope) : ofSome(service, key, vms, scope);
+      return { ...found, objectReads: records.begun() - before };
+    },
+  };
+}
+
+/** A null value removes the key, and with its last key the service. */
+function withValue(metadata: Metadata, service: string, key: string, value: JsonValue): Metadata {
+  const { [service]: before = {}, ...others } = metadata;
+  if (value !== null) return { ...metadata, [service]: { ...before, [key]: value } };
+  const { [key]: _, ...rest } = before;
+  return Object.keys(rest).length === 0 ? others : { ...metadata, [service]: rest };
+}
+
+function assertWritable(service: string, key: string, value: JsonValue): void {
+  assertName('service', service);
+  assertName('key', key);
+  const { maxMetadataDepth } = limits;
+  if (isDeeperThan(value, maxMetadataDepth)) {
+    throw new HoldfastError(
+      'bad-request',
+      `metadata ${service}/${key}: lists and objects of the value lie in each other more than ${maxMetadataDepth} deep`,
+    );
+  }
+  if (!isFinite(value)) {
+    throw new HoldfastError(
+      'bad-request',
+      `metadata ${service}/${key}: a number of the value is too large to be written as JSON`,
+    );
+  }
+  if (maxSizeOf(value) <= limits.maxMetadataValueBytes) return;
+  const bytes = sizeOf(value);
+  if (bytes > limits.maxMetadataValueBytes) {
+    throw new HoldfastError(
+      'bad-request',
+      `metadata ${service}/${key}: the value has ${bytes} bytes as JSON, and the bound is ${limits.maxMetadataValueBytes}`,
+    );
+  }
+}
+
+/** Works without recursion, to check a value of any depth. Code that walks the value later may use recursion. */
+function isDeeperThan(value: JsonValue, bound: number): boolean {
+  let level: readonly JsonValue[] = [value];
+  for (let depth = 0; depth <= bound; depth += 1) {
+    level = level.flatMap((one) =>
+      typeof one === 'object' && one !== null ? Object.values(one) : [],
+    );
+    if (level.length === 0) return false;
+  }
+  return true;
+}
+
+/** JSON reads `1e999` as infinity and would write it as null, so hosts would have different values. */
+function isFinite(value: JsonValue): boolean {
+  if (typeof value === 'number') return Number.isFinite(value);
+  return typeof value !== 'object' || value === null || Object.values(value).every(isFinite);
+}
+
+function assertName(what: string, name: string): void {
+  const bound = limits.maxMetadataNameLength;
+  if (name.length > 0 && name.length <= bound && name !== '__proto__') return;
+  throw new HoldfastError(
+    'bad-request',
+    `metadata: the name of a ${what} has 1 to ${bound} characters, and ${JSON.stringify(name.slice(0, 80))} has ${name.length}`,
+  );
+}
+
+function assertHolds(
+  { name, lock, revision, metadata, files }: NamespaceRecord,
+  service: string,
+  key: string,
+  condition: SetCondition,
+): void {
+  const { heldAtEpoch, expected } = condition;
+  if (heldAtEpoch !== undefined && (lock.holder === null || lock.epoch !== heldAtEpoch)) {
+    throw new HoldfastError(
+      'conflict',
+      `VM ${name}: its lock is not held at epoch ${heldAtEpoch} any more`,
+    );
+  }
+  if (condition.revision !== undefined && condition.revision !== revision) {
+    throw new HoldfastError(
+      'conflict',
+      `VM ${name}: its record has revision ${revision}, and ${condition.revision} was expected`,
+    );
+  }
+  const { specVersion } = condition;
+  if (specVersion !== undefined && specVersion !== (specOf({ files }).version ?? 0)) {
+    throw new HoldfastError('conflict', `VM ${name}: its definition has changed meanwhile`);
+  }
+  const found = valueIn(metadata, service, key) ?? null;
+  if (expected !== undefined && !sameJson(found, expected)) {
+    const text = JSON.stringify(found);
+    const shown = text.length > 200 ? `${text.slice(0, 200)}...` : text;
+    throw new HoldfastError(
+      'conflict',
+      `VM ${name}: metadata ${service}/${key} is ${shown}, and something else was expected`,
+    );
+  }
+}
+
+function assertWithin(
+  vm: string,
+  service: string,
+  key: string,
+  metadata: Metadata,
+  bound: number | undefined,
+): void {
+  if (bound === undefined) return;
+  const bytes = sizeOf(metadata);
+  if (bytes <= bound) return;
+  throw new HoldfastError(
+    'bad-request',
+    `metadata ${service}/${key}: with it all metadata of VM ${vm} would have ${bytes} bytes as JSON, and the bound is ${bound}`,
+  );
+}
+
+/** An upper bound of `sizeOf` that is quicker to find: a character takes six bytes at most, as `\u001f` does. */
+function maxSizeOf(value: JsonValue | undefined): number {
+  if (typeof value === 'string') return 2 + 6 * value.length;
+  if (typeof value !== 'object' || value === null) return 25;
+  let bytes = 2;
+  if (Array.isArray(value)) {
+    for (const one of value) bytes += 1 + maxSizeOf(one);
+    return bytes;
+  }
+  const of = value as { readonly [key: string]: JsonValue };
+  for (const key in of) bytes += 4 + 6 * key.length + maxSizeOf(of[key]);
+  return bytes;
+}
+
+function sizeOf(value: JsonValue): number {
+  return encoder.encode(JSON.stringify(value)).length;
+}

@@ -1,0 +1,68 @@
+// Which objects are being brought up to date, and how far that is. The host that has the disk open knows this and tells
+// all others, so that any host can be asked. This is for people; nothing is decided by it.
+
+import type { HostId, ObjectId } from '../../model/ids.ts';
+import type { JsonValue } from '../../model/json.ts';
+import type { Peer } from '../../peer/peer.ts';
+import type { Clock, Timer } from '../../ports/clock.ts';
+import type { Progress } from '../api/progress.ts';
+
+/** Time between two reports; short pieces of work are not reported at all. */
+const intervalMs = 1000;
+/** A report that was not repeated for this long is ignored: the work is over, or its state is unknown. */
+const staleAfterMs = 3 * intervalMs;
+
+export interface ObjectResync extends Progress {
+  readonly object: ObjectId;
+  readonly components: readonly string[];
+}
+
+export interface ResyncNews {
+  of(object: ObjectId): ObjectResync | null;
+  start(): void;
+  stop(): void;
+}
+
+export function createResyncNews(options: {
+  readonly peer: Peer;
+  readonly clock: Clock;
+  /** The work of this host itself. */
+  readonly own: () => readonly ObjectResync[];
+  /** The same for one object. Whoever lists all objects asks this for each. */
+  readonly ownOf: (object: ObjectId) => ObjectResync | null;
+}): ResyncNews {
+  const { peer, clock } = options;
+  const told = new Map<HostId, { atMs: number; readonly all: readonly ObjectResync[] }>();
+  let timer: Timer | null = null;
+  let hadSome = false;
+
+  peer.on('storage.resync', (from, body) => {
+    const all = body as unknown as readonly ObjectResync[];
+    if (all.length === 0) told.delete(from);
+    else told.set(from, { atMs: clock.now(), all });
+  });
+
+  function tell(): void {
+    timer = clock.after(intervalMs, tell);
+    const all = options.own();
+    // The end is reported once, by an empty list.
+    if (all.length === 0 && !hadSome) return;
+    hadSome = all.length > 0;
+    const others = peer.connected().filter((host) => host !== peer.self);
+    peer.sendAll(others, 'storage.resync', all as unknown as JsonValue);
+  }
+
+  return {
+    of(object) {
+      const own = options.ownOf(object);
+      if (own !== null) return own;
+      for (const { atMs, all } of told.values()) {
+        const found = all.find((one) => one.object === object);
+        if (found !== undefined && clock.now() - atMs < staleAfterMs) return found;
+      }
+      return null;
+    },
+    start: tell,
+    stop: () => timer?.cancel(),
+  };
+}
