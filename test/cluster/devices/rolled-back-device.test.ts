@@ -65,7 +65,7 @@ it('is found out after all hosts were off', async () => {
 it('is found out by who remembers, however long it has lived on', async () => {
   const cluster = await running();
   // The only replica that is up is rolled back, and no host that is up knows better.
-  cluster.allowViolation('no-lost-write');
+  cluster.allowViolation('no-lost-write', 'flushed-is-durable');
   const [first, second, third] = cluster.machines.map(({ virtual }) => virtual);
   third?.cutPower();
   second?.disk.takeImage();
@@ -87,7 +87,7 @@ it('is found out by who remembers, however long it has lived on', async () => {
 it('is taken with those of all other hosts, if they are to forget', async () => {
   const cluster = await running();
   // The whole cluster is restored from images, which discards later writes.
-  cluster.allowViolation('no-lost-write');
+  cluster.allowViolation('no-lost-write', 'flushed-is-durable');
   const machines = cluster.machines.map(({ virtual }) => virtual);
   for (const { disk } of machines) {
     disk.takeImage();
