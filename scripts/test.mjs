@@ -59,7 +59,7 @@ const steps = [
   },
   check('format', '@biomejs/biome/bin/biome', 'ci', '--colors=off', '--reporter=summary', '.'),
   check('lint', 'oxlint/bin/oxlint', '--format=unix'),
-  check('types', 'typescript/bin/tsc', '-p', 'tsconfig.build.json', '--noEmit'),
+  check('types', 'typescript-native/bin/tsc', '-p', 'tsconfig.build.json', '--noEmit'),
   check(
     'import rules',
     'dependency-cruiser/bin/dependency-cruise.mjs',
