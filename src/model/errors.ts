@@ -62,13 +62,30 @@ export function isError(error: unknown, code: ErrorCode): error is HoldfastError
   return error instanceof HoldfastError && error.code === code;
 }
 
-/** Returns a HoldfastError as it is and wraps any other error in one, because everything thrown inside is a
- * HoldfastError. */
+/** An error of the device. `full`: no space; `missing`: no such file; `failed`: everything else. */
+export class DiskError extends Error {
+  readonly kind: 'full' | 'missing' | 'failed';
+  constructor(kind: 'full' | 'missing' | 'failed', message: string, options?: { cause?: unknown }) {
+    super(message, options);
+    this.name = 'DiskError';
+    this.kind = kind;
+  }
+}
+
+/** Returns a HoldfastError as it is. A device's error becomes `disk-error`, and any other exception `internal`, unless
+ * the caller names a code. */
 export function asHoldfastError(
   error: unknown,
-  otherwise: ErrorCode = 'disk-error',
+  otherwise: ErrorCode = error instanceof DiskError || isSystemError(error)
+    ? 'disk-error'
+    : 'internal',
 ): HoldfastError {
   if (error instanceof HoldfastError) return error;
   const text = error instanceof Error ? error.message : String(error);
   return new HoldfastError(otherwise, text, { cause: error });
+}
+
+/** Whether a system call on a file failed. Node gives such errors `syscall` and `path`. */
+function isSystemError(error: unknown): boolean {
+  return error instanceof Error && 'syscall' in error && 'path' in error;
 }

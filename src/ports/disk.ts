@@ -1,15 +1,9 @@
 // The store of one host: a folder of files on its devices. A write is visible at once to later reads. It survives a
 // power loss only after a `sync` that began after the write had called back.
 
-/** An error of the device. `full`: no space; `missing`: no such file; `failed`: everything else. */
-export class DiskError extends Error {
-  readonly kind: 'full' | 'missing' | 'failed';
-  constructor(kind: 'full' | 'missing' | 'failed', message: string, options?: { cause?: unknown }) {
-    super(message, options);
-    this.name = 'DiskError';
-    this.kind = kind;
-  }
-}
+import { DiskError } from '../model/errors.ts';
+
+export { DiskError };
 
 export interface DiskFile {
   /** Bytes now in the file. */
