@@ -98,8 +98,8 @@ export const plantedBugs: readonly PlantedBug[] = [
     // In that step alone it is out of reach of random faults: the voters tell whoever asks about the lock before.
     why: 'neither the voters that are asked about the lock nor the step that takes it look at the record',
     file: 'storage/lock/locks.ts',
-    find: "protectionOf, readProtection } from '../model/protection.ts';",
-    replace: `protectionOf as recorded, readProtection } from '../model/protection.ts';
+    find: "protectionOf, readProtection } from '../../model/protection.ts';",
+    replace: `protectionOf as recorded, readProtection } from '../../model/protection.ts';
 const protectionOf = (record) => recorded(record) && { ...recorded(record), protected: true };`,
     seed: 215,
   },
