@@ -19,6 +19,7 @@ import { demoCommand } from './demo/demo-command.ts';
 import { labCommands } from './lab/lab-command.ts';
 import { sessions } from './shell/command.ts';
 import { exitStatus, printFailure, UsageError } from './shell/failure.ts';
+import { helpConfiguration } from './shell/help.ts';
 import type { Io } from './shell/io.ts';
 import { simCommands } from './sim/sim-command.ts';
 
@@ -76,6 +77,7 @@ function createProgram(io: Io): Command {
 
 /** Applies settings that commander does not hand down to commands that were made elsewhere. */
 function prepare(command: CommandUnknownOpts, io: Io): void {
+  command.configureHelp(helpConfiguration);
   command.exitOverride().configureOutput({
     writeOut: (text) => io.out(text),
     writeErr: (text) => io.err(text),

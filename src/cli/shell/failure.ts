@@ -55,7 +55,8 @@ export function printFailure(io: Io, error: unknown, json: boolean): number {
   if (json) {
     io.err(`${JSON.stringify({ error: reply })}\n`);
   } else {
-    io.err(`error: ${oneLine(reply.message)}\n${oneLine(reply.todo)}\n`);
+    const hint = reply.todo === '' ? '' : `${oneLine(reply.todo)}\n`;
+    io.err(`error: ${oneLine(reply.message)}\n${hint}`);
   }
   return error instanceof UsageError ? exitStatus.wrongUsage : exitStatus.failed;
 }
