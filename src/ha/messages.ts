@@ -1,5 +1,5 @@
-// Messages between HA modules over the HA network. Their bodies are plain JSON. The peer layer has authenticated the
-// sender, so the shape of a body is not checked again.
+// The HA protocol: the messages that HA modules exchange over the HA network. Bodies are plain JSON. The peer layer
+// has authenticated the sender, so bodies are not validated.
 
 import type { ErrorCode } from '../model/errors.ts';
 import type { HostKind } from '../model/host.ts';
@@ -7,18 +7,55 @@ import type { Epoch, HostId, Term, VmId } from '../model/ids.ts';
 import type { ProtectionState, RestartFacts } from '../model/protection.ts';
 import type { Attempts, ProofOfDeath } from '../model/restart.ts';
 import type { Offer } from '../model/vm/capabilities.ts';
-import type { RunningVm } from './api.ts';
+import type { Message } from '../peer/typed-peer.ts';
+import type { LockStatus } from '../storage/api/storage.ts';
+import type { RunningVm, Waiting } from './api.ts';
 import type { HaState } from './view/protection-view.ts';
 import type { SeenVm } from './view/vm-access.ts';
 
+export interface HaMessages {
+  // Membership: one way, between any two hosts.
+  'ha.heartbeat': Message<Heartbeat>;
+  'ha.vms': Message<VmList>;
+  /** Asks the receiver to send `ha.vms`. */
+  'ha.wantVms': Message<null>;
+
+  // From an agent to the master.
+  /** The response only confirms that the master has received the report, not that the VM is protected. */
+  'ha.protect': Message<ProtectReport>;
+  /** One way. */
+  'ha.unprotect': Message<UnprotectReport>;
+  /** One way: the sender's reachability report has changed, so the master should send `ha.outlook`. */
+  'ha.news': Message<null>;
+
+  // From the master to an agent.
+  /** One way: the start of the master's wait list. */
+  'ha.waiting': Message<readonly Waiting[]>;
+  /** The response lists those of the VMs that the receiver can reach. */
+  'ha.canReach': Message<ReachQuestion, ReachQuestion>;
+  /** A failure carries the runner's error code. */
+  'ha.start': Message<StartOrder, StartAnswer>;
+  /** Kills a hung guest. Refused if the guest is not hung. */
+  'ha.endHung': Message<EndOrder>;
+
+  // From the master to a proxy agent, about VMs that the master's own host cannot reach.
+  /** Fetches the changes to the receiver's reachability report. */
+  'ha.outlook': Message<OutlookQuestion, OutlookAnswer>;
+  /** Queries the voters of the VM's lock. */
+  'ha.lockStatus': Message<LockQuestion, LockStatus>;
+  /** Writes the VM's protection state to its metadata. */
+  'ha.setProtection': Message<SetOrder>;
+  /** Writes the VM's restart attempts to its metadata. */
+  'ha.saveAttempts': Message<AttemptsOrder>;
+}
+
 export type Role = 'election' | 'agent' | 'master';
 
-/** `ha.heartbeat`, one way. */
 export interface Heartbeat {
-  /** Identifies the sender's HA module. Each start makes a new one, so that list versions of different runs do not
-   * mix. */
+  /** Identifies the sender's HA module. It changes with each start, so that list versions of different runs do
+   * not mix. */
   readonly instance: string;
-  /** True if the sender hears the receiver. Otherwise the link counts as none. */
+  /** True if the sender receives the receiver's heartbeats. A one-way link counts as down. */
   readonly hearsYou: boolean;
   readonly kind: HostKind;
   readonly role: Role;
@@ -33,7 +70,7 @@ export interface Heartbeat {
   readonly listVersion: number;
 }
 
-/** `ha.vms`, one way: the sender's whole list of VMs. `ha.wantVms` asks for it. */
+/** All VMs that run on the sender. */
 export interface VmList {
   readonly instance: string;
   readonly version: number;
@@ -43,24 +80,21 @@ export interface VmList {
   readonly offer?: Offer;
 }
 
-/** `ha.protect`, request to the master. The answer only says that the report has been noted. */
 export interface ProtectReport extends RestartFacts {
   readonly vm: VmId;
   readonly epoch: Epoch;
 }
 
-/** `ha.unprotect`, one way to the master: forget what was reported of this VM up to this epoch. */
+/** Withdraws the protect reports of this VM up to this epoch. */
 export interface UnprotectReport {
   readonly vm: VmId;
   readonly epoch: Epoch;
 }
 
-/** `ha.canReach`, request. The answer has the same shape, with those of the VMs that the receiver can reach. */
 export interface ReachQuestion {
   readonly vms: readonly VmId[];
 }
 
-/** `ha.start`, request from the master. The answer has the epoch; a failure has the runner's error code. */
 export interface StartOrder {
   readonly vm: VmId;
   readonly proof: ProofOfDeath;
@@ -70,14 +104,11 @@ export interface StartAnswer {
   readonly epoch: Epoch;
 }
 
-/** `ha.endHung`, request from the master: end this guest, because it hangs. Refused if it does not hang. */
 export interface EndOrder {
   readonly vm: VmId;
   readonly epoch: Epoch;
 }
 
-/** `ha.outlook`, request from the master: what changed about the VMs that the receiver reaches. With `ha.news`, one
- * way, an agent tells the master that there is something to ask for. */
 export interface OutlookQuestion {
   /** Instance and version of the last answer from this agent; null and 0 if there was none. */
   readonly instance: string | null;
@@ -103,25 +134,21 @@ export interface ToldVm extends SeenVm {
   readonly state: HaState | null;
 }
 
-/** `ha.lockStatus`, request from the master: ask the VM's voters in its place. The answer is the storage's
- * `LockStatus`. */
 export interface LockQuestion {
   readonly vm: VmId;
 }
 
-/** `ha.setProtection`, request from the master: make the generic SET of the protection state in its place. */
 export interface SetOrder {
   readonly vm: VmId;
   readonly state: ProtectionState;
 }
 
-/** `ha.saveAttempts`, request from the master: make the generic SET of the attempts in its place. */
 export interface AttemptsOrder {
   readonly vm: VmId;
   readonly attempts: Attempts | null;
 }
 
-/** Error codes after which nobody knows whether the order was carried out. */
+/** Error codes that leave open whether the request was carried out. */
 export const unknownOutcomes: readonly ErrorCode[] = [
   'timeout',
   'unreachable',
