@@ -63,10 +63,8 @@ describe('a planted bug is found', { concurrent: true }, () => {
       try {
         cpSync('dist', copy, { recursive: true, filter: (file) => !file.endsWith('.map') });
         writeFileSync(join(copy, bug.file.replace(/\.ts$/, '.js')), withBug(bug));
-        // First the seeds about one that is known to find it; then those that know nothing of it.
         const options = ['--no-recovery', '--stop-after', '1', '--jobs', '1'];
-        const near = await explore(copy, ...options, '--from', String(bug.seed), '--seeds', '20');
-        const { found } = near.ok ? await explore(copy, ...options, '--seeds', '2000') : near;
+        const { found } = await explore(copy, ...options, '--seeds', '2000');
         expect(found.length, `${bug.name}: ${bug.why}`).toBeGreaterThan(0);
         for (const { seed, invariant } of found) {
           console.log(`${bug.name}: ${invariant}, by seed ${seed}`);

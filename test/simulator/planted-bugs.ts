@@ -1,19 +1,27 @@
-// Deliberate mistakes in the protocols, each as an exchange of a few characters of one source file. They
-// are made in a copy of the compiled program, which `sim explore` must then find something wrong with: a
-// simulator that catches nothing proves nothing. The product's own source knows nothing of them.
+// Deliberate mistakes in the protocols, as mutation tests for the simulator: each replaces a few characters of one
+// source file in a copy of the compiled program, and `sim explore` must then report a violated invariant.
+// `make planted-bugs` runs the search for all of them.
+
+import type { InvariantName } from '../../src/simulator/checkers/violation.ts';
 
 export interface PlantedBug {
   readonly name: string;
-  /** What it breaks, as whoever made the mistake might be told. */
+  /** What the mistake breaks. */
   readonly why: string;
-  /** Under src/. */
+  /** Relative to src/. */
   readonly file: string;
-  /** Occurs exactly once. */
+  /** Must occur exactly once in the file. */
   readonly find: string;
   readonly replace: string;
-  /** A seed that finds it soon, tried first; any other may find it too. */
-  readonly seed: number;
+  /** Only a violation of one of these counts as found. A patch that merely throws proves nothing. */
+  readonly foundBy: readonly InvariantName[];
+  /** So many seeds find it that `make test` can afford the search. */
+  readonly isEasyToFind?: true;
 }
+
+const fencing = ['single-instance', 'started-with-lock', 'stopped-before-next-lock'] as const;
+const consensus = ['linearizable-registers', 'commit-has-majority'] as const;
+const durability = ['no-lost-write', 'flushed-is-durable'] as const;
 
 export const plantedBugs: readonly PlantedBug[] = [
   {
@@ -22,7 +30,8 @@ export const plantedBugs: readonly PlantedBug[] = [
     file: 'storage/lock/voter.ts',
     find: 'if (holder === null) return 0;\n    const now = clock.now();',
     replace: 'if (holder !== undefined) return 0;\n    const now = clock.now();',
-    seed: 5,
+    foundBy: fencing,
+    isEasyToFind: true,
   },
   {
     name: 'voter forgets its promises when it restarts',
@@ -30,7 +39,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     file: 'storage/lock/voter.ts',
     find: 'const cautious = Math.max(startedAtMs, inTouchSince(record, from)) + options.longestLeaseMs();',
     replace: 'const cautious = 0;',
-    seed: 22,
+    foundBy: fencing,
   },
   {
     name: 'paused guest resumed without a majority',
@@ -40,7 +49,8 @@ export const plantedBugs: readonly PlantedBug[] = [
     const deadlineMs = deadlineOf(entry);`,
     replace: `async function resume(entry: LocalVm): Promise<void> {
     const deadlineMs = deadlineOf(entry) ?? clock.now() + 4000;`,
-    seed: 5,
+    foundBy: fencing,
+    isEasyToFind: true,
   },
   {
     name: 'guard gets a later deadline than the lease has',
@@ -48,7 +58,8 @@ export const plantedBugs: readonly PlantedBug[] = [
     file: 'runner/runner.ts',
     find: 'entry.guest?.extend(deadlineMs);\n      if (entry.reopening)',
     replace: 'entry.guest?.extend(deadlineMs + 4000);\n      if (entry.reopening)',
-    seed: 1,
+    foundBy: fencing,
+    isEasyToFind: true,
   },
   {
     name: 'voters changed in one jump',
@@ -60,7 +71,7 @@ export const plantedBugs: readonly PlantedBug[] = [
       record = { ...rest, voters: nextVoters };
     }
     const voting = this.#voting;`,
-    seed: 130,
+    foundBy: consensus,
   },
   {
     name: 'joint record decided by the old voters alone',
@@ -68,7 +79,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     file: 'model/record.ts',
     find: 'return groupsOf(voting).every((group)',
     replace: 'return groupsOf(voting).slice(0, 1).every((group)',
-    seed: 471,
+    foundBy: consensus,
   },
   {
     name: 'no safety margin',
@@ -76,7 +87,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     file: 'storage/lock/holder.ts',
     find: '+ options.leaseDurationMs - options.safetyMarginMs;',
     replace: '+ options.leaseDurationMs;',
-    seed: 40,
+    foundBy: fencing,
   },
   {
     name: 'directory as authority',
@@ -91,17 +102,17 @@ export const plantedBugs: readonly PlantedBug[] = [
           lock: {
             holder: self,
             epoch: asEpoch(known(vm).lock.epoch + 1),`,
-    seed: 117,
+    foundBy: ['protection-kept', ...consensus],
   },
   {
     name: 'HA starts what is not protected any more',
-    // In that step alone it is out of reach of random faults: the voters tell whoever asks about the lock before.
+    // Random faults cannot expose this mistake in the locking step alone, because the voters check the record first.
     why: 'neither the voters that are asked about the lock nor the step that takes it look at the record',
     file: 'storage/lock/locks.ts',
     find: "protectionOf, readProtection } from '../../model/protection.ts';",
     replace: `protectionOf as recorded, readProtection } from '../../model/protection.ts';
 const protectionOf = (record) => recorded(record) && { ...recorded(record), protected: true };`,
-    seed: 215,
+    foundBy: ['ha-starts-protected'],
   },
   {
     name: 'protection reported without commit',
@@ -109,7 +120,8 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     file: 'ha/master/protector.ts',
     find: 'await this.#vmAccess.protect(vm, value);',
     replace: 'void this.#vmAccess.protect(vm, value);',
-    seed: 1,
+    foundBy: ['protection-kept'],
+    isEasyToFind: true,
   },
   {
     name: 'acceptor answers before it is durable',
@@ -118,7 +130,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     find: 'this.#queue.push({ what: entry, done });',
     replace: `this.#queue.push({ what: entry, done: (error) => (error === null ? null : done(error)) });
     this.#clock.defer(() => done(null));`,
-    seed: 26,
+    foundBy: consensus,
   },
   {
     name: 'acceptor does not keep its promise',
@@ -126,7 +138,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     file: 'storage/register/acceptor.ts',
     find: 'this.#change(object, register, { ...register.state, promised: ballot });',
     replace: 'this.#change(object, register, { ...register.state });',
-    seed: 93,
+    foundBy: consensus,
   },
   {
     name: 'acceptor forgets its promise when it restarts',
@@ -135,7 +147,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     find: 'register.written = register.state.accepted?.ballot ?? null;',
     replace: `register.written = register.state.accepted?.ballot ?? null;
       register.state = { ...register.state, promised: register.written };`,
-    seed: 427,
+    foundBy: consensus,
   },
   {
     name: 'in-sync change after the acknowledgement',
@@ -144,7 +156,8 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     find: 'if (failing.length === 0) return;',
     replace: `if (failing.length === 0) return;
       for (const copy of failing) copy.drop();`,
-    seed: 1,
+    foundBy: ['in-sync-before-acknowledge'],
+    isEasyToFind: true,
   },
   {
     name: 'take-over that skips the disks epoch',
@@ -152,7 +165,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     file: 'storage/component/component.ts',
     find: 'if (compareFences(fence, head.meta.fence) < 0) {',
     replace: 'if (fence.epoch < 0) {',
-    seed: 39,
+    foundBy: ['no-stale-write'],
   },
   {
     name: 'resync joins before it is complete',
@@ -161,7 +174,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     find: 'mirror.resync(missed, copy, { isWanted: isCurrent, pace, meter, keepEveryMs }, () => {',
     replace: `mirror.resync(missed, copy, { isWanted: isCurrent, pace, meter, keepEveryMs }, () => {});
       Promise.resolve().then(() => {`,
-    seed: 13,
+    foundBy: durability,
   },
   {
     name: 'returning copy counts without resync',
@@ -169,7 +182,8 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     file: 'storage/disk/resync.ts',
     find: 'missed.addAll(regions);',
     replace: 'missed.deleteAll(missed);',
-    seed: 6,
+    foundBy: durability,
+    isEasyToFind: true,
   },
   {
     name: 'FLUSH of one copy only',
@@ -177,7 +191,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     file: 'storage/mirror/mirror.ts',
     find: 'this.toAll(this.targets(), (copy, landed) => copy.flush(landed), done);',
     replace: 'this.toAll(this.targets().slice(0, 1), (copy, landed) => copy.flush(landed), done);',
-    seed: 76,
+    foundBy: durability,
   },
   {
     name: 'loss of un-synced writes not noticed',
@@ -185,7 +199,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     file: 'storage/mirror/replica.ts',
     find: 'if (mayHaveLost && !this.isClean) return this.loseWrites();',
     replace: '',
-    seed: 17,
+    foundBy: durability,
   },
   {
     name: 'a read does not verify its checksum',
@@ -193,7 +207,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     file: 'storage/component/component.ts',
     find: 'done(blocks.mismatch(first, whole, adopt), bytes);',
     replace: 'done(null, bytes);',
-    seed: 20,
+    foundBy: durability,
   },
   {
     name: 'no range locks',
@@ -201,7 +215,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     file: 'storage/mirror/range-locks.ts',
     find: 'return (a.exclusive || b.exclusive) && a.from < b.to && b.from < a.to;',
     replace: 'return a.from > b.to && b.from > a.to;',
-    seed: 591,
+    foundBy: durability,
   },
   {
     name: 'write-intent cleared too early',
@@ -214,7 +228,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
             const regions = this.dirty.removeQuiet(this.dirty.quietOnes());
             for (const copy of this.copies) copy.clearIntent(regions);
             release();`,
-    seed: 12,
+    foundBy: durability,
   },
   {
     name: 'nobody remembers how old devices are',
@@ -222,7 +236,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     file: 'storage/devices/generation.ts',
     find: 'return age <= (known?.[1] ?? beforeThem);',
     replace: 'return known !== null;',
-    seed: 72,
+    foundBy: [...durability, ...consensus],
   },
   {
     name: 'not the newest of what a majority has accepted',
@@ -230,6 +244,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     file: 'storage/register/quorum.ts',
     find: 'const all = withKnowledge(promises[0] as Found, promises);',
     replace: 'const all = withKnowledge(promises.at(-1) as Found, promises);',
-    seed: 6,
+    foundBy: consensus,
+    isEasyToFind: true,
   },
 ];
