@@ -448,7 +448,7 @@ export function createManager(options: {
     async setRequired(nameOrId, disk, required) {
       const view = find(nameOrId);
       assertObjectDisk(view, disk);
-      await storage.setRequired(view.vm, disk, required);
+      await storage.changeSpec(view.vm, { disk, required });
       return again(view.vm);
     },
     setBoot: (nameOrId, boot) => after(nameOrId, (view) => changes.setBoot(view, boot)),

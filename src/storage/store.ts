@@ -15,7 +15,6 @@ import {
 import type { JsonValue } from '../model/json.ts';
 import type { Timings } from '../model/limits.ts';
 import type { NamespaceRecord } from '../model/record.ts';
-import { withSpec } from '../model/vm/vm.ts';
 import { noPayload } from '../peer/frame.ts';
 import type { Peer } from '../peer/peer.ts';
 import type { Clock } from '../ports/clock.ts';
@@ -51,7 +50,6 @@ import { LongestLease } from './lock/longest-lease.ts';
 import type { ConfirmAnswer, ConfirmRequest } from './lock/messages.ts';
 import { createLeaseVoter } from './lock/voter.ts';
 import { createMetadata } from './objects/metadata.ts';
-import { bootable, withRequired } from './objects/optional-disks.ts';
 import { createResyncNews } from './objects/resync-progress.ts';
 import { changedSpec } from './objects/spec-change.ts';
 import { createViews, type StoreMember, storesWithinReach } from './objects/views.ts';
@@ -553,14 +551,6 @@ export async function createStore(options: StoreOptions): Promise<Store> {
     createVm: (spec, placement = {}, creation = {}) => vmObjects.create(spec, placement, creation),
     async changeSpec(vm, change) {
       await changeDefinition(vm, (current) => changedSpec(current, change));
-    },
-    async setRequired(vm, disk, required) {
-      await changeDefinition(vm, (current) =>
-        bootable(current, withRequired(current, disk, required)),
-      );
-    },
-    async setBoot(vm, boot) {
-      await changeDefinition(vm, (current) => bootable(current, withSpec(current, { boot })));
     },
     setDiskPolicy: async (vm, disk, policy) => policyChange.set(views.known(vm), disk, policy),
     removeVm: (vm) => vmObjects.remove(vm),

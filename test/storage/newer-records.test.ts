@@ -93,9 +93,9 @@ it('a lock holder does not open such a disk, nor change such a VM, and can relea
   const epoch = await world.clock.wait(store().lock(vm));
   for (const record of records()) await writeAsNewerBuild(record, () => ({ needs: ['warp'] }));
   await expect(world.clock.wait(store().openDisks(vm, { epoch }))).rejects.toMatchObject(refused);
-  await expect(world.clock.wait(store().setRequired(vm, 'disk0', false))).rejects.toMatchObject(
-    refused,
-  );
+  await expect(
+    world.clock.wait(store().changeSpec(vm, { disk: 'disk0', required: false })),
+  ).rejects.toMatchObject(refused);
   await world.clock.wait(store().unlock(vm, epoch));
   expect(records()[0].lock.holder).toBeNull();
 });

@@ -115,7 +115,7 @@ export function createVmChanges(options: {
     async setBoot({ vm }, boot) {
       await assertBootable(boot);
       if (upgrade.level >= 1) await storage.changeSpec(vm, (spec) => ({ ...spec, boot }));
-      else await storage.setBoot(vm, boot);
+      else await storage.changeSpec(vm, { boot });
     },
     async setCdromEjected({ vm, name, spec }, ejected) {
       const cdrom = cdromOf(spec);

@@ -7,8 +7,9 @@ import type { Epoch } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import { haService, protectionKey, protectionOf, restartFacts } from '../../model/protection.ts';
 import type { NamespaceRecord } from '../../model/record.ts';
-import { runnerService, specOf, startFields, type VmSpec } from '../../model/vm/vm.ts';
-import { bootable } from './optional-disks.ts';
+import { runnerService, specOf, startFields, type VmSpec, withSpec } from '../../model/vm/vm.ts';
+import type { SpecEditor, SpecPatch } from '../api/catalog.ts';
+import { bootable, withRequired } from './optional-disks.ts';
 
 const startedWithKey = 'startedWith';
 
@@ -35,8 +36,14 @@ export function activeSpec(record: NamespaceRecord, spec: VmSpec): VmSpec {
 /** Returns the record with the changed specification; the same record if `change` changes nothing. */
 export function changedSpec(
   record: NamespaceRecord,
-  change: (current: VmSpec) => VmSpec,
+  change: SpecEditor | SpecPatch,
 ): NamespaceRecord {
+  if (typeof change === 'function') return edited(record, change);
+  if ('boot' in change) return bootable(record, withSpec(record, { boot: change.boot }));
+  return bootable(record, withRequired(record, change.disk, change.required));
+}
+
+function edited(record: NamespaceRecord, change: SpecEditor): NamespaceRecord {
   if (record.lifecycle !== 'ready') {
     throw new HoldfastError('conflict', `VM ${record.name} is being created or removed`);
   }

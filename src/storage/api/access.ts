@@ -1,0 +1,35 @@
+// Accessibility: whether this host can reach a majority of each object's voters and an in-sync replica of its data.
+// Answers come from the directory in memory and may lag.
+
+import type { HostId, ObjectId, VmId } from '../../model/ids.ts';
+
+export type Accessibility =
+  | { readonly accessible: true }
+  | {
+      readonly accessible: false;
+      readonly object: ObjectId | null;
+      readonly hosts: readonly HostId[];
+      /** A sentence that names the object, what it lacks, and the hosts that could provide it. */
+      readonly text: string;
+    };
+
+/** What must be accessible: all objects that the VM needs, or only its namespace object, whatever its disks' state. */
+export type AccessScope = 'vm' | 'namespace';
+
+/** How a listener is notified that something became accessible. */
+export interface Notice {
+  /** `some` names no VM: some object may have become accessible, and a caller that waits for one must ask again. The
+   * default is `vm`. */
+  readonly form?: AccessScope | 'some';
+  /** Changes are batched and reported once per this interval; absent: at once. */
+  readonly everyMs?: number;
+}
+
+export interface StorageAccess {
+  /** Answers from memory, for these VMs or all in the directory. `scope`: which objects must be accessible. */
+  accessibility(vms?: readonly VmId[], scope?: AccessScope): Map<VmId, Accessibility>;
+  /** Calls the listener with batches of VMs that became accessible since its last call. */
+  watchAccessibility(listener: (vms: readonly VmId[]) => void, notice?: Notice): void;
+  /** Hosts that answer on the storage network now, this one included. */
+  reachableHosts(): HostId[];
+}

@@ -1,0 +1,90 @@
+// The catalog of VMs: look-up, creation, change and removal. Look-ups come from the directory in memory and may lag.
+// Changes go through the register of the VM's namespace object and are linearizable.
+
+import type { Epoch, HostId, VmId } from '../../model/ids.ts';
+import type { JsonValue } from '../../model/json.ts';
+import type { Lifecycle, Lock } from '../../model/record.ts';
+import type { Boot, VmSpec } from '../../model/vm/vm.ts';
+import type { Accessibility } from './access.ts';
+
+/** A VM as the directory of this host knows it. */
+export interface VmView {
+  readonly vm: VmId;
+  readonly name: string;
+  readonly spec: VmSpec;
+  /** The specification that the lock's holder runs the guest with: `spec` without the changes that wait for the next
+   * start. The same object as `spec` if there are none. */
+  readonly activeSpec: VmSpec;
+  /** Features that a host must know to run the VM. */
+  readonly needs: readonly string[];
+  readonly lifecycle: Lifecycle;
+  /** Shown as free (no holder) while it is held for repair. */
+  readonly lock: Lock;
+  /** The host that is resyncing the VM's disks while the VM is powered off. */
+  readonly repairedBy: HostId | null;
+  readonly accessible: Accessibility;
+  /** Hosts that hold in-sync data of at least one disk, all of it or a part; used to place the VM near its data. */
+  readonly dataHosts: readonly HostId[];
+  /** Revision of the VM's namespace record: grows with every change. */
+  readonly revision: number;
+  /** Disks that its present guest was started without. */
+  readonly detached: readonly string[];
+}
+
+/**
+ * Chooses the hosts of a new VM's objects, where that is not left to the store. It applies once, at creation, and is
+ * not part of the VM. Each list names the 2f+1 hosts of an object: first the f+1 hosts with a replica (no
+ * witnesses), then those that only vote. The namespace object holds no data; its f follows from the length of its list,
+ * and must not be smaller than that of any disk.
+ */
+export interface VmPlacement {
+  /** Hosts of every object, so the length has to fit the policies of all disks. */
+  readonly hosts?: readonly HostId[];
+  /** Hosts of single objects: `namespace` or the name of a disk (`disk0`, ...). Takes precedence over `hosts`. */
+  readonly objectHosts?: Readonly<Record<string, readonly HostId[]>>;
+}
+
+export interface Creation {
+  /** From `newVmId`; absent: a new one. */
+  readonly vm?: VmId;
+  /** Writes the content of the new disks, under the lock of this epoch. The VM becomes `ready` only when this resolves,
+   * and is removed if it rejects or this host fails. */
+  readonly fill?: (vm: VmId, epoch: Epoch) => Promise<void>;
+}
+
+/** Returns the changed specification, or throws to refuse. It may be called several times, must be pure and must keep
+ * the list of disks. Needs feature level 1. */
+export type SpecEditor = (current: VmSpec) => VmSpec;
+
+/** The changes that every release supports. They work at feature level 0, so they leave the specification's version
+ * and the protection state alone. */
+export type SpecPatch =
+  /** Takes effect at the VM's next start. */
+  | { readonly boot: Boot }
+  /** Whether the VM needs this disk to be accessible and to start. An unknown disk is a `bad-request`. */
+  | { readonly disk: string; readonly required: boolean };
+
+export interface StorageCatalog {
+  vms(): VmView[];
+  vm(vm: VmId): VmView | null;
+  /** Returns more than one VM if hosts that could not reach each other each created one with this name. */
+  vmsNamed(name: string): VmView[];
+  /** Resolves once this host knows every VM and object that any host it can reach knows. */
+  caughtUp(): Promise<void>;
+  /** This host's directory entries for a VM's objects. Meant for another host that must act on the VM at once and may
+   * not have received the latest changes. */
+  knowledge(vm: VmId): JsonValue;
+  /** Imports the directory entries that another host exported. */
+  learn(entries: JsonValue): void;
+  /** For a caller that derives parts of a specification from the VM's id. */
+  newVmId(): VmId;
+  /** Creates the VM's objects. If it rejects, incomplete objects are removed, in the background if they cannot be
+   * reached now. Hosts chosen in `placement` are taken or refused with `bad-request`, `policy-unsatisfiable` or
+   * `no-capacity`, naming key and host. */
+  createVm(spec: VmSpec, placement?: VmPlacement, creation?: Creation): Promise<VmId>;
+  /** Changes a VM's specification; with an editor, also its protection state in the same step. Rejects as
+   * `setMetadata` does. */
+  changeSpec(vm: VmId, change: SpecEditor | SpecPatch): Promise<void>;
+  /** Removes a VM that is powered off. Rejects with `lock-held` if it runs. */
+  removeVm(vm: VmId): Promise<void>;
+}

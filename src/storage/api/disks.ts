@@ -1,0 +1,44 @@
+// A VM's disks: exporting them to its guest over NBD, and changing their storage policy.
+
+import type { Epoch, VmId } from '../../model/ids.ts';
+import type { StoragePolicy } from '../../model/policy.ts';
+import type { DiskActivity } from '../../ports/guests.ts';
+
+export interface OpenDisks {
+  /** Sockets in the order of the VM's disks. */
+  readonly disks: readonly { readonly name: string; readonly socket: string }[];
+  /** Disks that are not required and could not be opened, each with the reason. A guest that resumes after a restart of
+   * the daemon gets them as soon as they can be opened; a newly started guest does without them. */
+  readonly missing: readonly { readonly name: string; readonly reason: string }[];
+  /** Opens one more of the VM's disks that its guest has not had so far, if that is possible now. Returns the socket of
+   * a disk that is already open. */
+  openLate(name: string): Promise<{ readonly socket: string } | { readonly reason: string }>;
+  /** What the guest has asked of all its disks. A new connection counts as a request, because a guest that was waiting
+   * for a disk connects first. */
+  activity(): DiskActivity;
+  /** Ends service once requests in flight are done or, without a lease, dropped. With `unless`, also waits until all
+   * writes are durable or `unless` has settled. */
+  close(unless?: Promise<unknown>): Promise<void>;
+}
+
+export interface OpenDisksOptions {
+  readonly epoch: Epoch;
+  /** A guest has been using the disks and resumes (the daemon restarted). It must be killed if acknowledged writes that
+   * it has not flushed were lost. */
+  readonly guestRuns: boolean;
+  /** Called once if such writes were lost, now or later. That disk answers no more requests; close all disks once their
+   * user has exited. */
+  readonly onWritesLost: () => void;
+  /** Disks to leave closed: the guest that resumes was started without them. */
+  readonly without?: readonly string[];
+  /** Open only this one of the VM's disks, at a socket where no guest looks for it. */
+  readonly only?: { readonly disk: string; readonly socket: string; readonly readOnly: boolean };
+}
+
+export interface StorageDisks {
+  openDisks(vm: VmId, options: OpenDisksOptions): Promise<OpenDisks>;
+  /** Changes which failures a disk survives and how it is striped. Resolves when the new policy is committed; the data
+   * moves in the background. Rejects with `unknown-object`, `policy-unsatisfiable`, `no-capacity`, and as
+   * `setMetadata` does. */
+  setDiskPolicy(vm: VmId, disk: string, policy: StoragePolicy): Promise<void>;
+}

@@ -1,0 +1,94 @@
+// The storage inventory for status output: hosts, their devices, objects and their components. Answers come from the
+// directory and from heartbeats, and may lag.
+
+import type { DeviceClass } from '../../model/device.ts';
+import type { ComponentId, HostId, ObjectId, StoreId, VmId } from '../../model/ids.ts';
+import type { StoragePolicy } from '../../model/policy.ts';
+import type { Accessibility } from './access.ts';
+import type { Progress } from './progress.ts';
+
+/**
+ * `active`: in sync and reachable. `absent`: its host does not answer; the component may come back as it was.
+ * `degraded`: its host answers, but the device has failed or was replaced. `stale`: it has missed writes. `resyncing`:
+ * it is getting what it missed.
+ */
+export type ComponentState = 'active' | 'absent' | 'stale' | 'resyncing' | 'degraded';
+
+export interface VoteView {
+  readonly host: HostId;
+  /** A witness votes but holds no data of the object. */
+  readonly role: 'data' | 'witness';
+  readonly state: 'reachable' | 'absent' | 'degraded';
+}
+
+export interface ComponentView {
+  readonly component: ComponentId;
+  readonly host: HostId;
+  readonly mirror: number;
+  readonly stripe: number;
+  readonly state: ComponentState;
+  /** The device of its host that it is on; null if the host has only one. */
+  readonly device: string | null;
+}
+
+export interface ObjectView {
+  readonly object: ObjectId;
+  readonly vm: VmId;
+  readonly kind: 'namespace' | 'disk';
+  readonly name: string;
+  readonly sizeBytes: number;
+  readonly policy: StoragePolicy;
+  readonly accessible: Accessibility;
+  readonly components: readonly ComponentView[];
+  /** Components of the target layout, which is being filled to replace the present one; empty: there is none. */
+  readonly next: readonly ComponentView[];
+  readonly voters: readonly HostId[];
+  /** Voters that are replacing `voters`; meanwhile, decisions need majorities of both groups. Otherwise empty. */
+  readonly nextVoters: readonly HostId[];
+  readonly votes: readonly VoteView[];
+  readonly inSync: readonly ComponentId[];
+  /** Progress of replicas that are being built or resynced; null: there are none, or no host reported any. */
+  readonly resync: Progress | null;
+  /** What keeps the object from complying with its policy, one sentence each; empty: it complies. */
+  readonly problems: readonly string[];
+}
+
+export interface DeviceView {
+  /** Null: unknown. */
+  readonly store: StoreId | null;
+  readonly name: string;
+  readonly class: DeviceClass;
+  /** Why the device is not used; null: it is used. */
+  readonly problem: string | null;
+  readonly totalBytes: number;
+  readonly freeBytes: number;
+  readonly fill: 'ok' | 'nearFull' | 'full';
+  /** Recent average of a small write plus its sync; null: there was none. */
+  readonly latencyMs: number | null;
+  /** Number of components on the device, by the directory. */
+  readonly components: number;
+}
+
+export interface StorageHostView {
+  readonly host: HostId;
+  readonly reachable: boolean;
+  /** State of the main device, which holds the host's votes. */
+  readonly store: 'ok' | 'failed' | 'unknown';
+  /** Why it failed. */
+  readonly problem?: string;
+  readonly site: string | null;
+  /** `nearFull`: an early warning; `full`: the host takes no new objects. */
+  readonly fill: 'ok' | 'nearFull' | 'full';
+  readonly totalBytes: number;
+  readonly freeBytes: number;
+  /** Number of components on the host, by the directory. */
+  readonly components: number;
+  /** The main device first. Space and components above are totals of all devices. */
+  readonly devices: readonly DeviceView[];
+}
+
+export interface StorageInventory {
+  hosts(): StorageHostView[];
+  objects(vm: VmId): ObjectView[];
+  object(object: ObjectId): ObjectView | null;
+}

@@ -1,0 +1,63 @@
+// VM locks and their leases. A VM runs only on the host that holds its lock, and only until the lease's deadline. All
+// times are milliseconds of the host's clock.
+
+import type { Epoch, HostId, VmId } from '../../model/ids.ts';
+import type { JsonValue } from '../../model/json.ts';
+import type { LockUse } from '../../model/record.ts';
+
+export interface LockStatus {
+  readonly holder: HostId | null;
+  readonly epoch: Epoch;
+  /** The newest record that any voter has accepted says that the VM is protected: HA would be allowed to start it. */
+  readonly isProtected: boolean;
+  readonly use?: LockUse;
+  /** How long the voters still protect the lock; 0: it may be taken now. */
+  readonly remainingMs: number;
+}
+
+export interface LockOptions {
+  /** Take the lock only if the record still says that the VM is protected (a start by HA). */
+  readonly onlyIfProtected?: boolean;
+  /** With `onlyIfProtected`: refuse also if the VM has been protected again since this epoch. */
+  readonly notSince?: Epoch;
+  /** HA must not start the VM any more, whatever becomes of this lock. */
+  readonly endProtection?: boolean;
+  /** Metadata to set in the same change. */
+  readonly set?: { readonly service: string; readonly key: string; readonly value: JsonValue };
+  readonly use?: LockUse;
+}
+
+export interface LeaseEvents {
+  /** The VM may run until the deadline. */
+  extended(vm: VmId, deadlineMs: number): void;
+  /** The lease lapsed: the guest must be paused now. Other hosts wait for the lease to expire unless `onPaused` is
+   * called. */
+  lapsed(vm: VmId, onPaused: () => void): void;
+  /** A lapsed lease is valid again, and no other host has held the lock: the guest may resume. */
+  regained(vm: VmId, deadlineMs: number): void;
+  /** Another host holds the lock: the guest must be killed. */
+  lost(vm: VmId): void;
+}
+
+export interface StorageLocks {
+  /** Asks the voters; rejects with `inaccessible`. */
+  lockStatus(vm: VmId): Promise<LockStatus>;
+  /** Takes the VM's lock for this host and begins to hold its lease. Rejects with `lock-held`,
+   * `not-protected`, `inaccessible`, `outcome-unknown`. */
+  lock(vm: VmId, options?: LockOptions): Promise<Epoch>;
+  /** Keeps a lock that an earlier daemon of this host took and whose guest still exists. */
+  adopt(vm: VmId, epoch: Epoch): void;
+  /** Releases the lock and, if given, changes the protection record in the same step. The guest must be gone. If the
+   * object is inaccessible, rejects and keeps trying in the background. */
+  unlock(vm: VmId, epoch: Epoch, protection?: JsonValue): Promise<void>;
+  /** Whether this host's own store could be opened. Without a store the host makes no ballots: until its next start it
+   * takes and releases no lock, changes no record and opens no disk. */
+  hasStore(): boolean;
+  /** For a VM whose guest cannot be served here before the daemon's next start. Ends the lease as if it had lapsed,
+   * and does not renew it: once the guest is paused, any host that can use the VM's objects may take the lock. Call it
+   * repeatedly until then. */
+  withhold(vm: VmId): void;
+  /** The time until which the VM's guest may run; null without a valid lease. */
+  leaseDeadline(vm: VmId): number | null;
+  onLease(events: LeaseEvents): void;
+}
