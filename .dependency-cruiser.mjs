@@ -24,7 +24,7 @@ export const mayImport = {
   peer: ['model', 'ports'],
   telemetry: ['model', 'ports'],
   storage: ['model', 'ports', 'peer'],
-  runner: ['model', 'ports', 'peer', 'telemetry', 'storage/api/', 'ha/api.ts'],
+  runner: ['model', 'ports', 'peer', 'telemetry', 'storage/api/'],
   ha: ['model', 'ports', 'peer', 'storage/api/', 'runner'],
   manager: ['model', 'ports', 'peer', 'telemetry', 'storage/api/', 'runner', 'ha'],
   host: ['model', 'ports', 'peer', 'telemetry', 'storage', 'runner', 'ha', 'manager'],

@@ -1,11 +1,12 @@
-// The HA module as the manager and the host see it, and what HA needs from its host: a runner that starts VMs there.
+// The HA module as the manager and the host see it.
 
-import type { Epoch, HostId, Term, VmId } from '../model/ids.ts';
+import type { HostId, Term, VmId } from '../model/ids.ts';
 import type { ProtectionStatus } from '../model/protection.ts';
 import type { VmRecovery, WaitReason } from '../model/recovery.ts';
-import type { ProofOfDeath } from '../model/restart.ts';
 import type { Offer } from '../model/vm/capabilities.ts';
-import type { GuestState } from '../model/vm/vm.ts';
+import type { RunningVm } from '../runner/api.ts';
+
+export type { RunningVm };
 
 /** vSphere's names. `unknown`: the host has not been heard since this agent started. */
 export type HostState =
@@ -17,50 +18,6 @@ export type HostState =
   | 'networkPartitionedFromMaster'
   | 'networkIsolated'
   | 'hostDown';
-
-export interface RunningVm {
-  readonly vm: VmId;
-  readonly name: string;
-  readonly epoch: Epoch;
-  readonly state: GuestState;
-  /** The guest has been heard recently. */
-  readonly ready: boolean;
-  /** The guest has been heard since its start, however long ago. */
-  readonly wasHeard: boolean;
-  /** The guest was heard before, is silent now, and asks nothing of its disks. */
-  readonly hung: boolean;
-  readonly cpus: number;
-  readonly memoryBytes: number;
-  /** IP addresses that its guest agent reports. */
-  readonly addresses?: readonly string[];
-}
-
-export interface StartOptions {
-  readonly byHa: boolean;
-  /** Returns false once the host that asked for the start is no longer heard: its user may have been told since that
-   * the VM is off. */
-  readonly isWanted?: () => boolean;
-  /** Recorded in the same change that takes the lock. */
-  readonly proof?: ProofOfDeath;
-}
-
-/** Runs VMs on this host. The manager implements it; HA's agent and the users' commands call it. */
-export interface VmRunner {
-  /** Takes the lock, opens the disks and starts the guest. With `byHa`, only if the VM is still protected. Rejects
-   * with `lock-held`, `not-protected`, `inaccessible`, `no-capacity`, `already-running`, `guest-failed`, ...; then
-   * nothing runs and the lock is given back. */
-  start(vm: VmId, options: StartOptions): Promise<Epoch>;
-  /** Ends a guest that hangs, as if it had ended by itself. Rejects with `conflict`, and does nothing, if the guest
-   * does not hang (any more) or has another epoch. */
-  endHung(vm: VmId, epoch: Epoch): Promise<void>;
-  /** Guests of this host, including those that are starting or stopping. */
-  running(): readonly RunningVm[];
-  capacity(): { readonly cpus: number; readonly memoryBytes: number };
-  /** What this host offers to guests; the same object until it changes. Undefined: it runs none. */
-  offer(): Offer | undefined;
-  /** Calls the listener when something in `running()` changed. */
-  onChange(listener: () => void): void;
-}
 
 export interface HaHostView {
   readonly host: HostId;
@@ -89,10 +46,6 @@ export interface Ha {
   /** Every host that this agent knows, itself included. */
   hosts(): HaHostView[];
   protectionStatus(vm: VmId): ProtectionStatus;
-  /** The VM was powered on here at this epoch. HA reports it to the master until it is protected. */
-  poweredOn(vm: VmId, epoch: Epoch): void;
-  /** The VM was powered off here by its user, so it needs no protection any more. */
-  poweredOff(vm: VmId, epoch: Epoch): void;
   /** Chooses the host on which to start a VM now, by capacity, access to its objects, its placement rules, data
    * locality and load. Null if no host can run it. */
   place(vm: VmId): HostId | null;

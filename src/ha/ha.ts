@@ -5,7 +5,7 @@
 import { HoldfastError } from '../model/errors.ts';
 import type { ClusterEvent, EventType } from '../model/events.ts';
 import type { HostKind } from '../model/host.ts';
-import type { Epoch, HostId, Term, VmId } from '../model/ids.ts';
+import type { HostId, Term, VmId } from '../model/ids.ts';
 import { type Timings, timingsProblem } from '../model/limits.ts';
 import { haService } from '../model/protection.ts';
 import { noPayload } from '../peer/frame.ts';
@@ -14,12 +14,13 @@ import type { Clock, Timer } from '../ports/clock.ts';
 import type { Log } from '../ports/log.ts';
 import type { Probe } from '../ports/probe.ts';
 import type { Random } from '../ports/random.ts';
+import type { VmRunner } from '../runner/api.ts';
 import type { Storage } from '../storage/api/storage.ts';
 import { answerMaster } from './agent/agent.ts';
 import { ProtectionAgent } from './agent/protection-agent.ts';
 import { Outlook } from './agent/reachability-report.ts';
 import { WaitingTold } from './agent/wait-list-cache.ts';
-import type { Ha, HaHostView, HostState, VmRunner, Waiting } from './api.ts';
+import type { Ha, HaHostView, HostState, Waiting } from './api.ts';
 import { Recoveries } from './failover/recoveries.ts';
 import { haLimits } from './limits.ts';
 import { Master } from './master/master.ts';
@@ -176,16 +177,6 @@ class HaModule implements Ha {
     return this.#view.status(vm, this.#protection.stateOf(vm));
   }
 
-  poweredOn(vm: VmId, epoch: Epoch): void {
-    this.#protection.poweredOn(vm, epoch);
-    this.#isProtectionDue = true;
-    this.#poke();
-  }
-
-  poweredOff(vm: VmId, epoch: Epoch): void {
-    this.#protection.poweredOff(vm, epoch);
-  }
-
   place(vm: VmId): HostId | null {
     return this.#targets.place(vm, this.#master?.ordered() ?? [], this.#clock.now());
   }
@@ -256,7 +247,6 @@ class HaModule implements Ha {
       runner,
       log: this.#log,
       master: () => (this.#isRunning && !this.#isDeaf(this.#clock.now()) ? this.master() : null),
-      onStarted: (vm, epoch) => this.poweredOn(vm, epoch),
     });
     peer.onSession((host, isUp, end) => {
       if (end === 'closed') this.#membership.closed(host);
@@ -267,6 +257,12 @@ class HaModule implements Ha {
     runner.onChange(() => {
       if (this.#isRunning) this.#runningChanged();
     });
+    runner.onPoweredOn((vm, epoch) => {
+      this.#protection.poweredOn(vm, epoch);
+      this.#isProtectionDue = true;
+      this.#poke();
+    });
+    runner.onPoweredOff((vm, epoch) => this.#protection.poweredOff(vm, epoch));
     storage.onLease({
       extended() {},
       lapsed() {},

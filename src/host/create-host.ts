@@ -179,8 +179,6 @@ export async function createHost(
     probe,
     timings,
     emit: events.emit,
-    onPoweredOn: (vm, epoch) => ha.poweredOn(vm, epoch),
-    onPoweredOff: (vm, epoch) => ha.poweredOff(vm, epoch),
   });
   const ha = (parts.createHa ?? createHa)({
     self,

@@ -1,6 +1,5 @@
 // What users ask of a guest that runs on this host, besides switching it off: reboot, reset, and the CD-ROM drive.
 
-import type { StartOptions } from '../ha/api.ts';
 import { asHoldfastError, HoldfastError } from '../model/errors.ts';
 import type { Epoch, HostId, VmId } from '../model/ids.ts';
 import { haService, protectionKey, readProtection } from '../model/protection.ts';
@@ -8,6 +7,7 @@ import { cdromOf } from '../model/vm/vm.ts';
 import type { Guest } from '../ports/guests.ts';
 import type { Storage, VmView } from '../storage/api/storage.ts';
 import type { Emit } from '../telemetry/event-log.ts';
+import type { StartOptions } from './api.ts';
 import type { LocalVm, LocalVms } from './local-vms.ts';
 import type { PowerOff } from './power-off.ts';
 

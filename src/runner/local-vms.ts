@@ -2,7 +2,6 @@
 // lock's epoch, the guest and the disks. Each VM has its own queue of steps, so that no step waits for another VM, and
 // two steps of one VM never overlap.
 
-import type { RunningVm } from '../ha/api.ts';
 import type { Epoch, VmId } from '../model/ids.ts';
 import type { Timings } from '../model/limits.ts';
 import { type GuestState, pathDisks, type VmSpec } from '../model/vm/vm.ts';
@@ -11,6 +10,7 @@ import type { DiskActivity, Guest, GuestDriver } from '../ports/guests.ts';
 import type { Log } from '../ports/log.ts';
 import type { OpenDisks, Storage } from '../storage/api/storage.ts';
 import type { Emit } from '../telemetry/event-log.ts';
+import type { RunningVm } from './api.ts';
 import { activityOf, type GuestWatch, watchGuest } from './guest-watch.ts';
 import { LifeCycle } from './life-cycle.ts';
 

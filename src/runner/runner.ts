@@ -3,7 +3,6 @@
 // lease lapses, goes on when the lease is regained, and is ended when the lock is lost. What this host has of each VM
 // is in local-vms.ts, how a VM is switched off in power-off.ts.
 
-import type { StartOptions, VmRunner } from '../ha/api.ts';
 import { asHoldfastError, HoldfastError, isError } from '../model/errors.ts';
 import type { HostKind } from '../model/host.ts';
 import type { Epoch, HostId, VmId } from '../model/ids.ts';
@@ -25,6 +24,7 @@ import type { Probe } from '../ports/probe.ts';
 import type { OpenDisks, Storage, VmView } from '../storage/api/storage.ts';
 import type { Emit } from '../telemetry/event-log.ts';
 import { createAbsentDisks } from './absent-disks.ts';
+import type { PowerListener, StartOptions, VmRunner } from './api.ts';
 import { createOffer } from './capabilities.ts';
 import { createGuestControl, type GuestControl } from './guest-control.ts';
 import { launchOf } from './launch.ts';
@@ -60,8 +60,6 @@ export function createRunner(options: {
   readonly probe: Probe;
   readonly timings: Timings;
   readonly emit: Emit;
-  readonly onPoweredOn: (vm: VmId, epoch: Epoch) => void;
-  readonly onPoweredOff: (vm: VmId, epoch: Epoch) => void;
   readonly self: HostId;
   /** A witness runs no VMs. */
   readonly kind: HostKind;
@@ -69,7 +67,15 @@ export function createRunner(options: {
   const { storage, guests, clock, log, probe, emit } = options;
   const vms = createLocalVms(options);
   const { entries, newEntry, changed, step, spec, end, forget, isOthers } = vms;
-  const powerOff = createPowerOff({ ...options, vms });
+  const onListeners: PowerListener[] = [];
+  const offListeners: PowerListener[] = [];
+  const notify =
+    (listeners: readonly PowerListener[]): PowerListener =>
+    (vm, epoch) => {
+      for (const listener of listeners) listener(vm, epoch);
+    };
+  const poweredOn = notify(onListeners);
+  const powerOff = createPowerOff({ ...options, vms, onPoweredOff: notify(offListeners) });
   /** Starts in progress; none of these promises rejects. */
   const starts = new Map<VmId, Promise<unknown>>();
   /** This host was removed from the cluster. */
@@ -212,7 +218,7 @@ export function createRunner(options: {
     probe.reached({ at: 'guest.started', vm, epoch: locked });
     attachLater(entry, entry.disks?.missing.map((one) => one.name) ?? []);
     emit('vm.started', `VM ${view.name} was started (epoch ${locked})`, entry);
-    options.onPoweredOn(vm, locked);
+    poweredOn(vm, locked);
     return locked;
   }
 
@@ -596,7 +602,7 @@ export function createRunner(options: {
         vm: guest.vm,
         epoch: guest.epoch,
       });
-      options.onPoweredOn(guest.vm, guest.epoch);
+      poweredOn(guest.vm, guest.epoch);
     }
     vms.tell();
   }
@@ -628,6 +634,8 @@ export function createRunner(options: {
     running: vms.rows,
     capacity: () => guests.capacity(),
     onChange: vms.onChange,
+    onPoweredOn: (listener) => void onListeners.push(listener),
+    onPoweredOff: (listener) => void offListeners.push(listener),
     async detach() {
       vms.close();
       await startsEnded();

@@ -1,7 +1,7 @@
 // A cluster of HA modules on virtual time. The object store and the VM runners are fakes that do what the test says:
 // what is accessible to whom, whose lease lasts how long, how a start ends.
 
-import type { Ha, RunningVm, StartOptions, VmRunner } from '../../src/ha/api.ts';
+import type { Ha } from '../../src/ha/api.ts';
 import { createHa } from '../../src/ha/ha.ts';
 import { type ErrorCode, HoldfastError } from '../../src/model/errors.ts';
 import type { ClusterEvent } from '../../src/model/events.ts';
@@ -22,6 +22,7 @@ import type { RestartPriority } from '../../src/model/vm/vm.ts';
 import { createPeer, type Peer } from '../../src/peer/peer.ts';
 import type { Log } from '../../src/ports/log.ts';
 import { noProbe } from '../../src/ports/probe.ts';
+import type { PowerListener, RunningVm, StartOptions, VmRunner } from '../../src/runner/api.ts';
 import type { Accessibility, Storage, ValueOfVm, VmView } from '../../src/storage/api/storage.ts';
 import { MemoryNetwork } from './memory-network.ts';
 import { SeededRandom } from './seeded-random.ts';
@@ -79,6 +80,8 @@ export class FakeRunner implements VmRunner {
   readonly vms = new Map<VmId, RunningVm>();
   readonly #cluster: HaCluster;
   readonly #listeners: (() => void)[] = [];
+  readonly #onListeners: PowerListener[] = [];
+  readonly #offListeners: PowerListener[] = [];
 
   constructor(host: HostId, cluster: HaCluster) {
     this.host = host;
@@ -125,6 +128,7 @@ export class FakeRunner implements VmRunner {
         const now = this.vms.get(vm);
         if (now?.epoch === at) this.#set({ ...now, ready: true, wasHeard: true });
       });
+      for (const listener of this.#onListeners) listener(vm, at);
       return at;
     } finally {
       this.inFlight.set(vm, (this.inFlight.get(vm) ?? 1) - 1);
@@ -134,7 +138,7 @@ export class FakeRunner implements VmRunner {
   /** Does what a user's power-off does: the lock is given back and the protection cleared in one change. */
   powerOff(vm: VmId): void {
     const fake = this.#cluster.vm(vm);
-    this.#cluster.hosts.get(this.host)?.ha.poweredOff(vm, epoch(fake.epoch));
+    for (const listener of this.#offListeners) listener(vm, epoch(fake.epoch));
     fake.holder = null;
     fake.revision += 1;
     fake.protection = {
@@ -181,6 +185,12 @@ export class FakeRunner implements VmRunner {
   capacity = () => ({ cpus: 4, memoryBytes: this.memoryBytes });
   onChange(listener: () => void): void {
     this.#listeners.push(listener);
+  }
+  onPoweredOn(listener: PowerListener): void {
+    this.#onListeners.push(listener);
+  }
+  onPoweredOff(listener: PowerListener): void {
+    this.#offListeners.push(listener);
   }
   changed(): void {
     for (const listener of this.#listeners) listener();
@@ -328,8 +338,7 @@ export class HaCluster {
 
   /** Powers the VM on as a user, on that host. */
   async powerOn(vm: VmId, on: string): Promise<void> {
-    const { runner, ha } = this.host(on);
-    ha.poweredOn(vm, await this.clock.wait(runner.start(vm, { byHa: false })));
+    await this.clock.wait(this.host(on).runner.start(vm, { byHa: false }));
   }
 
   /** Makes a VM's objects inaccessible to these hosts, and accessible to all others. */

@@ -9,8 +9,8 @@ import type { JsonValue } from '../../model/json.ts';
 import type { ProofOfDeath } from '../../model/restart.ts';
 import type { Peer, Reply } from '../../peer/peer.ts';
 import type { Log } from '../../ports/log.ts';
+import type { VmRunner } from '../../runner/api.ts';
 import type { Storage } from '../../storage/api/storage.ts';
-import type { VmRunner } from '../api.ts';
 import type {
   AttemptsOrder,
   EndOrder,
@@ -35,7 +35,6 @@ export function answerMaster(options: {
   readonly log: Log;
   /** The master that this host follows; null if there is none, or if this module is stopped or stood still just now. */
   readonly master: () => HostId | null;
-  readonly onStarted: (vm: VmId, epoch: Epoch) => void;
 }): void {
   const { self, kind, peer, storage, own, runner, log } = options;
 
@@ -86,7 +85,6 @@ export function answerMaster(options: {
     log.debug(`starting ${storage.vm(vm)?.name ?? vm} for ${from}`, { vm });
     start(vm, proof).then(
       (epoch) => {
-        options.onStarted(vm, epoch);
         const answer: StartAnswer = { epoch };
         reply.ok({ ...answer });
       },

@@ -3,7 +3,7 @@
 
 import type { HostId } from '../../model/ids.ts';
 import type { Peer } from '../../peer/peer.ts';
-import type { VmRunner } from '../api.ts';
+import type { VmRunner } from '../../runner/api.ts';
 import { haLimits } from '../limits.ts';
 import type { Heartbeat, VmList } from '../messages.ts';
 import type { Claim } from './election.ts';

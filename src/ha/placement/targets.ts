@@ -4,8 +4,8 @@
 import type { HostKind } from '../../model/host.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { restartFacts } from '../../model/protection.ts';
+import type { VmRunner } from '../../runner/api.ts';
 import type { Storage } from '../../storage/api/storage.ts';
-import type { VmRunner } from '../api.ts';
 import { haLimits } from '../limits.ts';
 import type { Membership } from '../membership/membership.ts';
 import { choose, fits, placeable, type Target, targetOf } from './placement.ts';

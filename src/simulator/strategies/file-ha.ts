@@ -3,11 +3,11 @@
 // with the lock, so the master has to be told. And how long it takes until a new master knows its VMs depends on the
 // file, and is measured here.
 
-import type { VmRunner } from '../../ha/api.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { rulesOf } from '../../model/vm/vm.ts';
 import type { Clock } from '../../ports/clock.ts';
+import type { VmRunner } from '../../runner/api.ts';
 import type { Life } from './periodic-tasks.ts';
 import { SwitchOffs } from './power-offs.ts';
 import {
@@ -59,6 +59,7 @@ export function createHaOnFile(
     },
   };
   const knowledge = new Knowledge(clock, shared, () => file.read() !== null);
+  runner.onPoweredOn((vm, epoch) => switchOffs.poweredOn(vm, epoch));
   const ha: RunningHa = create({
     ...options,
     storage: storeInFile({ self, storage, file: watched, noted, shared }),
@@ -68,6 +69,13 @@ export function createHaOnFile(
       if (event.type === 'master.abdicated') follow();
       options.emit(event);
     },
+  });
+  runner.onPoweredOff((vm, epoch) => {
+    const spec = storage.vm(vm)?.spec;
+    if (spec === undefined || !spec.protected) return; // the file has no entry of it
+    const { name, memoryBytes, cpus } = spec;
+    const state = { protected: false, name, epoch, memoryBytes, cpus, ...rulesOf(spec) };
+    switchOffs.switchedOff(vm, state);
   });
   life.atEnd(follow);
 
@@ -88,18 +96,6 @@ export function createHaOnFile(
   }
 
   return changed(ha, {
-    poweredOn(vm, epoch) {
-      switchOffs.poweredOn(vm, epoch);
-      ha.poweredOn(vm, epoch);
-    },
-    poweredOff(vm, epoch) {
-      ha.poweredOff(vm, epoch);
-      const spec = storage.vm(vm)?.spec;
-      if (spec === undefined || !spec.protected) return; // the file has no entry of it
-      const { name, memoryBytes, cpus } = spec;
-      const state = { protected: false, name, epoch, memoryBytes, cpus, ...rulesOf(spec) };
-      switchOffs.switchedOff(vm, state);
-    },
     start() {
       ha.start();
       if (everyoneLeads) lead();
@@ -125,6 +121,8 @@ function withoutGuard(runner: VmRunner, read: () => States | null, noted: () => 
     offer: () => runner.offer(),
     capacity: () => runner.capacity(),
     onChange: (listener) => runner.onChange(listener),
+    onPoweredOn: (listener) => runner.onPoweredOn(listener),
+    onPoweredOff: (listener) => runner.onPoweredOff(listener),
   };
 }
 

@@ -4,19 +4,20 @@
 // The product's state machine (ha/failover/failover.ts) has a list and a notice for each of these steps; a peer has one time per
 // VM at which it looks again.
 
-import type { VmRunner, Waiting } from '../../ha/api.ts';
+import type { Waiting } from '../../ha/api.ts';
 import type { Candidate } from '../../ha/failover/entry.ts';
 import type { Note, NoteType } from '../../ha/failover/io.ts';
 import { haLimits } from '../../ha/limits.ts';
 import { choose, fits, type Target } from '../../ha/placement/placement.ts';
 import { asHoldfastError } from '../../model/errors.ts';
 import type { EventType } from '../../model/events.ts';
-import type { Epoch, HostId, VmId } from '../../model/ids.ts';
+import type { HostId, VmId } from '../../model/ids.ts';
 import type { WaitReason } from '../../model/recovery.ts';
 import type { RestartPriority } from '../../model/vm/vm.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Probe } from '../../ports/probe.ts';
 import type { Random } from '../../ports/random.ts';
+import type { VmRunner } from '../../runner/api.ts';
 import type { Storage } from '../../storage/api/storage.ts';
 
 /** How long each host waits for each one before it. */
@@ -44,7 +45,6 @@ interface PeerFailoverOptions {
   /** Hosts that are heard, including this one, with their free capacity. */
   readonly targets: () => readonly Target[];
   readonly isSilent: (host: HostId) => boolean;
-  readonly onStarted: (vm: VmId, epoch: Epoch) => void;
   readonly onNote: (note: Note) => void;
   readonly tell: (type: EventType, text: string, vm: VmId, name: string) => void;
   readonly poke: () => void;
@@ -178,7 +178,7 @@ export class PeerFailover {
   }
 
   async #start(one: Case): Promise<void> {
-    const { runner, self, probe, onStarted } = this.#options;
+    const { runner, self, probe } = this.#options;
     const { vm, name } = one.candidate;
     one.wait = null;
     one.started = false;
@@ -186,10 +186,9 @@ export class PeerFailover {
     this.#startsInFlight += 1;
     probe.reached({ at: 'ha.restarting', vm, on: self });
     try {
-      const epoch = await runner.start(vm, { byHa: true });
+      await runner.start(vm, { byHa: true });
       one.started = true;
       one.dueMs = this.#options.clock.now() + haLimits.settleMs; // until then it is reported
-      onStarted(vm, epoch);
       this.#note(one, 'started', `${name} has been started on ${self}.`);
     } catch (error) {
       this.#failed(one, asHoldfastError(error, 'guest-failed'));

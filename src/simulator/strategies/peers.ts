@@ -20,7 +20,7 @@ import { Targets } from '../../ha/placement/targets.ts';
 import { ProtectionView } from '../../ha/view/protection-view.ts';
 import { ownVmAccess } from '../../ha/view/vm-access.ts';
 import type { EventType } from '../../model/events.ts';
-import { type Epoch, type HostId, term, type VmId } from '../../model/ids.ts';
+import { type HostId, term, type VmId } from '../../model/ids.ts';
 import { haService } from '../../model/protection.ts';
 import type { Timer } from '../../ports/clock.ts';
 import { PeerFailover } from './peer-failover.ts';
@@ -90,7 +90,6 @@ class PeersHa implements Ha {
       probe,
       targets: () => this.#targets.list(clock.now()),
       isSilent: (host) => host !== self && membership.member(host)?.condition === 'failed',
-      onStarted: (vm, epoch) => this.poweredOn(vm, epoch),
       onNote: (note) => this.#recoveries.note(note),
       tell: (type, text, vm, name) => this.#tell(type, text, vm, name),
       poke: () => this.#poke(),
@@ -123,15 +122,6 @@ class PeersHa implements Ha {
 
   protectionStatus(vm: VmId) {
     return this.#view.status(vm, this.#protection.stateOf(vm));
-  }
-
-  poweredOn(vm: VmId, epoch: Epoch): void {
-    this.#protection.poweredOn(vm, epoch);
-    this.#poke();
-  }
-
-  poweredOff(vm: VmId, epoch: Epoch): void {
-    this.#protection.poweredOff(vm, epoch);
   }
 
   place(vm: VmId): HostId | null {
@@ -183,6 +173,11 @@ class PeersHa implements Ha {
     runner.onChange(() => {
       if (this.#isRunning) this.#runningChanged();
     });
+    runner.onPoweredOn((vm, epoch) => {
+      this.#protection.poweredOn(vm, epoch);
+      this.#poke();
+    });
+    runner.onPoweredOff((vm, epoch) => this.#protection.poweredOff(vm, epoch));
     storage.watchAccessibility((vms) => {
       this.#protector.storageChanged(vms);
       this.#failover.storageChanged();

@@ -62,8 +62,6 @@ export function changed(ha: RunningHa, changes: Partial<Omit<RunningHa, 'state'>
     term: () => ha.term(),
     hosts: () => ha.hosts(),
     protectionStatus: (vm) => ha.protectionStatus(vm),
-    poweredOn: (vm, epoch) => ha.poweredOn(vm, epoch),
-    poweredOff: (vm, epoch) => ha.poweredOff(vm, epoch),
     place: (vm) => ha.place(vm),
     stoodStillSince: (atMs) => ha.stoodStillSince(atMs),
     waiting: () => ha.waiting(),

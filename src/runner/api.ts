@@ -1,0 +1,57 @@
+// The runner as the layers above see it. The runner starts and stops the VMs of one host. It knows nothing of HA: HA
+// calls it and subscribes to its events.
+
+import type { Epoch, VmId } from '../model/ids.ts';
+import type { ProofOfDeath } from '../model/restart.ts';
+import type { Offer } from '../model/vm/capabilities.ts';
+import type { GuestState } from '../model/vm/vm.ts';
+
+/** One row of a host's VM list. Hosts send these rows to each other. */
+export interface RunningVm {
+  readonly vm: VmId;
+  readonly name: string;
+  readonly epoch: Epoch;
+  readonly state: GuestState;
+  /** The guest has sent a heartbeat recently. */
+  readonly ready: boolean;
+  /** The guest has sent a heartbeat since its start, however long ago. */
+  readonly wasHeard: boolean;
+  /** The guest's heartbeats have stopped, and it does no disk I/O. */
+  readonly hung: boolean;
+  readonly cpus: number;
+  readonly memoryBytes: number;
+  /** IP addresses that its guest agent reports. */
+  readonly addresses?: readonly string[];
+}
+
+export interface StartOptions {
+  /** Start the VM only if its record still says that it is protected. */
+  readonly byHa: boolean;
+  /** Returns false once the requesting host is unreachable: its user may have been told since that the VM is off. */
+  readonly isWanted?: () => boolean;
+  /** Why HA restarts the VM. It is recorded in the same change that takes the lock. */
+  readonly proof?: ProofOfDeath;
+}
+
+export type PowerListener = (vm: VmId, epoch: Epoch) => void;
+
+/** The part of the runner that HA uses. */
+export interface VmRunner {
+  /** Takes the lock, opens the disks and starts the guest. Rejects with `lock-held`, `not-protected`, `inaccessible`,
+   * `no-capacity`, `already-running`, `guest-failed`, ...; then nothing runs and the lock is released. */
+  start(vm: VmId, options: StartOptions): Promise<Epoch>;
+  /** Kills a hung guest, as if it had crashed. Rejects with `conflict`, and does nothing, if the guest is not hung (any
+   * more) or has another epoch. */
+  endHung(vm: VmId, epoch: Epoch): Promise<void>;
+  /** Guests of this host, including those that are starting or stopping. */
+  running(): readonly RunningVm[];
+  capacity(): { readonly cpus: number; readonly memoryBytes: number };
+  /** What this host offers to guests; the same object until it changes. Undefined: it runs none. */
+  offer(): Offer | undefined;
+  /** Calls the listener when something in `running()` changed. */
+  onChange(listener: () => void): void;
+  /** Calls the listener once for each guest that was started here, or adopted from an earlier daemon. */
+  onPoweredOn(listener: PowerListener): void;
+  /** Calls the listener when a VM was powered off on purpose, before that is recorded. A crash is no power-off. */
+  onPoweredOff(listener: PowerListener): void;
+}
