@@ -1,46 +1,137 @@
-// The catalogue of errors: each has a code, a sentence that says what happened to whom and why, and
-// what to do about it. Code branches on `code`, people read the rest.
+// The error catalogue. Code branches on an error's `code`; people read its message and its hint (`todo`).
+//
+// Only code and message travel between hosts, so a default hint must fit every error with its code. Where no hint does,
+// the default is empty and the throw site passes its own.
 
 export const errorCatalogue = {
-  'unknown-vm': 'Run `holdfast vm list` to see the VMs that this host knows.',
-  'unknown-host': 'Run `holdfast host list` to see the hosts.',
-  'unknown-object':
-    'Run `holdfast object list` to see the objects, `holdfast policy list` the policies.',
-  'name-in-use': 'Choose another name.',
-  'bad-request': 'Correct what is named.',
-  'policy-unsatisfiable': 'Add hosts, bring back the missing ones, or choose a smaller policy.',
-  'no-capacity': 'Free some space or memory, or add a host.',
-  inaccessible: 'Bring back the named hosts or the storage network between them.',
-  'lock-held': 'Stop what has the VM, or wait for its lease to end.',
-  'not-protected': 'The VM has been switched off meanwhile; nothing needs to be done.',
-  'last-copy': 'Bring the host back; or give them up for good: `holdfast host remove --force`.',
-  conflict:
-    'Put right what stands in the way, or look at what has changed meanwhile, and try again.',
-  'already-running': 'Nothing needs to be done; or stop it first, where it must not run.',
-  'not-running': 'Nothing needs to be done.',
-  'outcome-unknown': 'The change may or may not have happened; look at the object and try again.',
-  fenced: 'A newer holder has opened the disk; this host must not use it any more.',
-  'not-a-voter': 'The host has another store than the one that the object was placed on.',
-  'store-damaged':
-    'Run `holdfast object list --problems`; then move the content of the store away, and do not delete it: it may have the last copy of a disk.',
-  'disk-full': 'Free some space on the named host.',
-  'disk-error': 'Look at the device of the named host.',
-  'sync-failed': 'Look at the device of the named host: it may have lost what was written to it.',
-  'bad-block':
-    'Look at the device of the named host. Another copy replaces the block where there is one; what overwrites it whole heals it, too.',
-  'unsettled-block': 'Nothing needs to be done: the writer of the disk settles it.',
-  timeout: 'Look whether the named host is up and reachable.',
-  unreachable: 'Look whether the named host is up and reachable.',
-  'path-unusable':
-    'Put right on the named host what is not found or usable there, or start the VM on another host (`vm start --on`).',
-  'guest-failed': 'Look into the named log.',
-  unauthorized:
-    'Make a new token: `holdfast host token`, on a host that has the key of the cluster.',
-  'no-master': 'Wait for the election, or look whether the HA network works.',
-  'upgrade-required':
-    'Upgrade every host, then run `holdfast cluster upgrade finish`. `holdfast cluster upgrade status` shows what is left.',
-  stopped: 'The daemon is stopping.',
-  internal: 'This is a fault of Holdfast: look into the log of the host that answered.',
+  'unknown-vm': {
+    meaning: 'No VM has this name or id, as far as the answering host knows.',
+    todo: 'Run `holdfast vm list` to see the VMs that this host knows.',
+  },
+  'unknown-host': {
+    meaning: 'The cluster has no host with this name.',
+    todo: 'Run `holdfast host list` to see the hosts.',
+  },
+  'unknown-object': {
+    meaning: 'No storage object, disk or policy has this name or id.',
+    todo: 'Run `holdfast object list` or `holdfast policy list` to see what exists.',
+  },
+  'name-in-use': {
+    meaning: 'The name, MAC address or disk path is already taken.',
+    todo: '',
+  },
+  'bad-request': {
+    meaning: 'A request, a value in it or a configuration file is invalid.',
+    todo: '',
+  },
+  'policy-unsatisfiable': {
+    meaning: 'Too few hosts or devices are available for the storage policy.',
+    todo: 'Add hosts, bring back the missing ones, or choose a less demanding policy.',
+  },
+  'no-capacity': {
+    meaning: 'There is not enough memory, CPU or disk space, or a limit was reached.',
+    todo: 'Run `holdfast host list` to see the capacity of each host.',
+  },
+  inaccessible: {
+    meaning: 'An object has no quorum of voters, or no in-sync replica, within reach.',
+    todo: 'Bring back the missing hosts, or repair the storage network between them.',
+  },
+  'lock-held': {
+    meaning: "The VM's lock is held: the VM runs, a disk is served, or a lease has not expired.",
+    todo: '',
+  },
+  'not-protected': {
+    meaning: 'HA did not restart the VM, because it is no longer protected.',
+    todo: '',
+  },
+  'last-copy': {
+    meaning: 'Removing the host could lose the last good replica of an object.',
+    todo: 'Bring the host back, or accept the loss with `holdfast host remove --force`.',
+  },
+  conflict: {
+    meaning: 'The current state does not allow the operation, or changed during it.',
+    todo: '',
+  },
+  'already-running': {
+    meaning: 'The VM is running, and the operation needs it powered off.',
+    todo: '',
+  },
+  'not-running': {
+    meaning: 'The VM is off, paused or still starting, and the operation needs it running.',
+    todo: '',
+  },
+  'outcome-unknown': {
+    meaning: 'The connection or the quorum was lost after a change had been sent.',
+    todo: 'The change may or may not have happened. Check before you try again.',
+  },
+  fenced: {
+    meaning: 'Another host has taken the lock, so this one may no longer use the disk.',
+    todo: '',
+  },
+  'not-a-voter': {
+    meaning: 'The host does not hold the object, for example because its store was replaced.',
+    todo: '',
+  },
+  'store-damaged': {
+    meaning: "A host's store or device is corrupt, or was rolled back to an older state.",
+    todo: "Run `holdfast object list --problems`, then move the store's content away. Do not delete it: it may hold the last replica of a disk.",
+  },
+  'disk-full': {
+    meaning: 'A device has no space left.',
+    todo: 'Free space on the device.',
+  },
+  'disk-error': {
+    meaning: 'A device or file returned an I/O error.',
+    todo: 'Check the device and the kernel log of its host.',
+  },
+  'sync-failed': {
+    meaning: 'A flush to a device failed, so recent writes to it may be lost.',
+    todo: 'Check the device and the kernel log of its host.',
+  },
+  'bad-block': {
+    meaning: 'A block does not match its checksum.',
+    todo: 'Check the device. The block is repaired from another replica if there is one, or by overwriting all of it.',
+  },
+  'unsettled-block': {
+    meaning: "A block was being written during a crash; the disk's writer resolves it.",
+    todo: '',
+  },
+  timeout: {
+    meaning: 'A host or a guest did not answer in time.',
+    todo: 'Check that the host is up and reachable.',
+  },
+  unreachable: {
+    meaning: 'There is no connection to the host.',
+    todo: 'Check that the host is up and reachable.',
+  },
+  'path-unusable': {
+    meaning: 'The host lacks what the VM needs, such as a disk path, a bridge or a CPU model.',
+    todo: 'Fix it on that host, or start the VM elsewhere with `holdfast vm start --on HOST`.',
+  },
+  'guest-failed': {
+    meaning: 'The guest could not be started.',
+    todo: 'If QEMU was started, `holdfast vm logs VM --qemu` shows its messages.',
+  },
+  unauthorized: {
+    meaning: 'The join token is invalid, expired or used, or the host cannot issue tokens.',
+    todo: 'Create a token with `holdfast host token` on a host that has the key of the cluster CA.',
+  },
+  'no-master': {
+    meaning: 'No HA master is elected, or the host that was asked is not the master.',
+    todo: 'Wait for the election. If no master is elected, check the HA network.',
+  },
+  'upgrade-required': {
+    meaning: 'The operation needs a higher feature level, or a newer release on some host.',
+    todo: 'Upgrade every host, then run `holdfast cluster upgrade finish`. `holdfast cluster upgrade status` shows what is left.',
+  },
+  stopped: {
+    meaning: 'The daemon is stopping, or the operation was cancelled.',
+    todo: '',
+  },
+  internal: {
+    meaning: 'An unexpected exception: a bug in Holdfast.',
+    todo: 'This is a bug in Holdfast. See the log of the host that answered.',
+  },
 } as const;
 
 export type ErrorCode = keyof typeof errorCatalogue;
@@ -49,12 +140,12 @@ export class HoldfastError extends Error {
   readonly code: ErrorCode;
   readonly todo: string;
 
-  /** `todo` replaces the catalogue's advice where the case has a better one. */
+  /** `todo` replaces the catalogue's hint; an empty one prints no hint line. */
   constructor(code: ErrorCode, message: string, options?: { cause?: unknown; todo?: string }) {
     super(message, options);
     this.name = 'HoldfastError';
     this.code = code;
-    this.todo = options?.todo ?? errorCatalogue[code];
+    this.todo = options?.todo ?? errorCatalogue[code].todo;
   }
 }
 

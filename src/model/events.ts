@@ -1,63 +1,68 @@
-// Events say what happened, for people and for timelines. An event is a fact that some host saw; its text is a whole
-// sentence that names the VM, object or host.
+// Cluster events, for people and for timelines. An event is a fact that one host observed; its text is a sentence that
+// names the VM, object or host.
 
 import type { HostId, VmId } from './ids.ts';
 
-export type EventType =
-  | 'host.up'
-  | 'host.suspected'
-  | 'host.failed'
-  | 'host.removed'
-  | 'host.emulating'
-  | 'cluster.upgraded'
-  | 'master.elected'
-  | 'master.abdicated'
-  | 'vm.created'
-  | 'vm.changed'
-  | 'vm.removed'
-  | 'vm.rebooting'
-  | 'vm.reset'
-  | 'vm.started'
-  | 'vm.stopped'
-  | 'vm.exited'
-  | 'vm.panicked'
-  | 'vm.ready'
-  | 'vm.silent'
-  | 'vm.hung'
-  | 'vm.paused'
-  | 'vm.resumed'
-  | 'vm.lost'
-  | 'vm.protected'
-  | 'vm.diskDetached'
-  | 'vm.diskAttached'
-  | 'failover.detected'
-  | 'failover.waiting'
-  | 'failover.lockFree'
-  | 'failover.accessible'
-  | 'failover.placed'
-  | 'failover.started'
-  | 'failover.failed'
-  | 'failover.guestReady'
-  | 'storage.copyAdded'
-  | 'storage.copyLost'
-  | 'storage.copyRemoved'
-  | 'storage.copyRestored'
-  | 'storage.damaged'
-  | 'storage.deviceFailed'
-  | 'storage.deviceBack'
-  | 'storage.full'
-  | 'storage.hostNearFull'
-  | 'storage.hostFull'
-  | 'storage.hostRoomAgain'
-  | 'storage.policySet'
-  | 'storage.rebuild'
-  | 'storage.restriped'
-  | 'storage.restriping'
-  | 'storage.resync'
-  | 'storage.badBlock'
-  | 'storage.repaired'
-  | 'storage.unreadable'
-  | 'storage.voterReplaced';
+/** Every event type, with what it means. */
+export const eventTypes = {
+  'host.up': "A host's heartbeats arrive on the HA network, for the first time or again.",
+  'host.suspected': 'A host has sent no heartbeat on the HA network for `suspectAfter`.',
+  'host.failed': 'A host has sent no heartbeat on the HA network for `failAfter`.',
+  'host.removed': 'A host was removed from the cluster.',
+  'host.emulating': 'KVM does not work on a host, so its guests are emulated and slow.',
+  'cluster.upgraded': 'The cluster has reached a higher feature level.',
+  'master.elected': 'A host became the HA master.',
+  'master.abdicated': 'A host stepped down as the HA master.',
+  'vm.created': 'A VM was created.',
+  'vm.changed': "A VM's settings were changed.",
+  'vm.removed': 'A VM was removed.',
+  'vm.rebooting': '`vm reboot` is shutting the guest down to start it again.',
+  'vm.reset': 'A guest was reset with `vm reset`.',
+  'vm.started': 'A VM was started on a host, by a user or by HA.',
+  'vm.stopped': 'A VM was powered off by a user or by its guest; HA does not restart it.',
+  'vm.exited':
+    "A guest's process exited unexpectedly, or was killed because it hung or did not shut down for a reboot.",
+  'vm.panicked': 'A guest reported a kernel panic.',
+  'vm.ready': 'A guest sent its first heartbeat, or resumed sending them.',
+  'vm.silent': 'A guest has sent no heartbeat for `guestSilentAfter`, or its guest agent stopped.',
+  'vm.hung': 'A silent guest has also done no disk I/O for `guestHungAfter`.',
+  'vm.paused': 'A guest was paused because its host could not renew the lease.',
+  'vm.resumed': 'A paused guest was resumed because the lease is valid again.',
+  'vm.lost': 'A host gave up a guest that it may no longer run, for example after losing its lock.',
+  'vm.protected': 'HA has recorded that it must restart the VM after a failure.',
+  'vm.diskDetached': 'A VM was started without an optional disk that is inaccessible.',
+  'vm.diskAttached': 'An optional disk became accessible and was hot-plugged.',
+  'failover.detected': 'The master found a protected VM that is not running.',
+  'failover.waiting': 'A restart waits for storage, capacity, a lock, another VM or a retry.',
+  'failover.lockFree': "The previous host's lock on the VM is released or has expired.",
+  'failover.accessible': 'The objects that the VM requires are accessible.',
+  'failover.placed': 'The master chose a host for the restart.',
+  'failover.started': 'The VM was restarted.',
+  'failover.failed': 'A restart attempt failed.',
+  'failover.guestReady': 'The restarted guest sent its first heartbeat.',
+  'storage.copyAdded': 'A replica is being added to a disk.',
+  'storage.copyLost': 'A replica left the in-sync set.',
+  'storage.copyRemoved': 'A replica was removed from a disk.',
+  'storage.copyRestored': 'A replica is in sync again.',
+  'storage.damaged': "A host's store is corrupt or rolled back, and is not used.",
+  'storage.deviceFailed': 'A device is missing or has failed, and is not used.',
+  'storage.deviceBack': 'A failed device is in use again.',
+  'storage.full': 'A write to a disk found no space on a device.',
+  'storage.hostNearFull': 'A device has reached `nearFullAtPercent`.',
+  'storage.hostFull': 'A device has reached `fullAtPercent` and takes no new objects.',
+  'storage.hostRoomAgain': 'A device that was full or nearly full has free space again.',
+  'storage.policySet': 'A disk was given another storage policy.',
+  'storage.rebuild': 'A replica is being rebuilt on another device or host.',
+  'storage.restriped': 'A disk has switched to its new layout.',
+  'storage.restriping': 'A disk is being copied to a new layout.',
+  'storage.resync': 'A stale replica is being resynchronised.',
+  'storage.badBlock': 'A block on a device does not match its checksum.',
+  'storage.repaired': 'Bad blocks of a replica were rewritten from another replica.',
+  'storage.unreadable': 'No replica has a good copy of a block.',
+  'storage.voterReplaced': 'A voter of an object was replaced by another host.',
+} as const;
+
+export type EventType = keyof typeof eventTypes;
 
 export interface ClusterEvent {
   /** Milliseconds since 1970, by the clock of the host that saw it; for people, never for decisions. */

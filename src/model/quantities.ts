@@ -1,6 +1,6 @@
-// Sizes and durations as people write them: `96MiB`, `500ms`. Only binary units and explicit time
-// units are known, because `1G` and a bare `5` have each meant two things to somebody. What is
-// formatted here reads back as exactly the same number.
+// Parses and formats sizes and durations: `96MiB`, `500ms`. Only binary units and explicit time units are accepted,
+// because `1G` and a bare `5` are ambiguous. The output of `formatSize` and `formatDuration` parses back to the same
+// number.
 
 const sizeUnits = { B: 1, KiB: 2 ** 10, MiB: 2 ** 20, GiB: 2 ** 30, TiB: 2 ** 40 } as const;
 const durationUnits = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 } as const;
@@ -15,10 +15,23 @@ export function parseSize(text: string | number): number | null {
   return parse(String(text), sizeUnits, 'B');
 }
 
-/** Uses the largest unit that divides the size; plain bytes get no unit. */
+/** Exact: uses the largest unit that divides the size, and plain bytes if none does. For measured sizes such as free
+ * space, use `roundSize`. */
 export function formatSize(sizeBytes: number): string {
   const text = format(sizeBytes, sizeUnits);
   return text.endsWith('iB') ? text : String(sizeBytes);
+}
+
+/** Rounds any size for a message or a table, such as 76 GiB or 1.5 TiB. Not meant to be parsed. */
+export function roundSize(bytes: number): string {
+  const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'];
+  let value = bytes;
+  let unit = 0;
+  while (value >= 1024 && unit < units.length - 1) {
+    value /= 1024;
+    unit += 1;
+  }
+  return `${value >= 100 ? Math.round(value) : Math.round(value * 10) / 10} ${units[unit]}`;
 }
 
 /** Returns milliseconds, or null if the text is not a duration. A fraction must come out as whole ms: `1.5s`. */

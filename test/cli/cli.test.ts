@@ -185,10 +185,12 @@ describe('exit status 1', () => {
     manager.add('web');
     const { status, out, err } = await cli(...create, '--output', 'json');
     expect({ status, out }).toEqual({ status: 1, out: '' });
-    expect(JSON.parse(err).error).toMatchObject({
-      code: 'name-in-use',
-      todo: /Choose another/ as never,
-    });
+    expect(JSON.parse(err).error).toMatchObject({ code: 'name-in-use', todo: '' });
+  });
+
+  it('prints no hint line where there is no hint', async () => {
+    manager.failure = new HoldfastError('conflict', 'It is so.');
+    expect((await cli(...create)).err).toBe('creating web ...\nerror: It is so.\n');
   });
 
   it('sets and gets metadata, and fails where some VM was not changed', async () => {

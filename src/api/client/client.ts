@@ -142,7 +142,7 @@ export function createClient(sockets: readonly string[], options: ClientOptions 
         {
           code: 'outcome-unknown',
           message: `The host at ${socket} stopped answering after it got the command (${error.message}).`,
-          todo: errorCatalogue['outcome-unknown'],
+          todo: errorCatalogue['outcome-unknown'].todo,
         },
         { cause: error },
       );
@@ -290,14 +290,18 @@ function understand(status: number, text: string): unknown {
       {
         code: 'internal',
         message: `The host answered ${status} with something that is no JSON: ${text.slice(0, 80)}`,
-        todo: errorCatalogue.internal,
+        todo: errorCatalogue.internal.todo,
       },
       { cause: error },
     );
   }
   if (status >= 200 && status < 300) return value;
   // A request that never reached the API is refused without `code` and `todo`.
-  const { code = 'bad-request', message, todo = errorCatalogue['bad-request'] } = value as Refusal;
+  const {
+    code = 'bad-request',
+    message,
+    todo = errorCatalogue['bad-request'].todo,
+  } = value as Refusal;
   throw new ApiError({ code, message, todo });
 }
 

@@ -29,7 +29,7 @@ export async function followService(
   const broken = (why: string): ErrorReply => ({
     code: 'unreachable',
     message: `The host at ${socketPath} is gone (${why}): the disk is served no longer.`,
-    todo: errorCatalogue.unreachable,
+    todo: errorCatalogue.unreachable.todo,
   });
   try {
     const response = await post(socketPath, path, body, signal);

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import type { TSchema } from 'typebox';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { FakeManager, silentLog } from '../../../test/cli/fake-manager.ts';
-import { HoldfastError } from '../../model/errors.ts';
+import { errorCatalogue, HoldfastError } from '../../model/errors.ts';
 import { limits } from '../../model/limits.ts';
 import { ApiError, createClient } from '../client/client.ts';
 import { compileCheck } from '../schema/problems.ts';
@@ -238,7 +238,7 @@ describe('bad requests are refused, with the key and what was expected', () => {
     const answer = await post('/v1/vms', body);
     expect(answer).toMatchObject({ status: 400, body: { code: 'bad-request' } });
     expect(answer.body.message).toMatch(message);
-    expect(answer.body.todo).not.toBe('');
+    expect(answer.body.todo).toBe('');
     expect(manager.calls).toEqual([]);
   });
 
@@ -291,7 +291,7 @@ describe("the manager's errors", () => {
     manager.failure = new HoldfastError(code, 'It is so.');
     const answer = await post('/v1/vms', good);
     expect(answer).toMatchObject({ status, body: { code, message: 'It is so.' } });
-    expect(answer.body.todo).not.toBe('');
+    expect(answer.body.todo).toBe(errorCatalogue[code].todo);
   });
 
   it('a name in use', async () => {
@@ -422,7 +422,7 @@ describe('the client', () => {
   it('understands a refusal of what does not even reach the API', async () => {
     await expect(createClient([socketPath]).vm('x'.repeat(2 ** 20))).rejects.toMatchObject({
       code: 'bad-request',
-      todo: 'Correct what is named.',
+      todo: '',
     });
   });
 

@@ -249,7 +249,7 @@ function errorAnswer(error: unknown): { status: number; body: ErrorReply } {
     body: {
       code: 'internal',
       message: `The daemon failed to answer: ${text}`,
-      todo: errorCatalogue.internal,
+      todo: errorCatalogue.internal.todo,
     },
   };
 }

@@ -2,9 +2,10 @@
 
 import { Command } from '@commander-js/extra-typings';
 import type { ObjectReply } from '../../api/schema/storage.ts';
+import { roundSize } from '../../model/quantities.ts';
 import type { OpenSession } from '../shell/command.ts';
 import type { Io } from '../shell/io.ts';
-import { columns, failures, pairs, roundSize } from '../shell/tables.ts';
+import { columns, failures, pairs } from '../shell/tables.ts';
 
 export function objectCommands(open: OpenSession): Command {
   const object = new Command('object').description('the storage objects of the VMs');

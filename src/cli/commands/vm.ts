@@ -2,11 +2,12 @@
 
 import { Command } from '@commander-js/extra-typings';
 import type { VmReply } from '../../api/schema/vm.ts';
+import { roundSize } from '../../model/quantities.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { confirm, isInteractive } from '../shell/confirm.ts';
 import { Interrupted } from '../shell/failure.ts';
 import type { Io } from '../shell/io.ts';
-import { roundSize, vmTable, vmText } from '../shell/tables.ts';
+import { vmTable, vmText } from '../shell/tables.ts';
 import { addConsoleCommands } from './console.ts';
 import { assertUnused } from './existing-disks.ts';
 import { metadataCommands } from './metadata.ts';

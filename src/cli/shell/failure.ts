@@ -46,7 +46,7 @@ export function describe(error: unknown): ErrorReply {
     return { code: system.code, message: system.message, todo };
   }
   const message = error instanceof Error ? error.message : String(error);
-  return { code: 'internal', message, todo: errorCatalogue.internal };
+  return { code: 'internal', message, todo: errorCatalogue.internal.todo };
 }
 
 export function printFailure(io: Io, error: unknown, json: boolean): number {

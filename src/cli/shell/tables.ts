@@ -8,6 +8,7 @@ import type {
   VmDetailReply,
   VmReply,
 } from '../../api/schema/vm.ts';
+import { roundSize } from '../../model/quantities.ts';
 import type { Io } from './io.ts';
 import { deviceRows, pendingLines } from './vm-devices.ts';
 
@@ -230,18 +231,6 @@ export function eventLine(io: Io, event: EventReply): string {
 
 export function failures({ failuresToTolerate }: { readonly failuresToTolerate: number }): string {
   return `${failuresToTolerate} ${failuresToTolerate === 1 ? 'failure' : 'failures'}`;
-}
-
-/** A size rounded for people, such as 96 MiB or 1.5 TiB. Never to be parsed. */
-export function roundSize(bytes: number): string {
-  const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'];
-  let value = bytes;
-  let unit = 0;
-  while (value >= 1024 && unit < units.length - 1) {
-    value /= 1024;
-    unit += 1;
-  }
-  return `${value >= 100 ? Math.round(value) : Math.round(value * 10) / 10} ${units[unit]}`;
 }
 
 function problemText(io: Io, host: HostReply): string {
