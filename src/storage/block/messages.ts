@@ -3,7 +3,24 @@
 import type { ComponentId, ObjectId, StoreId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import type { Fence } from '../../model/record.ts';
+import type { Message } from '../../peer/typed-peer.ts';
 import { RegionSet } from './region-set.ts';
+
+export interface ComponentMessages {
+  'component.create': Message<CreateComponent>;
+  'component.abandon': Message<AbandonComponent>;
+  /** Opens the component and fences off older writers. */
+  'component.take': Message<TakeComponent, TakeAnswer>;
+  /** The payload of the response is the data. */
+  'component.read': Message<ReadComponent>;
+  'component.write': Message<WriteComponent>;
+  'component.zero': Message<ZeroComponent>;
+  'component.flush': Message<FlushComponent>;
+  /** One-way. */
+  'component.clear': Message<ClearIntent>;
+  /** The response says whether the receiver still has the disk open, and so will repair the block. */
+  'component.bad': Message<BadBlock, boolean>;
+}
 
 export interface CreateComponent {
   readonly component: ComponentId;

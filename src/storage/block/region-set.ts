@@ -2,6 +2,8 @@
 // A `Set` takes some 40 bytes for each and can not hold more than 16 million, and a list takes seconds to make, during
 // which a host renews no lease. Here each region takes one bit, and operations on many regions work on whole bytes.
 
+import { limits } from '../../model/limits.ts';
+
 export class RegionSet {
   private bits: Uint8Array;
   private count = 0;
@@ -96,6 +98,19 @@ export class RegionSet {
     larger.set(this.bits);
     this.bits = larger;
   }
+}
+
+/** Returns a bitmap in which every region of a component of this size is set. */
+export function allRegions(sizeBytes: number): Uint8Array<ArrayBuffer> {
+  const bits = new Uint8Array(bitmapBytes(sizeBytes)).fill(0xff);
+  const inLast = Math.ceil(sizeBytes / limits.regionBytes) % 8;
+  if (inLast > 0) bits[bits.length - 1] = (1 << inLast) - 1;
+  return bits;
+}
+
+/** The size of the region bitmap of a component of this size. */
+export function bitmapBytes(sizeBytes: number): number {
+  return Math.ceil(Math.ceil(sizeBytes / limits.regionBytes) / 8);
 }
 
 const bitCounts = Uint8Array.from({ length: 256 }, (_, byte) => {

@@ -5,6 +5,7 @@ import { limits } from '../../model/limits.ts';
 import type { Fence } from '../../model/record.ts';
 import type { DiskFile, LocalDisk } from '../../ports/disk.ts';
 import { readFrom, syncFile, writeTo } from '../../ports/disk-calls.ts';
+import { allRegions, bitmapBytes } from '../block/region-set.ts';
 import { BlockChecksums } from './block-checksums.ts';
 import { type ComponentMeta, decodeSlots, encodeSlot, slotBytes } from './meta.ts';
 import { createWriteIntent, type WriteIntent } from './write-intent.ts';
@@ -118,16 +119,4 @@ async function makeRoomForChecksums(
   });
   await data.resize(BlockChecksums.fileBytes(sizeBytes));
   await syncFile(data);
-}
-
-/** The bitmap of all regions of so many bytes. */
-export function allRegions(sizeBytes: number): Uint8Array<ArrayBuffer> {
-  const bits = new Uint8Array(bitmapBytes(sizeBytes)).fill(0xff);
-  const inLast = Math.ceil(sizeBytes / limits.regionBytes) % 8;
-  if (inLast > 0) bits[bits.length - 1] = (1 << inLast) - 1;
-  return bits;
-}
-
-function bitmapBytes(sizeBytes: number): number {
-  return Math.ceil(Math.ceil(sizeBytes / limits.regionBytes) / 8);
 }

@@ -6,15 +6,15 @@
 // or can not pass, is reported to the disk, which decides through the object's register whether the copy still counts.
 
 import type { HoldfastError } from '../../model/errors.ts';
-import type { JsonValue } from '../../model/json.ts';
 import { limits, type Timings } from '../../model/limits.ts';
 import { type InLine, Line } from '../../model/linked-list.ts';
 import type { Component, Fence } from '../../model/record.ts';
 import { noPayload } from '../../peer/frame.ts';
 import type { Peer } from '../../peer/peer.ts';
+import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 import type { ZeroOptions } from '../block/block-device.ts';
-import { decodeRegions, encodeRegions, type TakeAnswer } from '../block/messages.ts';
+import { type ComponentMessages, decodeRegions, encodeRegions } from '../block/messages.ts';
 import { RegionSet } from '../block/region-set.ts';
 
 /**
@@ -31,10 +31,16 @@ export type Trouble = 'silent' | 'fenced';
  * another copy may still have the writes. `over`: no copy has them, and the disk stops answering. */
 export type LossDecision = 'out' | 'wait' | 'over';
 
+type OperationType = 'component.write' | 'component.zero' | 'component.flush';
+
+/** The fields of a request other than component and token, which are added each time it is sent. */
+type FieldsOf<Type extends OperationType> = Type extends unknown
+  ? Omit<ComponentMessages[Type]['request'], 'component' | 'token'>
+  : never;
+
 interface Operation extends InLine {
-  readonly type: 'component.write' | 'component.zero' | 'component.flush';
-  /** The fields of the request other than component and token. */
-  range: { readonly [key: string]: JsonValue };
+  readonly type: OperationType;
+  fields: FieldsOf<OperationType>;
   readonly bytes: Uint8Array;
   readonly fua: boolean;
   /** For a flush: the number of writes acknowledged before it was submitted. */
@@ -83,6 +89,7 @@ export class Copy {
   private ended = false;
   private timer: Timer | null = null;
 
+  private readonly peer: TypedPeer<ComponentMessages>;
   private readonly options: {
     readonly peer: Peer;
     readonly clock: Clock;
@@ -100,6 +107,7 @@ export class Copy {
     this.component = component;
     this.state = state;
     this.options = options;
+    this.peer = typedPeer(options.peer);
   }
 
   get isLocal(): boolean {
@@ -147,20 +155,19 @@ export class Copy {
     ) => void,
   ): void {
     if (this.ended) return;
-    const { peer, timings, fence, clock } = this.options;
+    const { timings, fence, clock } = this.options;
     const sentAtMs = clock.now();
     const body = { component: this.component.id, fence: { epoch: fence.epoch, open: fence.open } };
-    peer.request(
+    this.peer.request(
       this.component.host,
       'component.take',
       body,
       noPayload,
       timings.componentTimeoutMs,
-      (error, answer, payload) => {
+      (error, taken, payload) => {
         if (this.ended) return;
         if (error !== null) return done(error, false, new RegionSet(), false);
         this.heard(sentAtMs);
-        const taken = answer as unknown as TakeAnswer;
         this.token = taken.token;
         this.hasFailedThere = taken.hasFailedSync === true;
         const restarted = this.incarnation !== null && this.incarnation !== taken.incarnation;
@@ -190,8 +197,8 @@ export class Copy {
 
   /** Marks whole blocks as bad, because nobody knows what they should hold. Whoever reads them gets an error. */
   writeBad(offset: number, length: number, done: () => void): void {
-    const range = { offset, fua: false, badBytes: length };
-    this.submit('component.write', range, noPayload, false, 0, done);
+    const fields = { offset, fua: false, badBytes: length };
+    this.submit('component.write', fields, noPayload, false, 0, done);
   }
 
   /** Equals a write of zeros in every way, except that no bytes are sent. */
@@ -203,8 +210,8 @@ export class Copy {
     refused: Operation['refused'] = null,
   ): void {
     const { fua, unmap } = options;
-    const range = { offset, length, fua, unmap };
-    this.submit('component.zero', range, noPayload, fua, 0, done, refused);
+    const fields = { offset, length, fua, unmap };
+    this.submit('component.zero', fields, noPayload, fua, 0, done, refused);
   }
 
   flush(done: () => void): void {
@@ -235,11 +242,11 @@ export class Copy {
   }
 
   private flushOnce(done: (error: HoldfastError | null, sentAtMs: number) => void): void {
-    const { peer, timings, clock } = this.options;
+    const { timings, clock } = this.options;
     const sentAtMs = clock.now();
     const covers = this.acknowledgedWrites;
     const body = { component: this.component.id, token: this.token };
-    peer.request(
+    this.peer.request(
       this.component.host,
       'component.flush',
       body,
@@ -278,10 +285,10 @@ export class Copy {
     adopt: boolean,
     done: (error: HoldfastError | null, bytes: Uint8Array) => void,
   ): void {
-    const { peer, timings, clock } = this.options;
+    const { timings, clock } = this.options;
     const sentAtMs = clock.now();
     const body = { component: this.component.id, token: this.token, offset, length, adopt };
-    peer.request(
+    this.peer.request(
       this.component.host,
       'component.read',
       body,
@@ -298,7 +305,7 @@ export class Copy {
    * not with the next bits that are set. */
   clearIntent(regions: RegionSet, isSoon = false): void {
     const body = { component: this.component.id, token: this.token, isSoon };
-    this.options.peer.send(this.component.host, 'component.clear', body, encodeRegions(regions));
+    this.peer.send(this.component.host, 'component.clear', body, encodeRegions(regions));
   }
 
   /** Keeps the copy in spite of its trouble: tries until the copy is back, or until the disk, which is told of each
@@ -332,9 +339,9 @@ export class Copy {
     this.outstanding.removeAll();
   }
 
-  private submit(
-    type: Operation['type'],
-    range: Operation['range'],
+  private submit<Type extends OperationType>(
+    type: Type,
+    fields: FieldsOf<Type>,
     bytes: Uint8Array,
     fua: boolean,
     covers: number,
@@ -343,7 +350,7 @@ export class Copy {
   ): void {
     const operation = {
       type,
-      range,
+      fields,
       bytes,
       fua,
       covers,
@@ -357,11 +364,11 @@ export class Copy {
   }
 
   private send(operation: Operation): void {
-    const { peer, timings, clock } = this.options;
+    const { timings, clock } = this.options;
     const sentAtMs = clock.now();
     const { token } = this;
-    const body = { component: this.component.id, token, ...operation.range };
-    peer.request(
+    const body = { component: this.component.id, token, ...operation.fields };
+    this.peer.request(
       this.component.host,
       operation.type,
       body,
@@ -399,7 +406,7 @@ export class Copy {
       return refused();
     }
     // The copy can still be read. The flush is tried again until the device takes it.
-    operation.range = { isLast: true };
+    operation.fields = { isLast: true };
     const { token } = this;
     this.options.clock.after(persistPauseMs, () => {
       const isSame = !this.ended && this.isReady && token === this.token;
