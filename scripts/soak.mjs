@@ -153,7 +153,7 @@ async function play(seed) {
   const { text, counts } = draw(seed);
   const file = path.join(folder, 'scenario.yaml');
   writeFileSync(file, text);
-  const args = ['lab', 'run', file, '--ends-well', '--logs', path.join(folder, 'logs')];
+  const args = ['lab', 'run', file, '--expect-healthy', '--logs', path.join(folder, 'logs')];
   const child = spawn(path.join(root, 'bin/holdfast'), args, { stdio: ['ignore', 'pipe', 'pipe'] });
   lab = child;
   let story = '';
@@ -177,10 +177,10 @@ for (let seed = firstSeed; isTime(seed) && !isInterrupted; seed += 1) {
   const { ok, story, counts, folder } = await play(seed);
   if (isInterrupted && !story.includes('BROKEN:')) break;
   const restarts = story.match(/^restart: /gm)?.length ?? 0;
-  const looks = /looked at (\d+) times/.exec(story)?.[1] ?? '?';
+  const looks = /sampled (\d+) times/.exec(story)?.[1] ?? '?';
   const faults = [...counts].map(([kind, count]) => `${kind} ${count}`).join(', ');
   console.log(
-    `${seed}: ${ok ? 'ok' : 'FOUND'}; ${faults}; ${restarts} restarts; ${looks} looks a second, load ${loadavg()[0].toFixed(1)}`,
+    `${seed}: ${ok ? 'ok' : 'FOUND'}; ${faults}; ${restarts} restarts; ${looks} samples a second, load ${loadavg()[0].toFixed(1)}`,
   );
   add('rounds', 1);
   add('restarts', restarts);
@@ -188,7 +188,7 @@ for (let seed = firstSeed; isTime(seed) && !isInterrupted; seed += 1) {
   if (ok) continue;
   found.push(seed);
   for (const line of story.split('\n')) {
-    if (/^broken:|FAILED|^failed|by itself|did not come/.test(line)) console.log(`    ${line}`);
+    if (/^broken:|FAILED|^failed|exited unexpectedly/.test(line)) console.log(`    ${line}`);
   }
   console.log(`    kept in ${folder}`);
 }

@@ -106,7 +106,7 @@ export class LabCluster {
       }),
     );
     first.configure(settingsOf(scenario, specOf(first), accelerator));
-    await waitUntil('the cluster is complete', () => this.#missing(), {
+    await waitUntil('waiting for the cluster to form', () => this.#missing(), {
       timeoutMs: upWithinMs,
       signal,
     });
@@ -146,7 +146,10 @@ export class LabCluster {
       await host.client.cluster();
       return null;
     };
-    await waitUntil(`${host.name} answers`, answers, { timeoutMs: upWithinMs, signal });
+    await waitUntil(`waiting for ${host.name} to respond`, answers, {
+      timeoutMs: upWithinMs,
+      signal,
+    });
   }
 
   /** What is missing until every host sees every host, and all have the same master; null if nothing is. */

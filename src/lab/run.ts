@@ -93,7 +93,7 @@ class Run {
       say,
       onDaemonExit: (host, why) => {
         if (signal.aborted) return; // the lab ends
-        const text = `the daemon of ${host} ended by itself: ${why}`;
+        const text = `the daemon of ${host} exited unexpectedly: ${why}`;
         this.#deaths.push(text);
         this.#tell(text);
         died.abort(new HoldfastError('unreachable', text));

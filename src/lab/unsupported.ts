@@ -16,11 +16,11 @@ export function refusals(text: string, scenario: Scenario): string[] {
     readonly strategies?: unknown;
     readonly cluster?: { readonly drift?: unknown };
   };
-  if (named.seed !== undefined) problems.push('seed: chance on real machines has none');
+  if (named.seed !== undefined) problems.push('seed: a run on real daemons cannot be seeded');
   if (named.strategies !== undefined)
     problems.push('strategies: real daemons have the one way only');
   if (named.cluster?.drift !== undefined) {
-    problems.push('cluster.drift: all hosts of the lab have the clock of this machine');
+    problems.push('cluster.drift: all lab hosts share one clock');
   }
   if (cluster.backend === 'ceph') problems.push('cluster.backend: ceph is not built yet');
   for (const vm of vms) problems.push(...ofVm(vm, cluster.guest));

@@ -78,7 +78,7 @@ export async function waitForVms(
     return null;
   };
   const timeoutMs = readyWithinMs + readyWithinMsEach * vms.length;
-  await waitUntil('all VMs run', missing, { timeoutMs, signal });
+  await waitUntil('waiting for all VMs to run', missing, { timeoutMs, signal });
 }
 
 function lacking(vm: ScenarioVm, info: VmReply | undefined, wrote: number): string | null {

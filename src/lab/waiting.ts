@@ -26,7 +26,10 @@ export async function waitUntil(
     });
     if (lacks === null) return;
     if (performance.now() > until) {
-      throw new HoldfastError('timeout', `${what}: not within ${timeoutMs / 1000} s (${lacks}).`);
+      throw new HoldfastError(
+        'timeout',
+        `Timed out after ${timeoutMs / 1000} s ${what} (${lacks}).`,
+      );
     }
     await delay(everyMs, undefined, { signal });
   }

@@ -222,7 +222,7 @@ describe('processes', () => {
 
     const forged = join(folder, 'context.yaml');
     writeFileSync(forged, `sockets: [a]\ndemo: ${folder}\n`);
-    await expect(stopDemo(forged)).rejects.toThrow(/no mark of a demo/);
+    await expect(stopDemo(forged)).rejects.toThrow(/not a demo directory/);
     writeFileSync(forged, 'sockets: [a]\n');
     await expect(stopDemo(forged)).rejects.toThrow(/not the context of a demo/);
     writeFileSync(forged, 'sockets: [a]\ndemo: /tmp\n');
@@ -233,6 +233,6 @@ describe('processes', () => {
     writeFileSync(join(folder, 'mine'), '');
     await expect(makeFolder(folder)).rejects.toThrow(/is not empty/);
     await expect(makeFolder(join(folder, 'x'.repeat(50)))).rejects.toThrow(/must not exceed/);
-    await expect(removeFolder(folder)).rejects.toThrow(/no mark/);
+    await expect(removeFolder(folder)).rejects.toThrow(/not a demo directory/);
   });
 });

@@ -55,8 +55,8 @@ steps:
           .join(': '),
       ),
     ).toEqual([
-      'seed: chance on real machines has none',
-      'cluster.drift: all hosts of the lab have the clock of this machine',
+      'seed: a run on real daemons cannot be seeded',
+      'cluster.drift: all lab hosts share one clock',
       'steps: flakyDisk',
       'steps: migrate',
     ]);
@@ -78,5 +78,5 @@ steps:
 it('knows no lab that there is not', async () => {
   const { status, err } = await lab('down', 'nosuchlab');
   expect(status).toBe(2);
-  expect(err).toContain('There is no lab nosuchlab.');
+  expect(err).toContain('Lab nosuchlab does not exist.');
 });

@@ -72,14 +72,14 @@ describe('sim run', () => {
 
   it('ends with 1 where a check fails, and says what was there instead', async () => {
     const wrong = hostDies.replace('on: [h2, h3]', 'on: [h1]');
-    const { status, out } = await sim('run', '--no-story', file(wrong));
+    const { status, out } = await sim('run', '--no-trace', file(wrong));
     expect(status).toBe(1);
     expect(out).toMatch(/check FAILED: at 20s vm v-\* state running on h1: saw 2 running on h2/);
   });
 
   it('counts failing checks of a pending scenario neither way, and refuses the mark in vain', async () => {
     const wrong = hostDies.replace('on: [h2, h3]', 'on: [h1]');
-    const pending = await sim('run', '--no-story', file(`pending: raising the dead${wrong}`));
+    const pending = await sim('run', '--no-trace', file(`pending: raising the dead${wrong}`));
     expect(pending.status).toBe(0);
     expect(pending.out).toMatch(/check pending: .*waits for: raising the dead/);
     expect((await sim('run', '--no-story', file(`pending: nothing${hostDies}`))).status).toBe(1);
@@ -94,14 +94,14 @@ describe('sim run', () => {
       /scenario\.yaml:3: cluster\.netwroks: unknown key, did you mean networks\?/,
     );
     expect(err).toMatch(/scenario\.yaml:5: steps\[0\]\.crash: there is no host "h7"/);
-    expect(err).toMatch(/has 2 mistakes/);
+    expect(err).toMatch(/has 2 errors/);
   });
 
   it('refuses what can not be had yet', async () => {
     const steps = 'steps: [{at: 5s, migrate: v-1, to: h2}]';
     const { status, err } = await sim('run', file(hostDies.replace(/steps:.*/, steps)));
     expect(status).toBe(2);
-    expect(err).toMatch(/v-1: migration can not be had yet/);
+    expect(err).toMatch(/v-1: migration is not implemented/);
   });
 });
 

@@ -76,7 +76,7 @@ describe('the demo', () => {
       lost: 0,
       recovery: null,
     });
-    expect(err).toMatch(/failure .*host-1 lost its power/);
+    expect(err).toMatch(/failure .*host-1 lost power/);
     for (const moment of ['detected', 'lock free', 'placed', 'started', 'first guest report']) {
       expect(err).toMatch(new RegExp(`\\d s +${moment} `));
     }
@@ -155,7 +155,7 @@ describe('the demo', () => {
     const { status, out, err } = await demo.finished;
     expect(status).toBe(1);
     expect(JSON.parse(out.trim().split('\n').at(-1) as string)).toMatchObject({ ok: false });
-    expect(err).toMatch(/The daemon of host-2 ended: signal SIGKILL/);
+    expect(err).toMatch(/The daemon of host-2 exited: signal SIGKILL/);
     await expectNothingLeft();
   });
 });

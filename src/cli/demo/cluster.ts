@@ -1,5 +1,5 @@
-// The demo's cluster: one folder, one address and one real daemon per host. The first host
-// makes the cluster, the others join it with tokens, with the same commands as on real machines.
+// The demo's cluster: one folder, one address and one real daemon per host. The first host creates the cluster and the
+// others join with tokens, using the same commands as on real machines.
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdir, open, readFile, writeFile } from 'node:fs/promises';
@@ -68,7 +68,7 @@ export async function startCluster(options: ClusterOptions): Promise<DemoCluster
   const client = createClient(hosts.map((host) => host.socket));
   await waitForCluster(hosts, signal);
   const { master } = await client.cluster();
-  reporter.say(`the cluster is complete; ${master} is master, guests run with ${accelerator}`);
+  reporter.say(`the cluster is up; ${master} is master, guests run with ${accelerator}`);
   return { hosts, client, accelerator };
 }
 
@@ -131,11 +131,11 @@ async function startHost(
   child.unref();
   const client = createClient([config.api.socket], { questionTimeoutMs: 2000 });
   await waitUntil(
-    `${config.name} answers`,
+    `waiting for ${config.name} to respond`,
     async () => {
       if (ended !== null) {
         const why = `${ended}; ${await lastLine(logFile)}`;
-        throw new HoldfastError('unreachable', `The daemon of ${config.name} ended: ${why}`);
+        throw new HoldfastError('unreachable', `The daemon of ${config.name} exited: ${why}`);
       }
       await client.cluster();
       return null;
@@ -159,7 +159,7 @@ function pidOf(child: ChildProcess): number {
 
 async function lastLine(file: string): Promise<string> {
   const text = await readFile(file, 'utf8').catch(() => '');
-  return text.trim().split('\n').at(-1) || 'it said nothing';
+  return text.trim().split('\n').at(-1) || 'no output';
 }
 
 /** Resolves when every host sees every host, and all have the same master. */
@@ -176,9 +176,12 @@ async function waitForCluster(hosts: readonly DemoHost[], signal: AbortSignal): 
       if (up.length < hosts.length)
         return `${host.name} sees ${up.length} of ${hosts.length} hosts`;
     }
-    return masters.size === 1 && !masters.has(null) ? null : 'there is no common master';
+    return masters.size === 1 && !masters.has(null) ? null : 'the hosts do not agree on a master';
   };
-  await waitUntil('the cluster is complete', missing, { timeoutMs: startTimeoutMs, signal });
+  await waitUntil('waiting for the cluster to form', missing, {
+    timeoutMs: startTimeoutMs,
+    signal,
+  });
 }
 
 /** Kills processes in `process.on('exit')`, where nothing can be awaited. */

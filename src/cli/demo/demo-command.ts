@@ -1,30 +1,48 @@
-// `holdfast demo`: shows the main job on this machine, with real hosts and real guests.
+// `holdfast demo`: shows a failover on this machine, with real daemons and guests.
 
 import { Command } from '@commander-js/extra-typings';
 import { wholeNumber } from '../shell/arguments.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { AlreadySaid, UsageError } from '../shell/failure.ts';
+import { examples } from '../shell/help.ts';
 
 export function demoCommand(open: OpenSession): Command {
   const demo = new Command('demo')
-    .description('start a cluster on this machine, kill a host, and watch its VMs run elsewhere')
-    .option('--hosts <number>', 'hosts to start', wholeNumber(3, 9), 3)
-    .option('--vms <number>', 'VMs to start (default: 2, or 1 with --debian)', wholeNumber(1, 20))
-    .option('--debian', 'run Debian guests, from the image that `make debian-image` builds')
-    .option('--json', 'the result as one line of JSON, last on standard output')
-    .option('--keep', 'leave the cluster running afterwards')
-    .option('--dir <dir>', 'folder to work in; absent or empty (default: a new temporary one)')
-    .option('--stop', 'end the kept cluster that --context names, and remove its folder')
+    .description(
+      'Start a cluster on this machine, kill a host, and watch its VMs restart on the others',
+    )
+    .option('--hosts <number>', 'Number of hosts', wholeNumber(3, 9), 3)
+    .option('--vms <number>', 'Number of VMs (default: 2, or 1 with --debian)', wholeNumber(1, 20))
+    .option('--debian', 'Run Debian guests, from the image that `make debian-image` builds')
+    .option('--json', 'Print the result as one line of JSON, and progress to standard error')
+    .option('--keep', 'Leave the cluster running afterwards')
+    .option(
+      '--dir <dir>',
+      'Working directory, which must be new or empty (default: a temporary one)',
+    )
+    .option('--stop', 'Stop a cluster left by --keep and remove its directory; needs --context')
+    .addHelpText(
+      'after',
+      examples(
+        'holdfast demo',
+        '# Keep the cluster to try commands on it, then remove it',
+        'holdfast demo --keep --dir /tmp/demo',
+        'holdfast demo --stop --context /tmp/demo/context.yaml',
+      ),
+    )
     .action(async (options, command) => {
       const session = open(command);
       const { io } = session;
       const json = session.json || options.json === true;
       if (options.stop) {
         const file = session.options.context ?? io.env['HOLDFAST_CONTEXT'];
-        if (!file) throw new UsageError('--stop needs --context FILE, as the demo printed it.');
+        if (!file)
+          throw new UsageError(
+            '--stop needs --context FILE, with the file that `demo --keep` printed.',
+          );
         const { stopDemo } = await import('./stop.ts');
         const folder = await stopDemo(file);
-        session.print({ stopped: folder }, () => `The demo is ended; ${folder} is removed.\n`);
+        session.print({ stopped: folder }, () => `Stopped the demo and removed ${folder}.\n`);
         return;
       }
       const { runDemo } = await import('./demo.ts');

@@ -1,6 +1,5 @@
-// The demo runs a whole cluster on this machine, with real daemons and real guests. One host loses its power, and what
-// happens is watched from outside. However the demo ends, nothing of it is left behind, unless it was asked to keep the
-// cluster and all went well.
+// The demo: runs a cluster of real daemons and guests on this machine, cuts one host's power, and observes the failover
+// from outside. Everything is removed at the end, unless the demo succeeded and `--keep` was given.
 
 import { setTimeout as delay } from 'node:timers/promises';
 import { holdfast } from '../../lab/program.ts';
@@ -65,7 +64,7 @@ export async function runDemo(session: Session, options: DemoOptions): Promise<b
   const keep = options.keep && outcome?.result.ok === true;
   try {
     if (!keep) {
-      stop.abort(new Error('the demo ends'));
+      stop.abort(new Error('the demo is shutting down'));
       await cleanUp(folder, story, failure !== null && !(failure instanceof Interrupted), reporter);
     }
   } catch (error) {
@@ -128,7 +127,7 @@ async function setUp({ session, folder, options, reporter, stop, killed }: Demo)
     hosts: options.hosts,
     onDaemonExit(host, why) {
       if (killed.has(host)) return;
-      stop.abort(new HoldfastError('unreachable', `The daemon of ${host} ended: ${why}`));
+      stop.abort(new HoldfastError('unreachable', `The daemon of ${host} exited: ${why}`));
     },
   });
   const kind = options.debian ? await debianGuest(session, folder, signal) : counterGuest;
@@ -150,10 +149,11 @@ async function failHost(demo: Demo, { cluster, workload }: Stage): Promise<Failu
 
   demo.killed.add(victim.name);
   const cut = cutPower(victim.folder, victim.daemon);
-  reporter.failed(cut.at, `${victim.name} lost its power: ${cut.killed} processes were killed`);
+  reporter.failed(cut.at, `${victim.name} lost power: ${cut.killed} processes killed`);
   await waitUntil(
-    `the end of ${victim.name}`,
-    async () => (processesBelow(victim.folder, null).length === 0 ? null : 'a process is left'),
+    `waiting for the processes of ${victim.name} to exit`,
+    async () =>
+      processesBelow(victim.folder, null).length === 0 ? null : 'a process is still running',
     { timeoutMs: 5000, signal, everyMs: 10 },
   );
   // The logs of the host's guests are complete only now.
@@ -174,8 +174,8 @@ async function perform(demo: Demo): Promise<Outcome> {
   );
   await startVms(cluster, workload, reporter);
   await waitForVms(cluster, workload, demo.stop.signal);
-  reporter.say('every guest runs, is protected and has written some numbers');
-  reporter.say(`${workload.first.link.url} answers, and is polled ten times a second`);
+  reporter.say('all guests are running, protected and writing a counter to disk');
+  reporter.say(`${workload.first.link.url} responds; polling it ten times a second`);
 
   const failure = await failHost(demo, stage);
   const serviceDownMs = await watchTimeline(failure);
@@ -205,30 +205,30 @@ function summarise(
   reporter.say('');
   for (const vm of result.vms) {
     if (vm.recovery === null) {
-      reporter.say(`${vm.name} ran on, on ${vm.from}.`);
+      reporter.say(`${vm.name} kept running on ${vm.from}.`);
       continue;
     }
     reporter.say(
-      `${vm.name} moved from ${vm.from} to ${vm.to}: ${vm.lastAcknowledged} was the last number ` +
-        `acknowledged, ${vm.firstReadAfter} the first one read; ${vm.lost} lost.`,
+      `${vm.name} moved from ${vm.from} to ${vm.to}: last acknowledged write ${vm.lastAcknowledged}, ` +
+        `first read after the restart ${vm.firstReadAfter}; ${vm.lost} lost.`,
     );
     const started = vm.recovery.startedAtMs;
     if (started !== null) {
-      const met = started <= startBoundMs ? 'within' : 'MISSED:';
+      const met = started <= startBoundMs ? 'within' : 'OVER';
       reporter.say(
-        `  its guest's process was started ${(started / 1000).toFixed(2)} s after the failure ` +
-          `(${met} the bound of ${startBoundMs / 1000} s)`,
+        `  restarted ${(started / 1000).toFixed(2)} s after the failure ` +
+          `(${met} the limit of ${startBoundMs / 1000} s)`,
       );
     }
   }
   reporter.say(`The service was down for ${(result.serviceDownMs / 1000).toFixed(2)} s.`);
   reporter.say(
-    `Never more than ${result.maxInstancesAtOnce} running instance of a VM, looked at ` +
+    `At most ${result.maxInstancesAtOnce} instance of each VM ran at a time, sampled ` +
       `${observation.rateHz.toFixed(0)} times a second (at least ${leastRateHz} needed; longest gap ` +
       `${observation.longestGapMs.toFixed(0)} ms), on ${cluster.hosts.length} hosts.`,
   );
-  for (const fault of found) reporter.say(`NOT WELL: ${fault}`);
-  reporter.say(result.ok ? 'All is well.' : 'All is not well.');
+  for (const fault of found) reporter.say(`FAILED: ${fault}`);
+  reporter.say(result.ok ? 'The demo passed.' : 'The demo failed.');
 }
 
 async function cleanUp(

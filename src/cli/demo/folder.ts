@@ -1,5 +1,5 @@
-// The folder that a demo works in. It holds everything of the demo, so that all can be removed at once. Because a
-// removal can not be undone, only a folder with the demo's mark is ever removed.
+// The demo's working folder. It holds all of the demo's files, so that they can be removed at once. As a safeguard,
+// only a folder with the demo's marker file is ever removed.
 
 import {
   copyFile,
@@ -43,14 +43,11 @@ async function givenFolder(dir: string): Promise<string> {
   await mkdir(wanted, { recursive: true, mode: 0o700 });
   const folder = await realpath(wanted);
   if (Buffer.byteLength(folder) > maxFolderBytes) {
-    const limit = `its path must not exceed ${maxFolderBytes} bytes, because sockets are below it`;
-    throw new UsageError(
-      `${folder} can not be used: ${limit}.`,
-      'Choose a folder with a shorter path.',
-    );
+    const limit = `the path must not exceed ${maxFolderBytes} bytes, because it will hold Unix sockets`;
+    throw new UsageError(`Cannot use ${folder}: ${limit}.`, 'Choose a folder with a shorter path.');
   }
   if ((await readdir(folder)).length > 0) {
-    throw new UsageError(`${folder} is not empty.`, 'Choose another folder, or none.');
+    throw new UsageError(`${folder} is not empty.`, 'Choose an empty directory, or omit --dir.');
   }
   return folder;
 }
@@ -65,7 +62,7 @@ export async function writeContext(folder: string, sockets: readonly string[]): 
 export async function removeFolder(folder: string): Promise<void> {
   const marked = await stat(join(folder, markFile)).catch(() => null);
   if (marked === null) {
-    throw new UsageError(`${folder} bears no mark of a demo; it was not removed.`);
+    throw new UsageError(`${folder} is not a demo directory, so it was not removed.`);
   }
   const all = { recursive: true, force: true, maxRetries: 5, retryDelay: 100 };
   const names = await readdir(folder);

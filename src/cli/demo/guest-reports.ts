@@ -1,6 +1,5 @@
-// What the guests themselves report on their serial consoles, which QEMU writes to `serial.log` in the VM's folder on
-// the host where it runs: `wrote N` after N was flushed, `read N` after each boot. This is the only proof that no
-// acknowledged write is lost.
+// Parses what guests print on their serial consoles (`serial.log` in the VM's run directory): `wrote N` after N was
+// flushed, `read N` after each boot. This is the demo's only evidence that no acknowledged write was lost.
 
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -1,4 +1,4 @@
-// What `--keep` prints: the commands with which to use the cluster that stays.
+// The hints that `--keep` prints: commands for using the cluster that keeps running.
 
 import { dirname, join } from 'node:path';
 import type { DemoHost } from './cluster.ts';
@@ -19,7 +19,7 @@ export function keptText({ network, workload, victim }: KeptDemo, context: strin
     steps.push(`${title}\n  ${[...prefix, command].join(' ')}`);
   };
   step(
-    'The cluster keeps running. Talk to it with:',
+    'The cluster keeps running. Connect to it with:',
     [],
     `holdfast --context ${context} cluster status`,
   );
@@ -31,6 +31,6 @@ export function keptText({ network, workload, victim }: KeptDemo, context: strin
   }
   const daemon = `holdfast host run --config ${victim.configFile}`;
   step(`Bring ${victim.name} back with:`, network.onHost(victim.name), daemon);
-  step('End all of it with:', [], `holdfast demo --stop --context ${context}`);
+  step('Stop and remove the demo with:', [], `holdfast demo --stop --context ${context}`);
   return `\n${steps.join('\n')}`;
 }

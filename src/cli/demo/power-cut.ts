@@ -1,5 +1,5 @@
-// Cuts a host's power, as far as that is possible for a part of a machine: all its processes end by SIGKILL, without a
-// word to anybody. The daemon is frozen first, so that it can neither notice nor tell others that its guests end.
+// Simulates a power cut by killing all of a host's processes with SIGKILL. The daemon is stopped first, so that it can
+// neither notice nor report that its guests exit.
 
 import { signal } from '../../lab/infra/processes.ts';
 import { processesBelow } from './processes.ts';

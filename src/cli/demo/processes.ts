@@ -1,6 +1,6 @@
-// Finds the processes of this machine that belong to a demo. What the demo started carries its folder in the
-// environment, from the daemon down to the guest. If a program has cleaned its environment, its command line tells, but
-// only for the kinds of programs that the demo starts: somebody's `tail -f` on a log in the folder must not be killed.
+// Finds the processes that belong to a demo. Everything the demo starts, from daemon to guest, inherits the demo's
+// folder in its environment. A process that cleared its environment is recognised by its command line, but only if it
+// is one of the demo's programs: a user's `tail -f` on a log in the folder must not be killed.
 
 import { basename } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -66,7 +66,7 @@ export async function endDemoProcesses(folder: string, patienceMs = 10_000): Pro
     if (found.length === 0 && left.length === 0) return;
     if (Date.now() > until) {
       const which = (found.length > 0 ? found : left).join(', ');
-      throw new Error(`processes ${which} can not be ended`);
+      throw new Error(`cannot kill processes ${which}`);
     }
     await delay(20);
   }

@@ -1,5 +1,5 @@
-// Watches the survivors after the failure: their events and the service for the timeline, their APIs and the
-// guests' own reports for the result.
+// Follows the failover on the surviving hosts. Their events and the guest's HTTP service give the timeline; their APIs
+// and the guests' own reports give the result.
 
 import { createClient } from '../../api/client/client.ts';
 import type { EventReply, RecoveryReply } from '../../api/schema/vm.ts';
@@ -76,25 +76,25 @@ export async function watchTimeline(failure: Failure): Promise<number> {
   const { name, link } = workload.first;
   const again = (): Answer | undefined =>
     firstAnswerAfterRestart(workload.services.answers(link.url));
-  await waitFor(failure, `${link.url} answers again`, async () =>
+  await waitFor(failure, `waiting for ${link.url} to respond again`, async () =>
     again() === undefined ? 'no answer' : null,
   );
   const { at, counter } = again() as Answer;
-  reporter.lastMoment(at, 'service answers', `${name}: ${link.url} says counter ${counter}.`);
+  reporter.lastMoment(at, 'service answers', `${name}: ${link.url} returns counter ${counter}.`);
   return at - killedAt;
 }
 
 async function waitForBoot(failure: Failure, { vm, reports: old }: VmBefore): Promise<void> {
   const { cluster, workload, reporter } = failure;
   let read: number | undefined;
-  await waitFor(failure, `${vm.name} runs again`, async () => {
+  await waitFor(failure, `waiting for ${vm.name} to run again`, async () => {
     read = (await workload.reports(vm)).reads[old.reads.length];
     if (read !== undefined) return null;
     const info = await cluster.client.vm(vm.id);
     return info.note ?? `it is ${info.power} on ${info.host ?? 'no host'}`;
   });
   if (workload.kind.reportsOn !== 'console') return;
-  const text = `${vm.name}: the guest read ${read}; the last acknowledged was ${old.lastWrote}.`;
+  const text = `${vm.name}: the guest read ${read}; the last acknowledged write was ${old.lastWrote}.`;
   reporter.moment(Date.now(), 'first guest report', text);
 }
 
@@ -108,7 +108,7 @@ export function collectResults(failure: Failure): Promise<VmResult[]> {
 
 async function waitForNumber(failure: Failure, vm: DemoVm, number: number): Promise<GuestReports> {
   const { workload } = failure;
-  await waitFor(failure, `${vm.name} keeps counting`, async () => {
+  await waitFor(failure, `waiting for ${vm.name} to keep counting`, async () => {
     const { lastWrote } = await workload.reports(vm);
     return (lastWrote ?? 0) >= number ? null : `its guest is at ${lastWrote}`;
   });
@@ -138,7 +138,7 @@ async function restarted(
 async function findRecord(failure: Failure, vm: DemoVm): Promise<RecoveryReply> {
   const survivors = failure.cluster.hosts.filter((host) => host !== failure.victim);
   let record: RecoveryReply | undefined;
-  await waitFor(failure, `the record of the recovery of ${vm.name}`, async () => {
+  await waitFor(failure, `waiting for the recovery record of ${vm.name}`, async () => {
     for (const host of survivors) {
       const found = (await createClient([host.socket]).recoveries()).filter((r) => r.vm === vm.id);
       record = found.at(-1) ?? record;

@@ -1,5 +1,5 @@
-// What the demo prints while it works: a line per step, and after the failure a timeline that counts from it. With
-// --json all of that goes to standard error, because standard output is for the result.
+// The demo's progress output: one line per step, then a timeline that counts from the failure. With --json it goes to
+// standard error, because standard output carries the result.
 
 import type { EventReply } from '../../api/schema/vm.ts';
 import type { Io } from '../shell/io.ts';
@@ -25,7 +25,7 @@ const moments: Readonly<Record<string, string>> = {
   'failover.accessible': 'accessible',
   'failover.placed': 'placed',
   'failover.started': 'started',
-  'failover.failed': 'try failed',
+  'failover.failed': 'attempt failed',
 };
 
 export function createReporter(io: Io, json: boolean): Reporter {

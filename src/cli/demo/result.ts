@@ -101,7 +101,7 @@ export function faults(
   const { rateHz } = observation;
   if (rateHz < leastRateHz) {
     found.push(
-      `The observer looked only ${rateHz.toFixed(1)} times a second; ${leastRateHz} are needed to trust it.`,
+      `Processes were sampled only ${rateHz.toFixed(1)} times a second; a reliable result needs ${leastRateHz}.`,
     );
   }
   return found;

@@ -1,4 +1,4 @@
-// The guests' services as a client sees them: everything that they have answered to the poller.
+// Runs the poller and records every response of the guests' HTTP services.
 
 import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
@@ -30,7 +30,7 @@ export function pollServices(onClient: readonly string[], urls: readonly string[
   });
   return {
     answers(url) {
-      if (failure !== null) throw new Error(`The poller of the service ended: ${failure}`);
+      if (failure !== null) throw new Error(`The HTTP poller exited: ${failure}`);
       return answers.get(url) ?? [];
     },
     async stop() {

@@ -1,4 +1,4 @@
-// Ends a demo that was kept, or one whose own process was killed: its processes, its network, then its folder.
+// Stops a demo that was kept, or whose own process was killed: removes its processes, its network, then its folder.
 
 import { realpath } from 'node:fs/promises';
 import { dirname } from 'node:path';

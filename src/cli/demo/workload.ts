@@ -66,7 +66,7 @@ async function createVms(options: WorkloadOptions): Promise<DemoVm[]> {
     const { id } = await kind.create(cluster.client, name, link);
     const firstHost = cluster.hosts[index % cluster.hosts.length] as DemoHost;
     vms.push({ id, name, firstHost, link });
-    reporter.say(`created ${name}, to serve ${link.url}`);
+    reporter.say(`created ${name}, which will serve ${link.url}`);
   }
   return vms;
 }
@@ -90,12 +90,16 @@ export async function waitForVms(
   const { kind, vms, first, services } = workload;
   const options = { timeoutMs: kind.bootTimeoutMs, signal };
   for (const vm of vms) {
-    await waitUntil(`${vm.name} runs, protected`, () => lacking(cluster, workload, vm), options);
+    await waitUntil(
+      `waiting for ${vm.name} to be running and protected`,
+      () => lacking(cluster, workload, vm),
+      options,
+    );
   }
   const { url } = first.link;
   const silent = async (): Promise<string | null> =>
     services.answers(url).length > 0 ? null : 'no answer';
-  await waitUntil(`${url} answers`, silent, options);
+  await waitUntil(`waiting for ${url} to respond`, silent, options);
 }
 
 async function lacking(

@@ -1,22 +1,27 @@
-// `holdfast lab down`: ends and removes labs that are left standing, and the remains of labs that were killed.
+// `holdfast lab down`: removes persistent labs, and whatever a killed `lab run` left behind.
 
 import type { Command } from '@commander-js/extra-typings';
 import { isAtWork, type LabRecord, labs, remove } from '../../lab/labs.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { UsageError } from '../shell/failure.ts';
+import { examples } from '../shell/help.ts';
 
 export function addDown(lab: Command, open: OpenSession): void {
   lab
     .command('down')
-    .description('end and remove labs: all that stand or were left behind, or the one named')
-    .argument('[lab]', 'as `lab status` names it')
+    .description('Stop and remove a lab')
+    .argument(
+      '[lab]',
+      'Lab ID from `lab status` (default: all labs except those still starting or running a scenario)',
+    )
+    .addHelpText('after', examples('holdfast lab down', 'holdfast lab down Xk3f9a'))
     .action(async (id, _options, command) => {
       const session = open(command);
       const removed = chosen(id);
       for (const one of removed) await remove(one);
       session.print(
         removed.map((one) => one.id),
-        () => removed.map((one) => `Lab ${one.id} (${one.scenario}) is removed.\n`).join(''),
+        () => removed.map((one) => `Removed lab ${one.id} (${one.scenario}).\n`).join(''),
       );
     });
 }
@@ -27,6 +32,6 @@ function chosen(id: string | undefined): LabRecord[] {
   if (id === undefined) return all.filter((lab) => !isAtWork(lab));
   const found = all.filter((lab) => lab.id === id);
   if (found.length === 0)
-    throw new UsageError(`There is no lab ${id}.`, 'See `holdfast lab status`.');
+    throw new UsageError(`Lab ${id} does not exist.`, 'See `holdfast lab status`.');
   return found;
 }

@@ -1,4 +1,4 @@
-// Reads a scenario file for the lab: what only the simulator can do is wrong usage here.
+// Reads a scenario file for the lab. Rejects what only the simulator supports, and checks the machine's prerequisites.
 
 import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
@@ -17,8 +17,8 @@ export async function readLabScenario(io: Io, file: string): Promise<Scenario> {
   if (problems.length > 0) {
     for (const problem of problems) io.err(`${file}: ${problem}\n`);
     throw new UsageError(
-      `${file} asks for what can not be done with real daemons on this machine.`,
-      'Leave it out, or run the scenario with `holdfast sim run`.',
+      `${file} uses features that the lab does not support.`,
+      'Remove them, or run the scenario with `holdfast sim run`.',
     );
   }
   needMachine(io.env['PATH'] ?? '', scenario);
@@ -28,7 +28,7 @@ export async function readLabScenario(io: Io, file: string): Promise<Scenario> {
 /** Throws UsageError if this machine lacks what a lab needs, before anything is made. */
 function needMachine(path: string, scenario: Scenario): void {
   if (process.getuid?.() !== 0) {
-    throw new UsageError('The lab needs root: it makes network namespaces.', 'Run it as root.');
+    throw new UsageError('The lab needs root to create network namespaces.', 'Run it as root.');
   }
   const programs = ['ip', 'nft', 'nsenter'];
   if (scenario.cluster.guest === 'qemu') programs.push('qemu-system-x86_64');
@@ -36,11 +36,11 @@ function needMachine(path: string, scenario: Scenario): void {
   const missing = programs.filter((name) => !folders.some((dir) => existsSync(join(dir, name))));
   if (missing.length > 0) {
     throw new UsageError(
-      `The lab needs ${missing.join(', ')}, which this machine does not have.`,
+      `The lab needs programs that are not installed: ${missing.join(', ')}.`,
       'Install the packages iproute2, nftables, util-linux and qemu-system-x86.',
     );
   }
   if (!existsSync(holdfast)) {
-    throw new UsageError('The daemons of the lab are not built yet.', 'Run `make build guest`.');
+    throw new UsageError('Holdfast is not built yet.', 'Run `make build guest`.');
   }
 }

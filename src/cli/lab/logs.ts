@@ -1,4 +1,4 @@
-// Saves what tells why a run of the lab went as it did: the logs of its daemons, guards and guests.
+// Copies the logs of a lab's daemons, guards and guests out of the lab before it is removed.
 
 import { copyFileSync, mkdirSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,4 @@
-// `holdfast lab up|status|exec`: a lab that stands until `lab down`.
+// `holdfast lab up|status|exec`: a persistent lab, which keeps running until `lab down`.
 
 import { spawnSync } from 'node:child_process';
 import type { Command } from '@commander-js/extra-typings';
@@ -10,6 +10,7 @@ import { holdfast } from '../../lab/program.ts';
 import { wholeNumber } from '../shell/arguments.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { AlreadySaid, UsageError } from '../shell/failure.ts';
+import { examples } from '../shell/help.ts';
 import { startReaper } from '../shell/reaper.ts';
 import { interruption } from '../shell/signals.ts';
 import { readLabScenario } from './lab-scenario.ts';
@@ -17,13 +18,14 @@ import { readLabScenario } from './lab-scenario.ts';
 export function addUp(command: Command, open: OpenSession): void {
   command
     .command('up')
-    .description("bring up a scenario's cluster and VMs, and leave them standing")
-    .argument('<file>', 'the scenario; its steps and expectations are left alone')
+    .description("Start a scenario's cluster and VMs and leave them running")
+    .argument('<file>', 'Scenario file; its steps and checks are ignored')
     .option(
       '--guest-interval <ms>',
-      'between two writes of a guest; 0: no pause',
+      "Milliseconds between a guest's writes; 0 for no pause",
       wholeNumber(0, 3_600_000),
     )
+    .addHelpText('after', examples('holdfast lab up scenarios/3-failover-a-host-dies.yaml'))
     .action(async (file, options, called) => {
       const session = open(called);
       const { io } = session;
@@ -38,7 +40,7 @@ export function addUp(command: Command, open: OpenSession): void {
       try {
         await Promise.race([work, stop.promise]);
       } catch (error) {
-        stop.abort(new Error('the lab ends'));
+        stop.abort(new Error('the lab is shutting down'));
         await work.catch(() => undefined);
         await remove(lab);
         throw error;
@@ -52,12 +54,12 @@ export function addUp(command: Command, open: OpenSession): void {
 
 function explain(lab: LabRecord): string {
   const host = lab.hosts[0] ?? 'h1';
-  return `Lab ${lab.id} stands. Talk to it with:
+  return `Lab ${lab.id} is running. Connect to it with:
   holdfast --context ${contextOf(lab)} cluster status
-Do something in the place of a host, such as cutting it off:
+Run a command on a host, for example to disconnect it:
   holdfast lab exec ${host} -- ip link set storage0 down
   holdfast lab exec ${host} -- holdfast vm list
-Look at it, and end it, with:
+Show it, or remove it, with:
   holdfast lab status
   holdfast lab down
 `;
@@ -66,15 +68,14 @@ Look at it, and end it, with:
 export function addStatus(command: Command, open: OpenSession): void {
   command
     .command('status')
-    .description('which labs there are on this machine, and how they are')
+    .description('List the labs on this machine, with their hosts and VMs')
+    .addHelpText('after', examples('holdfast lab status'))
     .action(async (_options, called) => {
       const session = open(called);
       const found = await Promise.all(
         labs().map(async (lab) => ({ ...lab, ...(await look(lab)) })),
       );
-      session.print(found, () =>
-        found.length === 0 ? 'There is no lab.\n' : found.map(text).join(''),
-      );
+      session.print(found, () => (found.length === 0 ? 'No labs.\n' : found.map(text).join('')));
     });
 }
 
@@ -102,7 +103,7 @@ function text({ id, scenario, folder, hosts, state, answering, vms }: LabRecord 
   const lines = [
     `${id}  ${state}  ${scenario}`,
     `  folder ${folder}`,
-    `  hosts ${hosts.map((host) => (answering.includes(host) ? host : `${host} (silent)`)).join(', ')}`,
+    `  hosts ${hosts.map((host) => (answering.includes(host) ? host : `${host} (not responding)`)).join(', ')}`,
     ...vms.map(
       ({ name, power, host }) => `  ${name} ${power}${host === null ? '' : ` on ${host}`}`,
     ),
@@ -113,14 +114,25 @@ function text({ id, scenario, folder, hosts, state, answering, vms }: LabRecord 
 export function addExec(command: Command): void {
   command
     .command('exec')
-    .description('run a command in the place of a host: in its network, with its daemon to talk to')
-    .argument('<host>', 'its name, such as h1')
-    .argument('<command...>', 'behind `--`; `holdfast` asks the daemon of this host')
-    .option('--lab <lab>', 'where several stand: which')
+    .description("Run a command in a lab host's network namespace")
+    .argument('<host>', 'Host name, such as h1')
+    .argument('<command...>', "Command, after `--`; `holdfast` connects to this host's daemon")
+    .option('--lab <lab>', 'Lab ID; needed if several labs are running')
+    .addHelpText(
+      'after',
+      examples(
+        'holdfast lab exec h1 -- holdfast vm list',
+        '# Disconnect h1 from the storage network',
+        'holdfast lab exec h1 -- ip link set storage0 down',
+      ),
+    )
     .action((host, words, options) => {
       const lab = theOne(options.lab);
       if (!lab.hosts.includes(host)) {
-        throw new UsageError(`The lab has no host ${host}.`, `It has ${lab.hosts.join(', ')}.`);
+        throw new UsageError(
+          `The lab has no host ${host}.`,
+          `Its hosts are ${lab.hosts.join(', ')}.`,
+        );
       }
       const [first = '', ...rest] = words;
       const inner = first === 'holdfast' ? [process.execPath, holdfast, ...rest] : words;
@@ -138,7 +150,9 @@ export function addExec(command: Command): void {
 function theOne(id: string | undefined): LabRecord {
   const found = labs().filter((lab) => (id === undefined ? lab.kind === 'up' : lab.id === id));
   const [lab, ...others] = found;
-  if (lab === undefined) throw new UsageError('No such lab stands.', 'See `holdfast lab status`.');
-  if (others.length > 0) throw new UsageError('Several labs stand.', 'Name one with --lab.');
+  if (lab === undefined)
+    throw new UsageError('No such lab is running.', 'See `holdfast lab status`.');
+  if (others.length > 0)
+    throw new UsageError('Several labs are running.', 'Choose one with --lab.');
   return lab;
 }

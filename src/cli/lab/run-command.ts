@@ -1,7 +1,7 @@
-// `holdfast lab run FILE`: one scenario on real daemons and guests, its story, and what became of its checks.
-// However it ends, nothing of it is left behind.
+// `holdfast lab run FILE`: runs one scenario on real daemons and guests and prints its trace and check results. The lab
+// is removed however the run ends.
 
-import type { Command } from '@commander-js/extra-typings';
+import { type Command, Option } from '@commander-js/extra-typings';
 import { enter, remove } from '../../lab/labs.ts';
 import { holdfast } from '../../lab/program.ts';
 import { type LabRun, runLab } from '../../lab/run.ts';
@@ -9,30 +9,38 @@ import type { Scenario } from '../../scenario/scenario.ts';
 import { wholeNumber } from '../shell/arguments.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { AlreadySaid } from '../shell/failure.ts';
+import { examples } from '../shell/help.ts';
 import type { Io } from '../shell/io.ts';
 import { startReaper } from '../shell/reaper.ts';
 import { interruption } from '../shell/signals.ts';
 import { resultLines } from '../sim/run-command.ts';
+import { noTrace, noTraceAlias, wantsTrace } from '../sim/trace-option.ts';
 import { readLabScenario } from './lab-scenario.ts';
 import { saveLogs } from './logs.ts';
 
 export function addRun(lab: Command, open: OpenSession): void {
   lab
     .command('run')
-    .description('run a scenario on real daemons and guests on this machine')
-    .argument('<file>', 'the scenario (docs/scenarios.md)')
-    .option('--no-story', 'only the checks, not what happened')
-    .option('--json', 'the result as one line of JSON, last on standard output')
+    .description('Run a scenario on real daemons and guests on this machine')
+    .argument('<file>', 'Scenario file')
+    .addOption(noTrace())
+    .addOption(noTraceAlias())
+    .option('--json', 'Print the result as one line of JSON, and progress to standard error')
     .option(
       '--guest-interval <ms>',
-      'between two writes of a guest; 0: no pause',
+      "Milliseconds between a guest's writes; 0 for no pause",
       wholeNumber(0, 3_600_000),
     )
     .option(
-      '--ends-well',
-      'for a story that heals all: fails where a guest writes nothing in the end, or hosts do not find each other',
+      '--expect-healthy',
+      'Fail unless, at the end, all hosts are connected and all guests are writing',
     )
-    .option('--logs <dir>', 'copy the logs of hosts and guests there before all is removed')
+    .addOption(new Option('--ends-well').hideHelp())
+    .option('--logs <dir>', 'Copy host and guest logs to this directory before the lab is removed')
+    .addHelpText(
+      'after',
+      examples('holdfast lab run scenarios/3-failover-a-host-dies.yaml --logs lab-logs'),
+    )
     .action(async (file, options, command) => {
       const session = open(command);
       const json = session.json || options.json === true;
@@ -42,10 +50,10 @@ export function addRun(lab: Command, open: OpenSession): void {
         io.out(json ? `${JSON.stringify(run.result)}\n` : report(io, run));
       const { result } = await runAndRemove(scenario, {
         guestIntervalMs: options.guestInterval ?? null,
-        endsWell: options.endsWell === true,
+        endsWell: options.expectHealthy === true || options.endsWell === true,
         say: (text) => (json ? io.err(`${text}\n`) : io.out(`${text}\n`)),
         tell: (line) => {
-          if (options.story && !json) io.out(`${line}\n`);
+          if (wantsTrace(options) && !json) io.out(`${line}\n`);
         },
         logs: options.logs ?? null,
         show,
@@ -76,7 +84,7 @@ async function runAndRemove(scenario: Scenario, running: Running): Promise<LabRu
     show(run);
     return run;
   } finally {
-    stop.abort(new Error('the lab ends'));
+    stop.abort(new Error('the lab is shutting down'));
     await story.catch(() => undefined);
     if (logs !== null) saveLogs(lab.folder, logs);
     await remove(lab);
@@ -89,8 +97,8 @@ function report(io: Io, { result, violations, looked }: LabRun): string {
   const lines = ['', ...resultLines(result, (format, text) => io.style(format, text))];
   for (const { text } of violations) lines.push(`broken: ${text}`);
   lines.push(
-    `${(result.wallMs / 1000).toFixed(1)} s in all; guests were looked at ${looked.rateHz.toFixed(0)} ` +
-      `times a second, at least every ${looked.longestGapMs} ms`,
+    `${(result.wallMs / 1000).toFixed(1)} s in total; guests were sampled ${looked.rateHz.toFixed(0)} ` +
+      `times a second, longest gap ${looked.longestGapMs} ms`,
   );
   return `${lines.join('\n')}\n`;
 }

@@ -1,11 +1,12 @@
-// `holdfast sim compare FILE...`: the same scenario under the product's strategies and under the
-// conventional ones, side by side.
+// `holdfast sim compare FILE...`: runs each scenario under Holdfast's strategies and under the conventional ones, and
+// prints the results side by side.
 
 import { crc32 } from 'node:zlib';
 import type { Command } from '@commander-js/extra-typings';
 import { inOwnTurn, settlePromises } from '../../platform/promises.ts';
 import { type ComparisonRow, compare, ways } from '../../simulator/run/compare.ts';
 import type { OpenSession } from '../shell/command.ts';
+import { examples } from '../shell/help.ts';
 import type { Io } from '../shell/io.ts';
 import { columns } from '../shell/tables.ts';
 import { readScenarioFile } from './scenario-file.ts';
@@ -13,9 +14,12 @@ import { readScenarioFile } from './scenario-file.ts';
 export function addCompare(sim: Command, open: OpenSession): void {
   sim
     .command('compare')
-    .description('run scenarios with the strategies of the product and with conventional ones')
-    .argument('<file...>', 'scenarios (docs/scenarios.md); their own `strategies` do not count')
-    .option('--json', 'the rows as one line of JSON, last on standard output')
+    .description(
+      "Compare Holdfast's failover strategies with conventional ones on the same scenarios",
+    )
+    .argument('<file...>', 'Scenario files; their `strategies` key is ignored')
+    .option('--json', 'Print the rows as one line of JSON')
+    .addHelpText('after', examples('holdfast sim compare scenarios/compare/both-sides-write.yaml'))
     .action(async (files, options, command) => {
       const session = open(command);
       const json = session.json || options.json === true;

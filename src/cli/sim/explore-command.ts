@@ -1,5 +1,5 @@
-// `holdfast sim explore`: runs whole clusters under random faults, seed after seed, on all processors. Runs that break
-// an invariant are shrunk and written down.
+// `holdfast sim explore`: randomised fault injection. Simulates one cluster per seed, on all CPUs. A run that violates
+// an invariant is shrunk and saved as a scenario file.
 
 import { mkdir, writeFile } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
@@ -12,6 +12,7 @@ import { planOf } from '../../simulator/explore/plan.ts';
 import { wholeNumber } from '../shell/arguments.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { AlreadySaid, UsageError } from '../shell/failure.ts';
+import { examples } from '../shell/help.ts';
 import type { Io } from '../shell/io.ts';
 import { explorePool, type PoolResult, type Progress } from './explore-pool.ts';
 import { type Finding, findingOf, runSeed } from './explore-seed.ts';
@@ -24,21 +25,32 @@ const progressEachMs = 10_000;
 export function addExplore(sim: Command, open: OpenSession): void {
   sim
     .command('explore')
-    .description('search random faults for a violated invariant')
-    .option('--seeds <number>', 'how many seeds to run', wholeNumber(1, maxSeed), 1000)
-    .option('--from <seed>', 'the first of them', wholeNumber(0, maxSeed), 1)
-    .option('--seed <seed>', 'replay this one, and tell its story', wholeNumber(0, maxSeed))
-    .option('--minutes <number>', 'stop after so long', wholeNumber(1, 60 * 24 * 365))
+    .description('Simulate clusters under random faults and search for invariant violations')
+    .option('--seeds <number>', 'Number of seeds to run', wholeNumber(1, maxSeed), 1000)
+    .option('--from <seed>', 'First seed', wholeNumber(0, maxSeed), 1)
+    .option('--seed <seed>', 'Replay only this seed and print its trace', wholeNumber(0, maxSeed))
+    .option('--minutes <number>', 'Stop after this many minutes', wholeNumber(1, 60 * 24 * 365))
     .option(
       '--jobs <number>',
-      'seeds at the same time (default: one per processor)',
+      'Seeds to run in parallel (default: one per CPU)',
       wholeNumber(1, 1024),
     )
-    .option('--stop-after <number>', 'stop when so many were found', wholeNumber(1, 1000), 5)
-    .option('--out <dir>', 'where what was found is written as scenarios', 'explored')
-    .option('--no-recovery', 'do not look whether all is well again after the faults')
-    .option('--no-shrink', 'do not look for fewer faults, and write no scenarios')
-    .option('--json', 'the result as one line of JSON, last on standard output')
+    .option('--stop-after <number>', 'Stop after this many failing seeds', wholeNumber(1, 1000), 5)
+    .option('--out <dir>', 'Directory in which failures are saved as scenario files', 'explored')
+    .option(
+      '--no-recovery',
+      'Check invariants only, not that the cluster recovers after the faults',
+    )
+    .option('--no-shrink', 'Do not minimise failures or save them as scenario files')
+    .option('--json', 'Print the result as one line of JSON')
+    .addHelpText(
+      'after',
+      examples(
+        'holdfast sim explore --seeds 200',
+        '# Replay one seed with its trace',
+        'holdfast sim explore --seed 42',
+      ),
+    )
     .action(async (options, command) => {
       const session = open(command);
       const json = session.json || options.json === true;
@@ -47,7 +59,8 @@ export function addExplore(sim: Command, open: OpenSession): void {
         return;
       }
       const { from, seeds } = options;
-      if (from + seeds > maxSeed) throw new UsageError('There are not so many seeds.');
+      if (from + seeds > maxSeed)
+        throw new UsageError(`--from plus --seeds exceeds the largest seed, ${maxSeed}.`);
       const result = await run(session.io, {
         from,
         seeds,
@@ -69,7 +82,7 @@ async function replay(io: Io, seed: number, json: boolean): Promise<boolean> {
     const { cluster, vms } = plan.scenario;
     const places = vms.map((vm) => `${vm.name} on ${vm.components?.join(' ')}`).join(', ');
     say(`seed ${seed}: ${cluster.hosts.length} hosts, ${cluster.networks} networks; ${places}`);
-    for (const strike of plan.strikes) say(`planted: ${strikeText(strike)}`);
+    for (const strike of plan.strikes) say(`fault point: ${strikeText(strike)}`);
   }
   const settle = settlePromises();
   const result = await inOwnTurn(() => runSeed(plan, settle, json ? null : say));
@@ -183,7 +196,7 @@ function report(
     io.out(`  replay: ${one.replay}\n`);
     if (one.file === null) continue;
     const needs =
-      one.fileReplays === true ? '' : '; not replayed by the file alone, which says why';
+      one.fileReplays === true ? '' : ' (the file alone does not reproduce it; see its header)';
     io.out(`  shrunk to ${one.shrunkFaults} faults: ${one.file}${needs}\n`);
   }
   const verdict = found.length === 0 ? io.style('green', 'nothing found') : `${found.length} found`;

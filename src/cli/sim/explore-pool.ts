@@ -1,5 +1,5 @@
-// Hands out seeds to threads until there are no more, time is up, or enough has been found. Then the findings are
-// shrunk, one per thread.
+// The worker pool of `sim explore`. Hands seeds to threads until the seeds or the time run out, or enough failures are
+// found. Then shrinks the failures, one per thread.
 
 import { setFlagsFromString } from 'node:v8';
 import { Worker } from 'node:worker_threads';
@@ -139,7 +139,7 @@ function heard<Kind extends WorkerMessage['task']>(
   kind: Kind,
 ): Promise<Extract<WorkerMessage, { readonly task: Kind }>> {
   return new Promise((resolve, reject) => {
-    const exited = () => reject(new Error('a thread of the exploration has ended'));
+    const exited = () => reject(new Error('an explore worker exited'));
     worker.once('error', reject);
     worker.once('exit', exited);
     worker.once('message', (message: WorkerMessage) => {
@@ -147,7 +147,7 @@ function heard<Kind extends WorkerMessage['task']>(
       worker.off('exit', exited);
       if (message.task === kind) {
         resolve(message as Extract<WorkerMessage, { readonly task: Kind }>);
-      } else reject(new Error(`a thread of the exploration says ${message.task}, not ${kind}`));
+      } else reject(new Error(`an explore worker replied with ${message.task} instead of ${kind}`));
     });
   });
 }

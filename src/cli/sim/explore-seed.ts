@@ -1,5 +1,4 @@
-// Runs one seed for the command line, reports what was found, and makes a scenario file of it that people can read and
-// `sim run` can replay.
+// Runs one seed of `sim explore`, extracts its first failure, and shrinks that into a scenario file for `sim run`.
 
 import { crc32 } from 'node:zlib';
 import { readScenario } from '../../scenario/read.ts';
@@ -50,7 +49,7 @@ export interface ShrunkFinding {
 /** Shrinks a plan that fails; throws if it does not fail when it is run again. */
 export function shrinkFound(plan: Plan, settle: () => void, maxRuns: number): ShrunkFinding {
   const found = findingOf(runSeed(plan, settle));
-  if (found === null) throw new Error('does not fail when it is run again');
+  if (found === null) throw new Error('the failure did not reproduce on a second run');
   const fails = (candidate: Plan) => {
     const finding = findingOf(runSeed(candidate, settle));
     if (finding?.invariant !== found.invariant) return null;
@@ -75,16 +74,16 @@ export function shrinkFound(plan: Plan, settle: () => void, maxRuns: number): Sh
 }
 
 function commentOf(plan: Plan, small: Plan, replays: boolean): string[] {
-  const original = `Found, and replayed in full, by: holdfast sim explore --seed ${plan.scenario.seed}`;
+  const original = `To replay the full run: holdfast sim explore --seed ${plan.scenario.seed}`;
   if (replays) return [original];
   const { intervalMs, blocks } = small.workload;
-  const late = small.turnMs > 0 ? [`Timers of daemons were late by up to ${small.turnMs} ms.`] : [];
+  const late = small.turnMs > 0 ? [`Daemon timers fired up to ${small.turnMs} ms late.`] : [];
   return [
     original,
-    'As the scenario below it does NOT happen: what a file can not say was needed.',
-    `Guests wrote each ${intervalMs} ms to ${blocks} blocks.`,
+    'This file alone does NOT reproduce the failure. It also needs what a scenario file cannot express:',
+    `Guests wrote to ${blocks} blocks, every ${intervalMs} ms.`,
     ...late,
-    ...small.strikes.map((strike) => `Struck: ${strikeText(strike)}.`),
+    ...small.strikes.map((strike) => `Fault point: ${strikeText(strike)}.`),
   ];
 }
 

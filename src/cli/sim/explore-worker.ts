@@ -1,5 +1,5 @@
-// A thread that runs the seeds that it is given, one after the other, and shrinks those that fail. Each run has a turn
-// of the event loop of its own, outside of all promises.
+// The worker thread of `sim explore`: runs seeds one at a time and shrinks those that fail. Each run gets its own turn
+// of the event loop, outside any promise.
 
 import { parentPort } from 'node:worker_threads';
 import { inOwnTurn, settlePromises } from '../../platform/promises.ts';

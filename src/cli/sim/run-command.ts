@@ -1,4 +1,4 @@
-// `holdfast sim run FILE`: one scenario on virtual time, its story, and what became of its checks.
+// `holdfast sim run FILE`: runs one scenario on virtual time and prints its trace and check results.
 
 import { crc32 } from 'node:zlib';
 import type { Command } from '@commander-js/extra-typings';
@@ -8,17 +8,31 @@ import { runScenario, type ScenarioRun } from '../../simulator/run/run.ts';
 import { wholeNumber } from '../shell/arguments.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { AlreadySaid } from '../shell/failure.ts';
+import { examples } from '../shell/help.ts';
 import type { Io } from '../shell/io.ts';
 import { readScenarioFile } from './scenario-file.ts';
+import { noTrace, noTraceAlias, wantsTrace } from './trace-option.ts';
 
 export function addRun(sim: Command, open: OpenSession): void {
   sim
     .command('run')
-    .description('run a scenario on virtual time')
-    .argument('<file>', 'the scenario (docs/scenarios.md)')
-    .option('--seed <number>', 'instead of the seed in the file', wholeNumber(0, 2 ** 53 - 1))
-    .option('--no-story', 'only the checks, not what happened')
-    .option('--json', 'the result as one line of JSON, last on standard output')
+    .description('Run a scenario in the simulator')
+    .argument('<file>', 'Scenario file')
+    .option(
+      '--seed <number>',
+      'Random seed (default: the seed in the file)',
+      wholeNumber(0, 2 ** 53 - 1),
+    )
+    .addOption(noTrace())
+    .addOption(noTraceAlias())
+    .option('--json', 'Print the result as one line of JSON')
+    .addHelpText(
+      'after',
+      examples(
+        'holdfast sim run scenarios/3-failover-a-host-dies.yaml',
+        'holdfast sim run scenarios/clock-drift.yaml --seed 7 --no-trace',
+      ),
+    )
     .action(async (file, options, command) => {
       const session = open(command);
       const json = session.json || options.json === true;
@@ -29,7 +43,7 @@ export function addRun(sim: Command, open: OpenSession): void {
           settle: settlePromises(),
           crc32,
           realTime: () => performance.now(),
-          log: options.story && !json ? (line) => io.out(`${line}\n`) : null,
+          log: wantsTrace(options) && !json ? (line) => io.out(`${line}\n`) : null,
           ...(options.seed === undefined ? {} : { seed: options.seed }),
         }),
       );

@@ -1,5 +1,5 @@
-// Reads scenario files for commands. Each mistake is printed on a line of its own, as compilers do; all of them
-// together are one wrong usage.
+// Reads scenario files for commands. Prints each error on its own line, as a compiler does, then throws one usage
+// error.
 
 import { readFile } from 'node:fs/promises';
 import { readScenario, ScenarioError } from '../../scenario/read.ts';
@@ -13,10 +13,10 @@ export async function readScenarioFile(io: Io, file: string): Promise<Scenario> 
   const scenario = parseScenario(io, file, await readText(file));
   const missing = notYetPossible(scenario);
   if (missing.length > 0 && scenario.pending === null) {
-    for (const what of missing) io.err(`${file}: ${what} can not be had yet\n`);
+    for (const what of missing) io.err(`${file}: ${what} is not implemented\n`);
     throw new UsageError(
-      `${file} asks for what this version can not do.`,
-      'Leave it out, or say at the top what the scenario waits for: `pending: ...`.',
+      `${file} uses features that this version does not support.`,
+      'Remove them, or mark the scenario with `pending: REASON`.',
     );
   }
   return scenario;
@@ -28,8 +28,8 @@ export async function readText(file: string): Promise<string> {
     return await readFile(file, 'utf8');
   } catch (error) {
     throw new UsageError(
-      `${file} can not be read: ${(error as Error).message}.`,
-      'Name a scenario file; scenarios/ has examples.',
+      `Cannot read ${file}: ${(error as Error).message}.`,
+      'See scenarios/ for example files.',
     );
   }
 }
@@ -45,8 +45,8 @@ export function parseScenario(io: Io, file: string, text: string): Scenario {
       io.err(`${file}:${line}: ${key === '' ? '' : `${key}: `}${message}\n`);
     }
     throw new UsageError(
-      `${file} has ${problems.length === 1 ? 'a mistake' : `${problems.length} mistakes`}.`,
-      'Correct the named lines; docs/scenarios.md has the format.',
+      `${file} has ${problems.length === 1 ? '1 error' : `${problems.length} errors`}.`,
+      'The format is described in docs/reference/scenario-files.md.',
     );
   }
 }
