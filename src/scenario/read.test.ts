@@ -233,7 +233,10 @@ describe('examples', () => {
 });
 
 it('the example of the guide is one', () => {
-  const guide = readFileSync(new URL('../../docs/scenarios.md', import.meta.url), 'utf8');
+  const guide = readFileSync(
+    new URL('../../docs/reference/scenario-files.md', import.meta.url),
+    'utf8',
+  );
   const [, example = ''] = /```yaml\n(.*?)```/s.exec(guide) ?? [];
   expect(() => readScenario(example)).not.toThrow();
 });

@@ -1,4 +1,4 @@
-// docs/source-table.md quotes golden logs: each scenario that it names exists, each line that it quotes
+// docs/internals/patent-map.md quotes golden logs: each scenario that it names exists, each line that it quotes
 // stands in that scenario's log, and no scenario is left out.
 
 import { readFileSync } from 'node:fs';
@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { scenarioFiles } from './scenario-files.ts';
 
-const table = readFileSync(join(import.meta.dirname, '../../docs/source-table.md'), 'utf8');
+const table = readFileSync(join(import.meta.dirname, '../../docs/internals/patent-map.md'), 'utf8');
 
 const logs = new Map(
   scenarioFiles().map(([name, file]) => [
