@@ -13,10 +13,10 @@ export const haLimits = {
 
   /** Share of the time that comparisons may take. With thousands of missing VMs one takes long, and guests' I/O
    * waits behind it. */
-  comparePart: 1 / 5,
+  compareTimeShare: 1 / 5,
   /** How many VMs that run in another partition are asked about per second. There may be thousands, and each is
    * asked about again and again. */
-  heldAskedPerSecond: 250,
+  heldLockQueriesPerSecond: 250,
 
   /** Starts that are ordered and not yet answered, per target: at first, at least, and at most while they are quick. */
   startsAtFirst: 4,
@@ -25,27 +25,27 @@ export const haLimits = {
   /** A start that takes longer is slow. It counts from the order to the answer: lock, disks and process. */
   slowStartMs: 3000,
   /** For how many VMs the voters are asked about the lock at once. */
-  lockQuestionsInFlight: 64,
+  lockQueriesInFlight: 64,
   /** Timeout of `ha.start`; longer than a change of a record and the start of a process together. */
   startTimeoutMs: 15_000,
   /** Timeout of `ha.canReach`, which is answered from memory. It is doubled, up to the second value, each time that a
    * host which may be needed has not answered in time: the network may be slow. */
   reachTimeoutMs: 300,
-  reachTimeoutMostMs: 1200,
+  reachTimeoutMaxMs: 1200,
   /** How long the answer to `ha.canReach` may be used. */
   reachFreshMs: 2000,
   /** Pause between two questions to a lookout that has not said that there is news. */
-  outlookMs: 500,
+  reportPollMs: 500,
   /** Pause between two questions to a lookout that has said so. */
-  outlookPauseMs: 50,
-  outlookTimeoutMs: 1000,
+  reportPauseMs: 50,
+  reportTimeoutMs: 1000,
   outlookVmsAtOnce: 500,
   /** How often a lookout checks all VMs, in case nobody has told it of a change. */
   outlookFullMs: 2000,
   /** How long a lookout tells new masters that a VM was removed. */
   outlookRemovedMs: 3_600_000,
   /** Timeout of what an agent does in the master's place: it asks voters, or makes a SET. */
-  inPlaceTimeoutMs: 5000,
+  proxyTimeoutMs: 5000,
   /** How long others must have reached the objects of a paused VM before its host counts as cut off from them. */
   cutOffGraceMs: 3000,
   /** How long a target's list must be without a VM that it was told to start before that start counts as failed. */
@@ -54,11 +54,11 @@ export const haLimits = {
   dependencyMs: 600_000,
   /** How often the directory is checked for the end of a lock: one that should end soon, and one held in another
    * partition. */
-  lockLookMs: 500,
-  heldLookMs: 2000,
+  lockPollMs: 500,
+  heldLockPollMs: 2000,
   /** How often, at least, each waiting VM is looked at, and everything that should run is compared with what does,
    * in case a notice was lost. */
-  slowLookMs: 10_000,
+  slowPollMs: 10_000,
   /** How long a VM that turned out to be unprotected is left alone while the directory catches up. */
   dismissMs: 5000,
 
@@ -73,7 +73,7 @@ export const haLimits = {
   /** How often to look for VMs that have run for `forgetMs`. */
   sweepMs: 10_000,
   /** Pause before attempts are recorded again if that failed. */
-  saveAgainMs: 5000,
+  saveRetryMs: 5000,
   /** After this many guests in a row that ended soon, the pauses between attempts become long. */
   quickFailures: 3,
   quickPauseMinMs: 30_000,
@@ -83,7 +83,7 @@ export const haLimits = {
   hungRestarts: 3,
   hungWindowMs: 3_600_000,
   /** Pause between two orders to end the same guest. */
-  hungAskAgainMs: 5000,
+  hungRetryMs: 5000,
   hungTimeoutMs: 10_000,
 
   /** Back-off after failed SETs of the protection state. */

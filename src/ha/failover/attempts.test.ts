@@ -8,7 +8,7 @@ import { AttemptLog } from './attempts.ts';
 const v = vmId('v');
 const h1 = hostId('h1');
 const h2 = hostId('h2');
-const { forgetMs, quickPauseMinMs, saveAgainMs, settledMs, sweepMs } = haLimits;
+const { forgetMs, quickPauseMinMs, saveRetryMs: saveAgainMs, settledMs, sweepMs } = haLimits;
 
 /** Lets `count` guests in a row end soon after their starts; returns the pauses. */
 function endings(log: AttemptLog, count: number): number[] {
@@ -60,12 +60,12 @@ test('each change is recorded, once, again if it could not be, and the end of it
 
 test('what another master recorded is gone on with, and removed when the VM has run for long enough', () => {
   const log = new AttemptLog();
-  log.know(v, { failed: 2, endedSoon: 3 }, 0);
+  log.load(v, { failed: 2, endedSoon: 3 }, 0);
   expect([log.failed(v), log.missing(v, 'unknown', 1000)]).toEqual([2, quickPauseMinMs]);
   log.startFailed(v, h1, 2000);
   expect(log.toSave(2000)).toEqual([{ vm: v, attempts: { failed: 3, endedSoon: 3 } }]);
   const running = new AttemptLog();
-  running.know(v, { failed: 0, endedSoon: 3 }, 0);
+  running.load(v, { failed: 0, endedSoon: 3 }, 0);
   expect(running.toSave(forgetMs - sweepMs)).toEqual([]);
   expect(running.toSave(forgetMs)).toEqual([{ vm: v, attempts: null }]);
   running.saved({ vm: v, attempts: null }, true, forgetMs);
@@ -74,7 +74,7 @@ test('what another master recorded is gone on with, and removed when the VM has 
 
 test('whose host died while it was known to run waits for nothing', () => {
   const log = new AttemptLog();
-  log.know(v, { failed: 0, endedSoon: 5 }, 0);
+  log.load(v, { failed: 0, endedSoon: 5 }, 0);
   expect(log.missing(v, 'host', 1000)).toBe(0);
 });
 
@@ -83,12 +83,12 @@ test('a guest that hung soon after its start has ended soon, though that is foun
   log.started(v, 0);
   log.toSave(settledMs + sweepMs);
   log.missing(v, 'guest', settledMs - 1, h1);
-  expect(log.inVain(v)).toEqual([h1]);
+  expect(log.failedHosts(v)).toEqual([h1]);
   const fine = new AttemptLog();
   fine.started(v, 0);
   fine.toSave(settledMs + sweepMs);
   fine.missing(v, 'guest', settledMs, h1);
-  expect(fine.inVain(v)).toEqual([]);
+  expect(fine.failedHosts(v)).toEqual([]);
 });
 
 test('each host where it was tried in vain is remembered, until it has run for a minute', () => {
@@ -96,10 +96,10 @@ test('each host where it was tried in vain is remembered, until it has run for a
   log.startFailed(v, h1, 0);
   log.started(v, 1000);
   log.missing(v, 'guest', 2000, h2);
-  expect(log.inVain(v)).toEqual([h1, h2]);
+  expect(log.failedHosts(v)).toEqual([h1, h2]);
   log.startFailed(v, h1, 3000);
-  expect(log.inVain(v)).toEqual([h2, h1]);
+  expect(log.failedHosts(v)).toEqual([h2, h1]);
   log.started(v, 4000);
   log.missing(v, 'host', 4000 + settledMs);
-  expect(log.inVain(v)).toEqual([]);
+  expect(log.failedHosts(v)).toEqual([]);
 });

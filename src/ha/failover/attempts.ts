@@ -37,7 +37,7 @@ export class AttemptLog {
   #sweepAtMs = Number.POSITIVE_INFINITY;
 
   /** Takes the counts from a VM's record. Those that this master has counted itself are newer and stay. */
-  know(vm: VmId, recorded: Attempts, nowMs: number): void {
+  load(vm: VmId, recorded: Attempts, nowMs: number): void {
     if (isSame(recorded, noAttempts) || this.#rows.has(vm)) return;
     const row = this.#row(vm, nowMs);
     row.attempts = recorded;
@@ -50,7 +50,7 @@ export class AttemptLog {
   }
 
   /** The hosts where the VM could not be started, or its guest ended soon after the start. The latest is last. */
-  inVain(vm: VmId): readonly HostId[] {
+  failedHosts(vm: VmId): readonly HostId[] {
     return this.#rows.get(vm)?.inVain ?? [];
   }
 
@@ -87,7 +87,7 @@ export class AttemptLog {
   }
 
   /** The VM is not missing any more: a host runs it, or it should not run. */
-  over(vm: VmId, nowMs: number): void {
+  resolved(vm: VmId, nowMs: number): void {
     const row = this.#rows.get(vm);
     if (row === undefined) return;
     row.fineSinceMs ??= nowMs;
@@ -109,7 +109,7 @@ export class AttemptLog {
     const row = this.#rows.get(vm) as Row; // a row is kept until it is saved
     row.isSaving = false;
     if (isDone) row.recorded = attempts ?? noAttempts;
-    else row.saveAtMs = nowMs + haLimits.saveAgainMs;
+    else row.saveAtMs = nowMs + haLimits.saveRetryMs;
     this.#count(vm, row, row.attempts);
   }
 

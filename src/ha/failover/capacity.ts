@@ -1,68 +1,70 @@
-// The room of the targets as the failover machine counts it: their free memory, less what it has ordered to start there
-// and nobody has reported yet. Each room also has the number of starts that its target is working on, and how many it
-// may work on.
+// The capacity of the targets as the failover machine counts it: their free memory, less the starts that it has ordered
+// there and that are not reported yet, and how many starts each target is working on.
 
+import type { HostId } from '../../model/ids.ts';
 import { unmetRequirement, unmetText } from '../../model/vm/capabilities.ts';
-import { choose, fits, type Target, type Wishes } from '../placement/placement.ts';
+import { choose, fits, type Preferences, type Target } from '../placement/placement.ts';
+import type { Candidate } from './candidate.ts';
 import type { Entry } from './entry.ts';
-import type { StartPace } from './start-throttle.ts';
+import type { StartThrottle } from './start-throttle.ts';
 
-export interface Room extends Target {
+export interface HostCapacity extends Target {
   freeMemoryBytes: number;
   startsInFlight: number;
   readonly startsAtOnce: number;
-  /** The part of its free memory that VMs which come first are about to need. */
-  keptBytes: number;
+  /** The part of its free memory that VMs earlier in the restart order are about to need. */
+  reservedBytes: number;
 }
 
-export function roomsOf(
+export function capacitiesOf(
   targets: readonly Target[],
   entries: Iterable<Entry>,
-  pace: Pick<StartPace, 'startsAtOnce'>,
-): Room[] {
-  const rooms = targets.map((target) => {
-    const startsAtOnce = pace.startsAtOnce(target.host);
-    return { ...target, startsInFlight: 0, startsAtOnce, keptBytes: 0 };
+  throttle: Pick<StartThrottle, 'startsAtOnce'>,
+): HostCapacity[] {
+  const capacities = targets.map((target) => {
+    const startsAtOnce = throttle.startsAtOnce(target.host);
+    return { ...target, startsInFlight: 0, startsAtOnce, reservedBytes: 0 };
   });
-  for (const entry of entries) {
-    if (entry.stage !== 'starting' && entry.stage !== 'unsettled') continue;
-    const room = rooms.find((it) => it.host === entry.target);
-    if (room === undefined) continue;
-    if (entry.stage === 'starting') room.startsInFlight += 1;
-    if (entry.wanted) room.freeMemoryBytes -= entry.candidate.memoryBytes; // else the host reports it
+  for (const { target, stage, presence, candidate } of entries) {
+    if (target === null) continue;
+    const capacity = capacities.find(({ host }) => host === target);
+    if (capacity === undefined) continue;
+    if (stage.name === 'starting') capacity.startsInFlight += 1;
+    if (presence.isMissing) capacity.freeMemoryBytes -= candidate.memoryBytes; // otherwise the host counts it itself
   }
-  return rooms;
+  return capacities;
 }
 
-/** True if the VM fits, and the host has more room than when it was last of no use. */
-export function isWorthTrying(entry: Entry, room: Room): boolean {
-  const tried = entry.tried.get(room.host);
-  return fits(entry.candidate, room) && (tried === undefined || room.freeMemoryBytes > tried);
+/** True if the VM fits, and the host has more free memory than when it last could not take the VM. */
+export function isWorthTrying(entry: Entry, capacity: HostCapacity): boolean {
+  const triedWithBytes = entry.placement.tried.get(capacity.host);
+  const hasMore = triedWithBytes === undefined || capacity.freeMemoryBytes > triedWithBytes;
+  return fits(entry.candidate, capacity) && hasMore;
 }
 
-/** Keeps room for VMs that can not be placed yet from those that come after them. Nobody knows where they will be
- * placed, so they may need the room of any host. The VMs must be passed in their order. After a large failure there are
- * thousands of them, so those with the same needs are counted together. */
-export class RoomReservations {
-  readonly #rooms: readonly Room[];
+/** Reserves capacity for VMs that cannot be placed yet, against VMs that rank after them. Their targets are not known
+ * yet, so the reservation is made on every host where they fit. VMs must be passed in restart order. After a large
+ * failure there are thousands of them, so those with the same needs are counted together. */
+export class CapacityReservations {
+  readonly #capacities: readonly HostCapacity[];
   #rank = Number.NEGATIVE_INFINITY;
-  readonly #needs = new Map<string, { readonly need: Entry['candidate']; bytes: number }>();
+  readonly #needs = new Map<string, { readonly need: Candidate; bytes: number }>();
 
-  constructor(rooms: readonly Room[]) {
-    this.#rooms = rooms;
+  constructor(capacities: readonly HostCapacity[]) {
+    this.#capacities = capacities;
   }
 
-  /** The turn of this VM has come. Room that was kept for VMs of smaller ranks is not available to it. */
-  reach({ rank }: Entry): void {
+  /** Begins this VM's turn. Capacity that was reserved for VMs of smaller ranks is not available to it. */
+  advanceTo({ rank }: Entry): void {
     if (rank === this.#rank) return;
     this.#rank = rank;
     for (const { need, bytes } of this.#needs.values()) {
-      for (const room of this.#rooms) if (fits(need, room)) room.keptBytes += bytes;
+      for (const host of this.#capacities) if (fits(need, host)) host.reservedBytes += bytes;
     }
     this.#needs.clear();
   }
 
-  keep({ candidate }: Entry): void {
+  reserve({ candidate }: Entry): void {
     const { memoryBytes, cpus, affinity, requires } = candidate;
     const hosts = affinity?.required === true ? affinity.hosts.join() : '';
     const key = `${memoryBytes} ${cpus} ${hosts} ${JSON.stringify(requires)}`;
@@ -72,40 +74,40 @@ export class RoomReservations {
   }
 }
 
-/** True if the host works on enough starts, or if its room must for now be left to VMs that come first. */
-export function isBusy(room: Room, { candidate }: Entry): boolean {
-  const isFullOfStarts = room.startsInFlight >= room.startsAtOnce;
-  return isFullOfStarts || candidate.memoryBytes > room.freeMemoryBytes - room.keptBytes;
+/** True if the host is at its limit of concurrent starts, or its free memory is reserved for other VMs. */
+export function isBusy(host: HostCapacity, { candidate }: Entry): boolean {
+  const isAtLimit = host.startsInFlight >= host.startsAtOnce;
+  return isAtLimit || candidate.memoryBytes > host.freeMemoryBytes - host.reservedBytes;
 }
 
-/** Takes room for the VM on the best of the hosts that are able, and makes that host its target; null if all are
- * busy. */
-export function take(
+/** Takes capacity for the VM on the best of these hosts and returns that host; null if all are busy. */
+export function takeCapacity(
   entry: Entry,
-  able: readonly Room[],
-  wishes: Pick<Wishes, 'inVain' | 'crowd' | 'dataHosts'>,
-): Room | null {
-  const free = able.filter((room) => !isBusy(room, entry));
-  const { prefer, affinity } = entry.candidate;
-  const host = choose(free, { prefer, affinity, ...wishes });
-  const room = free.find((it) => it.host === host);
-  if (room === undefined) return null;
-  room.startsInFlight += 1;
-  room.freeMemoryBytes -= entry.candidate.memoryBytes;
-  entry.target = room.host;
-  return room;
+  able: readonly HostCapacity[],
+  preferences: Omit<Preferences, 'prefer' | 'affinity'>,
+): HostId | null {
+  const free = able.filter((host) => !isBusy(host, entry));
+  const { prefer, affinity, memoryBytes } = entry.candidate;
+  const chosen = choose(free, { prefer, affinity, ...preferences });
+  const capacity = free.find(({ host }) => host === chosen);
+  if (capacity === undefined) return null;
+  capacity.startsInFlight += 1;
+  capacity.freeMemoryBytes -= memoryBytes;
+  return capacity.host;
 }
 
-/** Notes that the VM fits on none of these hosts now, and returns why. A host that lacks a bridge or the like is not
- * noted, so that it is tried as soon as it has that. */
-export function noteNoRoom(entry: Entry, rooms: readonly Room[]): string {
+/** Records that the VM fits on none of these hosts now, and returns why. A host that lacks a requirement, such as a
+ * bridge, is not recorded, so that it is tried as soon as it meets it. */
+export function recordNoCapacity(entry: Entry, capacities: readonly HostCapacity[]): string {
   const { memoryBytes, cpus, affinity, requires } = entry.candidate;
-  const suited = (room: Room): boolean => unmetRequirement(requires, room.offer) === null;
-  for (const room of rooms.filter(suited)) entry.tried.set(room.host, room.freeMemoryBytes);
+  const isSuited = ({ offer }: HostCapacity): boolean => unmetRequirement(requires, offer) === null;
+  for (const { host, freeMemoryBytes } of capacities.filter(isSuited)) {
+    entry.placement.tried.set(host, freeMemoryBytes);
+  }
   const only = affinity?.required === true ? affinity.hosts : null;
-  const allowed = rooms.filter(({ host }) => only?.includes(host) ?? true);
+  const allowed = capacities.filter(({ host }) => only?.includes(host) ?? true);
   const unmet = unmetText(requires, allowed);
-  if (unmet !== null && !allowed.some(suited)) return unmet;
+  if (unmet !== null && !allowed.some(isSuited)) return unmet;
   const processors = cpus === 1 ? '1 processor' : `${cpus} processors`;
   const need = `${Math.ceil(memoryBytes / 2 ** 20)} MiB of memory and ${processors}`;
   const nobody = unmet === null ? 'no host' : `${unmet}, and no other host`;

@@ -1,172 +1,176 @@
-// One VM that should run and does not. A table of stages says where it can be in its failover, and `enter` is the only
-// way to change its stage. An entry is in exactly one stage, so a VM is on exactly one list and none is lost.
+// The failover state of one VM that should run and does not. An entry is in exactly one stage, so a VM is on exactly
+// one list and none is lost. Each stage carries its own data, a table gives the legal transitions, and `enter` is the
+// only way to make one. What must outlive a stage is grouped by subject: presence, lock and placement.
 
 import type { HostId, VmId } from '../../model/ids.ts';
-import type { WaitReason } from '../../model/recovery.ts';
-import type { HaRules, RestartPriority } from '../../model/vm/vm.ts';
+import type { RestartPriority } from '../../model/vm/vm.ts';
 import type { Log } from '../../ports/log.ts';
 import type { LockStatus } from '../../storage/api/storage.ts';
 import { haLimits } from '../limits.ts';
-import type { Need } from '../placement/placement.ts';
+import type { Candidate } from './candidate.ts';
 
-/** A protected VM that no agent of the partition reports as running. */
-export interface Candidate extends Need, HaRules {
-  readonly vm: VmId;
-  readonly name: string;
-  /** Version of the definition that its needs and rules are from. */
-  readonly specVersion?: number | undefined;
-  readonly from: HostId | null;
-  /** Time of the last sign of life: of the failed host, or of the guest if its host lives. */
-  readonly failedAtMs: number;
-  /** The living host on which the guest ended, by itself or as `hasHung` and `hasStood` say; null: there is none. */
-  readonly prefer: HostId | null;
-  /** `from` lives, and the guest is paused there because its host can not use its objects. */
-  readonly isCutOff: boolean;
-  /** The guest hung on `from`, which ended it for that. */
-  readonly hasHung: boolean;
-  /** The lease had lapsed on `from`, which ended the guest for that, as its isolation response says. */
-  readonly hasStood: boolean;
-  /** The master has never reached the VM's namespace object. For all it knows, the VM is switched off, or runs where
-   * that object is. */
-  readonly isHearsay: boolean;
+/** `freeLock` is the voters' answer that the lock is free. No VM is placed without one. */
+export type Stage =
+  | { readonly name: 'candidate' }
+  | { readonly name: 'asking' }
+  | { readonly name: 'restart'; readonly freeLock: LockStatus }
+  | { readonly name: 'reaching'; readonly freeLock: LockStatus; readonly question: number }
+  | Starting
+  | Unsettled
+  | { readonly name: 'waiting'; readonly wait: Wait; pollAtMs: number };
+
+export interface Starting {
+  readonly name: 'starting';
+  readonly freeLock: LockStatus;
+  readonly target: HostId;
+  readonly orderedAtMs: number;
 }
 
-type Stage = 'candidate' | 'asking' | 'restart' | 'reaching' | 'starting' | 'unsettled' | 'waiting';
+export interface Unsettled {
+  readonly name: 'unsettled';
+  readonly target: HostId;
+  /** The target has answered that it started the VM. */
+  readonly isAcknowledged: boolean;
+  /** Why the start counts as failed if the target never lists the VM. */
+  readonly failureReason: string;
+  /** Since when the target's list has been awaited. */
+  sinceMs: number;
+}
+
+/** What a waiting VM waits for. A wait with a `freeLock` leads back to the restart list; after any other, the voters
+ * are queried again. A storage wait has none, because voters that were unreachable protect the lock again when they
+ * return. */
+export type Wait = {
+  readonly text: string;
+  /** The VM is not tried again before this time, whatever happens. */
+  readonly notBeforeMs?: number;
+} & (
+  | { readonly reason: 'storage' }
+  | { readonly reason: 'lock'; readonly queryAtMs: number }
+  | { readonly reason: 'capacity' | 'dependency'; readonly freeLock: LockStatus }
+  | { readonly reason: 'retry'; readonly freeLock: LockStatus | null }
+);
 
 interface StageRow {
   readonly means: string;
-  readonly next: readonly Stage[];
+  /** The name of the stage in the log; null for a stage that only leads from one list to the next. */
+  readonly list: string | null;
+  readonly next: readonly Stage['name'][];
 }
 
-const stages: Readonly<Record<Stage, StageRow>> = {
+const stages: Readonly<Record<Stage['name'], StageRow>> = {
   candidate: {
-    means: 'nobody has asked yet whether its lock is live',
+    means: 'its lock has not been queried yet',
+    list: null,
     next: ['asking', 'waiting'],
   },
   asking: {
-    means: 'its voters are being asked whether its lock is live',
+    means: 'its voters are being queried for its lock',
+    list: null,
     next: ['restart', 'waiting'],
   },
   restart: {
     means: 'on the restart list: its lock is free and its objects are accessible',
+    list: 'restart list',
     next: ['reaching', 'starting', 'waiting'],
   },
   reaching: {
-    means: 'on the restart list: the targets are being asked who reaches its objects',
+    means: 'on the restart list: the targets are being asked whether they reach its objects',
+    list: null,
     next: ['restart', 'waiting'],
   },
   starting: {
-    means: 'on the restart list: a target has been told to start it',
+    means: 'on the restart list: a target has been ordered to start it',
+    list: 'starting',
     next: ['unsettled', 'waiting'],
   },
   unsettled: {
-    means: 'it was or may have been started; the list of the target will show',
+    means: "it may have been started; the target's VM list will confirm it",
+    list: 'unsettled',
     next: ['candidate', 'waiting'],
   },
   waiting: {
-    means:
-      'on the wait list: nothing is done until what it waits for has come; then it may wait for more',
+    means: 'on the wait list until the reason to wait has ended',
+    list: 'wait list',
     next: ['candidate', 'restart', 'waiting'],
   },
 };
 
-/** Names of the lists, as the log tells them; null: the VM is on its way from one list to the next. */
-const lists: Readonly<Record<Stage, string | null>> = {
-  candidate: null,
-  asking: null,
-  restart: 'restart list',
-  reaching: null,
-  starting: 'starting',
-  unsettled: 'unsettled',
-  waiting: 'wait list',
-};
-
 const byPriority: readonly RestartPriority[] = ['highest', 'high', 'medium', 'low', 'lowest'];
 
-/** What a waiting VM waits for. */
-export interface Wait {
-  readonly reason: WaitReason;
-  readonly text: string;
-  /** The VM is not tried again before this time, whatever happens. */
-  readonly notBeforeMs: number;
-  /** When to look at the VM again if nothing has happened by then. */
-  lookAtMs: number;
+/** What the hosts' VM lists say about the VM, as of the last comparison. */
+interface Presence {
+  /** The VM is protected, and no host runs it. */
+  isMissing: boolean;
+  listedBy: HostId | null;
+  /** Targets that failed to start the VM, and until when their lists are ignored: a list may be older than the
+   * failure. */
+  readonly ignoreUntilMs: Map<HostId, number>;
 }
 
-/** Which hosts can reach the VM's objects (`hosts`), of those that were asked and answered (`asked`). */
+/** What the queries of the VM's lock have shown so far. */
+interface LockHistory {
+  /** The lock in the directory at the last query (`lockFingerprint`). */
+  fingerprint: string;
+  /** How often the voters have answered that the lease is live. */
+  liveAnswers: number;
+  /** When the voters last saw the lease renewed. */
+  renewedAtMs: number;
+  /** A host in another partition keeps renewing the lease. */
+  isHeldElsewhere: boolean;
+}
+
+/** What the attempts to place the VM have shown so far. */
+interface PlacementHistory {
+  /** Targets that could not take the VM, with the free memory in bytes that each had then. Only more free memory makes
+   * one worth another try. */
+  readonly tried: Map<HostId, number>;
+  /** Why a target in `tried` could not use a path that the VM needs; null if none refused for that reason. */
+  pathError: string | null;
+  /** The last answers to `ha.canReach`, until a placement has used them. */
+  reach: Reach | null;
+  /** How often a host that may be needed has not answered `ha.canReach` in time. */
+  reachTimeouts: number;
+  /** Since when the VM has been blocked by its start dependencies; null if it is not. */
+  blockedSinceMs: number | null;
+}
+
+/** Which hosts can reach the VM's objects (`hosts`), of those that answered. */
 export interface Reach {
   readonly atMs: number;
   readonly hosts: ReadonlySet<HostId>;
-  readonly asked: ReadonlySet<HostId>;
+  readonly answered: ReadonlySet<HostId>;
 }
 
 export class Entry {
   candidate: Candidate;
-  /** The last comparison found no host that runs the VM. */
-  wanted = true;
-  stage: Stage = 'candidate';
-  wait: Wait | null = null;
   readonly createdMs: number;
-  /** When the VM entered its stage. */
-  sinceMs: number;
-  /** When the lease was last renewed, by the word of the voters: their last sign of the lock's holder. */
-  renewedAtMs = Number.NEGATIVE_INFINITY;
-  /** The reason for waiting that was told last. */
-  toldText = '';
-  /** Failed starts in a row. */
+  /** Failed attempts in a row. */
   attempts = 0;
-  /** What the voters said when they found the lock free; null: they must be asked. */
-  freeLock: LockStatus | null = null;
-  /** Since when only the VMs that this one starts after keep it from being started; null: they do not. */
-  heldBackAtMs: number | null = null;
-  announced = false;
-  /** The target has started the VM, by its answer or its list. */
-  started = false;
-  target: HostId | null = null;
-  /** Why it is not certain that the target runs the VM. If the target never reports it, this is why the start
-   * failed. */
-  doubt = '';
-  /** The lock in the directory when the voters were last asked. */
-  lockSeen = '';
-  /** How often the voters have said that the lock is live. */
-  lockAnswers = 0;
-  /** A host of another partition has renewed the lock. */
-  held = false;
-  /** When to ask the voters again, at the latest. */
-  askAtMs = 0;
-  /** Number of the open question about who can reach the VM's objects. */
-  question = 0;
-  /** Targets that were of no use, with the free memory in bytes that each had then. Only more room makes one worth a
-   * try. */
-  readonly tried = new Map<HostId, number>();
-  /** Why a target could not use a path that the VM needs; null: none of those in `tried` refused for that. */
-  unseen: string | null = null;
-  reach: Reach | null = null;
-  /** How often a host that may be needed has not said in time whether it can reach the VM's objects. */
-  unanswered = 0;
-  /** The list that was logged last, and the whole of what was said. */
-  #list = 'missing';
-  #said = '';
+  readonly presence: Presence = { isMissing: true, listedBy: null, ignoreUntilMs: new Map() };
+  readonly lock: LockHistory = {
+    fingerprint: '',
+    liveAnswers: 0,
+    renewedAtMs: Number.NEGATIVE_INFINITY,
+    isHeldElsewhere: false,
+  };
+  readonly placement: PlacementHistory = {
+    tried: new Map(),
+    pathError: null,
+    reach: null,
+    reachTimeouts: 0,
+    blockedSinceMs: null,
+  };
+  /** What users have been told, so that no event is repeated. */
+  readonly reported = { failure: false, waitText: '' };
+  readonly #log: Log;
+  #stage: Stage = { name: 'candidate' };
+  #logged = { list: 'missing', line: '' };
 
-  /** The host that reports the VM, as of the last comparison. */
-  listedBy: HostId | null = null;
-  /** Targets that could not start the VM, and until when their lists do not count: these may be older than the
-   * answer. */
-  readonly echoes = new Map<HostId, number>();
-
-  constructor(candidate: Candidate, nowMs: number) {
+  constructor(candidate: Candidate, nowMs: number, log: Log) {
     this.candidate = candidate;
     this.createdMs = nowMs;
-    this.sinceMs = nowMs;
-  }
-
-  /** Takes over the needs and rules of a newer definition; returns whether there is one. */
-  redefine(newer: Candidate): boolean {
-    if ((newer.specVersion ?? 0) <= (this.candidate.specVersion ?? 0)) return false;
-    const { from, failedAtMs, prefer, isCutOff, hasHung, hasStood } = this.candidate;
-    this.candidate = { ...newer, from, failedAtMs, prefer, isCutOff, hasHung, hasStood };
-    this.tried.clear();
-    return true;
+    this.#log = log;
   }
 
   get vm(): VmId {
@@ -177,66 +181,59 @@ export class Entry {
     return this.candidate.name;
   }
 
-  /** The VM with the smallest rank comes first. Within a priority, VMs that have not failed come first. Of these,
-   * the first are those whose guests ended on living hosts: the room that they had is there, and others may have been
-   * waiting for any. A VM that fails again and again comes after all others, because it would keep the last room from
-   * them. */
+  get stage(): Stage {
+    return this.#stage;
+  }
+
+  /** The host that was ordered to start the VM, while that start is unconfirmed. */
+  get target(): HostId | null {
+    const stage = this.#stage;
+    return stage.name === 'starting' || stage.name === 'unsettled' ? stage.target : null;
+  }
+
+  /** The VM with the smallest rank comes first. Within a priority, VMs without failed attempts come first. Of these,
+   * the first are those whose guests exited on live hosts: the capacity that they used is free now, and other VMs may
+   * have been waiting for it. A VM that keeps failing comes after all others, or it would block the last free
+   * capacity. */
   get rank(): number {
     const { priority, prefer } = this.candidate;
-    const isHopeless = this.attempts >= haLimits.quickFailures;
-    const level = byPriority.indexOf(priority) + (isHopeless ? byPriority.length : 0);
+    const keepsFailing = this.attempts >= haLimits.quickFailures;
+    const level = byPriority.indexOf(priority) + (keepsFailing ? byPriority.length : 0);
     return 4 * level + (this.attempts > 0 ? 2 : 0) + (prefer === null ? 1 : 0);
   }
 
-  enter(stage: Stage, nowMs: number, log: Log, why: string, wait: Wait | null = null): void {
-    if (!stages[this.stage].next.includes(stage) || (stage === 'waiting') !== (wait !== null)) {
-      throw new Error(`${this.candidate.name} can not go from ${this.stage} to ${stage} (${why})`);
+  /** Adopts the needs and rules of a newer definition. Returns false if the definition is not newer. */
+  redefine(newer: Candidate): boolean {
+    if ((newer.specVersion ?? 0) <= (this.candidate.specVersion ?? 0)) return false;
+    const { from, failedAtMs, prefer, isCutOff, hasHung, hasLeaseLapsed } = this.candidate;
+    this.candidate = { ...newer, from, failedAtMs, prefer, isCutOff, hasHung, hasLeaseLapsed };
+    this.placement.tried.clear();
+    return true;
+  }
+
+  enter(stage: Stage, why: string): void {
+    const from = this.#stage.name;
+    if (!stages[from].next.includes(stage.name)) {
+      throw new Error(`VM ${this.name} cannot go from ${from} to ${stage.name} (${why})`);
     }
-    this.stage = stage;
-    this.wait = wait;
-    this.sinceMs = nowMs;
-    const list = lists[stage];
-    if (list === null || (stage === 'unsettled' && this.started)) return;
-    this.#say(list, wait === null ? why : `${wait.reason}: ${wait.text}`, log);
+    this.#stage = stage;
+    const { list } = stages[stage.name];
+    if (list === null || (stage.name === 'unsettled' && stage.isAcknowledged)) return;
+    this.#logStep(list, why);
   }
 
-  /** The VM is on no list any more. */
-  leave(log: Log, why: string): void {
-    this.#say('done', why, log);
+  /** Logs that the failover of the VM is over. */
+  leave(why: string): void {
+    this.#logStep('done', why);
   }
 
-  /** Logs one line for each change of list, or of the reason to be on it. */
-  #say(list: string, why: string, log: Log): void {
-    const before = this.#list;
-    const said = `${list} (${why})`;
-    if (said === this.#said || (list === before && this.wait === null)) return;
-    this.#list = list;
-    this.#said = said;
-    const step = list === before ? said : `${before} -> ${said}`;
-    log.info(`${this.name}: ${step}`, {
-      vm: this.vm,
-      means: stages[this.stage].means,
-    });
+  /** Logs one line for each change of list, or of the reason to wait. */
+  #logStep(list: string, why: string): void {
+    const before = this.#logged;
+    const line = `${list} (${why})`;
+    if (line === before.line || (list === before.list && this.#stage.name !== 'waiting')) return;
+    this.#logged = { list, line };
+    const step = list === before.list ? line : `${before.list} -> ${line}`;
+    this.#log.info(`${this.name}: ${step}`, { vm: this.vm, means: stages[this.#stage.name].means });
   }
-}
-
-/** Sorts the restart list. */
-export function compareEntries(a: Entry, b: Entry): number {
-  return a.rank - b.rank || (a.vm < b.vm ? -1 : a.vm > b.vm ? 1 : 0);
-}
-
-/** The first sentence that is told about the VM's failure. */
-export function failureText({
-  name,
-  from,
-  prefer,
-  isCutOff,
-  hasHung,
-  hasStood,
-}: Candidate): string {
-  if (hasHung) return `The guest of ${name} hung on ${from}, and was ended.`;
-  if (hasStood) return `The lease of ${name} lapsed on ${from}, and its guest was ended for that.`;
-  if (prefer !== null) return `The guest of ${name} ended by itself on ${prefer}.`;
-  if (isCutOff) return `${name} stands: its host ${from} can not use its objects any more.`;
-  return `${name} is protected, and ${from ?? 'its host'} does not run it any more.`;
 }

@@ -13,7 +13,7 @@ import { haLimits } from '../limits.ts';
 import type { Condition } from '../membership/membership.ts';
 import type { Target } from '../placement/placement.ts';
 import type { AttemptsToSave } from './attempts.ts';
-import type { Candidate } from './entry.ts';
+import type { Candidate } from './candidate.ts';
 import { Failover } from './failover.ts';
 import type { Action, LockView, Note, World } from './io.ts';
 
@@ -49,8 +49,8 @@ class Bench implements World {
   /** VMs that the host which lists them is still starting. */
   starting = new Set<VmId>();
   isStarting = (vm: VmId) => this.starting.has(vm);
-  unmet = ({ after = [] }: Candidate) => after.find((name) => !this.up.has(name)) ?? null;
-  crowd = () => this.apart;
+  unmetDependency = ({ after = [] }: Candidate) => after.find((name) => !this.up.has(name)) ?? null;
+  antiAffinityCounts = () => this.apart;
   condition = (host: HostId) => this.conditions.get(host) ?? 'linked';
 
   #access(vm: VmId): Accessibility {
@@ -154,8 +154,8 @@ function candidate(
     prefer: null,
     isCutOff: false,
     hasHung: false,
-    hasStood: false,
-    isHearsay: false,
+    hasLeaseLapsed: false,
+    isLastKnown: false,
     ...rest,
   };
 }
@@ -195,9 +195,9 @@ describe('locks', () => {
     expect(it.waits()[0]).toContain('held by h1 in another partition');
     expect(it.said('detected') + it.said('failed')).toBe(0);
     expect(it.said('waiting')).toBe(1);
-    expect(it.go(haLimits.heldLookMs).take('askLock')).toEqual([]); // the directory is enough: no voters are asked
+    expect(it.go(haLimits.heldLockPollMs).take('askLock')).toEqual([]); // the directory is enough: no voters are asked
     it.locks.set(v, { holder: h1, epoch: epoch(1), holderIs: 'silent' }); // then h1 dies
-    it.go(haLimits.heldLookMs).lockAnswer(1500);
+    it.go(haLimits.heldLockPollMs).lockAnswer(1500);
     const [detected] = it.notes.filter((note) => note.type === 'detected');
     expect(detected).toMatchObject({ atMs: it.nowMs, candidate: { failedAtMs: it.nowMs - 2500 } });
   });
@@ -207,7 +207,7 @@ describe('locks', () => {
     it.locks.set(v, { holder: h1, epoch: epoch(1), holderIs: 'here' });
     it.want(candidate('v')).lockAnswer(4000);
     it.locks.set(v, { holder: null, epoch: epoch(1), holderIs: 'silent' });
-    expect(it.go(haLimits.lockLookMs).lockAnswer(0, null).take('askReach')).toHaveLength(1);
+    expect(it.go(haLimits.lockPollMs).lockAnswer(0, null).take('askReach')).toHaveLength(1);
   });
 
   test('voters not to be reached -> wait list for storage; other trouble -> retry', () => {
@@ -226,7 +226,7 @@ describe('locks', () => {
   });
 
   test('voters never reached -> wait list without an alarm, until they say that the lock is free', () => {
-    const it = new Bench().want(candidate('v', { isHearsay: true }));
+    const it = new Bench().want(candidate('v', { isLastKnown: true }));
     it.hidden.add(v);
     it.take('askLock');
     it.machine.lockAnswered(v, { ok: false, code: 'inaccessible', text: 'no' }, 0);
@@ -240,7 +240,7 @@ describe('locks', () => {
   });
 
   test('live elsewhere is not yet renewed where the first question had no answer', () => {
-    const it = new Bench().want(candidate('v', { isHearsay: true }));
+    const it = new Bench().want(candidate('v', { isLastKnown: true }));
     it.machine.lockAnswered(v, { ok: false, code: 'inaccessible', text: 'no' }, 0);
     it.locks.set(v, { holder: h1, epoch: epoch(1), holderIs: 'elsewhere' });
     it.go(haLimits.retryMinMs).lockAnswer(4000);
@@ -256,7 +256,7 @@ describe('locks', () => {
   test('only so many are asked about at once', () => {
     const many = Array.from({ length: 100 }, (_, index) => candidate(`v${index + 100}`));
     const it = new Bench().want(...many);
-    expect(it.take('askLock')).toHaveLength(haLimits.lockQuestionsInFlight);
+    expect(it.take('askLock')).toHaveLength(haLimits.lockQueriesInFlight);
     it.machine.lockAnswered(vmId('v100'), { ok: false, code: 'timeout', text: '' }, 0);
     expect(it.go().take('askLock')).toHaveLength(1);
   });
@@ -291,7 +291,7 @@ describe('accessibility', () => {
     it.hidden.add(v);
     it.want(candidate('v')).lockAnswer(0);
     it.hidden.clear();
-    expect(it.go(haLimits.slowLookMs).lockAnswer(0).take('askReach')).toHaveLength(1);
+    expect(it.go(haLimits.slowPollMs).lockAnswer(0).take('askReach')).toHaveLength(1);
   });
 
   test('only targets that reach it are chosen; none does -> wait list for storage', () => {

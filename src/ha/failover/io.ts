@@ -7,7 +7,7 @@ import type { Accessibility, LockStatus } from '../../storage/api/storage.ts';
 import type { Condition } from '../membership/membership.ts';
 import type { Target } from '../placement/placement.ts';
 import type { AttemptsToSave } from './attempts.ts';
-import type { Candidate } from './entry.ts';
+import type { Candidate } from './candidate.ts';
 
 export interface LockView {
   readonly holder: HostId | null;
@@ -28,9 +28,9 @@ export interface World {
   /** True while the host that lists the VM is still starting it. */
   isStarting(vm: VmId): boolean;
   /** What the candidate must still wait for, of the VMs that it starts after, in words; null: nothing. */
-  unmet(candidate: Candidate): string | null;
+  unmetDependency(candidate: Candidate): string | null;
   /** How many other VMs with the candidate's `separate` label each host runs. */
-  crowd(candidate: Candidate): ReadonlyMap<HostId, number>;
+  antiAffinityCounts(candidate: Candidate): ReadonlyMap<HostId, number>;
 }
 
 export type NoteType =
@@ -71,6 +71,13 @@ export type Action =
     }
   | { readonly kind: 'save'; readonly save: AttemptsToSave }
   | { readonly kind: 'note'; readonly note: Note };
+
+/** A VM that a host was ordered to start and may not have reported yet. */
+export interface OrderedStart {
+  readonly vm: VmId;
+  readonly host: HostId;
+  readonly memoryBytes: number;
+}
 
 export type LockAnswer =
   | { readonly ok: true; readonly status: LockStatus }

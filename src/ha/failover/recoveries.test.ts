@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { hostId, vmId } from '../../model/ids.ts';
-import type { Candidate } from './entry.ts';
+import type { Candidate } from './candidate.ts';
 import { Recoveries } from './recoveries.ts';
 
 const hourMs = 3_600_000;

@@ -5,11 +5,11 @@
 import type { HostId, Term } from '../../model/ids.ts';
 import type { Finding, ProofOfDeath } from '../../model/restart.ts';
 import type { LockStatus } from '../../storage/api/storage.ts';
-import type { Candidate } from './entry.ts';
+import type { Candidate } from './candidate.ts';
 
 /** What the master knows about a host. */
-export interface Sign {
-  readonly isHeard: boolean;
+export interface HostEvidence {
+  readonly isAlive: boolean;
   /** Silence on the HA network, in milliseconds; null: the host was never heard. */
   readonly silentForMs: number | null;
   /** The host's kernel ended the sessions of the HA network after the host was last heard. */
@@ -22,7 +22,7 @@ export function proofOfDeath(seen: {
   readonly candidate: Candidate;
   readonly lock: LockStatus;
   /** What is known about the host that the VM ran on; null: nobody knows which host that was. */
-  readonly sign: Sign | null;
+  readonly sign: HostEvidence | null;
   readonly master: HostId;
   readonly term: Term;
   readonly at: number;
@@ -36,15 +36,24 @@ export function proofOfDeath(seen: {
   return { finding, host, epoch: lock.epoch, evidence, master, term, at };
 }
 
-function findingOf({ prefer, isCutOff, hasHung, hasStood }: Candidate, sign: Sign): Finding {
+function findingOf(
+  { prefer, isCutOff, hasHung, hasLeaseLapsed: hasStood }: Candidate,
+  sign: HostEvidence,
+): Finding {
   if (isCutOff || hasStood) return 'cutOff';
   if (hasHung) return 'guestHung';
-  if (prefer !== null || sign.isHeard) return 'guestEnded';
+  if (prefer !== null || sign.isAlive) return 'guestEnded';
   if (sign.isReached) return 'partitioned';
   return sign.hasClosed ? 'daemonEnded' : 'hostSilent';
 }
 
-function guestText({ from, prefer, isCutOff, hasHung, hasStood }: Candidate): string {
+function guestText({
+  from,
+  prefer,
+  isCutOff,
+  hasHung,
+  hasLeaseLapsed: hasStood,
+}: Candidate): string {
   if (hasStood) return `its lease lapsed on ${from}, and its guest was ended for that`;
   if (hasHung) return `its guest hung on ${from}, and was ended`;
   if (isCutOff) return `its guest stands on ${from}, which can not use its objects`;
@@ -52,7 +61,7 @@ function guestText({ from, prefer, isCutOff, hasHung, hasStood }: Candidate): st
   return from === null ? 'nobody knows where it ran' : `it ran on ${from}`;
 }
 
-function haText(host: HostId, { isHeard, silentForMs, hasClosed }: Sign): string {
+function haText(host: HostId, { isAlive: isHeard, silentForMs, hasClosed }: HostEvidence): string {
   if (isHeard) return `${host} is heard on the HA network`;
   if (silentForMs === null) return `${host} was never heard on the HA network`;
   const seconds = (silentForMs / 1000).toFixed(1);
@@ -60,7 +69,7 @@ function haText(host: HostId, { isHeard, silentForMs, hasClosed }: Sign): string
   return `${host} has been silent on the HA network for ${seconds} s${closed}`;
 }
 
-function storageText(host: HostId, { isReached }: Sign): string {
+function storageText(host: HostId, { isReached }: HostEvidence): string {
   return isReached
     ? `${host} is reached over the storage network`
     : `${host} is not reached over the storage network`;

@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest';
 import { hostId } from '../../model/ids.ts';
 import { haLimits } from '../limits.ts';
-import { StartPace } from './start-throttle.ts';
+import { StartThrottle } from './start-throttle.ts';
 
 const h1 = hostId('h1');
 const { slowStartMs, startsAtFirst, startsAtLeast, startsAtMost } = haLimits;
 
 test('quick starts let more in, up to a bound, each host for itself', () => {
-  const pace = new StartPace();
+  const pace = new StartThrottle();
   pace.answered(h1, 0, 300, null);
   expect(pace.startsAtOnce(h1)).toBe(startsAtFirst + 1);
   for (let start = 0; start < 100; start += 1) pace.answered(h1, 0, 300, null);
@@ -18,7 +18,7 @@ test('quick starts let more in, up to a bound, each host for itself', () => {
 });
 
 test('slow starts halve the number once, however many of them had been ordered before', () => {
-  const pace = new StartPace();
+  const pace = new StartThrottle();
   for (let start = 0; start < 100; start += 1) pace.answered(h1, 0, 300, null);
   for (let start = 0; start < 10; start += 1) pace.answered(h1, 300, 301 + slowStartMs, null);
   expect(pace.startsAtOnce(h1)).toBe(startsAtMost / 2);
@@ -29,7 +29,7 @@ test('slow starts halve the number once, however many of them had been ordered b
 });
 
 test('a start whose storage does not answer is slow, one that is refused says nothing', () => {
-  const pace = new StartPace();
+  const pace = new StartThrottle();
   for (const code of ['lock-held', 'not-protected', 'no-capacity', 'guest-failed'] as const)
     pace.answered(h1, 0, 100, code);
   expect(pace.startsAtOnce(h1)).toBe(startsAtFirst);

@@ -16,7 +16,7 @@ interface Window {
 
 const signsOfStorms: readonly ErrorCode[] = [...unknownOutcomes, 'inaccessible'];
 
-export class StartPace {
+export class StartThrottle {
   readonly #windows = new Map<HostId, Window>();
 
   startsAtOnce(host: HostId): number {

@@ -1,55 +1,133 @@
-// When a VM leaves the wait list: the third flow chart of the source. Each reason to wait has the event that ends it,
-// and a time at which the VM is looked at even if no event came.
+// The wait list: VMs that cannot be restarted yet (the patent's third flow chart). Each reason to wait has an event
+// that ends it, and a time at which the VM is polled even if no event came.
 
+import type { HostId } from '../../model/ids.ts';
+import type { Probe } from '../../ports/probe.ts';
+import type { Random } from '../../ports/random.ts';
+import type { LockStatus } from '../../storage/api/storage.ts';
+import type { Waiting } from '../api.ts';
 import { haLimits } from '../limits.ts';
-import { isWorthTrying, type Room } from './capacity.ts';
+import { type HostCapacity, isWorthTrying } from './capacity.ts';
+import type { FailoverContext } from './context.ts';
 import type { Entry, Wait } from './entry.ts';
-import type { LockView, World } from './io.ts';
+import type { LockView } from './io.ts';
 
-export function nextLookMs(entry: Entry, wait: Wait, nowMs: number): number {
-  if (wait.notBeforeMs > nowMs) return wait.notBeforeMs;
-  if (wait.reason === 'retry') return nowMs + 1; // the pause is over already
-  if (wait.reason !== 'lock') return nowMs + haLimits.slowLookMs;
-  const lookMs = entry.held ? haLimits.heldLookMs : haLimits.lockLookMs;
-  return Math.max(nowMs + 1, Math.min(entry.askAtMs, nowMs + lookMs));
+export interface FailedAttempt {
+  readonly text: string;
+  /** Null if the voters must be queried again before the next attempt. */
+  readonly freeLock: LockStatus | null;
+  /** When the back-off begins; now if absent. */
+  readonly sinceMs?: number;
 }
 
-/** Says why the VM need not wait any longer; null: it must. `notice`: something became accessible. */
-export function reviewWait(
-  entry: Entry,
-  world: World,
-  rooms: readonly Room[],
-  notice: boolean,
-  nowMs: number,
-): string | null {
-  const { wait } = entry;
-  if (wait === null || nowMs < wait.notBeforeMs) return null;
-  const isDue = nowMs >= wait.lookAtMs;
-  if (isDue) wait.lookAtMs = nextLookMs(entry, wait, nowMs);
-  switch (wait.reason) {
-    case 'storage': {
-      if (!isDue && !notice) return null;
-      const access = world.accessibility([entry.vm]).get(entry.vm);
-      return access?.accessible === true ? 'storage accessible' : null;
-    }
-    case 'capacity':
-      if (isDue) entry.tried.clear();
-      return rooms.some((room) => isWorthTrying(entry, room)) ? 'there is more room' : null;
-    case 'lock':
-      if (!isDue && !notice) return null;
-      if (lockText(world.lock(entry.vm)) !== entry.lockSeen) return 'its lock changed';
-      return nowMs >= entry.askAtMs ? 'the time is over' : null;
-    case 'retry':
-      return 'the pause is over';
-    case 'dependency': {
-      const isLong = nowMs - (entry.heldBackAtMs ?? nowMs) >= haLimits.dependencyMs;
-      if (isLong) return 'it has waited long enough';
-      return world.unmet(entry.candidate) === null ? 'what it starts after runs' : null;
+export class WaitList {
+  readonly #context: FailoverContext;
+  readonly #random: Random;
+  readonly #probe: Probe;
+
+  constructor(context: FailoverContext, random: Random, probe: Probe) {
+    this.#context = context;
+    this.#random = random;
+    this.#probe = probe;
+  }
+
+  /** The waiting VMs, in restart order. */
+  list(): Waiting[] {
+    return this.#context.entries.inOrder().flatMap(({ vm, name, stage }) => {
+      if (stage.name !== 'waiting') return [];
+      return [{ vm, name, reason: stage.wait.reason, text: stage.wait.text }];
+    });
+  }
+
+  /** Puts the VM on the wait list. `isSilent` suppresses the event, where the VM may not have failed at all. */
+  add(entry: Entry, wait: Wait, nowMs: number, { isSilent = false } = {}): void {
+    const { reason, text } = wait;
+    const pollAtMs = nextPollMs(entry, wait, nowMs);
+    entry.enter({ name: 'waiting', wait, pollAtMs }, `${reason}: ${text}`);
+    this.#probe.reached({ at: 'ha.waiting', vm: entry.vm, reason });
+    if (isSilent || entry.reported.waitText === text) return;
+    entry.reported.waitText = text;
+    this.#context.outbox.note(
+      entry,
+      'waiting',
+      nowMs,
+      `${entry.name} waits for ${reason}: ${text}.`,
+    );
+  }
+
+  /** Makes the VM wait for its next attempt, with a back-off that grows with each one. */
+  retryLater(entry: Entry, { text, freeLock, sinceMs }: FailedAttempt, nowMs: number): void {
+    entry.attempts += 1;
+    this.#context.entries.reorder();
+    // By then the other hosts' reasons to refuse may be gone, and the last target may never be able to start it.
+    entry.placement.tried.clear();
+    entry.placement.pathError = null;
+    const notBeforeMs = (sinceMs ?? nowMs) + this.backOffMs(entry.attempts);
+    this.add(entry, { reason: 'retry', text, freeLock, notBeforeMs }, nowMs);
+  }
+
+  /** Like `retryLater`, and records a failed start. `host` is null if no single host is to blame. */
+  retryStart(entry: Entry, host: HostId | null, attempt: FailedAttempt, nowMs: number): void {
+    this.#context.attempts.startFailed(entry.vm, host, nowMs);
+    this.retryLater(entry, attempt, nowMs);
+  }
+
+  /** Exponential back-off with jitter, between half and all of the delay, so that many VMs do not retry at once. */
+  backOffMs(attempt: number): number {
+    const wholeMs = Math.min(haLimits.retryMaxMs, haLimits.retryMinMs * 2 ** (attempt - 1));
+    return wholeMs * (0.5 + this.#random.next() / 2);
+  }
+
+  /** Returns why the VM need not wait any longer; null if it must, or is not waiting. `hasStorageChanged`: some object
+   * may have become accessible. */
+  review(
+    entry: Entry,
+    capacities: readonly HostCapacity[],
+    hasStorageChanged: boolean,
+    nowMs: number,
+  ): string | null {
+    const { world } = this.#context;
+    const { stage } = entry;
+    if (stage.name !== 'waiting') return null;
+    const { wait } = stage;
+    if (nowMs < (wait.notBeforeMs ?? nowMs)) return null;
+    const isDue = nowMs >= stage.pollAtMs;
+    if (isDue) stage.pollAtMs = nextPollMs(entry, wait, nowMs);
+    switch (wait.reason) {
+      case 'storage': {
+        if (!isDue && !hasStorageChanged) return null;
+        const access = world.accessibility([entry.vm]).get(entry.vm);
+        return access?.accessible === true ? 'storage accessible' : null;
+      }
+      case 'capacity':
+        if (isDue) entry.placement.tried.clear();
+        return capacities.some((host) => isWorthTrying(entry, host)) ? 'there is more room' : null;
+      case 'lock':
+        if (!isDue && !hasStorageChanged) return null;
+        if (lockFingerprint(world.lock(entry.vm)) !== entry.lock.fingerprint)
+          return 'its lock changed';
+        return nowMs >= wait.queryAtMs ? 'the time is over' : null;
+      case 'retry':
+        return 'the pause is over';
+      case 'dependency': {
+        const blockedMs = nowMs - (entry.placement.blockedSinceMs ?? nowMs);
+        if (blockedMs >= haLimits.dependencyMs) return 'it has waited long enough';
+        return world.unmetDependency(entry.candidate) === null ? 'what it starts after runs' : null;
+      }
     }
   }
 }
 
-/** The part of a lock in the directory whose change makes it worthwhile to ask the voters again. */
-export function lockText(lock: LockView | null): string {
+function nextPollMs(entry: Entry, wait: Wait, nowMs: number): number {
+  const { notBeforeMs = nowMs } = wait;
+  if (notBeforeMs > nowMs) return notBeforeMs;
+  if (wait.reason === 'retry') return nowMs + 1; // the back-off is over already
+  if (wait.reason !== 'lock') return nowMs + haLimits.slowPollMs;
+  const pollMs = entry.lock.isHeldElsewhere ? haLimits.heldLockPollMs : haLimits.lockPollMs;
+  return Math.max(nowMs + 1, Math.min(wait.queryAtMs, nowMs + pollMs));
+}
+
+/** The part of a lock in the directory whose change makes it worthwhile to query the voters again. */
+export function lockFingerprint(lock: LockView | null): string {
   return lock === null ? '' : `${lock.holder ?? ''}/${lock.epoch}/${lock.holderIs}`;
 }

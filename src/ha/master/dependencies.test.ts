@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { epoch, hostId, type VmId, vmId } from '../../model/ids.ts';
 import type { ProtectionState } from '../../model/protection.ts';
 import type { GuestState, HaRules } from '../../model/vm/vm.ts';
-import { Relations } from './dependencies.ts';
+import { Dependencies } from './dependencies.ts';
 
 const running = new Map<VmId, { host: string; state: GuestState; wasHeard: boolean }>();
 const elsewhere = new Set<VmId>();
@@ -26,21 +26,21 @@ const relations = () => {
     };
     return { host: hostId(host), row };
   };
-  return new Relations(report, (vm) => elsewhere.has(vm));
+  return new Dependencies(report, (vm) => elsewhere.has(vm));
 };
 
-function know(it: Relations, name: string, rules: Partial<HaRules> & { isOff?: boolean } = {}) {
+function know(it: Dependencies, name: string, rules: Partial<HaRules> & { isOff?: boolean } = {}) {
   const { isOff = false, ...rest } = rules;
   const state: ProtectionState = {
     ...{ protected: !isOff, name, epoch: epoch(1), memoryBytes: 1, cpus: 1, priority: 'medium' },
     ...rest,
   };
-  it.know(vmId(name), state);
+  it.update(vmId(name), state);
 }
 
 const run = (name: string, host = 'h1', state: GuestState = 'running', wasHeard = false) =>
   running.set(vmId(name), { host, state, wasHeard });
-const unmet = (it: Relations, ...after: string[]) =>
+const unmet = (it: Dependencies, ...after: string[]) =>
   it.unmet({ name: 'web', priority: 'medium', after });
 
 describe('what a VM starts after', () => {
@@ -64,7 +64,7 @@ describe('what a VM starts after', () => {
     expect(unmet(it, 'db', 'unheard-of')).toBeNull();
     know(it, 'db');
     expect(unmet(it, 'db')).not.toBeNull();
-    it.know(vmId('db'), null);
+    it.update(vmId('db'), null);
     expect(unmet(it, 'db')).toBeNull();
   });
 
@@ -93,7 +93,7 @@ test('hosts are counted by how many VMs of a label they have', () => {
   run('b');
   run('c', 'h2');
   run('d', 'h3');
-  const crowd = (label: string | undefined) => [...it.crowd(label, vmId('d'))];
+  const crowd = (label: string | undefined) => [...it.antiAffinityCounts(label, vmId('d'))];
   expect(crowd('web')).toEqual([
     ['h1', 2],
     ['h2', 1],
@@ -127,7 +127,7 @@ test('what it takes to find out whether a VM must wait does not grow with what t
         return after;
       },
     };
-    it.know(vmId(name), state);
+    it.update(vmId(name), state);
     return { name, priority: 'medium' as const, after };
   });
   reads = 0;

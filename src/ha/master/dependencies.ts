@@ -9,7 +9,7 @@ import type { RunningVm } from '../api.ts';
 /** The host that reports a VM, and what it reports. */
 export type Report = { readonly host: HostId; readonly row: RunningVm };
 
-export class Relations {
+export class Dependencies {
   readonly #states = new Map<VmId, ProtectionState>();
   readonly #byName = new Map<string, VmId>();
   readonly #byLabel = new Map<string, Set<VmId>>();
@@ -26,7 +26,7 @@ export class Relations {
   }
 
   /** Takes the protection state of a VM; null: the VM is gone. */
-  know(vm: VmId, state: ProtectionState | null): void {
+  update(vm: VmId, state: ProtectionState | null): void {
     const before = this.#states.get(vm);
     if (before === state) return; // the usual case
     if (before?.name !== state?.name || before?.after?.join() !== state?.after?.join()) {
@@ -64,7 +64,7 @@ export class Relations {
   }
 
   /** How many VMs with this label each host runs, not counting the VM `except`. */
-  crowd(label: string | undefined, except: VmId): Map<HostId, number> {
+  antiAffinityCounts(label: string | undefined, except: VmId): Map<HostId, number> {
     const crowd = new Map<HostId, number>();
     for (const vm of (label === undefined ? undefined : this.#byLabel.get(label)) ?? []) {
       const host = vm === except ? undefined : this.#report(vm)?.host;

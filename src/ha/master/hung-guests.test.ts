@@ -60,7 +60,7 @@ describe('a guest that hangs', () => {
     expect(it.machine.advance(0)).toEqual([{ vm: v, name: 'v', host: 'h1', epoch: 1 }]);
     expect(it.after(60_000)).toBe(0);
     it.answer(false); // the host refused, or did not answer
-    expect(it.after(haLimits.hungAskAgainMs - 1)).toBe(0);
+    expect(it.after(haLimits.hungRetryMs - 1)).toBe(0);
     expect(it.machine.nextWakeMs()).toBe(it.nowMs + 1);
     expect(it.after(1)).toBe(1);
   });

@@ -15,7 +15,7 @@ export interface HungWorld {
   isAccessible(vm: VmId): boolean;
 }
 
-export interface EndHung {
+export interface HungGuest {
   readonly vm: VmId;
   readonly name: string;
   readonly host: HostId;
@@ -34,17 +34,17 @@ interface History {
 export class HungGuests {
   readonly #world: HungWorld;
   /** Called when a guest hangs once more and is left alone. */
-  readonly #onLeft: (vm: EndHung, text: string) => void;
+  readonly #onLeft: (vm: HungGuest, text: string) => void;
   readonly #histories = new Map<VmId, History>();
   #nextWakeMs = Number.POSITIVE_INFINITY;
 
-  constructor(world: HungWorld, onLeft: (vm: EndHung, text: string) => void) {
+  constructor(world: HungWorld, onLeft: (vm: HungGuest, text: string) => void) {
     this.#world = world;
     this.#onLeft = onLeft;
   }
 
   /** Returns the guests that their hosts must be told to end. */
-  advance(nowMs: number): EndHung[] {
+  advance(nowMs: number): HungGuest[] {
     this.#nextWakeMs = Number.POSITIVE_INFINITY;
     for (const [vm, { endedAtMs, askAtMs }] of this.#histories) {
       const lastMs = Math.max(askAtMs, ...endedAtMs);
@@ -57,7 +57,7 @@ export class HungGuests {
   answered(vm: VmId, isEnded: boolean, nowMs: number): void {
     const history = this.#histories.get(vm);
     if (history === undefined) return;
-    history.askAtMs = nowMs + haLimits.hungAskAgainMs;
+    history.askAtMs = nowMs + haLimits.hungRetryMs;
     if (isEnded) history.endedAtMs.push(nowMs);
   }
 
@@ -65,7 +65,7 @@ export class HungGuests {
     return this.#nextWakeMs;
   }
 
-  #look({ host, row }: Report, nowMs: number): EndHung | null {
+  #look({ host, row }: Report, nowMs: number): HungGuest | null {
     const { vm, name, epoch } = row;
     const state = this.#world.state(vm);
     if (row.state !== 'running' || state?.protected !== true || state.whenHung === 'leave') {

@@ -16,15 +16,15 @@ import type { Storage } from '../../storage/api/storage.ts';
 import type { Waiting } from '../api.ts';
 import type { AttemptsToSave } from '../failover/attempts.ts';
 import { Failover } from '../failover/failover.ts';
-import type { Action, LockView, Note } from '../failover/io.ts';
+import type { Action, LockView, Note, OrderedStart } from '../failover/io.ts';
 import type { Recoveries } from '../failover/recoveries.ts';
-import { proofOfDeath, type Sign } from '../failover/restart-reason.ts';
+import { type HostEvidence, proofOfDeath } from '../failover/restart-reason.ts';
 import { haLimits } from '../limits.ts';
 import type { Membership } from '../membership/membership.ts';
 import type { EndOrder, ReachQuestion } from '../messages.ts';
 import type { Targets } from '../placement/targets.ts';
 import type { VmAccess } from '../view/vm-access.ts';
-import { type EndHung, HungGuests } from './hung-guests.ts';
+import { type HungGuest, HungGuests } from './hung-guests.ts';
 import { Monitor } from './monitor.ts';
 import { PartitionVmAccess } from './partition-vm-access.ts';
 import { Protector } from './protector.ts';
@@ -101,8 +101,9 @@ export class Master {
         dataHosts: (vm) => vmAccess.vm(vm)?.dataHosts ?? [],
         condition: (host) => this.#condition(host),
         isStarting: (vm) => membership.report(vm)?.row.state === 'starting',
-        unmet: (candidate) => this.#monitor.relations.unmet(candidate),
-        crowd: ({ separate, vm }) => this.#monitor.relations.crowd(separate, vm),
+        unmetDependency: (candidate) => this.#monitor.dependencies.unmet(candidate),
+        antiAffinityCounts: ({ separate, vm }) =>
+          this.#monitor.dependencies.antiAffinityCounts(separate, vm),
       },
       options.timings.leaseDurationMs,
       random.stream('failover'),
@@ -178,7 +179,7 @@ export class Master {
     return this.#failover.waiting();
   }
 
-  ordered(): ReturnType<Failover['ordered']> {
+  ordered(): OrderedStart[] {
     return this.#failover.ordered();
   }
 
@@ -209,7 +210,7 @@ export class Master {
     const due = this.#getDue;
     const isUnchanged = due?.size === 0 && !this.#isComparisonDue;
     const isIdle = this.#failover.isIdle && !membership.hasPaused;
-    const isRecent = nowMs - this.#compareAtMs < haLimits.slowLookMs;
+    const isRecent = nowMs - this.#compareAtMs < haLimits.slowPollMs;
     if (isUnchanged && isIdle && isRecent && this.#comparedVersion === membership.version) return;
     if (nowMs < this.#compareAtMs) {
       this.#compareDueMs = this.#compareAtMs;
@@ -218,7 +219,7 @@ export class Master {
     }
     this.#compareDueMs = Number.POSITIVE_INFINITY;
     if (due === null || due.size > 0) {
-      const values = this.#monitor.get(due === null ? null : [...due]);
+      const values = this.#monitor.readStates(due === null ? null : [...due]);
       this.#options.probe.reached({ at: 'ha.metadataGet', values });
     }
     this.#getDue = new Set();
@@ -228,7 +229,7 @@ export class Master {
     const candidates = this.#monitor.compare(nowMs);
     this.#failover.compare(candidates, (vm) => membership.runsOn(vm), nowMs);
     const endedAtMs = this.#options.clock.now();
-    const pauseMs = (endedAtMs - nowMs) * (1 / haLimits.comparePart - 1);
+    const pauseMs = (endedAtMs - nowMs) * (1 / haLimits.compareTimeShare - 1);
     this.#compareAtMs = endedAtMs + Math.max(haLimits.comparePauseMs, pauseMs);
   }
 
@@ -306,12 +307,12 @@ export class Master {
   }
 
   /** What the master knows about a host on which a VM may have run. */
-  #sign(host: HostId): Sign {
+  #sign(host: HostId): HostEvidence {
     const { self, membership, clock } = this.#options;
     const member = membership.member(host);
     const heardAtMs = member?.heardAtMs ?? null;
     return {
-      isHeard: this.#condition(host) !== 'failed',
+      isAlive: this.#condition(host) !== 'failed',
       silentForMs: host === self ? 0 : heardAtMs === null ? null : clock.now() - heardAtMs,
       hasClosed: member?.hasClosed === true,
       isReached: this.vmAccess.reaches(host),
@@ -336,7 +337,7 @@ export class Master {
     });
   }
 
-  #endHung({ vm, name, host, epoch }: EndHung): void {
+  #endHung({ vm, name, host, epoch }: HungGuest): void {
     const { peer, log } = this.#options;
     log.info(`${name}: hangs on ${host}, which is told to end it`, { vm });
     const order: EndOrder = { vm, epoch };

@@ -20,10 +20,10 @@ test('a VM that was switched off and removed is forgotten', () => {
   } as unknown as VmAccess;
   const membership = new Membership(self, timings);
   const monitor = new Monitor({ self, vmAccess, membership, onAttempts: () => undefined });
-  monitor.get();
+  monitor.readStates();
   monitor.compare(0);
   states.delete(vmId('removed'));
-  monitor.compare(haLimits.slowLookMs);
+  monitor.compare(haLimits.slowPollMs);
   expect(monitor.state(vmId('kept'))).not.toBe(null);
   expect(monitor.state(vmId('removed'))).toBe(null);
 });

@@ -6,16 +6,16 @@
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { Attempts } from '../../model/restart.ts';
 import { rulesOf } from '../../model/vm/vm.ts';
-import type { Candidate } from '../failover/entry.ts';
+import type { Candidate } from '../failover/candidate.ts';
 import { haLimits } from '../limits.ts';
 import type { Membership } from '../membership/membership.ts';
 import { placeable } from '../placement/placement.ts';
 import type { HaState } from '../view/protection-view.ts';
 import type { VmAccess } from '../view/vm-access.ts';
-import { Relations } from './dependencies.ts';
+import { Dependencies } from './dependencies.ts';
 
 export class Monitor {
-  readonly relations: Relations;
+  readonly dependencies: Dependencies;
   readonly #self: HostId;
   readonly #vmAccess: VmAccess;
   readonly #membership: Membership;
@@ -43,7 +43,7 @@ export class Monitor {
     this.#vmAccess = options.vmAccess;
     this.#membership = options.membership;
     this.#onAttempts = options.onAttempts;
-    this.relations = new Relations(
+    this.dependencies = new Dependencies(
       (vm) => options.membership.report(vm),
       (vm) => this.#runsElsewhere(vm),
     );
@@ -51,7 +51,7 @@ export class Monitor {
 
   /** Makes the generic GET, for all VMs or for these, and merges the result into what is known. Returns the number
    * of values that were read from accessible objects. */
-  get(vms: readonly VmId[] | null = null): number {
+  readStates(vms: readonly VmId[] | null = null): number {
     const { current, hearsay } = this.#vmAccess.states(vms);
     for (const vm of vms ?? current.keys()) {
       const state = current.get(vm);
@@ -72,7 +72,7 @@ export class Monitor {
 
   #know(vm: VmId, state: HaState): void {
     this.#known.set(vm, state);
-    this.relations.know(vm, state);
+    this.dependencies.update(vm, state);
     this.#read.add(vm);
   }
 
@@ -80,7 +80,7 @@ export class Monitor {
   #forget(vm: VmId): void {
     this.#known.delete(vm);
     this.#hearsay.delete(vm);
-    this.relations.know(vm, null);
+    this.dependencies.update(vm, null);
     this.#membership.forgetVm(vm);
   }
 
@@ -94,7 +94,7 @@ export class Monitor {
     this.#findMissing(nowMs);
     const candidates: Candidate[] = [];
     // Read their states again. When a VM is switched off, the list without it may come before the news of its record.
-    if (this.#missing.size > 0) this.get([...this.#missing]);
+    if (this.#missing.size > 0) this.readStates([...this.#missing]);
     for (const vm of this.#missing) {
       const state = this.#known.get(vm) as HaState;
       if (!state.protected) {
@@ -112,7 +112,7 @@ export class Monitor {
       const past = this.#past(vm, view.lock.holder, nowMs);
       const rules = placeable(rulesOf(state), (host) => this.#membership.has(host));
       const isHearsay = this.#hearsay.has(vm);
-      candidates.push({ vm, name: view.name, ...needs, ...rules, ...past, isHearsay });
+      candidates.push({ vm, name: view.name, ...needs, ...rules, ...past, isLastKnown: isHearsay });
     }
     return candidates;
   }
@@ -127,7 +127,7 @@ export class Monitor {
   #findMissing(nowMs: number): void {
     this.#watchPaused(nowMs);
     const touched = this.#membership.takeTouched();
-    const isFull = nowMs - this.#comparedAllAtMs >= haLimits.slowLookMs;
+    const isFull = nowMs - this.#comparedAllAtMs >= haLimits.slowPollMs;
     if (touched === null || isFull) {
       this.#comparedAllAtMs = nowMs;
       this.#missing = new Set();
@@ -145,7 +145,7 @@ export class Monitor {
   /** Notes which paused VMs have objects that others can reach. If such a VM stays paused for a while, its host does
    * not reach the objects, or can not open them, and it seems that it will not soon. */
   #watchPaused(nowMs: number): void {
-    if (nowMs - this.#watchedAtMs < haLimits.outlookMs) return;
+    if (nowMs - this.#watchedAtMs < haLimits.reportPollMs) return;
     this.#watchedAtMs = nowMs;
     const before = this.#reached;
     const paused = [...this.#membership.paused()];
@@ -189,11 +189,11 @@ export class Monitor {
     vm: VmId,
     holder: HostId | null,
     nowMs: number,
-  ): Pick<Candidate, 'from' | 'failedAtMs' | 'prefer' | 'isCutOff' | 'hasHung' | 'hasStood'> {
+  ): Pick<Candidate, 'from' | 'failedAtMs' | 'prefer' | 'isCutOff' | 'hasHung' | 'hasLeaseLapsed'> {
     const cutOffMs = this.#cutOffSince(vm);
     if (cutOffMs !== null) {
       const from = this.#membership.runsOn(vm);
-      const how = { isCutOff: true, hasHung: false, hasStood: false };
+      const how = { isCutOff: true, hasHung: false, hasLeaseLapsed: false };
       return { from, failedAtMs: cutOffMs, prefer: null, ...how };
     }
     return { ...this.#lastSign(vm, holder, nowMs), isCutOff: false };
@@ -203,11 +203,11 @@ export class Monitor {
     vm: VmId,
     holder: HostId | null,
     nowMs: number,
-  ): Pick<Candidate, 'from' | 'failedAtMs' | 'prefer' | 'hasHung' | 'hasStood'> {
+  ): Pick<Candidate, 'from' | 'failedAtMs' | 'prefer' | 'hasHung' | 'hasLeaseLapsed'> {
     const seen = this.#membership.lastSeen(vm);
     const isLater = holder !== null && holder !== seen?.host; // it moved to the holder, unseen
     const from = isLater ? holder : (seen?.host ?? null);
-    const unknown = { prefer: null, hasHung: false, hasStood: false };
+    const unknown = { prefer: null, hasHung: false, hasLeaseLapsed: false };
     if (from === null) return { from, failedAtMs: nowMs, ...unknown };
     const member = this.#membership.member(from);
     const isAlive = from === this.#self || member?.condition === 'linked';
@@ -215,7 +215,7 @@ export class Monitor {
     if (goneAtMs !== null) {
       const prefer = isAlive ? from : null;
       const { hasHung = false, hasStood = false } = seen ?? {};
-      return { from, failedAtMs: goneAtMs, prefer, hasHung, hasStood };
+      return { from, failedAtMs: goneAtMs, prefer, hasHung, hasLeaseLapsed: hasStood };
     }
     const failedAtMs = isAlive ? nowMs : (member?.heardAtMs ?? nowMs);
     return { from, failedAtMs, ...unknown };

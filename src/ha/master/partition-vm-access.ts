@@ -16,7 +16,7 @@ import type { OutlookAnswer, OutlookQuestion, ToldVm } from '../messages.ts';
 import type { HaStates } from '../view/protection-view.ts';
 import type { SeenVm, VmAccess } from '../view/vm-access.ts';
 
-const timeoutMs = haLimits.inPlaceTimeoutMs;
+const timeoutMs = haLimits.proxyTimeoutMs;
 
 interface Lookout {
   readonly host: HostId;
@@ -154,7 +154,7 @@ export class PartitionVmAccess implements VmAccess {
   // ---- the lookouts -------------------------------------------------------------------------------
 
   advance(nowMs: number): void {
-    if (nowMs - this.#choseAtMs >= haLimits.outlookMs) {
+    if (nowMs - this.#choseAtMs >= haLimits.reportPollMs) {
       this.#choseAtMs = nowMs;
       this.#choose(nowMs);
     }
@@ -172,7 +172,7 @@ export class PartitionVmAccess implements VmAccess {
   onLookoutNews(host: HostId): void {
     const lookout = this.#lookouts.get(host);
     if (lookout === undefined) return;
-    const earliestMs = lookout.askedAtMs + haLimits.outlookPauseMs;
+    const earliestMs = lookout.askedAtMs + haLimits.reportPauseMs;
     lookout.askAtMs = Math.min(lookout.askAtMs, Math.max(earliestMs, this.#clock.now()));
   }
 
@@ -233,14 +233,14 @@ export class PartitionVmAccess implements VmAccess {
   #look(lookout: Lookout): void {
     lookout.isAsked = true;
     lookout.askedAtMs = this.#clock.now();
-    lookout.askAtMs = lookout.askedAtMs + haLimits.outlookMs;
+    lookout.askAtMs = lookout.askedAtMs + haLimits.reportPollMs;
     const question: OutlookQuestion = { instance: lookout.instance, since: lookout.since };
     this.#peer.request(
       lookout.host,
       'ha.outlook',
       { ...question },
       noPayload,
-      haLimits.outlookTimeoutMs,
+      haLimits.reportTimeoutMs,
       (error, answer) => {
         lookout.isAsked = false;
         if (this.#isClosed || this.#lookouts.get(lookout.host) !== lookout) return;

@@ -28,14 +28,14 @@ export interface Need {
   readonly requires?: Requirements | undefined;
 }
 
-export interface Wishes {
+export interface Preferences {
   /** The living host on which the VM's guest ended; null: there is none. */
   readonly prefer: HostId | null;
   /** Hosts where the VM was tried in vain, the latest last. */
-  readonly inVain: readonly HostId[];
+  readonly failedHosts: readonly HostId[];
   readonly affinity: HostAffinity | undefined;
   /** How many VMs that this one should be apart from each host has. */
-  readonly crowd: ReadonlyMap<HostId, number>;
+  readonly antiAffinityCounts: ReadonlyMap<HostId, number>;
   readonly dataHosts: readonly HostId[];
 }
 
@@ -74,8 +74,8 @@ export function placeable<Some extends Pick<Need, 'affinity'>>(
 }
 
 /** The best target for a VM that fits each of them; null if there is none. */
-export function choose(targets: readonly Target[], wishes: Wishes): HostId | null {
-  const { prefer, inVain, affinity, crowd, dataHosts } = wishes;
+export function choose(targets: readonly Target[], wishes: Preferences): HostId | null {
+  const { prefer, failedHosts: inVain, affinity, antiAffinityCounts: crowd, dataHosts } = wishes;
   const isIn = (hosts: readonly string[] | undefined, { host }: Target) =>
     Number(hosts?.includes(host) ?? false);
   const crowdOf = ({ host }: Target) => crowd.get(host) ?? 0;

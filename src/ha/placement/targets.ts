@@ -87,9 +87,9 @@ export class Targets {
     const crowd = this.#crowd(vm, separate);
     const host = choose(able, {
       prefer: null,
-      inVain: [],
+      failedHosts: [],
       affinity,
-      crowd,
+      antiAffinityCounts: crowd,
       dataHosts: view.dataHosts,
     });
     if (host !== null) {

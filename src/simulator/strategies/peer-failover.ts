@@ -5,7 +5,7 @@
 // VM at which it looks again.
 
 import type { Waiting } from '../../ha/api.ts';
-import type { Candidate } from '../../ha/failover/entry.ts';
+import type { Candidate } from '../../ha/failover/candidate.ts';
 import type { Note, NoteType } from '../../ha/failover/io.ts';
 import { haLimits } from '../../ha/limits.ts';
 import { choose, fits, type Target } from '../../ha/placement/placement.ts';
@@ -130,7 +130,7 @@ export class PeerFailover {
     const access = storage.accessibility([vm]).get(vm);
     if (access?.accessible !== true) {
       const text = access?.text ?? 'this host does not know it';
-      return this.#later(one, 'storage', text, haLimits.slowLookMs);
+      return this.#later(one, 'storage', text, haLimits.slowPollMs);
     }
     this.#note(one, 'accessible', `All objects of ${name} are accessible.`);
     const able = targets().filter(
@@ -138,7 +138,7 @@ export class PeerFailover {
     );
     const own = able.find((target) => target.host === self);
     if (own === undefined) {
-      return this.#later(one, 'capacity', `${self} has no room for it`, haLimits.slowLookMs);
+      return this.#later(one, 'capacity', `${self} has no room for it`, haLimits.slowPollMs);
     }
     const before = preferred(able, own, one.candidate, storage.vm(vm)?.dataHosts ?? []);
     const turnAtMs = (one.freeSinceMs ?? clock.now()) + before.length * turnMs;
@@ -167,7 +167,7 @@ export class PeerFailover {
       const error = asHoldfastError(thrown);
       this.#announce(one);
       const isOut = error.code === 'inaccessible';
-      const waitMs = isOut ? haLimits.slowLookMs : haLimits.retryMinMs;
+      const waitMs = isOut ? haLimits.slowPollMs : haLimits.retryMinMs;
       return this.#later(one, isOut ? 'storage' : 'retry', error.message, waitMs);
     }
     if (one.freeSinceMs !== null) return true;
@@ -277,9 +277,9 @@ function preferred(
 ): HostId[] {
   const wishes = {
     prefer,
-    inVain: [],
+    failedHosts: [],
     affinity: undefined,
-    crowd: new Map<HostId, number>(),
+    antiAffinityCounts: new Map<HostId, number>(),
     dataHosts,
   };
   return able

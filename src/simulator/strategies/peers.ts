@@ -272,7 +272,7 @@ class PeersHa implements Ha {
   #compare(nowMs: number): void {
     if (this.#options.kind === 'witness') return; // it runs nothing
     if (this.#isGetDue) {
-      const values = this.#monitor.get();
+      const values = this.#monitor.readStates();
       this.#options.probe.reached({ at: 'ha.metadataGet', values });
     }
     this.#isGetDue = false;

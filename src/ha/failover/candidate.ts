@@ -1,0 +1,39 @@
+// A restart candidate: a protected VM that no agent of the partition reports as running, with what is known about its
+// failure. The master's monitor finds candidates, and the failover machine restarts them.
+
+import type { HostId, VmId } from '../../model/ids.ts';
+import type { HaRules } from '../../model/vm/vm.ts';
+import type { Need } from '../placement/placement.ts';
+
+export interface Candidate extends Need, HaRules {
+  readonly vm: VmId;
+  readonly name: string;
+  /** Version of the definition that its needs and rules come from. */
+  readonly specVersion?: number | undefined;
+  /** The host on which it last ran; null if that is unknown. */
+  readonly from: HostId | null;
+  /** Time of the last sign of life: of the failed host, or of the guest if its host is alive. */
+  readonly failedAtMs: number;
+  /** The live host on which the guest exited or was killed (`hasHung`, `hasLeaseLapsed`); null if there is none. */
+  readonly prefer: HostId | null;
+  /** `from` is alive, and has paused the guest because it cannot access the VM's objects. */
+  readonly isCutOff: boolean;
+  /** `from` killed the guest because it hung. */
+  readonly hasHung: boolean;
+  /** `from` killed the guest because its lease lapsed, as the VM's isolation response demands. */
+  readonly hasLeaseLapsed: boolean;
+  /** The master has never reached the VM's namespace object and has only its last known state. The VM may be powered
+   * off, or running in the partition that has the object. */
+  readonly isLastKnown: boolean;
+}
+
+/** The text of the `failover.detected` event. */
+export function failureText(candidate: Candidate): string {
+  const { name, from, prefer, isCutOff, hasHung, hasLeaseLapsed } = candidate;
+  if (hasHung) return `The guest of ${name} hung on ${from}, and was ended.`;
+  if (hasLeaseLapsed)
+    return `The lease of ${name} lapsed on ${from}, and its guest was ended for that.`;
+  if (prefer !== null) return `The guest of ${name} ended by itself on ${prefer}.`;
+  if (isCutOff) return `${name} stands: its host ${from} can not use its objects any more.`;
+  return `${name} is protected, and ${from ?? 'its host'} does not run it any more.`;
+}

@@ -1,0 +1,120 @@
+// The first step of a failover: query the voters of the VM's lock, and wait until the lease of its last holder has
+// expired. The answers also show whether the VM has failed at all, or runs in another partition.
+
+import type { VmId } from '../../model/ids.ts';
+import type { LockStatus } from '../../storage/api/storage.ts';
+import { haLimits } from '../limits.ts';
+import { failureText } from './candidate.ts';
+import { accessibilityOf, type FailoverContext } from './context.ts';
+import type { Entry } from './entry.ts';
+import type { LockAnswer } from './io.ts';
+import type { RestartList } from './restart-list.ts';
+import { lockFingerprint, type WaitList } from './wait-list.ts';
+
+/** The shortest pause between two queries of the same lock. */
+const minPauseMs = 20;
+
+export class LockWait {
+  readonly #context: FailoverContext;
+  readonly #waitList: WaitList;
+  readonly #restartList: RestartList;
+
+  constructor(context: FailoverContext, waitList: WaitList, restartList: RestartList) {
+    this.#context = context;
+    this.#waitList = waitList;
+    this.#restartList = restartList;
+  }
+
+  queriesInFlight(): number {
+    let queries = 0;
+    for (const { stage } of this.#context.entries.all()) if (stage.name === 'asking') queries += 1;
+    return queries;
+  }
+
+  query(entry: Entry): void {
+    const { world, outbox } = this.#context;
+    entry.lock.fingerprint = lockFingerprint(world.lock(entry.vm));
+    entry.enter({ name: 'asking' }, 'no host reports it');
+    outbox.push({ kind: 'askLock', vm: entry.vm });
+  }
+
+  answered(vm: VmId, answer: LockAnswer, nowMs: number): void {
+    const { entries } = this.#context;
+    const entry = entries.get(vm);
+    if (entry?.stage.name !== 'asking') return; // the answer is no longer needed
+    if (!answer.ok) this.#queryFailed(entry, answer, nowMs);
+    else if (!answer.status.isProtected)
+      entries.dismiss(entry, 'it has been switched off meanwhile', nowMs);
+    else if (answer.status.remainingMs > 0) this.#leaseIsLive(entry, answer.status, nowMs);
+    else this.#lockIsFree(entry, answer.status, nowMs);
+  }
+
+  #queryFailed(entry: Entry, answer: Extract<LockAnswer, { ok: false }>, nowMs: number): void {
+    const { world, entries } = this.#context;
+    if (answer.code === 'unknown-vm') {
+      return entries.dismiss(entry, 'its namespace object is gone', nowMs);
+    }
+    if (!entry.candidate.isLastKnown) this.#reportFailure(entry, nowMs);
+    const access = accessibilityOf(world, entry.vm);
+    const cause = access.accessible ? answer.text : access.text;
+    if (answer.code !== 'inaccessible') {
+      const text = `its lock could not be asked for: ${cause}`;
+      return this.#waitList.retryLater(entry, { text, freeLock: null }, nowMs);
+    }
+    const notBeforeMs = access.accessible ? nowMs + this.#waitList.backOffMs(1) : nowMs;
+    const isSilent = !entry.reported.failure;
+    this.#waitList.add(entry, { reason: 'storage', text: cause, notBeforeMs }, nowMs, { isSilent });
+  }
+
+  #leaseIsLive(entry: Entry, status: LockStatus, nowMs: number): void {
+    const { world, entries, leaseDurationMs } = this.#context;
+    const lock = world.lock(entry.vm);
+    entry.lock.liveAnswers += 1;
+    const isElsewhere = lock?.holderIs === 'elsewhere' && lock.holder === status.holder;
+    const isFresh = 2 * status.remainingMs > leaseDurationMs; // otherwise its holder may be cut off
+    const isHeld = isElsewhere && isFresh && entry.lock.liveAnswers > 1; // renewed since the first answer
+    entry.lock.isHeldElsewhere = isHeld;
+    entry.lock.renewedAtMs = nowMs + status.remainingMs - leaseDurationMs;
+    if (lock?.holderIs === 'silent') this.#reportFailure(entry, nowMs);
+    const holder = status.holder ?? 'its last holder';
+    const text = isHeld
+      ? `held by ${holder} in another partition, which runs it`
+      : lock?.holderIs === 'here'
+        ? `${holder} still holds its lock`
+        : `the lease of ${holder} has not ended yet`;
+    // A holder that is still reachable on the storage network may lose its voters, and no event would report that. So
+    // the voters are queried again, after one lease duration at the earliest.
+    const roundMs = (entries.size / haLimits.heldLockQueriesPerSecond) * 1000;
+    const waitMs = isHeld
+      ? Math.max(leaseDurationMs, roundMs)
+      : Math.max(status.remainingMs, minPauseMs);
+    const isSilent = isElsewhere && !isHeld;
+    this.#waitList.add(entry, { reason: 'lock', text, queryAtMs: nowMs + waitMs }, nowMs, {
+      isSilent,
+    });
+  }
+
+  #lockIsFree(entry: Entry, freeLock: LockStatus, nowMs: number): void {
+    const { world, outbox } = this.#context;
+    entry.lock.isHeldElsewhere = false;
+    this.#reportFailure(entry, nowMs);
+    outbox.note(entry, 'lockFree', nowMs, `The lock of ${entry.name} is free.`);
+    const access = accessibilityOf(world, entry.vm);
+    if (access.accessible) this.#restartList.add(entry, freeLock, nowMs);
+    else this.#waitList.add(entry, { reason: 'storage', text: access.text }, nowMs);
+  }
+
+  /** Reports, once, that the VM has failed. Call it only on evidence that the VM does not simply run elsewhere. */
+  #reportFailure(entry: Entry, nowMs: number): void {
+    if (entry.reported.failure) return;
+    entry.reported.failure = true;
+    let detectedAtMs = entry.createdMs;
+    if (entry.lock.renewedAtMs > entry.createdMs) {
+      // Another partition still held the VM after it went missing here. It failed only after the last renewal of that
+      // lease.
+      entry.candidate = { ...entry.candidate, failedAtMs: entry.lock.renewedAtMs };
+      detectedAtMs = nowMs;
+    }
+    this.#context.outbox.note(entry, 'detected', detectedAtMs, failureText(entry.candidate));
+  }
+}
