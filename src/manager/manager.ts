@@ -17,7 +17,7 @@ import type { Peer } from '../peer/peer.ts';
 import { failing } from '../peer/replies.ts';
 import { type Clock, pause } from '../ports/clock.ts';
 import type { GuestConsoles } from '../ports/consoles.ts';
-import type { Runner } from '../runner/runner.ts';
+import type { Runner } from '../runner/api.ts';
 import type { ObjectView, Storage, StorageHostView, VmView } from '../storage/api/storage.ts';
 import type { Emit, EventLog } from '../telemetry/event-log.ts';
 import type {

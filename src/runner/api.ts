@@ -4,7 +4,7 @@
 import type { Epoch, VmId } from '../model/ids.ts';
 import type { ProofOfDeath } from '../model/restart.ts';
 import type { Offer } from '../model/vm/capabilities.ts';
-import type { GuestState } from '../model/vm/vm.ts';
+import type { Boot, GuestState } from '../model/vm/vm.ts';
 
 /** One row of a host's VM list. Hosts send these rows to each other. */
 export interface RunningVm {
@@ -54,4 +54,37 @@ export interface VmRunner {
   onPoweredOn(listener: PowerListener): void;
   /** Calls the listener when a VM was powered off on purpose, before that is recorded. A crash is no power-off. */
   onPoweredOff(listener: PowerListener): void;
+}
+
+/** What users can do to a guest that runs on this host, besides powering it off. */
+export interface GuestControl {
+  /** Shuts the guest down and starts the VM again here, with its present definition. The VM stays protected throughout:
+   * if this host fails or cannot start it, HA starts it elsewhere. */
+  reboot(vm: VmId): Promise<void>;
+  reset(vm: VmId): Promise<void>;
+  /** Brings the guest's CD-ROM drive in line with the VM's definition. */
+  syncCdrom(vm: VmId): Promise<void>;
+}
+
+/** Asks other hosts to record a power-off. Resolves with whether it is recorded. */
+export type RecordElsewhere = (vm: VmId, epoch: Epoch) => Promise<boolean>;
+
+export interface Runner extends VmRunner, GuestControl {
+  /** Adopts the guests that an earlier daemon left. */
+  recover(): Promise<void>;
+  /** Powers a VM off, whether it runs here or HA is trying to start it. Its protection ends in the same change of the
+   * record that releases its lock. */
+  stopVm(vm: VmId, options: { readonly force: boolean }): Promise<void>;
+  /** Records that the VM was powered off, at this epoch, on another host that cannot record it. */
+  keepOff(vm: VmId, epoch: Epoch): Promise<void>;
+  /** Sets the fallback for a power-off that this host cannot record. */
+  onUnrecorded(record: RecordElsewhere): void;
+  isHere(vm: VmId): boolean;
+  /** Returns why no guest can boot from `boot` on this host; null: it may. */
+  bootProblem(boot: Boot): Promise<string | null>;
+  /** Kills all guests and refuses further starts, because this host was removed from the cluster. */
+  leave(): void;
+  readonly hasLeft: boolean;
+  /** Detaches from the guests, because the daemon is stopping. They keep running under their guards. */
+  detach(): Promise<void>;
 }

@@ -1,22 +1,21 @@
-// What this host has of VMs. Each VM has one entry, from the start of its guest until nothing is left of it, with the
-// lock's epoch, the guest and the disks. Each VM has its own queue of steps, so that no step waits for another VM, and
-// two steps of one VM never overlap.
+// The table of this host's VMs. A VM has one entry, from the beginning of its start until nothing is left of it, with
+// the lock's epoch, the guest and the disks. Each entry has its own queue of steps, so that no step waits for another
+// VM, and two steps of one VM never overlap.
 
 import type { Epoch, VmId } from '../model/ids.ts';
-import type { Timings } from '../model/limits.ts';
 import { type GuestState, pathDisks, type VmSpec } from '../model/vm/vm.ts';
-import type { Clock } from '../ports/clock.ts';
-import type { DiskActivity, Guest, GuestDriver } from '../ports/guests.ts';
-import type { Log } from '../ports/log.ts';
-import type { OpenDisks, Storage } from '../storage/api/storage.ts';
-import type { Emit } from '../telemetry/event-log.ts';
+import type { DiskActivity, Guest } from '../ports/guests.ts';
+import type { OpenDisks } from '../storage/api/storage.ts';
 import type { RunningVm } from './api.ts';
+import type { RunnerContext } from './context.ts';
 import { activityOf, type GuestWatch, watchGuest } from './guest-watch.ts';
 import { LifeCycle } from './life-cycle.ts';
+import type { StartCancellation } from './start/cancellation.ts';
 
 export interface LocalVm extends GuestWatch {
   readonly vm: VmId;
   readonly name: string;
+  /** 0 until the lock is taken. */
   epoch: Epoch;
   readonly life: LifeCycle;
   /** The specification that the guest runs with; null until the directory shows it. Later changes are not in it. */
@@ -25,104 +24,66 @@ export interface LocalVm extends GuestWatch {
   /** IP addresses that the guest agent reported last. */
   addresses: readonly string[];
   disks: OpenDisks | null;
-  /** The last attempt to open the disks of a guest that was found at the daemon's start. */
-  opening: Promise<void>;
-  /** The guest was found at the daemon's start; its disks are opened when its lease is valid. */
-  reopening: boolean;
-  /** Why the disks could not be opened at the last attempt; null: they could, or there was none. */
-  notReopened: string | null;
-  /** This host has lost the lock: whatever is in progress here ends. */
+  /** Cancels the start that created this entry; null if no start did. */
+  start: StartCancellation | null;
+  /** The last attempt to open the disks of an adopted guest. */
+  reopening: Promise<void>;
+  /** Why that attempt failed; null: it succeeded, or there was none. */
+  reopenProblem: string | null;
+  /** This host has lost the lock: whatever is in progress here is aborted. */
   isLost: boolean;
-  /** A disk has lost acknowledged writes while the guest was being started. */
-  hasLostWrites: boolean;
-  /** Tells the store that the guest has been paused since its lease lapsed last. */
-  stoodStill: () => void;
+  /** Called once, at the next extension of the lease. */
+  onLeaseValid: (() => void) | null;
+  /** Tells the store that the guest has been paused since its lease last lapsed. */
+  confirmPaused: () => void;
+  /** Set while a shutdown waits for the guest to exit. */
   onExit: (() => void) | null;
-  /** The VM's row in the list of running VMs, kept until something in it changes. */
+  /** The VM's row in the list of running VMs, cached until something in it changes. */
   row: RunningVm | null;
-  /** The end of the VM's queue of steps. */
+  /** The tail of the VM's queue of steps. */
   steps: Promise<void>;
 }
 
-export type LocalVms = ReturnType<typeof createLocalVms>;
+/** Whether the entry is only a remnant, while another host has the VM's lock. It must not be reported as the VM, or
+ * nobody would notice if the newer guest were gone. */
+export function isSuperseded({ isLost, life }: LocalVm): boolean {
+  return isLost && life.is('starting', 'stopping');
+}
 
-export function createLocalVms(options: {
-  readonly storage: Storage;
-  readonly guests: GuestDriver;
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly timings: Timings;
-  readonly emit: Emit;
-}) {
-  const { storage, guests, clock, log, emit } = options;
-  const entries = new Map<VmId, LocalVm>();
-  const listeners: (() => void)[] = [];
-  let isClosed = false;
-  /** The rows of all VMs, kept until one changes: HA asks for them many times in each turn. */
-  let list: readonly RunningVm[] | null = null;
+export class LocalVms {
+  readonly #context: RunnerContext;
+  readonly #entries = new Map<VmId, LocalVm>();
+  readonly #listeners: (() => void)[] = [];
+  #isClosed = false;
+  /** The rows of all VMs, cached until one changes: HA asks for them many times in each turn. */
+  #rows: readonly RunningVm[] | null = null;
 
-  function tell(): void {
-    list = null;
-    for (const listener of listeners) listener();
+  constructor(context: RunnerContext) {
+    this.#context = context;
   }
 
-  function changed(entry: LocalVm): void {
-    entry.row = null;
-    tell();
+  get(vm: VmId): LocalVm | undefined {
+    return this.#entries.get(vm);
   }
 
-  /** Sets the epoch of the lock that the VM has now. Listeners hear of it with the next change of anything. */
-  function setEpoch(entry: LocalVm, epoch: Epoch): void {
-    entry.epoch = epoch;
-    entry.row = null;
-    list = null;
+  has(vm: VmId): boolean {
+    return this.#entries.has(vm);
   }
 
-  /** Queues a step of one VM. If the step throws, no other VM is affected: the error is logged once, and the step is
-   * tried again. */
-  function step(entry: LocalVm, what: string, action: () => Promise<void>, told = ''): void {
-    entry.steps = entry.steps.then(action).catch((error: unknown) => {
-      const text = `${entry.name}: ${what} failed, and is tried again: ${String(error)}`;
-      if (text !== told) log.error(text, { vm: entry.vm });
-      clock.after(options.timings.resyncRetryMs, () => {
-        if (!isClosed && entries.get(entry.vm) === entry) step(entry, what, action, text);
-      });
-    });
+  all(): Iterable<LocalVm> {
+    return this.#entries.values();
   }
 
-  /** Returns the VM's specification, which is kept here because the list of running VMs is made often: with every
-   * change of any VM's state. */
-  function spec(entry: LocalVm): VmSpec | null {
-    entry.spec ??= storage.vm(entry.vm)?.activeSpec ?? null;
-    return entry.spec;
+  /** Whether this is still the entry of its VM. */
+  isCurrent(entry: LocalVm): boolean {
+    return this.#entries.get(entry.vm) === entry;
   }
 
-  function rowOf(entry: LocalVm): RunningVm {
-    if (entry.row !== null) return entry.row;
-    const { vm, name, epoch, life, heartbeat, hang } = entry;
-    const known = spec(entry);
-    const row: RunningVm = {
-      ...{ vm, name, epoch, state: life.state, hung: hang.hangs },
-      ...{ ready: heartbeat.isReady, wasHeard: heartbeat.wasHeard },
-      cpus: known?.cpus ?? 1,
-      memoryBytes: known?.memoryBytes ?? 0,
-      ...(entry.addresses.length === 0 ? {} : { addresses: entry.addresses }),
-    };
-    // A row without a specification is not kept: when the directory shows the specification, nothing changes here that
-    // would renew the row.
-    if (known !== null) entry.row = row;
-    return row;
-  }
-
-  function usedMemory(): number {
-    let sum = 0;
-    for (const entry of entries.values()) sum += spec(entry)?.memoryBytes ?? 0;
-    return sum;
-  }
-
-  function newEntry(vm: VmId, name: string, epoch: Epoch, state: GuestState): LocalVm {
-    const noted = () => changed(entry);
-    const life = new LifeCycle(name, state, log, noted);
+  /** Creates an entry that is not in the table yet. */
+  newEntry(vm: VmId, name: string, epoch: Epoch, state: GuestState): LocalVm {
+    const { storage, clock, log, emit, timings } = this.#context;
+    const changed = () => this.changed(entry);
+    const life = new LifeCycle(name, state, log, changed);
     // The VM may be renamed while it runs.
     const named = {
       vm,
@@ -131,9 +92,9 @@ export function createLocalVms(options: {
       },
     };
     const watch = watchGuest({
-      ...{ clock, emit, changed: noted, timings: options.timings, vm: named },
+      ...{ clock, emit, changed, timings, vm: named },
       isRunning: () => life.is('running'),
-      activity: () => activity(entry),
+      activity: () => this.#activity(entry),
     });
     const entry: LocalVm = {
       ...{ vm, epoch, life, ...watch },
@@ -144,12 +105,12 @@ export function createLocalVms(options: {
       guest: null,
       addresses: [],
       disks: null,
-      opening: Promise.resolve(),
-      reopening: false,
-      notReopened: null,
+      start: null,
+      reopening: Promise.resolve(),
+      reopenProblem: null,
       isLost: false,
-      hasLostWrites: false,
-      stoodStill: () => {},
+      onLeaseValid: null,
+      confirmPaused: () => {},
       onExit: null,
       row: null,
       steps: Promise.resolve(),
@@ -157,67 +118,109 @@ export function createLocalVms(options: {
     return entry;
   }
 
-  async function activity(entry: LocalVm): Promise<DiskActivity | null> {
-    const { guest, disks, life } = entry;
-    const known = spec(entry);
-    if (guest === null || disks === null || known === null || !life.is('running')) return null;
-    return activityOf(guest, disks, pathDisks(known.disks), guests);
-  }
-
-  async function end(entry: LocalVm): Promise<void> {
-    await entry.guest?.kill();
-    entry.guest = null;
-    await closeDisks(entry);
-  }
-
-  async function closeDisks(entry: LocalVm): Promise<void> {
-    await entry.opening.catch(() => undefined);
-    const { disks } = entry;
-    entry.disks = null;
-    await disks?.close();
+  /** Does not notify the listeners. */
+  add(entry: LocalVm): void {
+    this.#entries.set(entry.vm, entry);
   }
 
   /** Removes the entry. It must stay until the lock and the disks are dealt with, so that nothing starts in between. */
-  function forget(entry: LocalVm): void {
+  remove(entry: LocalVm): void {
     entry.heartbeat.end();
-    entry.hang.stop(); // that it hung goes with it: it is the last that was seen of it
-    if (entries.get(entry.vm) === entry) entries.delete(entry.vm);
-    changed(entry);
+    entry.hang.stop(); // not `end`: if the guest was hung, its last row must say so
+    if (this.isCurrent(entry)) this.#entries.delete(entry.vm);
+    this.changed(entry);
   }
 
-  /** Whether only remains of the VM are left here, while another host has its lock. They must not be reported as the
-   * VM, or nobody would notice if the newer guest were gone. */
-  function isOthers({ isLost, life }: LocalVm): boolean {
-    return isLost && life.is('starting', 'stopping');
+  /** Sets the epoch of the lock that was just taken. Listeners see it with the next change of anything. */
+  setEpoch(entry: LocalVm, epoch: Epoch): void {
+    entry.epoch = epoch;
+    entry.row = null;
+    this.#rows = null;
   }
 
-  return {
-    entries,
-    newEntry,
-    changed,
-    setEpoch,
-    tell,
-    step,
-    spec,
-    usedMemory,
-    end,
-    closeDisks,
-    forget,
-    isOthers,
-    onChange: (listener: () => void) => void listeners.push(listener),
-    rows(): readonly RunningVm[] {
-      if (list !== null) return list;
-      const all = [...entries.values()].filter((entry) => !isOthers(entry));
-      const rows = all.map(rowOf);
-      if (all.every((entry) => entry.row !== null)) list = rows;
-      return rows;
-    },
-    get isClosed(): boolean {
-      return isClosed;
-    },
-    /** Must be called when the daemon ends: from then on, failed steps are not tried again. */
-    close(): void {
-      isClosed = true;
-    },
-  };
+  changed(entry: LocalVm): void {
+    entry.row = null;
+    this.notify();
+  }
+
+  notify(): void {
+    this.#rows = null;
+    for (const listener of this.#listeners) listener();
+  }
+
+  onChange(listener: () => void): void {
+    this.#listeners.push(listener);
+  }
+
+  /** Queues a step of one VM. If the step throws, no other VM is affected: the error is logged once, and the step is
+   * retried. */
+  step(entry: LocalVm, what: string, action: () => Promise<void>, logged = ''): void {
+    const { clock, log, timings } = this.#context;
+    entry.steps = entry.steps.then(action).catch((error: unknown) => {
+      const text = `${entry.name}: ${what} failed, and is tried again: ${String(error)}`;
+      if (text !== logged) log.error(text, { vm: entry.vm });
+      clock.after(timings.resyncRetryMs, () => {
+        if (!this.#isClosed && this.isCurrent(entry)) this.step(entry, what, action, text);
+      });
+    });
+  }
+
+  /** Returns the specification that the guest runs with. It is cached, because the list of running VMs is rebuilt with
+   * every change of any VM's state. */
+  spec(entry: LocalVm): VmSpec | null {
+    entry.spec ??= this.#context.storage.vm(entry.vm)?.activeSpec ?? null;
+    return entry.spec;
+  }
+
+  usedMemoryBytes(): number {
+    let sum = 0;
+    for (const entry of this.all()) sum += this.spec(entry)?.memoryBytes ?? 0;
+    return sum;
+  }
+
+  rows(): readonly RunningVm[] {
+    if (this.#rows !== null) return this.#rows;
+    const entries = [...this.all()].filter((entry) => !isSuperseded(entry));
+    const rows = entries.map((entry) => this.#rowOf(entry));
+    if (entries.every((entry) => entry.row !== null)) this.#rows = rows;
+    return rows;
+  }
+
+  /** The daemon is stopping. */
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  /** Must be called when the daemon stops: from then on, failed steps are not retried. */
+  close(): void {
+    this.#isClosed = true;
+  }
+
+  /** Whether the VM or the daemon is stopping. */
+  isStopping(entry: LocalVm): boolean {
+    return this.#isClosed || entry.life.is('stopping');
+  }
+
+  #rowOf(entry: LocalVm): RunningVm {
+    if (entry.row !== null) return entry.row;
+    const { vm, name, epoch, life, heartbeat, hang } = entry;
+    const spec = this.spec(entry);
+    const row: RunningVm = {
+      ...{ vm, name, epoch, state: life.state, hung: hang.hangs },
+      ...{ ready: heartbeat.isReady, wasHeard: heartbeat.wasHeard },
+      cpus: spec?.cpus ?? 1,
+      memoryBytes: spec?.memoryBytes ?? 0,
+      ...(entry.addresses.length === 0 ? {} : { addresses: entry.addresses }),
+    };
+    // A row without a specification is not cached: nothing would invalidate it when the directory shows one.
+    if (spec !== null) entry.row = row;
+    return row;
+  }
+
+  async #activity(entry: LocalVm): Promise<DiskActivity | null> {
+    const { guest, disks, life } = entry;
+    const spec = this.spec(entry);
+    if (guest === null || disks === null || spec === null || !life.is('running')) return null;
+    return activityOf(guest, disks, pathDisks(spec.disks), this.#context.guests);
+  }
 }

@@ -44,20 +44,18 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'paused guest resumed without a majority',
     why: 'a lapsed lease is taken for one that has just begun',
-    file: 'runner/runner.ts',
-    find: `async function resume(entry: LocalVm): Promise<void> {
-    const deadlineMs = deadlineOf(entry);`,
-    replace: `async function resume(entry: LocalVm): Promise<void> {
-    const deadlineMs = deadlineOf(entry) ?? clock.now() + 4000;`,
+    file: 'runner/fencing.ts',
+    find: 'const deadlineMs = this.#deadlineOf(entry);',
+    replace: 'const deadlineMs = this.#deadlineOf(entry) ?? this.#context.clock.now() + 4000;',
     foundBy: fencing,
     isEasyToFind: true,
   },
   {
     name: 'guard gets a later deadline than the lease has',
     why: 'where the daemon stands still, nobody stops the guest in time',
-    file: 'runner/runner.ts',
-    find: 'entry.guest?.extend(deadlineMs);\n      if (entry.reopening)',
-    replace: 'entry.guest?.extend(deadlineMs + 4000);\n      if (entry.reopening)',
+    file: 'runner/fencing.ts',
+    find: 'entry.guest?.extend(deadlineMs);\n    const { onLeaseValid }',
+    replace: 'entry.guest?.extend(deadlineMs + 4000);\n    const { onLeaseValid }',
     foundBy: fencing,
     isEasyToFind: true,
   },

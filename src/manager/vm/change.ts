@@ -6,7 +6,7 @@ import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import { cdromOf, type VmSpec } from '../../model/vm/vm.ts';
-import type { Runner } from '../../runner/runner.ts';
+import type { Runner } from '../../runner/api.ts';
 import type { Storage, VmView } from '../../storage/api/storage.ts';
 import type { Emit } from '../../telemetry/event-log.ts';
 import type { VmChange } from '../api.ts';

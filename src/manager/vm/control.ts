@@ -8,7 +8,7 @@ import type { Timings } from '../../model/limits.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { failing } from '../../peer/replies.ts';
 import type { Clock } from '../../ports/clock.ts';
-import type { GuestControl } from '../../runner/guest-control.ts';
+import type { GuestControl } from '../../runner/api.ts';
 import type { Storage, VmView } from '../../storage/api/storage.ts';
 import type { VmViews } from './views.ts';
 

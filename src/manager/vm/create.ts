@@ -3,7 +3,7 @@
 import type { Ha } from '../../ha/api.ts';
 import type { VmId } from '../../model/ids.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
-import type { Runner } from '../../runner/runner.ts';
+import type { Runner } from '../../runner/api.ts';
 import type { Creation, Storage } from '../../storage/api/storage.ts';
 import type { Emit } from '../../telemetry/event-log.ts';
 import type { Policies, VmRequest } from '../api.ts';

@@ -2,7 +2,7 @@
 
 import type { HaHostView } from '../../ha/api.ts';
 import { type Boot, cdromOf, type VmSpec } from '../../model/vm/vm.ts';
-import type { Runner } from '../../runner/runner.ts';
+import type { Runner } from '../../runner/api.ts';
 import { refused } from './refused.ts';
 
 export function assertRules(

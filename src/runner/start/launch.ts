@@ -1,8 +1,8 @@
 // Turns a VM's specification and its open disks into what the guest driver starts.
 
-import { cdromOf, isPathDisk, type VmSpec } from '../model/vm/vm.ts';
-import type { GuestDisk, GuestLaunch } from '../ports/guests.ts';
-import type { OpenDisks } from '../storage/api/storage.ts';
+import { cdromOf, isPathDisk, type VmSpec } from '../../model/vm/vm.ts';
+import type { GuestDisk, GuestLaunch } from '../../ports/guests.ts';
+import type { OpenDisks } from '../../storage/api/storage.ts';
 
 export function launchOf(
   spec: VmSpec,

@@ -1,0 +1,116 @@
+// Adopts the guests that an earlier daemon left running under their guards. Each guest's lock is adopted at once. Its
+// disks are reopened when its lease is valid, and then it is resumed if its guard has paused it.
+
+import { asHoldfastError, isError } from '../model/errors.ts';
+import { objectDisks } from '../model/vm/vm.ts';
+import type { Guest } from '../ports/guests.ts';
+import type { PowerListener } from './api.ts';
+import type { RunnerContext } from './context.ts';
+import type { Fencing } from './fencing.ts';
+import type { GuestDisks } from './guest-disks.ts';
+import type { GuestEvents } from './guest-events.ts';
+import type { LocalVm, LocalVms } from './local-vms.ts';
+import type { Teardown } from './teardown.ts';
+
+interface Parts {
+  readonly vms: LocalVms;
+  readonly teardown: Teardown;
+  readonly fencing: Fencing;
+  readonly disks: GuestDisks;
+  readonly guestEvents: GuestEvents;
+  readonly onPoweredOn: PowerListener;
+}
+
+export class Adopter {
+  readonly #context: RunnerContext;
+  readonly #parts: Parts;
+
+  constructor(context: RunnerContext, parts: Parts) {
+    this.#context = context;
+    this.#parts = parts;
+  }
+
+  async adoptAll(): Promise<void> {
+    for (const guest of await this.#context.guests.recover()) this.#adopt(guest);
+    this.#parts.vms.notify();
+  }
+
+  #adopt(guest: Guest): void {
+    const { storage, log } = this.#context;
+    const { vms, guestEvents, onPoweredOn } = this.#parts;
+    const { vm, name, epoch } = guest;
+    const entry = vms.newEntry(vm, name, epoch, guest.state === 'paused' ? 'paused' : 'running');
+    vms.add(entry);
+    guestEvents.attach(entry, guest);
+    // Adopt the lock even if the guest has exited. Until its exit is recorded, the lock must not be released as unused.
+    storage.adopt(vm, epoch);
+    if (entry.isLost) return; // its VM was removed
+    // The guest's `exited` event says how it exited. Recording that waits for the directory.
+    if (guest.state === 'exited') return;
+    entry.onLeaseValid = () => this.#queueReopen(entry);
+    if (guest.wasHeard) entry.heartbeat.expect();
+    if (guest.isMute) entry.heartbeat.mute();
+    log.info(`found the guest of ${name} (${guest.state})`, { vm, epoch });
+    onPoweredOn(vm, epoch);
+  }
+
+  #queueReopen(entry: LocalVm): void {
+    this.#parts.vms.step(entry, 'reopen', () => this.#reopen(entry));
+  }
+
+  async #reopen(entry: LocalVm): Promise<void> {
+    const { vms, fencing, teardown } = this.#parts;
+    if (vms.isStopping(entry) || entry.disks !== null || entry.guest === null) return;
+    try {
+      entry.reopening = this.#openDisks(entry);
+      await entry.reopening;
+    } catch (error) {
+      if (vms.isStopping(entry)) return;
+      if (!isError(error, 'fenced')) return this.#retryLater(entry, asHoldfastError(error).message);
+      await fencing.killLost(entry);
+      // If the lock is this host's after all, no other host could start the VM.
+      return teardown.releaseLock(entry, entry.epoch);
+    }
+    if (!vms.isStopping(entry)) this.#reopened(entry);
+  }
+
+  /** The guest may be killed meanwhile. Then the disks are closed again, and its lock is not released before that. */
+  async #openDisks(entry: LocalVm): Promise<void> {
+    const disks = await this.#parts.disks.open(entry, this.#absentDisks(entry));
+    if (this.#parts.vms.isStopping(entry)) await disks.close();
+    else entry.disks = disks;
+  }
+
+  #retryLater(entry: LocalVm, problem: string): void {
+    const { storage, clock, log, timings } = this.#context;
+    // There is an attempt every second, so each problem is logged only once.
+    if (entry.reopenProblem !== problem) {
+      entry.reopenProblem = problem;
+      log.warn(`disks of ${entry.name} are not open yet: ${problem}`, { vm: entry.vm });
+    }
+    // Without a store the disks cannot be opened before the daemon's next start, which may fail as well. Another host
+    // may be able to use them.
+    if (!storage.hasStore()) storage.withhold(entry.vm);
+    clock.after(timings.resyncRetryMs, () => this.#queueReopen(entry));
+  }
+
+  #reopened(entry: LocalVm): void {
+    const { vms, disks, fencing } = this.#parts;
+    entry.reopenProblem = null;
+    const absent = this.#absentDisks(entry);
+    const unconfirmed = objectDisks(this.#context.storage.vm(entry.vm)?.spec.disks ?? [])
+      .filter((disk) => disk.required === false && !absent.includes(disk.name))
+      .map((disk) => disk.name);
+    disks.hotplugLater(entry, absent, unconfirmed);
+    fencing.queueResume(entry); // a step of its own: a retry of this step does nothing once the disks are open
+    vms.changed(entry);
+  }
+
+  /** Returns the disks of the VM that its guest does not have. */
+  #absentDisks({ vm, guest }: LocalVm): string[] {
+    const view = this.#context.storage.vm(vm);
+    const attached = guest?.disks ?? null;
+    if (view === null || attached === null) return [...(view?.detached ?? [])];
+    return view.spec.disks.map((disk) => disk.name).filter((name) => !attached.includes(name));
+  }
+}

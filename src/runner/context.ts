@@ -1,0 +1,34 @@
+// What every part of the runner gets from its host.
+
+import type { HostKind } from '../model/host.ts';
+import type { HostId } from '../model/ids.ts';
+import type { Timings } from '../model/limits.ts';
+import type { Clock } from '../ports/clock.ts';
+import type { GuestDriver } from '../ports/guests.ts';
+import type { Log } from '../ports/log.ts';
+import type { Probe } from '../ports/probe.ts';
+import type {
+  StorageCatalog,
+  StorageDisks,
+  StorageLocks,
+  StorageMetadata,
+} from '../storage/api/storage.ts';
+import type { Emit } from '../telemetry/event-log.ts';
+
+export type RunnerStorage = StorageLocks &
+  Pick<StorageCatalog, 'vm'> &
+  Pick<StorageMetadata, 'getMetadata' | 'setMetadata'> &
+  Pick<StorageDisks, 'openDisks'>;
+
+export interface RunnerContext {
+  readonly self: HostId;
+  /** A witness runs no VMs. */
+  readonly kind: HostKind;
+  readonly storage: RunnerStorage;
+  readonly guests: GuestDriver;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly probe: Probe;
+  readonly timings: Timings;
+  readonly emit: Emit;
+}

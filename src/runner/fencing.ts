@@ -1,0 +1,161 @@
+// Self-fencing: carries each VM's lease from the store to the guest's guard. A guest is paused when its lease lapses,
+// resumed when the lease is regained, and killed when the lock is lost. If the daemon stalls, the guard pauses the
+// guest by itself at the last deadline that it got from here.
+
+import type { VmId } from '../model/ids.ts';
+import type { LeaseEvents } from '../storage/api/storage.ts';
+import type { RunnerContext } from './context.ts';
+import type { LocalVm, LocalVms } from './local-vms.ts';
+import { killAndCloseDisks, type Teardown } from './teardown.ts';
+
+/** How long a guest with the isolation response `kill` stays paused first. In this time the master learns that it was
+ * paused; otherwise the master would conclude that it exited by itself. */
+const pausedBeforeKillMs = 250;
+
+export class Fencing implements LeaseEvents {
+  readonly #context: RunnerContext;
+  readonly #vms: LocalVms;
+  readonly #teardown: Teardown;
+  #hasLeft = false;
+
+  constructor(context: RunnerContext, vms: LocalVms, teardown: Teardown) {
+    this.#context = context;
+    this.#vms = vms;
+    this.#teardown = teardown;
+  }
+
+  extended(vm: VmId, deadlineMs: number): void {
+    const entry = this.#vms.get(vm);
+    if (entry === undefined || entry.isLost) return;
+    entry.guest?.extend(deadlineMs);
+    const { onLeaseValid } = entry;
+    entry.onLeaseValid = null;
+    onLeaseValid?.();
+  }
+
+  lapsed(vm: VmId, onPaused: () => void): void {
+    const { storage, clock, log } = this.#context;
+    const entry = this.#vms.get(vm);
+    if (entry === undefined || entry.isLost || this.#vms.isClosed) return;
+    entry.confirmPaused = () => {
+      onPaused();
+      if ((storage.vm(vm)?.spec ?? this.#vms.spec(entry))?.isolationResponse === 'kill') {
+        clock.after(pausedBeforeKillMs, () => this.#killIsolated(entry));
+      }
+    };
+    // Not queued: pausing the guest must not wait for anything else.
+    this.pause(entry).catch((error: unknown) => {
+      const text = `${entry.name} could not be paused; its guard will do it: ${String(error)}`;
+      log.error(text, { vm });
+    });
+  }
+
+  regained(vm: VmId, deadlineMs: number): void {
+    const entry = this.#vms.get(vm);
+    if (entry === undefined || entry.isLost) return;
+    entry.guest?.extend(deadlineMs);
+    this.queueResume(entry);
+  }
+
+  lost(vm: VmId): void {
+    const entry = this.#vms.get(vm);
+    // If the guest has exited, how it exited still matters: its user may want it off, and HA may have failed to start
+    // it elsewhere.
+    const hasExited = entry?.guest?.state === 'exited' && this.#context.storage.vm(vm) !== null;
+    if (entry !== undefined && !hasExited) this.#queueKillLost(entry);
+  }
+
+  /** This host was removed from the cluster. */
+  get hasLeft(): boolean {
+    return this.#hasLeft;
+  }
+
+  /** Treats all locks as lost, because this host was removed from the cluster. */
+  leave(): void {
+    this.#hasLeft = true;
+    for (const entry of this.#vms.all()) this.#queueKillLost(entry);
+  }
+
+  /** Pauses the guest, unless its lease is valid. */
+  async pause(entry: LocalVm): Promise<void> {
+    if (entry.guest === null || this.#deadlineOf(entry) !== null) return;
+    await entry.guest.pause();
+    this.#confirmIfPaused(entry);
+    const problem = entry.reopenProblem;
+    const why = problem === null ? 'its lease lapsed' : `its disks are not open (${problem})`;
+    if (entry.life.is('running') && entry.life.become('paused', why)) {
+      this.#context.emit('vm.paused', `VM ${entry.name} is paused: ${why}`, entry);
+    }
+    // A paused guest cannot shut down, so a power-off need not wait for that.
+    if (entry.life.is('stopping')) entry.onExit?.();
+    // The lease may have been regained before the guest was paused.
+    this.queueResume(entry);
+  }
+
+  /** Queues a step that resumes the guest if it is paused, its lease is valid and its disks are open. */
+  queueResume(entry: LocalVm): void {
+    this.#vms.step(entry, 'resume', () => this.#resume(entry));
+  }
+
+  /** Kills a guest whose lock is lost. */
+  async killLost(entry: LocalVm): Promise<void> {
+    const why = this.#whyLost(entry.vm);
+    markLost(entry);
+    if (!entry.life.is('stopping')) {
+      entry.life.become('stopping', why);
+      this.#context.emit('vm.lost', `VM ${entry.name} is ended here: ${why}`, entry);
+    }
+    this.#vms.changed(entry);
+    await killAndCloseDisks(entry);
+    this.#vms.remove(entry);
+  }
+
+  async #resume(entry: LocalVm): Promise<void> {
+    const deadlineMs = this.#deadlineOf(entry);
+    this.#confirmIfPaused(entry);
+    if (deadlineMs === null || entry.guest === null || entry.disks === null) return;
+    if (entry.guest.state !== 'paused') return;
+    await entry.guest.resume(deadlineMs);
+    entry.heartbeat.resumed();
+    if (entry.life.is('paused') && entry.life.become('running', 'its lease is valid again')) {
+      this.#context.emit('vm.resumed', `VM ${entry.name} goes on: its lease is valid again`, entry);
+    }
+  }
+
+  /** Returns until when the guest may run; null: it may not. A lease that this host has after the lock was lost belongs
+   * to a later lock, not to this guest. */
+  #deadlineOf({ vm, isLost }: LocalVm): number | null {
+    return isLost ? null : this.#context.storage.leaseDeadline(vm);
+  }
+
+  /** Tells the store that the guest is paused, whoever paused it and however late. Until then the voters keep its lock
+   * for this host. */
+  #confirmIfPaused(entry: LocalVm): void {
+    if (entry.guest?.state === 'paused' && this.#deadlineOf(entry) === null) entry.confirmPaused();
+  }
+
+  /** Kills a paused guest whose isolation response is `kill`. */
+  #killIsolated(entry: LocalVm): void {
+    if (this.#vms.isClosed || !this.#vms.isCurrent(entry) || !entry.life.is('paused')) return;
+    const why = 'its lease lapsed, and that is its isolation response';
+    this.#context.emit('vm.exited', `VM ${entry.name} is ended: ${why}`, entry);
+    this.#teardown.crashed(entry);
+  }
+
+  #queueKillLost(entry: LocalVm): void {
+    markLost(entry);
+    this.#vms.changed(entry);
+    // A cancelled start cleans up after itself.
+    if (!entry.life.is('starting')) this.#vms.step(entry, 'end', () => this.killLost(entry));
+  }
+
+  #whyLost(vm: VmId): string {
+    if (this.#hasLeft) return 'this host was removed from the cluster';
+    return this.#context.storage.vm(vm) === null ? 'it was removed' : 'another host has its lock';
+  }
+}
+
+function markLost(entry: LocalVm): void {
+  entry.isLost = true;
+  entry.start?.cancel('lockLost');
+}

@@ -1,0 +1,113 @@
+// Reacts to what happens in a guest: heartbeats, resets, panics, I/O errors, hangs, a pause by the guard, and its exit.
+
+import { HoldfastError } from '../model/errors.ts';
+import type { Epoch, VmId } from '../model/ids.ts';
+import type { Guest, GuestEvent } from '../ports/guests.ts';
+import type { RunnerContext } from './context.ts';
+import type { Fencing } from './fencing.ts';
+import type { LocalVm, LocalVms } from './local-vms.ts';
+import type { PowerOffRecorder } from './power-off-recorder.ts';
+import type { Teardown } from './teardown.ts';
+
+interface Parts {
+  readonly vms: LocalVms;
+  readonly teardown: Teardown;
+  readonly fencing: Fencing;
+  readonly recorder: PowerOffRecorder;
+}
+
+export class GuestEvents {
+  readonly #context: RunnerContext;
+  readonly #parts: Parts;
+
+  constructor(context: RunnerContext, parts: Parts) {
+    this.#context = context;
+    this.#parts = parts;
+  }
+
+  /** Makes this the entry's guest, and handles its events for as long as it is. */
+  attach(entry: LocalVm, guest: Guest): void {
+    entry.guest = guest;
+    guest.handle((event) => {
+      if (entry.guest === guest && !this.#parts.vms.isClosed) this.#handle(entry, guest, event);
+    });
+  }
+
+  /** Kills a guest as if it had crashed, if it is still hung. Throws `conflict` if it is not. */
+  async killHung(vm: VmId, epoch: Epoch): Promise<void> {
+    const { vms, teardown } = this.#parts;
+    const entry = vms.get(vm);
+    const isHung = entry?.epoch === epoch && (await entry.hang.stillHangs());
+    if (entry === undefined || !isHung || vms.isClosed || !entry.life.is('running')) {
+      throw new HoldfastError('conflict', `VM ${entry?.name ?? vm} does not hang here`);
+    }
+    this.#context.probe.reached({ at: 'guest.hung', vm, epoch });
+    entry.hang.stop();
+    this.#context.emit('vm.exited', `VM ${entry.name} is ended: its guest hangs`, entry);
+    teardown.crashed(entry);
+  }
+
+  #handle(entry: LocalVm, guest: Guest, event: GuestEvent): void {
+    const { emit, log } = this.#context;
+    const { vms, teardown, fencing } = this.#parts;
+    switch (event.type) {
+      case 'heartbeat':
+        entry.heartbeat.beat();
+        return;
+      case 'addresses':
+        entry.addresses = event.addresses;
+        vms.changed(entry);
+        return;
+      case 'paused':
+        if (guest.state !== 'paused') return; // the lease was regained meanwhile, and the guest has resumed
+        entry.life.become('paused', 'its deadline passed');
+        emit('vm.paused', `The guard has paused VM ${entry.name}: its deadline passed`, entry);
+        fencing.queueResume(entry);
+        return;
+      case 'reset':
+        log.info(`guest of ${entry.name} was reset`, { vm: entry.vm });
+        entry.heartbeat.reset();
+        entry.addresses = [];
+        this.#suspendHangWatch(entry);
+        return;
+      case 'mute':
+        emit('vm.silent', `What reports in the guest of VM ${entry.name} has ended`, entry);
+        entry.heartbeat.mute();
+        this.#suspendHangWatch(entry);
+        return;
+      case 'panicked':
+        emit('vm.panicked', `The guest of VM ${entry.name} has panicked`, entry);
+        teardown.crashed(entry);
+        return;
+      case 'ioError': {
+        const text = `VM ${entry.name} stopped after an error of ${event.disk}: ${event.detail}`;
+        emit('vm.exited', text, entry);
+        teardown.crashed(entry);
+        return;
+      }
+      case 'exited':
+        if (entry.onExit !== null) entry.onExit();
+        else if (event.clean) this.#poweredItselfOff(entry, event.detail);
+        else {
+          emit('vm.exited', `The guest of VM ${entry.name} has ended: ${event.detail}`, entry);
+          teardown.crashed(entry);
+        }
+    }
+  }
+
+  /** Until the guest's next heartbeat, its silence means nothing. */
+  #suspendHangWatch(entry: LocalVm): void {
+    entry.hang.end();
+    this.#parts.vms.changed(entry);
+  }
+
+  #poweredItselfOff(entry: LocalVm, detail: string): void {
+    const { emit } = this.#context;
+    const { vms, recorder } = this.#parts;
+    if (entry.life.is('stopping') || !entry.life.become('stopping', detail)) return;
+    vms.step(entry, 'end after power-off', async () => {
+      emit('vm.stopped', `VM ${entry.name} has switched itself off (${detail})`, entry);
+      await recorder.record(entry);
+    });
+  }
+}

@@ -1,0 +1,108 @@
+// Makes a power-off durable: one change of the VM's record releases the lock and ends the protection. Until that change
+// is committed, the VM must neither be restarted nor be dropped from this host's list, whatever happens to the daemon.
+
+import { asHoldfastError } from '../model/errors.ts';
+import type { Epoch } from '../model/ids.ts';
+import {
+  haService,
+  type ProtectionState,
+  protectionKey,
+  readProtection,
+} from '../model/protection.ts';
+import { rulesOf } from '../model/vm/vm.ts';
+import type { PowerListener, RecordElsewhere } from './api.ts';
+import type { RunnerContext } from './context.ts';
+import type { LocalVm, LocalVms } from './local-vms.ts';
+import { closeDisks, killAndCloseDisks } from './teardown.ts';
+
+/** Lock options that end the protection in the change that takes the lock, so that HA does not start the VM any more,
+ * whatever happens next. */
+export const lockToKeepOff = { onlyIfProtected: true, endProtection: true } as const;
+
+export class PowerOffRecorder {
+  /** The fallback for a power-off that this host cannot record. */
+  recordElsewhere: RecordElsewhere = async () => false;
+  readonly #context: RunnerContext;
+  readonly #vms: LocalVms;
+  readonly #onPoweredOff: PowerListener;
+
+  constructor(context: RunnerContext, vms: LocalVms, onPoweredOff: PowerListener) {
+    this.#context = context;
+    this.#vms = vms;
+    this.#onPoweredOff = onPoweredOff;
+  }
+
+  /** Kills the guest unless it has exited, and records the power-off; if that is impossible now, the store keeps
+   * retrying. The guest's files are removed only afterwards. Until then they tell a restarted daemon how the guest
+   * exited, so that the power-off is not forgotten. */
+  async record(entry: LocalVm): Promise<void> {
+    const { storage, log } = this.#context;
+    if (entry.guest?.state !== 'exited') await entry.guest?.switchOff();
+    await closeDisks(entry);
+    this.#onPoweredOff(entry.vm, entry.epoch);
+    try {
+      await storage.unlock(entry.vm, entry.epoch, { ...this.#unprotected(entry) });
+    } catch (error) {
+      const { message } = asHoldfastError(error);
+      log.warn(`power-off of ${entry.name} is recorded later: ${message}`, { vm: entry.vm });
+      this.#askOtherHosts(entry, entry.epoch);
+    }
+    await this.#removeWhenRecorded(entry);
+  }
+
+  /** Retries until the power-off is recorded. This host may be shut down next, and then no host would know of it. */
+  #askOtherHosts(entry: LocalVm, epoch: Epoch): void {
+    const { clock, timings } = this.#context;
+    if (this.#vms.isClosed || !this.#vms.isCurrent(entry) || entry.epoch !== epoch) return;
+    const retry = () =>
+      void clock.after(timings.resyncRetryMs, () => this.#askOtherHosts(entry, epoch));
+    this.recordElsewhere(entry.vm, epoch).then((isRecorded) => isRecorded || retry(), retry);
+  }
+
+  /** Removes the entry once the power-off is recorded. As long as the record says that the VM should run here, or is
+   * not known here yet, this host lists the VM as `stopping`. Otherwise the master would conclude that the guest has
+   * crashed, and restart it. */
+  async #removeWhenRecorded(entry: LocalVm): Promise<void> {
+    const { self, storage, clock, timings, emit } = this.#context;
+    const vms = this.#vms;
+    const lock = storage.vm(entry.vm)?.lock;
+    const isReleased = lock && (lock.holder !== self || lock.epoch !== entry.epoch);
+    if (isReleased && !this.#isStillProtected(entry)) {
+      if (lock.epoch > entry.epoch && lock.holder !== null) {
+        const text = `VM ${entry.name} was switched off here before that could be recorded, and ${lock.holder} has started it since`;
+        emit('vm.lost', text, entry);
+      }
+      await killAndCloseDisks(entry);
+      vms.remove(entry);
+      return;
+    }
+    // The last holder, even this host after a failed change, may have released the lock with the VM still protected.
+    if (isReleased && lock.holder === null) {
+      entry.epoch = await storage.lock(entry.vm, { ...lockToKeepOff, notSince: entry.epoch });
+      vms.changed(entry);
+      return this.record(entry);
+    }
+    clock.after(timings.heartbeatIntervalMs, () => {
+      if (vms.isClosed || !vms.isCurrent(entry)) return; // its VM may have been removed
+      vms.step(entry, 'clear away after power-off', () => this.#removeWhenRecorded(entry));
+    });
+  }
+
+  /** Whether the protection of this run of the VM still stands. HA may have held the lock since, but no host has run
+   * the VM, as far as is known, so HA would keep trying to start it. */
+  #isStillProtected({ vm, epoch }: LocalVm): boolean {
+    const { storage } = this.#context;
+    const { values, hearsay } = storage.getMetadata(haService, protectionKey, [vm], 'namespace');
+    const state = readProtection((values[0] ?? hearsay[0])?.value);
+    return state?.protected === true && state.epoch <= epoch;
+  }
+
+  #unprotected(entry: LocalVm): ProtectionState {
+    const spec = this.#vms.spec(entry);
+    return {
+      ...{ protected: false, name: entry.name, epoch: entry.epoch },
+      ...{ memoryBytes: spec?.memoryBytes ?? 0, cpus: spec?.cpus ?? 1 },
+      ...rulesOf(spec ?? { priority: 'medium' }),
+    };
+  }
+}

@@ -1,0 +1,91 @@
+// Admission control: whether this host can run a VM now. A start is checked here before it takes the lock, whoever asked
+// for it.
+
+import { HoldfastError } from '../../model/errors.ts';
+import type { VmId } from '../../model/ids.ts';
+import { type Offer, unmetRequirement } from '../../model/vm/capabilities.ts';
+import { unusableText } from '../../model/vm/path-disk.ts';
+import { pathDisks, requirementsOf } from '../../model/vm/vm.ts';
+import type { VmView } from '../../storage/api/storage.ts';
+import type { RunnerContext } from '../context.ts';
+import { isSuperseded, type LocalVm, type LocalVms } from '../local-vms.ts';
+
+interface Parts {
+  readonly vms: LocalVms;
+  readonly offer: () => Offer | undefined;
+  /** Whether this host was removed from the cluster. */
+  readonly hasLeft: () => boolean;
+}
+
+export class Admission {
+  readonly #context: RunnerContext;
+  readonly #parts: Parts;
+
+  constructor(context: RunnerContext, parts: Parts) {
+    this.#context = context;
+    this.#parts = parts;
+  }
+
+  /** The checks that need no I/O. Returns the VM, or throws. */
+  admit(vm: VmId): VmView {
+    const { self, kind, storage } = this.#context;
+    const view = storage.vm(vm);
+    if (kind === 'witness') {
+      const text = `VM ${view?.name ?? vm}: ${self} is a witness and runs no VMs`;
+      throw new HoldfastError('no-capacity', text, { todo: 'Start it on another host.' });
+    }
+    if (view === null) throw new HoldfastError('unknown-vm', `VM ${vm} is not known here`);
+    const existing = this.#parts.vms.get(vm);
+    if (existing !== undefined && isSuperseded(existing)) {
+      const text = 'what is left here of an earlier guest has not ended yet';
+      throw new HoldfastError('guest-failed', `VM ${view.name}: ${text}`);
+    }
+    if (existing !== undefined) {
+      throw new HoldfastError('already-running', `VM ${view.name} runs here already`);
+    }
+    if (this.#parts.hasLeft()) {
+      const text = `${self} was removed from the cluster and runs no VMs`;
+      throw new HoldfastError('no-capacity', `VM ${view.name}: ${text}`);
+    }
+    this.#assertMemory(view, 0);
+    if (!view.accessible.accessible) {
+      throw new HoldfastError('inaccessible', `VM ${view.name}: ${view.accessible.text}`);
+    }
+    return view;
+  }
+
+  /** Throws `path-unusable` if this host lacks a capability that the VM requires, or cannot use its boot image or one
+   * of its disks at paths. Another host may be able to. */
+  async assertResources({ name, spec, needs }: VmView): Promise<void> {
+    const { self, guests } = this.#context;
+    const unmet = unmetRequirement(requirementsOf(spec, needs), this.#parts.offer());
+    if (unmet !== null) {
+      throw new HoldfastError('path-unusable', `VM ${name}: ${self} has no ${unmet}`);
+    }
+    const bootProblem = await guests.bootProblem(spec.boot);
+    if (bootProblem !== null) {
+      const text = `VM ${name} can not be started on ${self}: ${bootProblem}`;
+      throw new HoldfastError('path-unusable', text);
+    }
+    for (const disk of pathDisks(spec.disks)) {
+      const problem = await guests.pathProblem(disk.path);
+      if (problem === null) continue;
+      throw new HoldfastError('path-unusable', unusableText(name, disk, self, problem));
+    }
+  }
+
+  /** Throws if this host could not start a running VM again, as it is defined now. */
+  async assertRestartable(entry: LocalVm, view: VmView): Promise<void> {
+    this.#assertMemory(view, this.#parts.vms.spec(entry)?.memoryBytes ?? 0);
+    await this.assertResources(view);
+  }
+
+  /** `ownBytes`: memory that the VM uses here now, and frees before it starts. */
+  #assertMemory({ name, spec }: VmView, ownBytes: number): void {
+    const totalBytes = this.#context.guests.capacity().memoryBytes;
+    const freeBytes = totalBytes - this.#parts.vms.usedMemoryBytes() + ownBytes;
+    if (spec.memoryBytes <= freeBytes) return;
+    const text = `VM ${name} needs ${spec.memoryBytes} bytes of memory, and ${Math.max(0, freeBytes)} are free here`;
+    throw new HoldfastError('no-capacity', text);
+  }
+}

@@ -1,0 +1,182 @@
+// The one path by which a VM starts on this host: admit, take the lock, open the disks, launch the guest. A user's start
+// (`manager.start`), a restart by HA (`ha.start`) and a reboot all come here. A start that fails is torn down in the
+// reverse order.
+
+import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import type { Epoch, VmId } from '../../model/ids.ts';
+import { restartKey } from '../../model/restart.ts';
+import { runnerService, type VmSpec } from '../../model/vm/vm.ts';
+import type { Guest } from '../../ports/guests.ts';
+import type { LockOptions, OpenDisks, VmView } from '../../storage/api/storage.ts';
+import { recordAbsentDisks } from '../absent-disks.ts';
+import type { PowerListener, StartOptions } from '../api.ts';
+import type { RunnerContext } from '../context.ts';
+import type { Fencing } from '../fencing.ts';
+import type { GuestDisks } from '../guest-disks.ts';
+import type { GuestEvents } from '../guest-events.ts';
+import type { LocalVm, LocalVms } from '../local-vms.ts';
+import type { Teardown } from '../teardown.ts';
+import type { Admission } from './admission.ts';
+import { StartCancellation } from './cancellation.ts';
+import { launchOf } from './launch.ts';
+
+/** How long a stopping daemon waits for starts in progress. */
+const drainTimeoutMs = 10_000;
+
+interface Parts {
+  readonly vms: LocalVms;
+  readonly admission: Admission;
+  readonly teardown: Teardown;
+  readonly fencing: Fencing;
+  readonly disks: GuestDisks;
+  readonly guestEvents: GuestEvents;
+  readonly onPoweredOn: PowerListener;
+}
+
+/** A start that was admitted. */
+interface Start {
+  readonly entry: LocalVm;
+  /** The VM as it was at admission. */
+  readonly view: VmView;
+  readonly cancellation: StartCancellation;
+}
+
+export class Starter {
+  readonly #context: RunnerContext;
+  readonly #parts: Parts;
+  /** None of these promises rejects. */
+  readonly #inProgress = new Map<VmId, Promise<unknown>>();
+
+  constructor(context: RunnerContext, parts: Parts) {
+    this.#context = context;
+    this.#parts = parts;
+  }
+
+  start(vm: VmId, options: StartOptions): Promise<Epoch> {
+    const started = this.#start(vm, options);
+    if (this.#inProgress.has(vm)) return started; // refused: another start is in progress
+    const done = () => this.#inProgress.delete(vm);
+    this.#inProgress.set(vm, started.then(done, done));
+    return started;
+  }
+
+  /** Resolves when the VM's start in progress has succeeded or failed; undefined if there is none. */
+  pending(vm: VmId): Promise<unknown> | undefined {
+    return this.#inProgress.get(vm);
+  }
+
+  /** Waits for all starts in progress. A guest that came up after the daemon had detached from the others would have no
+   * disks, and nobody to renew its lease. */
+  drain(): Promise<void> {
+    if (this.#inProgress.size === 0) return Promise.resolve();
+    return new Promise((resolve) => {
+      const timer = this.#context.clock.after(drainTimeoutMs, resolve);
+      void Promise.all(this.#inProgress.values()).then(() => {
+        timer.cancel();
+        resolve();
+      });
+    });
+  }
+
+  async #start(vm: VmId, options: StartOptions): Promise<Epoch> {
+    const { storage } = this.#context;
+    const { vms, admission, disks, fencing, teardown } = this.#parts;
+    const start = this.#admit(vm, options);
+    const { entry, view, cancellation } = start;
+    let epoch: Epoch | null = null;
+    try {
+      await admission.assertResources(view);
+
+      cancellation.assertMay('lock');
+      epoch = await storage.lock(vm, lockOptionsOf(options));
+      // The guest runs with the definition at the moment the lock was taken.
+      entry.spec = (storage.vm(vm) ?? view).activeSpec;
+      vms.setEpoch(entry, epoch);
+
+      cancellation.assertMay('openDisks');
+      entry.disks = await disks.open(entry);
+      await recordAbsentDisks(this.#context, { vm, name: view.name, epoch }, entry.disks.missing);
+
+      const guest = await this.#launch(start, epoch, entry.spec, entry.disks);
+
+      const deadlineMs = this.#run(start, epoch, guest);
+      if (deadlineMs === null) await fencing.pause(entry);
+      else guest.extend(deadlineMs);
+      if (guest.state === 'paused') {
+        // The deadline of its launch passed before a later one could be set.
+        entry.life.become('paused', 'its deadline passed');
+        fencing.queueResume(entry);
+      }
+    } catch (error) {
+      await teardown.run(entry, epoch).catch(() => {
+        vms.step(entry, 'end after a failed start', () => teardown.run(entry, epoch));
+      });
+      throw asHoldfastError(error, 'guest-failed');
+    }
+    this.#started(start, epoch);
+    return epoch;
+  }
+
+  /** Adds the VM's entry, which reserves its memory and keeps a second start out. */
+  #admit(vm: VmId, { isWanted = () => true }: StartOptions): Start {
+    const { vms, admission } = this.#parts;
+    const cancellation = new StartCancellation({
+      vmName: () => vms.get(vm)?.name ?? this.#context.storage.vm(vm)?.name ?? vm,
+      isWanted,
+      isDaemonStopping: () => vms.isClosed,
+    });
+    cancellation.assertMay('admit');
+    const view = admission.admit(vm);
+    const entry = vms.newEntry(vm, view.name, 0 as Epoch, 'starting');
+    entry.start = cancellation;
+    vms.add(entry);
+    vms.changed(entry);
+    return { entry, view, cancellation };
+  }
+
+  #launch(
+    { view, cancellation }: Start,
+    epoch: Epoch,
+    spec: VmSpec,
+    disks: OpenDisks,
+  ): Promise<Guest> {
+    const { storage, guests, probe } = this.#context;
+    const { vm, name } = view;
+    const deadlineMs = storage.leaseDeadline(vm);
+    if (deadlineMs === null) {
+      throw new HoldfastError('inaccessible', `VM ${name}: its lease lapsed while it was started`);
+    }
+    probe.reached({ at: 'guest.starting', vm, epoch });
+    cancellation.assertMay('launch');
+    // Changes to disks and the CD-ROM drive take effect at once, so these come from the current record.
+    const defined = { ...spec, disks: (storage.vm(vm) ?? view).spec.disks };
+    return guests.start({ vm, epoch, ...launchOf(defined, disks), deadlineMs });
+  }
+
+  /** Takes over the guest's process. Returns the deadline of the lease, which may have been extended or have lapsed
+   * (null) while the process came up. */
+  #run({ entry, view, cancellation }: Start, epoch: Epoch, guest: Guest): number | null {
+    this.#parts.guestEvents.attach(entry, guest); // first, so that the teardown of a cancelled start kills it
+    const deadlineMs = this.#context.storage.leaseDeadline(entry.vm);
+    cancellation.assertMay('run');
+    if (!entry.life.become('running', `epoch ${epoch}`)) {
+      const text = `VM ${view.name}: its guest ended while it was started`;
+      throw new HoldfastError('guest-failed', text);
+    }
+    return deadlineMs;
+  }
+
+  #started({ entry, view }: Start, epoch: Epoch): void {
+    const { probe, emit } = this.#context;
+    probe.reached({ at: 'guest.started', vm: entry.vm, epoch });
+    this.#parts.disks.hotplugLater(entry, entry.disks?.missing.map((one) => one.name) ?? []);
+    emit('vm.started', `VM ${view.name} was started (epoch ${epoch})`, entry);
+    this.#parts.onPoweredOn(entry.vm, epoch);
+  }
+}
+
+function lockOptionsOf({ byHa, proof }: StartOptions): LockOptions {
+  if (proof === undefined) return { onlyIfProtected: byHa };
+  const set = { service: runnerService, key: restartKey, value: { ...proof } };
+  return { onlyIfProtected: byHa, set };
+}

@@ -1,0 +1,53 @@
+// Tears a VM down on this host, in the reverse order of a start: kill the guest, close the disks, release the lock.
+// The VM stays protected, so HA restarts it, here or elsewhere. A deliberate power-off is in power-off.ts.
+
+import { asHoldfastError } from '../model/errors.ts';
+import type { Epoch } from '../model/ids.ts';
+import type { RunnerContext } from './context.ts';
+import type { LocalVm, LocalVms } from './local-vms.ts';
+
+export async function killAndCloseDisks(entry: LocalVm): Promise<void> {
+  await entry.guest?.kill();
+  entry.guest = null;
+  await closeDisks(entry);
+}
+
+export async function closeDisks(entry: LocalVm): Promise<void> {
+  await entry.reopening.catch(() => undefined);
+  const { disks } = entry;
+  entry.disks = null;
+  await disks?.close();
+}
+
+export class Teardown {
+  readonly #context: RunnerContext;
+  readonly #vms: LocalVms;
+
+  constructor(context: RunnerContext, vms: LocalVms) {
+    this.#context = context;
+    this.#vms = vms;
+  }
+
+  /** `locked`: the epoch of the lock to release; null if none was taken. */
+  async run(entry: LocalVm, locked: Epoch | null): Promise<void> {
+    await killAndCloseDisks(entry);
+    if (locked !== null) await this.releaseLock(entry, locked);
+    this.#vms.remove(entry);
+  }
+
+  /** Does not reject: the store retries in the background. */
+  async releaseLock({ vm, name }: LocalVm, locked: Epoch): Promise<void> {
+    const { storage, log } = this.#context;
+    await storage.unlock(vm, locked).catch((error: unknown) => {
+      log.warn(`lock of ${name} is given back later: ${asHoldfastError(error).message}`, { vm });
+    });
+  }
+
+  /** Queues the teardown of a guest that has crashed or must not continue. If its user is powering it off just now, it
+   * counts as powered off instead. */
+  crashed(entry: LocalVm): void {
+    if (entry.life.is('stopping')) return entry.onExit?.();
+    if (!entry.life.become('stopping', 'its guest is of no use any more')) return;
+    this.#vms.step(entry, 'end after a crash', () => this.run(entry, entry.epoch));
+  }
+}
