@@ -1,0 +1,27 @@
+// The manager protocol: requests that the host which a user has asked forwards to the host that they concern. They
+// travel over the HA network. Consoles, policies and upgrades have protocols of their own.
+
+import type { Epoch, HostId, VmId } from '../model/ids.ts';
+import type { JsonValue } from '../model/json.ts';
+import type { PowerState } from '../model/vm/vm.ts';
+import type { Message } from '../peer/typed-peer.ts';
+
+export interface ManagerMessages {
+  /** Starts the VM on the receiver. The response is the epoch of its lock. */
+  'manager.start': Message<VmAction, Epoch>;
+  /** Powers the VM off. The response is `stopping` if the receiver has not been able to record that yet. */
+  'manager.stop': Message<{ readonly vm: VmId; readonly force: boolean }, PowerState>;
+  /** Records a power-off at this epoch that the sender cannot record. */
+  'manager.keepOff': Message<{ readonly vm: VmId; readonly epoch: Epoch }>;
+  'manager.reboot': Message<VmAction>;
+  'manager.reset': Message<VmAction>;
+  'manager.syncCdrom': Message<VmAction>;
+  /** Asks whether the receiver objects to the removal of this host. */
+  'manager.removing': Message<{ readonly host: HostId }>;
+}
+
+export interface VmAction {
+  readonly vm: VmId;
+  /** The sender's directory entries for the VM: the receiver may not have the latest changes yet. */
+  readonly knowledge: JsonValue;
+}
