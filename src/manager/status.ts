@@ -1,0 +1,75 @@
+// The status of the cluster and of its hosts: joins what HA, the store and the upgrade know of each host.
+
+import type { Ha, HaHostView } from '../ha/api.ts';
+import type { HostId } from '../model/ids.ts';
+import type { Runner } from '../runner/api.ts';
+import type { StorageHostView, StorageInventory } from '../storage/api/storage.ts';
+import type { ClusterStatus, HostInfo, Manager } from './api.ts';
+import type { Upgrade } from './settings/upgrade.ts';
+import type { VmViews } from './vm/views.ts';
+
+export function createStatus(options: {
+  readonly self: HostId;
+  readonly cluster: string;
+  readonly accelerator: () => string;
+  readonly storage: Pick<StorageInventory, 'hosts'>;
+  readonly ha: Ha;
+  readonly runner: Pick<Runner, 'hasLeft'>;
+  readonly upgrade: Upgrade;
+  readonly views: VmViews;
+}): Pick<Manager, 'status' | 'hosts'> {
+  const { self, storage, ha, runner, views } = options;
+
+  function hostInfo(known: HaHostView, store: StorageHostView | undefined): HostInfo {
+    const storageState =
+      store?.store === 'failed'
+        ? 'failed'
+        : store?.reachable === true
+          ? 'reachable'
+          : 'unreachable';
+    const hasLeft = known.host === self && runner.hasLeft;
+    return {
+      name: known.host,
+      version: options.upgrade.versionOf(known.host),
+      state: known.state,
+      storage: storageState,
+      problem: hasLeft ? 'it was removed from the cluster' : (store?.problem ?? null),
+      site: store?.site ?? null,
+      capabilities: known.offer ?? null,
+      vms: known.running.length,
+      cpus: known.cpus,
+      memoryBytes: known.memoryBytes,
+      diskTotalBytes: store?.totalBytes ?? 0,
+      diskFreeBytes: store?.freeBytes ?? 0,
+      diskFill: store?.fill ?? 'ok',
+      devices: store?.devices ?? [],
+    };
+  }
+
+  function hosts(): HostInfo[] {
+    const stores = new Map(storage.hosts().map((store) => [store.host, store]));
+    return ha
+      .hosts()
+      .map((known) => hostInfo(known, stores.get(known.host)))
+      .sort((a, b) => (a.name < b.name ? -1 : 1));
+  }
+
+  function status(): ClusterStatus {
+    const vms = views.infos();
+    return {
+      cluster: options.cluster,
+      answeredBy: self,
+      master: ha.master(),
+      accelerator: options.accelerator(),
+      hosts: hosts(),
+      vms: {
+        total: vms.length,
+        running: vms.filter((vm) => vm.power === 'running').length,
+        protected: vms.filter((vm) => vm.protection.status === 'protected').length,
+      },
+      waiting: ha.waiting(),
+    };
+  }
+
+  return { status, hosts };
+}

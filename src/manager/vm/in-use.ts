@@ -1,0 +1,46 @@
+// Checks that a VM is not in use, for the requests that need it powered off: start, disk export and removal.
+
+import type { Ha } from '../../ha/api.ts';
+import { HoldfastError } from '../../model/errors.ts';
+import { shallRun } from '../../model/protection.ts';
+import type { StorageLocks, VmView } from '../../storage/api/storage.ts';
+import type { Place, VmViews } from './views.ts';
+
+export interface InUseChecks {
+  /** Whether the VM was powered off on a host that cannot record that, and whose lease has expired. */
+  isOffUnrecorded(view: VmView, at: Place): Promise<boolean>;
+  /** Rejects with `lock-held` while a disk of the VM is exported. */
+  assertNotExported(view: VmView): Promise<void>;
+  /** Throws if HA is to restart the VM: it may be off only because its host has just failed. */
+  assertNotProtected(view: VmView): void;
+}
+
+export function createInUseChecks(options: {
+  readonly storage: Pick<StorageLocks, 'lockStatus'>;
+  readonly ha: Ha;
+  readonly views: VmViews;
+}): InUseChecks {
+  const { storage, ha, views } = options;
+  return {
+    async isOffUnrecorded({ vm, accessible }, { guest }) {
+      if (guest.state !== 'stopping' || !accessible.accessible) return false;
+      return (await storage.lockStatus(vm)).remainingMs === 0;
+    },
+    async assertNotExported(view) {
+      const served = views.servedBy(view);
+      if (served === null) return;
+      // A host that cannot reach the VM's voters cannot release the lock either, but its lease expires.
+      const { accessible } = view.accessible;
+      if (accessible && (await storage.lockStatus(view.vm)).remainingMs === 0) return;
+      throw new HoldfastError('lock-held', `VM ${view.name}: ${served}; end that command first`);
+    },
+    assertNotProtected({ vm, name }) {
+      if (ha.protectionStatus(vm).status === 'protected') throw shallRun(name);
+    },
+  };
+}
+
+export function assertAccessible({ name, accessible }: VmView): void {
+  if (accessible.accessible) return;
+  throw new HoldfastError('inaccessible', `VM ${name}: ${accessible.text}`);
+}

@@ -1,0 +1,187 @@
+// `vm start` and `vm stop` on the host that the user has asked. A start is placed and forwarded to its host. A stop
+// follows the VM through failovers until its power-off is recorded. power-server.ts is the receiving end.
+
+import type { Ha } from '../../ha/api.ts';
+import { placeable } from '../../ha/placement/placement.ts';
+import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
+import type { HostId, VmId } from '../../model/ids.ts';
+import type { Timings } from '../../model/limits.ts';
+import { formatSize } from '../../model/quantities.ts';
+import { unmetRequirement, unmetText } from '../../model/vm/capabilities.ts';
+import { requirementsOf } from '../../model/vm/vm.ts';
+import type { Peer } from '../../peer/peer.ts';
+import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
+import { type Clock, pause } from '../../ports/clock.ts';
+import type { Runner } from '../../runner/api.ts';
+import type { StorageCatalog, VmView } from '../../storage/api/storage.ts';
+import type { ManagerMessages } from '../messages.ts';
+import { assertAccessible, type InUseChecks } from './in-use.ts';
+import type { VmInfo } from './info.ts';
+import { isHeard, type VmViews } from './views.ts';
+
+const responseTimeoutMs = 60_000;
+
+interface VmPowerOptions {
+  readonly peer: Peer;
+  readonly storage: StorageCatalog;
+  readonly ha: Ha;
+  readonly runner: Pick<Runner, 'isHere'>;
+  readonly views: VmViews;
+  readonly inUse: InUseChecks;
+  readonly clock: Clock;
+  readonly timings: Timings;
+  /** Throws if this host has stalled since. */
+  readonly assertAwakeSince: (atMs: number) => void;
+}
+
+export class VmPower {
+  readonly #options: VmPowerOptions;
+  readonly #peer: TypedPeer<ManagerMessages>;
+
+  constructor(options: VmPowerOptions) {
+    this.#options = options;
+    this.#peer = typedPeer<ManagerMessages>(options.peer);
+  }
+
+  async start(nameOrId: string, on: HostId | undefined): Promise<VmInfo> {
+    const { storage, ha, views, inUse } = this.#options;
+    const view = views.find(nameOrId);
+    const at = views.running(view);
+    if (at !== null && !(await inUse.isOffUnrecorded(view, at))) {
+      const text = `VM ${view.name} is ${at.guest.state} on ${at.host}`;
+      throw new HoldfastError('already-running', text);
+    }
+    await inUse.assertNotExported(view);
+    assertAccessible(view);
+    if (on !== undefined && !ha.hosts().some((host) => host.host === on)) {
+      throw new HoldfastError('bad-request', `on: there is no host ${on}`);
+    }
+    const target = on ?? ha.place(view.vm);
+    if (target === null) throw new HoldfastError('no-capacity', noHostText(view, ha));
+    const request = { vm: view.vm, knowledge: storage.knowledge(view.vm) };
+    await this.#peer
+      .ask(target, 'manager.start', request, responseTimeoutMs)
+      .catch((error: unknown) => {
+        const { code, message } = asHoldfastError(error);
+        if (message.includes(target)) throw error;
+        // The message may say "here", or name files that each host has, so the host is added.
+        throw new HoldfastError(code, `${target}: ${message}`, { cause: error });
+      });
+    return views.again(view.vm);
+  }
+
+  async stop(nameOrId: string, force: boolean): Promise<VmInfo> {
+    const { storage, ha, runner, views, clock, timings, assertAwakeSince } = this.#options;
+    const { vm } = views.find(nameOrId);
+    let deadlineMs = Number.POSITIVE_INFINITY; // set at the first failure: a guest may take long before that
+    let isCaughtUp = false;
+    let mayBeStopped = false; // a host was asked to stop the VM, and the outcome is unknown
+    const askedAtMs = clock.now();
+    for (;;) {
+      assertAwakeSince(askedAtMs); // the VM may have been stopped and started again since
+      const view = views.find(vm);
+      const at = views.running(view);
+      // HA may be trying to start the VM. Any host can record that it is to stay off.
+      const isProtected = ha.protectionStatus(vm).status === 'protected';
+      const host = at?.host ?? (runner.isHere(vm) || isProtected ? this.#peer.self : null);
+      if (host === null && !isCaughtUp) {
+        // This host may have been down or partitioned until just now, and not know that the VM was powered on.
+        await storage.caughtUp();
+        isCaughtUp = true;
+        continue;
+      }
+      const isOff = view.accessible.accessible && views.powerWhenNotRunning(view) === 'off';
+      if (host === null && mayBeStopped && isOff) return views.info(view);
+      if (host === null) throw this.#notRunning(view);
+      try {
+        const timeoutMs = responseTimeoutMs + timings.powerOffGraceMs;
+        const reported = await this.#peer.ask(host, 'manager.stop', { vm, force }, timeoutMs);
+        // The response is more recent than that host's last VM list.
+        const isRecorded = reported === 'stopping' && (await this.#recordElsewhere(vm, host));
+        const power = isRecorded ? 'off' : reported;
+        if (!this.#isStartedElsewhere(vm, host)) return { ...views.again(vm), power };
+        mayBeStopped = true;
+      } catch (error) {
+        if (mayBeStopped && isError(error, 'not-running')) return views.info(view);
+        // The failure of a host is soon detected, and then its lock is free. A lock that is held for longer belongs to a
+        // host that is alive.
+        if (!isError(error, at === null ? 'lock-held' : 'unreachable')) throw error;
+        deadlineMs = Math.min(deadlineMs, clock.now() + 2 * timings.leaseDurationMs);
+        if (clock.now() > deadlineMs) throw at === null ? holderUnreachable(view) : error;
+        mayBeStopped ||= at !== null;
+      }
+      await pause(clock, timings.heartbeatIntervalMs);
+    }
+  }
+
+  /** Whether HA was starting the VM on another host when `at` stopped it. Then it must be stopped there, too. */
+  #isStartedElsewhere(vm: VmId, at: HostId): boolean {
+    const { storage, views } = this.#options;
+    const view = storage.vm(vm);
+    const { holder = null, use } = view?.lock ?? {};
+    if (holder !== null && holder !== at && use !== 'repair') return true;
+    const place = view === null ? null : views.running(view);
+    return place !== null && place.host !== at && place.guest.state !== 'stopping';
+  }
+
+  /** Has another host record a power-off that `at` cannot record, because `at` may be shut down next. That succeeds
+   * once the lease of `at` has expired. Returns whether the power-off is recorded. */
+  async #recordElsewhere(vm: VmId, at: HostId): Promise<boolean> {
+    const { ha, clock, timings, assertAwakeSince } = this.#options;
+    const askedAtMs = clock.now();
+    const deadlineMs = askedAtMs + 2 * timings.leaseDurationMs;
+    let isHeld = true;
+    while (isHeld && !this.#isStartedElsewhere(vm, at) && clock.now() <= deadlineMs) {
+      isHeld = false;
+      for (const { host } of ha.hosts().filter((one) => one.host !== at && isHeard(one))) {
+        assertAwakeSince(askedAtMs);
+        try {
+          await this.#peer.ask(host, 'manager.stop', { vm, force: true }, responseTimeoutMs);
+          return true;
+        } catch (error) {
+          if (isError(error, 'not-running')) return true; // it is recorded already, or the VM is not protected
+          isHeld ||= isError(error, 'lock-held');
+        }
+      }
+      await pause(clock, timings.heartbeatIntervalMs);
+    }
+    return false;
+  }
+
+  #notRunning(view: VmView): HoldfastError {
+    const { holder } = view.lock;
+    if (view.spec.protected && !view.accessible.accessible) {
+      const text = `VM ${view.name} can not be switched off for good now, and HA may start it again`;
+      return new HoldfastError('inaccessible', `${text}: ${view.accessible.text}`);
+    }
+    if (this.#options.views.powerWhenNotRunning(view) === 'off') {
+      return new HoldfastError('not-running', `VM ${view.name} does not run`);
+    }
+    const text =
+      holder === null ? 'may run elsewhere' : `was last run by ${holder}, which is not heard`;
+    return new HoldfastError('unreachable', `VM ${view.name} ${text}`);
+  }
+}
+
+function holderUnreachable({ name, lock }: VmView): HoldfastError {
+  const text = `VM ${name} is held by ${lock.holder}, which is not heard here: ask a host that hears it`;
+  return new HoldfastError('unreachable', text);
+}
+
+/** Explains why placement has found no host for the VM. */
+function noHostText({ name, spec, needs }: VmView, ha: Ha): string {
+  const online = ha.hosts().filter((host) => isHeard(host) && host.memoryBytes > 0);
+  const requires = requirementsOf(spec, needs);
+  const unmet = unmetText(requires, online);
+  if (unmet !== null && online.every(({ offer }) => unmetRequirement(requires, offer) !== null)) {
+    return `VM ${name}: ${unmet}`;
+  }
+  const but = unmet === null ? '' : `${unmet}, and otherwise `;
+  const known = new Set<string>(ha.hosts().map(({ host }) => host));
+  const { affinity } = placeable(spec, (host) => known.has(host));
+  const cpus = spec.cpus > 1 ? `${spec.cpus} processors, and ` : '';
+  const free = `that reaches all its objects has ${cpus}${formatSize(spec.memoryBytes)} of memory free`;
+  if (affinity?.required !== true) return `VM ${name}: ${but}no host ${free}`;
+  const only = `its affinity lets it run only on ${affinity.hosts.join(', ')}`;
+  return `VM ${name}: ${but}${only}, and none of these ${free}; to start it elsewhere all the same, name the host`;
+}
