@@ -1,8 +1,57 @@
-// Answers a request with the error of a rejected promise.
+// The answering side of a request. A reply is sent only over the session that brought the request: a later session may
+// lead to a restarted daemon, whose requests have the same ids.
 
 import { asHoldfastError } from '../model/errors.ts';
-import type { Reply } from './peer.ts';
+import type { HostId } from '../model/ids.ts';
+import type { JsonValue } from '../model/json.ts';
+import type { Clock } from '../ports/clock.ts';
+import type { Reply } from './api.ts';
+import { type Frame, noPayload } from './frame.ts';
+import { bulkBytes, type Links } from './links.ts';
 
+const keepaliveMs = 500;
+
+/** The reply to a one-way message, which goes nowhere. */
+export const noReply: Reply = {
+  ok: () => {},
+  fail: () => {},
+  working: () => {},
+  isAwaited: () => false,
+};
+
+export function replyTo(to: HostId, request: Frame, links: Links, clock: Clock): Reply {
+  const session = links.sessionOf(to);
+  let isAnswered = false;
+  const answer = (kind: 'reply' | 'failure' | 'working', body: JsonValue, payload: Uint8Array) => {
+    if (isAnswered) return;
+    isAnswered = kind !== 'working';
+    if (links.sessionOf(to) !== session) return; // the request has failed for the caller already
+    const frame = { kind, requestId: request.requestId, type: request.type, body, payload };
+    if (payload.length < bulkBytes) links.send(to, frame);
+    else sendBulk(to, frame, links, clock);
+  };
+  return {
+    ok: (body, payload = noPayload) => answer('reply', body, payload),
+    fail: (error) => answer('failure', { code: error.code, message: error.message }, noPayload),
+    working: () => answer('working', null, noPayload),
+    isAwaited: () => links.isConnected(to) && links.sessionOf(to) === session,
+  };
+}
+
+/** A bulk reply may queue behind others. Until it is sent, keepalives stop the caller from timing out. */
+function sendBulk(to: HostId, frame: Frame, links: Links, clock: Clock): void {
+  const session = links.sessionOf(to);
+  let isQueued = true;
+  links.send(to, frame, () => (isQueued = false));
+  const keepalive = () => {
+    if (!isQueued || links.sessionOf(to) !== session) return;
+    const working: Frame = { ...frame, kind: 'working', body: null, payload: noPayload };
+    if (links.send(to, working)) clock.after(keepaliveMs, keepalive);
+  };
+  keepalive();
+}
+
+/** Returns a rejection handler that fails the request with the promise's error. */
 export function failing(reply: Pick<Reply, 'fail'>): (error: unknown) => void {
   return (error) => reply.fail(asHoldfastError(error));
 }

@@ -1,0 +1,49 @@
+// The interface of the peer layer: one-way messages and requests between the hosts of one network.
+
+import type { HoldfastError } from '../model/errors.ts';
+import type { HostId } from '../model/ids.ts';
+import type { JsonValue } from '../model/json.ts';
+import type { SessionEnd } from '../ports/transport.ts';
+
+export type Done = (error: HoldfastError | null, body: JsonValue, payload: Uint8Array) => void;
+
+/** Answers a request exactly once, now or later. A handler of one-way messages ignores it. */
+export interface Reply {
+  ok(body: JsonValue, payload?: Uint8Array): void;
+  /** Only the error's code and message are sent, not its hint. */
+  fail(error: HoldfastError): void;
+  /** Sends a keepalive: the request is still being worked on, and the caller's timeout starts again. */
+  working(): void;
+  /** Whether the session that brought the request is still up. If not, the request has failed for the caller. */
+  isAwaited(): boolean;
+}
+
+/** If a handler throws, the request fails with that error. */
+export type Handler = (from: HostId, body: JsonValue, payload: Uint8Array, reply: Reply) => void;
+
+/** `end` says how the session ended; null if it is up. */
+export type SessionListener = (host: HostId, up: boolean, end: SessionEnd | null) => void;
+
+export interface Peer {
+  readonly self: HostId;
+  /** Whether there is a session with the host; always true for this host itself. */
+  isConnected(host: HostId): boolean;
+  /** All hosts with a session, this one included. */
+  connected(): HostId[];
+  send(to: HostId, type: string, body: JsonValue, payload?: Uint8Array): void;
+  /** Sends the same message to several hosts; it is encoded only once. */
+  sendAll(to: Iterable<HostId>, type: string, body: JsonValue): void;
+  request(
+    to: HostId,
+    type: string,
+    body: JsonValue,
+    payload: Uint8Array,
+    timeoutMs: number,
+    done: Done,
+  ): void;
+  /** Like `request`, without payload, as a promise. */
+  ask(to: HostId, type: string, body: JsonValue, timeoutMs: number): Promise<JsonValue>;
+  /** Sets the only handler of a message type. */
+  on(type: string, handler: Handler): void;
+  onSession(listener: SessionListener): void;
+}
