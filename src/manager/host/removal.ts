@@ -1,6 +1,6 @@
-// Removes a host from the cluster for good. That must cost nobody anything unless the user forces it: the host must be
-// silent, and not be needed for an object by those that stay. All that this host knows of both may be old, so it asks the
-// others first.
+// Removes a host from the cluster permanently. The host must be offline. Unless the user forces the removal, it must
+// also lose nothing: no object may depend on the host. This host's knowledge of both may be stale, so it asks the other
+// hosts first.
 
 import type { Ha } from '../../ha/api.ts';
 import { HoldfastError } from '../../model/errors.ts';
@@ -8,17 +8,20 @@ import type { HostId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { failing } from '../../peer/replies.ts';
+import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import { type Clock, pause } from '../../ports/clock.ts';
-import type { ObjectView, Storage } from '../../storage/api/storage.ts';
+import type { StorageAccess, StorageCatalog, StorageInventory } from '../../storage/api/storage.ts';
 import type { EventLog } from '../../telemetry/event-log.ts';
 import type { Manager, ObjectInfo } from '../api.ts';
 import { isHeard, isOnHaNetwork } from '../vm/views.ts';
+import type { RemovalMessages } from './messages.ts';
+import { dependentOn, possiblyOnlyOn } from './removal-impact.ts';
 
-/** How long it takes until all hosts have heard of a removal. */
-const removalMs = 3000;
+/** How long it takes until all hosts have learned of a removal. */
+const propagationMs = 3000;
 
-export function createHostRemoval(options: {
-  readonly storage: Storage;
+interface Options {
+  readonly storage: StorageAccess & StorageCatalog & StorageInventory;
   readonly ha: Ha;
   readonly events: EventLog;
   readonly removeHost: (host: HostId) => Promise<void>;
@@ -29,186 +32,158 @@ export function createHostRemoval(options: {
   readonly upSinceMs: () => number;
   readonly objects: () => ObjectInfo[];
   readonly assertAwakeSince: (atMs: number) => void;
-}): Manager['removeHost'] {
-  const { storage, ha, events, peer, clock, timings } = options;
-  const self = peer.self;
-  let removals: Promise<void> = Promise.resolve();
-  /** The host that this host is removing or has removed, and when all hosts have heard of that. */
-  let removing: { readonly host: HostId; readonly untilMs: number } | null = null;
+}
 
-  peer.on('manager.removing', (_from, body, _payload, reply) => {
-    const { host } = body as { host: HostId };
-    // Only the link between that host and the one that removes it may be cut.
-    assertSilent(host).then(() => {
-      const isOver = removing === null || clock.now() > removing.untilMs;
-      if (isOver || removing?.host === host) return reply.ok(null);
-      const text = `${removing?.host} is being removed just now, by ${self}; try again in some seconds`;
-      reply.fail(new HoldfastError('conflict', text));
-    }, failing(reply));
-  });
+export function createHostRemoval(options: Options): Manager['removeHost'] {
+  const removal = new HostRemoval(options);
+  return (name, { force = false } = {}) => removal.remove(name, force);
+}
 
-  /** Returns what could be used with `hosts` and `host`, but not without `host`. */
-  function onlyWith(host: HostId, hosts: readonly HostId[]): string[] {
-    const all = new Set([...hosts, host]);
-    const others = new Set(hosts.filter((one) => one !== host));
-    const hasSome = ({ votes, components }: ObjectInfo) =>
-      [...votes, ...components].some((one) => one.host === host);
-    return options
-      .objects()
-      .filter(hasSome)
-      .filter((object) => isWhole(object, all, true) && !isWhole(object, others, false))
-      .map(({ vmName, label }) => (label === 'namespace' ? vmName : `${vmName}/${label}`));
+class HostRemoval {
+  readonly #options: Options;
+  readonly #peer: TypedPeer<RemovalMessages>;
+  readonly #self: HostId;
+  #queue: Promise<void> = Promise.resolve();
+  /** The host that this host is removing or has removed, and when all hosts will have learned of that. */
+  #current: { readonly host: HostId; readonly untilMs: number } | null = null;
+
+  constructor(options: Options) {
+    this.#options = options;
+    this.#peer = typedPeer<RemovalMessages>(options.peer);
+    this.#self = options.peer.self;
+    this.#peer.on('manager.removing', (_from, { host }, _payload, reply) => {
+      // The host may be up, with only its link to the sender cut.
+      this.#assertOffline(host).then(() => {
+        const other = this.#current;
+        const isFree = other === null || options.clock.now() > other.untilMs;
+        if (isFree || other.host === host) return reply.ok(null);
+        const text = `${other.host} is being removed just now, by ${this.#self}; try again in some seconds`;
+        reply.fail(new HoldfastError('conflict', text));
+      }, failing(reply));
+    });
   }
 
-  /** Returns why this host may be cut off itself; null if it sees most hosts. A host that is cut off would remove those
-   * that go on without it, and it does not know what they have done since. */
-  function cutOffFrom(without: HostId): string | null {
-    const reached = storage.reachableHosts();
-    const all = storage.hosts().map((known) => known.host);
-    const silent = all.filter((known) => !reached.includes(known));
-    // Seeing half of the hosts is not enough, or each half would remove the other. Two hosts can not tell either, but
-    // need no force: what is on one only stays.
-    if (2 * silent.length < all.length || all.length === 2) return null;
-    const names = silent.filter((known) => known !== without).join(', ');
-    return `${self} does not reach ${names} either: it may be ${self} that is cut off. Ask a host that reaches most of them, or use --force`;
-  }
-
-  /** Returns one sentence, or none if there are no names. */
-  const listed = (what: string, names: readonly string[]): string[] =>
-    names.length === 0 ? [] : [`${what}: ${names.join(', ')}`];
-
-  function lostWithout(host: HostId): string[] {
-    return onlyWith(
-      host,
-      storage.hosts().map((known) => known.host),
-    );
-  }
-
-  /** Returns the disks of which the host may have the only copy by now. If most of their voters are silent, they may
-   * have gone on with the host since, and without all other copies. */
-  function perhapsAhead(host: HostId): string[] {
-    const reached = new Set(storage.reachableHosts());
-    return options
-      .objects()
-      .filter(({ components }) => components.some((one) => one.host === host))
-      .filter(({ voters }) => 2 * voters.filter((one) => reached.has(one)).length <= voters.length)
-      .map(({ vmName, label }) => `${vmName}/${label}`);
-  }
-
-  /** Returns sentences that say what is lost without the host: for good, and if no host that is silent now comes
-   * back. */
-  function lossesWithout(host: HostId): string[] {
-    const lost = lostWithout(host);
-    const missed = onlyWith(host, storage.reachableHosts()).filter((one) => !lost.includes(one));
-    return [
-      ...listed(neverUsed(host), lost),
-      ...listed(`While others stay away nobody can use these without ${host}`, missed),
-    ];
-  }
-
-  function answers(host: HostId): boolean {
-    const isUp = ha.hosts().some((known) => known.host === host && isHeard(known));
-    return isUp || storage.reachableHosts().includes(host);
-  }
-
-  /** Rejects with `conflict` if the host answers. A daemon that was just started has to listen first: others call it
-   * some hundred milliseconds later. */
-  async function assertSilent(host: HostId): Promise<void> {
-    const leftMs = options.upSinceMs() + timings.failAfterMs - clock.now();
-    if (leftMs > 0) await pause(clock, leftMs);
-    if (answers(host)) throw stillAnswers(host);
-  }
-
-  function stillAnswers(host: HostId): HoldfastError {
-    const text = `${host} answers ${self}: stop its VMs and its daemon first, then remove it`;
-    return new HoldfastError('conflict', text);
-  }
-
-  /** Removes hosts one after the other: of two that hold copies of the same object, only the first may go. */
-  function removeHost(name: string, wanted: { readonly force?: boolean } = {}): Promise<void> {
-    const removed = removals.then(() => removeNow(name, wanted));
-    removals = removed.catch(() => undefined);
+  /** Removes hosts one at a time: of two that hold the replicas of an object, only the first may go. */
+  remove(name: string, force: boolean): Promise<void> {
+    const removed = this.#queue.then(() => this.#removeNow(name, force));
+    this.#queue = removed.catch(() => undefined);
     return removed;
   }
 
-  async function removeNow(
-    name: string,
-    { force = false }: { readonly force?: boolean },
-  ): Promise<void> {
-    const known = ha.hosts().find(({ host }) => host === name);
-    if (known === undefined)
+  async #removeNow(name: string, force: boolean): Promise<void> {
+    const { ha, clock, events } = this.#options;
+    const host = ha.hosts().find((known) => known.host === name)?.host;
+    if (host === undefined)
       throw new HoldfastError('unknown-host', `The cluster has no host ${name}`);
-    const { host } = known;
-    await assertSilent(host);
-    const askedAtMs = clock.now();
+    await this.#assertOffline(host);
+    const checkedAtMs = clock.now();
     try {
-      if (!force) await assertSpared(host);
-      options.assertAwakeSince(askedAtMs); // what it knows of the host may be old
-      if (answers(host)) throw stillAnswers(host); // it has come back meanwhile
-      await options.removeHost(host);
+      if (!force) await this.#assertNothingIsLost(host);
+      this.#options.assertAwakeSince(checkedAtMs); // after a stall, its knowledge of the host may be stale
+      if (this.#isOnline(host)) throw this.#stillOnline(host); // it has come back meanwhile
+      await this.#options.removeHost(host);
     } finally {
-      if (removing?.host === host) removing = { host, untilMs: clock.now() + removalMs };
+      if (this.#current?.host === host)
+        this.#current = { host, untilMs: clock.now() + propagationMs };
     }
     events.emit('host.removed', `${host} was removed from the cluster`);
   }
 
-  /** Rejects with all reasons against the removal of the host, so that whoever then uses force knows each of them. */
-  async function assertSpared(host: HostId): Promise<void> {
-    const cutOff = cutOffFrom(host);
-    const reasons = cutOff === null ? [] : [cutOff];
-    if (options.isLastIssuer(host)) {
+  /** Rejects with `conflict` if the host is online. A daemon that has just started must wait first: the others connect
+   * to it some hundred milliseconds later. */
+  async #assertOffline(host: HostId): Promise<void> {
+    const { clock, timings, upSinceMs } = this.#options;
+    const leftMs = upSinceMs() + timings.failAfterMs - clock.now();
+    if (leftMs > 0) await pause(clock, leftMs);
+    if (this.#isOnline(host)) throw this.#stillOnline(host);
+  }
+
+  #isOnline(host: HostId): boolean {
+    const { ha, storage } = this.#options;
+    const isUp = ha.hosts().some((known) => known.host === host && isHeard(known));
+    return isUp || storage.reachableHosts().includes(host);
+  }
+
+  #stillOnline(host: HostId): HoldfastError {
+    const text = `${host} answers ${this.#self}: stop its VMs and its daemon first, then remove it`;
+    return new HoldfastError('conflict', text);
+  }
+
+  /** Rejects with all reasons against the removal, so that a user who then forces it knows each of them. */
+  async #assertNothingIsLost(host: HostId): Promise<void> {
+    const { storage, objects, isLastIssuer } = this.#options;
+    const minority = this.#minorityText(host);
+    const reasons = minority === null ? [] : [minority];
+    if (isLastIssuer(host)) {
       reasons.push(
         `Without ${host} no host can ever join again: no other one has the cluster's key, ca.key`,
       );
     }
     if (reasons.length > 0) {
-      const text = [...reasons, ...lossesWithout(host)].join('. ');
-      throw new HoldfastError(cutOff === null ? 'last-copy' : 'conflict', text);
+      const text = [...reasons, ...this.#lossTexts(host)].join('. ');
+      throw new HoldfastError(minority === null ? 'last-copy' : 'conflict', text);
     }
-    await agreeToRemove(host);
-    await storage.caughtUp(); // a host that has just been started knows of few objects
-    const [loss] = listed(neverUsed(host), lostWithout(host));
-    if (loss !== undefined) throw new HoldfastError('last-copy', loss);
-    const [doubt] = listed(
-      `${host} may have the only good copy of these, as most of their voters are silent`,
-      perhapsAhead(host),
-    );
-    if (doubt !== undefined) throw new HoldfastError('last-copy', doubt);
+    await this.#agreeToRemove(host);
+    await storage.caughtUp(); // a host that has just started knows few objects
+    const lost = this.#lostWithout(host);
+    if (lost.length > 0) throw new HoldfastError('last-copy', lostText(host, lost));
+    const atRisk = possiblyOnlyOn(host, storage.reachableHosts(), objects());
+    if (atRisk.length === 0) return;
+    const text = `${host} may have the only good copy of these, as most of their voters are silent: ${atRisk.join(', ')}`;
+    throw new HoldfastError('last-copy', text);
   }
 
-  /** Makes sure that only one host at a time counts what would be left after a removal. Rejects with `conflict`. */
-  async function agreeToRemove(host: HostId): Promise<void> {
-    removing = { host, untilMs: Number.POSITIVE_INFINITY }; // it may take long: this host's device may be slow
+  /** Says why this host may itself be the one that is cut off; null if it reaches a majority. A host in the minority
+   * would remove those that continue without it, and does not know what they have done since. */
+  #minorityText(removed: HostId): string | null {
+    const self = this.#self;
+    const reached = this.#options.storage.reachableHosts();
+    const all = this.#allHosts();
+    const unreached = all.filter((host) => !reached.includes(host));
+    // Half of the hosts is not enough, or each half would remove the other. Two hosts cannot tell either, but need no
+    // force: what only one of them holds is protected by the check for losses.
+    if (2 * unreached.length < all.length || all.length === 2) return null;
+    const names = unreached.filter((host) => host !== removed).join(', ');
+    return `${self} does not reach ${names} either: it may be ${self} that is cut off. Ask a host that reaches most of them, or use --force`;
+  }
+
+  /** Sentences that say what is lost without the host: permanently, and while other hosts stay offline. */
+  #lossTexts(host: HostId): string[] {
+    const { storage, objects } = this.#options;
+    const lost = this.#lostWithout(host);
+    const blocked = dependentOn(host, storage.reachableHosts(), objects()).filter(
+      (name) => !lost.includes(name),
+    );
+    const blockedText = `While others stay away nobody can use these without ${host}: ${blocked.join(', ')}`;
+    return [
+      ...(lost.length > 0 ? [lostText(host, lost)] : []),
+      ...(blocked.length > 0 ? [blockedText] : []),
+    ];
+  }
+
+  #lostWithout(host: HostId): string[] {
+    return dependentOn(host, this.#allHosts(), this.#options.objects());
+  }
+
+  #allHosts(): HostId[] {
+    return this.#options.storage.hosts().map(({ host }) => host);
+  }
+
+  /** Ensures that only one host at a time counts what would be left after a removal. Rejects with `conflict`. */
+  async #agreeToRemove(host: HostId): Promise<void> {
+    const { ha, timings } = this.#options;
+    this.#current = { host, untilMs: Number.POSITIVE_INFINITY }; // it may take long: this host's device may be slow
     const others = ha
       .hosts()
-      .filter((one) => one.host !== self && isHeard(one) && isOnHaNetwork(one, timings));
-    const question = { host };
+      .filter((one) => one.host !== this.#self && isHeard(one) && isOnHaNetwork(one, timings));
     await Promise.all(
       others.map((one) =>
-        peer.ask(one.host, 'manager.removing', question, timings.changeTimeoutMs),
+        this.#peer.ask(one.host, 'manager.removing', { host }, timings.changeTimeoutMs),
       ),
     );
   }
-
-  return removeHost;
 }
 
-const neverUsed = (without: HostId): string => `Without ${without} nobody can ever use these again`;
-
-/** Whether the object could be used if all these hosts answered: they have most voters, and a copy of each stripe that
- * has all writes. Votes and copies that a host does not have any more, or can not use, may never come back. They count
- * only with `isHopeful`. */
-function isWhole(object: ObjectView, hosts: ReadonlySet<HostId>, isHopeful: boolean): boolean {
-  const { voters, nextVoters, votes, components, inSync } = object;
-  const counts = ({ host, state }: { readonly host: HostId; readonly state: string }) =>
-    hosts.has(host) && (isHopeful || state !== 'degraded');
-  const isMost = (group: readonly HostId[], all: typeof votes) => {
-    const own = group.flatMap((host) => all.find((vote) => vote.host === host) ?? []);
-    return 2 * own.filter(counts).length > group.length;
-  };
-  // A host that takes its own place with another store votes twice, the new store last.
-  const isDecided = nextVoters.length === 0 || isMost(nextVoters, votes.toReversed());
-  if (!isDecided || !isMost(voters, votes)) return false;
-  const whole = components.filter((one) => inSync.includes(one.component) && counts(one));
-  return components.every(({ stripe }) => whole.some((one) => one.stripe === stripe));
+function lostText(host: HostId, objects: readonly string[]): string {
+  return `Without ${host} nobody can ever use these again: ${objects.join(', ')}`;
 }

@@ -1,4 +1,4 @@
-// Hosts that write and tell at random end with the same book, whatever the order.
+// Hosts that write and tell at random end with the same map, whatever the order.
 
 import { describe, expect, it } from 'vitest';
 import { SeededRandom } from '../../../test/support/seeded-random.ts';
@@ -8,48 +8,43 @@ import {
   digestOf,
   entriesOf,
   merged,
-  type PolicyBook,
+  type PolicyMap,
   policyNamed,
-  readBook,
+  readPolicyMap,
   withDefault,
   withPolicy,
 } from './policy-map.ts';
 
-const empty: PolicyBook = new Map();
+const empty: PolicyMap = new Map();
 
-describe('books of policies', () => {
+describe('maps of policies', () => {
   it.each(Array.from({ length: 200 }, (_, seed) => seed))('converge (seed %d)', (seed) => {
     const random = new SeededRandom(seed);
     const pick = (count: number) => Math.floor(random.next() * count);
     const names = ['gold', 'silver', 'x'];
-    const books = [empty, empty, empty, empty];
+    const maps = [empty, empty, empty, empty];
     /** What was told and has not arrived: it may arrive late, twice or never. */
-    const told: PolicyBook[] = [];
+    const told: PolicyMap[] = [];
     for (let step = 0; step < 60; step += 1) {
-      const at = pick(books.length);
-      const book = books[at] as PolicyBook;
+      const at = pick(maps.length);
+      const map = maps[at] as PolicyMap;
       const name = names[pick(names.length)] as string;
       const host = `h${at}`;
       const kind = pick(5);
-      if (kind === 0) books[at] = withPolicy(book, name, null, host);
-      else if (kind === 1) books[at] = withDefault(book, name, host);
+      if (kind === 0) maps[at] = withPolicy(map, name, null, host);
+      else if (kind === 1) maps[at] = withDefault(map, name, host);
       else if (kind === 2) {
         const policy = { failuresToTolerate: pick(4), stripes: 1 + pick(12) };
-        books[at] = withPolicy(
-          book,
-          name,
-          pick(2) === 0 ? policy : { ...policy, thick: true },
-          host,
-        );
-      } else if (kind === 3) told.push(readBook(JSON.parse(JSON.stringify(entriesOf(book)))));
-      else if (told.length > 0) books[at] = merged(book, told[pick(told.length)] as PolicyBook);
+        maps[at] = withPolicy(map, name, pick(2) === 0 ? policy : { ...policy, thick: true }, host);
+      } else if (kind === 3) told.push(readPolicyMap(JSON.parse(JSON.stringify(entriesOf(map)))));
+      else if (told.length > 0) maps[at] = merged(map, told[pick(told.length)] as PolicyMap);
     }
-    const forwards = books.reduce(merged, empty);
-    const backwards = [...books].reverse().reduce(merged, empty);
+    const forwards = maps.reduce(merged, empty);
+    const backwards = [...maps].reverse().reduce(merged, empty);
     expect(entriesOf(forwards)).toEqual(entriesOf(backwards));
     expect(digestOf(forwards)).toBe(digestOf(backwards));
-    // Nothing that any of them has is news to it, and the very book is given back.
-    for (const book of books) expect(merged(forwards, book)).toBe(forwards);
+    // Nothing that any of them has is news to it, and the very map is given back.
+    for (const map of maps) expect(merged(forwards, map)).toBe(forwards);
   });
 
   it('a removal is not undone by an old telling, and a new policy of the name is', () => {
@@ -64,7 +59,7 @@ describe('books of policies', () => {
   });
 
   it.each([[null], [[['gold', 0, 'h1', null]]], [[['gold', 1, 'h1']]]])('refuses %j', (entries) => {
-    expect(() => readBook(entries)).toThrow(/polic/);
+    expect(() => readPolicyMap(entries)).toThrow(/polic/);
   });
 
   it.each([
@@ -75,22 +70,22 @@ describe('books of policies', () => {
     [['gold', 1, 'h1', 'silver']],
     [['', 1, 'h1', [1, 1, false]]],
   ])('keeps %j, and does not apply it', (entry) => {
-    const book = withPolicy(readBook([entry]), 'other', null, 'h2');
-    expect(entriesOf(book)).toContainEqual(entry);
-    expect([policyNamed(book, 'gold'), chosenDefault(book)]).toEqual([null, null]);
+    const map = withPolicy(readPolicyMap([entry]), 'other', null, 'h2');
+    expect(entriesOf(map)).toContainEqual(entry);
+    expect([policyNamed(map, 'gold'), chosenDefault(map)]).toEqual([null, null]);
   });
 
   it('keeps further fields of a policy that it can apply', () => {
     const entry = ['gold', 1, 'h1', [1, 2, false, null, 'note'], { by: 'ada' }];
-    const book = merged(empty, readBook([entry]));
-    expect(policyNamed(book, 'gold')).toEqual({ failuresToTolerate: 1, stripes: 2 });
-    expect(entriesOf(book)).toEqual([entry]);
+    const map = merged(empty, readPolicyMap([entry]));
+    expect(policyNamed(map, 'gold')).toEqual({ failuresToTolerate: 1, stripes: 2 });
+    expect(entriesOf(map)).toEqual([entry]);
   });
 
   it('that grew beyond the bound when two parts of a cluster met can still be changed', () => {
     const half = (host: string) =>
       Array.from({ length: 0.6 * limits.maxPolicies }, (_, index) => `${host}-${index}`).reduce(
-        (book, name) => withPolicy(book, name, { failuresToTolerate: 1, stripes: 1 }, host),
+        (map, name) => withPolicy(map, name, { failuresToTolerate: 1, stripes: 1 }, host),
         empty,
       );
     const both = merged(half('a'), half('b'));
@@ -106,7 +101,7 @@ describe('books of policies', () => {
 it('hosts agree on a policy after an upgrade, though one of them knew only a part of it', () => {
   const policy = { failuresToTolerate: 1, stripes: 1, deviceClass: 'fast' } as const;
   const whole = withPolicy(new Map(), 'quick', policy, 'host-1');
-  const part = readBook([['quick', 1, 'host-1', [1, 1, false]]]);
+  const part = readPolicyMap([['quick', 1, 'host-1', [1, 1, false]]]);
   expect(policyNamed(merged(part, whole), 'quick')).toEqual(policy);
   expect(merged(whole, part)).toBe(whole);
 });

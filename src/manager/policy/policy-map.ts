@@ -1,8 +1,8 @@
-// The named policies of a cluster as one host knows them: a map whose entries are merged one by one, so that hosts
-// which tell each other end with the same map, in whatever order they hear the entries. Each entry has a version: a
-// counter above all that its writer had seen, and then the writer's name. The higher version wins. A removed policy
-// leaves an entry without a value, or an old message would bring it back. Entries are stored and passed on as they
-// were received, so that nothing that a newer build has added is lost.
+// The named policies of a cluster as one host knows them: a last-writer-wins map. Entries are merged one by one, so
+// hosts that exchange them converge, in whatever order the entries arrive. An entry's version is a counter above all
+// that its writer had seen, then the writer's name; the higher version wins. A removed policy leaves a tombstone, or an
+// old message would bring it back. Entries are stored and forwarded as they were received, so that nothing that a newer
+// release has added is lost.
 
 import { crc32 } from '../../model/crc32.ts';
 import { isDeviceClass } from '../../model/device.ts';
@@ -26,50 +26,50 @@ interface Entry {
   readonly received?: JsonValue;
 }
 
-export type PolicyBook = ReadonlyMap<string, Entry>;
+export type PolicyMap = ReadonlyMap<string, Entry>;
 
 const defaultKey = '';
 
-export function policyNamed(book: PolicyBook, name: string): StoragePolicy | null {
-  const value = name === defaultKey ? null : book.get(name)?.value;
+export function policyNamed(map: PolicyMap, name: string): StoragePolicy | null {
+  const value = name === defaultKey ? null : map.get(name)?.value;
   return typeof value === 'object' ? value : null;
 }
 
 /** Whether a newer build has defined a policy of this name that this one cannot apply. */
-export function isUnsupported(book: PolicyBook, name: string): boolean {
-  return name !== defaultKey && book.get(name)?.value === unsupported;
+export function isUnsupported(map: PolicyMap, name: string): boolean {
+  return name !== defaultKey && map.get(name)?.value === unsupported;
 }
 
 /** Returns the policies that exist, with their names. */
-export function policiesOf(book: PolicyBook): [string, StoragePolicy][] {
-  return [...book.keys()].flatMap((name): [string, StoragePolicy][] => {
-    const policy = policyNamed(book, name);
+export function policiesOf(map: PolicyMap): [string, StoragePolicy][] {
+  return [...map.keys()].flatMap((name): [string, StoragePolicy][] => {
+    const policy = policyNamed(map, name);
     return policy === null ? [] : [[name, policy]];
   });
 }
 
 /** Returns the name that was chosen as the default, whether a policy of that name exists or not. */
-export function chosenDefault(book: PolicyBook): string | null {
-  const value = book.get(defaultKey)?.value;
+export function chosenDefault(map: PolicyMap): string | null {
+  const value = map.get(defaultKey)?.value;
   return typeof value === 'string' ? value : null;
 }
 
 export const withPolicy = (
-  book: PolicyBook,
+  map: PolicyMap,
   name: string,
   policy: StoragePolicy | null,
   host: string,
-): PolicyBook => written(book, name, policy, host);
+): PolicyMap => written(map, name, policy, host);
 
-export const withDefault = (book: PolicyBook, name: string, host: string): PolicyBook =>
-  written(book, defaultKey, name, host);
+export const withDefault = (map: PolicyMap, name: string, host: string): PolicyMap =>
+  written(map, defaultKey, name, host);
 
-function written(book: PolicyBook, name: string, value: Value, host: string): PolicyBook {
-  const counter = 1 + Math.max(0, ...[...book.values()].map((entry) => entry.counter));
-  const next = new Map(book).set(name, { name, value, counter, host });
-  // The book may have grown beyond the bound when two parts of a cluster met. Changes that make it no larger are
+function written(map: PolicyMap, name: string, value: Value, host: string): PolicyMap {
+  const counter = 1 + Math.max(0, ...[...map.values()].map((entry) => entry.counter));
+  const next = new Map(map).set(name, { name, value, counter, host });
+  // The map may have grown beyond the limit when two partitions merged. Changes that make it no larger are
   // possible all the same.
-  if (next.size > limits.maxPolicies && next.size > book.size && name !== defaultKey) {
+  if (next.size > limits.maxPolicies && next.size > map.size && name !== defaultKey) {
     throw new HoldfastError(
       'no-capacity',
       `the cluster knows ${limits.maxPolicies} names of policies, those that were removed included, and that is the bound`,
@@ -78,16 +78,16 @@ function written(book: PolicyBook, name: string, value: Value, host: string): Po
   return next;
 }
 
-/** Returns `book` itself if `told` has nothing new. */
-export function merged(book: PolicyBook, told: PolicyBook): PolicyBook {
+/** Returns `map` itself if `other` has nothing new. */
+export function merged(map: PolicyMap, other: PolicyMap): PolicyMap {
   let next: Map<string, Entry> | null = null;
-  for (const [name, entry] of told) {
-    const known = book.get(name);
+  for (const [name, entry] of other) {
+    const known = map.get(name);
     if (known !== undefined && compareVersions(entry, known) <= 0) continue;
-    next ??= new Map(book);
+    next ??= new Map(map);
     next.set(name, entry);
   }
-  return next ?? book;
+  return next ?? map;
 }
 
 function compareVersions(a: Entry, b: Entry): number {
@@ -97,7 +97,10 @@ function compareVersions(a: Entry, b: Entry): number {
 /** A host of an older release keeps an entry without the fields that were added since. When the host is upgraded, the
  * complete entry wins. */
 function compareContents(a: Entry, b: Entry): number {
-  const [ours, theirs] = [a, b].map((entry) => JSON.stringify(toldAs(entry))) as [string, string];
+  const [ours, theirs] = [a, b].map((entry) => JSON.stringify(encodeEntry(entry))) as [
+    string,
+    string,
+  ];
   return ours.length - theirs.length || compareTexts(ours, theirs);
 }
 
@@ -105,13 +108,13 @@ function compareTexts(a: string, b: string): number {
   return a < b ? -1 : Number(a > b);
 }
 
-/** Returns the entries in a fixed order: the same for books with the same content, in whatever order they heard it. */
-export function entriesOf(book: PolicyBook): JsonValue {
-  const sorted = [...book.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
-  return sorted.map(toldAs);
+/** Returns the entries in a fixed order: the same for maps with the same content, in whatever order they received it. */
+export function entriesOf(map: PolicyMap): JsonValue {
+  const sorted = [...map.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
+  return sorted.map(encodeEntry);
 }
 
-function toldAs({ name, value, counter, host, received }: Entry): JsonValue {
+function encodeEntry({ name, value, counter, host, received }: Entry): JsonValue {
   if (received !== undefined || value === unsupported) return received ?? null;
   if (typeof value !== 'object' || value === null) return [name, counter, host, value];
   const { failuresToTolerate, stripes, thick, deviceClass } = value;
@@ -119,12 +122,12 @@ function toldAs({ name, value, counter, host, received }: Entry): JsonValue {
   return [name, counter, host, deviceClass === undefined ? policy : [...policy, deviceClass]];
 }
 
-export function digestOf(book: PolicyBook): number {
-  return crc32(new TextEncoder().encode(JSON.stringify(entriesOf(book))));
+export function digestOf(map: PolicyMap): number {
+  return crc32(new TextEncoder().encode(JSON.stringify(entriesOf(map))));
 }
 
-/** Reads a book from a file or another host; throws `bad-request` for what makes no sense. */
-export function readBook(entries: JsonValue): PolicyBook {
+/** Reads a map from a file or another host; throws `bad-request` if it is malformed. */
+export function readPolicyMap(entries: JsonValue): PolicyMap {
   if (!Array.isArray(entries)) throw new HoldfastError('bad-request', 'no list of policies');
   return new Map(
     entries.map((item: JsonValue) => {
@@ -139,17 +142,17 @@ export function readBook(entries: JsonValue): PolicyBook {
 
 function readEntry(item: JsonValue): Entry | null {
   if (!Array.isArray(item) || item.length < 4) return null;
-  const [name, counter, host, told] = item as readonly (JsonValue | undefined)[];
+  const [name, counter, host, value] = item as readonly (JsonValue | undefined)[];
   if (typeof name !== 'string' || typeof host !== 'string') return null;
   if (typeof counter !== 'number' || !Number.isSafeInteger(counter) || counter < 1) return null;
-  return { name, counter, host, value: readValue(name, told), received: item };
+  return { name, counter, host, value: readValue(name, value), received: item };
 }
 
-function readValue(name: string, told: JsonValue | undefined): Value {
-  if (told === null) return null;
-  if (name === defaultKey) return typeof told === 'string' ? told : unsupported;
-  if (!Array.isArray(told)) return unsupported;
-  const [failuresToTolerate, stripes, thick, deviceClass] = told as readonly (
+function readValue(name: string, value: JsonValue | undefined): Value {
+  if (value === null) return null;
+  if (name === defaultKey) return typeof value === 'string' ? value : unsupported;
+  if (!Array.isArray(value)) return unsupported;
+  const [failuresToTolerate, stripes, thick, deviceClass] = value as readonly (
     | JsonValue
     | undefined
   )[];
