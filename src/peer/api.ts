@@ -18,7 +18,7 @@ export interface Reply {
   isAwaited(): boolean;
 }
 
-/** If a handler throws, the request fails with that error. */
+/** If a handler throws a `HoldfastError`, the request fails with it; after any other exception, with `internal`. */
 export type Handler = (from: HostId, body: JsonValue, payload: Uint8Array, reply: Reply) => void;
 
 /** `end` says how the session ended; null if it is up. */

@@ -1,9 +1,9 @@
-// What is at stake when a host comes back under the name that it had: the numbers of its requests begin anew.
+// Requests and replies across sessions. When a host restarts under the same name, its request ids begin again.
 
 import { expect, test } from 'vitest';
 import { SilentLog } from '../../test/support/silent-log.ts';
 import { VirtualClock } from '../../test/support/virtual-clock.ts';
-import type { HoldfastError } from '../model/errors.ts';
+import { HoldfastError } from '../model/errors.ts';
 import { hostId } from '../model/ids.ts';
 import type { TransportEvents } from '../ports/transport.ts';
 import { decodeFrame, encodeFrame, type FrameKind, noPayload } from './frame.ts';
@@ -11,7 +11,7 @@ import { createPeer, type Reply } from './peer.ts';
 
 const a = hostId('a');
 
-/** A peer whose network is the test's word. */
+/** A peer on a transport that the test controls. */
 function peerWithTransport() {
   const sent: string[] = [];
   const clock = new VirtualClock();
@@ -56,7 +56,7 @@ test('an answer goes over the session that brought the request, or nowhere', () 
   expect(sent).toEqual(['reply "of the second"']);
 });
 
-test('who has no session any more gets no answer', () => {
+test('a request of an earlier session gets no reply', () => {
   const { sent, replies, up, down, ask } = peerWithTransport();
   up(a);
   ask(1);
@@ -66,7 +66,7 @@ test('who has no session any more gets no answer', () => {
   expect(sent).toEqual([]);
 });
 
-test('nobody waits for ever for an answer to a host that has stopped', async () => {
+test('stopping the peer fails its pending requests', async () => {
   const { peer, up } = peerWithTransport();
   up(a);
   const answer = peer.ask(a, 'read', null, 1000);
@@ -74,7 +74,7 @@ test('nobody waits for ever for an answer to a host that has stopped', async () 
   await expect(answer).rejects.toMatchObject({ code: 'unreachable' });
 });
 
-test('who hears that it is being worked at waits on, and not for ever', async () => {
+test('a keepalive restarts the timeout of a request', async () => {
   const { peer, clock, replies, sent, up, ask, receive } = peerWithTransport();
   up(a);
   let outcome = 'none';
@@ -85,7 +85,7 @@ test('who hears that it is being worked at waits on, and not for ever', async ()
   expect(outcome).toBe('none');
   await clock.run(200);
   expect(outcome).toBe('timeout');
-  // And who works says so, until the answer.
+  // The answering side sends keepalives only until it has replied.
   ask(1);
   replies[0]?.working();
   replies[0]?.ok(null);
@@ -93,14 +93,30 @@ test('who hears that it is being worked at waits on, and not for ever', async ()
   expect(sent.slice(-2)).toEqual(['working null', 'reply null']);
 });
 
-// Else one request would end the daemon, and with it every VM.
+test.each([
+  ['an unknown message', 'unknown', 'bad-request', 'b knows no message "unknown"'],
+  ['a refusal that the handler throws', 'refuse', 'conflict', 'refused'],
+  ['any other exception in the handler', 'crash', 'internal', 'a bug'],
+])('%s has its own error code', async (_case, type, code, message) => {
+  const { peer, clock } = peerWithTransport();
+  peer.on('refuse', () => {
+    throw new HoldfastError('conflict', 'refused');
+  });
+  peer.on('crash', () => {
+    throw new TypeError('a bug');
+  });
+  const outcome = peer.ask(peer.self, type, null, 1000).catch((error: unknown) => error);
+  expect(await clock.wait(outcome)).toMatchObject({ code, message });
+});
+
+// Otherwise one request would end the daemon, and with it every VM.
 test.each([
   ['another host answers', 'a'],
   ['this host answers itself', 'b'],
   ['nobody answers in time', 'a'],
   ['the session breaks', 'a'],
   ['there is no session', 'c'],
-])('an error in what is done with an answer goes no further, where %s', (how, to) => {
+])('an exception in the callback of a request is contained when %s', (how, to) => {
   const { peer, clock, up, down, receive } = peerWithTransport();
   up(a);
   let isDone = false;

@@ -46,7 +46,8 @@ export function createPeer(options: {
       handler(from, frame.body, frame.payload, reply);
     } catch (error) {
       log.error(`${frame.type} from ${from} failed: ${String(error)}`, { network });
-      reply.fail(asHoldfastError(error, 'bad-request'));
+      // Not `bad-request`: callers take that to mean that nothing was done, which is unknown after an exception.
+      reply.fail(asHoldfastError(error, 'internal'));
     }
   }
 
