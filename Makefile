@@ -1,46 +1,63 @@
-# `make demo` and `make test` do all set-up themselves, on a Debian machine with git, make and Node.
-# Everything made lies in dist/ (the program), build/ (the guest) and node_modules/.
+# `make help` lists the targets. Each does its own set-up, on a Debian machine with git, make and Node.
+# All output goes to dist/ (the program), build/ (guest images and tools) and node_modules/.
 
 NODE := node
+NODE24 := build/node24/bin/node
+VITEST := node_modules/vitest/vitest.mjs run
+# Removes the processes, mounts and temporary files of a test run, however it ends.
+SANDBOX := $(NODE) scripts/sandbox.mjs
 SOURCES := $(shell find src -name '*.ts' -not -name '*.test.ts')
 
-.PHONY: golden explore build setup packages packages-debian packages-test node24 guest debian-image demo test test-unit test-e2e lint crash-test bench-sim bench-storage bench-failover bench-import soak format clean
+.PHONY: build help setup demo check test lint test-unit test-e2e test-debian golden planted-bugs
+.PHONY: bench-sim bench-storage bench-failover bench-import soak explore crash-test format clean
+.PHONY: packages packages-debian packages-test node24 guest debian-image
 .DELETE_ON_ERROR:
 
 build: dist/.built dist/qemu/guard dist/process-guest/process-guest ## compile the program into dist/
 
-setup: packages-test node_modules/.stamp ## Debian packages and npm packages, for everything
+help: ## list the targets
+	@sed -n 's/^\([a-z0-9-]*\):.* ## /\1|/p' Makefile | awk -F'|' '{ printf "  %-15s %s\n", $$1, $$2 }'
 
-demo: packages build guest $(if $(filter --debian,$(ARGS)),debian-image) ## the main job on real parts; ARGS="--hosts 3 --vms 2", ARGS=--debian
+setup: packages-test node_modules/.stamp node24 ## install the Debian and npm packages, and Node 24 for the tests
+
+demo: packages build guest $(if $(filter --debian,$(ARGS)),debian-image) ## show a failover with real daemons and guests; ARGS="--hosts 3 --vms 2", ARGS=--debian
 	@bin/holdfast demo $(ARGS)
 
-test: ## every check and every test
-	@$(NODE) scripts/test.mjs
+check: ## the everyday suite: static checks and most tests on virtual time
+	@$(NODE) scripts/test.mjs check
 
-test-unit: packages-test node_modules/.stamp ## unit tests only; ARGS="src/storage"
-	@$(NODE) node_modules/vitest/vitest.mjs run --project unit $(ARGS)
+test: ## the whole suite: also the tests on real sockets, daemons and guests
+	@$(NODE) scripts/test.mjs test
 
-golden: packages-test node_modules/.stamp ## write the logs in scenarios/ anew; read the difference before you commit it
-	@UPDATE_GOLDEN=1 $(NODE) node_modules/vitest/vitest.mjs run --project unit test/simulator/scenarios.test.ts
+lint: ## the static checks: format, lint, types, import rules, unused code
+	@$(NODE) scripts/test.mjs lint
 
-# The Debian image takes a minute or two to build, so a run of other tests does not wait for it.
-test-e2e: packages-test build guest $(if $(ARGS),$(if $(findstring debian,$(ARGS)),debian-image),debian-image) ## end-to-end tests only
-	@$(NODE) node_modules/vitest/vitest.mjs run --project e2e $(ARGS)
+test-unit: packages-test node24 build guest ## unit tests; ARGS=src/storage
+	@$(SANDBOX) $(NODE24) $(VITEST) --project virtual --project machine $(ARGS)
 
-lint: node_modules/.stamp ## format, lint, types, import rules, unused code
-	@$(NODE) scripts/test.mjs checks
+test-e2e: packages-test build guest ## end-to-end tests, without Debian guests; ARGS=demo
+	@$(SANDBOX) $(NODE) $(VITEST) --project e2e --exclude='test/e2e/debian*' $(ARGS)
 
-bench-sim: build ## how fast virtual time runs; ARGS="small" for the quick half
+test-debian: packages-test build guest debian-image ## end-to-end tests with Debian guests; not part of `make test`
+	@$(SANDBOX) $(NODE) $(VITEST) --project e2e --maxWorkers=1 $(or $(ARGS),test/e2e/debian)
+
+golden: node24 node_modules/.stamp ## rewrite the golden logs in scenarios/; read the diff before you commit it
+	@UPDATE_GOLDEN=1 $(NODE24) $(VITEST) --project virtual test/simulator/scenarios.test.ts $(ARGS)
+
+planted-bugs: node24 build ## check that the simulator finds each planted bug; ARGS="voter margin" selects by name
+	@$(SANDBOX) $(NODE24) scripts/planted-bugs.mjs $(ARGS)
+
+bench-sim: build ## measure the speed of the simulator; ARGS="small" for the quick half
 	@$(NODE) --max-semi-space-size=64 bench/sim-speed.mjs $(ARGS)
 
-bench-storage: build ## the object store beside etcd, qemu-nbd, nbdkit and Ceph; ARGS="set disk --repetitions 9"
+bench-storage: build ## compare the object store with etcd, qemu-nbd, nbdkit and Ceph; ARGS="set disk --repetitions 9"
 	@scripts/setup.sh bench
 	@$(NODE) bench/storage.mjs $(ARGS)
 
-bench-failover: packages-test build guest ## how long VMs are gone when hosts and networks fail; ARGS="crash --failures 10 --qemu"
+bench-failover: packages-test build guest ## measure VM downtime when hosts and networks fail; ARGS="crash --failures 10 --qemu"
 	@$(NODE) bench/failover.mjs $(ARGS)
 
-bench-import: packages build ## an import beside qemu-img into a served disk; ARGS="--sizes 256,1024"
+bench-import: packages build ## compare an import with qemu-img into a served disk; ARGS="--sizes 256,1024"
 	@$(NODE) bench/import.mjs $(ARGS)
 
 HOURS := 2
@@ -52,13 +69,13 @@ explore: build ## random faults on virtual time; SEEDS=100000, ARGS="--minutes 6
 	@bin/holdfast sim explore --seeds $(SEEDS) $(ARGS)
 
 ROUNDS := 200
-crash-test: packages-test build ## kill -9 of real daemons, over and over; ROUNDS=200 SEED=7 HOSTS=4
-	@ROUNDS=$(ROUNDS) $(NODE) node_modules/vitest/vitest.mjs run --project crash --disable-console-intercept
+crash-test: packages-test build ## kill real daemons under load and check for lost data; ROUNDS=200 SEED=7 HOSTS=4
+	@ROUNDS=$(ROUNDS) $(SANDBOX) $(NODE) $(VITEST) --project crash --disable-console-intercept
 
-format: node_modules/.stamp ## put code and imports into shape
+format: node_modules/.stamp ## format the code and sort the imports
 	@$(NODE) node_modules/@biomejs/biome/bin/biome check --write .
 
-clean: ## remove what was made (not node_modules)
+clean: ## remove dist/ and build/
 	rm -rf dist build coverage
 
 packages:
@@ -75,31 +92,31 @@ node_modules/.stamp: package-lock.json
 	@npm ci --loglevel=error --no-update-notifier
 	@touch $@
 
-# Not among the npm packages: one that brings a program called `node` would take the machine's place in every npm script.
-node24: build/node24/bin/node
-build/node24/bin/node:
+# Not an npm package: one that installs a program called `node` would replace the machine's in every npm script.
+node24: $(NODE24)
+$(NODE24):
 	@scripts/node24.sh
 
 dist/.built: $(SOURCES) tsconfig.json tsconfig.build.json scripts/bundle.mjs node_modules/.stamp
 	@npm run --silent build
 	@touch $@
 
-# Renamed into place: the old one may be running, and goes on.
+# Renamed into place, because the old binary may be running.
 dist/qemu/guard: src/qemu/guard/guard.c | packages
 	@mkdir -p $(@D)
 	@gcc -O2 -Wall -Wextra -Werror -o $@.new $<
 	@mv $@.new $@
 
-# Static, so that each of many takes little memory.
+# Linked statically, so that hundreds of them take little memory.
 dist/process-guest/process-guest: src/process-guest/guest.c guest/counter.h | packages
 	@mkdir -p $(@D)
 	@gcc -O2 -Wall -Wextra -Werror -static -pthread -o $@.new $<
 	@mv $@.new $@
 
-guest: build/guest/VERSION ## the guest image, from Debian's kernel and guest/init.c
+guest: build/guest/VERSION ## build the test guest from Debian's kernel and guest/init.c
 build/guest/VERSION: $(wildcard guest/*.[ch]) guest/build.sh guest/cpio.mjs | packages
 	@guest/build.sh
 
-debian-image: build/debian/debian.qcow2 ## a Debian server image, from Debian's packages; needs root or sudo
+debian-image: build/debian/debian.qcow2 ## build a Debian server image from Debian's packages; needs root or sudo
 build/debian/debian.qcow2: $(shell find guest/debian) | packages-debian
 	@guest/debian/build.sh

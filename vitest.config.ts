@@ -1,41 +1,59 @@
-// Kinds of tests. `unit`: clock, network and disk are in the test's hand; they run against the
-// TypeScript source. `e2e`: real daemons, real guests, real clients, one after the other; they run
-// against what `make build guest` made. `crash`, by `make crash-test` only: the same, killed for as long
-// as one likes.
+// The groups of tests. Use the make targets (`make help`): they pick the Node version and clean up afterwards.
+//
+// virtual  Unit tests on virtual time. Needs Node 24.
+// machine  Unit tests that use real sockets, files and processes.
+// unit     Both of these on any supported Node, for editors and spot checks. Virtual time is much slower this way.
+// e2e      Real daemons, guests and clients, against the output of `make build guest`.
+// crash    The long kill -9 loop of `make crash-test`.
 
 import { defineConfig } from 'vitest/config';
 import { ClosingLine } from './scripts/closing-line.ts';
+import { LongestFirst } from './scripts/longest-first.ts';
+import { machineTests } from './scripts/test-groups.mjs';
+
+const MINUTE_MS = 60_000;
+const unitTests = ['{src,test}/**/*.test.ts', '!test/e2e/**'];
 
 export default defineConfig({
   test: {
-    teardownTimeout: 60_000,
+    teardownTimeout: MINUTE_MS,
     maxConcurrency: 2,
+    maxWorkers: 2,
+    sequence: { sequencer: LongestFirst },
     reporters: ['default', new ClosingLine()],
     projects: [
       {
         test: {
-          name: 'unit',
-          include: ['{src,test}/**/*.test.ts', '!test/e2e/**'],
+          name: 'virtual',
+          include: [...unitTests, ...machineTests.map((folder) => `!${folder}**`)],
+          // Node runs the TypeScript itself. Vite's transform turns every use of an import into a getter call.
+          experimental: { viteModuleRunner: false, nodeLoader: false },
+          // The next file in a worker finds its modules loaded and optimised.
+          isolate: false,
+          // Nearly all that a simulation allocates is garbage at once, and every core has its own worker.
+          execArgv: ['--max-semi-space-size=64', '--no-parallel-scavenge'],
+          // Nothing here waits for real time, so only an endless loop times out, however busy the machine is.
+          testTimeout: 10 * MINUTE_MS,
+          hookTimeout: 10 * MINUTE_MS,
+        },
+      },
+      {
+        test: {
+          name: 'machine',
+          include: machineTests.map((folder) => `${folder}**/*.test.ts`),
           testTimeout: 30_000,
         },
       },
+      { test: { name: 'unit', include: unitTests, testTimeout: 30_000 } },
       {
         test: {
           name: 'e2e',
           include: ['test/e2e/**/*.test.ts'],
-          fileParallelism: false,
-          testTimeout: 300_000,
-          hookTimeout: 120_000,
-          sequence: { groupOrder: 1 },
+          testTimeout: 5 * MINUTE_MS,
+          hookTimeout: 2 * MINUTE_MS,
         },
       },
-      {
-        test: {
-          name: 'crash',
-          include: ['test/crash/*.run.ts'],
-          sequence: { groupOrder: 2 },
-        },
-      },
+      { test: { name: 'crash', include: ['test/crash/*.run.ts'] } },
     ],
   },
 });

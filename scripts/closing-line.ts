@@ -1,6 +1,5 @@
-// A vitest reporter that prints one line last of all: `N passed, N failed`, and `, N skipped` where
-// there are any. A file that cannot even be loaded, a hook that throws and an error outside of every
-// test count as failed: nothing that went wrong may hide behind a zero.
+// A vitest reporter that ends the output with `N passed, N failed`, plus `, N skipped` if there are any. A file that
+// cannot be loaded, a hook that throws and an error outside any test each count as a failure.
 
 import type { Reporter, TestModule } from 'vitest/node';
 

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Puts a Node 24 at build/node24/bin/node, for the tests that run on a second Node: the machine's own if that is new
-# enough, else conda-forge's.
+# Provides Node 24 at build/node24/bin/node, on which most unit tests run: a link to the machine's Node if that is new
+# enough, otherwise conda-forge's build.
 set -eu
 mkdir -p build/node24/bin
 if [ "$(node -p 'parseInt(process.versions.node, 10) >= 24')" = true ]; then
@@ -10,7 +10,7 @@ elif command -v micromamba >/dev/null; then
     rm -rf build/node24
     micromamba create --yes --quiet --prefix build/node24 --override-channels --channel conda-forge nodejs=24
 else
-    echo 'A part of the tests runs on Node 24. Install that as `node`, or micromamba, which fetches it:' >&2
+    echo 'The tests need Node 24. Install it as `node`, or install micromamba, which can fetch it:' >&2
     echo '    https://mamba.readthedocs.io' >&2
     exit 1
 fi

@@ -1,10 +1,9 @@
 #!/bin/sh
-# Installs the Debian packages that are missing; says nothing and changes nothing if all are there.
+# Installs the Debian packages that are missing; silent if none is.
 #
 # Usage: scripts/setup.sh demo|debian|test|bench
 #
-# Root installs directly, others through sudo. Where neither works, the exact command is printed:
-# it is the reader's machine, and the reader decides.
+# Root installs directly, other users through sudo. If neither is possible, the script prints the command to run.
 set -eu
 
 # To run: QEMU and its image tools; a C compiler with the static C library for the guest and the guard; `ip` for tap
@@ -12,10 +11,9 @@ set -eu
 demo='qemu-system-x86 qemu-utils gcc libc6-dev iproute2 xorriso'
 # To build the Debian image (file systems, partition table, boot loader) and to log in to its guests.
 debian="$demo mmdebstrap debian-archive-keyring e2fsprogs dosfstools mtools fdisk syslinux syslinux-common openssh-client"
-# To test in addition: NBD clients and servers that we did not write; a look into the page cache; what the lab
-# makes networks of; another file system.
+# To test: independent NBD clients and servers, fincore for the page cache, nftables for the lab, and Btrfs.
 test="$debian libnbd-bin nbdkit fio util-linux-extra nftables btrfs-progs"
-# To measure what others do on the same machine, beside ours.
+# To benchmark: the systems that Holdfast is compared with.
 bench="$demo nbdkit fio etcd-server ceph-mon ceph-mgr ceph-osd ceph-common"
 
 case ${1:-} in
@@ -57,8 +55,8 @@ fi
 
 echo "installing Debian packages: $missing"
 apt="$as_root env DEBIAN_FRONTEND=noninteractive apt-get -qq -o DPkg::Lock::Timeout=300"
-# A source of the machine's that does not answer need not be one that we want anything from.
-$apt update || echo 'some package lists could not be fetched; going on with what is there' >&2
+# A package source that is unreachable may be one that is not needed here.
+$apt update || echo 'some package lists could not be fetched; continuing with the others' >&2
 log=$(mktemp)
 trap 'rm -f "$log"' EXIT
 if ! $apt install -y --no-install-recommends $missing >"$log" 2>&1; then

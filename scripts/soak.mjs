@@ -2,11 +2,11 @@
 //
 //   node scripts/soak.mjs [--hours 2] [--seed N] [--keep DIR]
 //
-// Each round is a scenario of its own, played by `bin/holdfast lab run`, which looks from outside all the time that no
-// VM runs twice and no acknowledged number is lost. Its faults are drawn as those of `sim explore` are, as far as the lab
-// can do them. After each batch of faults all is healed, and within a minute every VM must run and be protected, under
-// one master of all; in the end all guests must write, and all hosts find each other. The seed of a round is one more than that of the round before, so a finding is played again with
-// `make soak SEED=... HOURS=0`; on real machines the same faults need not find the same again.
+// Each round is one scenario, run by `holdfast lab run`, which checks from outside that no VM runs twice and no
+// acknowledged write is lost. The faults are drawn as in `sim explore`, limited to those that the lab supports. After
+// each batch of faults everything is healed; within a minute every VM must run and be protected, under a single master.
+// At the end all guests must be writing and all hosts connected. Each round takes the next seed, so
+// `make soak SEED=... HOURS=0` repeats a round, though real timing may give another outcome.
 
 import { spawn } from 'node:child_process';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';

@@ -1,16 +1,35 @@
-// Which unit tests meet the real machine (sockets, files, processes, the clock) and so depend on how busy it is
-// and on the version of Node. All others compute on virtual time: they come to the same on a busy machine, only
-// later. `.dependency-cruiser.mjs` keeps sockets, processes and clocks out of those.
+// Sorts the unit tests into groups, for vitest.config.ts, scripts/test.mjs and the import rules.
 
+/** Folders whose tests use the real machine: sockets, files, processes, the clock. All other unit tests run on virtual
+ * time, so load slows them down but cannot change their result; `.dependency-cruiser.mjs` enforces that. */
 export const machineTests = [
   'src/api/',
   'test/cli/',
+  'test/lab/',
   'test/nbd/',
   'test/platform/',
   'test/process-guest/',
   'test/qemu/',
 ];
 
-/** Whole hosts on virtual time, to the letter: they rest on how V8 settles promises (docs/decisions/0007). What else there is of
- * a version of Node they can not meet. */
-export const wholeHosts = 'test/simulator/scenarios.test.ts';
+/** Tests on virtual time that `make check` leaves to `make test`. */
+export const slowVirtualTests = [
+  '{src,test}/**/*.property.test.ts',
+  'src/storage/journal/journal.test.ts',
+  'src/storage/register/registers.test.ts',
+  'test/cluster/repair/concurrent-repairs.test.ts',
+  'test/simulator/compare.test.ts',
+  'test/storage/disk/slow-write-errors.test.ts',
+];
+
+/** Unit tests that also run on the machine's own Node if that is older than 24, because they depend on its version: on
+ * how V8 settles promises (docs/internals/decisions/0007), or on its file, socket and TLS calls. The end-to-end tests
+ * always run on the machine's Node. */
+export const olderNodeSample = [
+  'test/platform/disk.test.ts',
+  'test/platform/streams.test.ts',
+  'test/platform/tls-transport.test.ts',
+];
+
+/** The scenarios that run on the older Node too, as a pattern of test names: those of the patent's sections. */
+export const olderNodeScenarios = '^[234]-|the same seed';

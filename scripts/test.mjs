@@ -1,286 +1,231 @@
-// Runs all that must hold before a change is taken: set-up, build, checks, tests. What fails does
-// not stop the rest, except for steps that need it. Each step counts as one test, and those that
-// run a test runner by the runner's own count. The very last line is the sum: `N passed, N failed`.
+// Runs the test suites: set-up, static checks and tests. A failed step stops only the steps that need it. The last line
+// is the total, `N passed, N failed`, in which a step without a test runner counts as one test.
 //
-// What meets the real machine waits for most of its time: for guests that boot, and for time-outs. So whole daemons,
-// one test after the other, and their parts, two files at a time, are tested side by side. Meanwhile, at the lowest
-// priority, runs what only computes: it fills the time that is left, and hardly takes any from them.
+// Usage: node scripts/test.mjs [test | check | lint]
 //
-// Usage: node scripts/test.mjs [checks]     `checks`: only those that need no build and no guest
+//   test   The whole suite, except for the Debian guests (`make test-debian`).
+//   check  The static checks and the tests on virtual time. It leaves to `test` the slowest of those (see
+//          test-groups.mjs), all tests that use the real machine, and the fault exploration.
+//   lint   The static checks alone.
+//
+// After the set-up, steps run in three lanes side by side. The lanes `daemons` and `machine` mostly wait, for guests to
+// boot and for timeouts. The lane `compute` runs at the lowest priority and takes the CPU time that they leave.
 
 import { spawn } from 'node:child_process';
-import { machineTests, wholeHosts } from './test-groups.mjs';
+import { olderNodeSample, olderNodeScenarios, slowVirtualTests } from './test-groups.mjs';
 
-/** The machine's own may be older. What computes long takes two thirds of the time on this one. */
-const node24 = 'build/node24/bin/node';
-const vitest = ['node_modules/vitest/vitest.mjs', 'run', '--project'];
 const MINUTE_MS = 60_000;
-/** Nothing waits for real time there, so that a time-out means an endless loop, however busy the machine is. A process
- * that goes on with the next file has compiled most of what that needs: it takes half of the time. */
-const computing = ['--maxWorkers=100%', '--no-isolate', `--testTimeout=${10 * MINUTE_MS}`];
-const waiting = ['--maxWorkers=2'];
-const explore = 'test/e2e/explore.test.ts';
-/** Matches the files of all tests that boot Debian. */
-const debian = 'test/e2e/debian';
+const node = process.execPath;
+const node24 = 'build/node24/bin/node';
+const hasOlderNode = Number.parseInt(process.versions.node, 10) < 24;
+const exploreTest = 'test/e2e/explore.test.ts';
 
 /**
- * `runs: 'tests'`: its output is shown and ends in a closing line that is added up; of any other step
- * only the output of a failure is shown. Those of one line run one after the other, beside those of the other lines.
- * A step waits for those that it `needs`, on whichever line they are.
- * @typedef {'computing' | 'parts' | 'daemons' | 'image'} Line
- * @typedef {{ name: string, runs: 'set-up' | 'check' | 'tests', line?: Line, needs?: string[], command: string[] }} Step
+ * @typedef {object} Step
+ * @property {string} name
+ * @property {'set-up' | 'check' | 'tests'} kind  `tests` end with a count of their own.
+ * @property {string[]} command
+ * @property {string[]} needs  Names of the set-up steps that must have succeeded.
+ * @property {boolean} [isLive]  Output is shown as it comes, not when the step ends.
+ * @property {boolean} [isLowPriority]
+ * @property {boolean} [isSample]  The tests that it skips run in another step, and are not counted as skipped.
  */
-/** @type {Step[]} */
-const steps = [
-  { name: 'Debian packages', runs: 'set-up', command: make('packages-test') },
-  { name: 'npm packages', runs: 'set-up', command: make('node_modules/.stamp') },
-  { name: 'Node 24', runs: 'set-up', command: make('node24') },
-  {
-    name: 'build',
-    runs: 'set-up',
-    needs: ['npm packages', 'Debian packages'],
-    command: make('build'),
-  },
-  { name: 'guest image', runs: 'set-up', needs: ['Debian packages'], command: make('guest') },
-  // Takes a minute or two, and only the Debian tests wait for it.
-  {
-    name: 'Debian image',
-    runs: 'set-up',
-    line: 'image',
-    needs: ['Debian packages'],
-    command: make('debian-image'),
-  },
-  // A lock file that `npm ci` refuses stays unseen where the packages are already installed.
-  {
-    name: 'lock file',
-    runs: 'check',
-    line: 'computing',
-    command: ['npm', 'ci', '--dry-run', '--loglevel=error'],
-  },
-  check('format', '@biomejs/biome/bin/biome', 'ci', '--colors=off', '--reporter=summary', '.'),
-  check('lint', 'oxlint/bin/oxlint', '--format=unix'),
-  check('types', 'typescript-native/bin/tsc', '-p', 'tsconfig.build.json', '--noEmit'),
-  check(
-    'import rules',
-    'dependency-cruiser/bin/dependency-cruise.mjs',
-    '--config=.dependency-cruiser.mjs',
-    'src',
-    'test',
-  ),
-  check('unused code', 'knip/bin/knip.js', '--no-progress', '--no-config-hints'),
-  // One file, so one processor: it goes first, while the other lines use the rest.
-  {
-    name: 'whole hosts on virtual time',
-    runs: 'tests',
-    line: 'computing',
-    needs: ['npm packages', 'Debian packages'],
-    command: [process.execPath, ...vitest, 'unit', ...computing, wholeHosts],
-  },
-  {
-    name: 'unit tests on virtual time on Node 24',
-    runs: 'tests',
-    line: 'computing',
-    needs: ['npm packages', 'Debian packages', 'Node 24'],
-    command: [node24, ...vitest, 'unit', ...computing, ...machineTests.map(without)],
-  },
-  {
-    name: 'random faults',
-    runs: 'tests',
-    line: 'computing',
-    needs: ['build', 'npm packages', 'Node 24'],
-    command: [node24, ...vitest, 'e2e', explore],
-  },
-  // The room that is made of Node's files and sockets. The others meet this version in the end-to-end tests.
-  {
-    name: 'files and sockets',
-    runs: 'tests',
-    line: 'parts',
-    needs: ['build', 'npm packages'],
-    command: [process.execPath, ...vitest, 'unit', ...waiting, 'test/platform/'],
-  },
-  {
-    name: 'unit tests on the machine on Node 24',
-    runs: 'tests',
-    line: 'parts',
-    needs: ['guest image', 'build', 'npm packages', 'Node 24'],
-    command: [node24, ...vitest, 'unit', ...waiting, ...machineTests],
-  },
-  // On this line, because that of the daemons is the longest.
-  {
-    name: 'Debian guests',
-    runs: 'tests',
-    line: 'parts',
-    needs: ['Debian image', 'guest image', 'build', 'npm packages'],
-    // The demo's Debian variant boots Debian twice more, so it is left to `make test-e2e`.
-    command: [process.execPath, ...vitest, 'e2e', `${debian}.test.ts`],
-  },
-  {
-    name: 'end-to-end tests',
-    runs: 'tests',
-    line: 'daemons',
-    needs: ['guest image', 'build', 'npm packages'],
-    command: [process.execPath, ...vitest, 'e2e', `--exclude=${explore}`, without(debian)],
-  },
+
+/** @returns {Step} */
+function setUp(name, target, needs = []) {
+  const command = ['make', '--no-print-directory', '--silent', target];
+  return { name, kind: 'set-up', command, needs };
+}
+
+/** @returns {Step} */
+function check(name, ...command) {
+  return { name, kind: 'check', command, needs: ['npm packages'] };
+}
+
+/** @returns {Step} */
+function tests(name, runtime, project, options, needs = []) {
+  const vitest = [runtime, 'node_modules/vitest/vitest.mjs', 'run', '--project', project];
+  return {
+    name,
+    kind: 'tests',
+    command: [node, 'scripts/sandbox.mjs', ...vitest, ...options],
+    needs: ['npm packages', ...(runtime === node24 ? ['Node 24'] : []), ...needs],
+  };
+}
+
+const tool = (name, program, ...args) => check(name, node, `node_modules/${program}`, ...args);
+const excluding = (patterns) => patterns.map((pattern) => `--exclude=${pattern}`);
+const live = (step) => ({ ...step, isLive: true });
+const lowPriority = (step) => ({ ...step, isLowPriority: true });
+
+const nodeSetUp = [setUp('npm packages', 'node_modules/.stamp'), setUp('Node 24', 'node24')];
+const built = ['build', 'guest image'];
+
+const staticChecks = [
+  // Where the packages are installed already, nothing else notices a lock file that `npm ci` refuses.
+  check('lock file', 'npm', 'ci', '--dry-run', '--loglevel=error'),
+  tool('format', '@biomejs/biome/bin/biome', 'ci', '--colors=off', '--reporter=summary', '.'),
+  tool('lint', 'oxlint/bin/oxlint', '--format=unix'),
+  tool('types', 'typescript-native/bin/tsc', '-p', 'tsconfig.build.json', '--noEmit'),
+  tool('import rules', 'dependency-cruiser/bin/dependency-cruise.mjs', 'src', 'test'),
+  tool('unused code', 'knip/bin/knip.js', '--no-progress', '--no-config-hints'),
+  check('planted bugs apply', node24, 'scripts/planted-bugs.mjs', '--check'),
 ];
 
-/** @param {string} target */
-function make(target) {
-  return ['make', '--no-print-directory', '--silent', target];
+const virtualTests = (...options) =>
+  tests('unit tests on virtual time', node24, 'virtual', ['--maxWorkers=100%', ...options]);
+
+function wholeSuite() {
+  const e2e = excluding([exploreTest, 'test/e2e/debian*']);
+  const daemons = [live(tests('end-to-end tests', node, 'e2e', e2e, built))];
+  const machine = [tests('unit tests on the machine', node24, 'machine', [], built)];
+  const compute = [
+    ...staticChecks,
+    virtualTests(),
+    tests('fault exploration', node24, 'e2e', [exploreTest], ['build']),
+  ];
+  if (hasOlderNode) {
+    const scenarios = ['test/simulator/scenarios.test.ts', `--testTimeout=${10 * MINUTE_MS}`];
+    const onOlderNode = (what, ...rest) =>
+      tests(`${what} on Node ${process.version}`, node, ...rest);
+    machine.push(onOlderNode('files and sockets', 'machine', olderNodeSample, ['build']));
+    const sample = onOlderNode('scenarios', 'unit', [...scenarios, '-t', olderNodeScenarios]);
+    compute.splice(staticChecks.length, 0, { ...sample, isSample: true });
+  }
+  return {
+    first: [
+      setUp('Debian packages', 'packages-test'),
+      ...nodeSetUp,
+      setUp('build', 'build', ['npm packages', 'Debian packages']),
+      setUp('guest image', 'guest', ['Debian packages']),
+    ],
+    lanes: [daemons, machine, compute.map(lowPriority)],
+  };
 }
 
-/** @param {string} folder */
-function without(folder) {
-  return `--exclude=${folder}**`;
-}
+/** @type {Record<string, { first: Step[], lanes: Step[][] }>} */
+const suites = {
+  test: wholeSuite(),
+  check: {
+    first: nodeSetUp,
+    lanes: [staticChecks, [live(virtualTests(...excluding(slowVirtualTests)))]],
+  },
+  lint: { first: nodeSetUp, lanes: [staticChecks] },
+};
 
-/**
- * @param {string} name
- * @param {string} program
- * @param {string[]} options
- * @returns {Step}
- */
-function check(name, program, ...options) {
-  const command = [process.execPath, `node_modules/${program}`, ...options];
-  return { name, runs: 'check', line: 'computing', needs: ['npm packages'], command };
-}
-
-// Colours for people only: a log of continuous integration is read as plain text.
-const environment = { ...process.env, ...(process.stdout.isTTY ? {} : { NO_COLOR: '1' }) };
-
-/** The process groups of running steps: a step that is cut off leaves nothing behind.
- * @type {Set<number>} */
+/** For each running step, the function that stops it. */
 const running = new Set();
-for (const signal of /** @type {const} */ (['SIGINT', 'SIGTERM', 'SIGHUP'])) {
+let isInterrupted = false;
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
   process.on(signal, () => {
-    for (const group of running) killGroup(group);
-    process.exit(1);
+    isInterrupted = true;
+    for (const stop of running) stop();
   });
 }
-
-/** @param {number} group */
-function killGroup(group) {
-  try {
-    if (group > 0) process.kill(-group, 'SIGKILL');
-  } catch {
-    // It has ended by itself.
-  }
-}
+// Ctrl-C also ends the reader of a pipe. The steps must still be waited for, while they clean up.
+process.stdout.on('error', () => undefined);
 
 /**
- * @param {string[]} command
- * @param {boolean} show
- * @param {number} limitMs
+ * @param {Step} step
  * @returns {Promise<{ ok: boolean, output: string }>}
  */
-function run(command, show, limitMs) {
-  return new Promise((resolve) => {
-    const [program = '', ...options] = command;
-    let output = '';
-    const child = spawn(program, options, {
-      detached: true,
-      env: environment,
-      stdio: ['ignore', 'pipe', 'pipe'],
-    });
-    const group = child.pid ?? 0;
-    running.add(group);
-    const limit = setTimeout(() => {
-      output += `\nnot done after ${limitMs / MINUTE_MS} minutes\n`;
-      killGroup(group);
-    }, limitMs);
-    for (const stream of [child.stdout, child.stderr]) {
-      stream.setEncoding('utf8').on('data', (text) => {
-        output += text;
-        if (show) process.stdout.write(text);
-      });
+function run({ kind, command, isLive, isLowPriority }) {
+  const [program, ...args] = isLowPriority ? ['nice', '-n', '19', ...command] : command;
+  // The sandbox ends the processes of tests. They stay in this session, because Linux's autogroup scheduling applies
+  // `nice` only within one. Any other step gets a process group, so that one signal reaches all of it.
+  const detached = kind !== 'tests';
+  const env = { ...process.env, ...(process.stdout.isTTY ? {} : { NO_COLOR: '1' }) };
+  const child = spawn(program, args, { detached, env, stdio: ['ignore', 'pipe', 'pipe'] });
+  const stop = () => {
+    try {
+      process.kill(detached ? -child.pid : child.pid, 'SIGTERM');
+    } catch {
+      // It has exited meanwhile.
     }
-    child.on('error', (error) => {
-      output += `${error.message}\n`;
-    });
+  };
+  running.add(stop);
+  let output = '';
+  const collect = (text) => {
+    output += text;
+    if (isLive) process.stdout.write(text);
+  };
+  const limitMinutes = kind === 'tests' ? 40 : 15;
+  const limit = setTimeout(() => {
+    collect(`\nstopped after ${limitMinutes} minutes\n`);
+    stop();
+  }, limitMinutes * MINUTE_MS);
+  for (const stream of [child.stdout, child.stderr]) stream.setEncoding('utf8').on('data', collect);
+  child.on('error', (error) => collect(`${error.message}\n`));
+  return new Promise((resolve) => {
     child.on('close', (code) => {
       clearTimeout(limit);
-      running.delete(group);
+      running.delete(stop);
       resolve({ ok: code === 0, output });
     });
   });
 }
 
-/**
- * The count of a test runner. A run that failed without a failed test (it crashed, or found no
- * tests) counts as one failed.
- * @param {{ ok: boolean, output: string }} result
- */
+/** Reads a test runner's closing line. A run that crashed or found no tests counts as one failure. */
 function countTests({ ok, output }) {
   const lines = [...output.matchAll(/^(\d+) passed, (\d+) failed(?:, (\d+) skipped)?$/gm)];
-  const [, passed = 0, failed = 0, skipped = 0] = (lines.at(-1) ?? []).map(Number);
-  const broken = failed === 0 && (!ok || passed === 0);
-  return { passed, failed: broken ? 1 : failed, skipped };
+  const [, passed = 0, failed = 0, skipped = 0] = (lines.at(-1) ?? []).map((n) => Number(n ?? 0));
+  const isBroken = failed === 0 && (!ok || passed === 0);
+  return { passed, failed: isBroken ? 1 : failed, skipped };
 }
 
-const only = process.argv[2];
 const total = { passed: 0, failed: 0, skipped: 0 };
-/** @type {string[]} */
-const failures = [];
-/** @type {Set<string>} */
-const failedSteps = new Set();
+/** The number of failures of each failed step, by name. */
+const failures = new Map();
 
 /** @param {Step} step */
-async function perform({ name, runs, line, needs = [], command }) {
-  const lacking = needs.filter((need) => failedSteps.has(need));
-  if (lacking.length > 0) {
+async function perform(step) {
+  const { name, kind, needs, isLive, isSample } = step;
+  const missing = needs.filter((need) => failures.has(need));
+  if (missing.length > 0) {
     total.failed += 1;
-    failedSteps.add(name);
-    failures.push(`${name} (not run: it needs ${lacking.join(', ')})`);
-    console.log(`FAIL  ${name}: not run, it needs ${lacking.join(', ')}`);
+    failures.set(name, 1);
+    console.log(`FAIL  ${name}: not run, it needs ${missing.join(', ')}`);
     return;
   }
-  const isTests = runs === 'tests';
-  // One is shown as it runs, and the others at their end.
-  const isShown = isTests && line === 'daemons';
-  if (isShown) console.log(`----  ${name}`);
+  if (isLive) console.log(`----  ${name}`);
   const startMs = performance.now();
-  const lowered =
-    line === 'computing' || line === 'image' ? ['nice', '-n', '19', ...command] : command;
-  const result = await run(lowered, isShown, (isTests ? 40 : 15) * MINUTE_MS);
+  const result = await run(step);
   const seconds = ((performance.now() - startMs) / 1000).toFixed(1);
-  const count = isTests
-    ? countTests(result)
-    : { passed: Number(result.ok), failed: Number(!result.ok), skipped: 0 };
-  total.passed += count.passed;
-  total.failed += count.failed;
-  total.skipped += count.skipped;
-  if (count.failed > 0) {
-    failedSteps.add(name);
-    failures.push(isTests ? `${name} (${count.failed})` : name);
+  if (isInterrupted) return;
+  const { passed, failed, skipped } =
+    kind === 'tests'
+      ? countTests(result)
+      : { passed: Number(result.ok), failed: Number(!result.ok), skipped: 0 };
+  total.passed += passed;
+  total.failed += failed;
+  total.skipped += isSample ? 0 : skipped;
+  if (failed > 0) failures.set(name, failed);
+  if (!isLive && (kind === 'tests' || failed > 0)) {
+    console.log(`----  ${name}\n${result.output.trimEnd()}`);
   }
-  if (isTests && !isShown) console.log(`----  ${name}\n${result.output.trimEnd()}`);
-  else if (!isTests && count.failed > 0) console.log(result.output.trimEnd());
-  console.log(`${count.failed > 0 ? 'FAIL' : 'ok  '}  ${name} (${seconds} s)`);
+  console.log(`${failed > 0 ? 'FAIL' : 'ok  '}  ${name} (${seconds} s)`);
 }
 
-/** The steps that have begun, by name.
- * @type {Map<string, Promise<void>>} */
-const begun = new Map();
-
-/** @param {Step[]} some */
-async function inOrder(some) {
-  for (const step of some) {
-    const needed = (step.needs ?? []).flatMap((need) => begun.get(need) ?? []);
-    const done = Promise.all(needed).then(() => perform(step));
-    begun.set(step.name, done);
-    await done;
-  }
+/** @param {Step[]} steps */
+async function inOrder(steps) {
+  for (const step of steps) if (!isInterrupted) await perform(step);
 }
 
-if (only === 'checks') {
-  await inOrder(steps.filter(({ runs }) => runs === 'check'));
-} else {
-  await inOrder(steps.filter(({ line }) => line === undefined));
-  /** @type {Line[]} */
-  const lines = ['image', 'daemons', 'parts', 'computing'];
-  await Promise.all(lines.map((one) => inOrder(steps.filter(({ line }) => line === one))));
+const suite = suites[process.argv[2] ?? 'test'];
+if (suite === undefined) {
+  console.error(`usage: node scripts/test.mjs [${Object.keys(suites).join(' | ')}]`);
+  process.exit(2);
 }
+await inOrder(suite.first);
+await Promise.all(suite.lanes.map(inOrder));
 
-if (failures.length > 0) console.log(`\nfailed: ${failures.join('; ')}`);
+if (isInterrupted) {
+  total.failed += 1;
+  console.log('\ninterrupted');
+}
+if (failures.size > 0) {
+  console.log(`\nfailed: ${[...failures].map(([name, count]) => `${name} (${count})`).join('; ')}`);
+}
 const skipped = total.skipped > 0 ? `, ${total.skipped} skipped` : '';
 process.exitCode = total.failed > 0 ? 1 : 0;
 console.log(`\n${total.passed} passed, ${total.failed} failed${skipped}`);

@@ -1,0 +1,104 @@
+// Searches for a planted bug: patches a copy of the compiled program and runs its `sim explore` from seed 1 on.
+
+import { execFile } from 'node:child_process';
+import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import ts from 'typescript';
+import type { PlantedBug } from './planted-bugs.ts';
+
+export interface Finding {
+  readonly seed: number;
+  readonly invariant: string;
+  readonly text: string;
+}
+
+interface Exploration {
+  readonly seeds: number;
+  readonly faults: number;
+  readonly found: readonly Finding[];
+}
+
+/** Runs `sim explore` of the compiled program in the folder `program`. */
+export function explore(program: string, ...options: (string | number)[]): Promise<Exploration> {
+  const command = [join(program, 'cli/main.js'), 'sim', 'explore', '--json', '--no-shrink'];
+  const args = [...command, ...options.map(String)];
+  return new Promise((done, fail) => {
+    execFile(process.execPath, args, { maxBuffer: 2 ** 26 }, (_error, out, err) => {
+      try {
+        done(JSON.parse(out) as Exploration);
+      } catch {
+        fail(new Error(`sim explore gave no result: ${err}`));
+      }
+    });
+  });
+}
+
+export interface SearchOptions {
+  readonly maxSeed: number;
+  /** Threads. With more than one, a later seed may be reported in place of the first that finds the bug. */
+  readonly jobs: number;
+  readonly onProgress?: (lastSeed: number) => void;
+}
+
+export interface SearchResult {
+  /** The first violation of an invariant that the bug names; null if there was none. */
+  readonly found: Finding | null;
+  /** Violations of other invariants, which do not count. */
+  readonly ignored: readonly Finding[];
+}
+
+const seedsPerBatch = 100;
+/** So many violations of other invariants mean that the patch no longer is the intended mistake. */
+const maxIgnored = 20;
+
+export async function searchFor(bug: PlantedBug, options: SearchOptions): Promise<SearchResult> {
+  const { maxSeed, jobs, onProgress } = options;
+  const copy = mkdtempSync(join(tmpdir(), 'hf-planted-'));
+  try {
+    linkPackages(copy);
+    const program = join(copy, 'dist');
+    const filter = (file: string) => !file.endsWith('.map') && file !== 'dist/program';
+    cpSync('dist', program, { recursive: true, filter });
+    writeFileSync(join(program, bug.file.replace(/\.ts$/, '.js')), compileWith(bug));
+    const ignored: Finding[] = [];
+    for (let from = 1; from <= maxSeed && ignored.length < maxIgnored; ) {
+      const seeds = Math.min(seedsPerBatch, maxSeed - from + 1);
+      const range = ['--from', from, '--seeds', seeds, '--jobs', jobs];
+      const [found] = (await explore(program, '--no-recovery', '--stop-after', 1, ...range)).found;
+      if (found !== undefined) {
+        if (bug.foundBy.some((name) => name === found.invariant)) return { found, ignored };
+        ignored.push(found);
+      }
+      from = found === undefined ? from + seeds : found.seed + 1;
+      onProgress?.(from - 1);
+    }
+    return { found: null, ignored };
+  } finally {
+    rmSync(copy, { recursive: true, force: true });
+  }
+}
+
+/** Lets code that was copied into `folder` import packages as it does in the checkout. */
+export function linkPackages(folder: string): void {
+  cpSync('package.json', join(folder, 'package.json'));
+  symlinkSync(resolve('node_modules'), join(folder, 'node_modules'));
+}
+
+/** Returns `source` with the bug in it. Throws unless the patch applies exactly once. */
+export function plant({ name, file, find, replace }: PlantedBug, source: string): string {
+  const parts = source.split(find);
+  if (parts.length === 2) return parts.join(replace);
+  throw new Error(`The planted bug "${name}" matches ${parts.length - 1} times in src/${file}`);
+}
+
+function compileWith(bug: PlantedBug): string {
+  const compilerOptions = {
+    module: ts.ModuleKind.ESNext,
+    target: ts.ScriptTarget.ES2023,
+    verbatimModuleSyntax: true,
+    rewriteRelativeImportExtensions: true,
+  };
+  const source = plant(bug, readFileSync(join('src', bug.file), 'utf8'));
+  return ts.transpileModule(source, { compilerOptions }).outputText;
+}
