@@ -6,26 +6,34 @@ import { HoldfastError } from '../../model/errors.ts';
 import { InFlight } from '../../model/in-flight.ts';
 import { limits } from '../../model/limits.ts';
 import { compareFences, type Fence } from '../../model/record.ts';
-import type { DiskError, LocalDisk } from '../../ports/disk.ts';
+import type { DiskError, DiskFile, LocalDisk } from '../../ports/disk.ts';
 import type { ZeroOptions } from '../block/block-device.ts';
 import type { TakeAnswer } from '../block/messages.ts';
 import type { RegionSet } from '../block/region-set.ts';
 import { BlockChecksums, PageCache } from './block-checksums.ts';
 import { BlockReads, type Patience } from './block-reads.ts';
-import { CheckedBlocks, type Content } from './checked-blocks.ts';
+import { CheckedBlocks } from './checked-blocks.ts';
 import { componentError, syncFailed } from './errors.ts';
 import { openComponentFiles } from './files.ts';
 import { ComponentHead } from './header.ts';
 import type { ComponentMeta } from './meta.ts';
 import { ComponentSyncs } from './syncs.ts';
+import type { WriteIntent } from './write-intent.ts';
+import { type WriteDone, WritePath } from './write-path.ts';
 
 type Done = (error: HoldfastError | null) => void;
 
 const { blockBytes } = limits;
 
+export interface FenceResult {
+  readonly answer: TakeAnswer;
+  /** The regions whose write-intent bits are set. */
+  readonly regions: RegionSet;
+}
+
 export interface OpenComponent {
   readonly meta: ComponentMeta;
-  take(fence: Fence): Promise<{ answer: TakeAnswer; regions: RegionSet }>;
+  take(fence: Fence): Promise<FenceResult>;
   /**
    * Fails with `bad-block` if a block is not what was written or can not be read, and with `unsettled-block` if a crash
    * may be the reason that a block does not match its checksum. With `adopt`, such a block is taken as it is from now
@@ -63,17 +71,6 @@ export interface OpenComponent {
   close(): Promise<void>;
 }
 
-interface Change extends Content {
-  /** Whether the space may be given back; only for zeros. */
-  readonly unmap: boolean;
-  readonly fua: boolean;
-}
-
-type Ending = (
-  error: DiskError | null,
-  explain?: (error: unknown, component: string) => HoldfastError,
-) => void;
-
 /** Rejects with DiskError `missing`, or with `store-damaged`. `newToken` must never repeat a token. `hasLost`: what was
  * not synced before this opening may be lost, though the machine has gone on. */
 export async function openComponent(
@@ -100,280 +97,245 @@ export async function openComponent(
     await Promise.all([head.close(), data.close()]);
     throw error;
   }
-  const { sizeBytes } = head.meta;
-  const reads = new BlockReads(disk, data, blockBytes, patience);
-  const sums = new BlockChecksums(data, sizeBytes, disk.crc32, reads, intent, cache);
-  sums.unsettle(intent.regions());
+  return new Component({ disk, name: component, head, data, intent, newToken, cache, patience });
+}
 
-  let token: string | null = null;
-  /** By offset: errors of changes whose writer had given up waiting. The writer gets the error when it asks again, and
-   * would otherwise never learn of it. */
-  const unheardErrors = new Map<number, { readonly length: number; readonly error: DiskError }>();
-  const inFlight = new InFlight();
-  /** Writers' reads. A device may take minutes to refuse one, so nobody waits for them to close the component. */
-  const reading = new InFlight();
-  let takes: Promise<unknown> = Promise.resolve();
-  const syncs = new ComponentSyncs({
-    ...{ disk, head, data, intent, sums, inFlight },
-    failed: () => {
-      token = null;
-    },
-  });
-  const blocks = new CheckedBlocks(head.meta, data, reads, sums, syncs);
+interface ComponentParts {
+  readonly disk: LocalDisk;
+  readonly name: string;
+  readonly head: ComponentHead;
+  readonly data: DiskFile;
+  readonly intent: WriteIntent;
+  readonly newToken: () => string;
+  readonly cache: PageCache;
+  readonly patience: Patience | null;
+}
 
-  const fenced = () =>
-    new HoldfastError('fenced', `component ${component} was taken by another writer`);
+class Component implements OpenComponent {
+  private readonly parts: ComponentParts;
+  private readonly sums: BlockChecksums;
+  private readonly syncs: ComponentSyncs;
+  private readonly blocks: CheckedBlocks;
+  private readonly writePath: WritePath;
+  /** The token of the current writer. Null: there is none. */
+  private token: string | null = null;
+  /** By offset: errors of writes whose writer had timed out. The writer gets the error when it resends the write, and
+   * would otherwise never see it. */
+  private readonly unreportedErrors = new Map<
+    number,
+    { readonly length: number; readonly error: DiskError }
+  >();
+  /** Writes and syncs. */
+  private readonly inFlight = new InFlight();
+  /** The writer's reads. A device may take minutes to fail one, so `close` does not wait for them. */
+  private readonly reading = new InFlight();
+  /** Serializes fencing. */
+  private fenceQueue: Promise<unknown> = Promise.resolve();
 
-  function refusal(given: string, offset: number, length: number): HoldfastError | null {
-    if (token === null || given !== token) return fenced();
-    if (offset < 0 || offset + length > sizeBytes) {
-      return new HoldfastError(
-        'bad-request',
-        `range ${offset}+${length} is outside of ${component}`,
-      );
-    }
-    return null;
+  constructor(parts: ComponentParts) {
+    const { disk, head, data, intent, cache, patience } = parts;
+    const reads = new BlockReads(disk, data, blockBytes, patience);
+    const sums = new BlockChecksums(data, head.meta.sizeBytes, disk.crc32, reads, intent, cache);
+    sums.unsettle(intent.regions());
+    const syncs = new ComponentSyncs({
+      ...{ disk, head, data, intent, sums, inFlight: this.inFlight },
+      failed: () => {
+        this.token = null;
+      },
+    });
+    const blocks = new CheckedBlocks(head.meta, data, reads, sums, syncs);
+    this.parts = parts;
+    this.sums = sums;
+    this.syncs = syncs;
+    this.blocks = blocks;
+    this.writePath = new WritePath({ data, intent, reads, sums, syncs, blocks });
   }
 
-  /** Begins a change. Returns the function that ends it with its result, or null if it must not begin; `done` was
-   * called then. */
-  function begin(given: string, offset: number, length: number, done: Done): Ending | null {
-    const refused = refusal(given, offset, length);
-    const unheard = unheardErrors.get(offset);
-    if (refused !== null) done(refused);
-    else if (length === 0) done(null);
-    else if (unheard?.length === length) {
-      unheardErrors.delete(offset);
-      done(componentError(unheard.error, component));
-    } else {
-      inFlight.began();
-      return (error, explain = componentError) => {
-        inFlight.ended();
-        if (error !== null && given !== token) unheardErrors.set(offset, { length, error });
-        if (error?.kind === 'failed') syncs.doubt();
-        done(error === null ? null : explain(error, component));
-      };
-    }
-    return null;
+  get meta(): ComponentMeta {
+    return this.parts.head.meta;
   }
 
-  /** Durably sets the write-intent bits of all regions of a range: from now on other copies may differ there. */
-  function setBits(offset: number, length: number, done: (error: DiskError | null) => void): void {
-    const { regionBytes } = limits;
-    intent.set(
-      Math.floor(offset / regionBytes),
-      Math.floor((offset + length - 1) / regionBytes),
-      done,
-    );
+  get isBusy(): boolean {
+    return !this.inFlight.isIdle || !this.reading.isIdle;
   }
 
-  /** Sets the write-intent bits durably, then writes data and checksums, which become durable with the next sync. */
-  function change(given: string, request: Change, done: Done): void {
-    const { offset, length } = request;
-    const finish = begin(given, offset, length, done);
-    if (finish === null) return;
-    const synced = (error: DiskError | null) => finish(error, syncFailed);
-    const end = offset + length;
+  get isOnlyReading(): boolean {
+    return this.inFlight.isIdle && !this.reading.isIdle;
+  }
+
+  get isTaken(): boolean {
+    return this.token !== null;
+  }
+
+  get isSpent(): boolean {
+    return this.parts.data.isSpent || this.parts.head.isSpent;
+  }
+
+  take(fence: Fence): Promise<FenceResult> {
+    const result = this.fenceQueue.then(() => this.applyFence(fence));
+    this.fenceQueue = result.catch(() => undefined);
+    return result;
+  }
+
+  read(
+    token: string,
+    offset: number,
+    length: number,
+    adopt: boolean,
+    done: (error: HoldfastError | null, bytes: Uint8Array) => void,
+  ): void {
+    const { blocks } = this;
+    const invalid = this.validate(token, offset, length);
+    if (invalid !== null) return done(invalid, new Uint8Array(0));
+    if (length === 0) return done(null, new Uint8Array(0));
+    this.reading.began();
     const first = Math.floor(offset / blockBytes);
-    const last = Math.floor((end - 1) / blockBytes);
-    const firstWhole = Math.ceil(offset / blockBytes);
-    const lastWhole = Math.floor(end / blockBytes) - 1;
-    const edges: number[] = [];
-    if (first < firstWhole) edges.push(first);
-    if (last > lastWhole && (last !== first || edges.length === 0)) edges.push(last);
-    const held: Uint8Array[] = [];
-    // No checksum is entered before all reads are done: a block whose checksum is entered and which is then not written
-    // would count as rotten.
-    const store = (loadError: DiskError | null) => {
-      if (loadError !== null) return finish(loadError);
-      const bad = sums.knownBad(firstWhole, lastWhole);
-      for (const [index, edge] of edges.entries())
-        blocks.putPart(edge, held[index] as Uint8Array, request);
-      blocks.putWhole(firstWhole, lastWhole, request);
-      for (const block of bad) sums.putBad(block, block);
-      const landed = (error: DiskError | null) => {
-        if (error !== null) {
-          sums.lose(first, last);
-          return finish(error);
-        }
-        reads.written(first * blockBytes, (last - first + 1) * blockBytes);
-        syncs.wrote(request.unmap ? 0 : length);
-        // The checksums are written out with the next flush. Until then the bit is set, so nothing rests on them.
-        if (bad.length > 0) heal(bad);
-        else if (request.fua) syncs.syncData(synced);
-        else finish(null);
-      };
-      if (request.bytes !== null) data.write(offset, [request.bytes], landed);
-      else if (request.unmap) data.discard(offset, length, landed);
-      else data.write(offset, zeros(length), landed);
-    };
-    // Blocks that were known to be bad stay marked until their new data is durable; otherwise a crash could make their
-    // old content count as good. Then the table must durably say that they are good before anybody relies on it.
-    const heal = (bad: readonly number[]) => {
-      syncs.syncData((syncError) => {
-        if (syncError !== null) return synced(syncError);
-        sums.load(firstWhole, lastWhole, (loadError) => {
-          if (loadError !== null) return finish(loadError);
-          for (const block of bad) blocks.putWhole(block, block, request);
-          const refused = (error: DiskError) => {
-            for (const block of bad) sums.putBad(block, block);
-            finish(error);
-          };
-          syncs.syncAll(refused, synced);
-        });
-      });
-    };
-    const nextEdge = (index: number) => {
-      const edge = edges[index];
-      if (edge === undefined) return sums.load(first, last, store);
-      blocks.readEdge(edge, (error, bytes) => {
-        if (error !== null) return finish(error);
-        held.push(bytes);
-        nextEdge(index + 1);
-      });
-    };
-    setBits(offset, length, (intentError) => {
-      if (intentError !== null) finish(intentError);
-      else if (edges.length === 0) sums.load(first, last, store);
-      else nextEdge(0);
+    const last = Math.floor((offset + length - 1) / blockBytes);
+    blocks.read(first, last, (error, whole) => {
+      this.reading.ended();
+      if (blocks.isClosed) return done(this.fencedError(), whole);
+      if (error !== null) return done(componentError(error, this.parts.name), whole);
+      const from = offset - first * blockBytes;
+      const bytes = length === whole.length ? whole : whole.subarray(from, from + length);
+      done(blocks.mismatch(first, whole, adopt), bytes);
     });
   }
 
-  async function take(fence: Fence): Promise<{ answer: TakeAnswer; regions: RegionSet }> {
+  write(token: string, offset: number, bytes: Uint8Array, fua: boolean, done: Done): void {
+    const { length } = bytes;
+    const finish = this.beginWrite(token, offset, length, done);
+    if (finish !== null) this.writePath.write({ offset, length, bytes, unmap: false, fua }, finish);
+  }
+
+  writeBad(token: string, offset: number, length: number, done: Done): void {
+    const finish = this.beginWrite(token, offset, length, done);
+    if (finish !== null) this.writePath.writeBad(offset, length, finish);
+  }
+
+  zero(token: string, offset: number, length: number, options: ZeroOptions, done: Done): void {
+    const { unmap, fua } = options;
+    const finish = this.beginWrite(token, offset, length, done);
+    if (finish !== null) this.writePath.write({ offset, length, bytes: null, unmap, fua }, finish);
+  }
+
+  flush(token: string, done: Done, isLast = false): void {
+    const { syncs, inFlight } = this;
+    const { name } = this.parts;
+    const invalid = this.validate(token, 0, 0);
+    if (invalid !== null) return done(invalid);
+    inFlight.began();
+    const finish = (error: unknown) => {
+      inFlight.ended();
+      done(error === null ? null : componentError(error, name));
+    };
+    const flushed = this.sums.flushing();
+    const synced = (error: DiskError | null) => {
+      if (error !== null) return finish(syncFailed(error, name));
+      flushed();
+      syncs.settleLosses(finish);
+    };
+    // Acknowledged data has its space, but a page of the checksum table may have none, or may lie on a bad sector. The
+    // regions of such a page keep their intent bits.
+    const mayLackSums = ({ kind }: DiskError) => kind === 'full' || isLast;
+    syncs.syncAll((error) => (mayLackSums(error) ? syncs.syncData(synced) : finish(error)), synced);
+  }
+
+  clearIntent(token: string, regions: RegionSet, isSoon = false): void {
+    const { intent } = this.parts;
+    if (this.validate(token, 0, 0) !== null) return;
+    // Every replica has the data of these regions, so writes that failed there have been repeated since.
+    for (const offset of this.unreportedErrors.keys()) {
+      if (regions.has(Math.floor(offset / limits.regionBytes)))
+        this.unreportedErrors.delete(offset);
+    }
+    // Where a bit is clear, a checksum mismatch means corruption, not a torn write. So unsettled regions keep their bits.
+    intent.clear(this.sums.settledOf(regions));
+    if (isSoon) intent.writeOut();
+  }
+
+  verify(offset: number, length: number): Promise<number[]> {
+    const first = Math.floor(offset / blockBytes);
+    const last = Math.floor((Math.min(offset + length, this.meta.sizeBytes) - 1) / blockBytes);
+    return this.blocks.badOffsets(first, last);
+  }
+
+  async close(): Promise<void> {
+    const { inFlight, syncs } = this;
+    const { head, data } = this.parts;
+    this.token = null;
+    if (!inFlight.isIdle) await new Promise<void>((resolve) => inFlight.idle(resolve));
+    await this.blocks.close();
+    await head.settled;
+    // The device may work again by now, and the next open learns of the loss only from the header.
+    if (syncs.isLossUntold) await syncs.tellLoss();
+    await Promise.all([head.close(), data.close()]);
+  }
+
+  private async applyFence(fence: Fence): Promise<FenceResult> {
+    const { inFlight, reading } = this;
+    const { disk, name, head, intent, newToken } = this.parts;
     if (compareFences(fence, head.meta.fence) < 0) {
       throw new HoldfastError(
         'fenced',
-        `component ${component} has taken the newer fence ${head.meta.fence.epoch}.${head.meta.fence.open}`,
+        `component ${name} has taken the newer fence ${head.meta.fence.epoch}.${head.meta.fence.open}`,
       );
     }
-    token = null; // from here on no request of an older writer begins
+    this.token = null; // from here on no request of an older writer begins
     if (!inFlight.isIdle) await new Promise<void>((resolve) => inFlight.idle(resolve));
     if (!reading.isIdle) await new Promise<void>((resolve) => reading.idle(resolve));
-    // It may have been opened anew meanwhile, and the head belongs to its successor. No other writer needs to be the
-    // reason, so this one asks again.
-    if (blocks.isClosed) {
-      throw new HoldfastError('unreachable', `component ${component} was closed meanwhile`);
+    // The component may have been reopened meanwhile, and then the header belongs to the new instance. That does not
+    // imply another writer, so the error is one that makes this writer retry.
+    if (this.blocks.isClosed) {
+      throw new HoldfastError('unreachable', `component ${name} was closed meanwhile`);
     }
-    // A new writer did not ask for the changes that failed.
-    if (compareFences(fence, head.meta.fence) > 0) unheardErrors.clear();
+    // A new writer did not issue the writes that failed.
+    if (compareFences(fence, head.meta.fence) > 0) this.unreportedErrors.clear();
     await head.change({ fence });
-    token = newToken();
+    this.token = newToken();
     return {
       answer: {
-        token,
+        token: this.token,
         incarnation: disk.incarnation,
         mayHaveLost: head.mayHaveLost,
-        isUnsettled: sums.isUnsettled,
+        isUnsettled: this.sums.isUnsettled,
       },
       regions: intent.regions(),
     };
   }
 
-  return {
-    get meta() {
-      return head.meta;
-    },
-    take(fence) {
-      const result = takes.then(() => take(fence));
-      takes = result.catch(() => undefined);
-      return result;
-    },
-    read(given, offset, length, adopt, done) {
-      const refused = refusal(given, offset, length);
-      if (refused !== null) return done(refused, new Uint8Array(0));
-      if (length === 0) return done(null, new Uint8Array(0));
-      reading.began();
-      const first = Math.floor(offset / blockBytes);
-      const last = Math.floor((offset + length - 1) / blockBytes);
-      blocks.read(first, last, (error, whole) => {
-        reading.ended();
-        if (blocks.isClosed) return done(fenced(), whole);
-        if (error !== null) return done(componentError(error, component), whole);
-        const from = offset - first * blockBytes;
-        const bytes = length === whole.length ? whole : whole.subarray(from, from + length);
-        done(blocks.mismatch(first, whole, adopt), bytes);
-      });
-    },
-    write: (given, offset, bytes, fua, done) =>
-      change(given, { offset, length: bytes.length, bytes, unmap: false, fua }, done),
-    writeBad(given, offset, length, done) {
-      const finish = begin(given, offset, length, done);
-      const last = Math.floor((offset + length - 1) / blockBytes);
-      if (finish === null) return;
-      setBits(offset, length, (error) => {
-        if (error !== null) finish(error);
-        else blocks.giveUp(offset / blockBytes, last, finish);
-      });
-    },
-    zero: (given, offset, length, { fua, unmap }, done) =>
-      change(given, { offset, length, bytes: null, unmap, fua }, done),
-    flush(given, done, isLast = false) {
-      const refused = refusal(given, 0, 0);
-      if (refused !== null) return done(refused);
-      inFlight.began();
-      const finish = (error: unknown) => {
-        inFlight.ended();
-        done(error === null ? null : componentError(error, component));
+  /** Admits a write and returns the function that completes it. Returns null if `done` has been called already. */
+  private beginWrite(token: string, offset: number, length: number, done: Done): WriteDone | null {
+    const invalid = this.validate(token, offset, length);
+    const unreported = this.unreportedErrors.get(offset);
+    if (invalid !== null) done(invalid);
+    else if (length === 0) done(null);
+    else if (unreported?.length === length) {
+      this.unreportedErrors.delete(offset);
+      done(componentError(unreported.error, this.parts.name));
+    } else {
+      this.inFlight.began();
+      return (error, translate = componentError) => {
+        this.inFlight.ended();
+        if (error !== null && token !== this.token) {
+          this.unreportedErrors.set(offset, { length, error });
+        }
+        if (error?.kind === 'failed') this.syncs.doubt();
+        done(error === null ? null : translate(error, this.parts.name));
       };
-      const flushed = sums.flushing();
-      const synced = (error: DiskError | null) => {
-        if (error !== null) return finish(syncFailed(error, component));
-        flushed();
-        syncs.settleLosses(finish);
-      };
-      // Acknowledged data has its space. A part of the checksum table may have none, or a bad place: its regions keep
-      // their bits.
-      const mayLackSums = ({ kind }: DiskError) => kind === 'full' || isLast;
-      syncs.syncAll(
-        (error) => (mayLackSums(error) ? syncs.syncData(synced) : finish(error)),
-        synced,
-      );
-    },
-    clearIntent(given, regions, isSoon = false) {
-      if (refusal(given, 0, 0) !== null) return;
-      // Every copy has what was written there, so changes that failed there before have been done since.
-      for (const offset of unheardErrors.keys())
-        if (regions.has(Math.floor(offset / limits.regionBytes))) unheardErrors.delete(offset);
-      // Where a bit is clear, a block that does not match is bad, not left so by a crash. So unsettled regions keep
-      // their bits.
-      intent.clear(sums.settledOf(regions));
-      if (isSoon) intent.writeOut();
-    },
-    verify(offset, length) {
-      const first = Math.floor(offset / blockBytes);
-      const last = Math.floor((Math.min(offset + length, sizeBytes) - 1) / blockBytes);
-      return blocks.badOffsets(first, last);
-    },
-    get isBusy() {
-      return !inFlight.isIdle || !reading.isIdle;
-    },
-    get isOnlyReading() {
-      return inFlight.isIdle && !reading.isIdle;
-    },
-    get isTaken() {
-      return token !== null;
-    },
-    get isSpent() {
-      return data.isSpent || head.isSpent;
-    },
-    async close() {
-      token = null;
-      if (!inFlight.isIdle) await new Promise<void>((resolve) => inFlight.idle(resolve));
-      await blocks.close();
-      await head.settled;
-      // The device may work again by now, and whoever opens the component next learns of the loss only from the head.
-      if (syncs.isLossUntold) await syncs.tellLoss();
-      await Promise.all([head.close(), data.close()]);
-    },
-  };
-}
-
-const zeroChunk = new Uint8Array(64 * 1024);
-
-function zeros(length: number): Uint8Array[] {
-  const chunks: Uint8Array[] = [];
-  for (let left = length; left > 0; left -= zeroChunk.length) {
-    chunks.push(left >= zeroChunk.length ? zeroChunk : zeroChunk.subarray(0, left));
+    }
+    return null;
   }
-  return chunks;
+
+  private validate(token: string, offset: number, length: number): HoldfastError | null {
+    if (this.token === null || token !== this.token) return this.fencedError();
+    if (offset < 0 || offset + length > this.meta.sizeBytes) {
+      const text = `range ${offset}+${length} is outside of ${this.parts.name}`;
+      return new HoldfastError('bad-request', text);
+    }
+    return null;
+  }
+
+  private fencedError(): HoldfastError {
+    return new HoldfastError('fenced', `component ${this.parts.name} was taken by another writer`);
+  }
 }

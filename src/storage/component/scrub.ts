@@ -6,6 +6,7 @@ import type { ComponentId } from '../../model/ids.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { OpenComponent } from './component.ts';
+import type { BorrowedComponent } from './open-components.ts';
 
 const pieceBytes = 1024 * 1024;
 /** While requests are in flight, a piece is put off by `asidePauseMs`, at most `asideMost` times. */
@@ -18,13 +19,6 @@ export interface Scrub {
   stop(): void;
 }
 
-interface Used {
-  readonly component: OpenComponent;
-  /** Whether the component has been closed since, because its writer does not need it any more. */
-  isClosed(): boolean;
-  release(): Promise<void>;
-}
-
 export function createScrub(options: {
   readonly clock: Clock;
   readonly intervalMs: number;
@@ -32,7 +26,7 @@ export function createScrub(options: {
    * a host that is often restarted would never come to the last ones. */
   readonly start: number;
   readonly list: () => Promise<readonly ComponentId[]>;
-  readonly use: (id: ComponentId) => Promise<Used>;
+  readonly use: (id: ComponentId) => Promise<BorrowedComponent>;
   readonly isBusy: () => boolean;
   readonly onBad: (component: OpenComponent, offset: number) => void;
   readonly log: Log;

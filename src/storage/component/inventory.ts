@@ -1,0 +1,128 @@
+// The components that exist on this host, indexed by object, and their creation and removal.
+
+import { HoldfastError } from '../../model/errors.ts';
+import type { ComponentId, Epoch, HostId, ObjectId } from '../../model/ids.ts';
+import type { CreateComponent } from '../block/messages.ts';
+import { objectOf } from '../block/orphans.ts';
+import type { Device, DevicePool } from '../devices/pool.ts';
+import { allocate } from './allocate.ts';
+import { createComponentFiles, dataOf, removeComponentFiles } from './files.ts';
+import type { OpenComponents } from './open-components.ts';
+import type { CopyRoom } from './space-reservations.ts';
+
+interface InventoryOptions {
+  readonly self: HostId;
+  readonly pool: DevicePool;
+  readonly open: OpenComponents;
+  readonly reservations: CopyRoom;
+  readonly isDeleted: (object: ObjectId) => boolean;
+}
+
+interface CreateHooks {
+  /** Called repeatedly while a thick component is being allocated. */
+  readonly onProgress: () => void;
+  /** The creation failed, and its files could not be removed. */
+  readonly onCleanupFailed: () => void;
+}
+
+export class ComponentInventory {
+  private readonly options: InventoryOptions;
+  /** Components that were found on a device or created since. */
+  private readonly byObject = new Map<ObjectId, Set<ComponentId>>();
+  private readonly creating = new Map<ComponentId, Promise<void>>();
+
+  constructor(options: InventoryOptions) {
+    this.options = options;
+  }
+
+  has(id: ComponentId): boolean {
+    return this.byObject.get(objectOf(id))?.has(id) === true;
+  }
+
+  objects(): ObjectId[] {
+    return [...this.byObject.keys()];
+  }
+
+  componentsOf(object: ObjectId): Iterable<ComponentId> {
+    return this.byObject.get(object) ?? [];
+  }
+
+  /** Adds a component to the index. */
+  register(id: ComponentId): void {
+    const object = objectOf(id);
+    const components = this.byObject.get(object) ?? new Set();
+    this.byObject.set(object, components.add(id));
+  }
+
+  /** Rejects with `conflict`, `no-capacity` or the error of the device. */
+  create(request: CreateComponent, device: Device, hooks: CreateHooks): Promise<void> {
+    const id = request.component;
+    const created = this.createFiles(request, device, hooks).finally(() =>
+      this.creating.delete(id),
+    );
+    this.creating.set(id, created);
+    return created;
+  }
+
+  async remove(id: ComponentId): Promise<void> {
+    const { pool, open } = this.options;
+    this.unregister(id);
+    await this.creating.get(id)?.catch(() => undefined);
+    await open.discard(id, async () => {
+      const device = pool.holding(id);
+      await removeComponentFiles(device.disk, id);
+      device.components.delete(id);
+    });
+  }
+
+  private async createFiles(
+    request: CreateComponent,
+    device: Device,
+    hooks: CreateHooks,
+  ): Promise<void> {
+    const { self, pool, reservations } = this.options;
+    const { thick, mustCopyAll = false, store: _, ...meta } = request;
+    const id = request.component;
+    this.assertNotDeleted(request.object);
+    // Names are never reused, so this is a delayed request for a component that holds data by now.
+    if (this.has(id)) throw new HoldfastError('conflict', `${self} has ${id} already`);
+    if (mustCopyAll) reservations.admit(request);
+    this.register(id);
+    const { disk } = device;
+    // From now on the pool resolves the component to this device.
+    if (device !== pool.devices[0]) device.components.add(id);
+    try {
+      const fence = { epoch: 0 as Epoch, open: 0 };
+      await createComponentFiles(disk, { ...meta, fence }, mustCopyAll);
+      if (thick) {
+        await allocate(disk, dataOf(id), () => {
+          this.assertNotDeleted(request.object);
+          // No record names the component any more, so further writes would take space that is counted as free.
+          if (!this.has(id)) throw new HoldfastError('conflict', `${id} is not wanted any more`);
+          hooks.onProgress();
+        });
+      }
+      this.assertNotDeleted(request.object);
+    } catch (error) {
+      this.unregister(id);
+      await removeComponentFiles(disk, id).then(
+        () => device.components.delete(id),
+        hooks.onCleanupFailed,
+      );
+      throw error;
+    }
+  }
+
+  private assertNotDeleted(object: ObjectId): void {
+    if (!this.options.isDeleted(object)) return;
+    throw new HoldfastError('conflict', `object ${object} is deleted`);
+  }
+
+  private unregister(id: ComponentId): void {
+    this.options.reservations.release(id);
+    const object = objectOf(id);
+    const components = this.byObject.get(object);
+    components?.delete(id);
+    if (components?.size === 0) this.byObject.delete(object);
+  }
+}

@@ -1,0 +1,200 @@
+// The table of this host's open components. A component is opened on first use and stays open after its disk is closed,
+// because only memory knows which checksums are exact in recently written regions. A component is never reopened while
+// requests of its previous instance are in flight.
+
+import { HoldfastError } from '../../model/errors.ts';
+import type { ComponentId, HostId } from '../../model/ids.ts';
+import type { Fence } from '../../model/record.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { Log } from '../../ports/log.ts';
+import type { Device, DevicePool } from '../devices/pool.ts';
+import { PageCache } from './block-checksums.ts';
+import { type FenceResult, type OpenComponent, openComponent } from './component.ts';
+
+interface OpenComponentsOptions {
+  readonly self: HostId;
+  readonly clock: Clock;
+  readonly pool: DevicePool;
+  readonly log: Log;
+  readonly timeoutMs: number;
+  readonly incarnation: number;
+}
+
+/** A component that is open for a user other than a writer. */
+export interface BorrowedComponent {
+  readonly component: OpenComponent;
+  /** Whether the component has been closed since it was borrowed. */
+  isClosed(): boolean;
+  release(): Promise<void>;
+}
+
+export class OpenComponents {
+  /** The host that fenced each component last. */
+  readonly writers = new Map<ComponentId, HostId>();
+  /** Components whose last sync failed. */
+  readonly failedSyncs = new Set<ComponentId>();
+  /** The daemon is stopping, so no component is opened any more. */
+  isStopped = false;
+  private readonly options: OpenComponentsOptions;
+  /** Components that are open or being opened. */
+  private readonly opened = new Map<ComponentId, Promise<OpenComponent>>();
+  /** The entries of `opened` that have resolved, for synchronous access on the I/O path. */
+  private readonly ready = new Map<ComponentId, OpenComponent>();
+  private readonly closing = new Map<ComponentId, Promise<void>>();
+  /** Components closed after a failed sync. The next open records the failure in their header. */
+  private readonly unrecordedLosses = new Set<ComponentId>();
+  /** The number of `openAndFence` calls in progress for each component. */
+  private readonly fencing = new Map<ComponentId, number>();
+  private readonly cache = new PageCache();
+  private tokensIssued = 0;
+
+  constructor(options: OpenComponentsOptions) {
+    this.options = options;
+  }
+
+  /** Returns the component if it is open. */
+  get(id: ComponentId): OpenComponent | undefined {
+    return this.ready.get(id);
+  }
+
+  /** Whether any component has requests in flight. */
+  get isBusy(): boolean {
+    return [...this.ready.values()].some((component) => component.isBusy);
+  }
+
+  async openAndFence(id: ComponentId, fence: Fence): Promise<FenceResult> {
+    const { fencing } = this;
+    fencing.set(id, (fencing.get(id) ?? 0) + 1);
+    try {
+      this.closeIfSpent(id);
+      return await (await this.open(id)).take(fence);
+    } finally {
+      const left = (fencing.get(id) ?? 1) - 1;
+      if (left > 0) fencing.set(id, left);
+      else fencing.delete(id);
+    }
+  }
+
+  /** Opens a component for the scrub. Releasing it closes it again, unless it has another user. */
+  async borrow(id: ComponentId): Promise<BorrowedComponent> {
+    const wasOpen = this.opened.has(id);
+    const component = await this.open(id);
+    const isClosed = () => this.ready.get(id) !== component;
+    const release = async () => {
+      const isInUse = wasOpen || component.isTaken || this.fencing.has(id);
+      // A spent component stays open, because that may be the only sign that one of its syncs has failed.
+      if (isInUse || component.isSpent || isClosed()) return;
+      this.opened.delete(id);
+      this.ready.delete(id);
+      await this.close(id, component);
+    };
+    return { component, isClosed, release };
+  }
+
+  /** Closes the components of a device that has failed. */
+  evictDevice(device: Device): void {
+    for (const id of device.components) {
+      const component = this.ready.get(id);
+      this.forget(id);
+      if (component !== undefined) void this.close(id, component);
+    }
+  }
+
+  /** Closes a component, and calls `removeFiles` when nothing is in flight on it. */
+  async discard(id: ComponentId, removeFiles: () => Promise<void>): Promise<void> {
+    const component = await this.opened.get(id)?.catch(() => null);
+    this.forget(id);
+    this.unrecordedLosses.delete(id);
+    this.failedSyncs.delete(id);
+    await component?.close();
+    while (this.closing.has(id)) await this.closing.get(id);
+    await removeFiles();
+  }
+
+  /** Stops opening components, and closes those on the device. */
+  async shutDown(device: Device): Promise<void> {
+    this.isStopped = true;
+    const isOnDevice = (id: ComponentId) => this.options.pool.holding(id) === device;
+    const entries = [...this.opened].filter(([id]) => isOnDevice(id));
+    const results = await Promise.allSettled(entries.map(([, opening]) => opening));
+    for (const [id] of entries) this.forget(id);
+    // Close in parallel: the writers are blocked from now until the next daemon is up.
+    const components = results.flatMap((one) => (one.status === 'fulfilled' ? one.value : []));
+    await Promise.all(components.map((component) => component.close()));
+    // The next daemon learns of a failed sync only from the header, and opening the component records it there.
+    const unrecorded = [...this.unrecordedLosses].filter(isOnDevice);
+    await Promise.allSettled(unrecorded.map(async (id) => (await this.openFiles(id)).close()));
+  }
+
+  private open(id: ComponentId): Promise<OpenComponent> {
+    // A component opened now would not know of the writes that its closing predecessor still has in flight.
+    // `unreachable` makes the writer retry, and then the next daemon answers.
+    if (this.isStopped) {
+      const text = `the daemon of ${this.options.self} is stopping`;
+      return Promise.reject(new HoldfastError('unreachable', text));
+    }
+    const existing = this.opened.get(id);
+    if (existing !== undefined) return existing;
+    const opening = this.openFiles(id).then((component) => {
+      // The device may have been marked failed meanwhile.
+      if (this.opened.get(id) === opening) this.ready.set(id, component);
+      else void this.close(id, component);
+      return component;
+    });
+    this.opened.set(id, opening);
+    // A failure is not cached: the file may come back with its device.
+    opening.catch(() => {
+      if (this.opened.get(id) === opening) this.opened.delete(id);
+    });
+    return opening;
+  }
+
+  private async openFiles(id: ComponentId): Promise<OpenComponent> {
+    while (this.closing.has(id)) await this.closing.get(id);
+    const { pool, clock, timeoutMs } = this.options;
+    const component = await openComponent(
+      pool.holding(id).disk,
+      id,
+      () => this.newToken(),
+      this.unrecordedLosses.has(id),
+      this.cache,
+      { clock, ms: timeoutMs / 4 },
+    );
+    this.unrecordedLosses.delete(id);
+    return component;
+  }
+
+  /** The next open waits for this close, so the device completes the requests in flight before any later one. */
+  private close(id: ComponentId, component: OpenComponent): Promise<void> {
+    const { log } = this.options;
+    const before = this.closing.get(id) ?? Promise.resolve();
+    const closed = before
+      .then(() => component.close())
+      .catch((error: unknown) => log.debug(`component ${id} was let go: ${String(error)}`))
+      .then(() => {
+        if (this.closing.get(id) === closed) this.closing.delete(id);
+      });
+    this.closing.set(id, closed);
+    return closed;
+  }
+
+  private closeIfSpent(id: ComponentId): void {
+    const component = this.ready.get(id);
+    if (component?.isSpent !== true) return;
+    this.unrecordedLosses.add(id);
+    this.failedSyncs.add(id);
+    this.forget(id);
+    void this.close(id, component);
+  }
+
+  private forget(id: ComponentId): void {
+    this.opened.delete(id);
+    this.ready.delete(id);
+    this.writers.delete(id);
+  }
+
+  private newToken(): string {
+    this.tokensIssued += 1;
+    return `${this.options.incarnation}.${this.tokensIssued}`;
+  }
+}

@@ -1,0 +1,159 @@
+// The write path of one component. A write first sets its write-intent bits durably, then reads any block that it covers
+// only in part, updates the checksums in memory, and writes the data. Data and checksums become durable with the next
+// sync. The caller has checked the writer's token and the range.
+
+import type { HoldfastError } from '../../model/errors.ts';
+import { limits } from '../../model/limits.ts';
+import type { DiskError, DiskFile } from '../../ports/disk.ts';
+import type { BlockChecksums } from './block-checksums.ts';
+import type { BlockReads } from './block-reads.ts';
+import type { CheckedBlocks, Content } from './checked-blocks.ts';
+import { syncFailed } from './errors.ts';
+import type { ComponentSyncs } from './syncs.ts';
+import type { WriteIntent } from './write-intent.ts';
+
+const { blockBytes } = limits;
+
+export interface WriteRequest extends Content {
+  /** Whether the space may be deallocated; only for zeros. */
+  readonly unmap: boolean;
+  readonly fua: boolean;
+}
+
+/** Completes a write. `translate` turns the device's error into the one that the writer gets. */
+export type WriteDone = (
+  error: DiskError | null,
+  translate?: (error: unknown, component: string) => HoldfastError,
+) => void;
+
+export interface WritePathParts {
+  readonly data: DiskFile;
+  readonly intent: WriteIntent;
+  readonly reads: BlockReads;
+  readonly sums: BlockChecksums;
+  readonly syncs: ComponentSyncs;
+  readonly blocks: CheckedBlocks;
+}
+
+export class WritePath {
+  private readonly parts: WritePathParts;
+
+  constructor(parts: WritePathParts) {
+    this.parts = parts;
+  }
+
+  write(request: WriteRequest, done: WriteDone): void {
+    const { sums, blocks } = this.parts;
+    const first = firstBlock(request);
+    const last = lastBlock(request);
+    const edges: number[] = [];
+    if (first < firstWholeBlock(request)) edges.push(first);
+    if (last > lastWholeBlock(request) && (last !== first || edges.length === 0)) edges.push(last);
+    const edgeBytes: Uint8Array[] = [];
+    const store = (error: DiskError | null) => {
+      if (error !== null) done(error);
+      else this.store(request, edges, edgeBytes, done);
+    };
+    // All reads come before the first checksum update: a block whose checksum is updated and whose data is then not
+    // written would look corrupt.
+    const readEdges = (error: DiskError | null) => {
+      if (error !== null) return done(error);
+      const edge = edges[edgeBytes.length];
+      if (edge === undefined) return sums.load(first, last, store);
+      blocks.readEdge(edge, (readError, bytes) => {
+        edgeBytes.push(bytes);
+        readEdges(readError);
+      });
+    };
+    this.setIntent(request.offset, request.length, readEdges);
+  }
+
+  /** Marks whole blocks as bad. */
+  writeBad(offset: number, length: number, done: WriteDone): void {
+    const last = Math.floor((offset + length - 1) / blockBytes);
+    this.setIntent(offset, length, (error) => {
+      if (error !== null) done(error);
+      else this.parts.blocks.giveUp(offset / blockBytes, last, done);
+    });
+  }
+
+  /** Durably sets the write-intent bits of a range: from now on the replicas may differ there. */
+  private setIntent(offset: number, length: number, done: (error: DiskError | null) => void): void {
+    const { regionBytes } = limits;
+    this.parts.intent.set(
+      Math.floor(offset / regionBytes),
+      Math.floor((offset + length - 1) / regionBytes),
+      done,
+    );
+  }
+
+  /** Updates the checksums and writes the data. `edges` are the partly covered blocks, `edgeBytes` their old content. */
+  private store(
+    request: WriteRequest,
+    edges: readonly number[],
+    edgeBytes: readonly Uint8Array[],
+    done: WriteDone,
+  ): void {
+    const { data, reads, sums, syncs, blocks } = this.parts;
+    const { offset, length } = request;
+    const firstWhole = firstWholeBlock(request);
+    const lastWhole = lastWholeBlock(request);
+    const bad = sums.knownBad(firstWhole, lastWhole);
+    for (const [index, edge] of edges.entries())
+      blocks.putPart(edge, edgeBytes[index] as Uint8Array, request);
+    blocks.putWhole(firstWhole, lastWhole, request);
+    for (const block of bad) sums.putBad(block, block);
+    const written = (error: DiskError | null) => {
+      const first = firstBlock(request);
+      const last = lastBlock(request);
+      if (error !== null) {
+        sums.lose(first, last);
+        return done(error);
+      }
+      reads.written(first * blockBytes, (last - first + 1) * blockBytes);
+      syncs.wrote(request.unmap ? 0 : length);
+      // The checksums are written out with the next flush. Until then the intent bit is set, so nothing relies on them.
+      if (bad.length > 0) this.heal(request, bad, done);
+      else if (request.fua) syncs.syncData((syncError) => done(syncError, syncFailed));
+      else done(null);
+    };
+    if (request.bytes !== null) data.write(offset, [request.bytes], written);
+    else if (request.unmap) data.discard(offset, length, written);
+    else data.write(offset, zeros(length), written);
+  }
+
+  /** Clears the bad marks of overwritten blocks. The marks stay until the new data is durable, or a crash could make the
+   * old content pass as good. The new checksums must then be durable before the write is acknowledged. */
+  private heal(request: WriteRequest, bad: readonly number[], done: WriteDone): void {
+    const { sums, syncs, blocks } = this.parts;
+    const synced = (error: DiskError | null) => done(error, syncFailed);
+    syncs.syncData((syncError) => {
+      if (syncError !== null) return synced(syncError);
+      sums.load(firstWholeBlock(request), lastWholeBlock(request), (loadError) => {
+        if (loadError !== null) return done(loadError);
+        for (const block of bad) blocks.putWhole(block, block, request);
+        const refused = (error: DiskError) => {
+          for (const block of bad) sums.putBad(block, block);
+          done(error);
+        };
+        syncs.syncAll(refused, synced);
+      });
+    });
+  }
+}
+
+const firstBlock = ({ offset }: Content) => Math.floor(offset / blockBytes);
+const lastBlock = ({ offset, length }: Content) => Math.floor((offset + length - 1) / blockBytes);
+const firstWholeBlock = ({ offset }: Content) => Math.ceil(offset / blockBytes);
+const lastWholeBlock = ({ offset, length }: Content) =>
+  Math.floor((offset + length) / blockBytes) - 1;
+
+const zeroChunk = new Uint8Array(64 * 1024);
+
+function zeros(length: number): Uint8Array[] {
+  const chunks: Uint8Array[] = [];
+  for (let left = length; left > 0; left -= zeroChunk.length) {
+    chunks.push(left >= zeroChunk.length ? zeroChunk : zeroChunk.subarray(0, left));
+  }
+  return chunks;
+}
