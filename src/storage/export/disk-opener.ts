@@ -1,0 +1,175 @@
+// Opens one disk of a VM under the VM's lock and exports it over NBD. Also decides whether the VM can run without a disk
+// that fails to open.
+
+import { asHoldfastError, isError } from '../../model/errors.ts';
+import type { EventType } from '../../model/events.ts';
+import type { HostId, ObjectId, VmId } from '../../model/ids.ts';
+import type { Timings } from '../../model/limits.ts';
+import type { NamespaceRecord } from '../../model/record.ts';
+import { diskName } from '../../model/vm/vm.ts';
+import type { Peer } from '../../peer/peer.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { Log } from '../../ports/log.ts';
+import type { Probe } from '../../ports/probe.ts';
+import type { Streams } from '../../ports/streams.ts';
+import type { OpenDisksOptions } from '../api/disks.ts';
+import { objectAccessibility, type StoreReachable } from '../directory/accessibility.ts';
+import type { Directory } from '../directory/directory.ts';
+import type { Records } from '../directory/records.ts';
+import { openDisk } from '../disk/disk.ts';
+import type { Refusals } from '../disk/failing-replicas.ts';
+import type { OpenDisk } from '../disk/open-disk.ts';
+import type { Heartbeats } from '../lock/heartbeat.ts';
+import type { LeaseHolder } from '../lock/holder.ts';
+import type { Gate } from '../mirror/mirror.ts';
+import type { UnfitDevices } from '../placement/device-backoff.ts';
+import { createLeaseGates } from './lease-gates.ts';
+import { type NbdServer, serveNbd } from './nbd/server.ts';
+
+export interface DiskOpenerOptions {
+  readonly peer: Peer;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly probe: Probe;
+  readonly timings: Timings;
+  readonly streams: Streams;
+  readonly directory: Directory;
+  readonly records: Records;
+  readonly holder: LeaseHolder;
+  readonly heartbeats: Heartbeats;
+  readonly isReachable: StoreReachable;
+  readonly socketPath: (vm: VmId, disk: string) => string;
+  readonly emit: (
+    type: EventType,
+    text: string,
+    vm: { readonly vm: VmId; readonly name: string },
+  ) => void;
+  readonly unfit: UnfitDevices;
+  readonly refusals: Refusals;
+}
+
+export interface OpenRequest extends OpenDisksOptions {
+  /** Whether the VM's disks have been closed since the request was made. */
+  readonly isCancelled?: () => boolean;
+}
+
+export interface DiskExport {
+  readonly name: string;
+  readonly disk: OpenDisk;
+  readonly server: NbdServer;
+}
+
+export class DiskOpener {
+  private readonly options: DiskOpenerOptions;
+  private readonly startedAtMs: number;
+  private readonly gateOf: (vm: VmId) => Gate;
+
+  constructor(options: DiskOpenerOptions) {
+    this.options = options;
+    this.startedAtMs = options.clock.now();
+    this.gateOf = createLeaseGates(options.holder);
+  }
+
+  /** Opens a disk without exporting it. */
+  open(record: NamespaceRecord, object: ObjectId, request: OpenRequest): Promise<OpenDisk> {
+    const { options } = this;
+    const { peer, clock, timings, log, probe, holder, records } = options;
+    const { epoch, guestRuns, onWritesLost, isCancelled = () => false } = request;
+    return openDisk({
+      object,
+      name: `${record.name}/${diskName(record, object)}`,
+      epoch,
+      guestRuns,
+      onWritesLost,
+      // An open that finishes after it was cancelled may be fenced by a new start of its own VM. The lock is not lost then.
+      onFenced: () => void (isCancelled() || holder.lost(record.vm, epoch)),
+      onEvent: (type, text) => options.emit(`storage.${type}`, text, record),
+      onUnfit: (store, startedAtMs) => options.unfit.note(store, startedAtMs),
+      refusals: options.refusals,
+      gate: this.gateOf(record.vm),
+      change: (id, change) => records.changeDisk(id, change),
+      isReachable: (host) => options.heartbeats.isReachable(host) || this.isNotSeenYet(host),
+      mayReturn: (host) => this.wasSeenRecently(host),
+      peer,
+      clock,
+      timings,
+      log,
+      probe,
+    });
+  }
+
+  /** Opens and exports a disk. If that fails and the VM can run without the disk, returns the reason instead of rejecting.
+   * Always rejects when fenced. */
+  async tryExport(
+    record: NamespaceRecord,
+    object: ObjectId,
+    request: OpenRequest,
+  ): Promise<DiskExport | { readonly reason: string }> {
+    if (request.only !== undefined || !this.canRunWithout(record, object, request.guestRuns)) {
+      return this.export(record, object, request);
+    }
+    const disk = this.options.directory.disk(object);
+    if (disk === null) return { reason: 'its record is not known here' };
+    // An attempt that cannot succeed would delay the start of the VM by seconds.
+    const access = objectAccessibility(disk, this.options.isReachable);
+    if (!access.accessible) return { reason: access.text };
+    try {
+      return await this.export(record, object, request);
+    } catch (error) {
+      if (isError(error, 'fenced')) throw error;
+      return { reason: asHoldfastError(error).message };
+    }
+  }
+
+  /** Reads the current record, because the user may have made the disk optional since it was opened. */
+  isOptional(record: NamespaceRecord, object: ObjectId): boolean {
+    const { optional } = this.options.directory.namespace(record.vm) ?? record;
+    return optional?.includes(object) === true;
+  }
+
+  private async export(
+    record: NamespaceRecord,
+    object: ObjectId,
+    request: OpenRequest,
+  ): Promise<DiskExport> {
+    const { streams, socketPath, log } = this.options;
+    const name = diskName(record, object);
+    const disk = await this.open(record, object, request);
+    try {
+      const server = await serveNbd({
+        streams,
+        path: request.only?.socket ?? socketPath(record.vm, name),
+        exportName: name,
+        device: disk,
+        readOnly: request.only?.readOnly ?? false,
+        log: log.child('nbd'),
+      });
+      return { name, disk, server };
+    } catch (error) {
+      await disk.close();
+      throw error;
+    }
+  }
+
+  /** A guest that was adopted at startup may have waited for a required disk for so long that the disk is considered gone.
+   * The guest keeps waiting, but its other disks must be opened, or nobody would repair them. */
+  private canRunWithout(record: NamespaceRecord, object: ObjectId, guestRuns: boolean): boolean {
+    const { clock, timings } = this.options;
+    if (this.isOptional(record, object)) return true;
+    return guestRuns && clock.now() - this.startedAtMs >= timings.repairDelayMs;
+  }
+
+  /** Right after this daemon's start, a missing heartbeat says nothing about the host. */
+  private isNotSeenYet(host: HostId): boolean {
+    const { clock, timings, heartbeats } = this.options;
+    const isStarting = clock.now() - this.startedAtMs < timings.componentTimeoutMs;
+    return isStarting && heartbeats.heard(host) === null;
+  }
+
+  /** Whether the host's daemon may just be restarting. */
+  private wasSeenRecently(host: HostId): boolean {
+    const { clock, timings, heartbeats } = this.options;
+    const lastSeenMs = heartbeats.heard(host)?.lastHeardAtMs ?? Number.NEGATIVE_INFINITY;
+    return clock.now() - lastSeenMs < timings.componentTimeoutMs;
+  }
+}

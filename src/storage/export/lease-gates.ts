@@ -1,0 +1,38 @@
+// Blocks the I/O of a VM's disks while its lease is not valid. Blocked requests resume when the lease is extended or
+// regained, and are dropped when the lock is lost.
+
+import type { VmId } from '../../model/ids.ts';
+import type { LeaseHolder } from '../lock/holder.ts';
+import type { Gate } from '../mirror/mirror.ts';
+
+/** Returns a function that creates the gate of a VM. */
+export function createLeaseGates(holder: LeaseHolder): (vm: VmId) => Gate {
+  const blocked = new Map<VmId, (() => void)[]>();
+
+  function resume(vm: VmId): void {
+    if (blocked.size === 0) return; // the usual case, and this runs on every lease extension
+    const requests = blocked.get(vm);
+    blocked.delete(vm);
+    for (const proceed of requests ?? []) proceed();
+  }
+
+  holder.onLease({
+    extended: resume,
+    regained: resume,
+    lapsed: () => {},
+    lost: (vm) => blocked.delete(vm),
+  });
+
+  return (vm) => {
+    const gate: Gate = {
+      isOpen: () => holder.deadline(vm) !== null,
+      pass(proceed) {
+        if (gate.isOpen()) return proceed();
+        const requests = blocked.get(vm) ?? [];
+        requests.push(() => gate.pass(proceed));
+        blocked.set(vm, requests);
+      },
+    };
+    return gate;
+  };
+}

@@ -1,0 +1,161 @@
+// The NBD exports of one VM, from its start until its disks are closed. A disk that the VM can run without may be opened
+// later: on request, or by retrying for a guest that is blocked on it.
+
+import { HoldfastError, isError } from '../../model/errors.ts';
+import type { ObjectId } from '../../model/ids.ts';
+import type { NamespaceRecord } from '../../model/record.ts';
+import { diskName } from '../../model/vm/vm.ts';
+import type { OpenDisks, OpenDisksOptions } from '../api/disks.ts';
+import type { OpenDisk } from '../disk/open-disk.ts';
+import type { DiskExport, DiskOpener, DiskOpenerOptions, OpenRequest } from './disk-opener.ts';
+
+type VmExportsOptions = Pick<DiskOpenerOptions, 'clock' | 'timings' | 'log'>;
+
+export class VmExports {
+  readonly exports: DiskExport[] = [];
+  readonly missing: { name: string; reason: string }[] = [];
+  private readonly options: VmExportsOptions;
+  private readonly opener: DiskOpener;
+  private readonly record: NamespaceRecord;
+  private readonly request: OpenRequest;
+  private readonly startedAtMs: number;
+  /** Disks that are being opened. There is one attempt at a time, because a second one would fence the first. */
+  private readonly opening = new Set<ObjectId>();
+  /** Each export's request count at the last call of `activity`, and since when it has been stuck there. */
+  private readonly lastActivity = new Map<DiskExport, { requests: number; sinceMs: number }>();
+  private isClosed = false;
+
+  constructor(
+    options: VmExportsOptions,
+    opener: DiskOpener,
+    record: NamespaceRecord,
+    wanted: OpenDisksOptions,
+  ) {
+    this.options = options;
+    this.opener = opener;
+    this.record = record;
+    this.startedAtMs = options.clock.now();
+    let areWritesLost = false;
+    this.request = {
+      ...wanted,
+      isCancelled: () => this.isClosed,
+      onWritesLost() {
+        if (!areWritesLost) wanted.onWritesLost();
+        areWritesLost = true;
+      },
+    };
+  }
+
+  /** Opens the requested disks one after the other. If this rejects, the caller has to `close`. */
+  async open(): Promise<void> {
+    const { record, request } = this;
+    for (const object of record.disks) {
+      const name = diskName(record, object);
+      if (request.only !== undefined && name !== request.only.disk) continue;
+      if (request.without?.includes(name)) continue;
+      const result = await this.opener.tryExport(record, object, request);
+      if ('server' in result) {
+        if (!(await this.add(result))) throw new HoldfastError('stopped', 'The daemon is stopping');
+      } else {
+        this.missing.push({ name, reason: result.reason });
+        if (request.guestRuns) this.retryOpen(object, name);
+      }
+    }
+  }
+
+  /** See `OpenDisks.openLate`. */
+  async openLate(name: string): ReturnType<OpenDisks['openLate']> {
+    const { record, opening } = this;
+    const existing = this.exports.find((one) => one.name === name);
+    if (existing !== undefined) return { socket: existing.server.path };
+    const object = record.disks.find((one) => diskName(record, one) === name);
+    if (object === undefined) return { reason: 'the VM has no such disk' };
+    if (opening.has(object)) return { reason: 'it is being opened' };
+    opening.add(object);
+    try {
+      // This guest has not seen the writes that the disk acknowledged earlier.
+      const request = { ...this.request, guestRuns: false };
+      const result = await this.opener.tryExport(record, object, request);
+      if (!('server' in result)) return result;
+      if (await this.add(result)) return { socket: result.server.path };
+      return { reason: 'its VM is being stopped' };
+    } finally {
+      opening.delete(object);
+    }
+  }
+
+  /** See `OpenDisks.activity`. An optional disk stops counting after it has been stuck for `repairDelay`: a disk that is
+   * gone must not keep a hung guest from being killed. */
+  activity(): ReturnType<OpenDisks['activity']> {
+    const { clock, timings } = this.options;
+    let requests = 0;
+    let inFlight = 0;
+    for (const one of this.exports) {
+      requests += one.server.requests;
+      inFlight += this.inFlightOn(one);
+    }
+    // The guest may also be blocked on a disk that is not open yet.
+    const isRecent = clock.now() - this.startedAtMs < timings.repairDelayMs;
+    for (const object of this.opening) {
+      if (isRecent || !this.opener.isOptional(this.record, object)) inFlight += 1;
+    }
+    return { requests, inFlight };
+  }
+
+  /** See `OpenDisks.close`. */
+  async close(unless?: Promise<unknown>): Promise<void> {
+    this.isClosed = true;
+    for (const { server, disk } of this.exports.splice(0)) {
+      await server.close();
+      if (unless !== undefined) await Promise.race([flushed(disk), unless]);
+      await disk.close();
+    }
+  }
+
+  private inFlightOn(one: DiskExport): number {
+    const { clock, timings } = this.options;
+    const { requests, inFlight } = one.server;
+    const last = this.lastActivity.get(one);
+    const isStuck = inFlight > 0 && last?.requests === requests;
+    const sinceMs = isStuck ? last.sinceMs : clock.now();
+    this.lastActivity.set(one, { requests, sinceMs });
+    const isOptional = this.opener.isOptional(this.record, one.disk.object);
+    return isOptional && clock.now() - sinceMs >= timings.repairDelayMs ? 0 : inFlight;
+  }
+
+  /** Adds an export. If the VM's disks were closed meanwhile, closes it too and returns false. */
+  private async add(one: DiskExport): Promise<boolean> {
+    if (this.isClosed) {
+      await one.server.close();
+      await one.disk.close();
+    } else this.exports.push(one);
+    return !this.isClosed;
+  }
+
+  /** Keeps trying to open a disk that the guest waits for, until it is open or the guest has exited. */
+  private retryOpen(object: ObjectId, name: string): void {
+    const { record, request } = this;
+    const { clock, timings, log } = this.options;
+    this.opening.add(object);
+    clock.after(timings.resyncRetryMs, () => {
+      if (this.isClosed) return;
+      this.opener.tryExport(record, object, request).then(
+        async (result) => {
+          if ('server' in result) {
+            await this.add(result);
+            this.opening.delete(object);
+          } else if (!this.isClosed) this.retryOpen(object, name);
+        },
+        (error: unknown) => {
+          log.warn(`${record.name}/${name}: ${String(error)}`, { vm: record.vm });
+          if (!this.isClosed && !isError(error, 'fenced')) this.retryOpen(object, name);
+        },
+      );
+    });
+  }
+}
+
+/** Resolves when all writes are durable; never if the flush fails. */
+function flushed(disk: OpenDisk): Promise<void> {
+  return new Promise((resolve) => disk.flush((error) => void (error ?? resolve())));
+}

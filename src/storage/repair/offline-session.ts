@@ -1,0 +1,121 @@
+// One offline repair of one VM: take the lock, open the disks, wait while they resync and the repair scheduler works on
+// them, then close them and release the lock.
+
+import { asHoldfastError } from '../../model/errors.ts';
+import type { Epoch, HostId, ObjectId, StoreId, VmId } from '../../model/ids.ts';
+import type { Timings } from '../../model/limits.ts';
+import { components, type DiskRecord, type NamespaceRecord } from '../../model/record.ts';
+import { type Clock, pause } from '../../ports/clock.ts';
+import type { Log } from '../../ports/log.ts';
+import { objectAccessibility } from '../directory/accessibility.ts';
+import type { Directory } from '../directory/directory.ts';
+import type { OpenDisk } from '../disk/open-disk.ts';
+import type { RepairedDisks, ServedDisks } from '../export/served-disks.ts';
+import type { Locks } from '../lock/locks.ts';
+import type { Absence } from './absence.ts';
+import { isLaidOut } from './layout-step.ts';
+
+/** The longest time for which a resync may show no progress: a drive may need a second to fail a block, and a region has
+ * hundreds. */
+const resyncStallMs = 600_000;
+
+export interface SessionOptions {
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly timings: Timings;
+  readonly directory: Directory;
+  readonly locks: Locks;
+  readonly disks: ServedDisks;
+  readonly absence: Absence;
+  readonly isStoreReachable: (host: HostId, store: StoreId) => boolean;
+  /** Whether a repair step is running on an open disk. Such a step may show in the record only when it ends. */
+  readonly isStepUnderWay: (disk: ObjectId) => boolean;
+}
+
+export class OfflineSession {
+  readonly startedAtMs: number;
+  /** Null until the lock is taken. */
+  epoch: Epoch | null = null;
+  /** Somebody else wants the lock, or it is lost. */
+  isInterrupted = false;
+  private readonly options: SessionOptions;
+  private readonly isStopped: () => boolean;
+
+  constructor(options: SessionOptions, isStopped: () => boolean) {
+    this.options = options;
+    this.isStopped = isStopped;
+    this.startedAtMs = options.clock.now();
+  }
+
+  /** `assertIdle` is applied to the record in the register as the lock is taken. */
+  async run(vm: NamespaceRecord, assertIdle: (vm: NamespaceRecord) => void): Promise<void> {
+    const { options } = this;
+    const { locks, disks, directory, log } = options;
+    const epoch = await locks.lock(vm.vm, { use: 'repair' }, assertIdle);
+    this.epoch = epoch;
+    let open: RepairedDisks | null = null;
+    try {
+      if (!this.isInterrupted && disksOf(directory, vm).some((disk) => hasWork(options, disk))) {
+        log.info(`${vm.name}, which is switched off, is being repaired`, { epoch });
+        open = await disks.openForRepair(vm, epoch);
+        await this.waitForRepair(vm.vm, open.disks);
+      }
+    } finally {
+      await open?.close();
+      await locks.unlock(vm.vm, epoch).catch((error: unknown) => {
+        log.debug(`the lock of ${vm.name} is given back later: ${asHoldfastError(error).message}`);
+      });
+    }
+  }
+
+  /** Resolves when nothing is left to do, progress has stalled, or the session is interrupted. */
+  private async waitForRepair(vm: VmId, open: readonly OpenDisk[]): Promise<void> {
+    const { clock, timings, directory, isStoreReachable, isStepUnderWay } = this.options;
+    // An unreachable replica, or a layout for which there is no host, must not keep the lock.
+    const idleMs = 4 * timings.repairIntervalMs + timings.bitmapClearMs + timings.resyncRetryMs;
+    // A step with an unknown outcome ends when the disk has a quorum again, which may be never.
+    const canFinish = (disk: DiskRecord) => objectAccessibility(disk, isStoreReachable).accessible;
+    let lastProgress = '';
+    let progressAtMs = this.startedAtMs;
+    while (!this.isInterrupted && !this.isStopped()) {
+      const record = directory.namespace(vm);
+      if (record === null) return;
+      const steps = open.map((disk) => disk.resync()?.steps);
+      const disks = disksOf(directory, record);
+      const isIdle = !disks.some((disk) => isStepUnderWay(disk.id) && canFinish(disk));
+      // Intent bits that stay set would make the next open compare their regions. A component that is still being created
+      // would stay until then, even if it is no longer needed.
+      if (isIdle && !disks.some(isDegraded) && !open.some((disk) => disk.isDirty)) return;
+      const progress = JSON.stringify([steps, record.revision, disks.map((disk) => disk.revision)]);
+      if (progress !== lastProgress) {
+        lastProgress = progress;
+        progressAtMs = clock.now();
+      }
+      const isResyncing = disks.some(
+        (disk) =>
+          canFinish(disk) && open.some((one) => one.object === disk.id && one.resync() !== null),
+      );
+      if (isIdle && clock.now() - progressAtMs > (isResyncing ? resyncStallMs : idleMs)) return;
+      await pause(clock, timings.heartbeatIntervalMs / 5);
+    }
+  }
+}
+
+export function disksOf(directory: Directory, vm: NamespaceRecord): DiskRecord[] {
+  return vm.disks.flatMap((object) => directory.disk(object) ?? []);
+}
+
+/** Whether the disk's layout differs from its policy, or one of its replicas is out of sync. */
+export function isDegraded(disk: DiskRecord): boolean {
+  return !isLaidOut(disk) || components(disk.blueprint).some(({ id }) => !disk.inSync.includes(id));
+}
+
+/** Whether opening the disk now could improve it. */
+export function hasWork({ absence, isStoreReachable }: SessionOptions, disk: DiskRecord): boolean {
+  if (!isLaidOut(disk)) return true;
+  // A component that is gone may still be in the in-sync set, because only a writer notices that it is missing.
+  return components(disk.blueprint).some(
+    ({ id, host, store }) =>
+      absence.isGone(host, store) || (!disk.inSync.includes(id) && isStoreReachable(host, store)),
+  );
+}

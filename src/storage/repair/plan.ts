@@ -1,0 +1,203 @@
+// Decides which repair steps an object needs next. The plan follows from the object's record and this host's view of the
+// cluster, so any host can resume where another one stopped. Nothing here has an effect; `steps.ts` runs the steps.
+
+import type { HostId, ObjectId } from '../../model/ids.ts';
+import type { Timings } from '../../model/limits.ts';
+import {
+  type Component,
+  components,
+  type DiskRecord,
+  isQuorum,
+  type NamespaceRecord,
+  type ObjectRecord,
+  type Voter,
+} from '../../model/record.ts';
+import { sitesFor } from '../placement/sites.ts';
+import type { LayoutAction, LayoutChange } from './layout-change.ts';
+import { isLaidOut } from './layout-step.ts';
+import type { PolicyChange } from './policy-change.ts';
+import {
+  type ClusterView,
+  hostsOf,
+  isVoter,
+  mainDeviceOf,
+  movedComponent,
+  type RepairableRecord,
+  targetVoters,
+  votingComponents,
+} from './targets.ts';
+import { isVotedFor } from './wanted-voters.ts';
+
+export type RepairStep =
+  /** Make the namespace object follow the policies of its disks. */
+  | { readonly kind: 'followDisks' }
+  | { readonly kind: 'changeLayout'; readonly disk: DiskRecord; readonly action: LayoutAction }
+  | { readonly kind: 'rebuild'; readonly disk: DiskRecord; readonly lost: Component }
+  | { readonly kind: 'replaceVoter'; readonly leaving: Voter }
+  /** Begin a change to the voters that the policy asks for. */
+  | { readonly kind: 'changeVoters' }
+  | { readonly kind: 'finishVoterChange' };
+
+export interface PlanView extends ClusterView {
+  readonly self: HostId;
+  readonly timings: Timings;
+  /** The disks that this host has open. */
+  readonly openDisks: () => readonly ObjectId[];
+  readonly layoutChange: Pick<LayoutChange, 'step' | 'wasRefused'>;
+  readonly policyChange: Pick<PolicyChange, 'isFollowing' | 'isAsTolerant'>;
+}
+
+/** How this host's repairs are going. */
+export interface RepairStatus {
+  /** The object needs repair, and its last step did not fail. */
+  isProgressing(object: ObjectId): boolean;
+  isRunning(object: ObjectId): boolean;
+  /** The last attempt to rebuild one of the object's components failed. */
+  hasRebuildFailed(object: ObjectId): boolean;
+}
+
+/** Returns the steps that are possible now, the preferred one first. */
+export function planRepair(
+  view: PlanView,
+  status: RepairStatus,
+  record: RepairableRecord,
+  vm: NamespaceRecord,
+): RepairStep[] {
+  if (record.nextVoters !== undefined) return [{ kind: 'finishVoterChange' }];
+  if (record.kind === 'namespace' && !view.policyChange.isFollowing(record)) {
+    return [{ kind: 'followDisks' }];
+  }
+  const steps = record.kind === 'disk' ? dataSteps(view, record, vm) : [];
+  const isDataInPlace = steps.length === 0;
+  const leaving = goneVoter(view, record);
+  if (leaving !== undefined) {
+    if (isRebuildFirst(view, record, vm) && !status.hasRebuildFailed(record.id)) return steps;
+    // Creating a thick component may take hours, and the vote must not wait for that.
+    if (isThick(record)) steps.unshift({ kind: 'replaceVoter', leaving });
+    else steps.push({ kind: 'replaceVoter', leaving });
+  }
+  // The objects of a VM share their voters, and the voters of its disks follow the data. So the namespace object comes
+  // last.
+  const isItsTurn =
+    record.kind === 'disk' || !vm.disks.some((disk) => willMoveVoters(view, status, disk, vm));
+  if (
+    isDataInPlace &&
+    isItsTurn &&
+    (hasWrongVoters(view, record) || hasBetterVoters(view, record, vm))
+  ) {
+    steps.push({ kind: 'changeVoters' });
+  }
+  return steps;
+}
+
+/** Whether the record's layout and voters are as its policy says. */
+export function isCompliant(view: PlanView, record: RepairableRecord): boolean {
+  if (record.nextVoters !== undefined) return false;
+  if (record.kind === 'namespace') {
+    const isVoted = isVotedFor({ ...record, data: [] });
+    return isVoted && view.policyChange.isAsTolerant(record) && !canSpread(view, record);
+  }
+  const isVoted = isVotedFor({ ...record, data: components(record.blueprint) });
+  return isLaidOut(record) && isVoted && !canSpread(view, record);
+}
+
+/** Whether a replica or a vote belongs at another site, and that site has a host for it. */
+export function canSpread(view: ClusterView, record: RepairableRecord): boolean {
+  const sites = sitesFor(record, view.sites);
+  const data = record.kind === 'disk' ? hostsOf(components(record.blueprint)) : [];
+  return (
+    sites.canSpread([...new Set(data)], 'data') || sites.canSpread(hostsOf(record.voters), 'votes')
+  );
+}
+
+/** Whether the component is out of sync, and every resync of it has failed for `repairDelay`. */
+export function keepsFailing(view: PlanView, record: DiskRecord, { id }: Component): boolean {
+  return !record.inSync.includes(id) && view.refusals.hasLasted(id, view.timings.repairDelayMs);
+}
+
+/** Whether the step may create thick components, which takes long because all their space is written. */
+export function isLongStep(record: ObjectRecord, { kind }: RepairStep): boolean {
+  const mayCreate = kind === 'rebuild' || kind === 'changeLayout' || kind === 'followDisks';
+  return mayCreate && (isThick(record) || record.policy.thick === true);
+}
+
+export function hasReachableQuorum(view: ClusterView, record: ObjectRecord): boolean {
+  return isQuorum(record, ({ host, store }) => view.isStoreReachable(host, store));
+}
+
+/** The steps that move data. Only the host that has the disk open can run them. */
+function dataSteps(view: PlanView, disk: DiskRecord, vm: NamespaceRecord): RepairStep[] {
+  if (vm.lock.holder !== view.self || !view.openDisks().includes(disk.id)) return [];
+  const action = view.layoutChange.step(disk);
+  const steps: RepairStep[] = action === null ? [] : [{ kind: 'changeLayout', disk, action }];
+  // One step for each component: if there is no target for one, there may be one for another.
+  for (const lost of lostComponents(view, disk)) steps.push({ kind: 'rebuild', disk, lost });
+  return steps;
+}
+
+/** Components that are out of sync, and whose host or device is gone, full or failing. */
+function lostComponents(view: PlanView, record: DiskRecord): Component[] {
+  const { absence, layoutChange } = view;
+  return components(record.blueprint).filter((one) => {
+    const { id, host, store } = one;
+    if (record.inSync.includes(id)) return false;
+    if (absence.isGone(host, store) || keepsFailing(view, record, one)) return true;
+    return absence.isFull(host, store) && layoutChange.wasRefused(record, one);
+  });
+}
+
+/** Returns a voter that is gone. One whose host is back with another store comes first: the others need another host, and
+ * there may be none. */
+function goneVoter(view: ClusterView, record: ObjectRecord): Voter | undefined {
+  const gone = record.voters.filter(({ host, store }) => view.absence.isVoterGone(host, store));
+  return gone.find(({ host }) => mainDeviceOf(view, host) !== null) ?? gone[0];
+}
+
+/** Whether a lost replica is about to be rebuilt on another host, which should then get the vote too. */
+function isRebuildFirst(view: PlanView, record: RepairableRecord, vm: NamespaceRecord): boolean {
+  if (record.kind !== 'disk' || vm.lock.holder === null || isThick(record)) return false;
+  if (!view.openDisks().includes(record.id)) return false;
+  const hasLost = components(record.blueprint).some(({ host, store }) =>
+    view.absence.isGone(host, store),
+  );
+  return hasLost && movedComponent(view, record) === undefined;
+}
+
+/** Whether the disk's voters will soon follow its data. False if its repair is stuck or it has lost its quorum. */
+function willMoveVoters(
+  view: PlanView,
+  status: RepairStatus,
+  disk: ObjectId,
+  vm: NamespaceRecord,
+): boolean {
+  const record = view.directory.disk(disk);
+  if (record === null || !status.isProgressing(disk)) return false;
+  return (
+    hasReachableQuorum(view, record) &&
+    (status.isRunning(disk) || planRepair(view, status, record, vm).length > 0)
+  );
+}
+
+/** Votes follow data, so a disk's voters are judged only once its layout is as its policy says. */
+function hasWrongVoters(view: ClusterView, record: RepairableRecord): boolean {
+  if (record.kind === 'namespace') return !isVotedFor({ ...record, data: [] });
+  return isLaidOut(record) && !isVotedFor({ ...record, data: votingComponents(view, record) });
+}
+
+/** Whether another host should vote because of its site. */
+function hasBetterVoters(
+  view: ClusterView,
+  record: RepairableRecord,
+  vm: NamespaceRecord,
+): boolean {
+  if (!sitesFor(record, view.sites).canSpread(hostsOf(record.voters), 'votes')) return false;
+  try {
+    return targetVoters(view, record, vm).some(({ host }) => !isVoter(record, host));
+  } catch {
+    return false; // too few hosts
+  }
+}
+
+function isThick(record: ObjectRecord): boolean {
+  return record.kind === 'disk' && record.blueprint.thick === true;
+}

@@ -1,0 +1,110 @@
+// Runs one step of a repair plan, and reports it. Each step ends in a single change of the object's record.
+
+import type { EventType } from '../../model/events.ts';
+import type { VmId } from '../../model/ids.ts';
+import type { Component, DiskRecord, NamespaceRecord, Voter } from '../../model/record.ts';
+import type { Log } from '../../ports/log.ts';
+import type { LayoutChange } from './layout-change.ts';
+import type { RepairStep } from './plan.ts';
+import type { PolicyChange } from './policy-change.ts';
+import {
+  type ClusterView,
+  hostsOf,
+  type RepairableRecord,
+  rebuildTarget,
+  targetVoters,
+  voterTarget,
+} from './targets.ts';
+import { type VoterChange, withReplaced } from './voter-change.ts';
+
+export interface StepContext extends ClusterView {
+  readonly log: Log;
+  readonly layoutChange: LayoutChange;
+  readonly policyChange: PolicyChange;
+  readonly voterChange: VoterChange;
+  readonly emit: (
+    type: EventType,
+    text: string,
+    vm: { readonly vm: VmId; readonly name: string },
+  ) => void;
+}
+
+export function runStep(
+  context: StepContext,
+  record: RepairableRecord,
+  vm: NamespaceRecord,
+  step: RepairStep,
+): Promise<void> {
+  switch (step.kind) {
+    case 'followDisks':
+      return context.policyChange.follow(vm);
+    case 'changeLayout':
+      return context.layoutChange.apply(step.disk, step.action);
+    case 'rebuild':
+      return rebuild(context, step.disk, vm, step.lost);
+    case 'replaceVoter':
+      return replaceVoter(context, record, vm, step.leaving);
+    case 'changeVoters':
+      return changeVoters(context, record, vm);
+    case 'finishVoterChange':
+      return finishVoterChange(context, record, vm);
+  }
+}
+
+/** The object's name for users: `web` or `web/disk0`. */
+export function objectName(record: RepairableRecord, vm: NamespaceRecord): string {
+  return record.kind === 'disk' ? `${vm.name}/${record.name}` : vm.name;
+}
+
+async function rebuild(
+  context: StepContext,
+  record: DiskRecord,
+  vm: NamespaceRecord,
+  lost: Component,
+): Promise<void> {
+  const target = rebuildTarget(context, record, lost);
+  if (!(await context.layoutChange.replaceCopy(record, lost, target))) return;
+  const from = target.host === lost.host ? `a device of ${lost.host}` : lost.host;
+  const to = target.host === lost.host ? 'another one' : target.host;
+  const why = context.absence.isGone(lost.host, lost.store) ? 'is gone' : 'does not take it';
+  context.emit(
+    'storage.rebuild',
+    `The copy of ${objectName(record, vm)} on ${from}, which ${why}, is made anew on ${to}`,
+    vm,
+  );
+}
+
+async function replaceVoter(
+  context: StepContext,
+  record: RepairableRecord,
+  vm: NamespaceRecord,
+  leaving: Voter,
+): Promise<void> {
+  const { host, store } = voterTarget(context, record, vm, leaving);
+  await context.voterChange.begin(record, withReplaced(record, leaving, { host, store }));
+  const by = host === leaving.host ? 'the store that it has now' : host;
+  context.emit(
+    'storage.voterReplaced',
+    `${objectName(record, vm)}: the voter ${leaving.host}, which is gone, is replaced by ${by}`,
+    vm,
+  );
+}
+
+async function changeVoters(
+  context: StepContext,
+  record: RepairableRecord,
+  vm: NamespaceRecord,
+): Promise<void> {
+  const voters = targetVoters(context, record, vm);
+  await context.voterChange.begin(record, voters);
+  const hosts = hostsOf(voters).join(', ');
+  context.log.info(`${objectName(record, vm)} gets the voters that its policy asks for: ${hosts}`);
+}
+
+async function finishVoterChange(
+  { voterChange, log }: StepContext,
+  record: RepairableRecord,
+  vm: NamespaceRecord,
+): Promise<void> {
+  if (await voterChange.end(record)) log.info(`${objectName(record, vm)} has new voters`);
+}

@@ -1,0 +1,196 @@
+// Chooses where a repair puts things: the device for a rebuilt replica, and the hosts that vote. These functions only
+// read this host's view of the cluster; they change no record and send nothing.
+
+import type { HostId, StoreId } from '../../model/ids.ts';
+import {
+  type Component,
+  components,
+  type DiskRecord,
+  type NamespaceRecord,
+  nextJoined,
+  type ObjectRecord,
+  type Voter,
+  votersOf,
+} from '../../model/record.ts';
+import type { Directory } from '../directory/directory.ts';
+import type { Refusals } from '../disk/failing-replicas.ts';
+import { devicesAt, type PlacementDevice, type Wish } from '../placement/offers.ts';
+import { hasRoom, type PlacementHost, placeAnother } from '../placement/placement.ts';
+import { type Sites, sitesFor } from '../placement/sites.ts';
+import type { Absence } from './absence.ts';
+import { wantedVoters } from './wanted-voters.ts';
+
+export type RepairableRecord = NamespaceRecord | DiskRecord;
+
+/** A device of a host. A voter is always named by its host's main device. */
+export type Target = Pick<Component, 'host' | 'store'>;
+
+/** What this host believes about the cluster. */
+export interface ClusterView {
+  readonly directory: Directory;
+  readonly absence: Absence;
+  readonly sites: Sites;
+  readonly refusals: Refusals;
+  readonly placementHosts: () => PlacementHost[];
+  readonly isStoreReachable: (host: HostId, store: StoreId) => boolean;
+}
+
+/**
+ * Chooses the device on which a lost component is rebuilt. Throws `no-capacity` if there is none.
+ *
+ * All stripes of a replica belong on one host. So if another stripe is still in place, or has moved already, the
+ * component goes to the same host, to any device with capacity. If no device there has any, it goes to another host, and
+ * a later layout change gathers the replica on one host. A component whose device failed or was replaced also stays on
+ * its host if it can. It never goes to a host that has another replica, because one failure would take both.
+ */
+export function rebuildTarget(view: ClusterView, record: DiskRecord, lost: Component): Target {
+  const { mirrors } = record.blueprint;
+  const mirror = mirrors.find(({ stripes }) => stripes.includes(lost));
+  const others = mirrors.filter((one) => one !== mirror).flatMap(({ stripes }) => stripes);
+  const isFree = ({ host }: Target) => others.every((one) => one.host !== host);
+  const siblings = (mirror?.stripes ?? []).filter(
+    (one) => isFree(one) && !view.absence.isGone(one.host, one.store),
+  );
+  const canStay = isFree(lost) && mainDeviceOf(view, lost.host) !== null;
+  const homes = new Set(hostsOf(siblings.length > 0 || !canStay ? siblings : [lost]));
+  const on = (home: HostId, isEligible: (device: PlacementDevice) => boolean) => () => {
+    const hosts = view.placementHosts().flatMap((one) => {
+      const devices = devicesAt(one).filter(isEligible);
+      return one.host === home ? [{ ...one, devices }] : [];
+    });
+    return placeAnother(hosts, new Set(), lost.sizeBytes, requirementsOf(record));
+  };
+  const isOther = ({ store }: PlacementDevice) => store !== lost.store;
+  const isHealthy = (device: PlacementDevice) => isOther(device) && device.isAvoided !== true;
+  const choices = [
+    ...[...homes].map((home) => on(home, isHealthy)),
+    () => otherHostFor(view, record, lost, others),
+    ...[...homes].map((home) => on(home, isOther)),
+  ];
+  // Last resort: the same device again, because perhaps only the files are damaged. A slow device stays slow.
+  if (homes.has(lost.host) && !view.refusals.isLate(lost.id))
+    choices.push(on(lost.host, () => true));
+  for (const choose of choices) {
+    try {
+      return choose();
+    } catch {
+      // Try the next choice.
+    }
+  }
+  return otherHostFor(view, record, lost, others); // throws the error that says what is lacking
+}
+
+/** Chooses a host at the site with the fewest of `others`, the components of the disk's other replicas. Prefers a host
+ * that has nothing of the object yet. */
+function otherHostFor(
+  view: ClusterView,
+  record: DiskRecord,
+  lost: Component,
+  others: readonly Component[],
+): Target {
+  const hosts = view.placementHosts();
+  const needs = requirementsOf(record);
+  const holding = new Set(hostsOf(components(record.blueprint)));
+  const replicaHosts = hosts.filter(({ host }) => others.some((one) => one.host === host));
+  const replicasAtSite = ({ site = null }: PlacementHost) =>
+    replicaHosts.filter((one) => (one.site ?? null) === site).length;
+  const eligible = hosts.filter(
+    (one) => !holding.has(one.host) && hasRoom(one, needs, lost.sizeBytes),
+  );
+  const fewest = Math.min(...eligible.map(replicasAtSite));
+  const atBestSite = eligible.filter((one) => replicasAtSite(one) === fewest);
+  const nonVoters = atBestSite.filter(({ host }) => !isVoter(record, host));
+  const candidates = nonVoters.length > 0 ? nonVoters : atBestSite;
+  if (candidates.length === 0) return placeAnother(hosts, holding, lost.sizeBytes, needs);
+  const used = hosts.filter(
+    (one) => !candidates.includes(one) && (holding.has(one.host) || isVoter(record, one.host)),
+  );
+  return placeAnother([...candidates, ...used], new Set(hostsOf(used)), lost.sizeBytes, needs);
+}
+
+/** Chooses the successor of a voter that is gone: the host to which its data has moved, else the same host with its new
+ * store, else a host that has nothing of the object yet. Throws `no-capacity` if there is none. */
+export function voterTarget(
+  view: ClusterView,
+  record: RepairableRecord,
+  vm: NamespaceRecord,
+  leaving: Voter,
+): Target {
+  const obvious =
+    mainDeviceOf(view, movedComponent(view, record)?.host) ?? mainDeviceOf(view, leaving.host);
+  if (obvious !== null) return obvious;
+  const preferred = votersOfSiblings(view, record, vm);
+  const data = record.kind === 'disk' ? components(record.blueprint) : [];
+  const used = new Set(hostsOf([...data, ...record.voters]));
+  return placeAnother(view.placementHosts(), used, null, {}, preferred);
+}
+
+/** The voters that the object's policy asks for. Throws `no-capacity` if there are too few hosts. */
+export function targetVoters(
+  view: ClusterView,
+  record: RepairableRecord,
+  vm: NamespaceRecord,
+): Voter[] {
+  return wantedVoters({
+    policy: record.policy,
+    voters: record.voters,
+    joined: nextJoined(record),
+    data: record.kind === 'disk' ? votingComponents(view, record) : [],
+    preferred: votersOfSiblings(view, record, vm),
+    isReachable: ({ host, store }) => view.isStoreReachable(host, store),
+    hosts: view.placementHosts(),
+    sites: sitesFor(record, view.sites),
+  });
+}
+
+/** The components whose hosts should vote. A host that is gone gets no vote for the data that it had. A host that is
+ * briefly unreachable becomes a voter when it is back and reports its main device. */
+export function votingComponents(view: ClusterView, record: DiskRecord): Component[] {
+  return components(record.blueprint).filter(
+    ({ host, store }) =>
+      !view.absence.isGone(host, store) &&
+      (isVoter(record, host) || mainDeviceOf(view, host) !== null),
+  );
+}
+
+/** A component that has moved to a host that does not vote yet. */
+export function movedComponent(view: ClusterView, record: RepairableRecord): Component | undefined {
+  if (record.kind !== 'disk') return undefined;
+  return components(record.blueprint).find(
+    ({ host, store }) => !view.absence.isGone(host, store) && !isVoter(record, host),
+  );
+}
+
+/** The host as a voter, whichever device holds its replica. Null if its main device is unavailable. */
+export function mainDeviceOf(view: ClusterView, host: HostId | undefined): Target | null {
+  const found = view.placementHosts().find((one) => one.host === host);
+  return found === undefined || view.absence.isGone(found.host, found.store) ? null : found;
+}
+
+export function isVoter(record: ObjectRecord, host: HostId): boolean {
+  return record.voters.some((voter) => voter.host === host);
+}
+
+export function hostsOf(all: readonly { readonly host: HostId }[]): HostId[] {
+  return all.map(({ host }) => host);
+}
+
+/** The voters of the VM's other objects. They are preferred, because their failure affects the VM anyway. */
+function votersOfSiblings(
+  view: ClusterView,
+  record: ObjectRecord,
+  vm: NamespaceRecord,
+): ReadonlySet<HostId> {
+  const objects = [vm.id, ...vm.disks].filter((object) => object !== record.id);
+  const voters = objects.flatMap((object) => {
+    const sibling = view.directory.get(object)?.record;
+    return sibling === undefined ? [] : votersOf(sibling);
+  });
+  return new Set(hostsOf(voters));
+}
+
+/** A rebuilt component uses the device class of the current layout, not that of the policy: the two may differ, and the
+ * policy's class may be full. */
+function requirementsOf({ blueprint: { deviceClass } }: DiskRecord): Wish {
+  return { stripes: 1, ...(deviceClass === undefined ? {} : { deviceClass }) };
+}
