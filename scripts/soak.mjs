@@ -33,17 +33,17 @@ const firstSeed = Number(values.seed);
 
 const batches = 2;
 const faultsMs = 60_000;
-/** Within this all must be well again. */
+/** The cluster must have recovered within this time. */
 const calmMs = 60_000;
-/** Fewer are no story. */
+/** A batch with fewer faults is drawn again. */
 const fewestFaults = 4;
 
-/** Of one VM's guest in a round: were it to end more often, HA would wait before it starts it again. */
+/** How often a VM's guest may be killed in a round. Beyond that, HA would delay its restart. */
 const mostEnds = 2;
 
 const anytime = ['partition', 'isolate', 'block', 'heal', 'killGuest', 'hangGuest'];
 
-/** What ends with the batch ends by `mend`. A host whose power is lost has no daemon to stop or to start, and so on. */
+/** Keeps the steps that the lab can perform: a host without power has no daemon to stop, for example. */
 function possible(steps, hosts, endMs) {
   const off = new Set();
   const stopped = new Set();
@@ -85,7 +85,7 @@ function drawBatch(random, stage) {
   for (let attempt = 0; ; attempt += 1) {
     const steps = drawFaults(random.stream(`attempt ${attempt}`), stage);
     const drawn = possible(steps, names, stage.durationMs);
-    // Each seed leaves kinds of faults out, and some have mostly such as the lab can not do.
+    // Each seed omits some kinds of fault, and some seeds draw mostly faults that the lab does not support.
     if (drawn.done.length >= fewestFaults) return drawn;
   }
 }
@@ -141,13 +141,13 @@ let isInterrupted = false;
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
   process.once(signal, () => {
     isInterrupted = true;
-    // It removes itself.
+    // The lab cleans up after itself.
     lab?.kill('SIGINT');
   });
 }
 
 async function play(seed) {
-  // Of its own: what an earlier run has found stays.
+  // A new folder, so that the findings of earlier runs are kept.
   const folder = path.join(values.keep, `${seed}-${new Date().toISOString().replace(/\W/g, '')}`);
   mkdirSync(folder, { recursive: true });
   const { text, counts } = draw(seed);

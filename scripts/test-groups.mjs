@@ -12,12 +12,18 @@ export const machineTests = [
   'test/qemu/',
 ];
 
-/** Tests on virtual time that `make check` leaves to `make test`. */
+/** Tests on virtual time that `make check` leaves to `make test`: the property tests, and the files that take more
+ * than about 7 CPU seconds, except for the scenarios. */
 export const slowVirtualTests = [
   '{src,test}/**/*.property.test.ts',
   'src/storage/journal/journal.test.ts',
   'src/storage/register/registers.test.ts',
-  'test/cluster/repair/concurrent-repairs.test.ts',
+  'src/storage/journal/full-for-long.test.ts',
+  'test/cluster/devices/{scrub-with-hung-device,slow-write-errors}.test.ts',
+  'test/cluster/policy/{namespace-voters,thick-replica-across-restart}.test.ts',
+  'test/cluster/repair/{concurrent-repairs,repair,unstartable-vm}.test.ts',
+  'test/cluster/vm/lost-optional-disk.test.ts',
+  'test/cluster/vm-removal/device-errors.test.ts',
   'test/simulator/compare.test.ts',
   'test/storage/disk/slow-write-errors.test.ts',
 ];

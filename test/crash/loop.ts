@@ -7,7 +7,6 @@
 // The choices follow from the seed; what they meet does not, because time is real here.
 
 import { copyFileSync, mkdtempSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { SeededRandom } from '../support/seeded-random.ts';
 import { difference, unnamedFiles } from './copies.ts';
@@ -233,10 +232,10 @@ class World {
     this.#keepLogs();
   }
 
-  /** For whoever has to find out why: the folder of the cluster goes with the run. */
+  /** Copies the daemons' logs to build/, because the temporary folders are removed with the run. */
   #keepLogs(): void {
     const { cluster, hosts } = this.#daemons;
-    const kept = mkdtempSync(join(tmpdir(), 'hf-crash-logs-'));
+    const kept = mkdtempSync(join('build', 'crash-logs-'));
     for (const host of hosts) copyFileSync(cluster.log(host), join(kept, `${host}.log`));
     this.#findings.violation(`(the logs until then are in ${kept})`);
   }

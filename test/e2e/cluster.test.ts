@@ -3,21 +3,7 @@
 
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { createClient } from '../../src/api/client/client.ts';
 import { RealCluster, stateOf, until } from './support/real-cluster.ts';
-
-interface Vm {
-  readonly id: string;
-  readonly power: string;
-  readonly host: string | null;
-  readonly detached: readonly string[];
-  readonly protection: { readonly status: string };
-  readonly objects: readonly {
-    readonly kind: string;
-    readonly voters: readonly string[];
-    readonly components: readonly { readonly host: string; readonly state: string }[];
-  }[];
-}
 
 const hosts = ['host-1', 'host-2', 'host-3'];
 let cluster: RealCluster;
@@ -33,7 +19,7 @@ afterAll(async () => {
   await cluster.end();
 });
 
-const show = (from = 'host-1') => cluster.json<Vm>(from, 'vm', 'show', 'web');
+const show = (from = 'host-1') => cluster.api(from).vm('web');
 
 /** The host that holds no data of the VM. */
 async function bareHost(): Promise<string> {
@@ -138,7 +124,7 @@ describe('a real cluster', () => {
 
   it('starts a guest without a disk that it can do without, and plugs it in when it is there', async () => {
     const sizeBytes = 2 ** 26;
-    const { id } = await createClient([cluster.socket('host-1')]).createVm({
+    const { id } = await cluster.api('host-1').createVm({
       name: 'web',
       memoryBytes: 96 * 2 ** 20,
       disks: [{ sizeBytes }, { sizeBytes, policy: 'single', required: false }],

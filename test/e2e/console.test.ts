@@ -107,7 +107,7 @@ it('stays connected when the host of the VM and of the commands dies', async () 
   await shows(terminal, /~/);
 
   await until('the VM is protected', async () => {
-    const { protection } = await cluster.json('host-2', 'vm', 'show', 'web');
+    const { protection } = await cluster.api('host-2').vm('web');
     return protection.status === 'protected';
   });
   cluster.cutPower('host-1');

@@ -12,6 +12,7 @@ import {
   holdfastBehind,
   namespacesLeft,
   processesLeft,
+  skipKvmProbe,
   timelineOf,
 } from './support/demo-run.ts';
 
@@ -101,6 +102,7 @@ describe('the demo', () => {
   ])(
     'keeps the cluster and its service with $network, and ends it when told',
     async ({ prefix, says, namespaces }) => {
+      skipKvmProbe();
       const demo = holdfastBehind(prefix, 'demo', '--json', '--keep', '--dir', folder);
       const { status, out, err } = await demo.finished;
       expect({ status, err }).toEqual({ status: 0, err: expect.stringContaining(says) });
@@ -124,6 +126,7 @@ describe('the demo', () => {
     ['SIGTERM', 'started host-2 on'],
     ['SIGHUP', 'working in'],
   ] as const)('leaves nothing behind after %s', async (signal, moment) => {
+    skipKvmProbe();
     const demo = holdfast('demo', '--json', '--dir', folder);
     await demo.said(moment);
     demo.child.kill(signal);
@@ -137,6 +140,7 @@ describe('the demo', () => {
   });
 
   it('leaves nothing behind when it is killed itself', async () => {
+    skipKvmProbe();
     const demo = holdfast('demo', '--dir', folder, '--json');
     await demo.said('started vm-1 on host-1');
     demo.child.kill('SIGKILL');
@@ -148,6 +152,7 @@ describe('the demo', () => {
   });
 
   it('fails, and leaves nothing behind, when a daemon dies during its preparation', async () => {
+    skipKvmProbe();
     const demo = holdfast('demo', '--json', '--dir', folder);
     await demo.said('started host-2 on');
     const daemon = processesLeft().find((line) => line.includes('host-2/config.yaml'));

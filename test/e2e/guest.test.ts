@@ -83,7 +83,7 @@ describe('the guest', () => {
     }
   });
 
-  test('says the same on its serial console, one report a line', async () => {
+  test('reports on its serial console too, and powers off when the button is pressed', async () => {
     const guest = await boot();
     await guest.console.next(/^holdfast: wrote 3$/);
     expect(guest.console.all.filter((line) => line.startsWith('holdfast:')).slice(0, 5)).toEqual([
@@ -93,6 +93,11 @@ describe('the guest', () => {
       'holdfast: wrote 2',
       'holdfast: wrote 3',
     ]);
+    guest.command('system_powerdown');
+    await guest.exit();
+    expect(guest.heartbeat.all.at(-1)).toBe('off');
+    expect(guest.console.all).toContain('holdfast: off');
+    expect(guest.qmp.all.filter((line) => line.includes('guest-shutdown'))).toHaveLength(1);
   });
 
   test('notices that a flushed write is missing, and says which', async () => {
@@ -165,16 +170,6 @@ describe('the guest', () => {
     ]);
   });
 
-  test('switches itself off when the power button is pressed', async () => {
-    const guest = await boot();
-    await guest.heartbeat.next(/^wrote 5$/);
-    guest.command('system_powerdown');
-    await guest.exit();
-    expect(guest.heartbeat.all.at(-1)).toBe('off');
-    expect(guest.console.all).toContain('holdfast: off');
-    expect(guest.qmp.all.filter((line) => line.includes('guest-shutdown'))).toHaveLength(1);
-  });
-
   test('switches itself off as soon as a disk that hangs answers again', async () => {
     const server = await serveImage();
     const socket = join(folder, 'nbd');
@@ -193,23 +188,19 @@ describe('the guest', () => {
     expect(guest.heartbeat.all.slice(-2)).toEqual([`wrote ${last + 1}`, 'off']);
   });
 
-  test('is never held up by those who listen badly or not at all', async () => {
+  test('sends a late listener what it read first, and is not blocked by one that does not read', async () => {
     const guest = await boot({ listen: false, kernelArguments: 'holdfast.interval_ms=1' });
     await guest.console.next(/^holdfast: wrote 50$/);
-    // Someone who connects and does not read fills every buffer on the way.
-    const deaf = await guest.connect('heartbeat');
-    deaf.pause();
-    await guest.console.next(/^holdfast: wrote 1500$/);
-    deaf.destroy();
-  });
-
-  test('tells a late listener first of all what it read', async () => {
-    const guest = await boot({ listen: false });
-    await guest.console.next(/^holdfast: wrote 50$/);
-    await guest.listen();
+    const listener = await guest.listen();
     await guest.heartbeat.next(/^wrote/);
     expect(guest.heartbeat.all.slice(0, 2)).toEqual(['read 0', 'verify ok 0']);
     expect(Number(guest.heartbeat.all[2]?.slice('wrote '.length))).toBeGreaterThanOrEqual(50);
+    listener.destroy();
+    // A listener that does not read fills every buffer on the way.
+    const deaf = await guest.connect('heartbeat');
+    deaf.pause();
+    await guest.console.next(new RegExp(`^holdfast: wrote ${guest.console.lastWritten + 1450}$`));
+    deaf.destroy();
   });
 
   test('crashes when told to, once', async () => {

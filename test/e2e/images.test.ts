@@ -44,7 +44,7 @@ function replicaFiles(host: string): string[] {
 
 async function nothingIsLeft(on = hosts): Promise<void> {
   await until('nothing is left of the VM', async () => {
-    const vms = await cluster.json<unknown[]>(on[0], 'vm', 'list');
+    const vms = await cluster.api(on[0]).vms();
     return vms.length === 0 && on.flatMap(replicaFiles).length === 0;
   });
 }
@@ -117,7 +117,7 @@ it('keeps an ISO in the drive across a failover, until it is ejected', async () 
   await expect(cluster.ask('host-2', 'disk', 'export', 'web/disk0', at('live'))).rejects.toThrow(
     'Stop it first',
   );
-  const show = () => cluster.json('host-2', 'vm', 'show', 'web');
+  const show = () => cluster.api('host-2').vm('web');
   await until('it is protected', async () => (await show()).protection.status === 'protected');
   cluster.cutPower('host-1');
   await until('it runs elsewhere', async () => {

@@ -1,6 +1,5 @@
-// What reads of a disk may return. Each block keeps the versions that it may hold, oldest first: the last one that is
-// known to be there, and what was written since without being acknowledged. Bytes are checked one by one, because a
-// crash may leave a torn write.
+// An oracle for disk reads. For each block it keeps the versions that a read may return, oldest first: the last
+// acknowledged one, and the unacknowledged writes since. It compares byte by byte, because a crash may tear a write.
 
 export const blockBytes = 512;
 

@@ -1,4 +1,4 @@
-// Only root can mount, and not every kernel has loop devices.
+// Whether tests can mount file systems, which needs root and a kernel with loop devices.
 
 import { existsSync } from 'node:fs';
 

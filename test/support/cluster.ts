@@ -1,5 +1,5 @@
-// The virtual world as tests use it: small clusters of equal hosts, calls that wait, and a summary of what an outsider
-// saw. A test fails at its end if an invariant of the simulator was violated, unless it calls `allowViolation`.
+// The fixture of the cluster tests: a small simulated cluster of equal hosts, with calls that advance virtual time. A
+// test fails at its end if an invariant of the simulator was violated, unless it calls `allowViolation`.
 
 import { onTestFinished } from 'vitest';
 import type { Host } from '../../src/host/create-host.ts';

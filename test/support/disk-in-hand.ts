@@ -1,5 +1,5 @@
-// A disk with copies on the first hosts of a small world. One of these hosts or another one opens it, and tests use it
-// through promises.
+// A promise-based fixture for one mirrored disk. Its replicas are on the first hosts of a `DiskWorld`, and any host can
+// open it.
 
 import type { HostId } from '../../src/model/ids.ts';
 import { limits } from '../../src/model/limits.ts';

@@ -1,5 +1,6 @@
-// Hosts that have nothing but components of one disk, and a writer that moves between them. The disk's record is a
-// variable whose changes may fail, be late, or happen without an answer. The lease is a gate that the test controls.
+// A simulated cluster for the disk layer alone: hosts that store the components of one disk, and a writer that moves
+// between them. The disk's record is a variable whose updates can fail, be delayed or lose their reply. The test
+// controls the lease.
 
 import { HoldfastError } from '../../src/model/errors.ts';
 import {

@@ -1,3 +1,5 @@
+// Fills the cache of checksum pages, so that tests can exercise eviction.
+
 import type { PageCache } from '../../src/storage/component/block-checksums.ts';
 
 /** Crowds the cache, as on a host with more than 128 GiB of data whose scrub goes round: no page stays that can go. */

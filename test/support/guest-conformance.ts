@@ -1,4 +1,4 @@
-// What every guest driver must do, whatever program runs its guests: the hosts rely on it (src/ports/guests.ts).
+// The conformance suite for guest drivers: the contract of src/ports/guests.ts, run against each implementation.
 
 import {
   existsSync,

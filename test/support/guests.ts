@@ -1,5 +1,5 @@
-// What the tests of guest drivers share: disks on an independent NBD server, launches, and what was heard of a guest.
-// The tests assert events and states, never how long something took.
+// Fixtures for the tests of guest drivers: disks on an independent NBD server, launch parameters, and collectors for
+// guest events. The tests assert events and states, never durations.
 
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -14,7 +14,7 @@ const image = (name: string): string =>
   new URL(`../../build/guest/${name}`, import.meta.url).pathname;
 const append =
   'console=ttyS0 quiet panic=-1 nokaslr no_timer_check mitigations=off nopti random.trust_cpu=on audit=0 ' +
-  'holdfast.interval_ms=200';
+  'cryptomgr.notests holdfast.interval_ms=200';
 export const kernel = image('vmlinuz');
 export const bootImages = {
   counter: { kernel, initrd: image('initrd'), append },

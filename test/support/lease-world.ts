@@ -1,6 +1,6 @@
-// Hosts with the production store, whose clocks run at different rates, and guests that obey nothing but the deadlines
-// that their guards were given. A VM without disks is enough: what counts is how many of its instances run at the same
-// instant of true time.
+// A simulated cluster for lease tests: hosts with the production store and drifting clocks, and guests that obey only
+// the deadlines of their guards. The VM has no disks; the tests count how many of its instances run at the same
+// instant.
 
 import { HoldfastError } from '../../src/model/errors.ts';
 import {

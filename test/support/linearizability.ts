@@ -1,6 +1,6 @@
-// Checks whether there is an order of the operations, within their times, in which a single copy of the object would
-// have given the same answers. The search follows Wing and Gong (1993), with Lowe's memory (2017) of the pairs of
-// completed operations and state that led nowhere.
+// A linearizability checker: it searches for an order of the operations, consistent with their start and end times, in
+// which a single register would have given the same answers. It follows Wing and Gong (1993), with Lowe's (2017) cache
+// of the pairs of completed operations and state that led nowhere.
 
 export interface Operation<State> {
   /** Used in the message of a failed test. */

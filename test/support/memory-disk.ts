@@ -1,10 +1,9 @@
-// The disk of one host, in memory, with everything that a real one does to its users. Writes that were not synced are
-// lost, kept or torn when the power is cut, in any mixture. The device may be full. A write or a sync may fail, and
-// after a failed sync the kernel believes that the pages are clean: they read well, and are gone after the next loss of
-// power ("fsyncgate").
+// An in-memory storage device with fault injection. A power loss drops, keeps or tears unsynced writes, in any mixture.
+// The device can be full, and a write or sync can fail. After a failed sync the pages count as clean, as in Linux: they
+// read correctly until the next power loss ("fsyncgate").
 //
-// `MemoryDisk` is the device, which outlives daemons; `attach()` returns the view of one run of the daemon, which ends
-// with it.
+// `MemoryDisk` is the device and outlives daemons. `attach()` returns one daemon's view of it, which ends with the
+// daemon.
 
 import { crc32 } from '../../src/model/crc32.ts';
 import type { Clock } from '../../src/ports/clock.ts';

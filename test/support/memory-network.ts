@@ -1,6 +1,6 @@
-// One network between hosts, in memory. By default it keeps the contract of `Transport`: a session delivers in order or
-// breaks. `faults` make it worse than the contract (lost, doubled and overtaking frames), for protocols that must
-// survive even that. Links are cut and healed per direction.
+// An in-memory network between hosts. By default it keeps the contract of `Transport`: a session delivers in order or
+// breaks. `faults` adds lost, duplicated and reordered frames, for protocols that must survive those too. Links are cut
+// and healed per direction.
 
 import type { HostId } from '../../src/model/ids.ts';
 import type { Clock } from '../../src/ports/clock.ts';

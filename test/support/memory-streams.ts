@@ -1,4 +1,4 @@
-// Local streams of one machine, without a kernel: the daemon listens on them, and guests connect to them.
+// In-memory stand-ins for the Unix sockets of one host: the daemon listens on them, and guests connect.
 
 import type { Stream, StreamEvents, Streams } from '../../src/ports/streams.ts';
 import type { VirtualClock } from './virtual-clock.ts';

@@ -1,4 +1,4 @@
-// Simple records, ballots and points, for tests of checkers that look at sequences of them.
+// Builders of records, ballots and probe points, for the tests of the invariant checkers.
 
 import type { Ballot } from '../../src/model/ballot.ts';
 import {

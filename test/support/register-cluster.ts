@@ -1,6 +1,6 @@
-// Hosts that have nothing but registers, on virtual time, network and disks. The register under test holds a text (the
-// record's `name`). Each operation appends a letter of its own, so a text tells which operations took effect, in which
-// order, and whether one did so twice.
+// A simulated cluster for the register layer alone, with virtual time, network and disks. The register under test holds
+// a string (the record's `name`). Each operation appends its own letter, so the string shows which operations took
+// effect, in which order, and whether one did so twice.
 
 import { type Ballot, compareBallots, formatBallot } from '../../src/model/ballot.ts';
 import { HoldfastError } from '../../src/model/errors.ts';

@@ -1,4 +1,4 @@
-// A log that prints nothing and keeps its lines, for tests that look at them.
+// A log that records its lines for assertions and prints nothing.
 
 import type { Log, LogFields } from '../../src/ports/log.ts';
 

@@ -1,4 +1,4 @@
-// Sites of hosts that are all there, and have been for long.
+// A `Sites` fixture in which every host has been online for a long time.
 
 import { hostId } from '../../src/model/ids.ts';
 import { createSites, type Sites } from '../../src/storage/placement/sites.ts';

@@ -1,4 +1,4 @@
-// Sets a small size of regions for the tests of one file, so that a small disk has many.
+// Lowers the region size for the tests of one file, so that a small disk has many regions.
 
 import { beforeAll } from 'vitest';
 import { limits } from '../../src/model/limits.ts';

@@ -1,4 +1,4 @@
-// Guests that run another program than QEMU, for behaviour that no real QEMU shows on demand.
+// Guests that run a stand-in program instead of QEMU, for behaviour that QEMU does not show on demand.
 
 import { readFileSync } from 'node:fs';
 import type { Clock } from '../../src/ports/clock.ts';

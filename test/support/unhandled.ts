@@ -1,4 +1,4 @@
-// Rejected promises that nobody handles, which would end a daemon.
+// Collects unhandled promise rejections, which would terminate a daemon.
 
 /** Does the work, and returns the errors that nobody has handled a moment after it. */
 export async function unhandledIn(work: () => Promise<unknown>): Promise<unknown[]> {

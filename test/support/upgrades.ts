@@ -1,4 +1,4 @@
-// Simulated clusters in the middle of a rolling upgrade.
+// Fixtures for simulated clusters in the middle of a rolling upgrade.
 
 import { type Build, thisBuild } from '../../src/model/feature-level.ts';
 import { Cluster } from './cluster.ts';

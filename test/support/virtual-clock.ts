@@ -1,6 +1,5 @@
-// Time that the test controls. Nothing happens until the test moves the clock. What is due then runs in the order of
-// time and, where times are equal, in the order in which it was scheduled. One clock serves a whole cluster: each host
-// gets its own `process()`, whose timers die with it when the test "kills" that host.
+// A fake clock for unit tests. Timers fire only when the test advances it: in order of due time, then of creation. One
+// clock serves a whole cluster. Each host gets its own `process()`, whose timers stop when the test kills that host.
 
 import type { Clock, Timer } from '../../src/ports/clock.ts';
 

@@ -1,9 +1,17 @@
 // Runs the demo as its users do, and finds what it has left behind. Importing this gives each test a folder, and ends
 // whatever a failed test leaves running.
 
-import { type ChildProcess, spawn } from 'node:child_process';
+import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync } from 'node:fs';
+import {
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -50,13 +58,22 @@ interface Running {
 
 export const holdfast = (...args: string[]): Running => holdfastBehind([], ...args);
 
+/** Makes the demos of this test fall back to emulation at once, through a QEMU that refuses KVM. Where KVM is present
+ * but broken, as under some hypervisors, the probe would cost each of them up to 15 s. */
+export function skipKvmProbe(): void {
+  const qemu = execFileSync('sh', ['-c', 'command -v qemu-system-x86_64'], { encoding: 'utf8' });
+  const script = `#!/bin/sh\ncase " $* " in *' -accel kvm '*) exit 1 ;; esac\nexec ${qemu.trim()} "$@"\n`;
+  writeFileSync(join(folder, '../qemu-system-x86_64'), script, { mode: 0o755 });
+}
+
 /** `prefix` is a command that executes its arguments. */
 export function holdfastBehind(prefix: string[], ...args: string[]): Running {
   const [first, ...rest] = [...prefix, process.execPath, program, ...args];
+  const own = join(folder, '..');
   const child = spawn(first, rest, {
     stdio: ['ignore', 'pipe', 'pipe'],
-    // Where a demo that fails leaves its logs.
-    env: { ...process.env, TMPDIR: join(folder, '..') },
+    // The test's own folder takes the logs of a demo that fails, and the QEMU of `skipKvmProbe`.
+    env: { ...process.env, TMPDIR: own, PATH: `${own}:${process.env['PATH']}` },
   });
   running.add(child);
   let out = '';

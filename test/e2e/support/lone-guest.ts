@@ -10,7 +10,8 @@ import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 const kernelLine =
-  'console=ttyS0 quiet panic=-1 nokaslr no_timer_check mitigations=off nopti random.trust_cpu=on audit=0';
+  'console=ttyS0 quiet panic=-1 nokaslr no_timer_check mitigations=off nopti random.trust_cpu=on audit=0 ' +
+  'cryptomgr.notests';
 
 export interface LoneGuestOptions {
   /** Where the sockets are made. */
@@ -103,9 +104,10 @@ export class LoneGuest {
   }
 
   /** Connects to the heartbeat port and collects what it says. */
-  async listen(): Promise<void> {
+  async listen(): Promise<Socket> {
     const socket = await this.connect('heartbeat');
     createInterface(socket).on('line', (line) => this.heartbeat.add(line));
+    return socket;
   }
 
   /** A connection to one of the guest's sockets, which QEMU makes a moment after its start. */

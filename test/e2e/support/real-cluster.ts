@@ -1,5 +1,5 @@
-// A cluster of real daemons on this machine, made and used only with the commands that a user has.
-// Everything lives below one folder; `end` ends every process that names it.
+// A cluster of real daemons on loopback addresses, created with the commands that a user has. All its files are in one
+// folder, and `end` kills every process whose arguments name that folder.
 
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { randomInt } from 'node:crypto';
@@ -17,7 +17,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { createClient } from '../../../src/api/client/client.ts';
+import { type ApiClient, createClient } from '../../../src/api/client/client.ts';
 
 const program = fileURLToPath(new URL('../../../bin/holdfast', import.meta.url));
 const pollMs = 50;
@@ -63,6 +63,11 @@ export class RealCluster {
     return JSON.parse(await this.ask(host, '--output', 'json', ...args)) as T;
   }
 
+  /** For polling. The command line takes a third of a CPU second to start, so a loop around it occupies a core. */
+  api(host: string): ApiClient {
+    return createClient([this.socket(host)]);
+  }
+
   #runDir(host: string): string {
     return join(this.folder, host, 'data', 'run');
   }
@@ -84,7 +89,7 @@ export class RealCluster {
         await this.boot(host);
       }),
     );
-    const client = createClient([this.socket(first)]);
+    const client = this.api(first);
     await until('the cluster is complete', async () => {
       const complete = (await client.cluster()).hosts.filter(
         ({ state, storage }) =>
@@ -114,7 +119,7 @@ export class RealCluster {
 
   async boot(host: string): Promise<void> {
     this.spawn(host);
-    const client = createClient([this.socket(host)]);
+    const client = this.api(host);
     await until(`${host} answers`, () =>
       client.cluster().then(
         () => true,
