@@ -484,9 +484,10 @@ export function mayPass(error: HoldfastError): boolean {
   return error.code === 'timeout' || error.code === 'unreachable' || error.code === 'fenced';
 }
 
-/** Whether the device does not take what is written, though it works as far as its host knows. */
+/** Whether the component's host is reachable but fails to store data. `internal`, an unexpected exception on that host,
+ * is handled like a device error: retrying at once does not help, and the replica may have to be rebuilt elsewhere. */
 export function isOfDevice(error: HoldfastError | null): boolean {
-  return ['disk-full', 'disk-error', 'sync-failed'].includes(error?.code ?? '');
+  return ['disk-full', 'disk-error', 'sync-failed', 'internal'].includes(error?.code ?? '');
 }
 
 /** Whether the device refused just this operation, so that nothing else is in doubt. */
