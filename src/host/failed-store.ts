@@ -9,9 +9,9 @@ import type { LocalDisk } from '../ports/disk.ts';
 import { tryDevice } from '../ports/disk-calls.ts';
 import type { Log } from '../ports/log.ts';
 import { ageFile } from '../storage/devices/generation.ts';
+import { storeFolder } from '../storage/devices/open.ts';
 import { tryOut } from '../storage/devices/pooled-device.ts';
 import { assertReadable } from '../storage/journal/readable.ts';
-import { storeFolder } from '../storage/store.ts';
 
 const lookEveryMs = 5000;
 /** Minimum time between two starts, so that a device that fails again and again does not keep the host busy with

@@ -91,24 +91,17 @@ export const plantedBugs: readonly PlantedBug[] = [
     name: 'directory as authority',
     why: 'a lock is taken in what the directory has of the record, which lags',
     file: 'storage/lock/locks.ts',
-    find: `...current,
-          lock: {
-            ...withoutUse(current.lock),
-            holder: self,
-            epoch: asEpoch(current.lock.epoch + 1),`,
-    replace: `...known(vm),
-          lock: {
-            holder: self,
-            epoch: asEpoch(known(vm).lock.epoch + 1),`,
+    find: 'withLockTaken(current, this.#self, wanted.use)',
+    replace: 'withLockTaken(this.#known(vm), this.#self, wanted.use)',
     foundBy: ['protection-kept', ...consensus],
   },
   {
     name: 'HA starts what is not protected any more',
     // Random faults cannot expose this mistake in the locking step alone, because the voters check the record first.
     why: 'neither the voters that are asked about the lock nor the step that takes it look at the record',
-    file: 'storage/lock/locks.ts',
-    find: "protectionOf, readProtection } from '../../model/protection.ts';",
-    replace: `protectionOf as recorded, readProtection } from '../../model/protection.ts';
+    file: 'storage/lock/record-edits.ts',
+    find: "protectionOf } from '../../model/protection.ts';",
+    replace: `protectionOf as recorded } from '../../model/protection.ts';
 const protectionOf = (record) => recorded(record) && { ...recorded(record), protected: true };`,
     foundBy: ['ha-starts-protected'],
   },

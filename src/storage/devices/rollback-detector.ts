@@ -3,8 +3,8 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId, StoreId } from '../../model/ids.ts';
-import type { JsonValue } from '../../model/json.ts';
 import type { Peer } from '../../peer/peer.ts';
+import { typedPeer } from '../../peer/typed-peer.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 import type { LocalDisk } from '../../ports/disk.ts';
 import type { Log } from '../../ports/log.ts';
@@ -18,14 +18,7 @@ import {
   readAge,
   writeAge,
 } from './generation.ts';
-
-/** The body of `storage.ages`. */
-interface Message {
-  /** Ages of the sender's devices, as far as they are durable. */
-  readonly ages: readonly DeviceAge[];
-  /** What the sender was told of the receiver's devices. */
-  readonly remembered: readonly Remembered[];
-}
+import type { DeviceMessages } from './messages.ts';
 
 /** `note` writes onto the device that it is too old, so that this is known when the others are not asked any more. It
  * resolves when that is durable. */
@@ -67,7 +60,8 @@ export function createAges(options: {
   readonly log: Log;
   readonly intervalMs: number;
 }): Ages {
-  const { peer, clock, log } = options;
+  const { clock, log } = options;
+  const peer = typedPeer<DeviceMessages>(options.peer);
   const run = options.random.stream('run').id();
   /** What is remembered of others' devices and of this host's own. A device with two lives has an entry for each. */
   let remembered: readonly Remembered[] = [];
@@ -101,8 +95,7 @@ export function createAges(options: {
       runs,
       beforeThem,
     }));
-    const message: Message = { ages, remembered: what };
-    peer.sendAll(hosts, 'storage.ages', message as unknown as JsonValue);
+    peer.sendAll(hosts, 'storage.ages', { ages, remembered: what });
   }
 
   peer.onSession((host, up) => {
@@ -112,8 +105,7 @@ export function createAges(options: {
     tell([host], told, ofHost);
   });
 
-  peer.on('storage.ages', (from, body) => {
-    const message = body as unknown as Message;
+  peer.on('storage.ages', (from, message) => {
     const lacking = message.ages.flatMap((age) => disputed(from, age));
     if (lacking.length > 0) tell([from], [], lacking);
     learn(from, message.remembered);

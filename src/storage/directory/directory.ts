@@ -3,7 +3,8 @@
 // are divided into buckets with a digest each, so that two hosts find what differs without naming everything.
 
 import { type Ballot, compareBallots, formatBallot } from '../../model/ballot.ts';
-import type { ObjectId, VmId } from '../../model/ids.ts';
+import { HoldfastError } from '../../model/errors.ts';
+import type { HostId, ObjectId, VmId } from '../../model/ids.ts';
 import type { DiskRecord, NamespaceRecord, ObjectRecord } from '../../model/record.ts';
 
 export interface DirectoryEntry {
@@ -41,7 +42,7 @@ export function createDirectory(): Directory {
   const entries = new Map<ObjectId, DirectoryEntry>();
   const namespaceOf = new Map<VmId, ObjectId>();
   const removed = new Set<VmId>();
-  /** The VMs by name. A VM never changes its name. */
+  /** The VMs by name. */
   const vmsNamed = new Map<string, Set<VmId>>();
   const listeners: ((record: ObjectRecord, previous: ObjectRecord | null) => void)[] = [];
   const digests = new Uint32Array(bucketCount);
@@ -121,6 +122,13 @@ export function createDirectory(): Directory {
     bucket: (index) => (buckets[index] ?? []).flatMap((object) => entries.get(object) ?? []),
     onChange: (listener) => void listeners.push(listener),
   };
+}
+
+/** Returns the VM's record in the directory of host `self`; throws `unknown-vm`. */
+export function requireVm(directory: Directory, vm: VmId, self: HostId): NamespaceRecord {
+  const record = directory.namespace(vm);
+  if (record === null) throw new HoldfastError('unknown-vm', `VM ${vm} is not known on ${self}`);
+  return record;
 }
 
 /** FNV-1a with the final mixing of murmur3. The hash must not be linear, as CRC is. Otherwise, if the ballots of two

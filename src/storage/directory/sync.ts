@@ -4,12 +4,13 @@
 
 import { type Ballot, compareBallots } from '../../model/ballot.ts';
 import type { HostId, ObjectId } from '../../model/ids.ts';
-import type { JsonValue } from '../../model/json.ts';
 import type { Timings } from '../../model/limits.ts';
 import type { Peer } from '../../peer/peer.ts';
+import { typedPeer } from '../../peer/typed-peer.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import { bucketCount, type Directory, type DirectoryEntry } from './directory.ts';
+import type { CompareAnswer, DirectoryMessages } from './messages.ts';
 
 /** Limits of one message. They let a host that has everything to learn send heartbeats between two messages. */
 const maxObjectsPerComparison = 2000;
@@ -18,12 +19,6 @@ const maxCharactersPerMessage = 4 * 1024 * 1024;
 /** How many hosts this one compares with at a time. Most hosts know the same, so a host that has just been started would
  * get everything from each of them. */
 const maxComparisons = 3;
-
-/** The first buckets that differ, and what the asked host has in them. */
-interface CompareAnswer {
-  readonly buckets: readonly number[];
-  readonly ballots: readonly (readonly [ObjectId, Ballot])[];
-}
 
 /** Two digests that differ, when this pair was first seen, and when the directories began to differ. */
 interface Difference {
@@ -55,7 +50,8 @@ export function createDirectorySync(options: {
   /** Only members are heard: a removed host may still send records of objects whose tombstones are gone. */
   readonly isMember: (host: HostId) => boolean;
 }): DirectorySync {
-  const { peer, clock, directory, timings } = options;
+  const { clock, directory, timings } = options;
+  const peer = typedPeer<DirectoryMessages>(options.peer);
   const log = options.log.child('directory');
   const suspicious = new Map<HostId, Difference>();
   const comparing = new Set<HostId>();
@@ -74,8 +70,8 @@ export function createDirectorySync(options: {
     for (const entry of entries) directory.update(entry);
   }
 
-  peer.on('directory.announce', (from, body) => {
-    if (options.isMember(from)) take(body as unknown as DirectoryEntry[]);
+  peer.on('directory.announce', (from, entries) => {
+    if (options.isMember(from)) take(entries);
   });
 
   peer.on('directory.compare', (from, _body, payload, reply) => {
@@ -90,14 +86,12 @@ export function createDirectorySync(options: {
       buckets.push(bucket);
       for (const { record, ballot } of directory.bucket(bucket)) ballots.push([record.id, ballot]);
     }
-    const answer: CompareAnswer = { buckets, ballots };
-    reply.ok(answer as unknown as JsonValue);
+    reply.ok({ buckets, ballots });
   });
 
-  peer.on('directory.fetch', (_from, body, _payload, reply) => {
-    const wanted = body as unknown as ObjectId[];
+  peer.on('directory.fetch', (_from, wanted, _payload, reply) => {
     const known = wanted.flatMap((object) => directory.get(object) ?? []);
-    reply.ok(fitting(known) as unknown as JsonValue);
+    reply.ok(fitting(known));
   });
 
   /** Continues until both hosts have the same. A host that does not answer is asked again at its next heartbeats. */
@@ -120,7 +114,7 @@ export function createDirectorySync(options: {
         .map(([object]) => object);
       // What does not fit still differs in the next round.
       const told = fitting(newer);
-      if (told.length > 0) peer.send(host, 'directory.announce', told as unknown as JsonValue);
+      if (told.length > 0) peer.send(host, 'directory.announce', told);
       const learned = await fetch(host, wanted.slice(0, maxEntriesPerMessage));
       take(learned);
       if (told.length === newer.length && learned.length === wanted.length) {
@@ -142,17 +136,17 @@ export function createDirectorySync(options: {
         null,
         digests,
         timings.directorySyncMs,
-        (error, body) =>
-          error === null ? resolve(body as unknown as CompareAnswer) : reject(error),
+        (error, body) => (error === null ? resolve(body) : reject(error)),
       );
     });
   }
 
-  async function fetch(host: HostId, objects: readonly ObjectId[]): Promise<DirectoryEntry[]> {
+  async function fetch(
+    host: HostId,
+    objects: readonly ObjectId[],
+  ): Promise<readonly DirectoryEntry[]> {
     if (objects.length === 0) return [];
-    const wanted = objects as unknown as JsonValue;
-    const entries = await peer.ask(host, 'directory.fetch', wanted, timings.directorySyncMs);
-    return entries as unknown as DirectoryEntry[];
+    return await peer.ask(host, 'directory.fetch', objects, timings.directorySyncMs);
   }
 
   function compareWith(host: HostId): void {
@@ -196,7 +190,7 @@ export function createDirectorySync(options: {
     announce(entry, told) {
       const others = peer.connected().filter((host) => host !== peer.self && !told.includes(host));
       if (others.length === 0) return;
-      peer.sendAll(others, 'directory.announce', [entry] as unknown as JsonValue);
+      peer.sendAll(others, 'directory.announce', [entry]);
     },
     want(host, objects) {
       fetch(host, objects.slice(0, maxEntriesPerMessage)).then(take, (error: unknown) =>

@@ -3,10 +3,9 @@
 // that misses this gives its tombstones to the others again, and they go later. docs/protocols/register.md, "Tombstones
 // go", explains why no live record comes back.
 
-import { type Ballot, compareBallots } from '../../model/ballot.ts';
+import { compareBallots } from '../../model/ballot.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId, ObjectId, VmId } from '../../model/ids.ts';
-import type { JsonValue } from '../../model/json.ts';
 import type { Timings } from '../../model/limits.ts';
 import {
   joinedAtCreation,
@@ -15,23 +14,15 @@ import {
   votersOf,
 } from '../../model/record.ts';
 import type { Peer } from '../../peer/peer.ts';
+import { typedPeer } from '../../peer/typed-peer.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Registers } from '../register/registers.ts';
 import type { Directory } from './directory.ts';
+import type { ConfirmRequest, DirectoryMessages, ObjectVersion } from './messages.ts';
 
 /** How many tombstones are asked about at a time. */
 const maxTombstones = 1000;
-
-type Named = readonly [ObjectId, Ballot];
-
-/** `tombstones.confirm` asks which of these tombstones the receiver no longer needs; the answer lists their objects.
- * `tombstones.forget` names the ones that all members have confirmed. */
-interface ConfirmRequest {
-  /** The members as the sender knows them. */
-  readonly members: readonly HostId[];
-  readonly tombstones: readonly Named[];
-}
 
 export interface Tombstones {
   start(): void;
@@ -50,7 +41,8 @@ export function createTombstones(options: {
   /** Objects that have components on this host. Rejects if that can not be found out. */
   readonly objectsHere: () => Promise<ReadonlySet<ObjectId>>;
 }): Tombstones {
-  const { peer, clock, timings, directory, registers } = options;
+  const { clock, timings, directory, registers } = options;
+  const peer = typedPeer<DirectoryMessages>(options.peer);
   const log = options.log.child('tombstones');
   /** Since when this host has known each tombstone. Those that it asked about most recently come last. */
   const knownSinceMs = new Map<ObjectId, number>();
@@ -69,7 +61,7 @@ export function createTombstones(options: {
     return clock.now() - sinceMs >= timings.tombstoneAgeMs;
   }
 
-  function known([object, ballot]: Named): Tombstone | null {
+  function known([object, ballot]: ObjectVersion): Tombstone | null {
     const entry = directory.get(object);
     if (entry?.record.kind !== 'tombstone') return null;
     return compareBallots(entry.ballot, ballot) === 0 ? entry.record : null;
@@ -100,14 +92,14 @@ export function createTombstones(options: {
     // A host that only one of the two regards as a member would not be asked.
     if (members().join() !== theirs.join()) return [];
     const isNeeded = needed();
-    const found = tombstones.filter((named) => {
-      const tombstone = known(named);
+    const found = tombstones.filter((version) => {
+      const tombstone = known(version);
       return (
         tombstone !== null &&
         isOld(tombstone.id) &&
         isAlone(tombstone) &&
         !isNeeded(tombstone) &&
-        registers.hasNothingBut(...named)
+        registers.hasNothingBut(...version)
       );
     });
     if (found.length === 0) return [];
@@ -118,17 +110,17 @@ export function createTombstones(options: {
     return found.map(([object]) => object).filter((object) => !here.has(object));
   }
 
-  peer.on('tombstones.confirm', (_from, body, _payload, reply) => {
-    confirm(body as unknown as ConfirmRequest).then(
+  peer.on('tombstones.confirm', (_from, request, _payload, reply) => {
+    confirm(request).then(
       (confirmed) => reply.ok(confirmed),
       (error: unknown) => reply.fail(new HoldfastError('store-damaged', String(error))),
     );
   });
 
-  peer.on('tombstones.forget', (_from, body) => {
-    for (const named of body as unknown as Named[]) {
-      if (known(named) === null) continue;
-      const [object] = named;
+  peer.on('tombstones.forget', (_from, versions) => {
+    for (const version of versions) {
+      if (known(version) === null) continue;
+      const [object] = version;
       directory.remove(object);
       knownSinceMs.delete(object);
       registers.forget(object, (error) => {
@@ -138,8 +130,8 @@ export function createTombstones(options: {
   });
 
   /** The oldest tombstones that may go as far as this host can tell. */
-  function next(): Named[] {
-    const found: Named[] = [];
+  function next(): ObjectVersion[] {
+    const found: ObjectVersion[] = [];
     for (const object of knownSinceMs.keys()) {
       if (found.length === maxTombstones) break;
       const entry = directory.get(object);
@@ -155,17 +147,19 @@ export function createTombstones(options: {
     return found;
   }
 
-  async function collect(all: readonly HostId[], tombstones: readonly Named[]): Promise<void> {
+  async function collect(
+    all: readonly HostId[],
+    tombstones: readonly ObjectVersion[],
+  ): Promise<void> {
     const request: ConfirmRequest = { members: all, tombstones };
-    const body = request as unknown as JsonValue;
     const answers = await Promise.all(
-      all.map((host) => peer.ask(host, 'tombstones.confirm', body, timings.directorySyncMs)),
+      all.map((host) => peer.ask(host, 'tombstones.confirm', request, timings.directorySyncMs)),
     );
-    const confirmed = answers.map((answer) => new Set(answer as unknown as ObjectId[]));
+    const confirmed = answers.map((answer) => new Set(answer));
     const gone = tombstones.filter(([object]) => confirmed.every((some) => some.has(object)));
     if (gone.length === 0) return;
     log.debug(`${gone.length} tombstones go`);
-    peer.sendAll(all, 'tombstones.forget', gone as unknown as JsonValue);
+    peer.sendAll(all, 'tombstones.forget', gone);
   }
 
   function look(): void {

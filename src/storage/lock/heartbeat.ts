@@ -3,13 +3,13 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId, Incarnation } from '../../model/ids.ts';
-import type { JsonValue } from '../../model/json.ts';
 import type { Timings } from '../../model/limits.ts';
 import type { Peer } from '../../peer/peer.ts';
+import { typedPeer } from '../../peer/typed-peer.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 import { offerTheSame, type StoreReport } from '../devices/report.ts';
 import type { LeaseHolder } from './holder.ts';
-import type { Heartbeat, HeartbeatAckBody } from './messages.ts';
+import type { Heartbeat, LockMessages } from './messages.ts';
 import type { LeaseVoter } from './voter.ts';
 
 /** What is known of another host from its heartbeats. */
@@ -54,7 +54,8 @@ export function createHeartbeats(options: {
   readonly allowLease: (leaseMs: number) => void;
   readonly onDigest: (host: HostId, digest: string) => void;
 }): Heartbeats {
-  const { peer, clock, timings, holder } = options;
+  const { clock, timings, holder } = options;
+  const peer = typedPeer<LockMessages>(options.peer);
   const hosts = new Map<HostId, KnownHost>();
   const sentAt = new Map<number, number>();
   const listeners: (() => void)[] = [];
@@ -86,7 +87,7 @@ export function createHeartbeats(options: {
       store: options.store(),
       digest: options.digest(),
     };
-    peer.sendAll(receivers, 'storage.heartbeat', heartbeat as unknown as JsonValue);
+    peer.sendAll(receivers, 'storage.heartbeat', heartbeat);
     noticeChanges();
   }
 
@@ -115,8 +116,7 @@ export function createHeartbeats(options: {
     for (const listener of listeners) listener();
   }
 
-  peer.on('storage.heartbeat', (from, body) => {
-    const heartbeat = body as unknown as Heartbeat;
+  peer.on('storage.heartbeat', (from, heartbeat) => {
     const now = clock.now();
     const known = hosts.get(from);
     const unbroken = known !== undefined && now - known.lastHeardAtMs < known.suspectAfterMs;
@@ -138,8 +138,7 @@ export function createHeartbeats(options: {
     options.allowLease(heartbeat.leaseDurationMs);
     const number = options.voter().heard(from, heartbeat);
     if (number !== null) {
-      const ack: HeartbeatAckBody = [heartbeat.incarnation, heartbeat.sequence, number];
-      peer.send(from, 'storage.heartbeatAck', ack);
+      peer.send(from, 'storage.heartbeatAck', [heartbeat.incarnation, heartbeat.sequence, number]);
     }
     options.onDigest(from, heartbeat.digest);
     if (!unbroken) {
@@ -151,7 +150,7 @@ export function createHeartbeats(options: {
   });
 
   peer.on('storage.heartbeatAck', (from, body) => {
-    const [incarnation, sequence, number] = body as unknown as HeartbeatAckBody;
+    const [incarnation, sequence, number] = body;
     const sent = sentAt.get(sequence);
     if (incarnation !== options.incarnation || sent === undefined) return;
     holder.acknowledged(from, { incarnation, sequence, number }, sent);

@@ -13,7 +13,7 @@ import {
   vmId,
 } from '../../model/ids.ts';
 import { noProbe } from '../../ports/probe.ts';
-import { createLeaseHolder, type LeaseHolder } from './holder.ts';
+import { LeaseHolder } from './holder.ts';
 import type { ConfirmAnswer } from './messages.ts';
 
 const [a, b, c, d] = ['a', 'b', 'c', 'd'].map(hostId) as [HostId, HostId, HostId, HostId];
@@ -47,7 +47,7 @@ beforeEach(() => {
   held = null;
   sentAt = new Map();
   voters = new Map([a, b, c, d].map((voter) => [voter, { number: `${voter}.0`, carries: true }]));
-  holder = createLeaseHolder({
+  holder = new LeaseHolder({
     clock,
     log: new SilentLog(),
     probe: noProbe,

@@ -1,8 +1,18 @@
-// The messages about leases that hosts send each other over the storage network.
+// The messages of the lock and lease protocol, which hosts exchange over the storage network.
 
 import type { Epoch, HostId, Incarnation, ObjectId, VmId } from '../../model/ids.ts';
 import type { LockUse, Voting } from '../../model/record.ts';
+import type { Message } from '../../peer/typed-peer.ts';
 import type { StoreReport } from '../devices/report.ts';
+
+export interface LockMessages {
+  'storage.heartbeat': Message<Heartbeat>;
+  'storage.heartbeatAck': Message<HeartbeatAckBody>;
+  'lease.confirm': Message<ConfirmRequest, ConfirmAnswer>;
+  'lease.status': Message<{ readonly object: ObjectId }, StatusAnswer>;
+  /** Asks a host to release a lock that it holds for repair. Answered when the lock is free. */
+  'lock.yield': Message<{ readonly vm: VmId }>;
+}
 
 /** `storage.heartbeat`: one per pair of hosts, not per VM. */
 export interface Heartbeat {
@@ -14,7 +24,7 @@ export interface Heartbeat {
   /** Silence after which the sender would suspect another host. Its own heartbeats may be as far apart as its
    * configuration allows. Absent in heartbeats of older versions. */
   readonly suspectAfterMs?: number;
-  /** VMs that the sender does not run, although some record may name it as their holder. Their guests stand still or do
+  /** VMs that the sender does not run, although some record may name it as their holder. Their guests are paused or do
    * not exist, and the sender does not rely on the receiver's protection. */
   readonly lapsed: readonly VmId[];
   readonly store: StoreReport;

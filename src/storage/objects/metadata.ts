@@ -20,7 +20,7 @@ import type { AccessibleVms } from '../directory/accessible-vms.ts';
 import type { Directory } from '../directory/directory.ts';
 import type { Records } from '../directory/records.ts';
 import { Values, valueIn } from '../directory/values.ts';
-import type { Views } from './views.ts';
+import type { VmViews } from './vm-views.ts';
 
 /** How many changes of one batch run at a time. */
 const setsAtOnce = 64;
@@ -43,7 +43,7 @@ export function createMetadata(options: {
   readonly directory: Directory;
   readonly records: Records;
   readonly accessibleVms: (scope: AccessScope) => AccessibleVms;
-  readonly accessibility: Views['accessibilityAmong'];
+  readonly accessibility: VmViews['accessibilityAmong'];
 }): VmMetadata {
   const { directory, records, accessibleVms } = options;
   const values = new Map<AccessScope, Values>();

@@ -2,20 +2,17 @@
 // all others, so that any host can be asked. This is for people; nothing is decided by it.
 
 import type { HostId, ObjectId } from '../../model/ids.ts';
-import type { JsonValue } from '../../model/json.ts';
 import type { Peer } from '../../peer/peer.ts';
+import { typedPeer } from '../../peer/typed-peer.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
-import type { Progress } from '../api/progress.ts';
+import type { ObjectMessages, ObjectResync } from './messages.ts';
 
 /** Time between two reports; short pieces of work are not reported at all. */
 const intervalMs = 1000;
 /** A report that was not repeated for this long is ignored: the work is over, or its state is unknown. */
 const staleAfterMs = 3 * intervalMs;
 
-export interface ObjectResync extends Progress {
-  readonly object: ObjectId;
-  readonly components: readonly string[];
-}
+export type { ObjectResync };
 
 export interface ResyncNews {
   of(object: ObjectId): ObjectResync | null;
@@ -31,13 +28,13 @@ export function createResyncNews(options: {
   /** The same for one object. Whoever lists all objects asks this for each. */
   readonly ownOf: (object: ObjectId) => ObjectResync | null;
 }): ResyncNews {
-  const { peer, clock } = options;
+  const { clock } = options;
+  const peer = typedPeer<ObjectMessages>(options.peer);
   const told = new Map<HostId, { atMs: number; readonly all: readonly ObjectResync[] }>();
   let timer: Timer | null = null;
   let hadSome = false;
 
-  peer.on('storage.resync', (from, body) => {
-    const all = body as unknown as readonly ObjectResync[];
+  peer.on('storage.resync', (from, all) => {
     if (all.length === 0) told.delete(from);
     else told.set(from, { atMs: clock.now(), all });
   });
@@ -49,7 +46,7 @@ export function createResyncNews(options: {
     if (all.length === 0 && !hadSome) return;
     hadSome = all.length > 0;
     const others = peer.connected().filter((host) => host !== peer.self);
-    peer.sendAll(others, 'storage.resync', all as unknown as JsonValue);
+    peer.sendAll(others, 'storage.resync', all);
   }
 
   return {

@@ -24,8 +24,8 @@ import { DiskError } from '../../ports/disk.ts';
 import { noProbe } from '../../ports/probe.ts';
 import { type JournalBounds, openJournal } from '../journal/journal.ts';
 import { type Acceptor, createAcceptor } from './acceptor.ts';
-import { type Change, changeText, decodeChanges, encodeChanges } from './change-batch.ts';
-import type { AcceptorAnswer } from './messages.ts';
+import { changeText, decodeChanges, encodeChanges } from './change-batch.ts';
+import type { AcceptorAnswer, Change } from './messages.ts';
 import { difference, type Patch } from './patch.ts';
 
 const host = hostId('a');

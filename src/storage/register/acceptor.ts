@@ -21,9 +21,17 @@ import type { Probe } from '../../ports/probe.ts';
 import type { Journal } from '../journal/journal.ts';
 import { type Accepted, type AcceptorState, encodeEntry } from './acceptor-state.ts';
 import type { Admission } from './admission.ts';
-import { type Change, type ChangesAnswer, type ChangesHead, changedFrom } from './change-batch.ts';
+import { changedFrom } from './change-batch.ts';
 import { ChangesEntry, CommittedEntry, type Register, StateEntry } from './journaling.ts';
-import type { AcceptorAnswer, AcceptRequest, LearnRequest, PrepareRequest } from './messages.ts';
+import type {
+  AcceptorAnswer,
+  AcceptRequest,
+  Change,
+  ChangesAnswer,
+  ChangesHead,
+  LearnRequest,
+  PrepareRequest,
+} from './messages.ts';
 import { newest, replay } from './replay.ts';
 
 /** Called exactly once: at once, or when the state that the answer rests on is durable. `bad-request` means that

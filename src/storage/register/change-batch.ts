@@ -9,30 +9,8 @@ import type { Ballot } from '../../model/ballot.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId, Incarnation, ObjectId } from '../../model/ids.ts';
 import type { ObjectRecord, Voter } from '../../model/record.ts';
-import { type AcceptorAnswer, type History, historyLength } from './messages.ts';
+import { type Change, type History, historyLength } from './messages.ts';
 import { type Patch, patched } from './patch.ts';
-
-/** The body of `register.changes`; the changes themselves are its payload. */
-export interface ChangesHead {
-  readonly voter: Voter;
-  readonly incarnation: Incarnation;
-  /** Set only in messages of a host to itself, which need not parse what it has just written. */
-  readonly changes?: readonly Change[];
-}
-
-export interface Change {
-  readonly object: ObjectId;
-  readonly ballot: Ballot;
-  readonly nextBallot: Ballot;
-  /** The ballot that the acceptor must have accepted, exactly. */
-  readonly base: Ballot;
-  readonly patch: Patch | null;
-  /** The result of applying the patch to the base, if it is known already. */
-  readonly record?: ObjectRecord;
-}
-
-/** The answers other than `accepted`, each with the index of its change; null if there are none. */
-export type ChangesAnswer = readonly (readonly [number, AcceptorAnswer])[] | null;
 
 /** What a journal entry says before its changes. */
 export interface JournaledHead {

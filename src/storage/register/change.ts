@@ -24,8 +24,8 @@ import {
 import type { Timer } from '../../ports/clock.ts';
 import type { ChangeEnd } from '../../ports/probe.ts';
 import { lockOf } from './acceptor.ts';
-import { changeText, historyAfter, type Change as RecordChange } from './change-batch.ts';
-import type { AcceptorAnswer, History } from './messages.ts';
+import { changeText, historyAfter } from './change-batch.ts';
+import type { AcceptorAnswer, History, Change as RecordChange } from './messages.ts';
 import type {
   ChangeContext,
   ChangeOptions,

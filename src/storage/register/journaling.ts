@@ -8,7 +8,8 @@ import type { HostId, ObjectId } from '../../model/ids.ts';
 import type { ObjectRecord } from '../../model/record.ts';
 import type { EntrySource } from '../journal/journal.ts';
 import { type AcceptorState, type Committed, encodeEntry } from './acceptor-state.ts';
-import { type Change, type ChangesHead, encodeJournaled } from './change-batch.ts';
+import { encodeJournaled } from './change-batch.ts';
+import type { Change, ChangesHead } from './messages.ts';
 
 export interface Register {
   state: AcceptorState;

@@ -3,6 +3,19 @@
 import type { Ballot } from '../../model/ballot.ts';
 import type { Incarnation, ObjectId } from '../../model/ids.ts';
 import type { Lock, ObjectRecord, Voter, Voting } from '../../model/record.ts';
+import type { Message } from '../../peer/typed-peer.ts';
+import type { Patch } from './patch.ts';
+
+export interface RegisterMessages {
+  'register.prepare': Message<PrepareRequest, AcceptorAnswer>;
+  'register.accept': Message<AcceptRequest, AcceptorAnswer>;
+  /** Many accepts in one message, each as a patch. The payload is the changes, encoded as in change-batch.ts. */
+  'register.changes': Message<ChangesHead, ChangesAnswer>;
+  /** Proposers send it one-way. */
+  'register.learn': Message<LearnRequest, AcceptorAnswer>;
+  /** One-way. */
+  'register.chosen': Message<ChosenNews>;
+}
 
 /**
  * The ballots that wrote a record and its last predecessors, newest first. Accepting a record unchanged in a newer
@@ -35,6 +48,28 @@ export interface AcceptRequest {
   /** The acceptor promises this ballot as well, so that the proposer's next change needs no prepare. */
   readonly nextBallot: Ballot;
 }
+
+/** The body of `register.changes`; the changes themselves are its payload. */
+export interface ChangesHead {
+  readonly voter: Voter;
+  readonly incarnation: Incarnation;
+  /** Set only in messages of a host to itself, which need not parse what it has just written. */
+  readonly changes?: readonly Change[];
+}
+
+export interface Change {
+  readonly object: ObjectId;
+  readonly ballot: Ballot;
+  readonly nextBallot: Ballot;
+  /** The ballot that the acceptor must have accepted, exactly. */
+  readonly base: Ballot;
+  readonly patch: Patch | null;
+  /** The result of applying the patch to the base, if it is known already. */
+  readonly record?: ObjectRecord;
+}
+
+/** The answers other than `accepted`, each with the index of its change; null if there are none. */
+export type ChangesAnswer = readonly (readonly [number, AcceptorAnswer])[] | null;
 
 /** Tells an acceptor of a record that is known to be committed. */
 export interface LearnRequest {

@@ -3,17 +3,11 @@
 
 import { asHoldfastError, type HoldfastError } from '../../model/errors.ts';
 import type { HostId, Incarnation, ObjectId } from '../../model/ids.ts';
-import type { JsonValue } from '../../model/json.ts';
 import { sameVoter, type Voter } from '../../model/record.ts';
-import type { Peer } from '../../peer/peer.ts';
+import type { TypedPeer } from '../../peer/typed-peer.ts';
 import type { Clock } from '../../ports/clock.ts';
-import {
-  type Change,
-  type ChangesAnswer,
-  type ChangesHead,
-  encodeChanges,
-} from './change-batch.ts';
-import type { AcceptorAnswer, ChosenNews } from './messages.ts';
+import { encodeChanges } from './change-batch.ts';
+import type { AcceptorAnswer, Change, ChangesHead, RegisterMessages } from './messages.ts';
 import type { Patience } from './timeouts.ts';
 
 /** A change in progress, the same for all its voters. */
@@ -38,7 +32,7 @@ interface Lane {
 const accepted: AcceptorAnswer = { answer: 'accepted' };
 
 export class Outbox {
-  readonly #peer: Peer;
+  readonly #peer: TypedPeer<RegisterMessages>;
   readonly #clock: Clock;
   readonly #incarnation: Incarnation;
   readonly #patience: Patience;
@@ -46,7 +40,12 @@ export class Outbox {
   readonly #news = new Map<HostId, (ObjectId | number)[]>();
   #isScheduled = false;
 
-  constructor(peer: Peer, clock: Clock, incarnation: Incarnation, patience: Patience) {
+  constructor(
+    peer: TypedPeer<RegisterMessages>,
+    clock: Clock,
+    incarnation: Incarnation,
+    patience: Patience,
+  ) {
     this.#peer = peer;
     this.#clock = clock;
     this.#incarnation = incarnation;
@@ -72,8 +71,7 @@ export class Outbox {
   /** Sends everything that is waiting, now. */
   flush(): void {
     for (const [host, chosen] of this.#news) {
-      const news: ChosenNews = { incarnation: this.#incarnation, chosen };
-      this.#peer.send(host, 'register.chosen', news as unknown as JsonValue);
+      this.#peer.send(host, 'register.chosen', { incarnation: this.#incarnation, chosen });
     }
     this.#news.clear();
     const lanes = this.#lanes.splice(0);
@@ -96,11 +94,11 @@ export class Outbox {
     this.#peer.request(
       voter.host,
       'register.changes',
-      head as unknown as JsonValue,
+      head,
       bytes,
       this.#patience.answerMs(voter.host),
       (error, body) => {
-        const others = (body as ChangesAnswer) ?? [];
+        const others = body ?? [];
         let next = 0;
         let failure: HoldfastError | null = null;
         for (let place = 0; place < proposals.length; place += 1) {

@@ -7,7 +7,7 @@ import type { ObjectRecord, Voter, Voting } from '../../model/record.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Probe } from '../../ports/probe.ts';
 import type { Random } from '../../ports/random.ts';
-import type { AcceptorAnswer } from './messages.ts';
+import type { AcceptorAnswer, RegisterMessages } from './messages.ts';
 import type { Proposal } from './outbox.ts';
 import type { Found } from './quorum.ts';
 import type { Lagging } from './tally.ts';
@@ -77,10 +77,10 @@ export interface ChangeContext {
   /** Makes all later ballots of this host higher than this one. */
   saw(ballot: Ballot | null): void;
   isConnected(voter: Voter): boolean;
-  ask(
+  ask<Type extends 'register.prepare' | 'register.accept'>(
     voter: Voter,
-    type: 'register.prepare' | 'register.accept',
-    body: unknown,
+    type: Type,
+    request: RegisterMessages[Type]['request'],
     done: (error: HoldfastError | null, answer: AcceptorAnswer) => void,
   ): void;
   /** Asks all these voters to accept a record that is sent as a change. */

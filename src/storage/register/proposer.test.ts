@@ -22,8 +22,13 @@ import type { NamespaceRecord, ObjectRecord, Voter } from '../../model/record.ts
 import { noPayload } from '../../peer/frame.ts';
 import type { Done, Peer } from '../../peer/peer.ts';
 import type { Point } from '../../ports/probe.ts';
-import { decodeChanges, type Change as RecordChange } from './change-batch.ts';
-import type { AcceptorAnswer, AcceptRequest, PrepareRequest } from './messages.ts';
+import { decodeChanges } from './change-batch.ts';
+import type {
+  AcceptorAnswer,
+  AcceptRequest,
+  PrepareRequest,
+  Change as RecordChange,
+} from './messages.ts';
 import type { ChangeOptions, Decide, Outcome } from './outcome.ts';
 import { createProposer } from './proposer.ts';
 import { Patience } from './timeouts.ts';

@@ -5,17 +5,17 @@
 import type { Ballot } from '../../model/ballot.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId, Incarnation, ObjectId } from '../../model/ids.ts';
-import type { JsonValue } from '../../model/json.ts';
 import type { Timings } from '../../model/limits.ts';
 import type { ObjectRecord } from '../../model/record.ts';
 import { Deadlines, type Due } from '../../peer/deadlines.ts';
 import { noPayload } from '../../peer/frame.ts';
 import type { Peer } from '../../peer/peer.ts';
+import { typedPeer } from '../../peer/typed-peer.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Probe } from '../../ports/probe.ts';
 import type { Random } from '../../ports/random.ts';
 import { Change } from './change.ts';
-import type { AcceptorAnswer, LearnRequest } from './messages.ts';
+import type { AcceptorAnswer, LearnRequest, RegisterMessages } from './messages.ts';
 import { Outbox } from './outbox.ts';
 import type {
   ChangeContext,
@@ -74,7 +74,8 @@ export function createProposer(options: {
   /** `told` lists the hosts whose voters have the record and are told that it is committed. */
   readonly onCommitted: (record: ObjectRecord, ballot: Ballot, told: readonly HostId[]) => void;
 }): Proposer {
-  const { peer, clock, timings, patience, incarnation, onCommitted } = options;
+  const { clock, timings, patience, incarnation, onCommitted } = options;
+  const peer = typedPeer<RegisterMessages>(options.peer);
   const queues = new Map<ObjectId, Queued[]>();
   const remembered = new Map<ObjectId, Remembered>();
   const deadlines = new Deadlines<Queued>(clock, ({ change }) => change.expire());
@@ -102,20 +103,13 @@ export function createProposer(options: {
     },
     saw,
     isConnected: (voter) => peer.isConnected(voter.host),
-    ask(voter, type, body, done) {
+    ask(voter, type, request, done) {
       if (!peer.isConnected(voter.host)) {
         // Nothing was sent, so nothing can have been done: this is as good as a refusal.
         clock.defer(() => done(null, notConnected));
         return;
       }
-      peer.request(
-        voter.host,
-        type,
-        body as JsonValue,
-        noPayload,
-        patience.answerMs(voter.host),
-        (error, answer) => done(error, answer as unknown as AcceptorAnswer),
-      );
+      peer.request(voter.host, type, request, noPayload, patience.answerMs(voter.host), done);
     },
     propose(voters, proposal) {
       for (const voter of voters) {
@@ -149,7 +143,7 @@ export function createProposer(options: {
           record: knows === 'record' ? null : record,
           history: knows === 'record' ? [] : found.history,
         };
-        peer.send(voter.host, 'register.learn', request as unknown as JsonValue);
+        peer.send(voter.host, 'register.learn', request);
       }
     },
     announce: (found, told) =>

@@ -4,7 +4,6 @@
 import { type Ballot, compareBallots } from '../../model/ballot.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId, ObjectId, StoreId } from '../../model/ids.ts';
-import type { JsonValue } from '../../model/json.ts';
 import type { Timings } from '../../model/limits.ts';
 import {
   joinedAtCreation,
@@ -14,20 +13,19 @@ import {
   type Voter,
   votersOf,
 } from '../../model/record.ts';
-import type { Peer, Reply } from '../../peer/peer.ts';
+import type { Peer } from '../../peer/peer.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Probe } from '../../ports/probe.ts';
 import type { Random } from '../../ports/random.ts';
 import type { Journal } from '../journal/journal.ts';
-import { type AcceptedState, type Answer, createAcceptor } from './acceptor.ts';
+import { type AcceptedState, type Acceptor, createAcceptor } from './acceptor.ts';
 import type { AcceptorState } from './acceptor-state.ts';
 import type { Admission } from './admission.ts';
-import { type ChangesHead, decodeChanges } from './change-batch.ts';
 import { createFinisher, type Finisher } from './finisher.ts';
-import type { AcceptRequest, ChosenNews, LearnRequest, PrepareRequest } from './messages.ts';
 import type { ChangeOptions, Decide, Outcome, Target } from './outcome.ts';
 import { createProposer } from './proposer.ts';
+import { type LearnerEvents, serveAcceptor } from './server.ts';
 import { type CommitMs, Patience } from './timeouts.ts';
 
 export interface Registers {
@@ -78,16 +76,14 @@ export interface Registers {
   stop(): void;
 }
 
-/**
- * `journal` is the opened store, or the reason why it could not be opened. In that case this host votes on nothing
- * (`notVoter`). It proposes nothing either, because it has no durable incarnation to make ballots from.
- */
-export function createRegisters(options: {
+interface RegistersOptions extends LearnerEvents {
   readonly peer: Peer;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
   readonly probe: Probe;
+  /** The opened store, or the reason why it could not be opened. In that case this host votes on nothing (`notVoter`).
+   * It proposes nothing either, because it has no durable incarnation to make ballots from. */
   readonly journal: Journal | HoldfastError;
   readonly admission: Admission;
   readonly timings: Timings;
@@ -95,13 +91,10 @@ export function createRegisters(options: {
   /** Called when a record is committed. Calls may repeat and come out of order: the higher ballot wins. `told` lists
    * the hosts whose voters have the record and are told that it is committed. */
   readonly onCommitted: (record: ObjectRecord, ballot: Ballot, told: readonly HostId[]) => void;
-  /** Called when a proposer told this voter that a record is committed; other voters are told in the same way. */
-  readonly onLearned: (record: ObjectRecord, ballot: Ballot) => void;
-  /** Called when `host` says that newer records of these objects are committed than this voter has accepted. */
-  readonly onMissed: (host: HostId, objects: readonly ObjectId[]) => void;
-}): Registers {
-  const { peer, clock, random, probe, journal, admission, timings, onCommitted, onLearned } =
-    options;
+}
+
+export function createRegisters(options: RegistersOptions): Registers {
+  const { peer, clock, random, probe, journal, admission, timings, onCommitted } = options;
   const log = options.log.child('register');
   const incarnation =
     journal instanceof HoldfastError ? journal : journal.superblock.state.incarnation;
@@ -145,65 +138,12 @@ export function createRegisters(options: {
     proposer.saw(accepted?.ballot ?? null);
   }
 
-  /** This host, as one that keeps what it has no vote for. */
-  function keeper(): Voter | undefined {
-    const { store } = acceptor;
-    return store === null ? undefined : { host: peer.self, store, joined: joinedAtCreation };
-  }
-
-  const answerTo =
-    (reply: Reply): Answer =>
-    (error, answer) => {
-      if (error !== null) reply.fail(error);
-      else reply.ok(answer as unknown as JsonValue);
-    };
-  peer.on('register.prepare', (from, body, _payload, reply) =>
-    acceptor.prepare(from, body as unknown as PrepareRequest, answerTo(reply)),
-  );
-  peer.on('register.accept', (from, body, _payload, reply) => {
-    const request = body as unknown as AcceptRequest;
-    assertRecord(request.record);
-    acceptor.accept(from, request, answerTo(reply));
-  });
-  peer.on('register.changes', (from, body, payload, reply) => {
-    const head = body as unknown as ChangesHead;
-    // Parsed changes are taken only from this host itself. From others the payload counts, because its bytes are what
-    // goes into the journal.
-    const own = from === peer.self ? head.changes : undefined;
-    const changes = own ?? decodeChanges(payload, from, head.incarnation);
-    try {
-      acceptor.acceptChanges(from, head, changes, payload, (error, answer) => {
-        if (error !== null) reply.fail(error);
-        else reply.ok(answer as unknown as JsonValue);
-      });
-    } catch (error) {
-      // Some of the changes may have been accepted. So the error must not be a refusal, which would say that none was.
-      log.error(`changes from ${from} failed: ${String(error)}`);
-      reply.fail(new HoldfastError('internal', `changes failed on ${peer.self}: ${String(error)}`));
-    }
-  });
-  peer.on('register.learn', (_from, body, _payload, reply) => {
-    const request = body as unknown as LearnRequest;
-    if (request.record !== null) assertRecord(request.record);
-    acceptor.learn(request, answerTo(reply));
-  });
-  peer.on('register.chosen', (from, body) => {
-    const { incarnation: of, chosen } = body as unknown as ChosenNews;
-    const missed: ObjectId[] = [];
-    for (let at = 0; at < chosen.length; at += 2) {
-      const object = chosen[at] as ObjectId;
-      const ballot = { counter: chosen[at + 1] as number, host: from, incarnation: of };
-      const record = acceptor.chosen(object, ballot);
-      if (record === null) missed.push(object);
-      else if (record !== 'newer') onLearned(record, ballot);
-    }
-    if (missed.length > 0) options.onMissed(from, missed);
-  });
+  serveAcceptor(peer, acceptor, log, options);
   peer.onSession((host: HostId, up: boolean) => {
     if (!up) finisher.lost(host);
   });
 
-  const registers: Registers = {
+  return {
     get store() {
       return acceptor.store;
     },
@@ -250,14 +190,7 @@ export function createRegisters(options: {
         return counts ? [accepted] : [];
       }),
     learn(record, ballot) {
-      // Most committed records that the directory hears of came from this voter itself.
-      const known = acceptor.state(record.id);
-      if (known?.committed && compareBallots(ballot, known.accepted?.ballot ?? null) === 0) return;
-      // A voter that has left the object learns the record, too: it refers those who still ask it to the new voters.
-      // While this host takes its own place with another store, it is named twice, the new store last.
-      const own = votersOf(record).findLast(({ host }) => host === peer.self);
-      const present = own?.store === acceptor.store ? own : keeper();
-      const voter = isAbandoned(record) ? (known?.voter ?? present) : (own ?? known?.voter);
+      const voter = learnerOf(acceptor, peer.self, record, ballot);
       if (voter === undefined) return;
       acceptor.learn({ object: record.id, voter, ballot, record, history: [] }, (error) => {
         if (error !== null) log.debug(`${record.id} was learned and not saved: ${error.message}`);
@@ -277,13 +210,30 @@ export function createRegisters(options: {
       proposer.stop();
     },
   };
-  return registers;
 }
 
-/** Refuses a record without voters: a stored one must be usable at the next start. */
-function assertRecord(record: ObjectRecord): void {
-  if (Array.isArray(record?.voters)) return;
-  throw new HoldfastError('bad-request', 'A record names its voters');
+/** The voter as which this host is to learn a committed record. Undefined if it has no part in the object, or knows the
+ * record already. */
+function learnerOf(
+  acceptor: Acceptor,
+  self: HostId,
+  record: ObjectRecord,
+  ballot: Ballot,
+): Voter | undefined {
+  // Most committed records that reach the directory came from this voter itself.
+  const known = acceptor.state(record.id);
+  if (known?.committed && compareBallots(ballot, known.accepted?.ballot ?? null) === 0) {
+    return undefined;
+  }
+  // A voter that has left the object learns the record, too: it refers those who still ask it to the new voters.
+  // While this host takes its own place with another store, it is named twice, the new store last.
+  const own = votersOf(record).findLast(({ host }) => host === self);
+  if (!isAbandoned(record)) return own ?? known?.voter;
+  if (known !== null) return known.voter;
+  // Every store keeps the tombstone of an abandoned object, even if it has no vote for it.
+  const { store } = acceptor;
+  if (own?.store === store) return own;
+  return store === null ? undefined : { host: self, store, joined: joinedAtCreation };
 }
 
 function isAbandoned(record: ObjectRecord): boolean {

@@ -6,8 +6,9 @@ import { HoldfastError } from '../../model/errors.ts';
 import type { ObjectId } from '../../model/ids.ts';
 import { sameVoter } from '../../model/record.ts';
 import { type Committed, decodeEntry } from './acceptor-state.ts';
-import { type Change, changedFrom, type JournaledHead, readJournaled } from './change-batch.ts';
+import { changedFrom, type JournaledHead, readJournaled } from './change-batch.ts';
 import type { Register } from './journaling.ts';
+import type { Change } from './messages.ts';
 
 type Registers = Map<ObjectId, Register>;
 

@@ -1,0 +1,15 @@
+// The message by which hosts exchange the generations of their devices, to detect rollbacks. Its name and fields call a
+// generation an "age".
+
+import type { Message } from '../../peer/typed-peer.ts';
+import type { DeviceAge, Remembered } from './generation.ts';
+
+export interface DeviceMessages {
+  /** One-way. */
+  'storage.ages': Message<{
+    /** Generations of the sender's devices, as far as they are durable. */
+    readonly ages: readonly DeviceAge[];
+    /** The generations that the sender has seen of the receiver's devices. */
+    readonly remembered: readonly Remembered[];
+  }>;
+}

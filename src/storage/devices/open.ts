@@ -1,0 +1,132 @@
+// Opens the devices of this host at its start: first the journal on the main device, then the data devices.
+
+import { type DeviceClass, usualClass } from '../../model/device.ts';
+import { HoldfastError } from '../../model/errors.ts';
+import type { EventType } from '../../model/events.ts';
+import { type Build, thisBuild } from '../../model/feature-level.ts';
+import type { HostId } from '../../model/ids.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { DevicePort } from '../../ports/device.ts';
+import type { LocalDisk } from '../../ports/disk.ts';
+import type { Log } from '../../ports/log.ts';
+import type { Random } from '../../ports/random.ts';
+import { fromDisk } from '../journal/disk-errors.ts';
+import { type Journal, openJournal } from '../journal/journal.ts';
+import type { Usage } from '../placement/usage.ts';
+import { type FillThresholds, usualThresholds } from './fullness.ts';
+import { type MainDeviceWatch, watchMainDevice } from './main-device.ts';
+import type { MeasuredDisk } from './measured-disk.ts';
+import { type HostDevices, openDevices } from './pool.ts';
+import type { Ages, TooOld } from './rollback-detector.ts';
+
+/** Folder on the main device that holds the host's votes. */
+export const storeFolder = 'registers';
+
+export interface DeviceOptions {
+  /** The cluster's name, by which data devices are recognised as its own. */
+  readonly cluster: string;
+  /** The main device holds the registers, the journal and components. */
+  readonly disk: LocalDisk;
+  readonly diskClass?: DeviceClass;
+  /** Data devices hold components only. */
+  readonly devices?: readonly DevicePort[];
+  /** Most bytes that components may use on the main device; null: no limit. */
+  readonly capacityBytes: number | null;
+  /** How full a device may get before it is reported, and before it takes no new objects; absent: the defaults. */
+  readonly thresholds?: FillThresholds;
+  /** The store gets at least this floor when it is opened; absent: 0. */
+  readonly floor?: number;
+  /** The build that opens the store; absent: this one. */
+  readonly build?: Build;
+  /** Called when the main device turns out to be rolled back: the host must not answer any more requests. */
+  readonly tooOld: TooOld;
+}
+
+export interface OpenContext {
+  readonly self: HostId;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Log;
+  /** The main device, with its latency measured. */
+  readonly disk: MeasuredDisk;
+  readonly rollbacks: Ages;
+  readonly emit: (type: EventType, text: string) => void;
+}
+
+/** Returns the journal of this host's store, or the reason why the store must not be used. */
+export async function openMainStore(
+  options: DeviceOptions,
+  { self, clock, random, log, disk, rollbacks }: OpenContext,
+): Promise<Journal | HoldfastError> {
+  let journal: Journal | null = null;
+  try {
+    journal = await openJournal({
+      disk,
+      folder: storeFolder,
+      host: self,
+      random,
+      clock,
+      log,
+      floor: options.floor ?? 0,
+      build: options.build ?? thisBuild,
+    });
+    const { store } = journal.superblock.state;
+    await rollbacks.opened(disk, store, options.tooOld).catch((error: unknown) => {
+      throw fromDisk(error, 'looking at the age of the store');
+    });
+    return journal;
+  } catch (error) {
+    await journal?.close();
+    if (error instanceof HoldfastError && error.code !== 'bad-request') {
+      log.error(error.message);
+      return error;
+    }
+    throw error;
+  }
+}
+
+/** Why the store is not used until the next start, or null. */
+export function storeFailure(journal: Journal | HoldfastError): HoldfastError | null {
+  return journal instanceof HoldfastError ? journal : journal.failure;
+}
+
+/** Opens the data devices, and returns them in one pool with the main device. The watch is not started yet. */
+export async function openPool(
+  options: DeviceOptions,
+  { self, clock, log, disk, rollbacks, emit }: OpenContext,
+  journal: Journal | HoldfastError,
+  usage: Usage,
+): Promise<{ readonly devices: HostDevices; readonly mainDevice: MainDeviceWatch }> {
+  const opened = journal instanceof HoldfastError ? null : journal;
+  const mainDevice = watchMainDevice({
+    clock,
+    disk: options.disk,
+    journal: opened,
+    onChange(problem) {
+      const isBack = problem === null;
+      const text = `The main device of ${self} takes ${isBack ? 'writes again' : `no writes: ${problem}`}`;
+      log[isBack ? 'info' : 'error'](text);
+      emit(isBack ? 'storage.deviceBack' : 'storage.deviceFailed', text);
+    },
+  });
+  const devices = await openDevices({
+    self,
+    cluster: options.cluster,
+    clock,
+    log,
+    main: {
+      disk,
+      class: options.diskClass ?? usualClass,
+      capacityBytes: options.capacityBytes,
+      id: () => opened?.superblock.state.store ?? null,
+      problem: () => storeFailure(journal)?.message ?? null,
+      trouble: mainDevice.trouble,
+    },
+    ports: options.devices ?? [],
+    thresholds: options.thresholds ?? usualThresholds,
+    ages: rollbacks,
+    usage: usage.of,
+    emit,
+  });
+  return { devices, mainDevice };
+}

@@ -1,0 +1,44 @@
+// The messages that keep the directories of all hosts equal (sync.ts) and collect their tombstones (tombstones.ts).
+
+import type { Ballot } from '../../model/ballot.ts';
+import type { HostId, ObjectId } from '../../model/ids.ts';
+import type { JsonValue } from '../../model/json.ts';
+import type { Message } from '../../peer/typed-peer.ts';
+import type { DirectoryEntry } from './directory.ts';
+
+export interface DirectoryMessages {
+  /** One-way. These records are committed. */
+  'directory.announce': Message<readonly DirectoryEntry[]>;
+  /** The payload is the sender's bucket digests, as little-endian 32-bit numbers. */
+  'directory.compare': Message<null, CompareAnswer>;
+  /** The response has as many of the receiver's entries as fit into one message. */
+  'directory.fetch': Message<readonly ObjectId[], readonly DirectoryEntry[]>;
+  /** The response lists the objects whose tombstones the receiver no longer needs. */
+  'tombstones.confirm': Message<ConfirmRequest, readonly ObjectId[]>;
+  /** One-way. All members have confirmed these tombstones. */
+  'tombstones.forget': Message<readonly ObjectVersion[]>;
+}
+
+/** An object and the ballot of its record. */
+export type ObjectVersion = readonly [ObjectId, Ballot];
+
+/** The first buckets that differ, and what the receiver has in them. */
+export interface CompareAnswer {
+  readonly buckets: readonly number[];
+  readonly ballots: readonly ObjectVersion[];
+}
+
+export interface ConfirmRequest {
+  /** The members as the sender knows them. */
+  readonly members: readonly HostId[];
+  readonly tombstones: readonly ObjectVersion[];
+}
+
+/** Directory entries as opaque JSON, for the messages of modules above the store. */
+export function encodeEntries(entries: readonly DirectoryEntry[]): JsonValue {
+  return entries as unknown as JsonValue;
+}
+
+export function decodeEntries(json: JsonValue): readonly DirectoryEntry[] {
+  return json as unknown as readonly DirectoryEntry[];
+}

@@ -1,0 +1,167 @@
+// Creates the objects of a VM, in several steps under the VM's lock. The namespace object comes first and names all
+// disks, so whatever an interrupted creation leaves can be found and removed (janitor.ts). The VM becomes `ready` last.
+
+import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import { type VmId, vmId } from '../../model/ids.ts';
+import { components, type DiskRecord, type NamespaceRecord } from '../../model/record.ts';
+import type { VmSpec } from '../../model/vm/vm.ts';
+import type { Peer } from '../../peer/peer.ts';
+import { typedPeer } from '../../peer/typed-peer.ts';
+import type { Log } from '../../ports/log.ts';
+import type { Random } from '../../ports/random.ts';
+import type { Creation, VmPlacement } from '../api/catalog.ts';
+import type { ComponentMessages } from '../block/messages.ts';
+import type { Directory } from '../directory/directory.ts';
+import type { Records } from '../directory/records.ts';
+import type { LeaseHolder } from '../lock/holder.ts';
+import type { Locks } from '../lock/locks.ts';
+import type { Sites } from '../placement/sites.ts';
+import { type PlanContext, planVm, type VmPlan } from './plan.ts';
+import { dropLease, type VmRemover } from './remove.ts';
+
+const createTimeoutMs = 5000;
+
+interface VmCreatorOptions {
+  readonly peer: Peer;
+  readonly random: Random;
+  readonly log: Log;
+  readonly directory: Directory;
+  /** Resolves when the directory has what other hosts know. */
+  readonly caughtUp: () => Promise<void>;
+  readonly records: Records;
+  readonly locks: Locks;
+  readonly holder: LeaseHolder;
+  readonly remover: VmRemover;
+  readonly placementHosts: () => PlanContext['hosts'];
+  readonly members: () => PlanContext['members'];
+  readonly sites: Sites;
+}
+
+export class VmCreator {
+  readonly #options: VmCreatorOptions;
+  /** Names and disks of the VMs that this host is creating. */
+  readonly #names = new Set<string>();
+  readonly #disks = new Map<VmId, readonly DiskRecord[]>();
+
+  constructor(options: VmCreatorOptions) {
+    this.#options = options;
+  }
+
+  isCreating(name: string): boolean {
+    return this.#names.has(name);
+  }
+
+  async create(spec: VmSpec, placement: VmPlacement, creation: Creation): Promise<VmId> {
+    const { random, log, records, locks, holder } = this.#options;
+    await this.#options.caughtUp(); // a host that has just started knows few names
+    this.#assertNameFree(spec.name);
+    const vm = creation.vm ?? vmId(random.id());
+    const { namespace, disks } = this.#plan(vm, spec, placement);
+    this.#names.add(spec.name);
+    this.#disks.set(vm, disks);
+    locks.busy(vm, true);
+    try {
+      await records.create(namespace);
+      await locks.holdNew(namespace);
+      for (const disk of disks) {
+        await this.#createComponents(disk);
+        await records.create(disk);
+      }
+      if (creation.fill !== undefined) {
+        this.#assertNameOurs(namespace); // before the long part
+        await creation.fill(vm, namespace.lock.epoch);
+      }
+      this.#assertNameOurs(namespace);
+      await records.changeNamespace(vm, (current) => asReady(current, namespace));
+      dropLease(holder, vm);
+      return vm;
+    } catch (error) {
+      // Ends the lease: if this host cannot clean up, others must be able to.
+      holder.drop(vm);
+      const isCreated = await this.#rollBack(namespace).catch((cleanup: unknown) => {
+        log.warn(`what was made of VM ${spec.name} goes later: ${String(cleanup)}`, { vm });
+        return false;
+      });
+      if (isCreated) return vm;
+      log.warn(`VM ${spec.name} could not be made: ${asHoldfastError(error).message}`, { vm });
+      throw error;
+    } finally {
+      this.#names.delete(spec.name);
+      this.#disks.delete(vm);
+      locks.busy(vm, false);
+    }
+  }
+
+  #plan(vm: VmId, spec: VmSpec, placement: VmPlacement): VmPlan {
+    const { peer, random, sites, directory, placementHosts, members } = this.#options;
+    const context: PlanContext = {
+      self: peer.self,
+      random,
+      hosts: placementHosts(),
+      members: members(),
+      sites,
+      pendingDisks: [...this.#disks.values()]
+        .flat()
+        .filter(({ id }) => directory.disk(id) === null),
+    };
+    return planVm(context, vm, spec, placement);
+  }
+
+  #assertNameFree(name: string): void {
+    const [other] = this.#options.directory.named(name);
+    if (other === undefined && !this.#names.has(name)) return;
+    const state =
+      other === undefined || other.lifecycle === 'creating' ? ' (it is being made)' : '';
+    throw new HoldfastError('name-in-use', `There is a VM named ${name} already${state}`);
+  }
+
+  /** Another host may have been asked for a VM of this name at the same moment. One of the two aborts. */
+  #assertNameOurs({ vm, name }: NamespaceRecord): void {
+    const isAhead = (other: NamespaceRecord) => other.lifecycle === 'ready' || other.vm < vm;
+    if (this.#options.directory.named(name).some((other) => other.vm !== vm && isAhead(other))) {
+      throw new HoldfastError('name-in-use', `Another VM named ${name} was made at the same time`);
+    }
+  }
+
+  async #createComponents(disk: DiskRecord): Promise<void> {
+    const peer = typedPeer<ComponentMessages>(this.#options.peer);
+    const thick = disk.policy.thick === true ? { thick: true as const } : {};
+    await Promise.all(
+      components(disk.blueprint).map(({ id, host, sizeBytes, store }) => {
+        const request = { component: id, object: disk.id, sizeBytes, store, ...thick };
+        return peer.ask(host, 'component.create', request, createTimeoutMs);
+      }),
+    );
+  }
+
+  /**
+   * Removes what was created. Returns true if the VM is ready after all: this host may have missed the answer, and
+   * others may run the VM by now. The register decides, before any disk is touched.
+   */
+  async #rollBack(namespace: NamespaceRecord): Promise<boolean> {
+    const { directory, records, remover } = this.#options;
+    const { vm, lock } = namespace;
+    if (directory.namespace(vm) !== null) {
+      const isOurs = (current: NamespaceRecord) =>
+        current.lifecycle === 'creating' && current.lock.epoch === lock.epoch;
+      const committed = await records.changeNamespace(vm, (current) =>
+        isOurs(current) ? { ...current, lifecycle: 'removing' } : current,
+      );
+      if (committed.lifecycle === 'ready') return true;
+      if (committed.lock.epoch !== lock.epoch) return false; // another host removes it
+    }
+    await remover.removeObjects(namespace);
+    return false;
+  }
+}
+
+/** The last step of a creation that began with the record `first`: the VM is `ready` and its lock is free. */
+function asReady(current: NamespaceRecord, first: NamespaceRecord): NamespaceRecord {
+  // Another host finished this very change, and some host may hold the lock by now.
+  if (current.lifecycle === 'ready') return current;
+  // While this host was partitioned, another one found the VM incomplete and began to remove it.
+  if (current.lock.epoch !== first.lock.epoch || current.lifecycle !== 'creating') {
+    throw new HoldfastError('conflict', `VM ${first.name} was removed while it was made`);
+  }
+  return { ...current, lifecycle: 'ready', lock: { ...current.lock, holder: null } };
+}

@@ -1,0 +1,120 @@
+// Hosts and their devices, for status output and for placement. Each answer is built on request from the hosts' last
+// heartbeats and from the usage that the directory implies.
+
+import { mainDeviceName } from '../../model/device.ts';
+import type { HostKind } from '../../model/host.ts';
+import type { HostId } from '../../model/ids.ts';
+import type { DeviceView, StorageHostView } from '../api/inventory.ts';
+import { type Fill, fillOf, usualThresholds } from '../devices/fullness.ts';
+import {
+  classOf,
+  type DeviceReport,
+  devicesOf,
+  deviceWith,
+  nameOf,
+  type StoreReport,
+} from '../devices/report.ts';
+import type { StoreReachable } from '../directory/accessibility.ts';
+import type { Heartbeats } from '../lock/heartbeat.ts';
+import type { PlacementDevice, PlacementHost } from '../placement/placement.ts';
+import type { Usage } from '../placement/usage.ts';
+
+export interface StoreMember {
+  readonly host: HostId;
+  readonly kind: HostKind;
+  readonly site?: string | null;
+}
+
+/** A store is reachable if its host answers and reports it as a working device. */
+export function storeReachability(heartbeats: Heartbeats): StoreReachable {
+  return (host, store) => {
+    const last = heartbeats.heard(host);
+    return (
+      last !== null &&
+      heartbeats.isReachable(host) &&
+      deviceWith(last.store, store)?.problem === null
+    );
+  };
+}
+
+export class HostViews {
+  readonly #heartbeats: Heartbeats;
+  readonly #usage: Usage;
+  readonly #members: () => readonly StoreMember[];
+
+  constructor(heartbeats: Heartbeats, usage: Usage, members: () => readonly StoreMember[]) {
+    this.#heartbeats = heartbeats;
+    this.#usage = usage;
+    this.#members = members;
+  }
+
+  hosts(): StorageHostView[] {
+    return this.#members().map((member) => this.#host(member));
+  }
+
+  /** Hosts on which objects could be placed now. */
+  placementHosts(): PlacementHost[] {
+    return this.#members().flatMap((member) => this.#placementHost(member) ?? []);
+  }
+
+  #host({ host, site = null }: StoreMember): StorageHostView {
+    const report = this.#heartbeats.heard(host)?.store;
+    const devices =
+      report === undefined ? [] : devicesOf(report).map((one) => this.#device(one, report));
+    const problem = report?.problem ?? null;
+    const sum = (of: (device: DeviceView) => number) =>
+      devices.reduce((total, device) => total + of(device), 0);
+    return {
+      host,
+      reachable: this.#heartbeats.isReachable(host),
+      store: report === undefined ? 'unknown' : problem === null ? 'ok' : 'failed',
+      ...(problem === null ? {} : { problem }),
+      site,
+      fill: hostFullness(devices),
+      totalBytes: sum(({ totalBytes }) => totalBytes),
+      freeBytes: sum(({ freeBytes }) => freeBytes),
+      components: sum(({ components }) => components),
+      devices,
+    };
+  }
+
+  #device(device: DeviceReport, report: StoreReport): DeviceView {
+    return {
+      store: device.id,
+      name: nameOf(device),
+      class: classOf(device),
+      problem: device.problem,
+      totalBytes: device.totalBytes,
+      freeBytes: device.freeBytes,
+      fill: fillOf(device, report.thresholds),
+      latencyMs: device.latencyMs ?? null,
+      components: this.#usage.of(device.id).components,
+    };
+  }
+
+  #placementHost({ host, kind, site = null }: StoreMember): PlacementHost | null {
+    const store = this.#heartbeats.heard(host)?.store;
+    if (store === undefined || store.id === null || store.problem !== null) return null;
+    if (!this.#heartbeats.isReachable(host)) return null;
+    const { fullAtPercent } = store.thresholds ?? usualThresholds;
+    const devices = devicesOf(store).flatMap((device): PlacementDevice[] => {
+      const { id, problem } = device;
+      if (id === null || problem !== null) return [];
+      const what = { store: id, name: nameOf(device), class: classOf(device), fullAtPercent };
+      return [{ ...what, ...this.#usage.of(id), ...spaceOn(device) }];
+    });
+    const what = { host, kind, site, store: store.id, fullAtPercent };
+    return { ...what, ...this.#usage.of(store.id), ...spaceOn(store), devices };
+  }
+}
+
+/** `full` if all devices of the host are, `nearFull` if any is no longer `ok`. */
+function hostFullness(devices: readonly DeviceView[]): Fill {
+  const used = devices.filter(({ problem, name }) => problem === null || name === mainDeviceName);
+  if (used.length > 0 && used.every(({ fill }) => fill === 'full')) return 'full';
+  return used.every(({ fill }) => fill === 'ok') ? 'ok' : 'nearFull';
+}
+
+function spaceOn({ freeBytes, totalBytes, awaitedBytes = 0 }: DeviceReport) {
+  return { freeBytes, totalBytes, awaitedBytes };
+}

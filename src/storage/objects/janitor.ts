@@ -1,0 +1,114 @@
+// Garbage collection of objects: VMs whose creation or removal was interrupted, and orphaned disks of removed VMs. Of
+// an object's voters, the first reachable one does the work.
+
+import { isError } from '../../model/errors.ts';
+import type { HostId, VmId } from '../../model/ids.ts';
+import { type DiskRecord, isQuorum, type ObjectRecord, votingOf } from '../../model/record.ts';
+import type { Clock, Timer } from '../../ports/clock.ts';
+import type { Log } from '../../ports/log.ts';
+import type { StoreReachable } from '../directory/accessibility.ts';
+import type { Directory } from '../directory/directory.ts';
+import type { Records } from '../directory/records.ts';
+import type { VmCreator } from './create.ts';
+import { isIncomplete, type VmRemover } from './remove.ts';
+
+/** Pause after a failed attempt to remove an incomplete VM. */
+const retryMs = 60_000;
+
+interface JanitorOptions {
+  readonly self: HostId;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly intervalMs: number;
+  readonly directory: Directory;
+  readonly records: Records;
+  readonly creator: VmCreator;
+  readonly remover: VmRemover;
+  readonly members: () => readonly HostId[];
+  readonly isReachable: StoreReachable;
+}
+
+export class Janitor {
+  readonly #options: JanitorOptions;
+  /** VMs that some host is creating or removing, and since when this host knows. */
+  readonly #incomplete = new Map<VmId, number>();
+  #mayHaveOrphans = true;
+  #timer: Timer | null = null;
+
+  constructor(options: JanitorOptions) {
+    this.#options = options;
+    for (const record of options.directory.namespaces()) this.#track(record, null);
+    options.directory.onChange((record, previous) => this.#track(record, previous));
+  }
+
+  start(): void {
+    this.#timer = this.#options.clock.after(this.#options.intervalMs, () => this.start());
+    this.#removeOrphans();
+    this.#removeIncompleteVms();
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+  }
+
+  #track(record: ObjectRecord, previous: ObjectRecord | null): void {
+    const { clock, directory } = this.#options;
+    if (directory.isRemoved(record.vm)) this.#mayHaveOrphans = true;
+    if (record.kind === 'namespace' && isIncomplete(record)) {
+      if (!this.#incomplete.has(record.vm)) this.#incomplete.set(record.vm, clock.now());
+    } else if (record.kind === 'namespace' || previous?.kind === 'namespace') {
+      // The tombstone of a disk says nothing: the VM exists until its namespace object is gone.
+      this.#incomplete.delete(record.vm);
+    }
+  }
+
+  #removeIncompleteVms(): void {
+    const { clock, log, intervalMs, directory, creator, remover } = this.#options;
+    for (const [vm, sinceMs] of this.#incomplete) {
+      // Voters protect the lock of a new VM only once its creator has asked them to, some milliseconds after its first
+      // record. Without this pause, about one in 2000 new VMs would be mistaken for an interrupted one.
+      if (clock.now() - sinceMs < intervalMs) continue;
+      const record = directory.namespace(vm);
+      if (record === null || remover.isRemoving(vm) || creator.isCreating(record.name)) continue;
+      if (!this.#isFirstReachableVoter(record)) continue;
+      remover.remove(vm, true).then(
+        () => log.info(`removed VM ${record.name}, which was left half-${record.lifecycle}`),
+        (error: unknown) => {
+          log.debug(`VM ${record.name} is not removed yet: ${String(error)}`);
+          // Most attempts take the lock and write, so the next one has to wait. A lock that is held is only queried.
+          const pauseMs = isError(error, 'lock-held') ? 0 : retryMs;
+          if (this.#incomplete.has(vm)) this.#incomplete.set(vm, clock.now() + pauseMs);
+        },
+      );
+    }
+  }
+
+  #removeOrphans(): void {
+    if (!this.#mayHaveOrphans) return;
+    this.#mayHaveOrphans = false;
+    const { log, directory } = this.#options;
+    for (const { record } of directory.entries()) {
+      if (record.kind !== 'disk' || !directory.isRemoved(record.vm)) continue;
+      this.#mayHaveOrphans = true;
+      this.#removeOrphan(record)?.catch((error: unknown) => {
+        log.debug(`disk ${record.id} of a removed VM is not removed yet: ${String(error)}`);
+      });
+    }
+  }
+
+  /** Null if that is not up to this host, or not possible now. */
+  #removeOrphan(disk: DiskRecord): Promise<void> | null {
+    const { self, records, remover, members, isReachable } = this.#options;
+    if (remover.hasLostQuorum(disk)) {
+      return [...members()].sort()[0] === self ? remover.abandonDisk(disk.id) : null;
+    }
+    const hasQuorum = isQuorum(disk, ({ host, store }) => isReachable(host, store));
+    if (!hasQuorum || !this.#isFirstReachableVoter(disk)) return null;
+    return records.bury(disk.id, disk.vm, votingOf(disk));
+  }
+
+  #isFirstReachableVoter({ voters }: ObjectRecord): boolean {
+    const { self, isReachable } = this.#options;
+    return voters.find(({ host, store }) => isReachable(host, store))?.host === self;
+  }
+}

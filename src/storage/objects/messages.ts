@@ -1,0 +1,15 @@
+// The messages by which hosts report the progress of resyncs.
+
+import type { ObjectId } from '../../model/ids.ts';
+import type { Message } from '../../peer/typed-peer.ts';
+import type { Progress } from '../api/progress.ts';
+
+export interface ObjectMessages {
+  /** One-way. All resyncs that the sender runs; an empty list says that the last one has ended. */
+  'storage.resync': Message<readonly ObjectResync[]>;
+}
+
+export interface ObjectResync extends Progress {
+  readonly object: ObjectId;
+  readonly components: readonly string[];
+}

@@ -1,0 +1,165 @@
+// Objects with the state of their components and votes, for status output. Each answer is built on request from the
+// directory, the heartbeats and the progress reports of resyncs.
+
+import type { HostId, ObjectId, StoreId } from '../../model/ids.ts';
+import {
+  type Blueprint,
+  type Component,
+  components,
+  type DiskRecord,
+  type NamespaceRecord,
+  votersOf,
+} from '../../model/record.ts';
+import type { ComponentState, ComponentView, ObjectView, VoteView } from '../api/inventory.ts';
+import { deviceWith, nameOf } from '../devices/report.ts';
+import { objectAccessibility, type StoreReachable } from '../directory/accessibility.ts';
+import type { Directory } from '../directory/directory.ts';
+import type { Heartbeats } from '../lock/heartbeat.ts';
+import { type Sites, sitesFor } from '../placement/sites.ts';
+import { complianceProblems } from './compliance.ts';
+import { readDescriptor } from './disk-descriptor.ts';
+import type { ObjectResync } from './messages.ts';
+
+interface ObjectViewsOptions {
+  readonly directory: Directory;
+  readonly heartbeats: Heartbeats;
+  readonly isReachable: StoreReachable;
+  readonly sites: Sites;
+  /** The object's resync, on whichever host; null: there is none. */
+  readonly resyncOf: (object: ObjectId) => ObjectResync | null;
+}
+
+export class ObjectViews {
+  readonly #options: ObjectViewsOptions;
+
+  constructor(options: ObjectViewsOptions) {
+    this.#options = options;
+  }
+
+  object(object: ObjectId): ObjectView | null {
+    const record = this.#options.directory.get(object)?.record;
+    return record?.kind === 'namespace' || record?.kind === 'disk' ? this.#view(record) : null;
+  }
+
+  /** The namespace object first, then the disks. */
+  ofVm(namespace: NamespaceRecord): ObjectView[] {
+    const { directory } = this.#options;
+    const disks = namespace.disks.flatMap((object) => {
+      const record = directory.disk(object);
+      if (record !== null) return this.#view(record);
+      // A disk that is being created or removed has no record for a moment.
+      const isMissing = namespace.lifecycle === 'ready' && !directory.isDeleted(object);
+      return isMissing ? this.#missingDisk(namespace, object) : [];
+    });
+    return [this.#view(namespace), ...disks];
+  }
+
+  #view(record: NamespaceRecord | DiskRecord): ObjectView {
+    const view = {
+      object: record.id,
+      vm: record.vm,
+      kind: record.kind,
+      name: record.name,
+      sizeBytes: record.kind === 'disk' ? record.sizeBytes : 0,
+      policy: record.policy,
+      accessible: objectAccessibility(record, this.#options.isReachable),
+      voters: record.voters.map((one) => one.host),
+      nextVoters: (record.nextVoters ?? []).map((one) => one.host),
+      ...(record.kind === 'disk' ? this.#layouts(record) : { components: [], next: [] }),
+      votes: this.#votes(record),
+      inSync: record.kind === 'disk' ? record.inSync : [],
+      resync: record.kind === 'disk' ? this.#resync(record.id) : null,
+    };
+    const layout = record.kind === 'disk' ? record.blueprint : {};
+    const sites = sitesFor(record, this.#options.sites);
+    return { ...view, problems: complianceProblems(view, layout, sites) };
+  }
+
+  /** The view of a disk whose record no reachable host has: all that is known comes from the namespace object. */
+  #missingDisk(of: NamespaceRecord, object: ObjectId): ObjectView {
+    const { name, sizeBytes, policy, voters } = readDescriptor(of, object);
+    const hosts = voters.map(({ host }) => host);
+    const text = `its record is known to nobody within reach; it was on ${hosts.join(', ')}`;
+    return {
+      ...{ object, vm: of.vm, kind: 'disk', name, sizeBytes, policy },
+      accessible: { accessible: false, object, hosts, text },
+      ...{ components: [], next: [], inSync: [], resync: null },
+      ...{ voters: hosts, nextVoters: [] },
+      votes: voters.map(({ host, store }) => ({
+        host,
+        role: 'data',
+        state: this.#outageOf(host, store) ?? 'reachable',
+      })),
+      problems: [`It is not accessible: ${text}`],
+    };
+  }
+
+  #layouts(record: DiskRecord): Pick<ObjectView, 'components' | 'next'> {
+    const targetState = ({ host, store }: Component) => this.#outageOf(host, store) ?? 'resyncing';
+    return {
+      components: this.#components(record.blueprint, (one) => this.#stateOf(record, one)),
+      next: record.next === undefined ? [] : this.#components(record.next, targetState),
+    };
+  }
+
+  #components(
+    layout: Blueprint,
+    stateOf: (component: Component) => ComponentState,
+  ): ComponentView[] {
+    return layout.mirrors.flatMap(({ stripes }, mirror) =>
+      stripes.map((component, stripe) => ({
+        component: component.id,
+        host: component.host,
+        mirror,
+        stripe,
+        state: stateOf(component),
+        device: this.#deviceName(component),
+      })),
+    );
+  }
+
+  #stateOf(record: DiskRecord, component: Component): ComponentState {
+    const outage = this.#outageOf(component.host, component.store);
+    if (outage !== null) return outage;
+    if (record.inSync.includes(component.id)) return 'active';
+    const resync = this.#options.resyncOf(record.id);
+    return resync?.components.includes(component.id) === true ? 'resyncing' : 'stale';
+  }
+
+  /** Null: the store is reachable. `degraded`: it will not come back by itself. */
+  #outageOf(host: HostId, store: StoreId): 'absent' | 'degraded' | null {
+    const { heartbeats, isReachable } = this.#options;
+    if (isReachable(host, store)) return null;
+    const last = heartbeats.heard(host);
+    if (last === null) return 'absent';
+    // A device that failed before its host stopped responding does not come back with the host.
+    const wasLost = deviceWith(last.store, store)?.problem !== null;
+    return heartbeats.isReachable(host) || wasLost ? 'degraded' : 'absent';
+  }
+
+  /** Null if the host has only its main device. */
+  #deviceName({ host, store }: Component): string | null {
+    const report = this.#options.heartbeats.heard(host)?.store;
+    if (report?.devices === undefined) return null;
+    const device = deviceWith(report, store);
+    return device === null ? `${store}, which ${host} does not have now` : nameOf(device);
+  }
+
+  #votes(record: NamespaceRecord | DiskRecord): VoteView[] {
+    const withData = new Set(
+      record.kind === 'disk' ? components(record.blueprint).map((one) => one.host) : [],
+    );
+    return votersOf(record).map(({ host, store }) => ({
+      host,
+      role: withData.has(host) ? 'data' : 'witness',
+      state: this.#outageOf(host, store) ?? 'reachable',
+    }));
+  }
+
+  #resync(object: ObjectId): ObjectView['resync'] {
+    const found = this.#options.resyncOf(object);
+    if (found === null) return null;
+    const { bytesDone, bytesLeft, bytesPerSecond, secondsLeft } = found;
+    return { bytesDone, bytesLeft, bytesPerSecond, secondsLeft };
+  }
+}

@@ -1,0 +1,189 @@
+// Plans the first records of a new VM: one disk object for each of its disks, and the namespace object. It chooses
+// their hosts and writes nothing.
+
+import type { HostKind } from '../../model/host.ts';
+import {
+  epoch,
+  type HostId,
+  objectId,
+  revision,
+  type StoreId,
+  type VmId,
+} from '../../model/ids.ts';
+import type { StoragePolicy } from '../../model/policy.ts';
+import {
+  type Blueprint,
+  components,
+  type DiskRecord,
+  type NamespaceRecord,
+} from '../../model/record.ts';
+import { objectDisks, pathDisks, type VmSpec } from '../../model/vm/vm.ts';
+import type { Random } from '../../ports/random.ts';
+import type { VmPlacement } from '../api/catalog.ts';
+import { namespaceFailures, namespaceName, pinsOf, placePinned } from '../placement/pins.ts';
+import { blueprint, type Placed, type PlacementHost, placeObject } from '../placement/placement.ts';
+import type { Sites } from '../placement/sites.ts';
+import { descriptorText } from './disk-descriptor.ts';
+
+export interface VmPlan {
+  readonly namespace: NamespaceRecord;
+  readonly disks: readonly DiskRecord[];
+}
+
+/** The cluster as the creating host sees it. */
+export interface PlanContext {
+  readonly self: HostId;
+  readonly random: Random;
+  /** Hosts on which objects can be placed now. */
+  readonly hosts: readonly PlacementHost[];
+  readonly members: readonly { readonly host: HostId; readonly kind: HostKind }[];
+  readonly sites: Sites;
+  /** Disks that are being created and are not in the directory yet. Their space counts as used, so that VMs created at
+   * the same time are placed elsewhere. */
+  readonly pendingDisks: readonly DiskRecord[];
+}
+
+type ObjectDisk = ReturnType<typeof objectDisks>[number];
+
+/** Throws as `placeObject` and `placePinned` do. */
+export function planVm(
+  context: PlanContext,
+  vm: VmId,
+  spec: VmSpec,
+  placement: VmPlacement,
+): VmPlan {
+  // A disk at a path is no object. Its VM still has the namespace object, and with it lock and protection.
+  const wanted = objectDisks(spec.disks);
+  const planner = new Planner(context, vm, wanted, placement);
+  const disks = wanted.map((disk) => planner.disk(disk));
+  return { namespace: planner.namespace(spec, disks), disks };
+}
+
+/** Places the objects of one VM one after another, each in the space that the earlier ones have left. */
+class Planner {
+  readonly #context: PlanContext;
+  readonly #vm: VmId;
+  readonly #wanted: readonly ObjectDisk[];
+  readonly #pinOf: ReturnType<typeof pinsOf>;
+  readonly #reserved = new Map<StoreId, number>();
+  /** The voters of the first disk, which all further objects prefer. */
+  #preferred: readonly HostId[] = [];
+
+  constructor(
+    context: PlanContext,
+    vm: VmId,
+    wanted: readonly ObjectDisk[],
+    placement: VmPlacement,
+  ) {
+    this.#context = context;
+    this.#vm = vm;
+    this.#wanted = wanted;
+    this.#pinOf = pinsOf(
+      placement,
+      wanted.map((disk) => disk.name),
+    );
+    for (const disk of context.pendingDisks) this.#reserve(disk.blueprint);
+  }
+
+  disk({ name, policy, sizeBytes }: ObjectDisk): DiskRecord {
+    const placed = this.#place(name, policy, sizeBytes);
+    if (this.#preferred.length === 0) this.#preferred = placed.voters.map((voter) => voter.host);
+    const id = objectId(this.#context.random.id());
+    const layout = blueprint(id, policy, sizeBytes, placed.dataHosts);
+    this.#reserve(layout);
+    return {
+      kind: 'disk',
+      id,
+      vm: this.#vm,
+      name,
+      revision: revision(0),
+      policy,
+      voters: placed.voters,
+      sizeBytes,
+      blueprint: layout,
+      inSync: components(layout).map((component) => component.id),
+      fence: { epoch: epoch(0), open: 0 },
+      ...this.#gathered(name, placed),
+    };
+  }
+
+  namespace(spec: VmSpec, disks: readonly DiskRecord[]): NamespaceRecord {
+    const { self, random, hosts, members } = this.#context;
+    // The namespace object survives whatever any of the disks survives.
+    const ofDisks = Math.max(0, ...disks.map((disk) => disk.policy.failuresToTolerate));
+    const pin = this.#pinOf(namespaceName);
+    const failuresToTolerate =
+      pin === null
+        ? Math.max(ofDisks, defaultFailures(spec, members.length))
+        : namespaceFailures(pin, ofDisks);
+    const policy: StoragePolicy = { failuresToTolerate, stripes: 1 };
+    // If too few hosts are reachable, repair adds the other voters once they are.
+    const possible = Math.max(ofDisks, Math.floor((hosts.length - 1) / 2));
+    const now = pin === null ? Math.min(failuresToTolerate, possible) : failuresToTolerate;
+    const placed = this.#place(namespaceName, { ...policy, failuresToTolerate: now }, 0);
+    const optional = disks
+      .filter((_, index) => this.#wanted[index]?.required === false)
+      .map((disk) => disk.id);
+    return {
+      kind: 'namespace',
+      id: objectId(random.id()),
+      vm: this.#vm,
+      name: spec.name,
+      revision: revision(0),
+      policy,
+      voters: placed.voters,
+      lifecycle: 'creating',
+      lock: { holder: self, epoch: epoch(1) },
+      metadata: {},
+      files: {
+        'vm.json': JSON.stringify(spec),
+        ...Object.fromEntries(disks.map((disk) => [`${disk.name}.json`, descriptorText(disk)])),
+      },
+      disks: disks.map((disk) => disk.id),
+      ...(optional.length === 0 ? {} : { optional }),
+      ...this.#gathered(namespaceName, placed),
+    };
+  }
+
+  #place(name: string, policy: StoragePolicy, sizeBytes: number): Placed {
+    const hosts = this.#context.hosts.map((host) => withReserved(host, this.#reserved));
+    const pin = this.#pinOf(name);
+    if (pin === null) return placeObject(policy, sizeBytes, hosts, this.#preferred);
+    return placePinned(name, pin, policy, sizeBytes, hosts, this.#context.members);
+  }
+
+  #reserve(layout: Blueprint): void {
+    for (const { store, sizeBytes } of components(layout)) {
+      this.#reserved.set(store, (this.#reserved.get(store) ?? 0) + sizeBytes);
+    }
+  }
+
+  /** Marks an object that its creator has pinned to fewer sites than it could span, so that repair leaves it there. */
+  #gathered(name: string, { dataHosts, voters }: Placed): { gathered?: true } {
+    const { sites } = this.#context;
+    const hostsOf = (places: Placed['voters' | 'dataHosts']) => places.map(({ host }) => host);
+    const couldSpread =
+      sites.couldSpread(hostsOf(dataHosts), 'data') || sites.couldSpread(hostsOf(voters), 'votes');
+    return this.#pinOf(name) !== null && couldSpread ? { gathered: true } : {};
+  }
+}
+
+/** How many failures the namespace object tolerates by default: one, if the cluster has enough hosts for that. With a
+ * disk at a path always one: such a disk outlives any host, and the cluster may get more hosts. */
+function defaultFailures({ disks }: VmSpec, memberCount: number): number {
+  if (pathDisks(disks).length > 0) return 1;
+  return Math.min(1, Math.floor((memberCount - 1) / 2));
+}
+
+/** The host as it is when this many bytes are reserved on its devices. */
+function withReserved(host: PlacementHost, reserved: ReadonlyMap<StoreId, number>): PlacementHost {
+  const less = <Space extends Pick<PlacementHost, 'store' | 'freeBytes' | 'placedBytes'>>(
+    space: Space,
+  ): Space => {
+    const bytes = reserved.get(space.store) ?? 0;
+    const { freeBytes, placedBytes = 0 } = space;
+    return { ...space, freeBytes: freeBytes - bytes, placedBytes: placedBytes + bytes };
+  };
+  const { devices } = host;
+  return { ...less(host), ...(devices === undefined ? {} : { devices: devices.map(less) }) };
+}

@@ -1,0 +1,161 @@
+// Removes the objects of a VM, in several steps under the VM's lock. The namespace object names all disks and is
+// removed last, so whatever an interrupted removal leaves can be found (janitor.ts). An object that has permanently
+// lost its majority is abandoned: it gets a tombstone without a vote.
+
+import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import type { HostId, ObjectId, VmId } from '../../model/ids.ts';
+import { protectionOf, shallRun } from '../../model/protection.ts';
+import {
+  isQuorum,
+  type NamespaceRecord,
+  type Voter,
+  type Voting,
+  votingOf,
+} from '../../model/record.ts';
+import { type Directory, requireVm } from '../directory/directory.ts';
+import type { Records } from '../directory/records.ts';
+import type { LeaseHolder } from '../lock/holder.ts';
+import type { Locks } from '../lock/locks.ts';
+
+interface VmRemoverOptions {
+  readonly self: HostId;
+  readonly directory: Directory;
+  /** Resolves when the directory has what all members know of these objects; rejects if one does not answer. */
+  readonly fetchFromAll: (objects: readonly ObjectId[]) => Promise<void>;
+  readonly records: Records;
+  readonly locks: Locks;
+  readonly holder: LeaseHolder;
+  /** The voter is not expected to come back. */
+  readonly isGone: (voter: Voter) => boolean;
+  /** The voter's host was removed from the cluster: no member accepts its messages any more. */
+  readonly isRemoved: (voter: Voter) => boolean;
+  /** The voter's host answers with another store: nothing votes under the old name, unless the old disk is put back. */
+  readonly isReplaced: (voter: Voter) => boolean;
+}
+
+export class VmRemover {
+  readonly #options: VmRemoverOptions;
+  readonly #removing = new Set<VmId>();
+
+  constructor(options: VmRemoverOptions) {
+    this.#options = options;
+  }
+
+  isRemoving(vm: VmId): boolean {
+    return this.#removing.has(vm);
+  }
+
+  /** `isCleanup`: no user asked for this; the directory says that some host left the VM incomplete. The register
+   * decides, because this host may have missed that the VM was completed and that others have used it since. */
+  async remove(vm: VmId, isCleanup = false): Promise<void> {
+    const { self, directory, locks } = this.#options;
+    const record = requireVm(directory, vm, self);
+    if (this.#hasLostQuorum(record, isCleanup)) return this.#abandonVm(record, isCleanup);
+    this.#removing.add(vm);
+    try {
+      const epoch = await locks.lock(vm, {}, isCleanup ? assertIncomplete : assertNotProtected);
+      let isCommitted = false;
+      try {
+        await locks.changeLocked(vm, epoch, (current) => ({ ...current, lifecycle: 'removing' }));
+        isCommitted = true;
+        await this.removeObjects(directory.namespace(vm) ?? record);
+      } catch (error) {
+        await locks.unlock(vm, epoch).catch(() => undefined);
+        if (!isCommitted) throw error;
+        const { code, message } = asHoldfastError(error);
+        const text = `VM ${record.name} is being removed, and is gone as soon as that can be: ${message}`;
+        throw new HoldfastError(code, text, { cause: error });
+      }
+    } finally {
+      this.#removing.delete(vm);
+    }
+  }
+
+  /** Removes the disks first: as long as the namespace object exists, what remains can be found. A disk whose voters do
+   * not come back does not block the removal of its VM; if they come back after all, the disk is removed then. */
+  async removeObjects(namespace: NamespaceRecord): Promise<void> {
+    const { directory, records, holder, isGone } = this.#options;
+    for (const object of namespace.disks) {
+      const voting = directory.disk(object) ?? initialVoting(namespace, object);
+      if (directory.isDeleted(object)) continue;
+      if (!isQuorum(voting, (voter) => !isGone(voter))) {
+        // Without a tombstone, the disk's components would be kept forever if their host came back.
+        if (directory.get(object) === null) records.abandon(object, namespace.vm, voting);
+        continue;
+      }
+      await records.bury(object, namespace.vm, votingOf(voting));
+    }
+    await records.bury(namespace.id, namespace.vm, votingOf(namespace));
+    dropLease(holder, namespace.vm);
+  }
+
+  /** Most of the object's voters were removed from the cluster or have lost their stores, so no host can change the
+   * object or take its lock any more. */
+  hasLostQuorum(voting: Voting): boolean {
+    return this.#hasLostQuorum(voting, false);
+  }
+
+  /** Abandons a disk of a removed VM, unless some member knows that the disk has other voters by now. */
+  async abandonDisk(object: ObjectId): Promise<void> {
+    const { directory, records } = this.#options;
+    await this.#options.fetchFromAll([object]);
+    const record = directory.disk(object);
+    if (record !== null && this.hasLostQuorum(record))
+      records.abandon(record.id, record.vm, record);
+  }
+
+  /** In a cleanup, which no user has asked for, a lost store does not count: it may be put back. */
+  #hasLostQuorum(voting: Voting, isCleanup: boolean): boolean {
+    const { isRemoved, isReplaced } = this.#options;
+    const isLost = (voter: Voter) => isRemoved(voter) || (!isCleanup && isReplaced(voter));
+    return !isQuorum(voting, (voter) => !isLost(voter));
+  }
+
+  /** Removes a VM without a vote, and so without its lock. Disks that still have a majority are removed like those of
+   * any removed VM. */
+  async #abandonVm({ id, vm, name, disks }: NamespaceRecord, isCleanup: boolean): Promise<void> {
+    const { directory, records, holder } = this.#options;
+    // The VM may have other voters by now, and may run: one of the members knows.
+    await this.#options.fetchFromAll([id, ...disks]);
+    if (isCleanup) assertIncomplete(directory.namespace(vm));
+    for (const object of [id, ...disks]) {
+      const record = directory.get(object)?.record;
+      if (record === undefined || record.kind === 'tombstone') continue;
+      if (this.#hasLostQuorum(record, isCleanup)) records.abandon(record.id, record.vm, record);
+      else if (object === id) {
+        throw new HoldfastError('conflict', `VM ${name} has other voters by now: try again`);
+      }
+    }
+    dropLease(holder, vm);
+  }
+}
+
+/** To be called when no record names this host as the VM's holder any more. */
+export function dropLease(holder: LeaseHolder, vm: VmId): void {
+  holder.drop(vm);
+  holder.forget(vm);
+}
+
+/** A lifecycle that this build does not know was written by a newer one, and is left alone. */
+export function isIncomplete({ lifecycle }: NamespaceRecord): boolean {
+  return lifecycle === 'creating' || lifecycle === 'removing';
+}
+
+/** The voters that a disk was created with, by its descriptor in the namespace object. */
+function initialVoting(namespace: NamespaceRecord, object: ObjectId): Voting {
+  const described = Object.values(namespace.files)
+    .map((file) => JSON.parse(file) as { object?: string } & Partial<Voting>)
+    .find((file) => file.object === object);
+  return { voters: described?.voters ?? namespace.voters };
+}
+
+function assertIncomplete(current: NamespaceRecord | null): void {
+  if (current === null || isIncomplete(current)) return;
+  throw new HoldfastError('conflict', `VM ${current.name} is not half-made`);
+}
+
+/** The host that was asked may not know yet that the VM was powered on. HA starts it as soon as it can. */
+function assertNotProtected(current: NamespaceRecord): void {
+  if (current.lifecycle !== 'ready' || protectionOf(current)?.protected !== true) return;
+  throw shallRun(current.name);
+}

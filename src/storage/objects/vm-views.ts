@@ -1,0 +1,122 @@
+// VMs and their accessibility, as the modules above the store see them. Each answer is built on request from the
+// directory and the heartbeats.
+
+import type { VmId } from '../../model/ids.ts';
+import type { Lock, NamespaceRecord } from '../../model/record.ts';
+import { specOf, type VmSpec } from '../../model/vm/vm.ts';
+import type { Accessibility, AccessScope } from '../api/access.ts';
+import type { VmView } from '../api/catalog.ts';
+import {
+  accessible,
+  dataHosts,
+  objectAccessibility,
+  type StoreReachable,
+  vmAccessibility,
+} from '../directory/accessibility.ts';
+import type { AccessibleVms } from '../directory/accessible-vms.ts';
+import type { Directory } from '../directory/directory.ts';
+import { detachedDisks } from './optional-disks.ts';
+import { activeSpec } from './spec-change.ts';
+
+/** From this many VMs on, checking the stores of all hosts is cheaper than checking the records of each VM. */
+const manyVms = 16;
+
+export class VmViews {
+  readonly #directory: Directory;
+  readonly #isReachable: StoreReachable;
+  readonly #accessibleVms: AccessibleVms;
+  /** Each record's specification is parsed once. */
+  readonly #specs = new WeakMap<NamespaceRecord, VmSpec>();
+
+  constructor(directory: Directory, isReachable: StoreReachable, accessibleVms: AccessibleVms) {
+    this.#directory = directory;
+    this.#isReachable = isReachable;
+    this.#accessibleVms = accessibleVms;
+  }
+
+  vm(record: NamespaceRecord): VmView {
+    return this.#view(record, this.#accessibilityOf(record));
+  }
+
+  vms(): VmView[] {
+    const records = this.#directory.namespaces();
+    const accessibilityOf = this.accessibilityAmong(records);
+    return records.map((record) => this.#view(record, accessibilityOf(record)));
+  }
+
+  /** The accessibility of these VMs, or of all. */
+  accessibility(
+    vms: readonly VmId[] = this.#directory.namespaces().map(({ vm }) => vm),
+    scope?: AccessScope,
+  ): Map<VmId, Accessibility> {
+    const directory = this.#directory;
+    const known = vms.flatMap((vm) => directory.namespace(vm) ?? []);
+    const accessibilityOf = this.accessibilityAmong(known, scope);
+    return new Map(
+      vms.map((vm) => {
+        const record = directory.namespace(vm);
+        if (record !== null) return [vm, accessibilityOf(record)];
+        const text = `VM ${vm} is not known here`;
+        return [vm, { accessible: false, object: null, hosts: [], text }];
+      }),
+    );
+  }
+
+  /** Returns a function that gives the accessibility of each of these VMs; it is meant to be called at once. */
+  accessibilityAmong(
+    records: readonly NamespaceRecord[],
+    scope: AccessScope = 'vm',
+  ): (record: NamespaceRecord) => Accessibility {
+    if (scope === 'namespace') {
+      return (record) =>
+        this.#accessibilityOf(record, objectAccessibility(record, this.#isReachable));
+    }
+    if (records.length < manyVms) return (record) => this.#accessibilityOf(record);
+    const index = this.#accessibleVms;
+    index.look();
+    return (record) =>
+      index.get(record.vm)?.unmet === 0 ? accessible : this.#accessibilityOf(record);
+  }
+
+  #accessibilityOf(
+    record: NamespaceRecord,
+    answer = vmAccessibility(this.#directory, record, this.#isReachable),
+  ): Accessibility {
+    // A caller that gets "not accessible" relies on being notified when that changes. So the index that notifies it
+    // must have seen the VM as not accessible, too.
+    const isIndexStale = !answer.accessible && this.#accessibleVms.get(record.vm)?.unmet === 0;
+    if (isIndexStale) this.#accessibleVms.look();
+    return answer;
+  }
+
+  #view(record: NamespaceRecord, accessibility: Accessibility): VmView {
+    const spec = this.#specOf(record);
+    return {
+      vm: record.vm,
+      name: record.name,
+      spec,
+      activeSpec: activeSpec(record, spec),
+      needs: record.needs ?? [],
+      lifecycle: record.lifecycle,
+      ...lockView(record.lock),
+      accessible: accessibility,
+      dataHosts: dataHosts(record.disks.flatMap((object) => this.#directory.disk(object) ?? [])),
+      revision: record.revision,
+      detached: detachedDisks(record),
+    };
+  }
+
+  #specOf(record: NamespaceRecord): VmSpec {
+    let spec = this.#specs.get(record);
+    if (spec === undefined) {
+      spec = specOf(record) as VmSpec;
+      this.#specs.set(record, spec);
+    }
+    return spec;
+  }
+}
+
+function lockView(lock: Lock): Pick<VmView, 'lock' | 'repairedBy'> {
+  if (lock.use !== 'repair') return { lock, repairedBy: null };
+  return { lock: { holder: null, epoch: lock.epoch }, repairedBy: lock.holder };
+}

@@ -1,0 +1,397 @@
+// Builds the parts of one host's object store and connects them, in stages from the bottom up: local state, consensus,
+// disks, views, VM objects, repair. Parts subscribe to the directory and to peer sessions when they are constructed,
+// and are notified in that order.
+
+import { HoldfastError } from '../model/errors.ts';
+import type { EventType } from '../model/events.ts';
+import { incarnation as asIncarnation, type HostId, type VmId } from '../model/ids.ts';
+import type { Timings } from '../model/limits.ts';
+import type { Peer } from '../peer/peer.ts';
+import type { Clock } from '../ports/clock.ts';
+import type { Log } from '../ports/log.ts';
+import type { Probe } from '../ports/probe.ts';
+import type { Random } from '../ports/random.ts';
+import type { Streams } from '../ports/streams.ts';
+import { createComponentStore } from './component/store.ts';
+import { usualThresholds } from './devices/fullness.ts';
+import { measured } from './devices/measured-disk.ts';
+import { type DeviceOptions, openMainStore, openPool } from './devices/open.ts';
+import { deviceWith } from './devices/report.ts';
+import { createAges } from './devices/rollback-detector.ts';
+import { type AccessibleVms, createAccessibleVms } from './directory/accessible-vms.ts';
+import { createDirectory, type DirectoryEntry } from './directory/directory.ts';
+import { isSupported } from './directory/needs.ts';
+import { createRecords } from './directory/records.ts';
+import { createDirectorySync } from './directory/sync.ts';
+import { createTombstones } from './directory/tombstones.ts';
+import { Refusals } from './disk/failing-replicas.ts';
+import { createServedDisks } from './export/served-disks.ts';
+import type { Journal } from './journal/journal.ts';
+import { confirmationClient, serveConfirmations } from './lock/confirm.ts';
+import { createHeartbeats, type Heartbeats } from './lock/heartbeat.ts';
+import { LeaseHolder } from './lock/holder.ts';
+import { Locks } from './lock/locks.ts';
+import { LongestLease } from './lock/longest-lease.ts';
+import { createLeaseVoter } from './lock/voter.ts';
+import { VmCreator } from './objects/create.ts';
+import { HostViews, type StoreMember, storeReachability } from './objects/host-views.ts';
+import { Janitor } from './objects/janitor.ts';
+import { createMetadata } from './objects/metadata.ts';
+import { ObjectViews } from './objects/object-views.ts';
+import { VmRemover } from './objects/remove.ts';
+import { createResyncNews } from './objects/resync-progress.ts';
+import { VmViews } from './objects/vm-views.ts';
+import { watchVms } from './objects/watches.ts';
+import { UnfitDevices } from './placement/device-backoff.ts';
+import { devicesAt, lessAwaited, roomOn, withCopiesMade } from './placement/offers.ts';
+import { createSites } from './placement/sites.ts';
+import { trackUsage } from './placement/usage.ts';
+import { createRegisters } from './register/registers.ts';
+import { createAbsence } from './repair/absence.ts';
+import { createLayoutChange } from './repair/layout-change.ts';
+import { createOffRepair } from './repair/offline-repair.ts';
+import { createPolicyChange } from './repair/policy-change.ts';
+import { createRepair } from './repair/repair.ts';
+import { createVoterChange } from './repair/voter-change.ts';
+
+/** A journal that commits faster than this does not report its speed. */
+const minReportedCommitMs = 10;
+
+export interface StoreOptions extends DeviceOptions {
+  readonly peer: Peer;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Log;
+  readonly probe: Probe;
+  readonly streams: Streams;
+  readonly timings: Timings;
+  /** Hosts of the cluster, this one included, and whether they hold data. */
+  readonly members: () => readonly StoreMember[];
+  /** The host was a member and has been removed permanently. */
+  readonly isRemoved: (host: HostId) => boolean;
+  /** Path of the socket that serves a disk of a VM. */
+  readonly socketPath: (vm: VmId, disk: string) => string;
+  readonly emit: (
+    type: EventType,
+    text: string,
+    vm?: { readonly vm: VmId; readonly name: string },
+  ) => void;
+}
+
+// Each stage takes the parts of the earlier ones, and returns them with its own.
+type Local = Awaited<ReturnType<typeof openLocalState>>;
+type WithConsensus = ReturnType<typeof addConsensus>;
+type WithDisks = ReturnType<typeof addDisks>;
+type WithViews = ReturnType<typeof addViews>;
+type WithVmObjects = ReturnType<typeof addVmObjects>;
+export type StoreParts = ReturnType<typeof addRepair>;
+
+/** Opens the devices and builds all parts. None of them is started. */
+export async function assembleStore(options: StoreOptions): Promise<StoreParts> {
+  const local = await openLocalState(options);
+  return addRepair(addVmObjects(addViews(addDisks(addConsensus(local)))));
+}
+
+/** The devices, the journal and the directory. */
+async function openLocalState(options: StoreOptions) {
+  const { peer, clock, random, probe, timings, emit } = options;
+  const self = peer.self;
+  const log = options.log.child('storage');
+  const memberHosts = () => options.members().map(({ host }) => host);
+  const isMember = (host: HostId) => options.members().some((member) => member.host === host);
+
+  const disk = measured(options.disk, clock);
+  const rollbacks = createAges({ peer, clock, random, log, intervalMs: timings.agingIntervalMs });
+  const opening = { self, clock, random, log, disk, rollbacks, emit };
+  const journal = await openMainStore(options, opening);
+  const isDamaged = journal instanceof HoldfastError;
+  if (isDamaged) emit('storage.damaged', `The store of ${self} is not used: ${journal.message}`);
+  // A store that cannot be read gives no incarnation. The host then votes for nothing, but its heartbeats must still
+  // not be taken for those of an earlier start.
+  const incarnation = isDamaged
+    ? asIncarnation(Math.floor(clock.wallTime()))
+    : journal.superblock.state.incarnation;
+
+  const directory = createDirectory();
+  const usage = trackUsage(directory);
+  const sync = createDirectorySync({ peer, clock, log, timings, directory, isMember });
+  const longestLease = isDamaged ? null : new LongestLease(journal.superblock, clock, log);
+  const { devices, mainDevice } = await openPool(options, opening, journal, usage);
+  return {
+    ...{ options, self, peer, clock, random, log, probe, timings, emit, memberHosts, isMember },
+    ...{ rollbacks, journal, incarnation, longestLease, devices, mainDevice },
+    ...{ directory, usage, sync },
+  };
+}
+
+/** Heartbeats, leases, registers and locks. They refer to each other, so the earlier ones get callbacks. */
+function addConsensus(parts: Local) {
+  const { options, self, peer, clock, random, log, probe, timings } = parts;
+  const { journal, incarnation, longestLease, devices, directory, sync } = parts;
+  const voter = createLeaseVoter({
+    clock,
+    probe,
+    incarnation,
+    longestLeaseMs: () => longestLease?.ms ?? timings.leaseDurationMs,
+    heardSince: (host) => heartbeats.heardSince(host),
+    regainMs: 4 * timings.heartbeatIntervalMs,
+  });
+  const holder: LeaseHolder = new LeaseHolder({
+    ...{ clock, log, probe },
+    leaseDurationMs: timings.leaseDurationMs,
+    safetyMarginMs: timings.safetyMarginMs,
+    confirm: confirmationClient(peer, timings.registerTimeoutMs),
+    reconfirm: (vm, epoch) => locks.reconfirm(vm, epoch),
+    beatNow: (hosts) => heartbeats.beatNow(hosts),
+  });
+  const heartbeats: Heartbeats = createHeartbeats({
+    ...{ peer, clock, timings, incarnation, holder },
+    members: parts.memberHosts,
+    voter: () => voter,
+    store: () => ({
+      ...devices.report(),
+      ...commitLatency(journal),
+      ...(options.thresholds === undefined ? {} : { thresholds: options.thresholds }),
+    }),
+    digest: () => directory.digest(),
+    allowLease: (leaseMs) => longestLease?.asked(leaseMs),
+    onDigest: (host, digest) => sync.onDigest(host, digest),
+  });
+
+  const registers = createRegisters({
+    ...{ peer, clock, random, log, probe, journal, timings },
+    admission: voter,
+    commitMs: (host) =>
+      heartbeats.isReachable(host) ? (heartbeats.heard(host)?.store.commitMs ?? 0) : null,
+    onCommitted: (record, ballot, notified) => {
+      const entry = { record, ballot };
+      if (directory.update(entry)) sync.announce(entry, notified);
+    },
+    onLearned: (record, ballot) => directory.update({ record, ballot }),
+    onMissed: (host, objects) => sync.want(host, objects),
+  });
+  for (const accepted of registers.committed()) directory.update(accepted);
+  // A voter that missed a commit learns of it here, whichever hosts are down: see register.md, "Learning".
+  directory.onChange(({ id }) => {
+    const { record, ballot } = directory.get(id) as DirectoryEntry;
+    registers.learn(record, ballot);
+  });
+  serveConfirmations(peer, registers, voter);
+
+  const records = createRecords({ registers, directory, self });
+  const locks = new Locks({
+    ...{ peer, clock, log, probe, timings, directory, records, holder, voter },
+    accepted: (object) => registers.accepted(object)?.record ?? null,
+  });
+  const isReachable = storeReachability(heartbeats);
+  return { ...parts, holder, heartbeats, registers, records, locks, isReachable };
+}
+
+/** The writer side: the disks that this host exports to its guests. */
+function addDisks(parts: WithConsensus) {
+  const { options, peer, clock, log, probe, timings, emit } = parts;
+  const { directory, records, holder, heartbeats, isReachable } = parts;
+  const deviceBackoff = new UnfitDevices(clock);
+  const failingReplicas = new Refusals(clock);
+  directory.onChange((record) => failingReplicas.notice(record));
+  const disks = createServedDisks({
+    peer,
+    clock,
+    log,
+    probe,
+    timings,
+    emit,
+    directory,
+    records,
+    holder,
+    heartbeats,
+    isReachable,
+    unfit: deviceBackoff,
+    refusals: failingReplicas,
+    streams: options.streams,
+    socketPath: options.socketPath,
+  });
+  return { ...parts, deviceBackoff, failingReplicas, disks };
+}
+
+/** What is derived from the directory and the heartbeats. */
+function addViews(parts: WithDisks) {
+  const { options, peer, clock, timings, directory, usage, heartbeats, isReachable, disks } = parts;
+  const accessibleVms = createAccessibleVms(directory, isReachable);
+  const resyncReports = createResyncNews({
+    ...{ peer, clock, own: disks.resyncs },
+    ownOf(object) {
+      const record = directory.disk(object);
+      const resync = record === null ? null : disks.openDisk(record)?.resync();
+      return resync == null ? null : { object, ...resync };
+    },
+  });
+  const sites = createSites({
+    clock,
+    members: options.members,
+    isReachable: (host) => heartbeats.isReachable(host),
+    settledMs: timings.repairDelayMs / 10,
+  });
+  const vmViews = new VmViews(directory, isReachable, accessibleVms);
+  const hostViews = new HostViews(heartbeats, usage, options.members);
+  const objectViews = new ObjectViews({
+    ...{ directory, heartbeats, isReachable, sites },
+    resyncOf: (object) => resyncReports.of(object),
+  });
+  const absence = createAbsence({ clock, timings, usage, heartbeats, members: parts.memberHosts });
+  return {
+    ...parts,
+    accessibleVms,
+    resyncReports,
+    sites,
+    vmViews,
+    hostViews,
+    objectViews,
+    absence,
+  };
+}
+
+/** The components on this host's devices, and the creation, removal, metadata and watches of VMs. */
+function addVmObjects(parts: WithViews) {
+  const { options, self, peer, clock, random, log, timings, memberHosts, isReachable } = parts;
+  const { directory, sync, records, locks, holder, heartbeats } = parts;
+  const { accessibleVms, sites, vmViews, hostViews, absence } = parts;
+  const components = wireComponents(parts);
+  const remover = new VmRemover({
+    ...{ self, directory, records, locks, holder },
+    fetchFromAll: (objects) => sync.learnFrom(memberHosts(), objects),
+    isGone: ({ host, store }) => absence.isGone(host, store),
+    isRemoved: ({ host }) => options.isRemoved(host),
+    isReplaced: ({ host, store }) => absence.isReplaced(host, store),
+  });
+  const creator = new VmCreator({
+    ...{ peer, random, log, directory, records, locks, holder, remover, sites },
+    caughtUp: sync.caughtUp,
+    placementHosts: () => hostViews.placementHosts(),
+    members: options.members,
+  });
+  const janitor = new Janitor({
+    ...{ self, clock, log, directory, records, creator, remover, isReachable },
+    intervalMs: timings.directorySyncMs,
+    members: memberHosts,
+  });
+
+  // Most hosts never need this second index, so it is built on first use.
+  let namespaces: AccessibleVms | null = null;
+  function accessibleNamespaces(): AccessibleVms {
+    namespaces ??= createAccessibleVms(directory, isReachable, 'namespace');
+    return namespaces;
+  }
+  const metadata = createMetadata({
+    directory,
+    records,
+    accessibleVms: (scope) => (scope === 'vm' ? accessibleVms : accessibleNamespaces()),
+    accessibility: (vms, scope) => vmViews.accessibilityAmong(vms, scope),
+  });
+  const watches = watchVms({ clock, directory, heartbeats, accessibleVms, accessibleNamespaces });
+  return { ...parts, components, creator, remover, janitor, metadata, watches };
+}
+
+/** The server side: the replicas on this host's devices. */
+function wireComponents({ options, peer, clock, log, timings, emit, ...parts }: Local) {
+  const { directory, devices, incarnation } = parts;
+  return createComponentStore({
+    peer,
+    clock,
+    log,
+    incarnation,
+    pool: devices,
+    scrubIntervalMs: timings.scrubIntervalMs,
+    timeoutMs: timings.componentTimeoutMs,
+    onBadBlock(object, text) {
+      const vm = directory.disk(object)?.vm;
+      const namespace = vm === undefined ? null : directory.namespace(vm);
+      emit('storage.badBlock', text, namespace ?? undefined);
+    },
+    isDeleted: (object) => directory.isDeleted(object),
+    diskOf(object) {
+      // Components that seem orphaned may be named in fields that this build does not know.
+      const record = directory.disk(object);
+      return record !== null && isSupported(record) ? record : null;
+    },
+    roomForCopies(store) {
+      const report = devices.report();
+      const device = store === undefined ? report : deviceWith(report, store);
+      const { fullAtPercent } = options.thresholds ?? usualThresholds;
+      return device === null ? 0 : roomOn({ ...lessAwaited(device), fullAtPercent });
+    },
+  });
+}
+
+/** Background work: repair of running and powered-off VMs, and garbage collection of components and tombstones. */
+function addRepair(parts: WithVmObjects) {
+  const { options, self, peer, clock, log, timings, directory, records, registers } = parts;
+  const { locks, holder, heartbeats, disks, absence, hostViews, components } = parts;
+  const policyChange = createPolicyChange({
+    directory,
+    records,
+    placementHosts: () => hostViews.placementHosts(),
+    members: () => options.members().length,
+  });
+  const repair = wireRepair(parts, policyChange);
+  const offlineRepair = createOffRepair({
+    ...{ self, clock, timings, directory, locks, holder, disks, absence },
+    log: log.child('repair'),
+    isMember: parts.isMember,
+    isHostReachable: (host) => heartbeats.isReachable(host),
+    isWithoutStore: (host) => heartbeats.heard(host)?.store.id === null,
+    isStoreReachable: parts.isReachable,
+    placesWithRoom: () =>
+      hostViews
+        .placementHosts()
+        .flatMap(devicesAt)
+        .flatMap((device) => (roomOn(device) > 0 ? device.store : [])),
+    isStepUnderWay: (object) => repair.isStepUnderWay(object),
+  });
+  directory.onChange((record, previous) => {
+    if (record.kind === 'disk' && isSupported(record)) components.objectChanged(record, previous);
+    if (record.kind === 'tombstone' && previous?.kind !== 'namespace') {
+      components.objectDeleted(record.id);
+    }
+  });
+  const tombstones = createTombstones({
+    ...{ peer, clock, log, timings, directory, registers },
+    members: parts.memberHosts,
+    isReachable: heartbeats.isReachable,
+    objectsHere: () => components.objects(),
+  });
+  return { ...parts, policyChange, repair, offlineRepair, tombstones };
+}
+
+function wireRepair(parts: WithVmObjects, policyChange: ReturnType<typeof createPolicyChange>) {
+  const { self, peer, clock, log, probe, timings, emit, directory, records, holder } = parts;
+  const { heartbeats, isReachable, disks, deviceBackoff, absence, sites, hostViews } = parts;
+  const placementHosts = () =>
+    hostViews.placementHosts().map((host) => deviceBackoff.fitOf(withCopiesMade(host)));
+  return createRepair({
+    ...{ self, clock, timings, emit, directory, holder, absence, sites },
+    log: log.child('repair'),
+    placementHosts,
+    policyChange,
+    voterChange: createVoterChange({
+      ...{ self, records, holder, probe, isReachable },
+      isFull: (host) => heartbeats.heard(host)?.store.isFull === true,
+    }),
+    isStoreReachable: isReachable,
+    refusals: parts.failingReplicas,
+    openDisks: disks.openDisks,
+    layoutChange: createLayoutChange({
+      ...{ peer, clock, emit, directory, sites },
+      placementHosts,
+      unfit: deviceBackoff,
+      openDisk: disks.openDisk,
+      isAway: ({ host, store }) => !isReachable(host, store),
+      isLost: ({ host, store }) => absence.isGone(host, store),
+    }),
+  });
+}
+
+function commitLatency(journal: Journal | HoldfastError): { commitMs?: number } {
+  const commitMs = journal instanceof HoldfastError ? 0 : Math.round(journal.commitMs);
+  return commitMs < minReportedCommitMs ? {} : { commitMs };
+}
