@@ -1,6 +1,5 @@
-// One host, built out of the rooms: networks at the bottom, then the store, HA, and the manager on
-// top. Everything from outside comes through the ports; the same code runs on real machines and on
-// virtual time.
+// Assembles one host from its modules, bottom up: networks, store, runner, HA, manager. All I/O goes through the ports,
+// so the same code runs on real machines and on virtual time.
 
 import { createHa } from '../ha/ha.ts';
 import type { Manager } from '../manager/api.ts';
@@ -14,17 +13,17 @@ import { type Build, type Levels, thisBuild } from '../model/feature-level.ts';
 import type { HostKind } from '../model/host.ts';
 import type { HostId, VmId } from '../model/ids.ts';
 import type { Timings } from '../model/limits.ts';
-import { createPeer } from '../peer/peer.ts';
+import type { Log } from '../ports/log.ts';
 import type { HostPorts } from '../ports/ports.ts';
 import type { SmallFile } from '../ports/small-file.ts';
-import type { Transport } from '../ports/transport.ts';
+import type { Runner } from '../runner/api.ts';
 import { createRunner } from '../runner/runner.ts';
-import type { Storage } from '../storage/api/storage.ts';
 import type { FillThresholds } from '../storage/devices/fullness.ts';
-import { createStore } from '../storage/store.ts';
-import { createEventLog } from '../telemetry/event-log.ts';
+import { createStore, type Store } from '../storage/store.ts';
+import { createEventLog, type EventLog } from '../telemetry/event-log.ts';
 import { watchFailedStore } from './failed-store.ts';
-import { type Member, type MemberList, shareMembers } from './members.ts';
+import { gossipMembers, type MemberGossip, type MemberList } from './members.ts';
+import { Networks } from './networks.ts';
 
 export interface HostOptions {
   readonly cluster: string;
@@ -39,11 +38,11 @@ export interface HostOptions {
   readonly build?: Build;
   readonly timings: Timings;
   readonly socketPath: (vm: VmId, disk: string) => string;
-  /** Class of the main device; absent: the usual class. */
+  /** Class of the main device; absent: the default class. */
   readonly diskClass?: DeviceClass;
   /** Bytes of the main device that components may use; null: all. */
   readonly capacityBytes: number | null;
-  /** How full a device must be to be reported, and to take no new objects; absent: the usual values. */
+  /** The utilisation at which a device is reported, and at which it takes no new objects; absent: the defaults. */
   readonly thresholds?: FillThresholds;
 }
 
@@ -51,84 +50,62 @@ export interface Host {
   readonly manager: Manager;
   /** The cluster's feature level and floor, for hosts that join here. */
   levels(): Levels;
-  /** To be called when the member list has grown in another way than by what other hosts told: a host has joined
-   * here. */
+  /** Call this when a host has joined through this one. Changes that arrive by gossip need no call. */
   membersChanged(): void;
-  /** Ends the daemon's part; guests go on under their guards until their deadlines. */
+  /** Stops the daemon's modules. Guests keep running under their guards until their deadlines. */
   stop(): Promise<void>;
 }
 
-/** Parts that can be replaced by other ways to do HA, with which the product is compared. A daemon passes none of them:
- * it runs the defaults. */
+/** Parts that the simulator replaces to compare other HA strategies. A daemon passes none. */
 export interface HostParts {
   readonly createHa?: typeof createHa;
-  /** Returns the store as HA alone sees it; users and the runner see the store itself. */
-  readonly storageForHa?: (storage: Storage) => Storage;
 }
 
-/** Creates and starts a host. Rejects if the store belongs to another host or cannot be looked at, and if the cluster
- * has locked this build out. */
+/** Creates and starts a host. Rejects if the store belongs to another host or cannot be read, and if this build is below
+ * the cluster's floor. */
 export async function createHost(
   ports: HostPorts,
   options: HostOptions,
   parts: HostParts = {},
 ): Promise<Host> {
-  const { clock, random, probe } = ports;
-  const { name: self, timings, members, build = thisBuild } = options;
+  const { name: self, members, build = thisBuild } = options;
   const log = ports.log.child(self);
-  const events = createEventLog(self, clock, log.child('events'));
+  const events = createEventLog(self, ports.clock, log.child('events'));
   const loaded = await loadLevels(options.levelFile, build, log);
-  // Removed hosts are still called, so that they hear of their removal. Nothing that they send is accepted: what they
-  // know may be forgotten here, and must not come back.
-  const common = { self, clock, log, isHeard: (host: HostId) => !members.isRemoved(host) };
-  const storagePeer = createPeer({
-    ...common,
-    network: 'storage',
-    transport: ports.storageNetwork,
-  });
-  const haPeer = createPeer({ ...common, network: 'HA', transport: ports.haNetwork });
-
-  /** Since when this host listens to all others; null: it does not yet. */
-  let upSinceMs: number | null = null;
-  let wasRemoved = false;
-  function setPeers(): void {
-    const list = members.list();
-    if (!wasRemoved && list.length > 0 && !list.some((member) => member.name === self)) {
-      wasRemoved = true;
-      const text = `${self} was removed from the cluster: nothing that is here counts any more`;
-      log.error(`${text}; its daemon may be stopped`);
-      events.emit('host.removed', text);
-      if (upSinceMs !== null) leave();
-    }
-    const others = wasRemoved ? [] : list.filter((member) => member.name !== self);
-    setAddresses(ports.storageNetwork, others, (member) => member.storageAddress);
-    setAddresses(ports.haNetwork, others, (member) => member.haAddress);
-    upgrade.checkUnanimity();
+  const networks = new Networks(self, ports, members, log);
+  const base = { ports, options, build, log, events, loaded, networks };
+  const store = await openStore(base);
+  const host = new RunningHost(base, store, parts);
+  try {
+    await host.start();
+  } catch (error) {
+    await host.stop();
+    throw error;
   }
+  return {
+    manager: host.manager,
+    levels: () => host.levels(),
+    membersChanged: () => host.membersChanged(),
+    stop: () => host.stop(),
+  };
+}
 
-  /** Removed hosts are admitted with any build: they must hear of their removal. */
-  function enforceFloor(): void {
-    for (const network of [ports.storageNetwork, ports.haNetwork]) {
-      network.admit((host, level) => level >= upgrade.levels.floor || members.isRemoved(host));
-    }
-  }
+/** What exists before the store is opened. */
+interface Base {
+  readonly ports: HostPorts;
+  readonly options: HostOptions;
+  readonly build: Build;
+  readonly log: Log;
+  readonly events: EventLog;
+  readonly loaded: Awaited<ReturnType<typeof loadLevels>>;
+  readonly networks: Networks;
+}
 
-  function setAddresses(
-    network: Transport,
-    others: readonly Member[],
-    addressOf: (member: Member) => string,
-  ): void {
-    const at = (some: readonly Member[]) => new Map(some.map((one) => [one.name, addressOf(one)]));
-    // A removed machine that was set up anew is a member again, under another name.
-    const inUse = new Set(members.list().map(addressOf));
-    const former = members
-      .removed()
-      .filter((one) => one.name !== self && !inUse.has(addressOf(one)));
-    network.setPeers(at(others), at(wasRemoved ? [] : former));
-  }
-
-  const store = await createStore({
-    peer: storagePeer,
+function openStore({ ports, options, build, log, events, loaded, networks }: Base): Promise<Store> {
+  const { clock, random, probe } = ports;
+  const { timings, members } = options;
+  return createStore({
+    peer: networks.storage,
     clock,
     random,
     log,
@@ -148,152 +125,179 @@ export async function createHost(
     floor: loaded.floor,
     build,
     tooOld(error, note) {
-      void storagePeer.stop();
+      void networks.storage.stop();
       void note().then(() => ports.restart(`its store can not be used: ${error.message}`));
     },
     emit: events.emit,
   });
-  const upgrade = new ClusterUpgrade({
-    self,
-    build,
-    peers: [storagePeer, haPeer],
-    members: () => members.list().map((member) => member.name),
-    file: options.levelFile,
-    loaded,
-    store,
-    clock,
-    log: log.child('upgrade'),
-    emit: events.emit,
-    onChange() {
-      enforceFloor();
-      for (const one of shared) one.tellAll();
-    },
-  });
-  const runner = createRunner({
-    self,
-    kind: options.kind,
-    storage: store,
-    guests: ports.guests,
-    clock,
-    log: log.child('runner'),
-    probe,
-    timings,
-    emit: events.emit,
-  });
-  const ha = (parts.createHa ?? createHa)({
-    self,
-    kind: options.kind,
-    members: () => members.list().map((member) => member.name),
-    peer: haPeer,
-    clock,
-    random,
-    log: log.child('ha'),
-    probe,
-    timings,
-    storage: parts.storageForHa?.(store) ?? store,
-    runner,
-    emit: (event) => events.add(event),
-  });
-  const policies = createPolicies({
-    peers: [storagePeer, haPeer],
-    file: options.policyFile,
-    clock,
-    timings,
-    log: log.child('policies'),
-  });
-  const diskServices = createDiskServices({ storage: store, self, log: log.child('disks') });
-  async function removeHost(name: HostId): Promise<void> {
-    await members.remove(name);
-    for (const one of shared) one.tellAll();
-    setPeers();
-  }
+}
 
-  const manager = createManager({
-    cluster: options.cluster,
-    accelerator: () => ports.guests.accelerator,
-    storage: store,
-    ha,
-    runner,
-    events,
-    policies,
-    diskServices,
-    removeHost,
-    isLastIssuer: (host) => members.isLastIssuer(host),
-    upgrade,
-    guestConsoles: ports.consoles ?? null,
-    peer: haPeer,
-    clock,
-    timings,
-    upSinceMs: () => upSinceMs ?? clock.now(),
-  });
-  const shared = [storagePeer, haPeer].map((peer) =>
-    shareMembers({
-      peer,
-      members,
+class RunningHost implements Host {
+  readonly manager: Manager & { stop(): Promise<void> };
+  readonly #base: Base;
+  readonly #store: Store;
+  readonly #upgrade: ClusterUpgrade;
+  readonly #runner: Runner;
+  readonly #ha: ReturnType<typeof createHa>;
+  readonly #policies: ReturnType<typeof createPolicies>;
+  readonly #diskServices: ReturnType<typeof createDiskServices>;
+  readonly #gossip: readonly MemberGossip[];
+  readonly #failedStore: { stop(): void };
+  /** When the start was complete; null until then. */
+  #upSinceMs: number | null = null;
+  #wasRemoved = false;
+
+  /** Builds the modules from the bottom up. */
+  constructor(base: Base, store: Store, parts: HostParts) {
+    const { ports, options, build, log, events, loaded, networks } = base;
+    const { clock, random, probe } = ports;
+    const { name: self, kind, timings, members } = options;
+    const memberNames = () => members.list().map((member) => member.name);
+    const { emit } = events;
+    this.#base = base;
+    this.#store = store;
+    this.#upgrade = new ClusterUpgrade({
+      ...{ self, build, loaded, store, clock, emit },
+      peers: networks.peers,
+      members: memberNames,
+      file: options.levelFile,
+      log: log.child('upgrade'),
+      onChange: () => {
+        this.#enforceFloor();
+        this.#broadcastMembers();
+      },
+    });
+    this.#runner = createRunner({
+      ...{ self, kind, clock, probe, timings, emit },
+      storage: store,
+      guests: ports.guests,
+      log: log.child('runner'),
+    });
+    this.#ha = (parts.createHa ?? createHa)({
+      ...{ self, kind, clock, random, probe, timings },
+      members: memberNames,
+      peer: networks.ha,
+      log: log.child('ha'),
+      storage: store,
+      runner: this.#runner,
+      emit: (event) => events.add(event),
+    });
+    this.#policies = createPolicies({
+      peers: networks.peers,
+      file: options.policyFile,
+      clock,
+      timings,
+      log: log.child('policies'),
+    });
+    this.#diskServices = createDiskServices({ storage: store, self, log: log.child('disks') });
+    this.manager = createManager({
+      ...{ events, clock, timings },
+      cluster: options.cluster,
+      accelerator: () => ports.guests.accelerator,
+      storage: store,
+      ha: this.#ha,
+      runner: this.#runner,
+      policies: this.#policies,
+      diskServices: this.#diskServices,
+      upgrade: this.#upgrade,
+      removeHost: (host) => this.#removeHost(host),
+      isLastIssuer: (host) => members.isLastIssuer(host),
+      guestConsoles: ports.consoles ?? null,
+      peer: networks.ha,
+      upSinceMs: () => this.#upSinceMs ?? clock.now(),
+    });
+    this.#gossip = networks.peers.map((peer) =>
+      gossipMembers({
+        ...{ peer, members, log },
+        onChange: () => this.#applyMembers(),
+        report: () => this.#upgrade.report(),
+        onReport: (from, report) => this.#upgrade.receive(from, report),
+      }),
+    );
+    this.#failedStore = watchFailedStore({
+      clock,
+      disk: ports.disk,
       log,
-      onChange: setPeers,
-      report: () => upgrade.report(),
-      onReport: (from, report) => upgrade.receive(from, report),
-    }),
-  );
+      failure: () => store.failure(),
+      restart: ports.restart,
+    });
+  }
 
-  const failedStore = watchFailedStore({
-    clock,
-    disk: ports.disk,
-    log,
-    failure: () => store.failure(),
-    restart: ports.restart,
-  });
+  async start(): Promise<void> {
+    const { networks, ports } = this.#base;
+    this.#enforceFloor();
+    this.#upgrade.start();
+    networks.storage.start();
+    this.#applyMembers();
+    // First adopt the guests of an earlier daemon. Until then no lock that names this host may be released as unused,
+    // and nothing may be started here.
+    await this.#runner.recover();
+    this.#store.start();
+    this.#store.releaseForgotten();
+    networks.ha.start();
+    this.#applyMembers();
+    this.#ha.start();
+    this.#upSinceMs = ports.clock.now();
+    if (this.#wasRemoved) this.#leave();
+  }
 
-  /** Stops what a removed host still does. Users may have recreated the VMs that were given up with this host, from the
+  async stop(): Promise<void> {
+    this.#failedStore.stop();
+    this.#upgrade.stop();
+    this.#policies.stop();
+    this.#ha.stop();
+    await this.manager.stop();
+    await this.#diskServices.stop();
+    await this.#runner.detach();
+    await this.#store.stop();
+    await this.#base.networks.stop();
+  }
+
+  levels(): Levels {
+    return this.#upgrade.levels;
+  }
+
+  membersChanged(): void {
+    this.#applyMembers();
+    this.#broadcastMembers();
+  }
+
+  async #removeHost(name: HostId): Promise<void> {
+    await this.#base.options.members.remove(name);
+    this.#broadcastMembers();
+    this.#applyMembers();
+  }
+
+  /** Acts on the current member list, which may no longer include this host. */
+  #applyMembers(): void {
+    const { options, log, events, networks } = this.#base;
+    const self = options.name;
+    const list = options.members.list();
+    if (!this.#wasRemoved && list.length > 0 && !list.some((member) => member.name === self)) {
+      this.#wasRemoved = true;
+      const text = `${self} was removed from the cluster: nothing that is here counts any more`;
+      log.error(`${text}; its daemon may be stopped`);
+      events.emit('host.removed', text);
+      if (this.#upSinceMs !== null) this.#leave();
+    }
+    networks.connect(this.#wasRemoved);
+    this.#upgrade.checkUnanimity();
+  }
+
+  #broadcastMembers(): void {
+    for (const gossip of this.#gossip) gossip.broadcast();
+  }
+
+  #enforceFloor(): void {
+    this.#base.networks.enforceFloor(() => this.#upgrade.levels.floor);
+  }
+
+  /** Stops all that a removed host still does. Users may have recreated the VMs that were lost with this host, from the
    * same disks if those are on shared storage. */
-  function leave(): void {
-    runner.leave();
-    ha.stop();
-    diskServices.leave();
-    void ports.storageNetwork.stop();
-    void ports.haNetwork.stop();
+  #leave(): void {
+    this.#runner.leave();
+    this.#ha.stop();
+    this.#diskServices.leave();
+    this.#base.networks.disconnect();
   }
-
-  async function stop(): Promise<void> {
-    failedStore.stop();
-    upgrade.stop();
-    policies.stop();
-    ha.stop();
-    await manager.stop();
-    await diskServices.stop();
-    await runner.detach();
-    await store.stop();
-    await Promise.all([haPeer.stop(), storagePeer.stop()]);
-  }
-
-  try {
-    enforceFloor();
-    upgrade.start();
-    // First find the guests of an earlier daemon. Until then no lock that names this host may count as forgotten, and
-    // nothing may be started here.
-    storagePeer.start();
-    setPeers();
-    await runner.recover();
-    store.start();
-    store.releaseForgotten();
-    haPeer.start();
-    setPeers();
-    ha.start();
-    upSinceMs = clock.now();
-    if (wasRemoved) leave();
-  } catch (error) {
-    await stop();
-    throw error;
-  }
-
-  return {
-    manager,
-    levels: () => upgrade.levels,
-    membersChanged() {
-      setPeers();
-      for (const one of shared) one.tellAll();
-    },
-    stop,
-  };
 }
