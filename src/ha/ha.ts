@@ -1,6 +1,6 @@
-// The HA module of one host. It sends heartbeats, takes part in the election, is always an agent and, while elected,
-// also the master. Incoming events only mark what is due. The work is done in `turn`, one step after the other, with
-// the time as its only other input.
+// The HA module of one host: wires up membership, election, the agent and, while this host is elected, the master.
+// Incoming events only mark what is due. The work is done in `turn`, one step after the other, with the time as its only
+// other input.
 
 import { HoldfastError } from '../model/errors.ts';
 import type { ClusterEvent, EventType } from '../model/events.ts';
@@ -9,27 +9,30 @@ import type { HostId, Term, VmId } from '../model/ids.ts';
 import { type Timings, timingsProblem } from '../model/limits.ts';
 import { haService } from '../model/protection.ts';
 import { noPayload } from '../peer/frame.ts';
-import type { Peer, Reply } from '../peer/peer.ts';
+import type { Peer } from '../peer/peer.ts';
+import { type TypedPeer, type TypedReply, typedPeer } from '../peer/typed-peer.ts';
 import type { Clock, Timer } from '../ports/clock.ts';
 import type { Log } from '../ports/log.ts';
 import type { Probe } from '../ports/probe.ts';
 import type { Random } from '../ports/random.ts';
 import type { VmRunner } from '../runner/api.ts';
 import type { Storage } from '../storage/api/storage.ts';
-import { answerMaster } from './agent/agent.ts';
+import { serveMasterRequests } from './agent/agent.ts';
 import { ProtectionAgent } from './agent/protection-agent.ts';
 import { Outlook } from './agent/reachability-report.ts';
-import { WaitingTold } from './agent/wait-list-cache.ts';
-import type { Ha, HaHostView, HostState, Waiting } from './api.ts';
+import { WaitListCache } from './agent/wait-list-cache.ts';
+import type { Ha, HaHostView, HostState } from './api.ts';
 import { Recoveries } from './failover/recoveries.ts';
 import { haLimits } from './limits.ts';
 import { Master } from './master/master.ts';
 import { ElectionState } from './membership/election-state.ts';
+import { FailureDetector } from './membership/failure-detector.ts';
 import { HeartbeatSender } from './membership/heartbeat-sender.ts';
 import { HostStates } from './membership/host-states.ts';
-import { describe, stateOf, viewOf } from './membership/host-view.ts';
-import { type ConditionChange, Membership } from './membership/membership.ts';
-import type { Heartbeat, ProtectReport, UnprotectReport, VmList } from './messages.ts';
+import { viewOf } from './membership/host-view.ts';
+import { Membership } from './membership/membership.ts';
+import { StallDetector } from './membership/stall-detector.ts';
+import type { HaMessages, Heartbeat, ProtectReport, VmList } from './messages.ts';
 import { Targets } from './placement/targets.ts';
 import { ProtectionView } from './view/protection-view.ts';
 import { ownVmAccess, type VmAccess } from './view/vm-access.ts';
@@ -55,46 +58,47 @@ export function createHa(options: HaOptions): Ha & { start(): void; stop(): void
   return new HaModule(options);
 }
 
-/** Pause after a turn that threw. Such a turn is a bug, and must not become a loop that takes the whole processor. */
+/** Pause after a turn that threw. Such a turn is a bug, and must not become a loop that takes a whole CPU. */
 const brokenTurnPauseMs = 100;
 
 class HaModule implements Ha {
   readonly #options: HaOptions;
   readonly #self: HostId;
+  readonly #peer: TypedPeer<HaMessages>;
   readonly #clock: Clock;
   readonly #log: Log;
   readonly #timings: Timings;
   readonly #membership: Membership;
   readonly #states: HostStates;
   readonly #election: ElectionState;
+  readonly #detector: FailureDetector;
+  readonly #stalls: StallDetector;
   readonly #targets: Targets;
   readonly #view: ProtectionView;
   readonly #own: VmAccess;
-  readonly #outlook: Outlook;
+  readonly #reachability: Outlook;
   readonly #protection: ProtectionAgent;
   readonly #recoveries = new Recoveries();
   readonly #heartbeats: HeartbeatSender;
-  readonly #waitingTold: WaitingTold;
+  readonly #waitList: WaitListCache;
 
   #isRunning = false;
   #isTurnDue = false;
   #timer: Timer | null = null;
-  #lastTurnMs = 0;
-  /** When this host last went on after it had stood still. */
-  #wentOnAtMs = Number.NEGATIVE_INFINITY;
   #nextBeatMs = 0;
-  #isNews = false;
+  #isBeatDue = false;
 
   #master: Master | null = null;
   #isProtectionDue = true;
   /** VMs that run here and whose records changed since the last review. */
-  readonly #protectionNews = new Set<VmId>();
+  readonly #changedVms = new Set<VmId>();
   #reviewedFor = '';
 
   constructor(options: HaOptions) {
     const { self, kind, clock, timings, storage, runner, random } = options;
     this.#options = options;
     this.#self = self;
+    this.#peer = typedPeer<HaMessages>(options.peer);
     this.#clock = clock;
     this.#timings = timings;
     this.#log = options.log;
@@ -106,7 +110,7 @@ class HaModule implements Ha {
       runner,
       instance,
     });
-    this.#waitingTold = new WaitingTold(options.peer);
+    this.#waitList = new WaitListCache(this.#peer);
     this.#states = new HostStates(self, this.#log);
     this.#election = new ElectionState({
       self,
@@ -118,16 +122,28 @@ class HaModule implements Ha {
       onElected: (why) => this.#elected(why),
       onAbdicated: (why) => this.#abdicated(why),
       onChange: () => {
-        this.#isNews = true;
-        this.#poke(); // the others may all be waiting for this host
+        this.#isBeatDue = true;
+        this.#scheduleTurn(); // the others may all be waiting for this host
       },
+    });
+    this.#stalls = new StallDetector(timings);
+    this.#detector = new FailureDetector({
+      self,
+      membership: this.#membership,
+      states: this.#states,
+      election: this.#election,
+      heartbeats: this.#heartbeats,
+      clock,
+      log: this.#log,
+      reachableHosts: () => storage.reachableHosts(),
+      emit: (type, text) => this.#emit(type, text),
     });
     this.#targets = new Targets({ self, kind, membership: this.#membership, runner, storage });
     this.#view = new ProtectionView(storage, clock);
     this.#own = ownVmAccess(storage, this.#view);
-    this.#outlook = new Outlook({
+    this.#reachability = new Outlook({
       ...{ storage, view: this.#view, clock, instance },
-      tellNews: (master) => options.peer.send(master, 'ha.news', null),
+      tellNews: (master) => this.#peer.send(master, 'ha.news', null),
     });
     this.#protection = new ProtectionAgent(
       {
@@ -135,13 +151,15 @@ class HaModule implements Ha {
         vm: (vm) => storage.vm(vm),
         master: () => this.#masterToReportTo(),
         report: (master, report) => this.#reportProtect(master, report),
-        forget: (master, report) => options.peer.send(master, 'ha.unprotect', { ...report }),
+        forget: (master, report) => this.#peer.send(master, 'ha.unprotect', report),
         onProtected: (id, name) =>
-          this.#tell('vm.protected', `${name} is protected.`, { id, name }),
+          this.#emit('vm.protected', `${name} is protected.`, { id, name }),
       },
       this.#view,
     );
-    this.#listen();
+    this.#listenToHosts();
+    this.#listenToRunner();
+    this.#listenToStorage();
   }
 
   // ---- the API ------------------------------------------------------------------------------------
@@ -182,11 +200,11 @@ class HaModule implements Ha {
   }
 
   stoodStillSince(atMs: number): boolean {
-    return this.#isRunning && (this.#isDeaf(this.#clock.now()) || this.#wentOnAtMs > atMs);
+    return this.#isRunning && this.#stalls.hasStalledSince(atMs, this.#clock.now());
   }
 
   waiting() {
-    return this.#master?.waiting() ?? this.#waitingTold.of(this.master(), this.#clock.now());
+    return this.#master?.waiting() ?? this.#waitList.of(this.master(), this.#clock.now());
   }
 
   recoveries() {
@@ -201,7 +219,7 @@ class HaModule implements Ha {
     }
     const nowMs = this.#clock.now();
     this.#isRunning = true;
-    this.#lastTurnMs = nowMs;
+    this.#stalls.start(nowMs);
     this.#election.start(nowMs, this.#timings.failAfterMs); // there may be a master: listen first
     this.#runningChanged();
     this.#turnSafely();
@@ -215,38 +233,33 @@ class HaModule implements Ha {
     this.#election.stop();
   }
 
-  // ---- what comes in ------------------------------------------------------------------------------
+  // ---- incoming events ----------------------------------------------------------------------------
 
-  #listen(): void {
-    const { peer, storage, runner, self, kind } = this.#options;
-    peer.on('ha.heartbeat', (from, body) => this.#heard(from, body as unknown as Heartbeat));
-    peer.on('ha.vms', (from, body) => this.#listed(from, body as unknown as VmList));
+  #listenToHosts(): void {
+    const { storage, runner } = this.#options;
+    const peer = this.#peer;
+    peer.on('ha.heartbeat', (from, beat) => this.#onHeartbeat(from, beat));
+    peer.on('ha.vms', (from, list) => this.#onVmList(from, list));
     peer.on('ha.wantVms', (from) => {
       if (this.#isRunning) this.#heartbeats.sendList([from]);
     });
-    peer.on('ha.waiting', (from, body) => {
-      this.#waitingTold.heard(from, body as unknown as Waiting[], this.#clock.now());
-    });
-    peer.on('ha.protect', (from, body, _payload, reply) => {
-      this.#askedToProtect(from, body as unknown as ProtectReport, reply);
-    });
-    peer.on('ha.unprotect', (_from, body) => {
-      this.#master?.protector.forget(body as unknown as UnprotectReport);
-    });
+    peer.on('ha.waiting', (from, list) => this.#waitList.receive(from, list, this.#clock.now()));
+    peer.on('ha.protect', (from, report, _payload, reply) =>
+      this.#onProtectReport(from, report, reply),
+    );
+    peer.on('ha.unprotect', (_from, report) => this.#master?.protector.forget(report));
     peer.on('ha.news', (from) => {
       this.#master?.vmAccess.onLookoutNews(from);
-      this.#poke();
+      this.#scheduleTurn();
     });
-    answerMaster({
-      self,
-      kind,
+    serveMasterRequests({
       peer,
       storage,
       own: this.#own,
-      outlook: this.#outlook,
+      reachability: this.#reachability,
       runner,
       log: this.#log,
-      master: () => (this.#isRunning && !this.#isDeaf(this.#clock.now()) ? this.master() : null),
+      master: () => (this.#isListening(this.#clock.now()) ? this.master() : null),
     });
     peer.onSession((host, isUp, end) => {
       if (end === 'closed') this.#membership.closed(host);
@@ -254,15 +267,23 @@ class HaModule implements Ha {
       this.#heartbeats.sendList([host]);
       this.#beat([host], this.#clock.now());
     });
+  }
+
+  #listenToRunner(): void {
+    const { runner } = this.#options;
     runner.onChange(() => {
       if (this.#isRunning) this.#runningChanged();
     });
     runner.onPoweredOn((vm, epoch) => {
       this.#protection.poweredOn(vm, epoch);
       this.#isProtectionDue = true;
-      this.#poke();
+      this.#scheduleTurn();
     });
     runner.onPoweredOff((vm, epoch) => this.#protection.poweredOff(vm, epoch));
+  }
+
+  #listenToStorage(): void {
+    const { storage } = this.#options;
     storage.onLease({
       extended() {},
       lapsed() {},
@@ -275,12 +296,12 @@ class HaModule implements Ha {
     storage.watchAccessibility((vms) => {
       this.#master?.accessibilityChanged(vms);
       this.#protectionChanged(vms);
-      this.#outlook.changed(vms);
+      this.#reachability.changed(vms);
     });
     storage.watchMetadata(haService, (vms) => {
       this.#master?.metadataChanged(vms);
       this.#protectionChanged(vms);
-      this.#outlook.changed(vms);
+      this.#reachability.changed(vms);
     });
   }
 
@@ -288,69 +309,44 @@ class HaModule implements Ha {
   #protectionChanged(vms: readonly VmId[]): void {
     this.#view.changed();
     const concerned = vms.filter((vm) => this.#protection.isConcerned(vm));
-    for (const vm of concerned) this.#protectionNews.add(vm);
+    for (const vm of concerned) this.#changedVms.add(vm);
     if (concerned.length > 0) this.#isProtectionDue = true;
-    if (concerned.length > 0 || this.#master !== null) this.#poke();
+    if (concerned.length > 0 || this.#master !== null) this.#scheduleTurn();
   }
 
-  /** True if this module stood still just now. Messages that waited in its sockets meanwhile are stale, and say
-   * nothing about the state of the other hosts. */
-  #isDeaf(nowMs: number): boolean {
-    const { heartbeatIntervalMs, suspectAfterMs } = this.#timings;
-    return (
-      nowMs < this.#wentOnAtMs + heartbeatIntervalMs / 2 ||
-      nowMs - this.#lastTurnMs > suspectAfterMs
-    );
+  /** False while the module is stopped, and just after a stall. */
+  #isListening(nowMs: number): boolean {
+    return this.#isRunning && !this.#stalls.isRecovering(nowMs);
   }
 
-  #heard(from: HostId, beat: Heartbeat): void {
+  #onHeartbeat(from: HostId, beat: Heartbeat): void {
     const nowMs = this.#clock.now();
-    if (!this.#isRunning || this.#isDeaf(nowMs)) return;
-    const member = this.#membership.member(from);
-    const before = { condition: member?.condition, instance: member?.linkedInstance ?? null };
-    const heard = this.#membership.heard(from, beat, nowMs);
-    if (heard.answer) this.#beat([from], nowMs);
-    if (heard.wantsList) this.#options.peer.send(from, 'ha.wantVms', null);
-    if (before.condition !== 'linked' && member?.condition === 'linked') {
-      this.#tell(
-        'host.up',
-        `${from} is heard on the HA network${comeback(before.instance, beat)}.`,
-      );
-    }
-    if (heard.changed) this.#poke();
+    if (this.#isListening(nowMs) && this.#detector.receive(from, beat, nowMs)) this.#scheduleTurn();
   }
 
-  #listed(from: HostId, list: VmList): void {
+  #onVmList(from: HostId, list: VmList): void {
     const nowMs = this.#clock.now();
-    if (!this.#isRunning || this.#isDeaf(nowMs)) return;
+    if (!this.#isListening(nowMs)) return;
     if (!this.#membership.listed(from, list, nowMs)) return;
     // Agents only remember the list: with 64 hosts that are all starting VMs, lists arrive all the time.
-    if (this.#master !== null || this.#recoveries.awaited(nowMs).size > 0) this.#poke();
+    if (this.#master !== null || this.#recoveries.awaited(nowMs).size > 0) this.#scheduleTurn();
   }
 
-  #askedToProtect(from: HostId, report: ProtectReport, reply: Reply): void {
+  #onProtectReport(from: HostId, report: ProtectReport, reply: TypedReply<null>): void {
     if (this.#master === null) {
       reply.fail(new HoldfastError('no-master', `${this.#self} is not the master`));
       return;
     }
     this.#master.protector.report(from, report);
-    this.#poke();
+    this.#scheduleTurn();
     reply.ok(null);
   }
 
   #reportProtect(master: HostId, report: ProtectReport): void {
-    const timeoutMs = haLimits.protectTimeoutMs;
-    this.#options.peer.request(
-      master,
-      'ha.protect',
-      { ...report },
-      noPayload,
-      timeoutMs,
-      (error) => {
-        if (error !== null)
-          this.#log.debug(`${report.name}: ${error.message}; it is reported again`);
-      },
-    );
+    const done = (error: HoldfastError | null) => {
+      if (error !== null) this.#log.debug(`${report.name}: ${error.message}; it is reported again`);
+    };
+    this.#peer.request(master, 'ha.protect', report, noPayload, haLimits.protectTimeoutMs, done);
   }
 
   #runningChanged(): void {
@@ -358,12 +354,12 @@ class HaModule implements Ha {
     this.#isProtectionDue = true;
     this.#membership.sawList(this.#self, this.#options.runner.running(), this.#clock.now());
     this.#master?.runningChanged();
-    this.#poke();
+    this.#scheduleTurn();
   }
 
   // ---- the turn -----------------------------------------------------------------------------------
 
-  #poke(): void {
+  #scheduleTurn(): void {
     if (this.#isTurnDue || !this.#isRunning) return;
     this.#isTurnDue = true;
     this.#clock.defer(() => this.#turnSafely());
@@ -393,17 +389,14 @@ class HaModule implements Ha {
   }
 
   #turn(nowMs: number): void {
-    if (nowMs - this.#lastTurnMs > this.#timings.suspectAfterMs) this.#stoodStill(nowMs);
-    this.#lastTurnMs = nowMs;
-    for (const host of this.#membership.setMembers(this.#options.members(), nowMs)) {
-      this.#states.forget(host);
-    }
-    for (const change of this.#membership.expire(nowMs)) this.#tellCondition(change);
+    const stalledMs = this.#stalls.turn(nowMs);
+    if (stalledMs !== null) this.#stalled(stalledMs, nowMs);
+    this.#detector.advance(this.#options.members(), nowMs);
     this.#election.elect(nowMs);
-    this.#setStates();
+    this.#detector.updateStates();
     this.#heartbeats.tellList(nowMs);
-    if (this.#isNews || nowMs >= this.#nextBeatMs) {
-      this.#isNews = false;
+    if (this.#isBeatDue || nowMs >= this.#nextBeatMs) {
+      this.#isBeatDue = false;
       this.#nextBeatMs = nowMs + this.#timings.heartbeatIntervalMs;
       this.#heartbeats.reaches(this.#options.storage.reachableHosts());
       this.#heartbeats.checkOffer();
@@ -413,15 +406,14 @@ class HaModule implements Ha {
     const master = this.#master;
     master?.advance(nowMs);
     if (master !== null) {
-      this.#waitingTold.tell(this.#membership.hosts(), () => master.waiting(), nowMs);
+      this.#waitList.publish(this.#membership.hosts(), () => master.waiting(), nowMs);
     }
-    this.#lookForReady(nowMs);
+    this.#reportReadyGuests(nowMs);
   }
 
-  /** This process was frozen or starved, so the silence that it sees is its own and not that of the other hosts. */
-  #stoodStill(nowMs: number): void {
-    this.#wentOnAtMs = nowMs;
-    const seconds = ((nowMs - this.#lastTurnMs) / 1000).toFixed(1);
+  /** The silence that this host sees is its own, not that of the other hosts. */
+  #stalled(forMs: number, nowMs: number): void {
+    const seconds = (forMs / 1000).toFixed(1);
     this.#log.warn(`stood still for ${seconds} s; listening again before anything else`);
     this.#membership.forgive(nowMs);
     this.#election.restart(nowMs, `it stood still for ${seconds} s`);
@@ -433,12 +425,12 @@ class HaModule implements Ha {
     if (!isDue && nowMs < this.#protection.nextWakeMs()) return;
     this.#isProtectionDue = false;
     this.#reviewedFor = master;
-    this.#protection.review(nowMs, this.#protectionNews);
-    this.#protectionNews.clear();
+    this.#protection.review(nowMs, this.#changedVms);
+    this.#changedVms.clear();
   }
 
-  /** Reports the guests that this host started as master and that are heard now. */
-  #lookForReady(nowMs: number): void {
+  /** Reports the first heartbeat of each guest that this host restarted as master. */
+  #reportReadyGuests(nowMs: number): void {
     const awaited = this.#recoveries.awaited(nowMs);
     for (const host of new Set(awaited.values())) {
       const running =
@@ -450,7 +442,7 @@ class HaModule implements Ha {
         const name = this.#recoveries.ready(vm, host, nowMs);
         if (name === null) continue;
         const text = `The guest of ${name} is heard on ${host}.`;
-        this.#tell('failover.guestReady', text, { id: vm, name });
+        this.#emit('failover.guestReady', text, { id: vm, name });
       }
     }
   }
@@ -460,14 +452,14 @@ class HaModule implements Ha {
   #elected(why: string): void {
     this.#master = this.#createMaster();
     this.#options.probe.reached({ at: 'ha.elected', term: this.term() });
-    this.#tell('master.elected', `${this.#self} is master of term ${this.term()}: ${why}.`);
+    this.#emit('master.elected', `${this.#self} is master of term ${this.term()}: ${why}.`);
   }
 
   #abdicated(why: string): void {
     this.#master?.close();
     this.#master = null;
     this.#options.probe.reached({ at: 'ha.abdicated' });
-    this.#tell('master.abdicated', `${this.#self} is master no longer: ${why}.`);
+    this.#emit('master.abdicated', `${this.#self} is master no longer: ${why}.`);
   }
 
   #createMaster(): Master {
@@ -486,8 +478,8 @@ class HaModule implements Ha {
       recoveries: this.#recoveries,
       timings: this.#timings,
       term: this.term(),
-      tell: (type, text, vm) => this.#tell(type, text, vm),
-      poke: () => this.#poke(),
+      tell: (type, text, vm) => this.#emit(type, text, vm),
+      poke: () => this.#scheduleTurn(),
     });
   }
 
@@ -500,62 +492,8 @@ class HaModule implements Ha {
     return host === null || !this.#isRunning ? null : { host, name: `${host}/${this.term()}` };
   }
 
-  // ---- states and events --------------------------------------------------------------------------
-
-  #setStates(): void {
-    let isHeard = false;
-    let isFailed = false;
-    for (const { condition } of this.#membership.members()) {
-      if (condition === 'failed') isFailed = true;
-      else isHeard = true;
-    }
-    // The storage network is only asked about hosts that are silent on the HA network.
-    const isAsked = isFailed || !isHeard;
-    const reachable = new Set(isAsked ? this.#options.storage.reachableHosts() : []);
-    for (const member of this.#membership.members()) {
-      const before = this.#states.get(member.host);
-      const state = stateOf(member, before, this.master(), reachable);
-      if (state !== before) this.#states.set(member.host, state, describe(member));
-    }
-    if (this.#election.role !== 'master') return;
-    const isAlone = this.#membership.count > 0 && !isHeard && reachable.size <= 1;
-    this.#states.set(
-      this.#self,
-      isAlone ? 'networkIsolated' : 'master',
-      isAlone ? 'it hears nobody on either network' : 'it hears others',
-    );
-  }
-
-  #tellCondition({ member, before }: ConditionChange): void {
-    const { host, condition, heardAtMs } = member;
-    if (heardAtMs === null) return; // never heard: there is nothing to report
-    const silence = `${((this.#clock.now() - heardAtMs) / 1000).toFixed(1)} s`;
-    // Agents leave this news to their master and log it as `debug`, unless the silent host is the master itself.
-    const isNews = this.#master !== null || member.beat?.role === 'master';
-    const level = isNews ? 'info' : 'debug';
-    this.#log[level](`${host}: ${before} -> ${condition}, silent for ${silence}`);
-    if (condition === 'suspected') {
-      this.#tell('host.suspected', `${host} has been silent on the HA network for ${silence}.`);
-    } else if (condition === 'failed') {
-      this.#tell(
-        'host.failed',
-        `${host} counts as failed: silent on the HA network for ${silence}.`,
-      );
-    }
-  }
-
-  #tell(type: EventType, text: string, vm?: { readonly id: VmId; readonly name: string }): void {
+  #emit(type: EventType, text: string, vm?: { readonly id: VmId; readonly name: string }): void {
     const base = { at: this.#clock.wallTime(), host: this.#self, type, text };
     this.#options.emit(vm === undefined ? base : { ...base, vm: vm.id, vmName: vm.name });
   }
-}
-
-/** What a host's return says about its absence: if the same daemon speaks, the host was not dead. `before` is the
- * instance that was last heard over a link that worked both ways. The last heartbeat of all would not do, because a new
- * daemon is heard once before it knows that it is heard. */
-function comeback(before: string | null, { instance }: Heartbeat): string {
-  if (before === null) return '';
-  return before === instance
-    ? ' again; its daemon ran all the time: it was cut off, or it stood still'
-    : ' again; its daemon was started anew';
 }

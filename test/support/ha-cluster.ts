@@ -93,6 +93,9 @@ export class FakeRunner implements VmRunner {
   }
 
   async start(vm: VmId, options: StartOptions): Promise<Epoch> {
+    if (this.#cluster.isWitness(this.host)) {
+      throw new HoldfastError('no-capacity', `${this.host} is a witness and runs no VMs`);
+    }
     const fake = this.#cluster.vm(vm);
     this.starts.push(vm);
     const flying = (this.inFlight.get(vm) ?? 0) + 1;
@@ -276,7 +279,7 @@ export class HaCluster {
     this.#watchers.set(host, { host, access: [], metadata: [] });
     const ha = createHa({
       self: host,
-      kind: this.#witnesses.has(host) ? 'witness' : 'full',
+      kind: this.isWitness(host) ? 'witness' : 'full',
       members: () => this.#names,
       peer,
       clock,
@@ -372,6 +375,10 @@ export class HaCluster {
     return new Promise((resolve) => this.clock.after(ms, resolve));
   }
 
+  isWitness(host: HostId): boolean {
+    return this.#witnesses.has(host);
+  }
+
   isDown(host: HostId): boolean {
     return this.#diedAt.has(host);
   }
@@ -441,6 +448,7 @@ export class HaCluster {
       vm,
       name,
       spec,
+      activeSpec: spec,
       needs: [],
       lifecycle: 'ready',
       lock,
@@ -482,7 +490,8 @@ export class HaCluster {
     return {
       caughtUp: async () => {},
       setDiskPolicy: unused,
-      setBoot: unused,
+      changeSpec: unused,
+      newVmId: unused,
       setMetadata: (vm, _service, key, value, condition) =>
         this.#set(host, vm, key, value, condition?.heldAtEpoch),
       getMetadata: (_service, key) => {
@@ -524,7 +533,6 @@ export class HaCluster {
       withhold: unused,
       objects: () => [],
       object: () => null,
-      setRequired: async () => {},
       setAllMetadata: async () => [],
       knowledge: unused,
       learn: unused,

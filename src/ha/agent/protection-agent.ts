@@ -5,8 +5,8 @@
 
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import { restartFacts } from '../../model/protection.ts';
+import type { RunningVm } from '../../runner/api.ts';
 import type { VmView } from '../../storage/api/storage.ts';
-import type { RunningVm } from '../api.ts';
 import { haLimits } from '../limits.ts';
 import type { ProtectReport, UnprotectReport } from '../messages.ts';
 import type { ProtectionView } from '../view/protection-view.ts';

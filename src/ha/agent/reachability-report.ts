@@ -4,10 +4,12 @@
 
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { Clock } from '../../ports/clock.ts';
-import type { Storage } from '../../storage/api/storage.ts';
+import type { StorageAccess, StorageCatalog } from '../../storage/api/storage.ts';
 import { haLimits } from '../limits.ts';
 import type { OutlookAnswer, OutlookQuestion, ToldVm } from '../messages.ts';
 import type { ProtectionView } from '../view/protection-view.ts';
+
+type Storage = StorageAccess & Pick<StorageCatalog, 'vm'>;
 
 interface Told {
   /** The version in which the VM changed last. */

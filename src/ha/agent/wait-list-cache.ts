@@ -1,42 +1,42 @@
-// The master's wait list as its agents know it, so that any host can say why a VM waits.
+// Copies the master's wait list to its agents, so that any host can say why a VM waits.
 
 import type { HostId } from '../../model/ids.ts';
-import type { JsonValue } from '../../model/json.ts';
-import type { Peer } from '../../peer/peer.ts';
+import type { TypedPeer } from '../../peer/typed-peer.ts';
 import type { Waiting } from '../api.ts';
+import type { HaMessages } from '../messages.ts';
 
-const pauseMs = 2000;
-/** How many waiting VMs are told. The first ones are enough for people, and the list goes to all hosts. */
-const mostTold = 200;
+const sendEveryMs = 2000;
+/** The list goes to all hosts and is only shown to users, so its beginning is enough. */
+const maxEntries = 200;
 
-export class WaitingTold {
-  readonly #peer: Peer;
-  #isEmpty = true;
-  #toldAtMs = Number.NEGATIVE_INFINITY;
-  #heard: { readonly from: HostId; readonly atMs: number; readonly list: Waiting[] } | null = null;
+export class WaitListCache {
+  readonly #peer: TypedPeer<HaMessages>;
+  #wasEmpty = true;
+  #sentAtMs = Number.NEGATIVE_INFINITY;
+  #received: { from: HostId; atMs: number; list: readonly Waiting[] } | null = null;
 
-  constructor(peer: Peer) {
+  constructor(peer: TypedPeer<HaMessages>) {
     this.#peer = peer;
   }
 
   /** For the master: sends the list as long as any VM waits, and once more when none does. */
-  tell(hosts: Iterable<HostId>, waiting: () => Waiting[], nowMs: number): void {
-    if (nowMs < this.#toldAtMs + pauseMs) return;
-    this.#toldAtMs = nowMs;
-    const list = waiting().slice(0, mostTold);
-    if (list.length === 0 && this.#isEmpty) return;
-    this.#isEmpty = list.length === 0;
+  publish(hosts: Iterable<HostId>, waiting: () => Waiting[], nowMs: number): void {
+    if (nowMs < this.#sentAtMs + sendEveryMs) return;
+    this.#sentAtMs = nowMs;
+    const list = waiting().slice(0, maxEntries);
+    if (list.length === 0 && this.#wasEmpty) return;
+    this.#wasEmpty = list.length === 0;
     const connected = [...hosts].filter((host) => this.#peer.isConnected(host));
-    this.#peer.sendAll(connected, 'ha.waiting', list as unknown as JsonValue);
+    this.#peer.sendAll(connected, 'ha.waiting', list);
   }
 
-  heard(from: HostId, list: Waiting[], atMs: number): void {
-    this.#heard = { from, atMs, list };
+  receive(from: HostId, list: readonly Waiting[], atMs: number): void {
+    this.#received = { from, atMs, list };
   }
 
-  /** For an agent: the last list of this master, or none if that is too old. */
+  /** For an agent: the last list of this master; empty if that is too old. */
   of(master: HostId | null, nowMs: number): Waiting[] {
-    const heard = this.#heard;
-    return heard?.from === master && nowMs - heard.atMs < 3 * pauseMs ? heard.list : [];
+    const last = this.#received;
+    return last?.from === master && nowMs - last.atMs < 3 * sendEveryMs ? [...last.list] : [];
   }
 }

@@ -3,14 +3,15 @@
 
 import type { HostId } from '../../model/ids.ts';
 import type { Peer } from '../../peer/peer.ts';
+import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import type { VmRunner } from '../../runner/api.ts';
 import { haLimits } from '../limits.ts';
-import type { Heartbeat, VmList } from '../messages.ts';
+import type { HaMessages, Heartbeat, VmList } from '../messages.ts';
 import type { Claim } from './election.ts';
 import type { Membership } from './membership.ts';
 
 export class HeartbeatSender {
-  readonly #peer: Peer;
+  readonly #peer: TypedPeer<HaMessages>;
   readonly #membership: Membership;
   readonly #runner: VmRunner;
   readonly #instance: string;
@@ -25,7 +26,7 @@ export class HeartbeatSender {
     readonly runner: VmRunner;
     readonly instance: string;
   }) {
-    this.#peer = options.peer;
+    this.#peer = typedPeer<HaMessages>(options.peer);
     this.#membership = options.membership;
     this.#runner = options.runner;
     this.#instance = options.instance;
@@ -44,7 +45,7 @@ export class HeartbeatSender {
     for (const hosts of [heard, unheard]) {
       if (hosts.length === 0) continue;
       const beat = this.#beat(claim, master, hosts === heard);
-      this.#peer.sendAll(hosts, 'ha.heartbeat', { ...beat });
+      this.#peer.sendAll(hosts, 'ha.heartbeat', beat);
     }
   }
 
@@ -101,9 +102,12 @@ export class HeartbeatSender {
 
   sendList(to: readonly HostId[]): void {
     const connected = to.filter((host) => this.#peer.isConnected(host));
-    const { vms, ...rest } = this.#sent;
-    const list = { ...rest, vms: vms.map((vm) => ({ ...vm })) };
-    this.#peer.sendAll(connected, 'ha.vms', list);
+    this.#peer.sendAll(connected, 'ha.vms', this.#sent);
+  }
+
+  /** Asks another host for its list. */
+  requestList(from: HostId): void {
+    this.#peer.send(from, 'ha.wantVms', null);
   }
 }
 

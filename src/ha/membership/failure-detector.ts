@@ -1,0 +1,104 @@
+// The timeout failure detector of the HA network. Heartbeats mark a host as linked; silence makes it suspected, then
+// failed. The storage network is the second opinion that tells a partitioned host from one that is down. The results are
+// host states and events. They may be wrong: only a VM's lock proves that its guest has stopped.
+
+import type { EventType } from '../../model/events.ts';
+import type { HostId } from '../../model/ids.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { Log } from '../../ports/log.ts';
+import type { Heartbeat } from '../messages.ts';
+import type { ElectionState } from './election-state.ts';
+import type { HeartbeatSender } from './heartbeat-sender.ts';
+import type { HostStates } from './host-states.ts';
+import { describe, stateOf } from './host-view.ts';
+import type { ConditionChange, Membership } from './membership.ts';
+
+interface FailureDetectorOptions {
+  readonly self: HostId;
+  readonly membership: Membership;
+  readonly states: HostStates;
+  readonly election: ElectionState;
+  readonly heartbeats: HeartbeatSender;
+  readonly clock: Clock;
+  readonly log: Log;
+  /** Hosts that answer on the storage network, this one included. */
+  readonly reachableHosts: () => readonly HostId[];
+  readonly emit: (type: EventType, text: string) => void;
+}
+
+export class FailureDetector {
+  readonly #options: FailureDetectorOptions;
+
+  constructor(options: FailureDetectorOptions) {
+    this.#options = options;
+  }
+
+  /** Returns whether the heartbeat has changed anything. */
+  receive(from: HostId, beat: Heartbeat, nowMs: number): boolean {
+    const { membership, election, heartbeats, emit } = this.#options;
+    const member = membership.member(from);
+    const wasLinked = member?.condition === 'linked';
+    const lastInstance = member?.linkedInstance ?? null;
+    const { answer, wantsList, changed } = membership.heard(from, beat, nowMs);
+    if (answer) heartbeats.beat([from], election.claim(), election.master(), nowMs);
+    if (wantsList) heartbeats.requestList(from);
+    if (!wasLinked && member?.condition === 'linked') {
+      emit('host.up', `${from} is heard on the HA network${absenceText(lastInstance, beat)}.`);
+    }
+    return changed;
+  }
+
+  /** Takes over the cluster's member list, and applies the timeouts. */
+  advance(members: readonly HostId[], nowMs: number): void {
+    const { membership, states } = this.#options;
+    for (const host of membership.setMembers(members, nowMs)) states.forget(host);
+    for (const change of membership.expire(nowMs)) this.#report(change);
+  }
+
+  /** Derives the hosts' states. They depend on who is master, so call this after the election's step. */
+  updateStates(): void {
+    const { self, membership, states, election, reachableHosts } = this.#options;
+    let isAnyAlive = false;
+    let isAnyFailed = false;
+    for (const { condition } of membership.members()) {
+      if (condition === 'failed') isAnyFailed = true;
+      else isAnyAlive = true;
+    }
+    // The storage network is only consulted about hosts that are silent on the HA network.
+    const reachable = new Set(isAnyFailed || !isAnyAlive ? reachableHosts() : []);
+    for (const member of membership.members()) {
+      const before = states.get(member.host);
+      const state = stateOf(member, before, election.master(), reachable);
+      if (state !== before) states.set(member.host, state, describe(member));
+    }
+    if (election.role !== 'master') return;
+    if (membership.count > 0 && !isAnyAlive && reachable.size <= 1) {
+      states.set(self, 'networkIsolated', 'it hears nobody on either network');
+    } else states.set(self, 'master', 'it hears others');
+  }
+
+  #report({ member, before }: ConditionChange): void {
+    const { election, clock, log, emit } = this.#options;
+    const { host, condition, heardAtMs } = member;
+    if (heardAtMs === null) return; // never seen: there is nothing to report
+    const silence = `${((clock.now() - heardAtMs) / 1000).toFixed(1)} s`;
+    // Agents leave this to their master and log it as `debug`, unless the silent host is the master itself.
+    const level = election.role === 'master' || member.beat?.role === 'master' ? 'info' : 'debug';
+    log[level](`${host}: ${before} -> ${condition}, silent for ${silence}`);
+    if (condition === 'suspected') {
+      emit('host.suspected', `${host} has been silent on the HA network for ${silence}.`);
+    } else if (condition === 'failed') {
+      emit('host.failed', `${host} counts as failed: silent on the HA network for ${silence}.`);
+    }
+  }
+}
+
+/** What a host's return says about its absence: if it is the same daemon, the host was not down. `before` is the
+ * instance that was last seen over a two-way link. The very last heartbeat would not do, because a new daemon sends one
+ * before its link works both ways. */
+function absenceText(before: string | null, { instance }: Heartbeat): string {
+  if (before === null) return '';
+  return before === instance
+    ? ' again; its daemon ran all the time: it was cut off, or it stood still'
+    : ' again; its daemon was started anew';
+}
