@@ -1,5 +1,5 @@
-// The pace of HA: how much it does at once, how long it waits, how often it tries. The timings that cluster options set
-// (heartbeats, suspicion, failure, lease) are in the model; these are HA's own.
+// HA's own limits, timeouts and back-offs. The timings that cluster options set (heartbeat, suspicion, failure, lease)
+// are in the model.
 
 export const haLimits = {
   /** How long an agent without a master listens before it stands for election. Others may suspect the old master
@@ -8,23 +8,23 @@ export const haLimits = {
   /** Pause between two comparisons of what should run with what does. Each list that comes asks for one, and with
    * hundreds of missing VMs it takes milliseconds. */
   comparePauseMs: 50,
-  /** Pause between two sendings of the list of VMs while it keeps changing. */
+  /** Minimum interval between two VM lists of a host while its VMs keep changing. */
   listPauseMs: 100,
 
   /** Share of the time that comparisons may take. With thousands of missing VMs one takes long, and guests' I/O
    * waits behind it. */
   compareTimeShare: 1 / 5,
-  /** How many VMs that run in another partition are asked about per second. There may be thousands, and each is
-   * asked about again and again. */
+  /** Lock queries per second for VMs that run in another partition. There may be thousands, and each is queried
+   * repeatedly. */
   heldLockQueriesPerSecond: 250,
 
-  /** Starts that are ordered and not yet answered, per target: at first, at least, and at most while they are quick. */
+  /** Starts in flight per target: initially, at least, and at most. */
   startsAtFirst: 4,
   startsAtLeast: 2,
   startsAtMost: 16,
   /** A start that takes longer is slow. It counts from the order to the answer: lock, disks and process. */
   slowStartMs: 3000,
-  /** For how many VMs the voters are asked about the lock at once. */
+  /** For how many VMs the lock is queried at once. */
   lockQueriesInFlight: 64,
   /** Timeout of `ha.start`; longer than a change of a record and the start of a process together. */
   startTimeoutMs: 15_000,
@@ -34,30 +34,30 @@ export const haLimits = {
   reachTimeoutMaxMs: 1200,
   /** How long the answer to `ha.canReach` may be used. */
   reachFreshMs: 2000,
-  /** Pause between two questions to a lookout that has not said that there is news. */
+  /** Interval at which the master polls a proxy agent. */
   reportPollMs: 500,
-  /** Pause between two questions to a lookout that has said so. */
+  /** Minimum interval between two polls of a proxy agent that has announced a change. */
   reportPauseMs: 50,
   reportTimeoutMs: 1000,
   outlookVmsAtOnce: 500,
-  /** How often a lookout checks all VMs, in case nobody has told it of a change. */
+  /** How often a proxy agent checks all VMs, in case it has missed a notification. */
   outlookFullMs: 2000,
-  /** How long a lookout tells new masters that a VM was removed. */
+  /** How long a proxy agent reports a removed VM to new masters. */
   outlookRemovedMs: 3_600_000,
-  /** Timeout of what an agent does in the master's place: it asks voters, or makes a SET. */
+  /** Timeout of a lock query or a metadata write through a proxy agent. */
   proxyTimeoutMs: 5000,
   /** How long others must have reached the objects of a paused VM before its host counts as cut off from them. */
   cutOffGraceMs: 3000,
-  /** How long a target's list must be without a VM that it was told to start before that start counts as failed. */
+  /** How long a target's list must lack a VM that it was ordered to start before that start counts as failed. */
   settleMs: 2000,
   /** A VM that starts after others is started without them after this time: something keeps them from running. */
   dependencyMs: 600_000,
-  /** How often the directory is checked for the end of a lock: one that should end soon, and one held in another
+  /** How often the directory is polled for a change of a lock: one that should expire soon, and one held in another
    * partition. */
   lockPollMs: 500,
   heldLockPollMs: 2000,
-  /** How often, at least, each waiting VM is looked at, and everything that should run is compared with what does,
-   * in case a notice was lost. */
+  /** How often, at least, each waiting VM is polled and all protection states are compared with what runs, in case a
+   * notification was lost. */
   slowPollMs: 10_000,
   /** How long a VM that turned out to be unprotected is left alone while the directory catches up. */
   dismissMs: 5000,
@@ -65,7 +65,7 @@ export const haLimits = {
   /** Back-off after failed starts. */
   retryMinMs: 1000,
   retryMaxMs: 30_000,
-  /** A guest has ended soon if its last sign came less than this after its start. */
+  /** A guest counts as having exited soon if its last sign of life came less than this after its start. */
   settledMs: 60_000,
   /** The failed attempts of a VM that has run for this long are forgotten. A hang in its first minute is known by
    * then. */
@@ -74,7 +74,7 @@ export const haLimits = {
   sweepMs: 10_000,
   /** Pause before attempts are recorded again if that failed. */
   saveRetryMs: 5000,
-  /** After this many guests in a row that ended soon, the pauses between attempts become long. */
+  /** After this many guests in a row that exited soon, the VM is in a crash loop and the back-off becomes long. */
   quickFailures: 3,
   quickPauseMinMs: 30_000,
   quickPauseMaxMs: 300_000,
@@ -82,18 +82,18 @@ export const haLimits = {
   /** A guest that hangs is restarted this often within `hungWindowMs`, and then left alone. */
   hungRestarts: 3,
   hungWindowMs: 3_600_000,
-  /** Pause between two orders to end the same guest. */
+  /** Pause between two orders to kill the same guest. */
   hungRetryMs: 5000,
   hungTimeoutMs: 10_000,
 
-  /** Back-off after failed SETs of the protection state. */
+  /** Back-off after failed writes of the protection state. */
   protectRetryMinMs: 500,
   protectRetryMaxMs: 8000,
   protectTimeoutMs: 2000,
   /** Pause between two reports of the same VM to the same master. */
   reportAgainMs: 5000,
 
-  /** How long the room of a user's placement counts as taken if the placement is not used. */
+  /** How long the memory of a user's placement stays reserved if the placement is not used. */
   placementKeptMs: 3000,
   recoveriesKept: 1000,
   /** How long a guest is awaited after its start. Many guests never report. */

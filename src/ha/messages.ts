@@ -119,7 +119,7 @@ export interface OutlookAnswer {
   readonly instance: string;
   readonly version: number;
   readonly vms: readonly ToldVm[];
-  /** VMs that the agent does not reach any more. */
+  /** VMs that the agent no longer reaches. */
   readonly gone: readonly VmId[];
   /** VMs that were removed, or are being removed. */
   readonly removed: readonly VmId[];

@@ -16,7 +16,8 @@ export interface ManagerMessages {
   'manager.reboot': Message<VmAction>;
   'manager.reset': Message<VmAction>;
   'manager.syncCdrom': Message<VmAction>;
-  /** Asks whether the receiver objects to the removal of this host. */
+  /** The sender is about to remove `host`. Fails with `conflict` if the receiver still reaches that host, or is
+   * removing another one. */
   'manager.removing': Message<{ readonly host: HostId }>;
 }
 

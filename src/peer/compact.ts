@@ -1,7 +1,7 @@
-// A short form for the bodies of messages that go with every single I/O of a guest: JSON took longer than everything
-// else in a frame. A form lists the fields of a body in order. A body that differs from its form in any way (an
-// additional field, a text that is not ASCII) is sent as JSON, so a sender may extend a message without regard to this
-// file.
+// A compact binary encoding for the bodies of messages that accompany every guest I/O, where JSON costs more than the
+// rest of the frame. A form lists the fields of a body in order. A body that differs from its form in any way (an
+// additional field, a string that is not ASCII) is sent as JSON, so a sender may extend a message without regard to
+// this file.
 //
 // Text: its length u8 and its characters; number: 8 bytes, big-endian, an integer; flag: one byte.
 

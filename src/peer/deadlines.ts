@@ -1,9 +1,9 @@
-// The time-outs of requests. There are many requests, and nearly all are answered long before their time is up, so they
-// share timers. Requests with the same time-out are due in the order in which they began, so one timer, for the first
-// of them, is enough.
+// Request timeouts. There are many requests, and nearly all are answered long before their deadline, so they share
+// timers. Requests with the same timeout expire in the order in which they began, so one timer, for the first of them,
+// is enough.
 //
-// When a process stood still (SIGSTOP, a starved machine), its timers fire before it reads what arrived meanwhile. A
-// host that answered in time must not count as silent for that reason, so a timer that is this late is postponed once.
+// After a stall (SIGSTOP, a starved machine), a process's timers fire before it reads what arrived meanwhile. A host
+// that answered in time must not time out for that reason, so a timer that is this late is postponed once.
 
 import { type InLine, Line } from '../model/linked-list.ts';
 import type { Clock, Timer } from '../ports/clock.ts';
@@ -48,11 +48,11 @@ export class Deadlines<Item extends Due> {
     this.#lists.clear();
   }
 
-  /** The timer is not moved when the first item is settled: it is set anew when it fires. */
+  /** The timer is not moved when the first item is settled: it is set again when it fires. */
   #arm(list: List<Item>, delayMs: number): void {
     const dueMs = this.#clock.now() + delayMs;
     list.timer = this.#clock.after(delayMs, () => {
-      if (this.#clock.now() - dueMs < stoodStillMs) return this.#fire(list);
+      if (this.#clock.now() - dueMs < stalledMs) return this.#fire(list);
       list.timer = this.#clock.after(readWithinMs, () => this.#fire(list));
     });
   }
@@ -79,6 +79,6 @@ interface List<Item extends Due> {
 const roundingMs = 1e-6;
 
 /** A timer is later than this only if the process did not run. */
-const stoodStillMs = 20;
-/** By then the process has read what arrived while it stood still. */
+const stalledMs = 20;
+/** By then the process has read what arrived during the stall. */
 const readWithinMs = 100;

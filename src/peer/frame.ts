@@ -1,10 +1,9 @@
-// The frame that one host sends another: a fixed header, a body, a raw payload. The body is JSON that
-// names the message's type, or for a few types a short form; the payload (disk data) is never copied
-// into it.
+// The wire format between hosts: a frame has a fixed header, a body and a raw payload. The body is JSON that names the
+// message's type, or a compact binary form for a few types. The payload (disk data) is never copied into it.
 //
 // Header, 20 bytes, big-endian: magic u32, version u8, kind u8, form u8, reserved u8, request id u32, body length u32,
-// payload length u32. Form 0 is JSON, `[type, body]`. Form 1 has no body and no type, which the asker knows: a reply
-// that only says that all is well, or a `working`. Forms from 2 on are those of `compact.ts`. TLS protects the
+// payload length u32. Form 0 is JSON, `[type, body]`. Form 1 has no body and no type, which the caller knows: a reply
+// that only reports success, or a `working` keepalive. Forms from 2 on are those of `compact.ts`. TLS protects
 // integrity on the wire.
 
 import { HoldfastError } from '../model/errors.ts';
@@ -26,7 +25,7 @@ export type FrameKind = 'oneWay' | 'request' | 'reply' | 'failure' | 'working';
 export interface Frame {
   readonly kind: FrameKind;
   readonly requestId: number;
-  /** Empty for a decoded reply whose body is null: the asker knows what it asked. */
+  /** Empty for a decoded reply whose body is null: the caller knows what it asked. */
   readonly type: string;
   readonly body: JsonValue;
   readonly payload: Uint8Array;

@@ -1,11 +1,11 @@
-// The last events that this host saw, and the listeners for new ones.
+// The event log: the most recent events of this host, in memory, and the listeners for new ones.
 
 import type { ClusterEvent, EventType } from '../model/events.ts';
 import type { HostId, VmId } from '../model/ids.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { Log } from '../ports/log.ts';
 
-const kept = 2000;
+const maxEvents = 2000;
 
 export type Emit = (
   type: EventType,
@@ -15,7 +15,7 @@ export type Emit = (
 
 export interface EventLog {
   readonly emit: Emit;
-  /** Adds an event that another room has put together itself. */
+  /** Adds an event that another module has built itself. */
   add(event: ClusterEvent): void;
   all(): readonly ClusterEvent[];
   /** Calls back on new events until the returned function is called. */
@@ -28,7 +28,7 @@ export function createEventLog(self: HostId, clock: Clock, log: Log): EventLog {
 
   function add(event: ClusterEvent): void {
     events.push(event);
-    if (events.length > kept) events.shift();
+    if (events.length > maxEvents) events.shift();
     log.info(event.text, { event: event.type, vm: event.vmName });
     for (const listener of listeners) listener(event);
   }

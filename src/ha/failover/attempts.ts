@@ -1,7 +1,7 @@
-// Counts how often in a row HA failed to keep a VM running: starts that failed, and guests that ended soon after a
-// start. The pauses between attempts follow from these counts. The counts are kept in the VM's own metadata, so that a
-// new master goes on where the last one stopped. They are removed from there when nothing has been wrong with the VM
-// for a while. On which hosts the attempts failed is known to this master alone.
+// Crash-loop detection. Counts how often in a row HA failed to keep a VM running: starts that failed, and guests that
+// exited soon after a start. The back-off between attempts follows from these counts. They are saved in the VM's
+// metadata, so that a new master continues where the last one stopped, and are removed when the VM has been healthy for
+// a while. Only this master knows on which hosts the attempts failed.
 
 import type { HostId, VmId } from '../../model/ids.ts';
 import { type Attempts, noAttempts } from '../../model/restart.ts';
@@ -11,12 +11,12 @@ interface Row {
   attempts: Attempts;
   /** The counts in the VM's record, as far as is known. */
   recorded: Attempts;
-  /** Since when nothing is wrong with the VM: it was started, or its record was read; null: it is missing. */
-  fineSinceMs: number | null;
+  /** Since when the VM counts as healthy: it was started, or its record was read. Null while it is missing. */
+  healthySinceMs: number | null;
   /** A start of the VM by this master has been acknowledged. */
   started: boolean;
-  /** Hosts where the VM was tried in vain: it could not be started, or its guest ended soon. The latest is last. */
-  inVain: readonly HostId[];
+  /** Hosts where the VM could not be started, or its guest exited soon. The latest is last. */
+  failedHosts: readonly HostId[];
   isSaving: boolean;
   saveAtMs: number;
 }
@@ -27,7 +27,7 @@ export interface AttemptsToSave {
   readonly attempts: Attempts | null;
 }
 
-/** What took a VM away from where it ran; `unknown`: nobody knows where that was. */
+/** What failed; `unknown` if it is not known where the VM ran. */
 type Loss = 'guest' | 'host' | 'unknown';
 
 export class AttemptLog {
@@ -42,55 +42,55 @@ export class AttemptLog {
     const row = this.#row(vm, nowMs);
     row.attempts = recorded;
     row.recorded = recorded;
-    row.fineSinceMs = nowMs;
+    row.healthySinceMs = nowMs;
   }
 
   failed(vm: VmId): number {
     return this.#rows.get(vm)?.attempts.failed ?? 0;
   }
 
-  /** The hosts where the VM could not be started, or its guest ended soon after the start. The latest is last. */
+  /** The hosts where the VM could not be started, or its guest exited soon after the start. The latest is last. */
   failedHosts(vm: VmId): readonly HostId[] {
-    return this.#rows.get(vm)?.inVain ?? [];
+    return this.#rows.get(vm)?.failedHosts ?? [];
   }
 
-  /** Counts a failed start. `on`: the host where it failed; null if that is no single host's doing. */
+  /** Counts a failed start. `on`: the host where it failed; null if no single host is to blame. */
   startFailed(vm: VmId, on: HostId | null, nowMs: number): void {
     const row = this.#row(vm, nowMs);
-    noteInVain(row, on);
+    addFailedHost(row, on);
     this.#count(vm, row, { ...row.attempts, failed: row.attempts.failed + 1 });
   }
 
   started(vm: VmId, nowMs: number): void {
     const row = this.#row(vm, nowMs);
-    row.fineSinceMs = nowMs;
+    row.healthySinceMs = nowMs;
     row.started = true;
     this.#count(vm, row, { ...row.attempts, failed: 0 });
   }
 
-  /** The VM is missing. Returns how long to wait, in milliseconds, before it is started again, because its guest
-   * keeps ending. `atMs`: when there was the last sign of it; `endedOn`: the living host on which its guest ended. */
-  missing(vm: VmId, loss: Loss, atMs: number, endedOn: HostId | null = null): number {
+  /** The VM is missing. Returns how many milliseconds to wait before its restart, which is more than 0 in a crash loop.
+   * `atMs`: its last sign of life; `exitedOn`: the live host on which its guest exited. */
+  missing(vm: VmId, loss: Loss, atMs: number, exitedOn: HostId | null = null): number {
     const row = this.#rows.get(vm);
-    if (row === undefined || row.fineSinceMs === null) return 0; // it has been missing all the time
-    const { started, fineSinceMs, attempts } = row;
-    const isSoon = atMs - fineSinceMs < haLimits.settledMs;
-    row.fineSinceMs = null;
+    if (row === undefined || row.healthySinceMs === null) return 0; // it has been missing all the time
+    const { started, healthySinceMs, attempts } = row;
+    const isSoon = atMs - healthySinceMs < haLimits.settledMs;
+    row.healthySinceMs = null;
     if (!isSoon) this.#forget(vm, row);
     else if (started && loss === 'guest')
       this.#count(vm, row, { ...attempts, endedSoon: attempts.endedSoon + 1 });
-    if (row.attempts.endedSoon > 0) noteInVain(row, endedOn); // also if an earlier master had started the VM
+    if (row.attempts.endedSoon > 0) addFailedHost(row, exitedOn); // also if an earlier master had started the VM
     if (started ? loss !== 'guest' : loss === 'host') return 0;
     const over = row.attempts.endedSoon - haLimits.quickFailures;
     if (over < 0) return 0;
     return Math.min(haLimits.quickPauseMaxMs, haLimits.quickPauseMinMs * 2 ** over);
   }
 
-  /** The VM is not missing any more: a host runs it, or it should not run. */
+  /** The VM is no longer missing: a host runs it, or it should not run. */
   resolved(vm: VmId, nowMs: number): void {
     const row = this.#rows.get(vm);
     if (row === undefined) return;
-    row.fineSinceMs ??= nowMs;
+    row.healthySinceMs ??= nowMs;
     this.#count(vm, row, { ...row.attempts, failed: 0 });
   }
 
@@ -120,13 +120,13 @@ export class AttemptLog {
   }
 
   #forget(vm: VmId, row: Row): void {
-    row.inVain = [];
+    row.failedHosts = [];
     this.#count(vm, row, noAttempts);
   }
 
   #sweep(nowMs: number): void {
     for (const [vm, row] of this.#rows) {
-      if (row.fineSinceMs === null || nowMs - row.fineSinceMs < haLimits.forgetMs) continue;
+      if (row.healthySinceMs === null || nowMs - row.healthySinceMs < haLimits.forgetMs) continue;
       this.#forget(vm, row);
       if (!this.#unsaved.has(vm)) this.#rows.delete(vm);
     }
@@ -139,9 +139,9 @@ export class AttemptLog {
     const row: Row = {
       attempts: noAttempts,
       recorded: noAttempts,
-      fineSinceMs: null,
+      healthySinceMs: null,
       started: false,
-      inVain: [],
+      failedHosts: [],
       isSaving: false,
       saveAtMs: nowMs,
     };
@@ -151,8 +151,8 @@ export class AttemptLog {
   }
 }
 
-function noteInVain(row: Row, host: HostId | null): void {
-  if (host !== null) row.inVain = [...row.inVain.filter((one) => one !== host), host];
+function addFailedHost(row: Row, host: HostId | null): void {
+  if (host !== null) row.failedHosts = [...row.failedHosts.filter((one) => one !== host), host];
 }
 
 function isSame(a: Attempts, b: Attempts): boolean {

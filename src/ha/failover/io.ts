@@ -1,5 +1,5 @@
-// What goes into the failover machine and what comes out of it: the world that it looks at, the answers that it gets,
-// and the actions that it asks for. `failover.ts` decides, `master.ts` carries out.
+// The input and output of the failover machine: the world that it reads, the answers that it gets, and the actions that
+// it asks for. `failover.ts` decides, `master/master.ts` performs the I/O.
 
 import type { ErrorCode } from '../../model/errors.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
@@ -21,13 +21,13 @@ export interface World {
   accessibility(vms: readonly VmId[]): ReadonlyMap<VmId, Accessibility>;
   /** The lock as the directory has it, which may lag. */
   lock(vm: VmId): LockView | null;
-  /** Hosts that may be told to start VMs, with the room that they say they have. */
+  /** Hosts that can be ordered to start VMs, with the capacity that they report. */
   targets(): readonly Target[];
   dataHosts(vm: VmId): readonly HostId[];
   condition(host: HostId): Condition;
   /** True while the host that lists the VM is still starting it. */
   isStarting(vm: VmId): boolean;
-  /** What the candidate must still wait for, of the VMs that it starts after, in words; null: nothing. */
+  /** Describes which VM the candidate starts after and must still wait for; null if there is none. */
   unmetDependency(candidate: Candidate): string | null;
   /** How many other VMs with the candidate's `separate` label each host runs. */
   antiAffinityCounts(candidate: Candidate): ReadonlyMap<HostId, number>;
@@ -43,7 +43,7 @@ export type NoteType =
   | 'failed'
   | 'over';
 
-/** A step of one VM's failover, for people and for the record. */
+/** A step of one VM's failover, for the event log and the recovery record. */
 export interface Note {
   readonly type: NoteType;
   readonly candidate: Candidate;

@@ -1,4 +1,4 @@
-// The record of the failovers that this host carried out as a master, one for each VM and failure. Times are in
+// The timelines of the failovers that this host carried out as master, one for each VM and failure. Times are in
 // milliseconds from the failure. A VM that turns out to run elsewhere leaves no record, because that was no failover.
 
 import type { HostId, VmId } from '../../model/ids.ts';
@@ -8,7 +8,7 @@ import type { Note } from './io.ts';
 
 type Step = Exclude<keyof Recovery, 'failedAtMs'>;
 
-interface Story {
+interface Timeline {
   readonly vm: VmId;
   readonly name: string;
   readonly from: HostId | null;
@@ -26,16 +26,16 @@ const stepOf: Partial<Record<Note['type'], Step>> = {
 };
 
 export class Recoveries {
-  #stories: Story[] = [];
-  /** Failovers that are under way, and those whose guests have not been heard yet. */
-  readonly #open = new Map<VmId, Story>();
+  #timelines: Timeline[] = [];
+  /** Failovers in progress, and those whose guests have sent no heartbeat yet. */
+  readonly #open = new Map<VmId, Timeline>();
 
   note(note: Note): void {
     const { candidate } = note;
     const step = stepOf[note.type];
-    let story = this.#open.get(candidate.vm);
+    let timeline = this.#open.get(candidate.vm);
     if (note.type === 'detected') {
-      story = {
+      timeline = {
         vm: candidate.vm,
         name: candidate.name,
         from: candidate.from,
@@ -50,30 +50,31 @@ export class Recoveries {
         },
         to: null,
       };
-      this.#open.set(candidate.vm, story);
+      this.#open.set(candidate.vm, timeline);
     }
-    if (story === undefined) return;
-    if (note.type === 'over' && story.steps.startedAtMs === null) this.#drop(story);
+    if (timeline === undefined) return;
+    if (note.type === 'over' && timeline.steps.startedAtMs === null) this.#drop(timeline);
     if (step === undefined) return;
     // For the lock and the objects the first time counts; for a repeated start, the last.
-    if (step === 'placedAtMs' || step === 'startedAtMs' || story.steps[step] === null) {
-      story.steps[step] = note.atMs;
+    if (step === 'placedAtMs' || step === 'startedAtMs' || timeline.steps[step] === null) {
+      timeline.steps[step] = note.atMs;
     }
-    if (step === 'placedAtMs') story.to = note.host;
-    if (step === 'lockFreeAtMs' && !this.#stories.includes(story)) this.#publish(story);
+    if (step === 'placedAtMs') timeline.to = note.host;
+    if (step === 'lockFreeAtMs' && !this.#timelines.includes(timeline)) this.#publish(timeline);
   }
 
-  /** A guest has been heard since its start. Returns the VM's name if that ends a failover, else null. */
+  /** A guest has sent its first heartbeat. Returns the VM's name if that ends a failover, otherwise null. */
   ready(vm: VmId, on: HostId, nowMs: number): string | null {
-    const story = this.#open.get(vm);
-    if (story === undefined || story.to !== on || story.steps.startedAtMs === null) return null;
-    story.steps.guestReadyAtMs = nowMs;
+    const timeline = this.#open.get(vm);
+    if (timeline === undefined || timeline.to !== on || timeline.steps.startedAtMs === null)
+      return null;
+    timeline.steps.guestReadyAtMs = nowMs;
     this.#open.delete(vm);
-    return story.name;
+    return timeline.name;
   }
 
-  /** VMs that were started and whose guests have not been heard yet, with the hosts that they were started on.
-   * Guests that stay silent for too long are forgotten. */
+  /** Restarted VMs whose guests have sent no heartbeat yet, with their hosts. Guests that stay silent for too long are
+   * forgotten. */
   awaited(nowMs: number): ReadonlyMap<VmId, HostId> {
     const awaited = new Map<VmId, HostId>();
     for (const { vm, to, steps } of this.#open.values()) {
@@ -86,13 +87,13 @@ export class Recoveries {
 
   /** The master abdicated. VMs that it has not started are left to another master. */
   abandon(): void {
-    for (const story of [...this.#open.values()]) {
-      if (story.steps.startedAtMs === null) this.#drop(story);
+    for (const timeline of [...this.#open.values()]) {
+      if (timeline.steps.startedAtMs === null) this.#drop(timeline);
     }
   }
 
   list(): VmRecovery[] {
-    return this.#stories.map(({ vm, name, from, to, baseMs, steps }) => {
+    return this.#timelines.map(({ vm, name, from, to, baseMs, steps }) => {
       const since = (atMs: number | null) => (atMs === null ? null : Math.round(atMs - baseMs));
       return {
         vm,
@@ -112,13 +113,13 @@ export class Recoveries {
     });
   }
 
-  #publish(story: Story): void {
-    this.#stories.push(story);
-    if (this.#stories.length > haLimits.recoveriesKept) this.#stories.shift();
+  #publish(timeline: Timeline): void {
+    this.#timelines.push(timeline);
+    if (this.#timelines.length > haLimits.recoveriesKept) this.#timelines.shift();
   }
 
-  #drop(story: Story): void {
-    if (this.#open.get(story.vm) === story) this.#open.delete(story.vm);
-    this.#stories = this.#stories.filter((it) => it !== story);
+  #drop(timeline: Timeline): void {
+    if (this.#open.get(timeline.vm) === timeline) this.#open.delete(timeline.vm);
+    this.#timelines = this.#timelines.filter((it) => it !== timeline);
   }
 }

@@ -1,6 +1,6 @@
-// Why the master believed that it might restart a VM: a finding, and the evidence for it. The right to restart comes
-// from the lock alone, so a wrong finding harms nobody. But whoever asks the next day why a VM was started elsewhere
-// finds here whether its host was dead, cut off, or only without its daemon.
+// The restart reason: why the master concluded that a VM had failed, with the evidence. The right to restart comes from
+// the lock alone, so a wrong finding does no harm. It tells an operator afterwards whether the host was dead, cut off,
+// or had only lost its daemon.
 
 import type { HostId, Term } from '../../model/ids.ts';
 import type { Finding, ProofOfDeath } from '../../model/restart.ts';
@@ -10,9 +10,9 @@ import type { Candidate } from './candidate.ts';
 /** What the master knows about a host. */
 export interface HostEvidence {
   readonly isAlive: boolean;
-  /** Silence on the HA network, in milliseconds; null: the host was never heard. */
+  /** Time since its last heartbeat on the HA network; null if it was never seen. */
   readonly silentForMs: number | null;
-  /** The host's kernel ended the sessions of the HA network after the host was last heard. */
+  /** The host's kernel closed its connections on the HA network after its last heartbeat. */
   readonly hasClosed: boolean;
   /** Some host of the partition reaches it over the storage network. */
   readonly isReached: boolean;
@@ -21,48 +21,42 @@ export interface HostEvidence {
 export function proofOfDeath(seen: {
   readonly candidate: Candidate;
   readonly lock: LockStatus;
-  /** What is known about the host that the VM ran on; null: nobody knows which host that was. */
-  readonly sign: HostEvidence | null;
+  /** What is known about the host that the VM ran on; null if that host is unknown. */
+  readonly evidence: HostEvidence | null;
   readonly master: HostId;
   readonly term: Term;
   readonly at: number;
 }): ProofOfDeath {
-  const { candidate, lock, sign, master, term, at } = seen;
+  const { candidate, lock, evidence, master, term, at } = seen;
   const { from: host } = candidate;
-  const finding = host === null || sign === null ? 'unknown' : findingOf(candidate, sign);
+  const finding = host === null || evidence === null ? 'unknown' : findingOf(candidate, evidence);
   const ofHost =
-    host === null || sign === null ? [] : [haText(host, sign), storageText(host, sign)];
-  const evidence = [guestText(candidate), ...ofHost, lockText(lock)];
-  return { finding, host, epoch: lock.epoch, evidence, master, term, at };
+    host === null || evidence === null ? [] : [haText(host, evidence), storageText(host, evidence)];
+  const texts = [guestText(candidate), ...ofHost, lockText(lock)];
+  return { finding, host, epoch: lock.epoch, evidence: texts, master, term, at };
 }
 
 function findingOf(
-  { prefer, isCutOff, hasHung, hasLeaseLapsed: hasStood }: Candidate,
-  sign: HostEvidence,
+  { prefer, isCutOff, hasHung, hasLeaseLapsed }: Candidate,
+  evidence: HostEvidence,
 ): Finding {
-  if (isCutOff || hasStood) return 'cutOff';
+  if (isCutOff || hasLeaseLapsed) return 'cutOff';
   if (hasHung) return 'guestHung';
-  if (prefer !== null || sign.isAlive) return 'guestEnded';
-  if (sign.isReached) return 'partitioned';
-  return sign.hasClosed ? 'daemonEnded' : 'hostSilent';
+  if (prefer !== null || evidence.isAlive) return 'guestEnded';
+  if (evidence.isReached) return 'partitioned';
+  return evidence.hasClosed ? 'daemonEnded' : 'hostSilent';
 }
 
-function guestText({
-  from,
-  prefer,
-  isCutOff,
-  hasHung,
-  hasLeaseLapsed: hasStood,
-}: Candidate): string {
-  if (hasStood) return `its lease lapsed on ${from}, and its guest was ended for that`;
+function guestText({ from, prefer, isCutOff, hasHung, hasLeaseLapsed }: Candidate): string {
+  if (hasLeaseLapsed) return `its lease lapsed on ${from}, and its guest was ended for that`;
   if (hasHung) return `its guest hung on ${from}, and was ended`;
   if (isCutOff) return `its guest stands on ${from}, which can not use its objects`;
   if (prefer !== null) return `its guest ended by itself on ${from}`;
   return from === null ? 'nobody knows where it ran' : `it ran on ${from}`;
 }
 
-function haText(host: HostId, { isAlive: isHeard, silentForMs, hasClosed }: HostEvidence): string {
-  if (isHeard) return `${host} is heard on the HA network`;
+function haText(host: HostId, { isAlive, silentForMs, hasClosed }: HostEvidence): string {
+  if (isAlive) return `${host} is heard on the HA network`;
   if (silentForMs === null) return `${host} was never heard on the HA network`;
   const seconds = (silentForMs / 1000).toFixed(1);
   const closed = hasClosed ? ', and its kernel has closed its sessions' : '';

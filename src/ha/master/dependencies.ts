@@ -1,5 +1,5 @@
-// How the restart of one VM depends on others: which of them must run before it, and which should be on other hosts.
-// This is kept from the protection states that a master has read. What runs where is asked when it matters.
+// Restart dependencies between VMs: start order (`after`) and anti-affinity groups (`separate`). They are indexed from
+// the protection states that the master has read. What runs where is looked up when it is needed.
 
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { ProtectionState } from '../../model/protection.ts';
@@ -13,9 +13,9 @@ export class Dependencies {
   readonly #states = new Map<VmId, ProtectionState>();
   readonly #byName = new Map<string, VmId>();
   readonly #byLabel = new Map<string, Set<VmId>>();
-  /** Names of VMs that neither are in a circle nor start after one that is, not even indirectly; null: to be found
+  /** Names of VMs that neither are in a cycle nor start after one that is, even indirectly; null: to be computed
    * again. */
-  #straight: ReadonlySet<string> | null = null;
+  #acyclic: ReadonlySet<string> | null = null;
   readonly #report: (vm: VmId) => Report | null;
   readonly #runsElsewhere: (vm: VmId) => boolean;
 
@@ -30,7 +30,7 @@ export class Dependencies {
     const before = this.#states.get(vm);
     if (before === state) return; // the usual case
     if (before?.name !== state?.name || before?.after?.join() !== state?.after?.join()) {
-      this.#straight = null;
+      this.#acyclic = null;
     }
     if (before !== undefined) {
       if (this.#byName.get(before.name) === vm) this.#byName.delete(before.name);
@@ -45,9 +45,9 @@ export class Dependencies {
     this.#byLabel.set(state.separate, others.add(vm));
   }
 
-  /** Says in words which of the VMs that must run before this one does not run yet; null: it need not wait. It does
-   * not wait for a VM that nobody will start, because that is switched off or not protected, nor for one that waits for
-   * this one. */
+  /** Describes which of the VMs that must run before this one is not running yet; null if it need not wait. It does not
+   * wait for a VM that nobody will start, because that is powered off or unprotected, nor for one that waits for this
+   * one. */
   unmet({ name, after = [] }: HaRules & { readonly name: string }): string | null {
     for (const other of after) {
       const vm = this.#byName.get(other);
@@ -65,19 +65,19 @@ export class Dependencies {
 
   /** How many VMs with this label each host runs, not counting the VM `except`. */
   antiAffinityCounts(label: string | undefined, except: VmId): Map<HostId, number> {
-    const crowd = new Map<HostId, number>();
+    const counts = new Map<HostId, number>();
     for (const vm of (label === undefined ? undefined : this.#byLabel.get(label)) ?? []) {
       const host = vm === except ? undefined : this.#report(vm)?.host;
-      if (host !== undefined) crowd.set(host, (crowd.get(host) ?? 0) + 1);
+      if (host !== undefined) counts.set(host, (counts.get(host) ?? 0) + 1);
     }
-    return crowd;
+    return counts;
   }
 
-  /** Whether `from` starts after `name`, directly or not. `name` starts after `from`, so that is a circle, in which
-   * nobody would ever start. */
+  /** Whether `from` starts after `name`, directly or not. `name` starts after `from`, so that is a cycle, in which no
+   * VM would ever start. */
   #waitsFor(from: ProtectionState, name: string): boolean {
-    this.#straight ??= this.#findStraight();
-    if (this.#straight.has(from.name)) return false; // nearly always so, and this is asked often and of many VMs
+    this.#acyclic ??= this.#findAcyclic();
+    if (this.#acyclic.has(from.name)) return false; // nearly always so, and this is asked often and of many VMs
     const seen = new Set<string>();
     const open = [...(from.after ?? [])];
     for (let other = open.pop(); other !== undefined; other = open.pop()) {
@@ -90,28 +90,28 @@ export class Dependencies {
     return false;
   }
 
-  /** Finds the VMs for `#straight`, beginning with those that start after none. */
-  #findStraight(): ReadonlySet<string> {
+  /** Computes `#acyclic` by a topological sort, beginning with the VMs that start after none. */
+  #findAcyclic(): ReadonlySet<string> {
     const followers = new Map<string, string[]>();
     const open = new Map<string, number>();
-    const straight = new Set<string>();
+    const acyclic = new Set<string>();
     for (const { name, after = [] } of this.#states.values()) {
       const known = after.filter((other) => this.#byName.has(other));
       open.set(name, known.length);
-      if (known.length === 0) straight.add(name);
+      if (known.length === 0) acyclic.add(name);
       for (const other of known) {
         const others = followers.get(other) ?? [];
         followers.set(other, others);
         others.push(name);
       }
     }
-    for (const name of straight) {
+    for (const name of acyclic) {
       for (const follower of followers.get(name) ?? []) {
         const left = (open.get(follower) ?? 0) - 1;
         open.set(follower, left);
-        if (left === 0) straight.add(follower); // this very loop comes to it later
+        if (left === 0) acyclic.add(follower); // this loop visits it later
       }
     }
-    return straight;
+    return acyclic;
   }
 }

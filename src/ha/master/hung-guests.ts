@@ -1,7 +1,7 @@
-// What the master does about guests that hang on living hosts. It has their hosts end them, so that they count as
-// guests that ended by themselves, and the failover machine starts them again. It asks only where that helps: the VM is
-// protected, its rules allow it, its objects can be reached, and it was not done too often already. A guest that hangs
-// does no harm while it is left alone. Ending one for nothing loses what its user was doing.
+// VM monitoring: restarts guests that hang on live hosts. The master orders the host to kill the guest, which then
+// counts as a guest that exited, and the failover machine restarts it. It does so only where that helps: the VM is
+// protected, its rules allow it, its objects are accessible, and it was not restarted too often already. A hung guest
+// that is left alone does no harm, whereas killing one needlessly loses its user's work.
 
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import type { ProtectionState } from '../../model/protection.ts';
@@ -23,49 +23,49 @@ export interface HungGuest {
 }
 
 interface History {
-  /** When guests of this VM were ended because they hung. */
-  endedAtMs: number[];
+  /** When guests of this VM were killed because they hung. */
+  killedAtMs: number[];
   /** The VM's host is not asked again before this time. */
   askAtMs: number;
-  /** The epoch of the guest that was last reported as left alone. */
-  toldEpoch: Epoch | null;
+  /** The epoch of the last guest that was reported as not being restarted. */
+  reportedEpoch: Epoch | null;
 }
 
 export class HungGuests {
   readonly #world: HungWorld;
-  /** Called when a guest hangs once more and is left alone. */
-  readonly #onLeft: (vm: HungGuest, text: string) => void;
+  /** Called when a guest hangs again and is not restarted any more. */
+  readonly #onGivenUp: (vm: HungGuest, text: string) => void;
   readonly #histories = new Map<VmId, History>();
   #nextWakeMs = Number.POSITIVE_INFINITY;
 
-  constructor(world: HungWorld, onLeft: (vm: HungGuest, text: string) => void) {
+  constructor(world: HungWorld, onGivenUp: (vm: HungGuest, text: string) => void) {
     this.#world = world;
-    this.#onLeft = onLeft;
+    this.#onGivenUp = onGivenUp;
   }
 
-  /** Returns the guests that their hosts must be told to end. */
+  /** Returns the guests that their hosts must be ordered to kill. */
   advance(nowMs: number): HungGuest[] {
     this.#nextWakeMs = Number.POSITIVE_INFINITY;
-    for (const [vm, { endedAtMs, askAtMs }] of this.#histories) {
-      const lastMs = Math.max(askAtMs, ...endedAtMs);
+    for (const [vm, { killedAtMs, askAtMs }] of this.#histories) {
+      const lastMs = Math.max(askAtMs, ...killedAtMs);
       if (nowMs - lastMs >= haLimits.hungWindowMs) this.#histories.delete(vm);
     }
-    return this.#world.hung().flatMap((report) => this.#look(report, nowMs) ?? []);
+    return this.#world.hung().flatMap((report) => this.#check(report, nowMs) ?? []);
   }
 
-  /** The host has ended the guest, or it refused to, or did not answer. */
-  answered(vm: VmId, isEnded: boolean, nowMs: number): void {
+  /** The host has killed the guest, or it refused to, or did not answer. */
+  answered(vm: VmId, isKilled: boolean, nowMs: number): void {
     const history = this.#histories.get(vm);
     if (history === undefined) return;
     history.askAtMs = nowMs + haLimits.hungRetryMs;
-    if (isEnded) history.endedAtMs.push(nowMs);
+    if (isKilled) history.killedAtMs.push(nowMs);
   }
 
   nextWakeMs(): number {
     return this.#nextWakeMs;
   }
 
-  #look({ host, row }: Report, nowMs: number): HungGuest | null {
+  #check({ host, row }: Report, nowMs: number): HungGuest | null {
     const { vm, name, epoch } = row;
     const state = this.#world.state(vm);
     if (row.state !== 'running' || state?.protected !== true || state.whenHung === 'leave') {
@@ -76,25 +76,25 @@ export class HungGuests {
       this.#wakeAt(history.askAtMs);
       return null;
     }
-    const [first] = history.endedAtMs;
-    if (history.endedAtMs.length >= haLimits.hungRestarts && first !== undefined) {
+    const [first] = history.killedAtMs;
+    if (history.killedAtMs.length >= haLimits.hungRestarts && first !== undefined) {
       this.#wakeAt(first + haLimits.hungWindowMs);
-      if (history.toldEpoch === epoch) return null;
-      history.toldEpoch = epoch;
-      const often = `it was restarted for that ${history.endedAtMs.length} times within an hour`;
-      this.#onLeft({ vm, name, host, epoch }, `${name} hangs, and is left alone: ${often}.`);
+      if (history.reportedEpoch === epoch) return null;
+      history.reportedEpoch = epoch;
+      const often = `it was restarted for that ${history.killedAtMs.length} times within an hour`;
+      this.#onGivenUp({ vm, name, host, epoch }, `${name} hangs, and is left alone: ${often}.`);
       return null;
     }
-    // A VM that is not accessible could not be started again. News of its objects brings a turn that looks at it again.
+    // An inaccessible VM could not be restarted. When its objects change, it is checked again.
     if (!this.#world.isAccessible(vm)) return null;
     history.askAtMs = Number.POSITIVE_INFINITY; // until the host has answered
     return { vm, name, host, epoch };
   }
 
   #historyOf(vm: VmId, nowMs: number): History {
-    const history = this.#histories.get(vm) ?? { endedAtMs: [], askAtMs: 0, toldEpoch: null };
+    const history = this.#histories.get(vm) ?? { killedAtMs: [], askAtMs: 0, reportedEpoch: null };
     this.#histories.set(vm, history);
-    history.endedAtMs = history.endedAtMs.filter((atMs) => nowMs - atMs < haLimits.hungWindowMs);
+    history.killedAtMs = history.killedAtMs.filter((atMs) => nowMs - atMs < haLimits.hungWindowMs);
     return history;
   }
 

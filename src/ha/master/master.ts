@@ -1,6 +1,6 @@
-// The master of a partition. It connects the monitor, the failover machine and the protector, and carries out what they
-// ask for. A `Master` lives from one election to the next abdication. Work that is under way is dropped with it, and
-// answers that come later find it closed.
+// The HA master of a partition. It connects the monitor, the failover machine and the protector, and performs the I/O
+// that they ask for. A `Master` lives from one election to the next abdication. Work in progress is dropped with it,
+// and later answers are ignored.
 
 import { asHoldfastError, isError } from '../../model/errors.ts';
 import type { EventType } from '../../model/events.ts';
@@ -8,11 +8,12 @@ import type { HostId, Term, VmId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
 import { noPayload } from '../../peer/frame.ts';
 import type { Peer } from '../../peer/peer.ts';
+import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Probe } from '../../ports/probe.ts';
 import type { Random } from '../../ports/random.ts';
-import type { Storage } from '../../storage/api/storage.ts';
+import type { StorageAccess, StorageLocks } from '../../storage/api/storage.ts';
 import type { Waiting } from '../api.ts';
 import type { AttemptsToSave } from '../failover/attempts.ts';
 import { Failover } from '../failover/failover.ts';
@@ -21,7 +22,7 @@ import type { Recoveries } from '../failover/recoveries.ts';
 import { type HostEvidence, proofOfDeath } from '../failover/restart-reason.ts';
 import { haLimits } from '../limits.ts';
 import type { Membership } from '../membership/membership.ts';
-import type { EndOrder, ReachQuestion } from '../messages.ts';
+import type { HaMessages } from '../messages.ts';
 import type { Targets } from '../placement/targets.ts';
 import type { VmAccess } from '../view/vm-access.ts';
 import { type HungGuest, HungGuests } from './hung-guests.ts';
@@ -36,17 +37,17 @@ interface MasterOptions {
   readonly random: Random;
   readonly log: Log;
   readonly probe: Probe;
-  readonly storage: Storage;
+  readonly storage: StorageAccess & StorageLocks;
   readonly membership: Membership;
   readonly targets: Targets;
-  /** What this host itself sees of VMs, without the help of agents. */
+  /** What this host itself sees of VMs, without proxy agents. */
   readonly own: VmAccess;
   readonly recoveries: Recoveries;
   readonly timings: Timings;
   /** The term for which this master was elected. */
   readonly term: Term;
   readonly tell: (type: EventType, text: string, vm: { id: VmId; name: string }) => void;
-  /** Called when something came in and `advance` is due soon. */
+  /** Schedules a call of `advance`. */
   readonly poke: () => void;
 }
 
@@ -64,29 +65,31 @@ export class Master {
   readonly protector: Protector;
   readonly vmAccess: PartitionVmAccess;
   readonly #options: MasterOptions;
+  readonly #peer: TypedPeer<HaMessages>;
   readonly #electedAtMs: number;
   readonly #monitor: Monitor;
   readonly #failover: Failover;
   readonly #hung: HungGuests;
   /** VMs whose protection state must be read again; null: all of them. */
-  #getDue: Set<VmId> | null = null;
+  #staleStates: Set<VmId> | null = null;
   #isComparisonDue = true;
   #comparedVersion = -1;
   #comparedDepartures = 0;
-  /** No comparison starts before `#compareAtMs`. `#compareDueMs` is when to make one that was put off for that
-   * reason. */
+  /** No comparison starts before `#compareAtMs`. `#compareDueMs` is when one that was postponed for that reason is
+   * due. */
   #compareAtMs = 0;
   #compareDueMs = Number.POSITIVE_INFINITY;
-  #closed = false;
+  #isClosed = false;
 
   constructor(options: MasterOptions) {
     this.#options = options;
     const { self, storage, membership, targets, random, log, probe, clock } = options;
+    this.#peer = typedPeer<HaMessages>(options.peer);
     this.#electedAtMs = clock.now();
     this.vmAccess = new PartitionVmAccess({
       ...{ self, own: options.own, storage, membership, clock, log },
-      peer: options.peer,
-      onNews: (vms) => this.#newsThroughAgents(vms),
+      peer: this.#peer,
+      onChange: (vms) => this.#proxyReported(vms),
     });
     const { vmAccess } = this;
     this.#monitor = new Monitor({
@@ -129,24 +132,24 @@ export class Master {
   }
 
   accessibilityChanged(vms: readonly VmId[]): void {
-    this.#getAgain(vms); // some of them may be new to this master
+    this.#markStale(vms); // some of them may be new to this master
     this.protector.storageChanged(vms);
     this.#failover.storageChanged(vms);
   }
 
   metadataChanged(vms: readonly VmId[]): void {
-    this.#getAgain(vms);
+    this.#markStale(vms);
     this.#failover.metadataChanged(vms);
   }
 
-  #newsThroughAgents(vms: readonly VmId[]): void {
+  #proxyReported(vms: readonly VmId[]): void {
     this.accessibilityChanged(vms);
     this.#failover.metadataChanged(vms);
     this.#options.poke();
   }
 
-  #getAgain(vms: readonly VmId[]): void {
-    for (const vm of vms) this.#getDue?.add(vm);
+  #markStale(vms: readonly VmId[]): void {
+    for (const vm of vms) this.#staleStates?.add(vm);
   }
 
   runningChanged(): void {
@@ -161,18 +164,18 @@ export class Master {
       this.#compare(nowMs);
       for (const order of this.#hung.advance(nowMs)) this.#endHung(order);
     }
-    // Room that was freed since the last comparison may be needed by the very VM that left it, to be restarted there.
-    // So nothing is placed until the next comparison has found such VMs.
+    // Capacity that was freed since the last comparison may be needed by the very VM that left it, to be restarted
+    // there. So nothing is placed until the next comparison has found such VMs.
     const mayPlace = !isReady || this.#comparedDepartures === this.#options.membership.departures;
     for (const action of this.#failover.advance(nowMs, mayPlace)) this.#act(action);
   }
 
   nextWakeMs(): number {
-    const gatheredAtMs = this.#gatheredAtMs();
-    const isGathering = this.#options.clock.now() < gatheredAtMs;
-    const gather = isGathering ? gatheredAtMs : Number.POSITIVE_INFINITY;
+    const deadlineMs = this.#followDeadlineMs();
+    const isAwaitingAgents = this.#options.clock.now() < deadlineMs;
+    const followMs = isAwaitingAgents ? deadlineMs : Number.POSITIVE_INFINITY;
     const parts = [this.protector, this.vmAccess, this.#failover, this.#hung];
-    return Math.min(gather, this.#compareDueMs, ...parts.map((part) => part.nextWakeMs()));
+    return Math.min(followMs, this.#compareDueMs, ...parts.map((part) => part.nextWakeMs()));
   }
 
   waiting(): Waiting[] {
@@ -184,30 +187,30 @@ export class Master {
   }
 
   close(): void {
-    this.#closed = true;
+    this.#isClosed = true;
     this.#options.membership.forgetTouched();
     this.protector.close();
     this.vmAccess.close();
     this.#options.recoveries.abandon();
   }
 
-  /** Until this time the master waits for agents to say that they follow it. */
-  #gatheredAtMs(): number {
+  /** Until this time the master waits for the agents to follow it. */
+  #followDeadlineMs(): number {
     return this.#electedAtMs + this.#options.timings.suspectAfterMs;
   }
 
-  /** True once every member has told what it runs or counts as failed, and every member that is heard follows this
-   * master. It does not wait for followers beyond `#gatheredAtMs`. */
+  /** True once every member has sent its VM list or counts as failed, and every linked member follows this master. It
+   * does not wait for followers beyond `#followDeadlineMs`. */
   #isReady(nowMs: number): boolean {
     const { membership, self } = this.#options;
     if (!membership.isComplete()) return false;
-    if (nowMs >= this.#gatheredAtMs()) return true; // those that do not follow by now never will
+    if (nowMs >= this.#followDeadlineMs()) return true; // those that do not follow by now never will
     return membership.linked().every((member) => member.beat?.master === self);
   }
 
   #compare(nowMs: number): void {
     const { membership } = this.#options;
-    const due = this.#getDue;
+    const due = this.#staleStates;
     const isUnchanged = due?.size === 0 && !this.#isComparisonDue;
     const isIdle = this.#failover.isIdle && !membership.hasPaused;
     const isRecent = nowMs - this.#compareAtMs < haLimits.slowPollMs;
@@ -222,7 +225,7 @@ export class Master {
       const values = this.#monitor.readStates(due === null ? null : [...due]);
       this.#options.probe.reached({ at: 'ha.metadataGet', values });
     }
-    this.#getDue = new Set();
+    this.#staleStates = new Set();
     this.#isComparisonDue = false;
     this.#comparedVersion = membership.version;
     this.#comparedDepartures = membership.departures;
@@ -262,10 +265,10 @@ export class Master {
     }
   }
 
-  /** Passes an answer on, unless the master was closed meanwhile. */
-  #answered(give: (nowMs: number) => void): void {
-    if (this.#closed) return;
-    give(this.#options.clock.now());
+  /** Delivers an answer, unless the master was closed meanwhile. */
+  #answered(deliver: (nowMs: number) => void): void {
+    if (this.#isClosed) return;
+    deliver(this.#options.clock.now());
     this.#options.poke();
   }
 
@@ -281,15 +284,13 @@ export class Master {
   }
 
   #askReach({ question, vms, hosts, timeoutMs }: Extract<Action, { kind: 'askReach' }>): void {
-    const body: ReachQuestion = { vms };
     const answers = new Map<HostId, ReadonlySet<VmId>>();
-    let open = hosts.length;
+    let outstanding = hosts.length;
     for (const host of hosts) {
-      const { peer } = this.#options;
-      peer.request(host, 'ha.canReach', { ...body }, noPayload, timeoutMs, (error, answer) => {
-        open -= 1;
-        if (error === null) answers.set(host, new Set((answer as unknown as ReachQuestion).vms));
-        if (open === 0)
+      this.#peer.request(host, 'ha.canReach', { vms }, noPayload, timeoutMs, (error, answer) => {
+        outstanding -= 1;
+        if (error === null) answers.set(host, new Set(answer.vms));
+        if (outstanding === 0)
           this.#answered((nowMs) => this.#failover.reachAnswered(question, answers, nowMs));
       });
     }
@@ -307,7 +308,7 @@ export class Master {
   }
 
   /** What the master knows about a host on which a VM may have run. */
-  #sign(host: HostId): HostEvidence {
+  #evidence(host: HostId): HostEvidence {
     const { self, membership, clock } = this.#options;
     const member = membership.member(host);
     const heardAtMs = member?.heardAtMs ?? null;
@@ -320,31 +321,50 @@ export class Master {
   }
 
   #start({ vm, host, candidate, lock }: Extract<Action, { kind: 'start' }>): void {
-    const { peer, probe, self, term, clock } = this.#options;
-    const sign = candidate.from === null ? null : this.#sign(candidate.from);
-    const proof = proofOfDeath({ candidate, lock, sign, master: self, term, at: clock.wallTime() });
-    probe.reached({ at: 'ha.restarting', vm, on: host });
-    const order = { vm, proof: { ...proof } };
-    peer.request(host, 'ha.start', order, noPayload, haLimits.startTimeoutMs, (error) => {
-      if (error !== null) {
-        probe.reached({ at: 'ha.restartFailed', vm, on: host, code: error.code });
-      }
-      const result =
-        error === null
-          ? ({ ok: true } as const)
-          : { ok: false as const, code: error.code, text: error.message };
-      this.#answered((nowMs) => this.#failover.startAnswered(vm, result, nowMs));
+    const { probe, self, term, clock } = this.#options;
+    const evidence = candidate.from === null ? null : this.#evidence(candidate.from);
+    const proof = proofOfDeath({
+      candidate,
+      lock,
+      evidence,
+      master: self,
+      term,
+      at: clock.wallTime(),
     });
+    probe.reached({ at: 'ha.restarting', vm, on: host });
+    this.#peer.request(
+      host,
+      'ha.start',
+      { vm, proof },
+      noPayload,
+      haLimits.startTimeoutMs,
+      (error) => {
+        if (error !== null) {
+          probe.reached({ at: 'ha.restartFailed', vm, on: host, code: error.code });
+        }
+        const result =
+          error === null
+            ? ({ ok: true } as const)
+            : { ok: false as const, code: error.code, text: error.message };
+        this.#answered((nowMs) => this.#failover.startAnswered(vm, result, nowMs));
+      },
+    );
   }
 
   #endHung({ vm, name, host, epoch }: HungGuest): void {
-    const { peer, log } = this.#options;
+    const { log } = this.#options;
     log.info(`${name}: hangs on ${host}, which is told to end it`, { vm });
-    const order: EndOrder = { vm, epoch };
-    peer.request(host, 'ha.endHung', { ...order }, noPayload, haLimits.hungTimeoutMs, (error) => {
-      if (error !== null) log.info(`${name}: is not ended: ${error.message}`, { vm });
-      this.#answered((nowMs) => this.#hung.answered(vm, error === null, nowMs));
-    });
+    this.#peer.request(
+      host,
+      'ha.endHung',
+      { vm, epoch },
+      noPayload,
+      haLimits.hungTimeoutMs,
+      (error) => {
+        if (error !== null) log.info(`${name}: is not ended: ${error.message}`, { vm });
+        this.#answered((nowMs) => this.#hung.answered(vm, error === null, nowMs));
+      },
+    );
   }
 
   #note(note: Note): void {

@@ -1,7 +1,8 @@
-// Finds VMs that should run and do not. The master remembers every protection state that it has read, even if the
-// object becomes inaccessible later. For objects that it never reached, it goes by what its directory heard last. It
-// compares these states with what the agents of its partition report. Of 10,000 VMs, only those are compared again
-// about which something was heard. Every few seconds all of them are, so that no change can be missed for good.
+// The monitor finds VMs that should run and do not, by comparing the protection states with what the agents of the
+// partition report. The master remembers every state that it has read, even if the object becomes inaccessible later.
+// For objects that it never reached, it uses the last known state in its directory. A comparison covers only the VMs
+// that have changed, because there may be 10,000. Every few seconds it covers all, so that no change is missed
+// permanently.
 
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { Attempts } from '../../model/restart.ts';
@@ -20,14 +21,14 @@ export class Monitor {
   readonly #vmAccess: VmAccess;
   readonly #membership: Membership;
   readonly #known = new Map<VmId, HaState>();
-  /** VMs in `#known` whose namespace objects have been out of reach ever since this master was elected. */
-  readonly #hearsay = new Set<VmId>();
+  /** VMs in `#known` whose namespace objects have been inaccessible ever since this master was elected. */
+  readonly #lastKnownOnly = new Set<VmId>();
   /** Called with the attempts that were read from a VM's record. */
   readonly #onAttempts: (vm: VmId, attempts: Attempts) => void;
   /** Protected VMs that no host reports as running. */
   #missing = new Set<VmId>();
-  /** VMs to look at in the next comparison, mostly because their states were read since the last one. */
-  #read = new Set<VmId>();
+  /** VMs to check in the next comparison, mostly because their states were read since the last one. */
+  #changed = new Set<VmId>();
   /** Paused VMs whose objects others can reach, and since when. */
   #reached = new Map<VmId, number>();
   #comparedAllAtMs = Number.NEGATIVE_INFINITY;
@@ -49,37 +50,37 @@ export class Monitor {
     );
   }
 
-  /** Makes the generic GET, for all VMs or for these, and merges the result into what is known. Returns the number
-   * of values that were read from accessible objects. */
+  /** Reads the protection states of all VMs, or of these, and merges them into what is known. Returns the number of
+   * values that were read from accessible objects. */
   readStates(vms: readonly VmId[] | null = null): number {
     const { current, hearsay } = this.#vmAccess.states(vms);
     for (const vm of vms ?? current.keys()) {
       const state = current.get(vm);
       if (state === undefined) continue;
-      this.#hearsay.delete(vm);
-      this.#know(vm, state);
+      this.#lastKnownOnly.delete(vm);
+      this.#remember(vm, state);
       if (state.attempts !== undefined) this.#onAttempts(vm, state.attempts);
     }
     for (const vm of vms ?? hearsay.keys()) {
       const state = hearsay.get(vm);
-      // What was read while the object was accessible may be newer than this: a lookout may have told it.
-      if (state === undefined || (this.#known.has(vm) && !this.#hearsay.has(vm))) continue;
-      this.#hearsay.add(vm);
-      this.#know(vm, state);
+      // What was read while the object was accessible may be newer than this: a proxy agent may have reported it.
+      if (state === undefined || (this.#known.has(vm) && !this.#lastKnownOnly.has(vm))) continue;
+      this.#lastKnownOnly.add(vm);
+      this.#remember(vm, state);
     }
     return current.size;
   }
 
-  #know(vm: VmId, state: HaState): void {
+  #remember(vm: VmId, state: HaState): void {
     this.#known.set(vm, state);
     this.dependencies.update(vm, state);
-    this.#read.add(vm);
+    this.#changed.add(vm);
   }
 
   /** Forgets a VM that was removed. Should it come back, so does its metadata. */
   #forget(vm: VmId): void {
     this.#known.delete(vm);
-    this.#hearsay.delete(vm);
+    this.#lastKnownOnly.delete(vm);
     this.dependencies.update(vm, null);
     this.#membership.forgetVm(vm);
   }
@@ -93,7 +94,8 @@ export class Monitor {
   compare(nowMs: number): Candidate[] {
     this.#findMissing(nowMs);
     const candidates: Candidate[] = [];
-    // Read their states again. When a VM is switched off, the list without it may come before the news of its record.
+    // Read their states again. When a VM is powered off, the list without it may arrive before the update of its
+    // record.
     if (this.#missing.size > 0) this.readStates([...this.#missing]);
     for (const vm of this.#missing) {
       const state = this.#known.get(vm) as HaState;
@@ -109,10 +111,10 @@ export class Monitor {
       }
       const { memoryBytes, cpus, requires, specVersion } = state;
       const needs = { memoryBytes, cpus, requires, specVersion };
-      const past = this.#past(vm, view.lock.holder, nowMs);
+      const failure = this.#failureOf(vm, view.lock.holder, nowMs);
       const rules = placeable(rulesOf(state), (host) => this.#membership.has(host));
-      const isHearsay = this.#hearsay.has(vm);
-      candidates.push({ vm, name: view.name, ...needs, ...rules, ...past, isLastKnown: isHearsay });
+      const isLastKnown = this.#lastKnownOnly.has(vm);
+      candidates.push({ vm, name: view.name, ...needs, ...rules, ...failure, isLastKnown });
     }
     return candidates;
   }
@@ -133,17 +135,17 @@ export class Monitor {
       this.#missing = new Set();
       for (const [vm, state] of this.#known) {
         if (!state.protected && this.#vmAccess.vm(vm) === null) this.#forget(vm);
-        else this.#look(vm);
+        else this.#check(vm);
       }
     } else {
-      for (const vm of touched) this.#look(vm);
-      for (const vm of this.#read) this.#look(vm);
+      for (const vm of touched) this.#check(vm);
+      for (const vm of this.#changed) this.#check(vm);
     }
-    this.#read = new Set();
+    this.#changed = new Set();
   }
 
-  /** Notes which paused VMs have objects that others can reach. If such a VM stays paused for a while, its host does
-   * not reach the objects, or can not open them, and it seems that it will not soon. */
+  /** Tracks which paused VMs have objects that other hosts can reach. If such a VM stays paused for a while, its host
+   * cannot reach or open the objects, and is unlikely to soon. */
   #watchPaused(nowMs: number): void {
     if (nowMs - this.#watchedAtMs < haLimits.reportPollMs) return;
     this.#watchedAtMs = nowMs;
@@ -153,39 +155,39 @@ export class Monitor {
     const access = this.#vmAccess.accessibility(paused);
     const reached = paused.filter((vm) => access.get(vm)?.accessible === true);
     this.#reached = new Map(reached.map((vm) => [vm, before.get(vm) ?? nowMs]));
-    for (const vm of [...before.keys(), ...reached]) this.#read.add(vm);
+    for (const vm of [...before.keys(), ...reached]) this.#changed.add(vm);
   }
 
   /** Since when the VM is paused on a host that is cut off from its objects; null: it is not. */
   #cutOffSince(vm: VmId): number | null {
     const pausedMs = this.#membership.pausedSince(vm);
-    if (pausedMs === null || this.#isLeftover(vm)) return null;
+    if (pausedMs === null || this.#isOrphan(vm)) return null;
     // Its objects may have been watched since before this pause: another host, too, may list it as paused, and for much
     // longer.
     const sinceMs = Math.max(pausedMs, this.#reached.get(vm) ?? this.#watchedAtMs);
     return this.#watchedAtMs - sinceMs < haLimits.cutOffGraceMs ? null : pausedMs;
   }
 
-  #look(vm: VmId): void {
+  #check(vm: VmId): void {
     const isGone =
-      this.#membership.runsOn(vm) === null ||
-      this.#isLeftover(vm) ||
-      this.#cutOffSince(vm) !== null;
+      this.#membership.runsOn(vm) === null || this.#isOrphan(vm) || this.#cutOffSince(vm) !== null;
     const isMissing = this.#known.get(vm)?.protected === true && isGone;
     if (isMissing) this.#missing.add(vm);
     else this.#missing.delete(vm);
   }
 
-  /** True if only a leftover of the VM is listed: its host has paused it, or has switched it off and could not
-   * record that, and another host has had the lock since. */
-  #isLeftover(vm: VmId): boolean {
-    const still = this.#membership.stillOn(vm);
-    const lock = still === null ? null : this.#vmAccess.vm(vm)?.lock;
-    return still !== null && lock != null && lock.epoch > still.epoch && lock.holder !== still.host;
+  /** True if only an orphaned guest of the VM is listed: its host has paused it, or has powered it off and could not
+   * record that, and another host has held the lock since. */
+  #isOrphan(vm: VmId): boolean {
+    const stopped = this.#membership.stillOn(vm);
+    const lock = stopped === null ? null : this.#vmAccess.vm(vm)?.lock;
+    return (
+      stopped !== null && lock != null && lock.epoch > stopped.epoch && lock.holder !== stopped.host
+    );
   }
 
-  /** Where the VM was, and when there was the last sign of it. */
-  #past(
+  /** Where the VM ran, how it failed, and when its last sign of life was. */
+  #failureOf(
     vm: VmId,
     holder: HostId | null,
     nowMs: number,
@@ -196,10 +198,10 @@ export class Monitor {
       const how = { isCutOff: true, hasHung: false, hasLeaseLapsed: false };
       return { from, failedAtMs: cutOffMs, prefer: null, ...how };
     }
-    return { ...this.#lastSign(vm, holder, nowMs), isCutOff: false };
+    return { ...this.#lastSignOfLife(vm, holder, nowMs), isCutOff: false };
   }
 
-  #lastSign(
+  #lastSignOfLife(
     vm: VmId,
     holder: HostId | null,
     nowMs: number,

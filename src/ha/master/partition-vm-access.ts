@@ -1,46 +1,52 @@
-// What a master sees of VMs: through its own directory where its own host reaches them, and through its agents where
-// only they do (docs/protocols/ha.md, "VMs that the master's host can not reach"). It does not ask all agents, but a
-// few that together reach everything that any of them reaches and the master's host does not: its lookouts.
+// The master's view of VMs across a partition of the storage network: through its own directory where its host reaches
+// them, and through proxy agents where only those do (docs/protocols/ha.md, "VMs that the master's host cannot reach").
+// The proxies are a few agents that together reach everything that any agent reaches and the master's host does not.
+// The master polls their reachability reports.
 
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { ProtectionState } from '../../model/protection.ts';
 import type { Attempts } from '../../model/restart.ts';
 import { noPayload } from '../../peer/frame.ts';
-import type { Peer } from '../../peer/peer.ts';
+import type { TypedPeer } from '../../peer/typed-peer.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
-import type { Accessibility, LockStatus, Storage } from '../../storage/api/storage.ts';
+import type {
+  Accessibility,
+  LockStatus,
+  StorageAccess,
+  StorageLocks,
+} from '../../storage/api/storage.ts';
 import { haLimits } from '../limits.ts';
 import type { Member, Membership } from '../membership/membership.ts';
-import type { OutlookAnswer, OutlookQuestion, ToldVm } from '../messages.ts';
+import type { HaMessages, OutlookAnswer, ToldVm } from '../messages.ts';
 import type { HaStates } from '../view/protection-view.ts';
 import type { SeenVm, VmAccess } from '../view/vm-access.ts';
 
 const timeoutMs = haLimits.proxyTimeoutMs;
 
-interface Lookout {
+interface ProxyAgent {
   readonly host: HostId;
   /** Instance and version of its last answer. */
   instance: string | null;
   since: number;
   readonly vms: Map<VmId, ToldVm>;
-  isAsked: boolean;
-  askedAtMs: number;
-  askAtMs: number;
+  isPolling: boolean;
+  polledAtMs: number;
+  pollAtMs: number;
 }
 
 export class PartitionVmAccess implements VmAccess {
   readonly #self: HostId;
   readonly #own: VmAccess;
-  readonly #storage: Storage;
+  readonly #storage: StorageAccess & StorageLocks;
   readonly #membership: Membership;
-  readonly #peer: Peer;
+  readonly #peer: TypedPeer<HaMessages>;
   readonly #clock: Clock;
   readonly #log: Log;
-  /** Called with VMs that may be seen differently than before. */
-  readonly #onNews: (vms: readonly VmId[]) => void;
-  readonly #lookouts = new Map<HostId, Lookout>();
-  /** What lookouts told of VMs that this host's directory may not know; null: the VM was removed. */
+  /** Called with VMs whose state may have changed. */
+  readonly #onChange: (vms: readonly VmId[]) => void;
+  readonly #proxies = new Map<HostId, ProxyAgent>();
+  /** What proxies reported of VMs that this host's directory may not know; null: the VM was removed. */
   readonly #remembered = new Map<VmId, ToldVm | null>();
   #lastBest: ReadonlySet<HostId> = new Set();
   #choseAtMs = Number.NEGATIVE_INFINITY;
@@ -49,12 +55,12 @@ export class PartitionVmAccess implements VmAccess {
   constructor(options: {
     readonly self: HostId;
     readonly own: VmAccess;
-    readonly storage: Storage;
+    readonly storage: StorageAccess & StorageLocks;
     readonly membership: Membership;
-    readonly peer: Peer;
+    readonly peer: TypedPeer<HaMessages>;
     readonly clock: Clock;
     readonly log: Log;
-    readonly onNews: (vms: readonly VmId[]) => void;
+    readonly onChange: (vms: readonly VmId[]) => void;
   }) {
     this.#self = options.self;
     this.#own = options.own;
@@ -63,153 +69,148 @@ export class PartitionVmAccess implements VmAccess {
     this.#peer = options.peer;
     this.#clock = options.clock;
     this.#log = options.log;
-    this.#onNews = options.onNews;
+    this.#onChange = options.onChange;
   }
 
-  // ---- what is seen -------------------------------------------------------------------------------
+  // ---- VmAccess -----------------------------------------------------------------------------------
 
   states(vms: readonly VmId[] | null): HaStates {
     const own = this.#own.states(vms);
-    if (this.#lookouts.size === 0) return own;
+    if (this.#proxies.size === 0) return own;
     const current = new Map(own.current);
-    for (const vm of vms ?? this.#told()) {
-      const state = current.has(vm) ? null : this.#through(vm)?.told.state;
+    for (const vm of vms ?? this.#reportedVms()) {
+      const state = current.has(vm) ? null : this.#proxyFor(vm)?.reported.state;
       if (state != null) current.set(vm, state);
     }
     return { current, hearsay: own.hearsay };
   }
 
   vm(vm: VmId): SeenVm | null {
-    const through = this.#through(vm);
-    if (through !== null) return through.told;
+    const via = this.#proxyFor(vm);
+    if (via !== null) return via.reported;
     const remembered = this.#remembered.get(vm);
     return remembered === null ? null : (this.#own.vm(vm) ?? remembered ?? null);
   }
 
   accessibility(vms: readonly VmId[]): ReadonlyMap<VmId, Accessibility> {
     const own = this.#own.accessibility(vms);
-    if (this.#lookouts.size === 0) return own;
+    if (this.#proxies.size === 0) return own;
     const all = new Map(own);
     for (const vm of vms) {
       const isOwn = own.get(vm)?.accessible === true;
-      if (!isOwn && this.#best(vm) !== null) all.set(vm, { accessible: true });
+      if (!isOwn && this.#newestReport(vm) !== null) all.set(vm, { accessible: true });
     }
     return all;
   }
 
   reaches(host: HostId): boolean {
     if (this.#own.reaches(host)) return true;
-    return [...this.#lookouts.keys()].some(
-      (lookout) => this.#membership.member(lookout)?.list?.reaches.includes(host) === true,
+    return [...this.#proxies.keys()].some(
+      (proxy) => this.#membership.member(proxy)?.list?.reaches.includes(host) === true,
     );
   }
 
   async lockStatus(vm: VmId): Promise<LockStatus> {
-    const through = this.#through(vm);
-    if (through === null) return this.#own.lockStatus(vm);
-    return (await this.#peer.ask(
-      through.host,
-      'ha.lockStatus',
-      { vm },
-      timeoutMs,
-    )) as unknown as LockStatus;
+    const via = this.#proxyFor(vm);
+    if (via === null) return this.#own.lockStatus(vm);
+    return await this.#peer.ask(via.host, 'ha.lockStatus', { vm }, timeoutMs);
   }
 
   async protect(vm: VmId, state: ProtectionState): Promise<void> {
-    const through = this.#through(vm);
-    if (through === null) return this.#own.protect(vm, state);
-    await this.#peer.ask(through.host, 'ha.setProtection', { vm, state: { ...state } }, timeoutMs);
+    const via = this.#proxyFor(vm);
+    if (via === null) return this.#own.protect(vm, state);
+    await this.#peer.ask(via.host, 'ha.setProtection', { vm, state }, timeoutMs);
   }
 
   async saveAttempts(vm: VmId, attempts: Attempts | null): Promise<void> {
-    const through = this.#through(vm);
-    if (through === null) return this.#own.saveAttempts(vm, attempts);
-    const order = { vm, attempts: attempts === null ? null : { ...attempts } };
-    await this.#peer.ask(through.host, 'ha.saveAttempts', order, timeoutMs);
+    const via = this.#proxyFor(vm);
+    if (via === null) return this.#own.saveAttempts(vm, attempts);
+    await this.#peer.ask(via.host, 'ha.saveAttempts', { vm, attempts }, timeoutMs);
   }
 
-  /** The lookout to go through for this VM; null: this host reaches it itself, or no lookout does. Without a store
-   * this host can change no record, so it counts as if it reached nothing. */
-  #through(vm: VmId): { readonly host: HostId; readonly told: ToldVm } | null {
-    if (this.#lookouts.size === 0) return null;
+  /** The proxy to use for this VM; null if this host reaches it itself, or no proxy does. Without a store this host
+   * cannot change any record, so it counts as reaching nothing. */
+  #proxyFor(vm: VmId): { readonly host: HostId; readonly reported: ToldVm } | null {
+    if (this.#proxies.size === 0) return null;
     const isOwn =
       this.#storage.hasStore() && this.#own.accessibility([vm]).get(vm)?.accessible === true;
-    return isOwn ? null : this.#best(vm);
+    return isOwn ? null : this.#newestReport(vm);
   }
 
-  /** The lookout that has told the newest revision of the VM; null: none reaches it. */
-  #best(vm: VmId): { readonly host: HostId; readonly told: ToldVm } | null {
-    let best: { host: HostId; told: ToldVm } | null = null;
-    for (const { host, vms } of this.#lookouts.values()) {
-      const told = vms.get(vm);
-      if (told !== undefined && told.revision > (best?.told.revision ?? -1)) best = { host, told };
+  /** The proxy that has reported the newest revision of the VM; null if none reaches it. */
+  #newestReport(vm: VmId): { readonly host: HostId; readonly reported: ToldVm } | null {
+    let best: { host: HostId; reported: ToldVm } | null = null;
+    for (const { host, vms } of this.#proxies.values()) {
+      const reported = vms.get(vm);
+      if (reported !== undefined && reported.revision > (best?.reported.revision ?? -1))
+        best = { host, reported };
     }
     return best;
   }
 
-  #told(): Set<VmId> {
-    return new Set([...this.#lookouts.values()].flatMap(({ vms }) => [...vms.keys()]));
+  #reportedVms(): Set<VmId> {
+    return new Set([...this.#proxies.values()].flatMap(({ vms }) => [...vms.keys()]));
   }
 
-  // ---- the lookouts -------------------------------------------------------------------------------
+  // ---- the proxies --------------------------------------------------------------------------------
 
   advance(nowMs: number): void {
     if (nowMs - this.#choseAtMs >= haLimits.reportPollMs) {
       this.#choseAtMs = nowMs;
       this.#choose(nowMs);
     }
-    for (const lookout of this.#lookouts.values()) {
-      if (!lookout.isAsked && nowMs >= lookout.askAtMs) this.#look(lookout);
+    for (const proxy of this.#proxies.values()) {
+      if (!proxy.isPolling && nowMs >= proxy.pollAtMs) this.#poll(proxy);
     }
   }
 
   nextWakeMs(): number {
-    const idle = [...this.#lookouts.values()].filter(({ isAsked }) => !isAsked);
-    return Math.min(Number.POSITIVE_INFINITY, ...idle.map(({ askAtMs }) => askAtMs));
+    const idle = [...this.#proxies.values()].filter(({ isPolling }) => !isPolling);
+    return Math.min(Number.POSITIVE_INFINITY, ...idle.map(({ pollAtMs }) => pollAtMs));
   }
 
-  /** The host says that it has news, so it is asked soon. */
+  /** The host's reachability report has changed, so it is polled soon. */
   onLookoutNews(host: HostId): void {
-    const lookout = this.#lookouts.get(host);
-    if (lookout === undefined) return;
-    const earliestMs = lookout.askedAtMs + haLimits.reportPauseMs;
-    lookout.askAtMs = Math.min(lookout.askAtMs, Math.max(earliestMs, this.#clock.now()));
+    const proxy = this.#proxies.get(host);
+    if (proxy === undefined) return;
+    const earliestMs = proxy.polledAtMs + haLimits.reportPauseMs;
+    proxy.pollAtMs = Math.min(proxy.pollAtMs, Math.max(earliestMs, this.#clock.now()));
   }
 
   close(): void {
     this.#isClosed = true;
-    this.#lookouts.clear();
+    this.#proxies.clear();
   }
 
-  /** Chooses the hosts that were the best ones twice in a row. While hosts come or go, the lists of one moment do
-   * not fit each other. */
+  /** Chooses the hosts that were the best ones twice in a row. While hosts come or go, their lists are not consistent
+   * with each other. */
   #choose(nowMs: number): void {
-    const best = this.#bestLookouts();
+    const best = this.#bestProxies();
     const chosen = new Set([...best].filter((host) => this.#lastBest.has(host)));
     this.#lastBest = best;
-    for (const [host, { vms }] of this.#lookouts) {
+    for (const [host, { vms }] of this.#proxies) {
       if (chosen.has(host)) continue;
-      this.#lookouts.delete(host);
-      this.#log.info(`${host} is no lookout any more`);
-      this.#onNews([...vms.keys()]);
+      this.#proxies.delete(host);
+      this.#log.info(`${host} is no longer a proxy agent`);
+      this.#onChange([...vms.keys()]);
     }
     for (const host of chosen) {
-      if (this.#lookouts.has(host)) continue;
-      const never = {
+      if (this.#proxies.has(host)) continue;
+      const unpolled = {
         instance: null,
         since: 0,
-        isAsked: false,
-        askedAtMs: Number.NEGATIVE_INFINITY,
+        isPolling: false,
+        polledAtMs: Number.NEGATIVE_INFINITY,
       };
-      this.#lookouts.set(host, { host, ...never, askAtMs: nowMs, vms: new Map() });
-      this.#log.info(`${host} is lookout for VMs that ${this.#self} does not reach`);
+      this.#proxies.set(host, { host, ...unpolled, pollAtMs: nowMs, vms: new Map() });
+      this.#log.info(`${host} is the proxy agent for VMs that ${this.#self} cannot reach`);
     }
     if (chosen.size === 0) this.#remembered.clear();
   }
 
-  /** Goes through the agents, beginning with those that reach most hosts, and of equals with one that is a lookout
-   * already. Takes each one that reaches a part of the network that the others so far do not. */
-  #bestLookouts(): ReadonlySet<HostId> {
+  /** A greedy set cover. Agents that reach most hosts come first, and among equals those that are proxies already. Each
+   * one is chosen that reaches a part of the network that those before it do not. */
+  #bestProxies(): ReadonlySet<HostId> {
     const seen = [new Set(this.#storage.hasStore() ? this.#storage.reachableHosts() : [])];
     // An agent without a store reaches hosts, but no VM.
     const able = this.#membership
@@ -218,7 +219,7 @@ export class PartitionVmAccess implements VmAccess {
     const reached = ({ list }: Member) => list?.reaches ?? [];
     const better = (a: Member, b: Member) =>
       reached(b).length - reached(a).length ||
-      Number(this.#lookouts.has(b.host)) - Number(this.#lookouts.has(a.host)) ||
+      Number(this.#proxies.has(b.host)) - Number(this.#proxies.has(a.host)) ||
       (a.host < b.host ? -1 : 1);
     const chosen = new Set<HostId>();
     for (const member of able.sort(better)) {
@@ -230,39 +231,43 @@ export class PartitionVmAccess implements VmAccess {
     return chosen;
   }
 
-  #look(lookout: Lookout): void {
-    lookout.isAsked = true;
-    lookout.askedAtMs = this.#clock.now();
-    lookout.askAtMs = lookout.askedAtMs + haLimits.reportPollMs;
-    const question: OutlookQuestion = { instance: lookout.instance, since: lookout.since };
+  #poll(proxy: ProxyAgent): void {
+    proxy.isPolling = true;
+    proxy.polledAtMs = this.#clock.now();
+    proxy.pollAtMs = proxy.polledAtMs + haLimits.reportPollMs;
     this.#peer.request(
-      lookout.host,
+      proxy.host,
       'ha.outlook',
-      { ...question },
+      { instance: proxy.instance, since: proxy.since },
       noPayload,
       haLimits.reportTimeoutMs,
       (error, answer) => {
-        lookout.isAsked = false;
-        if (this.#isClosed || this.#lookouts.get(lookout.host) !== lookout) return;
-        if (error !== null) this.#log.debug(`${lookout.host} as lookout: ${error.message}`);
-        else this.#heard(lookout, answer as unknown as OutlookAnswer);
+        proxy.isPolling = false;
+        if (this.#isClosed || this.#proxies.get(proxy.host) !== proxy) return;
+        if (error !== null) this.#log.debug(`proxy agent ${proxy.host}: ${error.message}`);
+        else this.#receive(proxy, answer);
       },
     );
   }
 
-  #heard(lookout: Lookout, answer: OutlookAnswer): void {
-    const before = lookout.instance === answer.instance ? [] : [...lookout.vms.keys()];
-    for (const vm of before) lookout.vms.delete(vm); // the new instance tells everything from the beginning
-    lookout.instance = answer.instance;
-    lookout.since = answer.version;
-    if (answer.isMore) lookout.askAtMs = this.#clock.now();
-    for (const told of answer.vms) {
-      lookout.vms.set(told.vm, told);
-      this.#remembered.set(told.vm, told);
+  #receive(proxy: ProxyAgent, answer: OutlookAnswer): void {
+    const before = proxy.instance === answer.instance ? [] : [...proxy.vms.keys()];
+    for (const vm of before) proxy.vms.delete(vm); // a new instance reports everything again
+    proxy.instance = answer.instance;
+    proxy.since = answer.version;
+    if (answer.isMore) proxy.pollAtMs = this.#clock.now();
+    for (const reported of answer.vms) {
+      proxy.vms.set(reported.vm, reported);
+      this.#remembered.set(reported.vm, reported);
     }
-    for (const vm of [...answer.gone, ...answer.removed]) lookout.vms.delete(vm);
+    for (const vm of [...answer.gone, ...answer.removed]) proxy.vms.delete(vm);
     for (const vm of answer.removed) this.#remembered.set(vm, null);
-    const news = [...before, ...answer.vms.map(({ vm }) => vm), ...answer.gone, ...answer.removed];
-    if (news.length > 0) this.#onNews(news);
+    const changed = [
+      ...before,
+      ...answer.vms.map(({ vm }) => vm),
+      ...answer.gone,
+      ...answer.removed,
+    ];
+    if (changed.length > 0) this.#onChange(changed);
   }
 }

@@ -1,7 +1,7 @@
-// The master's part of protection. It keeps in memory what agents report, and SETs it into the VM's namespace object,
-// on condition that the lock is held at the reported epoch. A SET that fails is repeated with back-off, and when the
-// object becomes accessible. One whose condition does not hold is forgotten: the VM was switched off, or it has another
-// holder, which reports for itself.
+// The master's part of protecting a VM. It keeps the agents' reports in memory and writes each into the metadata of the
+// VM's namespace object, on condition that the lock is held at the reported epoch. A failed write is retried with
+// back-off, and when the object becomes accessible. A write whose condition does not hold is dropped: the VM was
+// powered off, or it has another holder, which reports for itself.
 
 import { asHoldfastError } from '../../model/errors.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
@@ -19,8 +19,7 @@ interface Pending {
   attempts: number;
   inFlight: boolean;
   dueMs: number;
-  /** The problem that was logged last. */
-  said: string;
+  loggedProblem: string;
 }
 
 export class Protector {
@@ -29,10 +28,10 @@ export class Protector {
   readonly #random: Random;
   readonly #log: Log;
   readonly #probe: Probe;
-  /** Called after each SET has ended, so that the next step is taken. */
+  /** Called after each write has ended, so that the next step is taken. */
   readonly #onSettled: () => void;
   readonly #pending = new Map<VmId, Pending>();
-  #closed = false;
+  #isClosed = false;
 
   constructor(options: {
     readonly vmAccess: Pick<VmAccess, 'protect'>;
@@ -56,7 +55,13 @@ export class Protector {
     this.#log.debug(`${report.name}: to be protected at epoch ${report.epoch}, says ${from}`, {
       vm: report.vm,
     });
-    this.#pending.set(report.vm, { report, attempts: 0, inFlight: false, dueMs: 0, said: '' });
+    this.#pending.set(report.vm, {
+      report,
+      attempts: 0,
+      inFlight: false,
+      dueMs: 0,
+      loggedProblem: '',
+    });
   }
 
   forget(report: UnprotectReport): void {
@@ -73,7 +78,7 @@ export class Protector {
 
   advance(nowMs: number): void {
     for (const pending of this.#pending.values()) {
-      if (!pending.inFlight && pending.dueMs <= nowMs) void this.#set(pending);
+      if (!pending.inFlight && pending.dueMs <= nowMs) void this.#write(pending);
     }
   }
 
@@ -85,13 +90,13 @@ export class Protector {
     return next;
   }
 
-  /** The master abdicated. A SET that is in flight may still commit, but nothing is repeated. */
+  /** The master abdicated. A write in flight may still commit, but none is retried. */
   close(): void {
-    this.#closed = true;
+    this.#isClosed = true;
     this.#pending.clear();
   }
 
-  async #set(pending: Pending): Promise<void> {
+  async #write(pending: Pending): Promise<void> {
     const { vm, name, epoch } = pending.report;
     const { vm: _, ...state } = pending.report;
     const value: ProtectionState = { protected: true, ...state };
@@ -103,7 +108,7 @@ export class Protector {
     } catch (error) {
       problem = asHoldfastError(error);
     }
-    if (this.#closed) return;
+    if (this.#isClosed) return;
     pending.inFlight = false;
     const isCurrent = this.#pending.get(vm) === pending; // else a newer epoch was reported, or the VM was forgotten
     if (problem === null || problem.code === 'conflict' || problem.code === 'unknown-vm') {
@@ -114,10 +119,10 @@ export class Protector {
     } else {
       pending.attempts += 1;
       pending.dueMs = this.#clock.now() + this.#backOff(pending.attempts);
-      const isNews = pending.said !== problem.message;
-      pending.said = problem.message;
+      const isNew = pending.loggedProblem !== problem.message;
+      pending.loggedProblem = problem.message;
       const text = `${name}: could not be protected yet: ${problem.message}`;
-      this.#log[isNews ? 'warn' : 'debug'](text, { vm, epoch });
+      this.#log[isNew ? 'warn' : 'debug'](text, { vm, epoch });
     }
     this.#onSettled();
   }

@@ -1,18 +1,17 @@
-// Chooses where a VM starts, from what the hosts say about themselves. Memory is a hard bound. Processors are shared,
-// so a VM must only fit the host's number of them. A required host affinity is a hard bound, too, and so
-// are the VM's bridges, machine type and CPU model.
+// VM placement: chooses the host on which a VM starts, from what the hosts report about themselves. The hard
+// constraints are free memory, a required host affinity, and the VM's bridges, machine type and CPU model. CPUs are
+// shared, so a VM must only not have more than the host.
 //
-// Of the hosts that are possible, those come first where the VM was not tried in vain, then the one where that is
-// longest ago, so that each has its turn. Of these, the order is: hosts that do not emulate, the host that the VM
-// prefers, hosts of its affinity, hosts with the fewest VMs that it should be apart from, hosts with its data, the least
-// loaded host, and last the host's name.
+// Among the possible hosts, those where the VM has not failed come first, then the one where it failed longest ago, so
+// that each gets a turn. Ties are broken by: hardware acceleration, the host on which the guest exited, the VM's host
+// affinity, the fewest VMs of its anti-affinity group, data locality, the lowest load, and last the host's name.
 
 import type { HostId } from '../../model/ids.ts';
 import { type Offer, type Requirements, unmetRequirement } from '../../model/vm/capabilities.ts';
 import type { HostAffinity } from '../../model/vm/vm.ts';
 import type { RunningVm } from '../api.ts';
 
-/** A host that may be told to start VMs. */
+/** A host that can be ordered to start VMs. */
 export interface Target {
   readonly host: HostId;
   readonly cpus: number;
@@ -29,12 +28,12 @@ export interface Need {
 }
 
 export interface Preferences {
-  /** The living host on which the VM's guest ended; null: there is none. */
+  /** The live host on which the VM's guest exited; null if there is none. */
   readonly prefer: HostId | null;
-  /** Hosts where the VM was tried in vain, the latest last. */
+  /** Hosts where the VM failed to start or to keep running, the latest last. */
   readonly failedHosts: readonly HostId[];
   readonly affinity: HostAffinity | undefined;
-  /** How many VMs that this one should be apart from each host has. */
+  /** How many VMs of this VM's anti-affinity group each host has. */
   readonly antiAffinityCounts: ReadonlyMap<HostId, number>;
   readonly dataHosts: readonly HostId[];
 }
@@ -74,17 +73,17 @@ export function placeable<Some extends Pick<Need, 'affinity'>>(
 }
 
 /** The best target for a VM that fits each of them; null if there is none. */
-export function choose(targets: readonly Target[], wishes: Preferences): HostId | null {
-  const { prefer, failedHosts: inVain, affinity, antiAffinityCounts: crowd, dataHosts } = wishes;
+export function choose(targets: readonly Target[], preferences: Preferences): HostId | null {
+  const { prefer, failedHosts, affinity, antiAffinityCounts, dataHosts } = preferences;
   const isIn = (hosts: readonly string[] | undefined, { host }: Target) =>
     Number(hosts?.includes(host) ?? false);
-  const crowdOf = ({ host }: Target) => crowd.get(host) ?? 0;
+  const groupCount = ({ host }: Target) => antiAffinityCounts.get(host) ?? 0;
   const better = (a: Target, b: Target): number =>
-    inVain.indexOf(a.host) - inVain.indexOf(b.host) || // -1: never in vain
+    failedHosts.indexOf(a.host) - failedHosts.indexOf(b.host) || // -1: never failed there
     Number(emulates(a)) - Number(emulates(b)) ||
     Number(b.host === prefer) - Number(a.host === prefer) ||
     isIn(affinity?.hosts, b) - isIn(affinity?.hosts, a) ||
-    crowdOf(a) - crowdOf(b) ||
+    groupCount(a) - groupCount(b) ||
     isIn(dataHosts, b) - isIn(dataHosts, a) ||
     load(a) - load(b) ||
     (a.host < b.host ? -1 : 1);

@@ -1,11 +1,11 @@
-// The hosts on which a VM could be started now, with the room that they say they have. Room that this host has just
-// given to a user's VM is subtracted until that VM is reported.
+// The hosts on which a VM could be started now, with the capacity that they report. Memory that this host has just
+// assigned to a user's VM is subtracted until that VM is reported.
 
 import type { HostKind } from '../../model/host.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { restartFacts } from '../../model/protection.ts';
 import type { VmRunner } from '../../runner/api.ts';
-import type { Storage } from '../../storage/api/storage.ts';
+import type { StorageAccess, StorageCatalog, StorageInventory } from '../../storage/api/storage.ts';
 import { haLimits } from '../limits.ts';
 import type { Membership } from '../membership/membership.ts';
 import { choose, fits, placeable, type Target, targetOf } from './placement.ts';
@@ -21,7 +21,7 @@ export class Targets {
   readonly #kind: HostKind;
   readonly #membership: Membership;
   readonly #runner: VmRunner;
-  readonly #storage: Storage;
+  readonly #storage: StorageAccess & StorageCatalog & StorageInventory;
   readonly #placed = new Map<VmId, Placed>();
 
   constructor(options: {
@@ -29,7 +29,7 @@ export class Targets {
     readonly kind: HostKind;
     readonly membership: Membership;
     readonly runner: VmRunner;
-    readonly storage: Storage;
+    readonly storage: StorageAccess & StorageCatalog & StorageInventory;
   }) {
     this.#self = options.self;
     this.#kind = options.kind;
@@ -84,12 +84,12 @@ export class Targets {
       }))
       .filter((target) => fits(spec, target));
     const { separate, affinity } = spec;
-    const crowd = this.#crowd(vm, separate);
+    const antiAffinityCounts = this.#antiAffinityCounts(vm, separate);
     const host = choose(able, {
       prefer: null,
       failedHosts: [],
       affinity,
-      antiAffinityCounts: crowd,
+      antiAffinityCounts,
       dataHosts: view.dataHosts,
     });
     if (host !== null) {
@@ -100,19 +100,19 @@ export class Targets {
   }
 
   /** How many other VMs with this label each host runs, as far as this host knows them. */
-  #crowd(vm: VmId, label: string | undefined): ReadonlyMap<HostId, number> {
-    const crowd = new Map<HostId, number>();
-    if (label === undefined) return crowd;
+  #antiAffinityCounts(vm: VmId, label: string | undefined): ReadonlyMap<HostId, number> {
+    const counts = new Map<HostId, number>();
+    if (label === undefined) return counts;
     const lists = [...this.#membership.members()].map(
       ({ host, list }) => [host, list?.vms ?? []] as const,
     );
     for (const [host, vms] of [...lists, [this.#self, this.#runner.running()] as const]) {
-      const apart = vms.filter(
+      const inGroup = vms.filter(
         (one) => one.vm !== vm && this.#storage.vm(one.vm)?.spec.separate === label,
       );
-      crowd.set(host, apart.length);
+      counts.set(host, inGroup.length);
     }
-    return crowd;
+    return counts;
   }
 
   #lessPlaced(target: Target): Target {

@@ -1,5 +1,5 @@
-// The protection states in the directory, with the attempts so far. The result of the generic GET is kept for one turn
-// of the event loop, because many questions in one turn (a list of all VMs) want the same answer.
+// The protection states in this host's directory, with the restart attempts so far. The result of reading them all is
+// cached for one turn of the event loop, because many callers in one turn (a list of all VMs) need the same answer.
 
 import type { VmId } from '../../model/ids.ts';
 import {
@@ -11,9 +11,9 @@ import {
 } from '../../model/protection.ts';
 import { type Attempts, attemptsKey, readAttempts } from '../../model/restart.ts';
 import type { Clock } from '../../ports/clock.ts';
-import type { Storage, ValueOfVm } from '../../storage/api/storage.ts';
+import type { StorageCatalog, StorageMetadata, ValueOfVm } from '../../storage/api/storage.ts';
 
-/** What HA has recorded about a VM, for masters to go by. */
+/** What HA has recorded about a VM. */
 export interface HaState extends ProtectionState {
   /** Absent: no attempts have failed. */
   readonly attempts?: Attempts;
@@ -22,21 +22,20 @@ export interface HaState extends ProtectionState {
 export interface HaStates {
   /** States of VMs whose namespace objects are accessible, whether their disks are or not. */
   readonly current: ReadonlyMap<VmId, HaState>;
-  /** States of the other VMs, as the directory heard them last. These VMs may have been switched off since, or run
-   * elsewhere. */
+  /** The last known states of the other VMs. These VMs may have been powered off since, or run elsewhere. */
   readonly hearsay: ReadonlyMap<VmId, HaState>;
 }
 
 export class ProtectionView {
-  readonly #storage: Storage;
+  readonly #storage: StorageCatalog & StorageMetadata;
   readonly #clock: Clock;
   #states: HaStates | null = null;
 
-  constructor(storage: Storage, clock: Clock) {
+  constructor(storage: StorageCatalog & StorageMetadata, clock: Clock) {
     this.#storage = storage;
     this.#clock = clock;
-    // The store keeps up to date what was once asked for all VMs. A host that becomes master later must not wait for
-    // that.
+    // The store maintains an index for each key that was once read for all VMs. Have it built now, so that a host that
+    // becomes master later need not wait for it.
     this.#read();
   }
 
@@ -68,8 +67,8 @@ export class ProtectionView {
     this.#states = null;
   }
 
-  /** What users are told about a VM's protection. It is `protected` only if a committed record was seen. `here`:
-   * what is known of the VM because it runs here; null: it does not. */
+  /** A VM's protection as users see it. It is `protected` only if a committed record was seen. `here`: what is known
+   * because the VM runs on this host; null if it does not. */
   status(vm: VmId, here: 'committed' | 'pending' | null): ProtectionStatus {
     const view = this.#storage.vm(vm);
     if (view === null) return unprotected('this host does not know the VM');

@@ -1,11 +1,19 @@
-// What a host sees of VMs: their protection states, their locks, whether their objects are accessible, and how to reach
-// their voters. By itself a host sees what its own store says. A master sees more (`partition-vm-access.ts`).
+// HA's access to VMs in storage: their protection states, their locks, and whether their objects are accessible. By
+// itself a host sees what its own store reaches. A master sees more, through proxy agents
+// (`master/partition-vm-access.ts`).
 
 import type { HostId, VmId } from '../../model/ids.ts';
 import { haService, type ProtectionState, protectionKey } from '../../model/protection.ts';
 import type { Lock } from '../../model/record.ts';
 import { type Attempts, attemptsKey } from '../../model/restart.ts';
-import type { Accessibility, LockStatus, Storage } from '../../storage/api/storage.ts';
+import type {
+  Accessibility,
+  LockStatus,
+  StorageAccess,
+  StorageCatalog,
+  StorageLocks,
+  StorageMetadata,
+} from '../../storage/api/storage.ts';
 import type { HaStates, ProtectionView } from './protection-view.ts';
 
 export interface SeenVm {
@@ -15,23 +23,26 @@ export interface SeenVm {
 }
 
 export interface VmAccess {
-  /** The generic GET, for all VMs that have a state (null) or for these. */
+  /** Reads the protection states of these VMs, or of all that have one (null). */
   states(vms: readonly VmId[] | null): HaStates;
   /** Null: there is no such VM, or it is being created or removed. */
   vm(vm: VmId): SeenVm | null;
   accessibility(vms: readonly VmId[]): ReadonlyMap<VmId, Accessibility>;
-  /** Whether anybody who is asked reaches this host over the storage network. */
+  /** Whether this host or one of its proxy agents reaches `host` over the storage network. */
   reaches(host: HostId): boolean;
-  /** Asks the voters. Rejects as the storage's `lockStatus` does, or because an agent does not answer. */
+  /** Queries the voters. Rejects as the storage's `lockStatus` does, or because a proxy agent does not answer. */
   lockStatus(vm: VmId): Promise<LockStatus>;
-  /** The generic SET of the protection state, on condition that the lock is held at its epoch and that the VM's
-   * definition has not changed since the state was derived from it. */
+  /** Writes the protection state, on condition that the lock is held at its epoch and that the VM's definition has not
+   * changed since the state was derived from it. */
   protect(vm: VmId, state: ProtectionState): Promise<void>;
-  /** The generic SET of the attempts so far; null: there are none. */
+  /** Writes the restart attempts so far; null removes them. */
   saveAttempts(vm: VmId, attempts: Attempts | null): Promise<void>;
 }
 
-export function ownVmAccess(storage: Storage, view: ProtectionView): VmAccess {
+export function ownVmAccess(
+  storage: StorageAccess & StorageCatalog & StorageLocks & StorageMetadata,
+  view: ProtectionView,
+): VmAccess {
   return {
     states: (vms) => (vms === null ? view.all() : view.of(vms)),
     vm(vm) {

@@ -6,7 +6,8 @@ import type { HostId, VmId } from '../../model/ids.ts';
 import { noPayload } from '../../peer/frame.ts';
 import type { Peer } from '../../peer/peer.ts';
 import type { ConsoleChannel } from '../../ports/consoles.ts';
-import { type ChannelKind, type ConsoleRpc, chunkBytes, done, overloaded } from './rpc.ts';
+import type { ChannelKind } from './messages.ts';
+import { type ConsoleRpc, chunkBytes, done, overloaded } from './rpc.ts';
 
 /** Channels that one host serves at a time. */
 export const maxChannels = 64;

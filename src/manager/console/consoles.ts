@@ -8,10 +8,11 @@ import type { Timings } from '../../model/limits.ts';
 import type { Peer } from '../../peer/peer.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { ConsoleChannel, ConsoleDevice, GuestConsoles } from '../../ports/consoles.ts';
-import type { Storage, VmView } from '../../storage/api/storage.ts';
+import type { StorageCatalog, VmView } from '../../storage/api/storage.ts';
 import { openRemoteChannel } from './channels.ts';
 import { type LogPage, type LogQuery, LogReader } from './logs.ts';
-import { type ChannelKind, ConsoleRpc } from './rpc.ts';
+import type { ChannelKind } from './messages.ts';
+import { ConsoleRpc } from './rpc.ts';
 import { ConsoleServer, notRunning } from './server.ts';
 import { type ConsoleViews, hostOf } from './views.ts';
 
@@ -40,7 +41,7 @@ export function createConsoles(options: {
   /** Null if this host's guests have no consoles. */
   readonly guestConsoles: GuestConsoles | null;
   readonly views: ConsoleViews;
-  readonly storage: Storage;
+  readonly storage: StorageCatalog;
   readonly ha: Ha;
   readonly clock: Clock;
   readonly timings: Timings;

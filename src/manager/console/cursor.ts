@@ -4,7 +4,7 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import { type HostId, hostId } from '../../model/ids.ts';
-import type { LogPosition } from './rpc.ts';
+import type { LogPosition } from './messages.ts';
 
 /** The first entry is the host that was read last. */
 export type Cursor = ReadonlyMap<HostId, LogPosition>;

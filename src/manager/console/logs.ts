@@ -10,7 +10,8 @@ import { type Clock, pause } from '../../ports/clock.ts';
 import type { LogSource } from '../../ports/consoles.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import { advance, type Cursor, formatCursor, parseCursor } from './cursor.ts';
-import type { ConsoleRpc, LogPosition } from './rpc.ts';
+import type { LogPosition } from './messages.ts';
+import type { ConsoleRpc } from './rpc.ts';
 import { type ConsoleViews, hostOf } from './views.ts';
 
 /** How long a follower is held when there is no host to read from. */

@@ -8,15 +8,8 @@ import type { Peer } from '../../peer/peer.ts';
 import { type Clock, pause } from '../../ports/clock.ts';
 import type { ConsoleChannel, ConsoleDevice, GuestConsoles } from '../../ports/consoles.ts';
 import { ChannelTable } from './channels.ts';
-import {
-  type Answer,
-  type ChannelKind,
-  type ConsoleRpc,
-  chunkBytes,
-  done,
-  type LogPosition,
-  type RequestOf,
-} from './rpc.ts';
+import type { ChannelKind, LogPosition } from './messages.ts';
+import { type Answer, type ConsoleRpc, chunkBytes, done, type RequestOf } from './rpc.ts';
 import type { ConsoleViews } from './views.ts';
 
 /** How long a follower's request is held if the log does not grow. */

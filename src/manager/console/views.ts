@@ -1,4 +1,4 @@
-// The part of `VmViews` that consoles use. It is declared here because `vm-views.ts` depends on the manager's API,
+// The part of `VmViews` that consoles use. It is declared here because `vm/views.ts` depends on the manager's API,
 // which includes the consoles.
 
 import type { RunningVm } from '../../ha/api.ts';

@@ -7,7 +7,13 @@ import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import { objectDisks } from '../../model/vm/vm.ts';
 import type { Log } from '../../ports/log.ts';
-import type { OpenDisks, Storage, VmView } from '../../storage/api/storage.ts';
+import type {
+  OpenDisks,
+  StorageDisks,
+  StorageLocks,
+  StorageMetadata,
+  VmView,
+} from '../../storage/api/storage.ts';
 
 /** Service of the metadata that names who serves a disk. */
 export const serveService = 'serve';
@@ -63,7 +69,7 @@ interface Running {
 }
 
 export function createDiskServices(options: {
-  readonly storage: Storage;
+  readonly storage: StorageDisks & StorageLocks & StorageMetadata;
   readonly self: HostId;
   readonly log: Log;
 }): DiskServices {

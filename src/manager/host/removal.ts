@@ -13,8 +13,8 @@ import { type Clock, pause } from '../../ports/clock.ts';
 import type { StorageAccess, StorageCatalog, StorageInventory } from '../../storage/api/storage.ts';
 import type { EventLog } from '../../telemetry/event-log.ts';
 import type { Manager, ObjectInfo } from '../api.ts';
+import type { ManagerMessages } from '../messages.ts';
 import { isHeard, isOnHaNetwork } from '../vm/views.ts';
-import type { RemovalMessages } from './messages.ts';
 import { dependentOn, possiblyOnlyOn } from './removal-impact.ts';
 
 /** How long it takes until all hosts have learned of a removal. */
@@ -41,7 +41,7 @@ export function createHostRemoval(options: Options): Manager['removeHost'] {
 
 class HostRemoval {
   readonly #options: Options;
-  readonly #peer: TypedPeer<RemovalMessages>;
+  readonly #peer: TypedPeer<ManagerMessages>;
   readonly #self: HostId;
   #queue: Promise<void> = Promise.resolve();
   /** The host that this host is removing or has removed, and when all hosts will have learned of that. */
@@ -49,7 +49,7 @@ class HostRemoval {
 
   constructor(options: Options) {
     this.#options = options;
-    this.#peer = typedPeer<RemovalMessages>(options.peer);
+    this.#peer = typedPeer<ManagerMessages>(options.peer);
     this.#self = options.peer.self;
     this.#peer.on('manager.removing', (_from, { host }, _payload, reply) => {
       // The host may be up, with only its link to the sender cut.

@@ -8,7 +8,7 @@ import type { LevelReport } from './level-report.ts';
 export interface UpgradeHost {
   readonly name: HostId;
   readonly reachable: boolean;
-  /** This and the next two are as last reported; null if the host has not been heard. */
+  /** This and the next two are as last reported; null if the host has not reported. */
   readonly version: string | null;
   readonly supportedLevel: number | null;
   readonly level: number | null;

@@ -7,10 +7,12 @@ import type { Build, Levels } from '../../model/feature-level.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import type { Peer } from '../../peer/peer.ts';
+import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import { pause } from '../../ports/clock.ts';
 import type { Emit } from '../../telemetry/event-log.ts';
 import { firstReleaseReport, type LevelReport, readReport } from './level-report.ts';
 import { LevelSetting, type LevelSettingOptions } from './level-setting.ts';
+import type { UpgradeMessages } from './messages.ts';
 import {
   type MemberView,
   notFinished,
@@ -29,7 +31,7 @@ export interface Upgrade {
   readonly level: number;
   /** Throws `upgrade-required` if the cluster is below `level`. `feature` begins the message: "A network card". */
   require(level: number, feature: string): void;
-  /** The version of a host's build; null if the host has not been heard. */
+  /** The version of a host's build; null if the host has not reported. */
   versionOf(host: HostId): string | null;
   /** Asks every member for its build and level. */
   status(): Promise<UpgradeStatus>;
@@ -51,6 +53,7 @@ export interface UpgradeOptions extends Omit<LevelSettingOptions, 'onSaved'> {
 
 export class ClusterUpgrade implements Upgrade {
   readonly #options: UpgradeOptions;
+  readonly #peers: readonly TypedPeer<UpgradeMessages>[];
   readonly #setting: LevelSetting;
   /** The last report that came with each host's member list. */
   readonly #reports = new Map<HostId, LevelReport>();
@@ -58,6 +61,7 @@ export class ClusterUpgrade implements Upgrade {
 
   constructor(options: UpgradeOptions) {
     this.#options = options;
+    this.#peers = options.peers.map((peer) => typedPeer<UpgradeMessages>(peer));
     this.#setting = new LevelSetting({
       ...options,
       onSaved: () => {
@@ -65,7 +69,7 @@ export class ClusterUpgrade implements Upgrade {
         this.checkUnanimity();
       },
     });
-    for (const peer of options.peers) {
+    for (const peer of this.#peers) {
       peer.on('cluster.level', (_from, _body, _payload, reply) => reply.ok(this.report()));
     }
   }
@@ -172,14 +176,14 @@ export class ClusterUpgrade implements Upgrade {
   }
 
   #lastKnown(name: HostId): MemberView {
-    const reachable = this.#options.peers.some((peer) => peer.isConnected(name));
+    const reachable = this.#peers.some((peer) => peer.isConnected(name));
     return { name, reachable, report: this.#reportOf(name) };
   }
 
   /** Asks a host now, because its last report may be from before a crash or a rollback. */
   async #probe(name: HostId): Promise<MemberView> {
     const answers = await Promise.all(
-      this.#options.peers.map((peer) =>
+      this.#peers.map((peer) =>
         peer
           .ask(name, 'cluster.level', null, probeTimeoutMs)
           .then(readReport, (error: unknown) =>

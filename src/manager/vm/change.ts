@@ -7,7 +7,7 @@ import type { VmId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import { cdromOf, type VmSpec } from '../../model/vm/vm.ts';
 import type { Runner } from '../../runner/api.ts';
-import type { Storage, VmView } from '../../storage/api/storage.ts';
+import type { StorageCatalog, VmView } from '../../storage/api/storage.ts';
 import type { Emit } from '../../telemetry/event-log.ts';
 import type { VmChange } from '../api.ts';
 import type { Upgrade } from '../settings/upgrade.ts';
@@ -29,7 +29,7 @@ export interface VmChanges {
 }
 
 export function createVmChanges(options: {
-  readonly storage: Storage;
+  readonly storage: StorageCatalog;
   readonly ha: Ha;
   readonly runner: Runner;
   readonly upgrade: Upgrade;

@@ -2,14 +2,14 @@
 
 import type { Ha } from '../../ha/api.ts';
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
-import type { VmId } from '../../model/ids.ts';
-import type { JsonValue } from '../../model/json.ts';
 import type { Timings } from '../../model/limits.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { failing } from '../../peer/replies.ts';
+import { typedPeer } from '../../peer/typed-peer.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { GuestControl } from '../../runner/api.ts';
-import type { Storage, VmView } from '../../storage/api/storage.ts';
+import type { StorageCatalog, VmView } from '../../storage/api/storage.ts';
+import type { ManagerMessages } from '../messages.ts';
 import type { VmViews } from './views.ts';
 
 type Action = keyof GuestControl;
@@ -20,18 +20,18 @@ const answerTimeoutMs = 60_000;
 /** The returned function rejects with `not-running` if no host runs the VM. */
 export function createVmControl(options: {
   readonly peer: Peer;
-  readonly storage: Storage;
+  readonly storage: StorageCatalog;
   readonly ha: Ha;
   readonly runner: GuestControl;
   readonly views: VmViews;
   readonly clock: Clock;
   readonly timings: Timings;
 }): (view: VmView, action: Action) => Promise<void> {
-  const { peer, storage, ha, runner, views, clock, timings } = options;
+  const { storage, ha, runner, views, clock, timings } = options;
+  const peer = typedPeer<ManagerMessages>(options.peer);
 
   for (const action of actions) {
-    peer.on(`manager.${action}`, (_from, body, _payload, reply) => {
-      const { vm, knowledge } = body as { vm: VmId; knowledge: JsonValue };
+    peer.on(`manager.${action}`, (_from, { vm, knowledge }, _payload, reply) => {
       // After a stall, drop queued requests: the caller may have given up long ago.
       if (ha.stoodStillSince(clock.now())) {
         throw new HoldfastError('unreachable', `${peer.self} was stalled; try again`);

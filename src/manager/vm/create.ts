@@ -4,7 +4,7 @@ import type { Ha } from '../../ha/api.ts';
 import type { VmId } from '../../model/ids.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
 import type { Runner } from '../../runner/api.ts';
-import type { Creation, Storage } from '../../storage/api/storage.ts';
+import type { Creation, StorageCatalog } from '../../storage/api/storage.ts';
 import type { Emit } from '../../telemetry/event-log.ts';
 import type { Policies, VmRequest } from '../api.ts';
 import type { Upgrade } from '../settings/upgrade.ts';
@@ -27,7 +27,7 @@ const levelOneFeatures = {
 } as const;
 
 export function createVmCreation(options: {
-  readonly storage: Storage;
+  readonly storage: StorageCatalog;
   readonly ha: Ha;
   readonly runner: Runner;
   readonly policies: Policies;

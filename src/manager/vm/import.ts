@@ -7,7 +7,13 @@ import { HoldfastError } from '../../model/errors.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
-import type { OpenDisks, Storage } from '../../storage/api/storage.ts';
+import type {
+  OpenDisks,
+  StorageCatalog,
+  StorageDisks,
+  StorageInventory,
+  StorageLocks,
+} from '../../storage/api/storage.ts';
 import type { EventLog } from '../../telemetry/event-log.ts';
 
 const notCreated = 'the VM was not created';
@@ -53,7 +59,7 @@ class Filling {
 
 export function createVmImports(options: {
   readonly self: HostId;
-  readonly storage: Storage;
+  readonly storage: StorageCatalog & StorageDisks & StorageInventory & StorageLocks;
   readonly events: EventLog;
   readonly clock: Clock;
   readonly timings: Timings;

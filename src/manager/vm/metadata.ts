@@ -6,14 +6,20 @@ import type { VmId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import { haService } from '../../model/protection.ts';
 import { runnerService } from '../../model/vm/vm.ts';
-import type { MetadataChange, SetCondition, Storage, VmView } from '../../storage/api/storage.ts';
+import type {
+  MetadataChange,
+  SetCondition,
+  StorageCatalog,
+  StorageMetadata,
+  VmView,
+} from '../../storage/api/storage.ts';
 import type { Manager, MetadataOutcome, MetadataReply, MetadataRequest } from '../api.ts';
 import { serveService } from '../disk/export.ts';
 
 const ownServices: readonly string[] = [haService, runnerService, serveService];
 
 export function createVmMetadata(
-  storage: Storage,
+  storage: StorageCatalog & StorageMetadata,
   find: (nameOrId: string) => VmView,
 ): Pick<Manager, 'metadata' | 'setMetadata'> {
   function metadata(service: string, key: string, names?: readonly string[]): MetadataReply {

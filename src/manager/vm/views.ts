@@ -7,7 +7,12 @@ import type { HostId, VmId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
 import type { ProtectionStatus } from '../../model/protection.ts';
 import { type PowerState, startFields } from '../../model/vm/vm.ts';
-import type { Accessibility, Storage, VmView } from '../../storage/api/storage.ts';
+import type {
+  Accessibility,
+  StorageAccess,
+  StorageCatalog,
+  VmView,
+} from '../../storage/api/storage.ts';
 import type { DiskServices } from '../disk/export.ts';
 import type { PendingChange, VmInfo } from './info.ts';
 
@@ -40,7 +45,7 @@ export interface VmViews {
 }
 
 export function createVmViews(options: {
-  readonly storage: Storage;
+  readonly storage: StorageAccess & StorageCatalog;
   readonly ha: Ha;
   readonly diskServices: DiskServices;
   readonly timings: Timings;

@@ -4,20 +4,20 @@
 // `trial`: nobody knows; every host counts as able, and the start is tried. In both, the master's own host is asked as
 // in the product: only the knowledge of other hosts is in question.
 
-import type { ReachQuestion } from '../../ha/messages.ts';
+import type { HaMessages } from '../../ha/messages.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { Peer } from '../../peer/peer.ts';
-import type { Storage } from '../../storage/api/storage.ts';
-import type { Life } from './periodic-tasks.ts';
+import type { StorageAccess, StorageCatalog } from '../../storage/api/storage.ts';
+import type { PeriodicTasks } from './periodic-tasks.ts';
 
 const publishIntervalMs = 1000;
 
 type Answer = (vms: readonly VmId[]) => readonly VmId[];
 
 /** Answers with what the host published last. */
-export function published(storage: Storage, life: Life): Answer {
+export function published(storage: StorageAccess & StorageCatalog, tasks: PeriodicTasks): Answer {
   let reached = new Set<VmId>();
-  life.every(publishIntervalMs, () => {
+  tasks.every(publishIntervalMs, () => {
     const all = storage.vms().map((view) => view.vm);
     const access = storage.accessibility(all);
     reached = new Set(all.filter((vm) => access.get(vm)?.accessible === true));
@@ -27,7 +27,7 @@ export function published(storage: Storage, life: Life): Answer {
 
 export const alwaysYes: Answer = (vms) => vms;
 
-/** A peer on which questions of other hosts are answered by `answer`. */
+/** Decorates the peer, below its typed view, so that `answer` handles the `ha.canReach` requests of other hosts. */
 export function answering(peer: Peer, self: HostId, answer: Answer): Peer {
   return {
     ...peer,
@@ -35,7 +35,7 @@ export function answering(peer: Peer, self: HostId, answer: Answer): Peer {
       if (type !== 'ha.canReach') return peer.on(type, handler);
       peer.on(type, (from, body, payload, reply) => {
         if (from === self) return handler(from, body, payload, reply);
-        const { vms } = body as unknown as ReachQuestion;
+        const { vms } = body as Readonly<HaMessages['ha.canReach']['request']>;
         reply.ok({ vms: [...answer(vms)] });
       });
     },

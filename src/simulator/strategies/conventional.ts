@@ -1,5 +1,5 @@
-// `failover: conventional`: restart without asking. Nobody checks whether a VM's objects are accessible: its start is
-// tried, fails with `inaccessible`, and is tried again after the usual pause. That is enough on dedicated shared
+// `failover: conventional`: restart without checking accessibility. The start of a VM with inaccessible objects is
+// tried, fails with `inaccessible`, and is retried after the usual back-off. That is enough on dedicated shared
 // storage, where all hosts see what the master sees.
 
 import { isError } from '../../model/errors.ts';

@@ -1,15 +1,15 @@
-// An HA module whose protection state is in a file. Besides SET and GET, three things differ from the product. A start
-// can not be made on condition that the VM's own record says that it is protected. A power-off is not noted together
-// with the lock, so the master has to be told. And how long it takes until a new master knows its VMs depends on the
-// file, and is measured here.
+// An HA module whose protection state is in a file. Besides reads and writes of that state, three things differ from
+// the product. A start cannot be conditional on the VM's own record saying that it is protected. A power-off is not
+// recorded together with the lock, so it must be reported to the master. And the time until a new master knows its VMs
+// depends on the file, and is measured here.
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { rulesOf } from '../../model/vm/vm.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { VmRunner } from '../../runner/api.ts';
-import type { Life } from './periodic-tasks.ts';
-import { SwitchOffs } from './power-offs.ts';
+import type { PeriodicTasks } from './periodic-tasks.ts';
+import { PowerOffReports } from './power-offs.ts';
 import {
   countRefused,
   newest,
@@ -19,35 +19,35 @@ import {
 } from './protection-file.ts';
 import { type CreateHa, changed, type HaOptions, type RunningHa, type Shared } from './shared.ts';
 
-/** Interval at which a new master's GET is checked for being complete, besides at each change. */
-const lookMs = 100;
+/** Interval at which a new master's first read is checked for completion, besides at each change. */
+const pollMs = 100;
 
 export function createHaOnFile(
   create: CreateHa,
   options: HaOptions,
   parts: {
     readonly file: ProtectionFile;
-    readonly life: Life;
+    readonly tasks: PeriodicTasks;
     readonly shared: Shared;
     /** Without a master every host leads itself, from its start on. */
     readonly everyoneLeads: boolean;
   },
 ): RunningHa {
   const { self, storage, runner, clock } = options;
-  const { file, life, shared, everyoneLeads } = parts;
+  const { file, tasks, shared, everyoneLeads } = parts;
   const watchers: ((vms: readonly VmId[]) => void)[] = [];
-  file.watch((vms) => tell(vms));
+  file.watch((vms) => notify(vms));
 
-  const switchOffs = new SwitchOffs({
+  const powerOffs = new PowerOffReports({
     self,
     peer: options.peer,
     master: () => ha.master(),
     write: (vm, state) => countRefused(shared, self, vm, state, () => file.switchedOff(vm, state)),
-    onNoted: tell,
-    life,
+    onNoted: notify,
+    tasks,
     shared,
   });
-  const noted = () => switchOffs.noted();
+  const noted = () => powerOffs.noted();
   const watched: ProtectionFile = {
     read: () => file.read(),
     write: (vm, state, condition) => file.write(vm, state, condition),
@@ -58,8 +58,8 @@ export function createHaOnFile(
       return file.vm;
     },
   };
-  const knowledge = new Knowledge(clock, shared, () => file.read() !== null);
-  runner.onPoweredOn((vm, epoch) => switchOffs.poweredOn(vm, epoch));
+  const firstRead = new FirstReadTimer(clock, shared, () => file.read() !== null);
+  runner.onPoweredOn((vm, epoch) => powerOffs.poweredOn(vm, epoch));
   const ha: RunningHa = create({
     ...options,
     storage: storeInFile({ self, storage, file: watched, noted, shared }),
@@ -75,24 +75,24 @@ export function createHaOnFile(
     if (spec === undefined || !spec.protected) return; // the file has no entry of it
     const { name, memoryBytes, cpus } = spec;
     const state = { protected: false, name, epoch, memoryBytes, cpus, ...rulesOf(spec) };
-    switchOffs.switchedOff(vm, state);
+    powerOffs.switchedOff(vm, state);
   });
-  life.atEnd(follow);
+  tasks.atEnd(follow);
 
-  function tell(vms: readonly VmId[]): void {
-    knowledge.look();
+  function notify(vms: readonly VmId[]): void {
+    firstRead.check();
     for (const listener of watchers) listener(vms);
   }
 
   function lead(): void {
     file.elected?.();
-    knowledge.elected();
+    firstRead.elected();
   }
 
   function follow(): void {
     file.abdicated?.();
-    switchOffs.abdicated();
-    knowledge.abdicated();
+    powerOffs.abdicated();
+    firstRead.abdicated();
   }
 
   return changed(ha, {
@@ -126,8 +126,8 @@ function withoutGuard(runner: VmRunner, read: () => States | null, noted: () => 
   };
 }
 
-/** Measures the time from an election until the GET is complete, which is never if the file stays out of reach. */
-class Knowledge {
+/** Measures the time from an election until the master has read all states, which is never if the file stays out of reach. */
+class FirstReadTimer {
   readonly #clock: Clock;
   readonly #shared: Shared;
   readonly #isComplete: () => boolean;
@@ -142,14 +142,14 @@ class Knowledge {
   elected(): void {
     this.#electedAtMs = this.#clock.now();
     this.#shared.counters.mastersThatDoNotKnow += 1;
-    this.#lookAgain(this.#electedAtMs);
+    this.#poll(this.#electedAtMs);
   }
 
   abdicated(): void {
     this.#electedAtMs = null;
   }
 
-  look(): void {
+  check(): void {
     if (this.#electedAtMs === null || !this.#isComplete()) return;
     const { counters } = this.#shared;
     const knownAfterMs = this.#clock.now() - this.#electedAtMs;
@@ -158,9 +158,9 @@ class Knowledge {
     this.#electedAtMs = null;
   }
 
-  #lookAgain(election: number): void {
-    this.look();
+  #poll(election: number): void {
+    this.check();
     if (this.#electedAtMs !== election) return;
-    this.#clock.after(lookMs, () => this.#lookAgain(election));
+    this.#clock.after(pollMs, () => this.#poll(election));
   }
 }

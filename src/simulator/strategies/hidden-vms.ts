@@ -1,9 +1,8 @@
-// Where a conventional HA keeps a file: in an object of the same store, because there is no other storage. The file is
-// the metadata in the namespace object of a VM that is never powered on and that no user sees. So the store itself
-// decides who can write it (whoever reaches a majority of the object's voters), and the directory of each host has the
-// last copy that reached it.
+// Where a conventional HA keeps its file: in an object of the same store, because there is no other storage. The file
+// is the metadata in the namespace object of a hidden VM that is never powered on. So the store decides who can write
+// it (whoever reaches a majority of the object's voters), and each host's directory has the last copy that reached it.
 //
-// The simulator makes these VMs before anything else, pinned to the hosts named here.
+// The simulator creates these VMs before anything else, pinned to the hosts named here.
 
 import { type HostId, hostId, type VmId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
@@ -25,8 +24,8 @@ export function isHidden(name: string): boolean {
   return name === fileName || name.startsWith(segmentPrefix);
 }
 
-/** The VMs that the simulator has to make for these strategies. `fileHosts` places the single file of `central-file`
- * and `witness-file`; as in the source's example, the data is on the first two hosts, and the third one only votes. The
+/** The VMs that the simulator has to create for these strategies. `fileHosts` places the single file of `central-file`
+ * and `witness-file`; as in the patent's example, the data is on the first two hosts, and the third one only votes. The
  * first f+1 of 2f+1 must not be witnesses. */
 export function hiddenVms(
   strategies: Strategies,
@@ -87,7 +86,7 @@ export class HiddenVm {
     this.#name = name;
   }
 
-  /** Null while this host has not heard of the VM. */
+  /** Null while this host does not know the VM. */
   get vm(): VmId | null {
     this.#vm ??= this.#storage.vms().find((view) => view.name === this.#name)?.vm ?? null;
     return this.#vm;

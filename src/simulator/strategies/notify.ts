@@ -1,9 +1,9 @@
-// How the storage layer reports that something became accessible. The product names the VMs, at once.
+// How the storage layer notifies HA that something became accessible. The product names the VMs, at once.
 //
-// `object`: it only reports that some object changed, so the whole list has to be queried each time. `interval`: it
-// collects what became accessible and reports it once a minute, and HA waits for that. The product would also look by
-// itself every ten seconds, in case a notice was lost. Here that look gets the answer of the last notice, because it
-// would otherwise hide what is to be measured.
+// `object`: it only reports that some object changed, so all VMs have to be queried each time. `interval`: it collects
+// what became accessible and reports it once a minute, and HA waits for that. The product also polls every ten seconds,
+// in case a notification was lost. Here that poll gets the answer of the last notification, because it would otherwise
+// hide what is to be measured.
 
 import type { VmId } from '../../model/ids.ts';
 import type { Accessibility, Storage } from '../../storage/api/storage.ts';
@@ -25,12 +25,12 @@ export function notifyOfObjects(storage: Storage): Storage {
 
 export function notifyByInterval(storage: Storage): Storage {
   const listeners: ((vms: readonly VmId[]) => void)[] = [];
-  /** What HA was last told of the VMs that it takes for inaccessible. */
-  const told = new Map<VmId, Accessibility>();
+  /** The last answer that HA got for each VM that it considers inaccessible. */
+  const reported = new Map<VmId, Accessibility>();
 
   storage.watchAccessibility(
     (vms) => {
-      told.clear();
+      reported.clear();
       for (const listener of listeners) listener(vms);
     },
     { everyMs: noticeIntervalMs },
@@ -41,9 +41,9 @@ export function notifyByInterval(storage: Storage): Storage {
     accessibility(vms) {
       const now = storage.accessibility(vms);
       for (const [vm, access] of now) {
-        const before = told.get(vm);
+        const before = reported.get(vm);
         if (before !== undefined) now.set(vm, before);
-        else if (!access.accessible) told.set(vm, access);
+        else if (!access.accessible) reported.set(vm, access);
       }
       return now;
     },

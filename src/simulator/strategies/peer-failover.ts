@@ -1,8 +1,7 @@
-// What a peer does about VMs that should run and do not. It asks for the lock, waits until the lock is free and then
-// for its own turn, and starts the VM here if all its objects can be reached from here and there is room. Its turn
-// comes after that of each host that placement would prefer; a host does not ask why another one has let its turn pass.
-// The product's state machine (ha/failover/failover.ts) has a list and a notice for each of these steps; a peer has one time per
-// VM at which it looks again.
+// Failover without a master. A peer queries the lock of a missing VM, waits until it is free and then for its own turn,
+// and starts the VM locally if it reaches all its objects and has the capacity. Its turn comes after that of each host
+// that placement would prefer; it does not ask why another host has let its turn pass. The product's state machine
+// (ha/failover/) has a list and a notification for each of these steps; a peer only has one poll time per VM.
 
 import type { Waiting } from '../../ha/api.ts';
 import type { Candidate } from '../../ha/failover/candidate.ts';
@@ -18,7 +17,7 @@ import type { Clock } from '../../ports/clock.ts';
 import type { Probe } from '../../ports/probe.ts';
 import type { Random } from '../../ports/random.ts';
 import type { VmRunner } from '../../runner/api.ts';
-import type { Storage } from '../../storage/api/storage.ts';
+import type { StorageAccess, StorageCatalog, StorageLocks } from '../../storage/api/storage.ts';
 
 /** How long each host waits for each one before it. */
 const turnMs = 500;
@@ -37,17 +36,17 @@ interface Case {
 
 interface PeerFailoverOptions {
   readonly self: HostId;
-  readonly storage: Storage;
+  readonly storage: StorageAccess & StorageCatalog & StorageLocks;
   readonly runner: VmRunner;
   readonly clock: Clock;
   readonly random: Random;
   readonly probe: Probe;
-  /** Hosts that are heard, including this one, with their free capacity. */
+  /** Live hosts, including this one, with their free capacity. */
   readonly targets: () => readonly Target[];
   readonly isSilent: (host: HostId) => boolean;
   readonly onNote: (note: Note) => void;
-  readonly tell: (type: EventType, text: string, vm: VmId, name: string) => void;
-  readonly poke: () => void;
+  readonly emit: (type: EventType, text: string, vm: VmId, name: string) => void;
+  readonly scheduleTurn: () => void;
 }
 
 export class PeerFailover {
@@ -62,16 +61,16 @@ export class PeerFailover {
 
   /** Something became accessible. */
   storageChanged(): void {
-    this.#lookNow((one) => one.wait?.reason === 'storage');
+    this.#pollNow((one) => one.wait?.reason === 'storage');
   }
 
   /** The VMs that run here changed, and with them the free capacity. */
-  roomChanged(): void {
-    this.#lookNow((one) => one.wait?.reason === 'capacity');
+  capacityChanged(): void {
+    this.#pollNow((one) => one.wait?.reason === 'capacity');
   }
 
   metadataChanged(vms: readonly VmId[]): void {
-    this.#lookNow((one) => one.wait === null && !one.started && vms.includes(one.candidate.vm));
+    this.#pollNow((one) => one.wait === null && !one.started && vms.includes(one.candidate.vm));
   }
 
   /** `candidates`: all protected VMs that nobody reports as running. */
@@ -104,7 +103,7 @@ export class PeerFailover {
     this.#closed = true;
   }
 
-  #lookNow(isMeant: (one: Case) => boolean): void {
+  #pollNow(isMeant: (one: Case) => boolean): void {
     const nowMs = this.#options.clock.now();
     for (const one of this.#cases.values()) if (isMeant(one)) one.dueMs = nowMs;
   }
@@ -118,10 +117,10 @@ export class PeerFailover {
     }
     one.busy = false;
     // The case is not ended here: during the start, this host itself was the one that reported the VM as running.
-    if (!this.#closed) this.#options.poke();
+    if (!this.#closed) this.#options.scheduleTurn();
   }
 
-  /** Checks lock, objects, room and turn, in this order. What is missing decides when to look again. */
+  /** Checks lock, objects, capacity and turn, in this order. What is missing decides when to poll again. */
   async #mayStart(one: Case): Promise<boolean> {
     const { storage, clock, targets, self, isSilent } = this.#options;
     const { vm, name } = one.candidate;
@@ -223,9 +222,9 @@ export class PeerFailover {
     this.#note(one, 'detected', `${name} is protected, and ${from ?? 'its host'} runs it no more.`);
   }
 
-  /** `tell`: the wait is worth an event. */
-  #later(one: Case, reason: WaitReason, text: string, afterMs: number, tell = true): false {
-    if (tell && one.wait?.text !== text) {
+  /** `isReported`: the wait is worth an event. */
+  #later(one: Case, reason: WaitReason, text: string, afterMs: number, isReported = true): false {
+    if (isReported && one.wait?.text !== text) {
       this.#note(one, 'waiting', `${one.candidate.name} waits for ${reason}: ${text}.`);
     }
     this.#options.probe.reached({ at: 'ha.waiting', vm: one.candidate.vm, reason });
@@ -240,11 +239,11 @@ export class PeerFailover {
   }
 
   #note(one: Case, type: NoteType, text: string): void {
-    const { self, clock, onNote, tell } = this.#options;
+    const { self, clock, onNote, emit } = this.#options;
     if (this.#closed) return;
     const { candidate } = one;
     onNote({ type, candidate, atMs: clock.now(), host: self, text });
-    if (type !== 'over') tell(`failover.${type}`, text, candidate.vm, candidate.name);
+    if (type !== 'over') emit(`failover.${type}`, text, candidate.vm, candidate.name);
   }
 }
 
@@ -275,7 +274,7 @@ function preferred(
   { prefer }: Candidate,
   dataHosts: readonly HostId[],
 ): HostId[] {
-  const wishes = {
+  const preferences = {
     prefer,
     failedHosts: [],
     affinity: undefined,
@@ -283,6 +282,6 @@ function preferred(
     dataHosts,
   };
   return able
-    .filter((target) => target !== own && choose([target, own], wishes) !== own.host)
+    .filter((target) => target !== own && choose([target, own], preferences) !== own.host)
     .map((target) => target.host);
 }

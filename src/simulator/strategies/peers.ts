@@ -1,10 +1,10 @@
-// `coordination: peers`: HA without a master. Every host hears the others as in the product, reads the protection
-// states itself, and restarts VMs that nobody runs on itself, when its turn comes. The protection of a VM is SET by the
-// host that powered it on. Nothing is asked of other hosts: if two of them start a VM at once, its lock decides.
+// `coordination: peers`: HA without a master. Every host exchanges heartbeats as in the product, reads the protection
+// states itself, and restarts missing VMs locally when its turn comes. The host that powered a VM on writes its
+// protection state. Nothing is asked of other hosts: if two of them start a VM at once, its lock decides.
 //
-// `master()` returns this host itself as soon as it has heard of all members or counts them as failed: it does for
-// itself what a master does, and whoever waits for the cluster to have a master can go on. So every host that is up
-// calls itself master, and a check for one master per partition has no meaning.
+// `master()` returns this host itself as soon as every member has reported or counts as failed: it does for itself what
+// a master does, and code that waits for a master can continue. So every live host calls itself master, and a check for
+// one master per partition has no meaning.
 
 import { ProtectionAgent } from '../../ha/agent/protection-agent.ts';
 import type { Ha, HaHostView, HostState } from '../../ha/api.ts';
@@ -15,13 +15,14 @@ import { HeartbeatSender } from '../../ha/membership/heartbeat-sender.ts';
 import { HostStates } from '../../ha/membership/host-states.ts';
 import { describe, stateOf, viewOf } from '../../ha/membership/host-view.ts';
 import { Membership } from '../../ha/membership/membership.ts';
-import type { Heartbeat, VmList } from '../../ha/messages.ts';
+import type { HaMessages, Heartbeat } from '../../ha/messages.ts';
 import { Targets } from '../../ha/placement/targets.ts';
 import { ProtectionView } from '../../ha/view/protection-view.ts';
 import { ownVmAccess } from '../../ha/view/vm-access.ts';
 import type { EventType } from '../../model/events.ts';
 import { type HostId, term, type VmId } from '../../model/ids.ts';
 import { haService } from '../../model/protection.ts';
+import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import type { Timer } from '../../ports/clock.ts';
 import { PeerFailover } from './peer-failover.ts';
 import type { HaOptions, RunningHa } from './shared.ts';
@@ -34,6 +35,7 @@ const noTerm = term(0);
 
 class PeersHa implements Ha {
   readonly #options: HaOptions;
+  readonly #peer: TypedPeer<HaMessages>;
   readonly #membership: Membership;
   readonly #states: HostStates;
   readonly #targets: Targets;
@@ -42,12 +44,12 @@ class PeersHa implements Ha {
   readonly #protection: ProtectionAgent;
   readonly #protector: Protector;
   readonly #recoveries = new Recoveries();
-  readonly #voice: HeartbeatSender;
+  readonly #heartbeats: HeartbeatSender;
   readonly #failover: PeerFailover;
 
   #isRunning = false;
   #isTurnDue = false;
-  #isGetDue = true;
+  #isReadDue = true;
   #timer: Timer | null = null;
   #nextBeatMs = 0;
   #lastTurnMs = 0;
@@ -57,10 +59,11 @@ class PeersHa implements Ha {
     const random = options.random.stream('ha');
     const log = options.log;
     this.#options = options;
+    this.#peer = typedPeer<HaMessages>(peer);
     this.#membership = new Membership(self, timings);
     const membership = this.#membership;
     this.#states = new HostStates(self, log);
-    this.#voice = new HeartbeatSender({ peer, membership, runner, instance: random.id() });
+    this.#heartbeats = new HeartbeatSender({ peer, membership, runner, instance: random.id() });
     this.#targets = new Targets({ self, kind, membership, runner, storage });
     this.#view = new ProtectionView(storage, clock);
     const running = () => runner.running();
@@ -68,7 +71,7 @@ class PeersHa implements Ha {
     // Each peer counts its own attempts only.
     const onAttempts = () => {};
     this.#monitor = new Monitor({ self, vmAccess, membership, onAttempts });
-    const onSettled = () => this.#poke();
+    const onSettled = () => this.#scheduleTurn();
     this.#protector = new Protector({ vmAccess, clock, random, log, probe, onSettled });
     this.#protection = new ProtectionAgent(
       {
@@ -77,7 +80,7 @@ class PeersHa implements Ha {
         master: () => ({ host: self, name: self }),
         report: (_self, report) => this.#protector.report(self, report),
         forget: (_self, report) => this.#protector.forget(report),
-        onProtected: (id, name) => this.#tell('vm.protected', `${name} is protected.`, id, name),
+        onProtected: (id, name) => this.#emit('vm.protected', `${name} is protected.`, id, name),
       },
       this.#view,
     );
@@ -91,8 +94,8 @@ class PeersHa implements Ha {
       targets: () => this.#targets.list(clock.now()),
       isSilent: (host) => host !== self && membership.member(host)?.condition === 'failed',
       onNote: (note) => this.#recoveries.note(note),
-      tell: (type, text, vm, name) => this.#tell(type, text, vm, name),
-      poke: () => this.#poke(),
+      emit: (type, text, vm, name) => this.#emit(type, text, vm, name),
+      scheduleTurn: () => this.#scheduleTurn(),
     });
     this.#listen();
   }
@@ -156,18 +159,18 @@ class PeersHa implements Ha {
   }
 
   #listen(): void {
-    const { peer, storage, runner } = this.#options;
-    peer.on('ha.heartbeat', (from, body) => this.#heard(from, body as unknown as Heartbeat));
-    peer.on('ha.vms', (from, body) => {
-      const list = body as unknown as VmList;
-      if (this.#isRunning && this.#membership.listed(from, list, this.#now())) this.#poke();
+    const { storage, runner } = this.#options;
+    const peer = this.#peer;
+    peer.on('ha.heartbeat', (from, body) => this.#onHeartbeat(from, body));
+    peer.on('ha.vms', (from, list) => {
+      if (this.#isRunning && this.#membership.listed(from, list, this.#now())) this.#scheduleTurn();
     });
     peer.on('ha.wantVms', (from) => {
-      if (this.#isRunning) this.#voice.sendList([from]);
+      if (this.#isRunning) this.#heartbeats.sendList([from]);
     });
     peer.onSession((host, isUp) => {
       if (!isUp || !this.#isRunning) return;
-      this.#voice.sendList([host]);
+      this.#heartbeats.sendList([host]);
       this.#beat(host);
     });
     runner.onChange(() => {
@@ -175,7 +178,7 @@ class PeersHa implements Ha {
     });
     runner.onPoweredOn((vm, epoch) => {
       this.#protection.poweredOn(vm, epoch);
-      this.#poke();
+      this.#scheduleTurn();
     });
     runner.onPoweredOff((vm, epoch) => this.#protection.poweredOff(vm, epoch));
     storage.watchAccessibility((vms) => {
@@ -189,33 +192,33 @@ class PeersHa implements Ha {
     });
   }
 
-  #heard(from: HostId, beat: Heartbeat): void {
+  #onHeartbeat(from: HostId, beat: Heartbeat): void {
     if (!this.#isRunning) return;
     const before = this.#membership.member(from)?.condition;
     const heard = this.#membership.heard(from, beat, this.#now());
     if (heard.answer) this.#beat(from);
-    if (heard.wantsList) this.#options.peer.send(from, 'ha.wantVms', null);
+    if (heard.wantsList) this.#peer.send(from, 'ha.wantVms', null);
     if (before !== 'linked' && this.#membership.member(from)?.condition === 'linked') {
-      this.#tell('host.up', `${from} is heard on the HA network.`);
+      this.#emit('host.up', `${from} is heard on the HA network.`);
     }
-    if (heard.changed) this.#poke();
+    if (heard.changed) this.#scheduleTurn();
   }
 
   #protectionChanged(): void {
     this.#view.changed();
-    this.#isGetDue = true;
-    this.#poke();
+    this.#isReadDue = true;
+    this.#scheduleTurn();
   }
 
   #runningChanged(): void {
     const { self, runner } = this.#options;
-    this.#voice.listChanged();
+    this.#heartbeats.listChanged();
     this.#membership.sawList(self, runner.running(), this.#now());
-    this.#failover.roomChanged();
-    this.#poke();
+    this.#failover.capacityChanged();
+    this.#scheduleTurn();
   }
 
-  #poke(): void {
+  #scheduleTurn(): void {
     if (this.#isTurnDue || !this.#isRunning) return;
     this.#isTurnDue = true;
     this.#options.clock.defer(() => this.#turn());
@@ -228,8 +231,8 @@ class PeersHa implements Ha {
     const { timings, clock } = this.#options;
     if (nowMs - this.#lastTurnMs > timings.suspectAfterMs) this.#membership.forgive(nowMs);
     this.#lastTurnMs = nowMs;
-    this.#look(nowMs);
-    this.#voice.tellList(nowMs);
+    this.#updateMembers(nowMs);
+    this.#heartbeats.tellList(nowMs);
     if (nowMs >= this.#nextBeatMs) {
       this.#nextBeatMs = nowMs + timings.heartbeatIntervalMs;
       for (const member of this.#membership.members()) this.#beat(member.host);
@@ -237,12 +240,12 @@ class PeersHa implements Ha {
     this.#protection.review(nowMs);
     this.#protector.advance(nowMs);
     if (this.master() !== null) this.#compare(nowMs);
-    this.#lookForReady(nowMs);
+    this.#checkGuestsReady(nowMs);
     this.#timer?.cancel();
     const dueMs = Math.min(
       this.#nextBeatMs,
       this.#membership.nextExpiryMs(),
-      this.#voice.nextListMs(),
+      this.#heartbeats.nextListMs(),
       this.#protection.nextWakeMs(),
       this.#protector.nextWakeMs(),
       this.#failover.nextWakeMs(),
@@ -251,13 +254,13 @@ class PeersHa implements Ha {
   }
 
   /** Updates who belongs to the cluster, who is silent, and the state of each host that follows from this. */
-  #look(nowMs: number): void {
+  #updateMembers(nowMs: number): void {
     const { self, members, storage } = this.#options;
     for (const host of this.#membership.setMembers(members(), nowMs)) this.#states.forget(host);
     for (const { member } of this.#membership.expire(nowMs)) {
       if (member.heardAtMs === null || member.condition === 'linked') continue;
       const type = member.condition === 'failed' ? 'host.failed' : 'host.suspected';
-      this.#tell(type, `${member.host} is silent on the HA network: it is ${member.condition}.`);
+      this.#emit(type, `${member.host} is silent on the HA network: it is ${member.condition}.`);
     }
     const reachable = new Set(storage.reachableHosts());
     for (const member of this.#membership.members()) {
@@ -271,22 +274,22 @@ class PeersHa implements Ha {
 
   #compare(nowMs: number): void {
     if (this.#options.kind === 'witness') return; // it runs nothing
-    if (this.#isGetDue) {
+    if (this.#isReadDue) {
       const values = this.#monitor.readStates();
       this.#options.probe.reached({ at: 'ha.metadataGet', values });
     }
-    this.#isGetDue = false;
+    this.#isReadDue = false;
     const candidates = this.#monitor.compare(nowMs);
     this.#failover.advance(candidates, nowMs);
   }
 
-  #lookForReady(nowMs: number): void {
+  #checkGuestsReady(nowMs: number): void {
     const { self, runner } = this.#options;
     const ready = new Set(runner.running().flatMap((one) => (one.ready ? [one.vm] : [])));
     for (const vm of this.#recoveries.awaited(nowMs).keys()) {
       const name = ready.has(vm) ? this.#recoveries.ready(vm, self, nowMs) : null;
       if (name === null) continue;
-      this.#tell('failover.guestReady', `The guest of ${name} is heard on ${self}.`, vm, name);
+      this.#emit('failover.guestReady', `The guest of ${name} is heard on ${self}.`, vm, name);
     }
   }
 
@@ -295,14 +298,14 @@ class PeersHa implements Ha {
     const reachable = storage.reachableHosts().length;
     const role = this.state === 'master' ? 'master' : 'election';
     const claim = { host: self, kind, role, term: noTerm, reachable } as const;
-    this.#voice.beat([to], claim, this.master(), this.#now());
+    this.#heartbeats.beat([to], claim, this.master(), this.#now());
   }
 
   #now(): number {
     return this.#options.clock.now();
   }
 
-  #tell(type: EventType, text: string, vm?: VmId, name?: string): void {
+  #emit(type: EventType, text: string, vm?: VmId, name?: string): void {
     const { clock, self, emit } = this.#options;
     const base = { at: clock.wallTime(), host: self, type, text };
     emit(vm === undefined || name === undefined ? base : { ...base, vm, vmName: name });

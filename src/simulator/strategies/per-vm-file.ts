@@ -1,8 +1,7 @@
 // `per-vm-file`: each VM's state is in a file in its own namespace object. The file is as accessible as the VM, as in
-// the product. But a file is not metadata that the storage layer hands out from memory. A new master finds the VMs, and
-// opens, reads and closes one file after the other; each of these steps is a question to the VM's voters. It sees later
-// changes when it goes through the files again. An agent needs only the files of the VMs on its own host, which are
-// open there.
+// the product, but it is not metadata that the storage layer serves from memory. A new master enumerates the VMs, and
+// opens, reads and closes one file after the other; each of these steps is a query to the VM's voters. It sees later
+// changes only on its next scan. An agent needs only the files of the VMs on its own host, which are open there.
 
 import { isError } from '../../model/errors.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
@@ -19,7 +18,7 @@ import { Differences, newest, type ProtectionFile, type States } from './protect
 import type { Shared } from './shared.ts';
 
 /** Pause between two walks through all files. */
-const lookAgainMs = 10_000;
+const rescanMs = 10_000;
 /** The steps are open, read and close. */
 const stepsPerFile = 3;
 
@@ -62,13 +61,13 @@ export class PerVmFiles implements ProtectionFile {
   async write(vm: VmId, state: ProtectionState, condition?: SetCondition): Promise<void> {
     await this.#storage.setMetadata(vm, haService, protectionKey, { ...state }, condition);
     this.#read?.set(vm, state);
-    this.#tell();
+    this.#notify();
   }
 
-  /** The VM's record has the state already, so only a master need be told. */
+  /** The VM's record has the state already, so only a master needs the update. */
   async switchedOff(vm: VmId, state: ProtectionState): Promise<void> {
     this.#read?.set(vm, state);
-    this.#tell();
+    this.#notify();
   }
 
   watch(listener: (vms: readonly VmId[]) => void): void {
@@ -83,7 +82,7 @@ export class PerVmFiles implements ProtectionFile {
   elected(): void {
     this.#read = new Map();
     this.#isComplete = false;
-    void this.#lookThrough();
+    void this.#scanAll();
   }
 
   abdicated(): void {
@@ -92,7 +91,7 @@ export class PerVmFiles implements ProtectionFile {
     this.#read = null;
   }
 
-  async #lookThrough(): Promise<void> {
+  async #scanAll(): Promise<void> {
     this.#walk += 1;
     const walk = this.#walk;
     for (const { vm } of this.#storage.vms()) {
@@ -102,8 +101,8 @@ export class PerVmFiles implements ProtectionFile {
       if (state !== null) this.#read?.set(vm, newest(this.#read.get(vm), state) ?? state);
     }
     this.#isComplete = true;
-    this.#tell();
-    this.#timer = this.#clock.after(lookAgainMs, () => void this.#lookThrough());
+    this.#notify();
+    this.#timer = this.#clock.after(rescanMs, () => void this.#scanAll());
   }
 
   /** Returns false if the file is out of reach. */
@@ -120,7 +119,7 @@ export class PerVmFiles implements ProtectionFile {
     return true;
   }
 
-  #tell(): void {
+  #notify(): void {
     const states = this.read();
     const changed = states === null ? [] : this.#differences.since(states);
     if (changed.length > 0) for (const listener of this.#listeners) listener(changed);

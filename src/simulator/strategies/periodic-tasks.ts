@@ -1,4 +1,4 @@
-// Actions that are repeated while a host's HA module runs, and end with it.
+// Periodic tasks that run for as long as a host's HA module does.
 
 import type { Clock, Timer } from '../../ports/clock.ts';
 
@@ -8,7 +8,7 @@ interface Repeated {
   timer: Timer | null;
 }
 
-export class Life {
+export class PeriodicTasks {
   readonly #clock: Clock;
   readonly #repeated: Repeated[] = [];
   readonly #endings: (() => void)[] = [];

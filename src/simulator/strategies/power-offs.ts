@@ -1,53 +1,55 @@
-// Tells the master that a user has switched a VM off. In the product this is part of the change that gives the lock
-// back, on the VM's own object, so no start by HA can overlook it. A file is another object. So the agent tells its
-// master, again and again until it is written; the master notes it in memory at once and then writes it. What a host
-// has not got written when it ends is lost.
+// Reports a user's power-off to the master. In the product this is part of the change that releases the lock, on the
+// VM's own object, so no restart can overlook it. A file is a separate object. So the agent reports to its master and
+// retries until the state is written; the master keeps it in memory at once and then writes it. Reports that are
+// unwritten when a host stops are lost.
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
-import type { JsonValue } from '../../model/json.ts';
 import type { ProtectionState } from '../../model/protection.ts';
 import { noPayload } from '../../peer/frame.ts';
 import type { Peer } from '../../peer/peer.ts';
-import type { Life } from './periodic-tasks.ts';
+import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
+import type { StrategyMessages } from './messages.ts';
+import type { PeriodicTasks } from './periodic-tasks.ts';
 import type { States } from './protection-file.ts';
 import type { Shared } from './shared.ts';
 
-const tellAgainMs = 1000;
+const retryMs = 1000;
 /** Longer than a change of a record takes with all its retries. */
 const timeoutMs = 10_000;
 
-interface SwitchOffOptions {
+interface PowerOffOptions {
   readonly self: HostId;
   readonly peer: Peer;
   readonly master: () => HostId | null;
   readonly write: (vm: VmId, state: ProtectionState) => Promise<void>;
   readonly onNoted: (vms: readonly VmId[]) => void;
-  readonly life: Life;
+  readonly tasks: PeriodicTasks;
   readonly shared: Shared;
 }
 
-export class SwitchOffs {
-  readonly #options: SwitchOffOptions;
-  /** On an agent: switch-offs that, as far as it has been told, are not written yet. */
+export class PowerOffReports {
+  readonly #options: PowerOffOptions;
+  readonly #peer: TypedPeer<StrategyMessages>;
+  /** On an agent: power-offs that are not confirmed as written. */
   readonly #pending = new Map<VmId, { readonly state: ProtectionState; inFlight: boolean }>();
-  /** On a master: switch-offs that it has been told of and could not write yet. */
+  /** On a master: power-offs that were reported and could not be written yet. */
   readonly #noted = new Map<VmId, ProtectionState>();
 
-  constructor(options: SwitchOffOptions) {
+  constructor(options: PowerOffOptions) {
     this.#options = options;
-    const { life, peer, shared } = options;
-    peer.on('strategy.switchedOff', (_from, body, _payload, reply) => {
-      const { vm, state } = body as unknown as { vm: VmId; state: ProtectionState };
+    this.#peer = typedPeer<StrategyMessages>(options.peer);
+    const { tasks, shared } = options;
+    this.#peer.on('strategy.switchedOff', (_from, { vm, state }, _payload, reply) => {
       this.#note(vm, state).then(
         () => reply.ok(null),
         (error: unknown) => reply.fail(asHoldfastError(error)),
       );
     });
-    life.every(tellAgainMs, () => {
-      for (const vm of this.#pending.keys()) this.#tellMaster(vm);
+    tasks.every(retryMs, () => {
+      for (const vm of this.#pending.keys()) this.#report(vm);
     });
-    life.atEnd(() => {
+    tasks.atEnd(() => {
       shared.counters.protectionUpdatesLost += this.#pending.size;
     });
   }
@@ -58,7 +60,7 @@ export class SwitchOffs {
 
   switchedOff(vm: VmId, state: ProtectionState): void {
     this.#pending.set(vm, { state, inFlight: false });
-    this.#tellMaster(vm);
+    this.#report(vm);
   }
 
   poweredOn(vm: VmId, epoch: Epoch): void {
@@ -66,19 +68,19 @@ export class SwitchOffs {
   }
 
   abdicated(): void {
-    this.#noted.clear(); // the agents tell the next master
+    this.#noted.clear(); // the agents report to the next master
   }
 
-  #tellMaster(vm: VmId): void {
-    const { peer, master } = this.#options;
+  #report(vm: VmId): void {
+    const { master } = this.#options;
     const pending = this.#pending.get(vm);
     const to = master();
     if (pending === undefined || pending.inFlight || to === null) return;
     pending.inFlight = true;
-    const body = { vm, state: { ...pending.state } } as unknown as JsonValue;
-    peer.request(to, 'strategy.switchedOff', body, noPayload, timeoutMs, (error) => {
+    const body = { vm, state: pending.state };
+    this.#peer.request(to, 'strategy.switchedOff', body, noPayload, timeoutMs, (error) => {
       pending.inFlight = false;
-      const isDone = error === null || error.code === 'conflict'; // a newer entry stands there
+      const isDone = error === null || error.code === 'conflict'; // the file has a newer entry
       if (isDone && this.#pending.get(vm) === pending) this.#pending.delete(vm);
     });
   }

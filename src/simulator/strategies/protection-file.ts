@@ -1,7 +1,7 @@
-// Protection state in files instead of in each VM's own namespace object. HA still calls SET and GET; this decorator
-// turns them into writes and reads of a file, of which there are four kinds. The register gives the product a condition
-// on the VM's lock within the same change. No file can have that: the best that it can do is not to replace a newer
-// entry by an older one.
+// Protection state in files instead of in each VM's own namespace object. HA still writes and reads metadata; this
+// decorator turns that into writes and reads of a file, of which there are four kinds. In the product, a write is
+// conditional on the VM's lock within the same change. No file can offer that: the best it can do is not to replace a
+// newer entry with an older one.
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
@@ -18,11 +18,11 @@ import type { Shared } from './shared.ts';
 export type States = ReadonlyMap<VmId, ProtectionState>;
 
 export interface ProtectionFile {
-  /** The states that can be read here now; null if the file can not be read. */
+  /** The states that can be read here now; null if the file cannot be read. */
   read(): States | null;
   /** Rejects with `inaccessible` or `lock-held` (to be tried again), or with `conflict` (final). */
   write(vm: VmId, state: ProtectionState, condition?: SetCondition): Promise<void>;
-  /** The VM has been switched off by its user. */
+  /** The VM has been powered off by its user. */
   switchedOff(vm: VmId, state: ProtectionState): Promise<void>;
   /** Calls the listener with the VMs whose state in the file has changed. */
   watch(listener: (vms: readonly VmId[]) => void): void;
@@ -36,7 +36,7 @@ export interface ProtectionFile {
 }
 
 /** Refuses a state that must not replace the known one: an older epoch, or a delayed protection of a VM that has been
- * switched off since. */
+ * powered off since. */
 export function assertNewer(vm: VmId, known: ProtectionState | undefined, wanted: ProtectionState) {
   if (newest(known, wanted) === wanted) return;
   throw new HoldfastError('conflict', `VM ${vm}: the file has a newer entry (${known?.epoch})`);
@@ -76,7 +76,7 @@ export class Differences {
   }
 }
 
-/** A storage whose protection state is in the file. `noted`: what this host, as master, has been told and could not
+/** A storage whose protection state is in the file. `noted`: what this host, as master, has received and could not
  * write yet. */
 export function storeInFile(options: {
   readonly self: HostId;

@@ -1,10 +1,10 @@
-// `segmented-file`: every master writes a segment of its own, which is on its own host and so always within its reach.
-// All segments together are the file, and every host reads the copies that reached it. Nothing is ever refused. The
-// price is paid when partitions heal: segments may contradict each other, and only the wall clocks of their authors are
-// left to decide.
+// `segmented-file`: every master writes its own segment, which is stored on its own host and so is always accessible to
+// it. All segments together are the file, and every host reads the copies that reached it. No write is ever refused.
+// The price is paid when partitions heal: segments may conflict, and only their authors' wall clocks are left to
+// decide.
 //
-// Each entry names what its author had seen of the other segments. An entry that another author has seen and replaced
-// no longer counts. If two are left whose authors have not seen each other's, the later one wins.
+// Each entry carries a version vector of what its author had seen of the other segments. An entry that another author
+// has seen and replaced is obsolete. Of two concurrent entries, the later one wins.
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
@@ -115,8 +115,8 @@ export class SegmentedFile implements ProtectionFile {
     const all = new Map<VmId, Entry[]>();
     for (const host of this.#members()) {
       for (const [vm, value] of Object.entries(this.#segment(host).content())) {
-        const entry = { ...(value as unknown as Omit<Entry, 'host'>), host };
-        if (readProtection(entry.state as unknown as JsonValue) === null) continue;
+        const entry = readEntry(host, value);
+        if (entry === null) continue;
         const entries = all.get(vm as VmId) ?? [];
         entries.push(entry);
         all.set(vm as VmId, entries);
@@ -132,6 +132,12 @@ export class SegmentedFile implements ProtectionFile {
     this.#segments.set(host, segment);
     return segment;
   }
+}
+
+function readEntry(host: HostId, value: JsonValue): Entry | null {
+  const stored = value as Omit<Entry, 'host' | 'state'> & { readonly state: JsonValue };
+  const state = readProtection(stored.state);
+  return state === null ? null : { ...stored, state, host };
 }
 
 /** Entries that no other entry's author has seen. */

@@ -1,4 +1,4 @@
-// What the strategies of all hosts of one simulated cluster share: the counters that a comparison prints, and a memory
+// What the strategies of all hosts of one simulated cluster share: the counters that a comparison prints, and a set
 // that keeps one fact from being counted by each host that sees it.
 
 import type { createHa, HaOptions } from '../../ha/ha.ts';
@@ -11,7 +11,7 @@ export interface StrategyCounters {
   /** Updates of a VM's protection (not attempts) that could not be written at first, because the file was out of reach
    * or the writer did not have the role. */
   protectionUpdatesRefused: number;
-  /** Newer updates that an older one replaced when two segments were merged, and switch-offs that a host had not been
+  /** Newer updates that an older one replaced when two segments were merged, and power-offs that a host had not been
    * able to write when it was stopped. */
   protectionUpdatesLost: number;
   /** VMs for which two segments had different states, neither author having seen the other's. */
@@ -20,9 +20,9 @@ export interface StrategyCounters {
   accessibilityQueries: number;
   /** Steps (open, read, close) of going through the files of single VMs. */
   enumerationReads: number;
-  /** The longest time from an election until the new master's GET was complete. */
+  /** The longest time from an election until the new master had read all states. */
   masterKnowsMs: number;
-  /** Elections after which the GET was not completed while that master lasted, or is not complete yet. */
+  /** Elections after which the master never read all states, or has not yet. */
   mastersThatDoNotKnow: number;
 }
 

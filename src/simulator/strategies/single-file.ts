@@ -1,11 +1,12 @@
-// One file for all VMs: the way that HA is done on dedicated shared storage, and a way that is meant to mend it.
+// One protection file for all VMs: the way HA is done on dedicated shared storage, and a variant that is meant to fix
+// it.
 //
-// `central-file`: the file is one more object of the store, so it has its own accessibility. A host that can not reach
-// it knows nothing and can note nothing, even if it can reach every VM.
+// `central-file`: the file is one more object of the store, so it has its own accessibility. A host that cannot reach
+// it can neither read nor write any state, even if it reaches every VM.
 //
-// `witness-file`: every partition can read the last copy that it has, but only one host may write, and a third party
-// says which. The third party is a majority of the file's voters, the role is the lock of the hidden VM, and every
-// write is made on condition that the role is still held.
+// `witness-file`: every partition can read the last copy that it has, but only one host may write, and an arbiter
+// decides which. The arbiter is a majority of the file's voters, the writer role is the lock of the hidden VM, and
+// every write is conditional on still holding that role.
 
 import { HoldfastError, isError } from '../../model/errors.ts';
 import type { Epoch, VmId } from '../../model/ids.ts';
@@ -53,13 +54,13 @@ abstract class SingleFile implements ProtectionFile {
   protected reached(): VmId {
     const { vm } = this.file;
     if (vm !== null && this.file.isAccessible()) return vm;
-    throw new HoldfastError('inaccessible', 'the protection file can not be reached');
+    throw new HoldfastError('inaccessible', 'the protection file cannot be reached');
   }
 }
 
 export class CentralFile extends SingleFile {
   read() {
-    if (this.vm === null) return new Map(); // it has not been made yet
+    if (this.vm === null) return new Map(); // it has not been created yet
     return this.file.isAccessible() ? statesIn(this.file.content()) : null;
   }
 
@@ -93,7 +94,7 @@ export class WitnessFile extends SingleFile {
 
   abdicated(): void {
     this.#isMaster = false;
-    this.#giveBack();
+    this.#releaseRole();
   }
 
   async write(vm: VmId, state: ProtectionState): Promise<void> {
@@ -102,7 +103,7 @@ export class WitnessFile extends SingleFile {
       await this.#write(vm, state);
     } finally {
       this.#writes -= 1;
-      if (this.#isBorrowed && this.#writes === 0) this.#giveBack();
+      if (this.#isBorrowed && this.#writes === 0) this.#releaseRole();
     }
   }
 
@@ -131,7 +132,7 @@ export class WitnessFile extends SingleFile {
       } finally {
         this.#taking = null;
       }
-      if (!this.#isMaster) this.#giveBack(); // it abdicated meanwhile
+      if (!this.#isMaster) this.#releaseRole(); // it abdicated meanwhile
     }
     if (this.#role === null) throw new HoldfastError('no-master', 'only a master writes the file');
     return this.#role;
@@ -149,10 +150,10 @@ export class WitnessFile extends SingleFile {
     }
   }
 
-  #giveBack(): void {
+  #releaseRole(): void {
     const role = this.#role;
     this.#role = null;
     if (role === null || this.vm === null) return;
-    this.storage.unlock(this.vm, role).catch(() => undefined); // the store goes on trying
+    this.storage.unlock(this.vm, role).catch(() => undefined); // the store keeps retrying
   }
 }

@@ -13,7 +13,7 @@ import { World } from '../world/world.ts';
 import { published } from './access.ts';
 import { hiddenVms, isHidden } from './hidden-vms.ts';
 import { noticeIntervalMs } from './notify.ts';
-import { Life } from './periodic-tasks.ts';
+import { PeriodicTasks } from './periodic-tasks.ts';
 import { createShared, type Shared } from './shared.ts';
 import { countingPartsFor, partsFor } from './strategies.ts';
 
@@ -382,7 +382,7 @@ test(
 
 test('what is published is up to a second old', () => {
   const time = new VirtualTime(() => {});
-  const life = new Life(new Process(time, new MachineClock(time, 0)));
+  const life = new PeriodicTasks(new Process(time, new MachineClock(time, 0)));
   const vm = vmId('web');
   let accessible = true;
   const answer = published(

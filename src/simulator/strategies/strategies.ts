@@ -2,7 +2,7 @@
 // decorated, or HA itself is replaced. Everything else is the very code of the product, so that a difference in a
 // comparison is due to the strategy.
 //
-// The parts of a host must be made anew for each start of its daemon.
+// The parts of a host must be created again for each start of its daemon.
 
 import { createHa } from '../../ha/ha.ts';
 import { productStrategies, type Strategies } from '../../scenario/scenario.ts';
@@ -14,7 +14,7 @@ import { namespaceOnly } from './namespace-only.ts';
 import { notifyByInterval, notifyOfObjects } from './notify.ts';
 import { createPeersHa } from './peers.ts';
 import { PerVmFiles } from './per-vm-file.ts';
-import { Life } from './periodic-tasks.ts';
+import { PeriodicTasks } from './periodic-tasks.ts';
 import type { ProtectionFile } from './protection-file.ts';
 import { SegmentedFile } from './segmented-file.ts';
 import { type CreateHa, changed, type HaOptions, type RunningHa, type Shared } from './shared.ts';
@@ -41,11 +41,11 @@ function isProduct(strategies: Strategies): boolean {
 }
 
 function build(strategies: Strategies, shared: Shared, options: HaOptions): RunningHa {
-  const life = new Life(options.clock);
+  const tasks = new PeriodicTasks(options.clock);
   const isCoarse = strategies.accessible === 'namespace-only';
   const answers = isCoarse ? namespaceOnly(options.storage) : options.storage;
   const storage = notified(strategies.notify, counted(answers, shared));
-  const peer = peerFor(strategies.access, options, storage, life);
+  const peer = peerFor(strategies.access, options, storage, tasks);
   const seen = strategies.failover === 'conventional' ? withoutAsking(storage) : storage;
   const create = strategies.coordination === 'peers' ? createPeersHa : createHa;
   const inner = { ...options, storage: seen, peer };
@@ -54,14 +54,14 @@ function build(strategies: Strategies, shared: Shared, options: HaOptions): Runn
   const ha =
     file === null
       ? create(inner)
-      : createHaOnFile(create, inner, { file, life, shared, everyoneLeads });
+      : createHaOnFile(create, inner, { file, tasks, shared, everyoneLeads });
   return changed(ha, {
     start() {
-      life.begin();
+      tasks.begin();
       ha.start();
     },
     stop() {
-      life.end();
+      tasks.end();
       ha.stop();
     },
   });
@@ -93,13 +93,13 @@ function peerFor(
   access: Strategies['access'],
   { peer, self }: HaOptions,
   storage: Storage,
-  life: Life,
+  tasks: PeriodicTasks,
 ): HaOptions['peer'] {
   switch (access) {
     case 'query':
       return peer;
     case 'publish':
-      return answering(peer, self, published(storage, life));
+      return answering(peer, self, published(storage, tasks));
     case 'trial':
       return answering(peer, self, alwaysYes);
   }
