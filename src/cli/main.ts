@@ -1,4 +1,4 @@
-// The entry of the program `holdfast`.
+// Entry point of `holdfast`.
 
 import { runCli } from './program.ts';
 import { processIo } from './shell/io.ts';

@@ -1,5 +1,5 @@
-// The command line as a whole: its commands, the options that all of them take, and how each outcome becomes an exit
-// status. Nothing here ends the process, so that tests can run it.
+// The command tree, the global options, and the mapping from outcomes to exit statuses. Nothing here exits the process,
+// so tests can call it.
 
 import {
   Command,
@@ -19,24 +19,20 @@ import { demoCommand } from './demo/demo-command.ts';
 import { labCommands } from './lab/lab-command.ts';
 import { sessions } from './shell/command.ts';
 import { exitStatus, printFailure, UsageError } from './shell/failure.ts';
-import { helpConfiguration } from './shell/help.ts';
+import { examples, helpConfiguration } from './shell/help.ts';
 import type { Io } from './shell/io.ts';
 import { simCommands } from './sim/sim-command.ts';
 
 /** Runs one command; resolves with its exit status and never rejects. */
 export async function runCli(args: readonly string[], io: Io): Promise<number> {
-  const program = createProgram(io);
-  // `disk serve` has a `--socket` of its own, so the program's options must stand before the command.
-  if (args.some((arg, index) => arg === 'disk' && args[index + 1] === 'serve')) {
-    program.enablePositionalOptions();
-  }
+  const program = createProgram(io, args);
   try {
     await program.parseAsync(args, { from: 'user' });
     return exitStatus.done;
   } catch (error) {
     const json = wantsJson(args);
     if (!(error instanceof CommanderError)) return printFailure(io, error, json);
-    // Commander reports help and version as errors, too. Help that nobody asked for means that the command is missing.
+    // Commander reports help and version as errors, too. Unrequested help means that the command is missing.
     if (error.exitCode === 0) return exitStatus.done;
     if (error.code === 'commander.help') {
       if (!json) return exitStatus.wrongUsage;
@@ -46,18 +42,22 @@ export async function runCli(args: readonly string[], io: Io): Promise<number> {
   }
 }
 
-function createProgram(io: Io): Command {
+export function createProgram(io: Io, args: readonly string[] = []): Command {
   const open = sessions(io);
   const program = new Command('holdfast')
     .description('Keeps virtual machines running when hosts, networks or disks fail.')
-    .version(version)
-    .option('--context <file>', 'file with the sockets of the hosts to talk to [HOLDFAST_CONTEXT]')
-    .option('--socket <path>', 'socket of the one host to talk to')
+    .version(version, '-V, --version', 'print the version')
+    .option(
+      '--context <file>',
+      'file that lists the API sockets of hosts (default: $HOLDFAST_CONTEXT)',
+    )
+    .option('--socket <path>', 'API socket of one host, instead of a context file')
     .addOption(
-      new Option('--output <format>', 'for people or for programs')
+      new Option('--output <format>', 'output format')
         .choices(['table', 'json'] as const)
         .default('table' as const),
-    );
+    )
+    .addHelpText('after', examples('holdfast cluster status', 'holdfast vm list --output json'));
   const commands = [
     clusterCommands(open),
     hostCommands(open),
@@ -71,11 +71,15 @@ function createProgram(io: Io): Command {
     labCommands(open),
   ];
   for (const command of commands) program.addCommand(command);
+  // `disk serve` has its own `--socket`, so the global options must come before the command.
+  if (args.some((arg, index) => arg === 'disk' && args[index + 1] === 'serve')) {
+    program.enablePositionalOptions();
+  }
   prepare(program, io);
   return program;
 }
 
-/** Applies settings that commander does not hand down to commands that were made elsewhere. */
+/** Applies the settings that commander does not pass on to commands added with `addCommand`. */
 function prepare(command: CommandUnknownOpts, io: Io): void {
   command.configureHelp(helpConfiguration);
   command.exitOverride().configureOutput({

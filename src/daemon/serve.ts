@@ -1,14 +1,14 @@
-// The daemon's life around the host. The API answers from the moment the host is there until a signal says stop. Then
-// the API is closed first, so that nobody gets half an answer, and the host after it. The guests stay under their
-// guards: stopping the daemon is how it is upgraded.
+// Serves the API until a signal arrives or the host asks for a restart. The API is closed first, so that no client gets
+// half a reply, and then the host. The guests keep running under their guards, which is how the daemon is upgraded.
 
-import { type ApiServer, type HostCommands, serveApi } from '../api/server/server.ts';
+import type { HostCommands } from '../api/server/cluster-routes.ts';
+import { type ApiServer, serveApi } from '../api/server/server.ts';
 import type { Manager } from '../manager/api.ts';
 import { HoldfastError } from '../model/errors.ts';
 import type { Log } from '../ports/log.ts';
 
 export interface Served {
-  /** Resolves with the reason when the host wants to start again. */
+  /** Resolves with the reason when the host asks for a restart. */
   readonly restart: Promise<string>;
   readonly manager: Manager;
   readonly hostCommands: HostCommands;
@@ -18,22 +18,21 @@ export interface Served {
   stop(): Promise<void>;
 }
 
-const serveAgainMs = 1000;
+const retryMs = 1000;
 const signals = ['SIGTERM', 'SIGINT'] as const;
 
-/** Resolves when the daemon has stopped, because it was told to (`stopped`) or because the host wants to start again
- * (`again`). */
+/** Resolves when the daemon has stopped, on a signal (`stopped`) or for a restart (`again`). */
 export async function serveUntilStopped(host: Served): Promise<'stopped' | 'again'> {
   const { log } = host;
-  let tell: (name: NodeJS.Signals) => void = () => {};
+  let onSignal: (name: NodeJS.Signals) => void = () => {};
   // Done first, because a signal during the start must not end the process half-way.
   const signal = new Promise<NodeJS.Signals>((resolve) => {
-    tell = resolve;
-    for (const name of signals) process.once(name, tell);
+    onSignal = resolve;
+    for (const name of signals) process.once(name, onSignal);
   });
-  let isTold = false;
+  let isSignalled = false;
   void signal.then(() => {
-    isTold = true;
+    isSignalled = true;
   });
   let isOver = false;
   const serving = serveWhenPossible(host, () => isOver);
@@ -41,11 +40,11 @@ export async function serveUntilStopped(host: Served): Promise<'stopped' | 'agai
   try {
     const ended = Promise.race([
       signal.then((name) => {
-        log.info('stopping; the guests go on', { signal: name });
+        log.info('stopping; guests keep running', { signal: name });
         return 'stopped' as const;
       }),
       host.restart.then((reason) => {
-        log.warn('beginning anew; the guests go on', { reason });
+        log.warn('restarting; guests keep running', { reason });
         return 'again' as const;
       }),
     ]);
@@ -55,15 +54,15 @@ export async function serveUntilStopped(host: Served): Promise<'stopped' | 'agai
     const api = await serving.catch(() => null);
     await api?.close();
     await host.stop();
-    for (const name of signals) process.removeListener(name, tell);
+    for (const name of signals) process.removeListener(name, onSignal);
   }
-  return isTold ? 'stopped' : end; // a daemon that was told to stop while it ended does not start again
+  return isSignalled ? 'stopped' : end; // a signal during the shutdown cancels a restart
 }
 
-/** Tries to serve the API until that succeeds: the host's votes, copies and guests are needed even if there is no room
- * for the API's socket. Resolves with null if the daemon ends first. */
+/** Tries to serve the API until that succeeds: the host's votes, replicas and guests are needed even if there is no
+ * space for the API's socket. Resolves with null if the daemon ends first. */
 async function serveWhenPossible(host: Served, isOver: () => boolean): Promise<ApiServer | null> {
-  let told = '';
+  let lastError = '';
   while (!isOver()) {
     try {
       const api = await serveApi(host);
@@ -71,9 +70,9 @@ async function serveWhenPossible(host: Served, isOver: () => boolean): Promise<A
       return api;
     } catch (error) {
       if (error instanceof HoldfastError) throw error;
-      if (told !== String(error)) host.log.error(`the API can not be served yet: ${String(error)}`);
-      told = String(error);
-      await new Promise((resolve) => setTimeout(resolve, serveAgainMs));
+      if (lastError !== String(error)) host.log.error(`cannot serve the API yet: ${String(error)}`);
+      lastError = String(error);
+      await new Promise((resolve) => setTimeout(resolve, retryMs));
     }
   }
   return null;

@@ -2,7 +2,7 @@
 // exit status.
 
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -135,7 +135,7 @@ describe('exit status 2, one line what, one line what to do', () => {
       ],
       /Either --token or --token-file/,
     ],
-    ['no context file', ['vm', 'list', '--context', '/nowhere/context'], /can not be read/],
+    ['no context file', ['vm', 'list', '--context', '/nowhere/context'], /cannot be read/],
     ['context and socket', ['vm', 'list', '--context', 'a', '--socket', 'b'], /exclude each other/],
   ])('%s', async (_what, args, message) => {
     const { status, out, err } = await run(args);
@@ -217,7 +217,7 @@ describe('exit status 1', () => {
       revision: 7,
     });
     const got = await cli('vm', 'metadata', 'get', 'backup', 'last', 'web');
-    expect(got.out).toMatch(/^web +7 +\{"n":1\}\nlost +not accessible$/m);
+    expect(got.out).toMatch(/^web +7 +\{"n":1\}\nlost +inaccessible$/m);
     expect(manager.calls.pop()).toEqual(['metadata', 'backup', 'last', ['web']]);
     await cli('vm', 'metadata', 'get', 'backup', 'last');
     expect(manager.calls.pop()).toEqual(['metadata', 'backup', 'last', undefined]);
@@ -234,7 +234,7 @@ describe('exit status 1', () => {
       expect((await cli('vm', 'create', 'x', '--memory', '96MiB', '--disk', disk)).status).toBe(2);
     }
     const set = await cli('vm', 'set', 'web', '--disk', 'disk1', '--required', 'yes');
-    expect(set.out).toBe('web requires disk1.\n');
+    expect(set.out).toBe('VM web requires disk1.\n');
     expect(manager.calls.pop()).toEqual(['setRequired', 'web', 'disk1', true]);
   });
 
@@ -249,7 +249,7 @@ describe('exit status 1', () => {
     await cli('vm', 'create', '-f', file);
     expect(manager.calls.pop()?.[1]).toMatchObject({ boot: 'disk' });
     const set = await cli('vm', 'set', 'old', '--boot', 'counter');
-    expect(set.out).toBe('old boots counter from its next start on.\n');
+    expect(set.out).toBe('VM old will boot counter at its next start.\n');
     expect(manager.calls.pop()).toEqual(['setBoot', 'old', 'counter']);
     for (const half of [[], ['--disk', 'disk1'], ['--required', 'no']])
       expect((await cli('vm', 'set', 'old', ...half)).status).toBe(2);
@@ -278,14 +278,12 @@ describe('exit status 1', () => {
     manager.known.set('web', { ...manager.add('web'), spec: { ...spec, disks } });
     expect((await cli('vm', 'list')).out).toContain(`256 MiB + ${path}`);
     expect((await cli('vm', 'show', 'web')).out).toMatch(
-      /Restarted +2026-01-02 03:04:05 by host-1 in term 5: hostSilent\n +it ran on host-2\n/,
+      /Restarted +2026-01-02 03:04:05 by host-1 in term 5: its host was unreachable on both networks\n +it ran on host-2\n/,
     );
     expect((await cli('vm', 'show', 'web')).out).toMatch(
       /\nDISK +PATH +FORMAT\ndisk1 +\/mnt\/nfs\/web\.qcow2 +qcow2\n$/,
     );
-    expect((await cli('vm', 'remove', 'web')).out).toBe(
-      `web is removed. ${path} stays as it is.\n`,
-    );
+    expect((await cli('vm', 'remove', 'web')).out).toBe(`Removed VM web. Not deleted: ${path}.\n`);
   });
 
   it('gives a disk another policy, and says what is to be done for it', async () => {
@@ -293,7 +291,7 @@ describe('exit status 1', () => {
     const set = await cli('disk', 'set-policy', 'web/disk0', 'gold');
     expect(manager.calls.pop()).toEqual(['setDiskPolicy', 'web', 'disk0', 'gold']);
     expect(set.out).toMatch(
-      /^web\/disk0 has the policy gold \(failuresToTolerate 1, stripes 1, thin\)\. It is being made so: .*1 of the 2 whole copies.*`holdfast object show web\/disk0`/,
+      /^Set the policy of web\/disk0 to gold \(failuresToTolerate 1, stripes 1, thin\)\. Not compliant yet: .*1 of the 2 whole copies.*`holdfast object show web\/disk0`/,
     );
     const json = await cli('--output', 'json', 'disk', 'set-policy', 'web/disk0', 'gold');
     expect(JSON.parse(json.out)).toMatchObject({ vmName: 'web', label: 'disk0' });
@@ -332,7 +330,9 @@ describe('exit status 1', () => {
   it('makes, shows and removes policies, and says what they need', async () => {
     const made = await cli('policy', 'create', 'gold', '--failures-to-tolerate', '2', '--thick');
     expect(made).toMatchObject({ status: 0, err: '' });
-    expect(made.out).toMatch(/^Policy gold: tolerates 2 failures on 5 hosts, 1 stripe, thick/);
+    expect(made.out).toMatch(
+      /^Created policy gold: tolerates 2 failures on 5 hosts, 1 stripe, thick/,
+    );
     expect((await cli('policy', 'create', 'gold', '--failures-to-tolerate', '1')).err).toMatch(
       /There is a storage policy "gold" already/,
     );
@@ -344,12 +344,14 @@ describe('exit status 1', () => {
     expect((await cli('policy', 'remove', 'gold')).err).toMatch(/"gold" is the default/);
     expect((await cli('policy', 'remove', 'mirror')).err).toMatch(/"mirror" is built in/);
     expect((await cli('policy', 'default', 'single')).status).toBe(0);
-    expect((await cli('policy', 'remove', 'gold')).out).toBe('Policy gold is removed.\n');
+    expect((await cli('policy', 'remove', 'gold')).out).toBe('Removed policy gold.\n');
     expect((await cli('policy', 'show', 'gold')).err).toMatch(/no storage policy "gold"/);
     const wrong = await cli('policy', 'create', 'x', '--failures-to-tolerate', '4');
     expect(wrong.status).toBe(2);
     const quick = ['policy', 'create', 'quick', '--failures-to-tolerate', '1', '--class'];
-    expect((await cli(...quick, 'fast')).out).toMatch(/^Policy quick: .*, on fast devices\.$/m);
+    expect((await cli(...quick, 'fast')).out).toMatch(
+      /^Created policy quick: .*, on fast devices\.$/m,
+    );
     expect((await cli('policy', 'list')).out).toMatch(/^quick +1 failure +1 +thin +fast +3$/m);
     expect((await cli(...quick, 'cheap')).status).toBe(2);
   });
@@ -415,7 +417,7 @@ describe('vm', () => {
   it('create wants hosts with commas between them', async () => {
     const { status, err } = await cli(...create, '--hosts', 'h1,,h3');
     expect({ status, calls: manager.calls }).toEqual({ status: 2, calls: [] });
-    expect(err).toMatch(/Expected names of hosts with commas/);
+    expect(err).toMatch(/Expected host names separated by commas/);
   });
 
   it('create boots the built-in guest unless told otherwise', async () => {
@@ -432,9 +434,9 @@ describe('vm', () => {
   it('starts, stops and removes', async () => {
     manager.add('web');
     expect((await cli('vm', 'start', 'web', '--on', 'host-2')).out).toBe(
-      'web is running on host-2.\n',
+      'VM web is running on host-2.\n',
     );
-    expect((await cli('vm', 'stop', 'web', '--force')).out).toBe('web is off.\n');
+    expect((await cli('vm', 'stop', 'web', '--force')).out).toBe('VM web is off.\n');
     expect((await cli('--output', 'json', 'vm', 'remove', 'web')).out).toBe(
       '{\n  "removed": "web"\n}\n',
     );
@@ -511,7 +513,7 @@ priority: high
     for (const wrong of ['path: /a\n    size: 1GiB', 'format: raw']) {
       const text = whole.replace('size: 1GiB', wrong);
       expect((await cli('vm', 'create', '-f', file('vm.yaml', text))).err).toMatch(
-        /line 7: `disks\[1\]`: expected either a `size`, for a new disk, or the `path`/,
+        /line 7: `disks\[1\]`: expected `size` \(a new disk\), `from` .* or `path`/,
       );
     }
   });
@@ -540,7 +542,7 @@ priority: high
     ['a negative size', '96MiB', '-96MiB', /line 3: `memory` is "-96MiB": expected a size such as/],
     ['a size out of bounds', '1GiB', '1B', /line 7: `disks\[1\]\.size` is 1: expected/],
     ['a wrong policy', 'stripes: 2', 'stripes: 99', /line 8: `policy` is .*stripes \(1 to 12\)/],
-    ['no YAML', 'memory: 96MiB', 'memory: [', /line \d+: no valid YAML/],
+    ['no YAML', 'memory: 96MiB', 'memory: [', /line \d+: invalid YAML/],
     ['a missing key', 'memory: 96MiB\n', '', /line 2: missing key `memory`: expected a size/],
     ['a bad name', 'name: web', 'name: Web', /line 2: `name` is "Web": expected a name/],
   ])('names key and line: %s', async (_what, from, to, message) => {
@@ -560,7 +562,7 @@ priority: high
     expect((await cli('vm', 'create', '-f', file('vm.yaml', '- 1\n'))).err).toMatch(/expected/);
     expect((await cli('vm', 'create', '-f', file('vm.yaml', ''))).status).toBe(2);
     expect((await cli('vm', 'create', '-f', join(folder, 'none.yaml'))).err).toMatch(
-      /can not be read/,
+      /cannot be read/,
     );
     const both = await cli('vm', 'create', '-f', file('vm.yaml', whole), '--memory', '96MiB');
     expect(both).toMatchObject({ status: 2, err: /--file and --memory exclude/ as never });
@@ -611,6 +613,27 @@ describe('cluster and hosts', () => {
     const again = await run([...args, ...addresses]);
     expect(again).toMatchObject({ status: 1, err: /exists and is not empty/ as never });
   });
+
+  it.each(['--skip-mount-check', '--shared'])(
+    'add-device takes a plain directory with %s',
+    async (flag) => {
+      const [dir, device] = [join(folder, 'h1'), join(folder, 'device')];
+      const addresses = ['--storage-address', '127.0.0.1:7440', '--ha-address', '127.0.0.1:7441'];
+      await run(['cluster', 'init', '--dir', dir, '--host', 'h1', ...addresses]);
+      mkdirSync(device);
+      const add = [
+        'host',
+        'add-device',
+        device,
+        '--class',
+        'fast',
+        '--config',
+        join(dir, 'config.yaml'),
+      ];
+      expect((await run(add)).err).toMatch(/Nothing is mounted at .*\n.*--skip-mount-check/);
+      expect(await run([...add, flag])).toMatchObject({ status: 0, err: '' });
+    },
+  );
 
   it('join refuses what is no token', async () => {
     const token = file('token', 'nonsense\n');

@@ -15,7 +15,7 @@ afterEach(() => rmSync(folder, { recursive: true }));
 it('an image is not taken for another format than it has, unless its user says so', async () => {
   const path = join(folder, 'cloud.img');
   execFileSync('qemu-img', ['create', '-q', '-f', 'qcow2', path, '1M']);
-  await expect(assertFormats([{ path }])).rejects.toThrow('say format=qcow2');
+  await expect(assertFormats([{ path }])).rejects.toThrow('contains a qcow2 image');
   await assertFormats([
     { path, format: 'raw' },
     { path: join(folder, 'elsewhere') },
@@ -33,7 +33,9 @@ it.each([
   execFileSync('qemu-img', ['create', '-q', '-f', 'qcow2', ...options, path, '1M'], {
     cwd: folder,
   });
-  await expect(assertFormats([{ path }])).rejects.toThrow('takes data from another file');
+  await expect(assertFormats([{ path }])).rejects.toThrow(
+    'has a backing file or an external data file',
+  );
 });
 
 it('a disk that another VM has is not used', async () => {

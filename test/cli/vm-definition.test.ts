@@ -128,3 +128,55 @@ it('sends all changes of `vm set` as one, and shows what is pending', async () =
   expect(manager.calls).toEqual([['web', change]]);
   expect(out).toContain('\n  memory: 64MiB -> 128MiB\n');
 });
+
+const stored = { separate: 'front', readyWhen: 'heard', whenHung: 'leave' };
+const vmFile = (keys: string) =>
+  file('vm.yaml', `name: web\nmemory: 1GiB\ndisks: [{size: 1GiB}]\n${keys}\n`);
+
+it.each([
+  ['--anti-affinity', '--storage-hosts'],
+  ['--separate', '--hosts'],
+])('`vm create %s %s` sends the stored names', async (group, hosts) => {
+  await cli(...create, group, 'front', hosts, 'h1');
+  expect(manager.calls.pop()?.[1]).toMatchObject({ separate: 'front', hosts: ['h1'] });
+});
+
+it.each([
+  ['--anti-affinity', 'heartbeat', 'ignore'],
+  ['--separate', 'heard', 'leave'],
+])('`vm set %s` with %s and %s sends the stored names', async (group, ready, hung) => {
+  const web = manager.add('web');
+  manager.changeVm = async (...call: unknown[]) => {
+    manager.calls.push(call);
+    return web;
+  };
+  await cli('vm', 'set', 'web', group, 'front', '--ready-when', ready, '--when-hung', hung);
+  expect(manager.calls.pop()?.at(-1)).toEqual(stored);
+  await cli('vm', 'set', 'web', '--unset', group.slice(2));
+  expect(manager.calls.pop()?.at(-1)).toEqual({ separate: null });
+});
+
+it.each([
+  'antiAffinity: front\nstorageHosts: [h1]\nreadyWhen: heartbeat\nwhenHung: ignore',
+  'separate: front\nhosts: [h1]\nreadyWhen: heard\nwhenHung: leave',
+])('a VM file with %j sends the stored names', async (keys) => {
+  await cli('vm', 'create', '-f', vmFile(keys));
+  expect(manager.calls.pop()?.[1]).toMatchObject({ ...stored, hosts: ['h1'] });
+});
+
+it('refuses a former name beside the current one, and never suggests it', async () => {
+  const both = await cli(...create, '--anti-affinity', 'a', '--separate', 'b');
+  expect(both).toMatchObject({ status: 2, err: expect.stringContaining('cannot be used with') });
+  const inFile = await cli('vm', 'create', '-f', vmFile('antiAffinity: a\nseparate: b'));
+  expect(inFile.err).toMatch(/line 5: `separate` is the former name of `antiAffinity`/);
+  expect(manager.calls).toEqual([]);
+  const suggestions = [
+    (await cli('vm', 'create', '-f', vmFile('typo: 1'))).err,
+    (await cli('vm', 'create', '-f', vmFile('readyWhen: never'))).err,
+    (await cli('vm', 'set', 'web', '--when-hung', 'never')).err,
+    (await cli('vm', 'set', '--help')).out,
+    (await cli('vm', 'create', '--help')).out,
+  ].join('');
+  expect(suggestions).toMatch(/antiAffinity.*heartbeat.*ignore.*--anti-affinity.*--storage-hosts/s);
+  expect(suggestions).not.toMatch(/separate\b|heard|leave|--hosts/);
+});

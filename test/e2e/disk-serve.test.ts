@@ -194,7 +194,7 @@ describe('holdfast disk serve', () => {
     const service = await serve('host-2');
     cluster.killDaemon('host-2');
     expect(await service.exited).not.toBe(0);
-    expect(service.text.err).toMatch(/is gone .*served no longer/);
+    expect(service.text.err).toMatch(/Lost the connection .*no longer served/);
     await cluster.boot('host-2');
     await isFree();
     await serve('host-2');

@@ -81,7 +81,7 @@ it('is not started where its file is not, and nothing is made there', async () =
   id = made.id;
   expect(made.objects.map(({ kind }) => kind)).toEqual(['namespace']);
   await expect(cluster.ask('host-1', 'vm', 'start', 'web', '--on', 'host-2')).rejects.toThrow(
-    `VM web: its disk0, ${path}, can not be used on host-2: No such file or directory`,
+    `VM web: its disk0, ${path}, cannot be used on host-2: No such file or directory`,
   );
   expect(existsSync(path)).toBe(false);
 });
@@ -119,6 +119,6 @@ it('goes on when its host loses power, and its file stays when it is removed', a
   await until('it writes', () => cluster.reports(on[0] as string, id).wrote > wrote);
   await ask('vm', 'stop', 'web', '--force');
   expect(hosts.filter((host) => cluster.guestOf(host, id) !== null)).toEqual([]);
-  expect(await ask('vm', 'remove', 'web')).toBe(`web is removed. ${path} stays as it is.\n`);
+  expect(await ask('vm', 'remove', 'web')).toBe(`Removed VM web. Not deleted: ${path}.\n`);
   expect(statSync(path).size).toBe(64 * 2 ** 20);
 });

@@ -1,10 +1,18 @@
-// The client of the API, which the CLI, the demo and the tests use. It knows the sockets of several hosts and uses the
-// first that answers, so that it goes on working when a host is dead or, worse, frozen. The kernel of a frozen host
-// still accepts connections, so only a short time-out tells. A command that may have been sent is never sent again to
-// another host: its outcome is unknown, and the error says so.
+// The API client of the CLI, the demo and the tests. It knows the sockets of several hosts and uses the first that
+// answers, so it keeps working when a host is dead or frozen. The kernel still accepts connections for a frozen daemon,
+// so only a timeout detects one. A command that may have been sent is never retried on another host: it fails with
+// `outcome-unknown`.
 
 import { type IncomingMessage, request } from 'node:http';
 import { errorCatalogue } from '../../model/errors.ts';
+import type {
+  ClusterReply,
+  EventReply,
+  HostReply,
+  RecoveryReply,
+  TokenReply,
+} from '../schema/cluster.ts';
+import type { ErrorReply } from '../schema/common.ts';
 import type { ServeRequestBody } from '../schema/disk.ts';
 import type {
   MetadataChangesBody,
@@ -14,22 +22,13 @@ import type {
   PolicyReply,
   PolicyRequestBody,
 } from '../schema/storage.ts';
-import type {
-  ClusterReply,
-  ErrorReply,
-  EventReply,
-  HostReply,
-  RecoveryReply,
-  TokenReply,
-  VmDetailReply,
-  VmReply,
-  VmRequestBody,
-} from '../schema/vm.ts';
+import type { VmDetailReply, VmReply } from '../schema/vm.ts';
 import type { VmChangeBody } from '../schema/vm-change.ts';
+import type { VmRequestBody } from '../schema/vm-request.ts';
 import { type FollowOptions, readEvents } from './event-reader.ts';
 import { followService, type ServeOptions } from './serve-client.ts';
 
-/** An error that a host answered with, or that kept it from answering. */
+/** An error reply of a host, or a failure to reach one. */
 export class ApiError extends Error {
   readonly code: string;
   readonly todo: string;
@@ -43,7 +42,7 @@ export class ApiError extends Error {
 }
 
 export interface ClientOptions {
-  /** How long a host may take to answer a question; a frozen one never does. */
+  /** Timeout of a read-only request. */
   readonly questionTimeoutMs?: number;
   /** How long a host may be silent while it carries out a command. */
   readonly commandTimeoutMs?: number;
@@ -64,7 +63,7 @@ export interface ApiClient {
   answeringSocket(): Promise<string>;
   cluster(): Promise<ClusterReply>;
   hosts(): Promise<readonly HostReply[]>;
-  /** Removes a host for good. The host must not answer any more. */
+  /** Removes a host permanently. The host must be down. */
   removeHost(name: string, options?: { readonly force?: boolean }): Promise<void>;
   vms(): Promise<readonly VmReply[]>;
   vm(nameOrId: string): Promise<VmDetailReply>;
@@ -108,7 +107,7 @@ export function createClient(sockets: readonly string[], options: ClientOptions 
   const commandTimeoutMs = options.commandTimeoutMs ?? 180_000;
   let preferred: string | null = null;
 
-  /** Asks one host after the other: a question does no harm when it is asked twice. */
+  /** Tries one host after the other: a GET is safe to repeat. */
   async function askAny(
     path: string,
   ): Promise<{ readonly reply: unknown; readonly socket: string }> {
@@ -125,7 +124,7 @@ export function createClient(sockets: readonly string[], options: ClientOptions 
         preferred = null;
       }
     }
-    throw nobodyAnswers(failures);
+    throw noHostAnswers(failures);
   }
 
   const ask = async <Reply>(path: string): Promise<Reply> => (await askAny(path)).reply as Reply;
@@ -137,11 +136,11 @@ export function createClient(sockets: readonly string[], options: ClientOptions 
       return (await exchange(socket, method, path, body, commandTimeoutMs)) as Reply;
     } catch (error) {
       if (!(error instanceof NoAnswer)) throw error;
-      if (!error.maybeSent) throw nobodyAnswers([`${socket}: ${error.message}`]);
+      if (!error.maybeSent) throw noHostAnswers([`${socket}: ${error.message}`]);
       throw new ApiError(
         {
           code: 'outcome-unknown',
-          message: `The host at ${socket} stopped answering after it got the command (${error.message}).`,
+          message: `The host at ${socket} stopped answering after the command was sent (${error.message}).`,
           todo: errorCatalogue['outcome-unknown'].todo,
         },
         { cause: error },
@@ -149,7 +148,7 @@ export function createClient(sockets: readonly string[], options: ClientOptions 
     }
   }
 
-  /** Asks each host in turn: only some hosts can make a token, and a token too many does no harm. */
+  /** Asks each host in turn: only some can create tokens, and a spare token does no harm. */
   async function createToken(): Promise<string> {
     let refusal: Error | null = null;
     const failures: string[] = [];
@@ -162,7 +161,7 @@ export function createClient(sockets: readonly string[], options: ClientOptions 
         else refusal = error as Error;
       }
     }
-    throw refusal ?? nobodyAnswers(failures);
+    throw refusal ?? noHostAnswers(failures);
   }
 
   const policyPath = (name: string): string => `/v1/policies/${encodeURIComponent(name)}`;
@@ -260,7 +259,7 @@ function exchange(
     );
     const fail = (error: NodeJS.ErrnoException): void => {
       clearTimeout(timer);
-      reject(new NoAnswer(plain(error), connected));
+      reject(new NoAnswer(connectionErrorText(error), connected));
     };
     call.once('socket', (socket) => socket.once('connect', () => (connected = true)));
     call.once('error', fail);
@@ -269,7 +268,7 @@ function exchange(
       readText(response).then((answer) => {
         clearTimeout(timer);
         try {
-          resolve(understand(response.statusCode ?? 0, answer));
+          resolve(parseReply(response.statusCode ?? 0, answer));
         } catch (error) {
           reject(error);
         }
@@ -281,7 +280,7 @@ function exchange(
 
 type Refusal = Pick<ErrorReply, 'message'> & Partial<ErrorReply>;
 
-function understand(status: number, text: string): unknown {
+function parseReply(status: number, text: string): unknown {
   let value: unknown;
   try {
     value = JSON.parse(text);
@@ -289,7 +288,7 @@ function understand(status: number, text: string): unknown {
     throw new ApiError(
       {
         code: 'internal',
-        message: `The host answered ${status} with something that is no JSON: ${text.slice(0, 80)}`,
+        message: `The host answered ${status} with invalid JSON: ${text.slice(0, 80)}`,
         todo: errorCatalogue.internal.todo,
       },
       { cause: error },
@@ -312,7 +311,7 @@ async function readText(response: IncomingMessage): Promise<string> {
   return text;
 }
 
-function nobodyAnswers(failures: readonly string[]): ApiError {
+function noHostAnswers(failures: readonly string[]): ApiError {
   return new ApiError({
     code: 'unreachable',
     message: `No host answers (${failures.join('; ') || 'no socket is known'}).`,
@@ -320,10 +319,10 @@ function nobodyAnswers(failures: readonly string[]): ApiError {
   });
 }
 
-function plain(error: NodeJS.ErrnoException): string {
+function connectionErrorText(error: NodeJS.ErrnoException): string {
   if (error.code === 'ENOENT') return 'there is no such socket';
-  if (error.code === 'ECONNREFUSED') return 'no daemon listens there any more';
+  if (error.code === 'ECONNREFUSED') return 'no daemon is listening';
   if (error.code === 'EACCES')
-    return 'it belongs to another user: run the command as that one, or as root';
+    return "permission denied; run the command as the daemon's user or as root";
   return error.message;
 }

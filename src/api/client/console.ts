@@ -4,8 +4,8 @@
 import { type IncomingMessage, type OutgoingHttpHeaders, request } from 'node:http';
 import type { Socket } from 'node:net';
 import { buffer } from 'node:stream/consumers';
+import type { ErrorReply } from '../schema/common.ts';
 import { type ConsoleReply, type LogReply, vncProtocol } from '../schema/console.ts';
-import type { ErrorReply } from '../schema/vm.ts';
 import { type ApiClient, ApiError } from './client.ts';
 
 /** Both exceed what a working host needs to report that the VM's host or its guest does not answer. */

@@ -1,19 +1,19 @@
-// Follows the events of one host that answers. When the stream breaks, the reader takes the stream of the next host.
-// Each stream begins with the past, so events that were already handed out are skipped. Events carry no number, because
-// each host sees its own: two are the same if they say the same.
+// Follows the events of one host, and switches to the next host when the stream breaks. Each stream begins with the
+// recent events, so duplicates are skipped. Events have no sequence number, because each host has its own list: two
+// events are the same if their JSON is.
 
 import { type IncomingMessage, request } from 'node:http';
 import { setTimeout as delay } from 'node:timers/promises';
-import type { EventReply } from '../schema/vm.ts';
+import type { EventReply } from '../schema/cluster.ts';
 
 const retryMs = 200;
-/** A stream shows a sign of life every 5 s; a host that was frozen does not. */
+/** A live host sends a keep-alive every 5 s. */
 const silenceMs = 15_000;
 const rememberedEvents = 10_000;
 
 export interface FollowOptions {
   readonly signal?: AbortSignal;
-  /** Called whenever the stream was lost. The reader then looks for another one until `signal` says stop. */
+  /** Called whenever the stream was lost. The reader then reconnects until `signal` is aborted. */
   readonly onLost?: (reason: string) => void;
 }
 
@@ -51,7 +51,10 @@ async function* streamLines(
 ): AsyncGenerator<string, void, void> {
   const response = await openStream(socketPath, signal);
   response.setEncoding('utf8');
-  const silence = setTimeout(() => response.destroy(new Error('the host fell silent')), silenceMs);
+  const silence = setTimeout(
+    () => response.destroy(new Error('the host stopped responding')),
+    silenceMs,
+  );
   try {
     let rest = '';
     for await (const part of response as AsyncIterable<string>) {

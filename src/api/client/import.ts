@@ -2,8 +2,10 @@
 
 import { type IncomingMessage, request } from 'node:http';
 import { createInterface } from 'node:readline';
-import type { ErrorReply, VmReply, VmRequestBody } from '../schema/vm.ts';
+import type { ErrorReply } from '../schema/common.ts';
+import type { VmReply } from '../schema/vm.ts';
 import type { ImportBegun, ImportEnded } from '../schema/vm-change.ts';
+import type { VmRequestBody } from '../schema/vm-request.ts';
 import { ApiError, createClient } from './client.ts';
 
 /** The host sends a keep-alive every 5 s. */
@@ -76,7 +78,7 @@ function unknownOutcome(name: string): ApiError {
   return new ApiError({
     code: 'outcome-unknown',
     message: `The host stopped answering while it completed VM ${name}.`,
-    todo: `Look at \`holdfast vm list\` in a minute: if ${name} is there, it is complete.`,
+    todo: `Run \`holdfast vm list\` in a minute: if ${name} is listed, it is complete.`,
   });
 }
 

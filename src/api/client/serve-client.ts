@@ -1,14 +1,13 @@
-// The reader's side of a disk that is being served. The reader holds the disk by its connection: closing the connection
-// ends the service at once. A reader that has written to the disk asks for the end of the service instead, and reads on
-// until the service has ended.
+// The client side of a served disk. The open connection holds the export, and closing it ends the export at once. To
+// keep its writes, the client asks the host to finish instead, and reads on until the host has done so.
 
 import { type IncomingMessage, request } from 'node:http';
 import { createInterface } from 'node:readline';
 import { errorCatalogue } from '../../model/errors.ts';
+import type { ErrorReply } from '../schema/common.ts';
 import type { ServeEndReply, ServeReply, ServeRequestBody } from '../schema/disk.ts';
-import type { ErrorReply } from '../schema/vm.ts';
 
-/** A stream shows a sign of life every 5 s; a host that was frozen does not. */
+/** A live host sends a keep-alive every 5 s. */
 const silenceMs = 15_000;
 /** Taking the lock may have to wait for the lease of a host that failed. */
 const beginMs = 60_000;
@@ -28,7 +27,7 @@ export async function followService(
 ): Promise<ErrorReply | null> {
   const broken = (why: string): ErrorReply => ({
     code: 'unreachable',
-    message: `The host at ${socketPath} is gone (${why}): the disk is served no longer.`,
+    message: `Lost the connection to the host at ${socketPath} (${why}); the disk is no longer served.`,
     todo: errorCatalogue.unreachable.todo,
   });
   try {
@@ -37,8 +36,8 @@ export async function followService(
     if (signal.aborted) finish();
     signal.addEventListener('abort', finish, { once: true });
     const silence = setTimeout(() => {
-      // If this process itself stood still, what came meanwhile is read in this very turn.
-      const over = setImmediate(() => response.destroy(new Error('it fell silent')));
+      // If this process was suspended, data that arrived meanwhile is read before the next turn.
+      const over = setImmediate(() => response.destroy(new Error('it stopped responding')));
       response.once('data', () => clearImmediate(over));
     }, silenceMs);
     response.on('data', () => silence.refresh());
@@ -58,14 +57,14 @@ export async function followService(
       signal.removeEventListener('abort', finish);
       response.destroy();
     }
-    return signal.aborted ? null : broken('it hung up');
+    return signal.aborted ? null : broken('it closed the connection');
   } catch (error) {
     if (error === notBegun) return null;
     return broken(error instanceof Error ? error.message : String(error));
   }
 }
 
-/** The error of a service that was given up before there was an answer. */
+/** Marks a request that was aborted before the host answered. */
 const notBegun = new Error('not begun');
 
 function askToFinish(socketPath: string, path: string, failed: (error: Error) => void): void {

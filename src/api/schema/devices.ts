@@ -5,42 +5,71 @@ import { cpuModels } from '../../model/vm/hardware.ts';
 import { ipv4Pattern } from '../../model/vm/ip.ts';
 import { maxNics, nicModels } from '../../model/vm/nic.ts';
 import { bootDevices } from '../../model/vm/vm.ts';
-import { closed, type DeepReadonly } from './common.ts';
+import {
+  between,
+  closed,
+  type DeepReadonly,
+  Flag,
+  field,
+  integer,
+  optional,
+  text,
+  texts,
+} from './common.ts';
 
-const between = (minimum: number, maximum: number, what: string) =>
-  Type.Integer({ minimum, maximum, description: `${what} from ${minimum} to ${maximum}` });
-
-const Flag = Type.Boolean({ description: 'true or false' });
 const NicModel = Type.Enum([...nicModels], { description: nicModels.join(' or ') });
 
 const Forward = closed({
-  protocol: Type.Optional(Type.Enum(['tcp', 'udp'], { description: 'tcp or udp' })),
-  hostAddress: Type.Optional(
-    Type.String({ pattern: ipv4Pattern, description: 'an IPv4 address of the host' }),
+  protocol: optional(
+    Type.Enum(['tcp', 'udp'], { description: 'tcp or udp' }),
+    'Protocol to forward.',
+    '`tcp`',
   ),
-  hostPort: between(1, 65_535, 'a port'),
-  guestPort: between(1, 65_535, 'a port'),
+  hostAddress: optional(
+    Type.String({ pattern: ipv4Pattern, description: 'an IPv4 address of the host' }),
+    'Address to listen on. With one other than loopback or `0.0.0.0`, the VM cannot fail over.',
+    '`127.0.0.1`',
+  ),
+  hostPort: field(between(1, 65_535, 'a port'), 'Port on the host that runs the VM.'),
+  guestPort: field(between(1, 65_535, 'a port'), 'Port in the guest.'),
 });
 
 const nic = {
-  bridge: Type.Optional(
+  bridge: optional(
     Type.String({
       pattern: '^[A-Za-z0-9_][A-Za-z0-9_.-]{0,14}$',
       description:
         'the name of a bridge: at most 15 letters, digits, dots, hyphens and underscores',
     }),
+    'Linux bridge to attach to. The VM runs only on hosts that have it. Give either this or `user`.',
   ),
-  user: Type.Optional(Flag),
-  vlan: Type.Optional(between(1, 4094, 'a VLAN id')),
-  mac: Type.Optional(
+  user: optional(
+    Flag,
+    "Use QEMU's user-mode network (NAT), which needs neither root nor a bridge.",
+  ),
+  vlan: optional(
+    between(1, 4094, 'a VLAN id'),
+    'Make the card an untagged port of this VLAN. The bridge must filter VLANs.',
+  ),
+  mac: optional(
     Type.String({ maxLength: 17, description: 'a MAC address such as 52:54:00:12:34:56' }),
+    'MAC address. One that another VM has is refused.',
+    "`52:48:...`, derived from the VM's id",
   ),
-  model: Type.Optional(NicModel),
-  mtu: Type.Optional(between(576, 65_520, 'an MTU')),
-  forwards: Type.Optional(
+  model: optional(NicModel, 'Device model.', '`virtio`'),
+  mtu: optional(
+    between(576, 65_520, 'an MTU'),
+    "MTU of the card. It must not exceed the bridge's.",
+  ),
+  forwards: optional(
     Type.Array(Forward, { maxItems: 32, description: 'a list of at most 32 forwarded ports' }),
+    'With `user`: ports of the host that lead to the guest.',
   ),
-  restrict: Type.Optional(Flag),
+  restrict: optional(
+    Flag,
+    'With `user`: the guest can only answer forwarded connections. Otherwise it reaches all that its host does, loopback included.',
+    '`false`',
+  ),
 };
 
 export const NicRequest = closed(nic);
@@ -52,35 +81,41 @@ export const NicRequests = Type.Array(NicRequest, {
 
 export const NicReply = closed({
   ...nic,
-  name: Type.String(),
-  mac: Type.String(),
-  model: NicModel,
+  name: text('`nic0`, `nic1` and so on.'),
+  mac: text('MAC address.'),
+  model: field(NicModel, 'Device model.'),
 });
 
 const Address = Type.String({ maxLength: 64 });
 
+const IpConfig = Type.Union(
+  [
+    Type.Literal('dhcp'),
+    closed({
+      address: field(Address, 'IPv4 or IPv6 address with prefix length, such as `192.0.2.50/24`.'),
+      gateway: optional(Address, 'Default gateway.'),
+      dns: optional(Type.Array(Address, { maxItems: 3 }), 'Up to three name servers.'),
+    }),
+  ],
+  { description: '`dhcp`, or `address` and optionally `gateway` and a list of up to 3 `dns`' },
+);
+
 export const cloudInit = {
-  sshKeys: Type.Optional(Type.Array(Type.String(), { description: 'a list of public keys' })),
-  ip: Type.Optional(
-    Type.Record(
-      Type.String(),
-      Type.Union(
-        [
-          Type.Literal('dhcp'),
-          closed({
-            address: Address,
-            gateway: Type.Optional(Address),
-            dns: Type.Optional(Type.Array(Address, { maxItems: 3 })),
-          }),
-        ],
-        {
-          description: '`dhcp`, or `address` and optionally `gateway` and a list of up to 3 `dns`',
-        },
-      ),
-      { description: 'an address for each network card named: `nic0`, `nic1` and so on' },
-    ),
+  sshKeys: optional(
+    Type.Array(Type.String(), { description: 'a list of public keys' }),
+    "OpenSSH public keys for the image's default user.",
   ),
-  userData: Type.Optional(Type.String({ description: 'the text of the user data' })),
+  ip: optional(
+    Type.Record(Type.String(), IpConfig, {
+      description: '`dhcp` or a static address for each network card',
+    }),
+    'Addresses by card: `nic0`, `nic1` and so on.',
+    'DHCP on `nic0`',
+  ),
+  userData: optional(
+    Type.String({ description: 'text' }),
+    'A `#cloud-config` document or a script, of at most 32 KiB.',
+  ),
 };
 
 export const CloudInit = closed(cloudInit);
@@ -93,34 +128,52 @@ export const BootOrder = Type.Array(
 const CpuModel = Type.Enum([...cpuModels], { description: `one of ${cpuModels.join(', ')}` });
 
 export const hardwareChoice = {
-  cpuModel: Type.Optional(CpuModel),
-  machineType: Type.Optional(
+  cpuModel: optional(
+    CpuModel,
+    'CPU model of the guest. The VM runs only on hosts that offer it.',
+    '`x86-64-v2-AES`, or an older one if a host lacks it',
+  ),
+  machineType: optional(
     Type.String({
       pattern: '^pc-q35-[A-Za-z0-9.]{1,32}$',
       description: 'a versioned q35 machine type such as pc-q35-7.2',
     }),
+    'QEMU machine type. The VM runs only on hosts that offer it.',
+    'the newest that all online hosts have',
   ),
 };
 
 export const HardwareReply = closed({
-  machineType: Type.String(),
-  cpuModel: CpuModel,
-  physicalBlockBytes: Type.Integer(),
-  pci: Type.Record(
-    Type.String(),
-    closed({ address: Type.String(), rootPort: Type.Optional(Type.Boolean()) }),
+  machineType: text('QEMU machine type.'),
+  cpuModel: field(CpuModel, 'CPU model.'),
+  physicalBlockBytes: integer('Physical block size that the disks report.'),
+  pci: field(
+    Type.Record(
+      Type.String(),
+      closed({
+        address: text('`SLOT.FUNCTION` on the root bus.'),
+        rootPort: optional(
+          Type.Boolean(),
+          'The device is behind a PCIe root port at that address.',
+        ),
+      }),
+    ),
+    'PCI address of each disk and network card.',
   ),
 });
 
 export const CapabilitiesReply = closed({
-  accelerator: Type.String(),
-  fallbackReason: Type.Optional(Type.String()),
-  bridges: Type.Array(Type.String()),
-  vlanBridges: Type.Array(Type.String()),
-  bridgeMtus: Type.Optional(Type.Record(Type.String(), Type.Integer())),
-  machineTypes: Type.Array(Type.String()),
-  cpuModels: Type.Array(Type.String()),
-  features: Type.Optional(Type.Array(Type.String())),
+  accelerator: text('`kvm`, or `tcg` for emulation.'),
+  fallbackReason: optional(Type.String(), 'Why KVM is not used although it was not disabled.'),
+  bridges: texts('Its Linux bridges.'),
+  vlanBridges: texts('The bridges that filter VLANs.'),
+  bridgeMtus: optional(
+    Type.Record(Type.String(), Type.Integer()),
+    'MTU by bridge; 1500 if not listed.',
+  ),
+  machineTypes: texts('Machine types that its QEMU has.'),
+  cpuModels: texts('CPU models that it can run.'),
+  features: optional(Type.Array(Type.String()), 'Optional VM features that its release supports.'),
 });
 
 export type NicRequestBody = DeepReadonly<Static<typeof NicRequest>>;

@@ -1,37 +1,55 @@
-// What goes over the API's socket about a disk that is being served.
+// Schemas of requests on one disk: changing its policy, and serving it over NBD.
 
 import { type Static, Type } from 'typebox';
-import { closed, type DeepReadonly } from './vm.ts';
+import {
+  boolean,
+  closed,
+  type DeepReadonly,
+  type ErrorReply,
+  Flag,
+  field,
+  integer,
+  optional,
+  text,
+  VmNameOrId,
+} from './common.ts';
 
 export const DiskParamsSchema = closed({
-  vm: Type.String({ minLength: 1, maxLength: 128, description: 'the name or the id of a VM' }),
+  vm: VmNameOrId,
   disk: Type.String({ minLength: 1, maxLength: 64, description: 'the name of a disk' }),
 });
 
 export const ServeRequestSchema = closed({
-  socket: Type.String({
-    minLength: 1,
-    maxLength: 107,
-    description: 'an absolute path of at most 107 bytes',
-  }),
-  readOnly: Type.Optional(Type.Boolean({ description: 'true or false' })),
+  socket: field(
+    Type.String({
+      minLength: 1,
+      maxLength: 107,
+      description: 'an absolute path of at most 107 bytes',
+    }),
+    'Unix socket to create on the answering host.',
+  ),
+  readOnly: optional(Flag, 'Refuse writes.', '`false`'),
 });
 export type ServeRequestBody = DeepReadonly<Static<typeof ServeRequestSchema>>;
 
 export const DiskPolicyRequestSchema = closed({
-  policy: Type.String({ minLength: 1, maxLength: 128, description: 'the name of a policy' }),
+  policy: field(
+    Type.String({ minLength: 1, maxLength: 128, description: 'the name of a policy' }),
+    'The new storage policy.',
+  ),
 });
 
-/** The first line of the answer. */
-export interface ServeReply {
-  readonly vm: string;
-  readonly disk: string;
-  readonly socket: string;
-  readonly sizeBytes: number;
-  readonly readOnly: boolean;
-}
+/** The first line of the reply. */
+export const ServeReplySchema = closed({
+  vm: text('The VM.'),
+  disk: text('Name of the disk, and of the NBD export.'),
+  socket: text('Path of the NBD socket.'),
+  sizeBytes: integer('Size of the disk.'),
+  readOnly: boolean('Whether writes are refused.'),
+});
+export type ServeReply = DeepReadonly<Static<typeof ServeReplySchema>>;
 
-/** The last line, if the service ended by itself. */
+/** The last line, if the host ended the export. */
 export interface ServeEndReply {
-  readonly ended: { readonly code: string; readonly message: string; readonly todo: string };
+  readonly ended: ErrorReply;
 }

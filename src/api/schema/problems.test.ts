@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest';
 import { compileCheck } from './problems.ts';
 import { MetadataChangesSchema } from './storage.ts';
-import { VmRequestSchema } from './vm.ts';
+import { VmRequestSchema } from './vm-request.ts';
 
 const good = { name: 'web', memoryBytes: 2 ** 27, disks: [{ sizeBytes: 2 ** 28 }] };
 
-it.each([1, 8, 100, 2000])('a value with %i faults does not fit, and each is told', (count) => {
+it.each([1, 8, 100, 2000])('a value with %i errors is invalid, and each is reported', (count) => {
   const check = compileCheck(VmRequestSchema);
   expect(check(good)).toEqual([]);
   const unknown = Object.fromEntries(Array.from({ length: count - 1 }, (_, at) => [`key${at}`, 1]));
@@ -14,7 +14,7 @@ it.each([1, 8, 100, 2000])('a value with %i faults does not fit, and each is tol
   if (count < 1000) expect(problems.at(-1)?.text).toMatch(/`after` is "db": expected/);
 });
 
-it('where a value is too large to look for its faults, that is said', () => {
+it('says so if a value is too large to locate its errors', () => {
   const changes = Array.from({ length: 1_000_000 }, () => 1);
   expect(compileCheck(MetadataChangesSchema)({ changes })).toEqual([
     { path: [], text: expect.stringContaining('too large') },

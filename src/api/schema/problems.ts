@@ -1,31 +1,32 @@
-// Turns the errors of a schema check into sentences for the person who wrote the value: which key, what stands there,
-// what was expected. The expectation is the `description` of the schema, because `must match pattern "^[a-z..."` helps
-// nobody.
+// Turns schema validation errors into sentences: which key, what was found, what was expected. The expectation is the
+// schema's `description`, because `must match pattern "^[a-z..."` helps nobody.
 
 import type { TSchema } from 'typebox';
 import { Compile } from 'typebox/compile';
 import { Settings } from 'typebox/system';
 
-// The default is to report the first eight errors, and all of these may be errors that are not told here.
+import { currentKeys } from './common.ts';
+
+// By default TypeBox reports eight errors, and all eight may be of the kinds that are filtered out here.
 Settings.Set({ maxErrors: 1000 });
-/** Looking for errors takes 2 us for each part of a value, and the guests of this host wait for that. */
-const mostParts = 100_000;
+/** Finding errors takes 2 us per part of a value, and blocks the disk I/O of this host's guests meanwhile. */
+const maxParts = 100_000;
 
 export interface Problem {
-  /** Steps from the value's root to the key, for whoever knows where that stands in a file. */
+  /** Path from the value's root to the key, so that a caller can find its line in a file. */
   readonly path: readonly string[];
   readonly text: string;
 }
 
 export type Check = (value: unknown) => Problem[];
 
-/** Compiles a schema to a check; no problems means that the value fits. */
+/** Compiles a schema to a check; no problems means that the value is valid. */
 export function compileCheck(schema: TSchema): Check {
   const compiled = Compile(schema);
   return (value) => {
     if (compiled.Check(value)) return [];
-    if (hasMoreParts(value, mostParts))
-      return [{ path: [], text: 'the value does not fit, and is too large to say where' }];
+    if (hasMoreParts(value, maxParts))
+      return [{ path: [], text: 'the value is invalid, and too large to locate the error' }];
     const problems: Problem[] = [];
     for (const error of compiled.Errors(value) as readonly SchemaError[]) {
       // Inside a union every branch has errors; the union's own error says it all. Each unknown key has an error of its
@@ -34,7 +35,7 @@ export function compileCheck(schema: TSchema): Check {
         continue;
       problems.push(...explain(schema, value, error));
     }
-    if (problems.length === 0) problems.push({ path: [], text: 'the value does not fit' });
+    if (problems.length === 0) problems.push({ path: [], text: 'the value is invalid' });
     // A mistyped key usually causes the missing one, so unknown keys come first.
     return problems.sort((a, b) => Number(isUnknown(b)) - Number(isUnknown(a)));
   };
@@ -88,7 +89,7 @@ function explain(schema: TSchema, value: unknown, error: SchemaError): Problem[]
   const node = schemaAt(schema as Node, path);
   if (error.keyword === 'boolean') {
     const around = schemaAt(schema as Node, path.slice(0, -1));
-    const known = Object.keys((around?.['properties'] as Node | undefined) ?? {});
+    const known = currentKeys((around?.['properties'] as Node | undefined) ?? {});
     const expected = known.length === 0 ? 'no keys' : `one of ${known.join(', ')}`;
     return [{ path, text: `unknown key \`${formatPath(path)}\`: expected ${expected}` }];
   }

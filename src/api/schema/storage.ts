@@ -1,38 +1,50 @@
-// What goes over the API's socket about storage: policies, and the objects as they are.
+// Schemas of storage policies, object queries and VM metadata.
 
 import { type Static, Type } from 'typebox';
 import { limits } from '../../model/limits.ts';
-import { closed, type DeepReadonly, DeviceClass, Name, objectView } from './vm.ts';
-
-// --- requests ------------------------------------------------------------------------------------
+import {
+  between,
+  boolean,
+  closed,
+  type DeepReadonly,
+  DeviceClass,
+  field,
+  integer,
+  Name,
+  nullable,
+  optional,
+  QueryFlag,
+  text,
+  textOrNull,
+  texts,
+  VmNameOrId,
+} from './common.ts';
+import type { ObjectInfoSchema } from './object.ts';
+import { policyKeys } from './vm-request.ts';
 
 export const PolicyRequestSchema = closed({
-  name: Name,
-  failuresToTolerate: Type.Integer({
-    minimum: 0,
-    maximum: limits.maxFailuresToTolerate,
-    description: `a whole number from 0 to ${limits.maxFailuresToTolerate}`,
-  }),
-  stripes: Type.Optional(
-    Type.Integer({
-      minimum: 1,
-      maximum: limits.maxStripes,
-      description: `a whole number from 1 to ${limits.maxStripes}`,
-    }),
+  name: field(Name, 'Name of the policy.'),
+  ...policyKeys,
+  stripes: optional(
+    between(1, limits.maxStripes),
+    'Components that each replica is striped over.',
+    '`1`',
   ),
-  thick: Type.Optional(Type.Boolean({ description: 'true or false' })),
-  deviceClass: Type.Optional(DeviceClass),
 });
 
 export const PolicyParamsSchema = closed({
   policy: Type.String({ minLength: 1, maxLength: 128, description: 'the name of a policy' }),
 });
-export const HostParamsSchema = closed({
-  host: Type.String({ minLength: 1, maxLength: 128, description: 'the name of a host' }),
-});
 
-export const HostRemovalSchema = closed({
-  force: Type.Optional(Type.Enum(['true', 'false'], { description: 'true or false' })),
+export const PolicyInfoSchema = closed({
+  name: text('Name of the policy.'),
+  failuresToTolerate: integer('Host failures that an object survives.'),
+  stripes: integer('Components that each replica is striped over.'),
+  thick: boolean('Whether all space is allocated at creation.'),
+  deviceClass: field(nullable(DeviceClass), 'Null: devices of either class.'),
+  hostsNeeded: integer('Hosts that an object of this policy needs.'),
+  isBuiltIn: boolean('Built-in policies cannot be removed.'),
+  isDefault: boolean('Whether it applies where no policy is named.'),
 });
 
 export const ObjectParamsSchema = closed({
@@ -40,83 +52,78 @@ export const ObjectParamsSchema = closed({
 });
 
 export const ObjectQuerySchema = closed({
-  vm: Type.Optional(
-    Type.String({ minLength: 1, maxLength: 128, description: 'the name or the id of a VM' }),
+  vm: optional(VmNameOrId, 'List only the objects of this VM.'),
+  problems: optional(
+    QueryFlag,
+    'List only objects that do not comply with their policy.',
+    '`false`',
   ),
-  problems: Type.Optional(Type.Enum(['true', 'false'], { description: 'true or false' })),
 });
 
-const service = Type.String({ minLength: 1, description: 'the name of a service' });
-const key = Type.String({ minLength: 1, description: 'the name of a key' });
-const conditions = {
-  value: Type.Unknown(),
-  expected: Type.Optional(Type.Unknown()),
-  revision: Type.Optional(
-    Type.Integer({ minimum: 0, description: 'the revision of a namespace record' }),
+const service = field(
+  Type.String({ minLength: 1, description: 'the name of a service' }),
+  'The program that owns the key.',
+);
+const key = field(Type.String({ minLength: 1, description: 'the name of a key' }), 'The key.');
+
+const MetadataChange = closed({
+  vm: field(VmNameOrId, 'The VM.'),
+  service,
+  key,
+  value: field(Type.Unknown(), 'The new value; null removes the key.'),
+  expected: optional(
+    Type.Unknown(),
+    'Set only if the key has this value; null: only if it has none.',
   ),
-};
+  revision: optional(
+    Type.Integer({ minimum: 0, description: 'the revision of a namespace record' }),
+    "Set only if the VM's record has this revision.",
+  ),
+});
 
 export const MetadataChangesSchema = closed({
-  changes: Type.Array(
-    closed({
-      vm: Type.String({ minLength: 1, maxLength: 128, description: 'the name or the id of a VM' }),
-      service,
-      key,
-      ...conditions,
-    }),
-    {
+  changes: field(
+    Type.Array(MetadataChange, {
       minItems: 1,
       maxItems: limits.maxMetadataChanges,
       description: `a list of 1 to ${limits.maxMetadataChanges} changes`,
-    },
+    }),
+    'The changes.',
   ),
 });
 
 export const MetadataQuerySchema = closed({
   service,
   key,
-  /** Names separated by commas; absent: all VMs that are accessible. */
-  vms: Type.Optional(Type.String({ minLength: 1, description: 'names of VMs' })),
-});
-
-// --- replies -------------------------------------------------------------------------------------
-
-const PolicyInfoSchema = closed({
-  name: Type.String(),
-  failuresToTolerate: Type.Integer(),
-  stripes: Type.Integer(),
-  thick: Type.Boolean(),
-  deviceClass: Type.Union([DeviceClass, Type.Null()]),
-  hostsNeeded: Type.Integer(),
-  isBuiltIn: Type.Boolean(),
-  isDefault: Type.Boolean(),
-});
-
-const ObjectInfoSchema = closed({
-  ...objectView,
-  vmName: Type.String(),
-  label: Type.String(),
-});
-
-const MetadataReplySchema = closed({
-  values: Type.Array(
-    closed({
-      vm: Type.String(),
-      name: Type.String(),
-      value: Type.Unknown(),
-      revision: Type.Integer(),
-    }),
+  vms: optional(
+    Type.String({ minLength: 1, description: 'VM names separated by commas' }),
+    'The VMs to read.',
+    'all accessible VMs',
   ),
-  without: Type.Array(Type.String()),
-  inaccessible: Type.Array(Type.String()),
-  objectReads: Type.Integer(),
 });
 
-const MetadataOutcomeSchema = closed({
-  vm: Type.String(),
-  done: Type.Boolean(),
-  code: Type.Union([Type.String(), Type.Null()]),
-  message: Type.Union([Type.String(), Type.Null()]),
+export const MetadataReplySchema = closed({
+  values: field(
+    Type.Array(
+      closed({
+        vm: text('Id of the VM.'),
+        name: text('Name of the VM.'),
+        value: field(Type.Unknown(), 'The value.'),
+        revision: integer("Revision of the VM's record."),
+      }),
+    ),
+    'One entry for each VM that has the key.',
+  ),
+  without: texts('Requested VMs that lack the key.'),
+  inaccessible: texts('Requested VMs that are inaccessible.'),
+  objectReads: integer('Object reads that the answer took.'),
+});
+
+export const MetadataOutcomeSchema = closed({
+  vm: text('The VM.'),
+  done: boolean('Whether the key was set.'),
+  code: textOrNull('If not: the error code, `conflict` for a failed condition.'),
+  message: textOrNull('If not: the error message.'),
 });
 
 export type MetadataChangesBody = DeepReadonly<Static<typeof MetadataChangesSchema>>;

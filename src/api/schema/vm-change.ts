@@ -1,48 +1,67 @@
 // Schemas of changes to an existing VM, and of an import.
 
 import { type Static, type TSchema, Type } from 'typebox';
-import { closed, type DeepReadonly } from './common.ts';
+import {
+  closed,
+  type DeepReadonly,
+  type ErrorReply,
+  Flag,
+  field,
+  optional,
+  text,
+} from './common.ts';
 import { BootOrder, hardwareChoice, NicRequest, NicRequests } from './devices.ts';
-import { type ErrorReply, haRules, type VmReply, VmRequestSchema } from './vm.ts';
+import type { VmReply } from './vm.ts';
+import { haRules, VmRequestSchema } from './vm-request.ts';
 
-/** Null removes the setting. */
 function removable<Schema extends TSchema>(schema: Schema, expected: string) {
-  return Type.Optional(Type.Union([schema, Type.Null()], { description: `${expected}, or null` }));
+  const union = Type.Union([schema, Type.Null()], { description: `${expected}, or null` });
+  return optional(union, 'As at creation; null removes the setting.');
 }
 
 const { name, cpus, memoryBytes, boot, protected: isProtected } = VmRequestSchema.properties;
 
 export const VmChangeSchema = closed({
-  name: Type.Optional(name),
+  name: optional(name, 'The new name.'),
   memoryBytes: Type.Optional(memoryBytes),
   ...{ cpus, boot, protected: isProtected, priority: haRules.priority },
   ...hardwareChoice,
   bootOrder: removable(BootOrder, 'a list of disk, cdrom and net'),
-  after: removable(haRules.after, 'a list of names of VMs'),
+  after: removable(haRules.after, 'a list of VM names'),
   readyWhen: removable(haRules.readyWhen, 'started, heard'),
-  separate: removable(haRules.separate, 'a label'),
+  separate: removable(haRules.separate, 'a group name'),
   affinity: removable(haRules.affinity, '`hosts` and optionally `required`'),
   isolationResponse: removable(haRules.isolationResponse, 'pause, kill'),
   whenHung: removable(haRules.whenHung, 'restart, leave'),
-  nics: Type.Optional(
+  nics: optional(
     Type.Record(
       Type.String(),
       Type.Union([NicRequest, Type.Null()], { description: 'a network card, or null' }),
     ),
+    'Cards to replace, by name; null removes one. A replaced card keeps its MAC address.',
   ),
-  addNics: Type.Optional(NicRequests),
+  addNics: optional(NicRequests, 'Cards to add.'),
 });
 export type VmChangeBody = DeepReadonly<Static<typeof VmChangeSchema>>;
 
 export const CdromRequestSchema = closed({
-  ejected: Type.Boolean({ description: 'true or false' }),
+  ejected: field(Flag, 'True empties the drive; false inserts the image again.'),
 });
 
-/** The first line of the answer to `POST /v1/imports`. */
-export interface ImportBegun {
-  readonly id: string;
-  readonly disks: readonly { readonly name: string; readonly socket: string }[];
-}
+/** The first line of the reply to `POST /v1/imports`. */
+export const ImportBegunSchema = closed({
+  id: text('Id of the new VM, and of the import.'),
+  disks: field(
+    Type.Array(
+      closed({
+        name: text('Name of the disk, and of the NBD export.'),
+        socket: text('Path of its NBD socket on the answering host.'),
+      }),
+    ),
+    'The disks to fill.',
+  ),
+});
+export type ImportBegun = DeepReadonly<Static<typeof ImportBegunSchema>>;
 
 /** Its last line. */
 export type ImportEnded = { readonly created: VmReply } | { readonly ended: ErrorReply };

@@ -13,18 +13,20 @@ import {
   ConsoleInputSchema,
   ConsoleQuerySchema,
   type ConsoleReply,
+  ConsoleReplySchema,
   defaultLogLines,
   LogQuerySchema,
   type LogReply,
+  LogReplySchema,
   vncProtocol,
 } from '../schema/console.ts';
-import { VmParamsSchema } from '../schema/vm.ts';
+import { VmParamsSchema } from '../schema/vm-request.ts';
+import type { App } from './app.ts';
 import { assertUpgrade, routeUpgrades, switchProtocol } from './console-upgrade.ts';
-import type { App } from './storage-routes.ts';
 
 const params = VmParamsSchema;
 
-/** Notes a response that may stay open for long, so that it does not delay the daemon's exit. */
+/** Registers a response that may stay open for long, so that it does not delay the daemon's exit. */
 type Track = (response: ServerResponse) => void;
 
 export function addConsoleRoutes(app: App, manager: Manager): { close(): void } {
@@ -46,7 +48,16 @@ export function addConsoleRoutes(app: App, manager: Manager): { close(): void } 
 function addSerialRoutes(app: App, manager: Manager, track: Track): void {
   app.get(
     '/v1/vms/:vm/logs',
-    { schema: { params, querystring: LogQuerySchema } },
+    {
+      schema: {
+        summary: "Read a page of a VM's log.",
+        details:
+          'A serial console is a loop over this route with `follow=true` and `cursor`, plus one `console/input` request at a time.',
+        params,
+        querystring: LogQuerySchema,
+        returns: LogReplySchema,
+      },
+    },
     async ({ params: { vm }, query }, reply): Promise<LogReply> => {
       track(reply.raw);
       const { bytes, ...page } = await manager.consoles.readLog(vm, {
@@ -61,13 +72,29 @@ function addSerialRoutes(app: App, manager: Manager, track: Track): void {
   );
   app.get(
     '/v1/vms/:vm/console',
-    { schema: { params, querystring: ConsoleQuerySchema } },
+    {
+      schema: {
+        summary: 'Check that the serial console or the display can be used now.',
+        details:
+          'The console routes fail with `not-running` (the VM is off, paused or starting, or has no log), `unreachable` (its host is down), `upgrade-required` (its host has no consoles), `conflict` (the guest has no such device), `timeout` (the guest does not read its input) or `no-capacity` (too many open consoles).',
+        params,
+        querystring: ConsoleQuerySchema,
+        returns: ConsoleReplySchema,
+      },
+    },
     ({ params: { vm }, query }): Promise<ConsoleReply> =>
       manager.consoles.check(vm, query.device ?? 'serial'),
   );
   app.post(
     '/v1/vms/:vm/console/input',
-    { schema: { params, body: ConsoleInputSchema } },
+    {
+      schema: {
+        summary: 'Send input to the serial console.',
+        details: 'The reply comes when the serial port has received the bytes.',
+        params,
+        body: ConsoleInputSchema,
+      },
+    },
     async ({ params: { vm }, body }, reply) => {
       track(reply.raw);
       await manager.consoles.writeSerial(vm, new Uint8Array(Buffer.from(body.data, 'base64')));
@@ -78,23 +105,38 @@ function addSerialRoutes(app: App, manager: Manager, track: Track): void {
 
 function addDisplayRoutes(app: App, manager: Manager, track: Track): void {
   routeUpgrades(app, vncProtocol);
-  app.get('/v1/vms/:vm/screenshot', { schema: { params } }, async (request, reply) => {
-    track(reply.raw);
-    const png = channelStream(await manager.consoles.open(request.params.vm, 'screenshot'));
-    reply.hijack();
-    reply.raw.writeHead(200, { 'content-type': 'image/png', 'cache-control': 'no-store' });
-    // After a failure the client sees a response that breaks off.
-    await pipeline(png, reply.raw).catch(() => {});
-    png.destroy();
-  });
-  app.get('/v1/vms/:vm/vnc', { schema: { params } }, async (request, reply) => {
-    assertUpgrade(request.raw, vncProtocol);
-    track(reply.raw);
-    const display = channelStream(await manager.consoles.open(request.params.vm, 'vnc'));
-    reply.hijack();
-    switchProtocol(request.raw, vncProtocol);
-    await splice(request.raw.socket, display);
-  });
+  app.get(
+    '/v1/vms/:vm/screenshot',
+    { schema: { summary: 'Take a screenshot of the display.', params, returns: '`image/png`' } },
+    async (request, reply) => {
+      track(reply.raw);
+      const png = channelStream(await manager.consoles.open(request.params.vm, 'screenshot'));
+      reply.hijack();
+      reply.raw.writeHead(200, { 'content-type': 'image/png', 'cache-control': 'no-store' });
+      // After a failure the client sees a response that breaks off.
+      await pipeline(png, reply.raw).catch(() => {});
+      png.destroy();
+    },
+  );
+  app.get(
+    '/v1/vms/:vm/vnc',
+    {
+      schema: {
+        summary: 'Connect to the display.',
+        details: 'Send `Connection: Upgrade` and `Upgrade: rfb`.',
+        params,
+        returns: 'status 101, then raw RFB in both directions (not WebSocket)',
+      },
+    },
+    async (request, reply) => {
+      assertUpgrade(request.raw, vncProtocol);
+      track(reply.raw);
+      const display = channelStream(await manager.consoles.open(request.params.vm, 'vnc'));
+      reply.hijack();
+      switchProtocol(request.raw, vncProtocol);
+      await splice(request.raw.socket, display);
+    },
+  );
 }
 
 /** Copies in both directions until either ends. */

@@ -4,7 +4,7 @@
 import { type IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { HoldfastError } from '../../model/errors.ts';
-import type { App } from './storage-routes.ts';
+import type { App } from './app.ts';
 
 const upgrades = new WeakSet<IncomingMessage>();
 

@@ -1,13 +1,5 @@
-// Routes for one disk of a VM.
-//
-// `POST /v1/vms/:vm/disks/:disk/policy` gives the disk another policy.
-//
-// `POST /v1/vms/:vm/disks/:disk/serve` serves the disk for as long as the answer is being read. The first line of the
-// answer says where, empty lines are signs of life, and a last line says why the service ended, if it did so by itself.
-// The connection is the claim: when it breaks, whatever the reason, the disk is let go.
-//
-// `DELETE` of the same path ends the service, and with it the answer above, when all that was written to the disk is
-// durable.
+// Routes for one disk of a VM: changing its policy, and serving it over NBD. The open connection of the `serve` request
+// holds the export: when it breaks, for whatever reason, the disk is released.
 
 import type { ServerResponse } from 'node:http';
 import { isAbsolute } from 'node:path';
@@ -19,15 +11,17 @@ import {
   DiskPolicyRequestSchema,
   type ServeEndReply,
   type ServeReply,
+  ServeReplySchema,
   ServeRequestSchema,
 } from '../schema/disk.ts';
+import { ObjectInfoSchema } from '../schema/object.ts';
 import type { ObjectReply } from '../schema/storage.ts';
-import type { App } from './storage-routes.ts';
+import type { App } from './app.ts';
 
 const heartbeatMs = 5000;
 
 export interface DiskRoutes {
-  /** Lets go of all disks that are served through this API, and tells their readers why. */
+  /** Releases all disks that this API serves, and sends the reason to their clients. */
   close(): Promise<void>;
 }
 
@@ -36,7 +30,14 @@ export function addDiskRoutes(app: App, manager: Manager): DiskRoutes {
 
   app.post(
     '/v1/vms/:vm/disks/:disk/policy',
-    { schema: { params: DiskParamsSchema, body: DiskPolicyRequestSchema } },
+    {
+      schema: {
+        summary: "Change a disk's storage policy. The data moves in the background.",
+        params: DiskParamsSchema,
+        body: DiskPolicyRequestSchema,
+        returns: ObjectInfoSchema,
+      },
+    },
     (request): Promise<ObjectReply> => {
       const { vm, disk } = request.params;
       return manager.setDiskPolicy(vm, disk, request.body.policy);
@@ -44,7 +45,16 @@ export function addDiskRoutes(app: App, manager: Manager): DiskRoutes {
   );
   app.post(
     '/v1/vms/:vm/disks/:disk/serve',
-    { schema: { params: DiskParamsSchema, body: ServeRequestSchema } },
+    {
+      schema: {
+        summary: 'Serve a disk of a powered-off VM over NBD, while this connection is open.',
+        details:
+          'The reply is lines of JSON; empty lines are keep-alives. The first line says where the disk is served. If the host ends the export, the last line is `{ended: ERROR}`.',
+        params: DiskParamsSchema,
+        body: ServeRequestSchema,
+        returns: ServeReplySchema,
+      },
+    },
     async (request, reply) => {
       const { vm, disk } = request.params;
       const { socket, readOnly = false } = request.body;
@@ -64,26 +74,33 @@ export function addDiskRoutes(app: App, manager: Manager): DiskRoutes {
   );
   app.delete(
     '/v1/vms/:vm/disks/:disk/serve',
-    { schema: { params: DiskParamsSchema } },
+    {
+      schema: {
+        summary: 'Stop serving a disk, once all writes to it are durable.',
+        params: DiskParamsSchema,
+      },
+    },
     async ({ url, params: { vm, disk } }) => {
       const claim = [...open].find((one) => one.url === url);
       if (claim === undefined)
-        throw new HoldfastError('unknown-object', `${vm}/${disk} is not served by this host`);
+        throw new HoldfastError('unknown-object', `${vm}/${disk} is not served by this host`, {
+          todo: '',
+        });
       await claim.finish();
       return {};
     },
   );
   return {
     async close() {
-      const reason = new HoldfastError('stopped', 'The API of this host is closing');
+      const reason = new HoldfastError('stopped', 'The daemon is stopping');
       await Promise.all([...open].map((claim) => claim.end(reason)));
     },
   };
 }
 
-/** One reader of one service. */
+/** One client's hold on a served disk. */
 class Claim {
-  /** The URL at which the service was asked for. */
+  /** The URL of the `serve` request. */
   readonly url: string;
   readonly #response: ServerResponse;
   readonly #onEnd: () => void;
@@ -100,14 +117,14 @@ class Claim {
     response.on('close', () => {
       this.#isGone = true;
       void this.#end((service) => service.close());
-      // If the service is being finished, nobody waits for that any more.
+      // This also aborts a `finish` in progress: nobody waits for it any more.
       void this.#service?.close();
     });
   }
 
   async begin(service: DiskService): Promise<void> {
     this.#service = service;
-    // A reader that left while the disk was being opened does not want it any more.
+    // The client may have disconnected while the disk was being opened.
     if (this.#isGone) return this.#end(() => service.close());
     const { vm, disk, socket, sizeBytes, readOnly } = service;
     this.#response.writeHead(200, { 'content-type': 'application/x-ndjson', connection: 'close' });
@@ -115,7 +132,7 @@ class Claim {
     this.#beat = setInterval(() => this.#response.write('\n'), heartbeatMs);
   }
 
-  /** Ends the service, or what is left of it, and tells the reader the reason. */
+  /** Closes the export and sends the reason to the client. */
   end(reason: HoldfastError): Promise<void> {
     return this.#end(async (service) => {
       await service.close();
@@ -123,12 +140,12 @@ class Claim {
     });
   }
 
-  /** Ends the service when all that was written is durable, because nobody needs it any more. */
+  /** Closes the export once all writes are durable. */
   finish(): Promise<void> {
     return this.#end((service) => service.finish());
   }
 
-  /** `close` rejects with what the reader is to be told. */
+  /** If `close` rejects, its error is sent to the client. */
   async #end(close: (service: DiskService) => Promise<void>): Promise<void> {
     if (this.#isOver || this.#service === null) return;
     this.#isOver = true;

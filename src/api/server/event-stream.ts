@@ -1,10 +1,11 @@
-// Events as a stream of server-sent events (WHATWG HTML, section 9.2): first the last events that this host saw, then
-// each new one. A reader that does not read is cut off, because its events would be buffered without end. It comes back
-// and gets the last events again. Comments in the stream show that it is alive.
+// Events as server-sent events (WHATWG HTML, section 9.2): first the host's recent events, then each new one. A client
+// that stops reading is disconnected, because its events would be buffered without bound; it gets the recent events
+// again when it reconnects. Comment lines are keep-alives.
 
 import type { ServerResponse } from 'node:http';
 import type { Manager } from '../../manager/api.ts';
-import type { EventReply } from '../schema/vm.ts';
+import { ClusterEventSchema, type EventReply } from '../schema/cluster.ts';
+import type { App } from './app.ts';
 
 const heartbeatMs = 5000;
 const maxUnsentBytes = 4 * 1024 * 1024;
@@ -13,6 +14,24 @@ export interface EventStreams {
   serve(response: ServerResponse): void;
   /** Ends all streams properly, so that readers see an end and not a reset. */
   close(): void;
+}
+
+export function addEventRoute(app: App, streams: EventStreams): void {
+  app.get(
+    '/v1/events',
+    {
+      schema: {
+        summary: 'Follow events, as server-sent events.',
+        details:
+          'Each `data:` line is one event. The recent events come first, then the comment `: live`, then new ones. An empty comment every 5 s is a keep-alive.',
+        returns: ClusterEventSchema,
+      },
+    },
+    (_request, reply) => {
+      reply.hijack();
+      streams.serve(reply.raw);
+    },
+  );
 }
 
 export function createEventStreams(
@@ -40,7 +59,7 @@ export function createEventStreams(
       }
       response.write(`data: ${JSON.stringify(event)}\n\n`);
     };
-    // The listener is added before the past is read, and both happen in one turn of the event loop, so no event is
+    // The listener is added before the history is read, and both happen in one turn of the event loop, so no event is
     // missed and none comes twice.
     const unsubscribe = manager.onEvent(send);
     const beat = setInterval(() => response.write(':\n\n'), options.heartbeatMs ?? heartbeatMs);
@@ -57,7 +76,7 @@ export function createEventStreams(
     response.on('close', finish);
     response.on('error', finish);
     for (const event of manager.events()) send(event);
-    // Tells the reader where the past ends, and sends the headers even if there was none.
+    // Marks the end of the history, and sends the headers even if it was empty.
     response.write(': live\n\n');
   }
 

@@ -1,16 +1,13 @@
-// Routes that create a VM with content on its disks.
-//
-// `POST /v1/imports` takes what `POST /v1/vms` takes, and answers with lines of JSON. The first names an NBD socket for
-// each disk, empty lines are keep-alives, and the last has the new VM or the error. The client writes the content and
-// calls `POST /v1/imports/:vm/finish`. `DELETE /v1/imports/:vm`, or a broken connection, removes the VM.
+// Routes that create a VM with content on its disks. The open connection of `POST /v1/imports` keeps the import alive.
 
 import type { ServerResponse } from 'node:http';
 import type { Manager } from '../../manager/api.ts';
 import type { VmImport } from '../../manager/vm/import.ts';
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
-import { NothingSchema, VmParamsSchema, VmRequestSchema } from '../schema/vm.ts';
-import type { ImportBegun, ImportEnded } from '../schema/vm-change.ts';
-import type { App } from './storage-routes.ts';
+import { NothingSchema } from '../schema/common.ts';
+import { type ImportBegun, ImportBegunSchema, type ImportEnded } from '../schema/vm-change.ts';
+import { VmParamsSchema, VmRequestSchema } from '../schema/vm-request.ts';
+import type { App } from './app.ts';
 import { toRequest } from './vm-routes.ts';
 
 const keepAliveMs = 5000;
@@ -47,23 +44,45 @@ export function addImportRoutes(app: App, manager: Manager): { close(): void } {
     }
   }
 
-  app.post('/v1/imports', { schema: { body: VmRequestSchema } }, async (request, reply) => {
-    const work = await manager.importVm(toRequest(request.body));
-    reply.hijack();
-    await follow(work, reply.raw);
-  });
+  app.post(
+    '/v1/imports',
+    {
+      schema: {
+        summary: 'Create a VM and serve its disks over NBD, to be filled.',
+        details:
+          'The reply is lines of JSON; empty lines are keep-alives. Write the content to the sockets in the first line, then call `finish`. The last line is `{created: VM}` or `{ended: ERROR}`. If the connection closes before, the VM is removed.',
+        body: VmRequestSchema,
+        returns: ImportBegunSchema,
+      },
+    },
+    async (request, reply) => {
+      const work = await manager.importVm(toRequest(request.body));
+      reply.hijack();
+      await follow(work, reply.raw);
+    },
+  );
   app.post(
     '/v1/imports/:vm/finish',
-    { schema: { params: VmParamsSchema, body: NothingSchema } },
+    {
+      schema: {
+        summary: 'Complete an import. `:vm` is its id.',
+        params: VmParamsSchema,
+        body: NothingSchema,
+      },
+    },
     (request) => {
       find(request.params.vm).finish();
       return {};
     },
   );
-  app.delete('/v1/imports/:vm', { schema: { params: VmParamsSchema } }, (request) => {
-    find(request.params.vm).abort(cancelled());
-    return {};
-  });
+  app.delete(
+    '/v1/imports/:vm',
+    { schema: { summary: 'Cancel an import and remove its VM.', params: VmParamsSchema } },
+    (request) => {
+      find(request.params.vm).abort(cancelled());
+      return {};
+    },
+  );
   return {
     close() {
       const reason = new HoldfastError('stopped', 'The daemon is stopping');

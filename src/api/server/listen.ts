@@ -1,7 +1,6 @@
-// A server on a Unix socket that only its owner can open. The mode of a socket counts from the very moment of `bind`,
-// so it must be right then: a later chmod would leave a gap in which anybody may connect. What already exists at the
-// path is looked at first. A socket on which nobody answers was left by a daemon that was killed, and is replaced. A
-// socket that answers, or anything else, is not touched.
+// Listens on a Unix socket that only its owner can open. The mode must be right at `bind`: a later chmod would leave a
+// gap in which anybody could connect. A stale socket of a killed daemon is replaced; a live socket, or any other file,
+// is left alone.
 
 import { chmodSync } from 'node:fs';
 import { lstat, mkdir, unlink } from 'node:fs/promises';
@@ -25,7 +24,7 @@ function checkSocketPath(path: string): void {
 export async function listenPrivately(server: Server, path: string): Promise<void> {
   checkSocketPath(path);
   await mkdir(dirname(path), { recursive: true, mode: 0o700 });
-  await clearTheWay(path);
+  await removeStaleSocket(path);
   await new Promise<void>((resolve, reject) => {
     server.once('error', reject);
     server.once('listening', () => {
@@ -33,7 +32,7 @@ export async function listenPrivately(server: Server, path: string): Promise<voi
       resolve();
     });
     // The umask belongs to the whole process, but `listen` binds before it returns, and 077 harms no
-    // file that another thread makes in between.
+    // file that another thread creates in between.
     const previous = process.umask(0o077);
     try {
       server.listen(path);
@@ -46,17 +45,14 @@ export async function listenPrivately(server: Server, path: string): Promise<voi
   });
 }
 
-async function clearTheWay(path: string): Promise<void> {
+async function removeStaleSocket(path: string): Promise<void> {
   const found = await lstat(path).catch(() => null);
   if (found === null) return;
   if (!found.isSocket()) {
-    throw new HoldfastError('bad-request', `${path} exists and is no socket; it was not replaced.`);
+    throw new HoldfastError('bad-request', `${path} exists and is not a socket.`);
   }
   if (await answers(path)) {
-    throw new HoldfastError(
-      'conflict',
-      `Another daemon serves ${path} already; two daemons can not share one socket.`,
-    );
+    throw new HoldfastError('conflict', `Another daemon is already listening on ${path}.`);
   }
   await unlink(path);
 }

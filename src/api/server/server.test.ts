@@ -9,8 +9,9 @@ import { FakeManager, silentLog } from '../../../test/cli/fake-manager.ts';
 import { errorCatalogue, HoldfastError } from '../../model/errors.ts';
 import { limits } from '../../model/limits.ts';
 import { ApiError, createClient } from '../client/client.ts';
+import { ClusterStatusSchema, HostInfoSchema, VmRecoverySchema } from '../schema/cluster.ts';
 import { compileCheck } from '../schema/problems.ts';
-import * as schemas from '../schema/vm.ts';
+import { VmDetailSchema, VmInfoSchema } from '../schema/vm.ts';
 import { type ApiServer, serveApi } from './server.ts';
 
 let folder: string;
@@ -98,7 +99,7 @@ describe('the socket', () => {
   it('does not replace a file', async () => {
     await server.close();
     writeFileSync(socketPath, 'precious');
-    await expect(serve()).rejects.toThrow(/is no socket/);
+    await expect(serve()).rejects.toThrow(/is not a socket/);
     expect(statSync(socketPath).size).toBe(8);
   });
 
@@ -111,11 +112,11 @@ describe('the socket', () => {
 
 describe('routes', () => {
   it.each<[string, string, TSchema]>([
-    ['/v1/cluster', 'object', schemas.ClusterStatusSchema],
-    ['/v1/hosts', 'list', schemas.HostInfoSchema],
-    ['/v1/vms', 'list', schemas.VmInfoSchema],
-    ['/v1/vms/web', 'object', schemas.VmDetailSchema],
-    ['/v1/recoveries', 'list', schemas.VmRecoverySchema],
+    ['/v1/cluster', 'object', ClusterStatusSchema],
+    ['/v1/hosts', 'list', HostInfoSchema],
+    ['/v1/vms', 'list', VmInfoSchema],
+    ['/v1/vms/web', 'object', VmDetailSchema],
+    ['/v1/recoveries', 'list', VmRecoverySchema],
   ])('GET %s answers an %s as its schema says', async (path, kind, schema) => {
     manager.add('web');
     const { status, body } = await send('GET', path);
@@ -189,7 +190,7 @@ describe('bad requests are refused, with the key and what was expected', () => {
     [
       'a negative size',
       { ...good, memoryBytes: -5 },
-      /`memoryBytes` is -5: expected .* from 16777216/,
+      /`memoryBytes` is -5: expected .* from 16 MiB/,
     ],
     [
       'a negative disk',

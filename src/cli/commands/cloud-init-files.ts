@@ -45,7 +45,7 @@ export async function readSshKeys(file: string): Promise<string[]> {
     const todo = 'Convert it: `ssh-keygen -i -f FILE > key.pub`.';
     throw new UsageError(`${file} is a public key in the SSH2 format, not that of OpenSSH.`, todo);
   }
-  const todo = 'Name a file such as ~/.ssh/id_ed25519.pub. `ssh-keygen` makes one.';
+  const todo = 'Name a file such as ~/.ssh/id_ed25519.pub. `ssh-keygen` creates one.';
   const keys = text.split('\n').flatMap((raw, index) => {
     const line = raw.replace(/[\t\u00a0]/g, ' ').trim();
     if (line === '' || line.startsWith('#')) return [];
@@ -63,5 +63,5 @@ export async function readUserData(file: string): Promise<string> {
   const [error] = parseDocument(text, { version: '1.1', uniqueKeys: false }).errors;
   if (error === undefined) return text;
   const why = (error.message.split('\n')[0] ?? '').replace(/:$/, '');
-  throw new UsageError(`${file} is not valid YAML: ${why}.`, 'Correct the file and try again.');
+  throw new UsageError(`${file} is not valid YAML: ${why}.`, '');
 }

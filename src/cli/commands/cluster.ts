@@ -1,26 +1,42 @@
-// `holdfast cluster ...`: making a cluster and looking at it.
+// `holdfast cluster init|status`.
 
 import { Command } from '@commander-js/extra-typings';
 import { initCluster } from '../../daemon/cluster-init.ts';
 import { plainName } from '../shell/arguments.ts';
 import { builtInGuestSettings } from '../shell/built-in-guest.ts';
 import type { OpenSession } from '../shell/command.ts';
-import { clusterText } from '../shell/tables.ts';
+import { examples, note } from '../shell/help.ts';
+import { clusterText } from '../views/host.ts';
 import { newHostOptions, nextSteps } from './new-host.ts';
 import { upgradeCommands } from './upgrade.ts';
 
 export function clusterCommands(open: OpenSession): Command {
-  const cluster = new Command('cluster').description('the cluster as a whole');
+  const cluster = new Command('cluster')
+    .description('Create, inspect and upgrade the cluster')
+    .addHelpText('after', examples('holdfast cluster status'));
 
   cluster
     .command('init')
-    .description('make a new cluster with this machine as its first host')
+    .description('Create a cluster with this machine as its first host')
     .addOption(newHostOptions.dir)
     .option('--name <name>', 'name of the cluster', plainName, 'holdfast')
     .requiredOption('--host <name>', 'name of this host', plainName)
     .addOption(newHostOptions.storageAddress)
     .addOption(newHostOptions.haAddress)
     .addOption(newHostOptions.site)
+    .addHelpText(
+      'after',
+      note(
+        'This writes the configuration and certificates. Start the daemon afterwards with `holdfast host run`.',
+      ),
+    )
+    .addHelpText(
+      'after',
+      examples(
+        'holdfast cluster init --host h1 --dir /var/lib/holdfast \\',
+        '    --storage-address 10.0.0.1:7440 --ha-address 10.0.1.1:7441',
+      ),
+    )
     .action(async (options, command) => {
       const session = open(command);
       const { dir, name, host, storageAddress, haAddress, site } = options;
@@ -36,13 +52,14 @@ export function clusterCommands(open: OpenSession): Command {
       const { configFile: config, contextFile: context } = made;
       session.print(
         { cluster: made.cluster, host, config, context },
-        () => `The cluster ${made.cluster} is made; its first host is ${host}.\n${nextSteps(made)}`,
+        () => `Created cluster ${made.cluster} with host ${host}.\n${nextSteps(made)}`,
       );
     });
 
   cluster
     .command('status')
-    .description('hosts, VMs and what is waited for, as one host sees them')
+    .description('Show the master, the hosts, and the VMs that wait for a restart')
+    .addHelpText('after', examples('holdfast cluster status'))
     .action(async (_options, command) => {
       const session = open(command);
       const status = await (await session.client()).cluster();

@@ -11,6 +11,7 @@ import { serveVnc } from '../console/vnc-proxy.ts';
 import { plainName, wholeNumber } from '../shell/arguments.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { UsageError } from '../shell/failure.ts';
+import { examples, note } from '../shell/help.ts';
 
 const maxLingerMs = 24 * 3_600_000;
 
@@ -23,7 +24,7 @@ export function addConsoleCommands(vm: Command, open: OpenSession): void {
 
 function addConsole(vm: Command, open: OpenSession): void {
   vm.command('console')
-    .description("connect to a VM's serial console; reconnects after a failover")
+    .description("Connect to a VM's serial console; reconnects after a failover")
     .argument('<name>', 'name or id of the VM')
     .option('-n, --lines <count>', 'lines of earlier output to show, or "all"', lineCount, 20)
     .option('--wait', 'wait for a VM that is not running')
@@ -54,7 +55,7 @@ function addConsole(vm: Command, open: OpenSession): void {
 
 function addLogs(vm: Command, open: OpenSession): void {
   vm.command('logs')
-    .description("print a VM's serial output, also if it is off or failed to start")
+    .description("Print a VM's serial output, even if it is off or failed to start")
     .argument('<name>', 'name or id of the VM')
     .option('-f, --follow', 'keep printing new output, also across a failover')
     .option('-n, --lines <count>', 'lines to show, or "all"', lineCount, defaultLogLines)
@@ -73,7 +74,7 @@ function addLogs(vm: Command, open: OpenSession): void {
 
 function addScreenshot(vm: Command, open: OpenSession): void {
   vm.command('screenshot')
-    .description("save a VM's display as a PNG file")
+    .description("Save a VM's display as a PNG file")
     .argument('<name>', 'name or id of the VM')
     .argument('[file]', 'file to write or replace, or - for standard output (default: NAME.png)')
     .addHelpText('after', examples('holdfast vm screenshot web boot.png'))
@@ -84,19 +85,16 @@ function addScreenshot(vm: Command, open: OpenSession): void {
 
 function addVnc(vm: Command, open: OpenSession): void {
   vm.command('vnc')
-    .description("serve a VM's display on a loopback port for a VNC viewer, until Ctrl-C")
+    .description("Serve a VM's display to VNC viewers on 127.0.0.1, until Ctrl-C")
     .argument('<name>', 'name or id of the VM')
     .option(
       '--port <port>',
       'port on 127.0.0.1, or 0 for any (default: the first free one from 5900)',
       wholeNumber(0, 65_535),
     )
+    .addHelpText('after', note('The port has no password: every user of this machine can connect.'))
     .addHelpText('after', examples('holdfast vm vnc web --port 5901'))
     .action((name, { port }, command) => serveVnc(open(command), name, port));
-}
-
-function examples(...lines: readonly string[]): string {
-  return `\nExample${lines.length > 1 ? 's' : ''}:\n${lines.map((line) => `  ${line}`).join('\n')}`;
 }
 
 function lineCount(text: string): number {

@@ -8,9 +8,6 @@ import { type BootDevice, bootDevices } from '../../model/vm/vm.ts';
 import { wholeNumber, yesOrNo } from '../shell/arguments.ts';
 import { oneOf, Settings } from '../shell/settings.ts';
 
-export const nicSyntax =
-  'bridge=NAME[,vlan=N][,mac=..][,model=virtio|e1000e][,mtu=N], or user[,forward=[udp:][ADDRESS:]HOSTPORT:GUESTPORT][,restrict=yes]';
-
 const port = wholeNumber(1, 65_535);
 
 export function nicArgument(text: string): NicRequestBody {

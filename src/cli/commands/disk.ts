@@ -8,43 +8,51 @@ import { exportDisk } from '../images/export.ts';
 import { formatOfName, imageFormats } from '../images/qemu-img.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { UsageError } from '../shell/failure.ts';
+import { examples, note } from '../shell/help.ts';
 import { interruption } from '../shell/signals.ts';
 
 export function diskCommands(open: OpenSession): Command {
-  const disk = new Command('disk').description('single disks of VMs');
+  const disk = new Command('disk')
+    .description('Export and serve VM disks, and change their storage policy')
+    .addHelpText('after', examples('holdfast disk export web/disk0 web.qcow2'));
   disk
     .command('set-policy')
-    .description('give a disk another storage policy, while its guest runs; done in the background')
+    .description("Change a disk's storage policy, also while its VM runs")
     .argument('<disk>', 'VM/DISK, such as web/disk0')
     .argument('<policy>', 'name of a policy, see `holdfast policy list`')
+    .addHelpText(
+      'after',
+      note('The data moves in the background. `holdfast object show` shows the progress.'),
+    )
+    .addHelpText('after', examples('holdfast disk set-policy web/disk0 mirror-3'))
     .action(async (name, policy, _options, command) => {
       const session = open(command);
-      const { vm, disk: one } = placeOf(name);
+      const { vm, disk: one } = parseDiskName(name);
       const client = await session.client();
       const object = await client.setDiskPolicy(vm, one, policy);
       session.print(object, () => {
         const state =
           object.problems.length === 0
-            ? 'It complies.'
-            : `It is being made so: ${object.problems.join('; ')}. \`holdfast object show ${name}\` says how far that is.`;
-        return `${name} has the policy ${policy} (${policyText(object.policy)}). ${state}\n`;
+            ? 'It is compliant.'
+            : `Not compliant yet: ${object.problems.join('; ')}. \`holdfast object show ${name}\` shows the progress.`;
+        return `Set the policy of ${name} to ${policy} (${policyText(object.policy)}). ${state}\n`;
       });
     });
   disk
     .command('export')
-    .description('copy a disk of a VM that is powered off into an image file')
+    .description('Copy a disk of a powered-off VM into an image file')
     .argument('<disk>', 'VM/DISK, such as web/disk0')
     .argument('<file>', 'the image to write')
     .addOption(
-      new Option('--format <format>', "default: by the file's extension, else raw").choices(
+      new Option('--format <format>', 'image format (default: by extension, else raw)').choices(
         imageFormats,
       ),
     )
     .option('--force', 'replace the file if it exists')
-    .addHelpText('after', '\nExample:\n  holdfast disk export web/disk0 web.qcow2')
+    .addHelpText('after', examples('holdfast disk export web/disk0 web.qcow2'))
     .action(async (name, target, options, command) => {
       const session = open(command);
-      const place = placeOf(name);
+      const place = parseDiskName(name);
       const file = resolve(target);
       const format = options.format ?? formatOfName(file) ?? 'raw';
       const request = { ...place, file, format, overwrite: options.force === true };
@@ -58,12 +66,25 @@ export function diskCommands(open: OpenSession): Command {
     });
   disk
     .command('serve')
-    .description('serve a disk by NBD until interrupted; options of `holdfast` come before `disk`')
+    .description('Serve a disk of a powered-off VM over NBD, until Ctrl-C')
     .argument('<disk>', 'VM/DISK, such as web/disk0')
-    .requiredOption('--socket <path>', 'where clients find it: nbd+unix:///?socket=PATH')
+    .requiredOption(
+      '--socket <path>',
+      'Unix socket to create; clients use nbd+unix:///?socket=PATH',
+    )
     .option('--read-only', 'refuse writes')
+    .addHelpText(
+      'after',
+      note(
+        'The VM cannot start meanwhile. Global options must come before `disk`, because this command has its own --socket.',
+      ),
+    )
+    .addHelpText(
+      'after',
+      examples('holdfast disk serve web/disk0 --socket /tmp/web.sock --read-only'),
+    )
     .action(async (name, { socket, readOnly = false }, command) => {
-      const place = placeOf(name);
+      const place = parseDiskName(name);
       // The parent command's options, because this one has a `--socket` of its own.
       const session = open(command.parent as Command);
       const stop = new AbortController();
@@ -82,7 +103,7 @@ export function diskCommands(open: OpenSession): Command {
             if (session.json) session.io.out(`${JSON.stringify(reply)}\n`);
             else
               session.io.out(
-                `Serving ${reply.vm}/${reply.disk} at ${url}${mode}; Ctrl-C ends it.\n`,
+                `Serving ${reply.vm}/${reply.disk} at ${url}${mode}. Press Ctrl-C to stop.\n`,
               );
           },
         });
@@ -94,7 +115,7 @@ export function diskCommands(open: OpenSession): Command {
   return disk;
 }
 
-function placeOf(name: string): { readonly vm: string; readonly disk: string } {
+function parseDiskName(name: string): { readonly vm: string; readonly disk: string } {
   const slash = name.indexOf('/');
   if (slash < 1) throw new UsageError(`Expected VM/DISK, such as web/disk0, found "${name}".`);
   return { vm: name.slice(0, slash), disk: name.slice(slash + 1) };

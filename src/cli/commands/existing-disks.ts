@@ -1,9 +1,9 @@
-// Checks of existing disks, which a user takes over from another product. What would harm them is looked for on this
-// machine before anything is done, because nobody asks any more afterwards.
+// Checks on existing disks that a user takes over from another product. They run on this machine before the request is
+// sent, because the hosts do not repeat them.
 
 import { execFile } from 'node:child_process';
 import { open } from 'node:fs/promises';
-import type { VmRequestBody } from '../../api/schema/vm.ts';
+import type { VmRequestBody } from '../../api/schema/vm-request.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { formatOf } from '../../model/vm/path-disk.ts';
 import { UsageError } from '../shell/failure.ts';
@@ -25,13 +25,14 @@ export async function assertFormats(disks: VmRequestBody['disks']): Promise<void
     if (header.toString('latin1', 0, 4) !== qcow2) continue;
     if ((format ?? formatOf(path)) !== 'qcow2') {
       throw new UsageError(
-        `${path} is a qcow2 image by its content, and not by its name: say format=qcow2, or format=raw.`,
+        `${path} contains a qcow2 image, but its name does not end in .qcow2.`,
+        'Add `,format=qcow2` or `,format=raw`.',
       );
     }
     if (!namesOtherFiles(header)) continue;
     throw new UsageError(
-      `${path} takes data from another file, which \`qemu-img info\` names. ` +
-        `Make it whole: \`qemu-img convert -O qcow2 ${path} NEW\`.`,
+      `${path} has a backing file or an external data file.`,
+      `Flatten it: \`qemu-img convert -O qcow2 ${path} NEW\`.`,
     );
   }
 }
@@ -44,7 +45,7 @@ function namesOtherFiles(header: Buffer): boolean {
 
 async function headerOf(path: string): Promise<Buffer> {
   const header = Buffer.alloc(headerBytes);
-  const file = await open(path).catch(() => null); // it may be there on other hosts only
+  const file = await open(path).catch(() => null); // it may exist on other hosts only
   if (file === null) return header;
   try {
     await file.read(header, 0, headerBytes, 0);
@@ -56,22 +57,22 @@ async function headerOf(path: string): Promise<Buffer> {
 
 /**
  * Throws `conflict` if another QEMU program uses one of the disks, such as the VM that it belonged to. That one would
- * go on writing, and Holdfast's own guests lock nothing (docs/decisions/0012-disks-on-shared-storage.md).
+ * keep writing, and Holdfast's own guests lock nothing (docs/decisions/0012-disks-on-shared-storage.md).
  */
 export async function assertUnused(paths: readonly string[]): Promise<void> {
   for (const path of paths) {
     if (!(await isLocked(path))) continue;
-    const text = `${path} is in use by another program, maybe by the VM that it was`;
-    throw new HoldfastError('conflict', `${text}. End that, and see that nothing starts it again`);
+    const todo = 'Stop the VM that uses it, and make sure that nothing starts it again.';
+    throw new HoldfastError('conflict', `${path} is in use by another program`, { todo });
   }
 }
 
 /** Opens the disk with `qemu-io`. That writes nothing, and does not lock out others that do the same. */
 function isLocked(path: string): Promise<boolean> {
   return new Promise((resolve) => {
-    const look = ['-f', 'raw', '-c', 'quit', path];
-    execFile('qemu-io', look, { timeout: 5000 }, (_error, _out, said) =>
-      resolve(said.includes('Is another process using')),
+    const args = ['-f', 'raw', '-c', 'quit', path];
+    execFile('qemu-io', args, { timeout: 5000 }, (_error, _stdout, stderr) =>
+      resolve(stderr.includes('Is another process using')),
     );
   });
 }

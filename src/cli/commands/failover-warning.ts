@@ -1,7 +1,8 @@
 // Warns of a protected VM that cannot fail over, because only one host can run it.
 
 import type { ApiClient } from '../../api/client/client.ts';
-import type { HostReply, VmReply } from '../../api/schema/vm.ts';
+import type { HostReply } from '../../api/schema/cluster.ts';
+import type { VmReply } from '../../api/schema/vm.ts';
 import { unmetRequirement } from '../../model/vm/capabilities.ts';
 import { requirementsOf, type VmSpec } from '../../model/vm/vm.ts';
 import type { Session } from '../shell/session.ts';

@@ -1,4 +1,4 @@
-// `holdfast host ...`: running this machine's daemon, and hosts joining the cluster.
+// `holdfast host ...`: run this machine's daemon; join, list and remove hosts; add devices.
 
 import { Command, Option } from '@commander-js/extra-typings';
 import { addDevice } from '../../daemon/add-device.ts';
@@ -9,17 +9,27 @@ import { plainName } from '../shell/arguments.ts';
 import { builtInGuestSettings } from '../shell/built-in-guest.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { UsageError } from '../shell/failure.ts';
+import { examples, note } from '../shell/help.ts';
 import { readInput } from '../shell/input.ts';
-import { hostTable, hostText } from '../shell/tables.ts';
+import { hostTable, hostText } from '../views/host.ts';
 import { newHostOptions, nextSteps } from './new-host.ts';
 
 export function hostCommands(open: OpenSession): Command {
-  const host = new Command('host').description('hosts');
+  const host = new Command('host')
+    .description('Run, join, inspect and remove hosts')
+    .addHelpText('after', examples('holdfast host list'));
 
   host
     .command('run')
-    .description("run this machine's host daemon until it is told to stop; guests go on then")
-    .requiredOption('--config <file>', "the host's configuration")
+    .description('Run the host daemon in the foreground')
+    .requiredOption('--config <file>', "the host's configuration file")
+    .addHelpText(
+      'after',
+      note(
+        'SIGTERM or Ctrl-C stops the daemon. Its guests survive a quick restart; with the default timings they are paused after 3 s without a daemon.',
+      ),
+    )
+    .addHelpText('after', examples('holdfast host run --config /var/lib/holdfast/config.yaml'))
     .action(async ({ config }) => {
       // Imported here, because no other command needs the daemon's code, and loading it takes time.
       const { runDaemon } = await import('../../daemon/main.ts');
@@ -28,9 +38,14 @@ export function hostCommands(open: OpenSession): Command {
 
   host
     .command('token')
-    .description(
-      'a token with which one more machine can join, within an hour; ask a host that has the CA key',
+    .description('Create a token with which one host can join within an hour')
+    .addHelpText(
+      'after',
+      note(
+        'Only a host with the key of the cluster CA (ca.key) can do this; by default that is the first host.',
+      ),
     )
+    .addHelpText('after', examples('holdfast host token > join.token'))
     .action(async (_options, command) => {
       const session = open(command);
       const token = await (await session.client()).createToken();
@@ -39,18 +54,34 @@ export function hostCommands(open: OpenSession): Command {
 
   host
     .command('join')
-    .description('make this machine a host of an existing cluster')
-    .option('--token <token>', 'from `holdfast host token`; other users see it in the process list')
-    .option('--token-file <file>', 'file with the token (`-`: standard input)')
+    .description('Join this machine to an existing cluster')
+    .option('--token <token>', 'the token itself; other users can see it in the process list')
+    .option(
+      '--token-file <file>',
+      'file with the token, or - for standard input (this or --token is required)',
+    )
     .requiredOption('--name <name>', 'name of this host', plainName)
     .addOption(newHostOptions.dir)
     .addOption(newHostOptions.storageAddress)
     .addOption(newHostOptions.haAddress)
     .addOption(newHostOptions.site)
     .addOption(
-      new Option('--kind <kind>', 'a witness votes, and has neither data nor VMs')
+      new Option('--kind <kind>', 'a witness only votes in quorums; it has no data and no VMs')
         .choices(['full', 'witness'] as const)
         .default('full' as const),
+    )
+    .addHelpText(
+      'after',
+      note(
+        'If the command is interrupted, run it again. Start the daemon afterwards with `holdfast host run`.',
+      ),
+    )
+    .addHelpText(
+      'after',
+      examples(
+        'holdfast host join --token-file join.token --name h2 --dir /var/lib/holdfast \\',
+        '    --storage-address 10.0.0.2:7440 --ha-address 10.0.1.2:7441',
+      ),
     )
     .action(async (options, command) => {
       const session = open(command);
@@ -70,13 +101,14 @@ export function hostCommands(open: OpenSession): Command {
       const { configFile: config, contextFile: context } = made;
       session.print(
         { cluster: made.cluster, host: name, config, context },
-        () => `${name} has joined the cluster ${made.cluster}.\n${nextSteps(made)}`,
+        () => `Host ${name} joined cluster ${made.cluster}.\n${nextSteps(made)}`,
       );
     });
 
   host
     .command('list')
-    .description('all hosts and their states')
+    .description('List the hosts with their state and capacity')
+    .addHelpText('after', examples('holdfast host list'))
     .action(async (_options, command) => {
       const session = open(command);
       const hosts = await (await session.client()).hosts();
@@ -85,38 +117,46 @@ export function hostCommands(open: OpenSession): Command {
 
   host
     .command('add-device')
-    .description("make a mounted, empty file system a device of this machine's host")
-    .argument('<path>', 'where it is mounted')
-    .requiredOption('--config <file>', "the host's configuration, which is to name it")
-    .addOption(
-      new Option('--class <class>', 'what it was bought for: speed or room')
-        .choices(deviceClasses)
-        .makeOptionMandatory(),
+    .description("Add a mounted, empty file system to this host's storage")
+    .argument('<path>', 'mount point')
+    .requiredOption(
+      '--config <file>',
+      "the host's configuration file, to which the device is added",
     )
-    .option('--capacity <size>', 'how much of it may be used, such as 400GiB (default: all)')
-    .option('--shared', 'nothing of its own is mounted there, and that is meant')
+    .addOption(
+      new Option('--class <class>', 'device class').choices(deviceClasses).makeOptionMandatory(),
+    )
+    .option('--capacity <size>', 'use at most this much, such as 400GiB (default: all)')
+    .option('--skip-mount-check', 'accept a directory that is not a mount point')
+    .addOption(new Option('--shared').hideHelp().implies({ skipMountCheck: true }))
+    .addHelpText(
+      'after',
+      examples(
+        'holdfast host add-device /mnt/nvme1 --class fast \\',
+        '    --config /var/lib/holdfast/config.yaml',
+      ),
+    )
     .action(async (path, options, command) => {
       const session = open(command);
-      const { config: configFile, class: deviceClass, capacity, shared } = options;
+      const { config: configFile, class: deviceClass, capacity, skipMountCheck } = options;
       const added = await addDevice({
         configFile,
         path,
         class: deviceClass,
         ...(capacity === undefined ? {} : { capacity }),
-        sharesFileSystem: shared === true,
+        sharesFileSystem: skipMountCheck === true,
       });
       const next = added.wasConfigured
-        ? 'A daemon that was started since it was added takes it within some seconds.'
-        : `It is in ${configFile}; restart the daemon, guests go on meanwhile.`;
+        ? 'It was already configured. A daemon started since then picks it up within seconds.'
+        : `Added it to ${configFile}. Restart the daemon to use it; guests keep running.`;
       session.print(added, () => `${added.path} is device ${added.device}.\n${next}\n`);
     });
 
   host
     .command('show')
-    .description(
-      'one host, with its devices: class, room, health, and how long a small write takes',
-    )
-    .argument('<host>', 'its name')
+    .description('Show a host with its capabilities and storage devices')
+    .argument('<host>', 'name of the host')
+    .addHelpText('after', examples('holdfast host show h1'))
     .action(async (name, _options, command) => {
       const session = open(command);
       const hosts = await (await session.client()).hosts();
@@ -129,22 +169,25 @@ export function hostCommands(open: OpenSession): Command {
 
   host
     .command('remove')
-    .description(
-      'take a host that does not come back out of the cluster; its name is not given again',
+    .description('Permanently remove a host that is down')
+    .argument('<host>', 'name of the host')
+    .option('--force', 'remove it even if it may hold the last replica of some data')
+    .addHelpText(
+      'after',
+      note('Its replicas and quorum votes move to other hosts. Its name cannot be used again.'),
     )
-    .argument('<host>', 'it must not answer any more; its votes and copies go to other hosts')
-    .option('--force', 'also where it has the last copy of something, which is lost then')
+    .addHelpText('after', examples('holdfast host remove h3'))
     .action(async (name, { force = false }, command) => {
       const session = open(command);
       await (await session.client()).removeHost(name, { force });
-      session.print({ removed: name }, () => `${name} was removed from the cluster.\n`);
+      session.print({ removed: name }, () => `Removed host ${name} from the cluster.\n`);
     });
   return host;
 }
 
 async function readToken(token: string | undefined, file: string | undefined): Promise<string> {
   if ((token === undefined) === (file === undefined)) {
-    throw new UsageError('Either --token or --token-file is needed.');
+    throw new UsageError('Either --token or --token-file is required.');
   }
   if (token !== undefined) return token.trim();
   return (await readInput('The token file', file as string)).trim();

@@ -1,24 +1,26 @@
-// `holdfast vm metadata ...`: what services keep in the namespace objects of VMs.
+// `holdfast vm metadata get|set`: keys that other programs store in a VM's namespace object.
 
 import { Command, InvalidArgumentError } from '@commander-js/extra-typings';
 import type { MetadataOutcomeReply, MetadataValuesReply } from '../../api/schema/storage.ts';
 import { wholeNumber } from '../shell/arguments.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { AlreadySaid } from '../shell/failure.ts';
+import { examples, note } from '../shell/help.ts';
 import type { Io } from '../shell/io.ts';
 import { columns } from '../shell/tables.ts';
 
 export function metadataCommands(open: OpenSession): Command {
-  const metadata = new Command('metadata').description(
-    'keys and values that services keep with the VMs, readable wherever a VM can be started',
-  );
+  const metadata = new Command('metadata')
+    .description('Read and write key-value metadata that is stored with a VM')
+    .addHelpText('after', examples('holdfast vm metadata get backup last'));
 
   metadata
     .command('get')
-    .description('the value of a key, of some VMs or of all that are accessible')
-    .argument('<service>', 'whose key it is')
-    .argument('<key>', 'its name')
+    .description('Read a metadata key of some or all VMs')
+    .argument('<service>', 'name of the program that owns the key')
+    .argument('<key>', 'name of the key')
     .argument('[vms...]', 'names or ids of VMs (default: all that are accessible)')
+    .addHelpText('after', examples('holdfast vm metadata get backup last web db'))
     .action(async (service, key, vms, _options, command) => {
       const session = open(command);
       const client = await session.client();
@@ -28,16 +30,32 @@ export function metadataCommands(open: OpenSession): Command {
 
   metadata
     .command('set')
-    .description('set a key of one or several VMs; each succeeds or fails for itself')
-    .argument('<service>', 'whose key it is')
-    .argument('<key>', 'its name')
+    .description('Write a metadata key of one or more VMs')
+    .argument('<service>', 'name of the program that owns the key')
+    .argument('<key>', 'name of the key')
     .argument('<value>', 'JSON such as 3, \'"text"\' or {"a":1}; null removes the key', json)
     .argument('<vms...>', 'names or ids of VMs')
-    .option('--expected <value>', 'only where it has this value now (JSON; null: none)', json)
+    .option(
+      '--expected <value>',
+      'set only if the key has this JSON value; null: only if it is unset',
+      json,
+    )
     .option(
       '--revision <number>',
-      "only where the VM's record has this revision",
+      'set only if the VM has this revision, as shown by `get`',
       wholeNumber(0, Number.MAX_SAFE_INTEGER),
+    )
+    .addHelpText(
+      'after',
+      note('Each VM succeeds or fails on its own. The exit status is 1 if any failed.'),
+    )
+    .addHelpText(
+      'after',
+      examples(
+        'holdfast vm metadata set backup last \'{"at":3}\' web db',
+        '# Compare-and-set',
+        'holdfast vm metadata set backup count 4 web --expected 3',
+      ),
     )
     .action(async (service, key, value, vms, { expected, revision }, command) => {
       const session = open(command);
@@ -71,7 +89,7 @@ function valuesText(io: Io, { values, without, inaccessible }: MetadataValuesRep
   const rows = [
     ...values.map((one) => [one.name, one.revision, JSON.stringify(one.value)]),
     ...without.map((name) => [name, '', io.style('yellow', 'no such key')]),
-    ...inaccessible.map((name) => [name, '', io.style('red', 'not accessible')]),
+    ...inaccessible.map((name) => [name, '', io.style('red', 'inaccessible')]),
   ];
   return rows.length === 0
     ? 'No VM has this key.\n'

@@ -1,4 +1,4 @@
-// What `cluster init` and `host join` have in common: the options of the new host, and the next steps that they print.
+// What `cluster init` and `host join` share: the options for the new host, and the next steps that they print.
 
 import { Option } from '@commander-js/extra-typings';
 import type { MadeHost } from '../../daemon/cluster-init.ts';
@@ -8,30 +8,33 @@ import { builtInGuestSettings } from '../shell/built-in-guest.ts';
 export const newHostOptions = {
   dir: new Option(
     '--dir <dir>',
-    'folder of the host: configuration, keys, store',
+    'new or empty directory for configuration, keys and data',
   ).makeOptionMandatory(),
   storageAddress: new Option(
     '--storage-address <address:port>',
-    'where it listens on the storage network',
+    'address of this host on the storage network',
   )
     .argParser(address)
     .makeOptionMandatory(),
-  haAddress: new Option('--ha-address <address:port>', 'where it listens on the HA network')
+  haAddress: new Option(
+    '--ha-address <address:port>',
+    'address of this host on the HA (heartbeat) network',
+  )
     .argParser(address)
     .makeOptionMandatory(),
   site: new Option(
     '--site <name>',
-    'where it is: copies and voters of an object go to several sites',
+    'failure domain, such as a rack; replicas are spread across sites',
   ).argParser(plainName),
 };
 
 export function nextSteps({ configFile, contextFile }: MadeHost): string {
   const guest =
     builtInGuestSettings().hypervisor === undefined
-      ? 'The built-in guest is not known to it: `make guest` builds it, and must come first.\n'
+      ? 'The built-in guest is not configured, because `make guest` had not been run.\n'
       : '';
   return (
-    `${guest}Start it with:   holdfast host run --config ${configFile}\n` +
-    `Talk to it with: export HOLDFAST_CONTEXT=${contextFile}\n`
+    `${guest}Start the daemon: holdfast host run --config ${configFile}\n` +
+    `Connect to it:    export HOLDFAST_CONTEXT=${contextFile}\n`
   );
 }

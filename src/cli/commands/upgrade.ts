@@ -4,15 +4,19 @@ import { Command } from '@commander-js/extra-typings';
 import { finishUpgrade, upgradeStatus } from '../../api/client/upgrade.ts';
 import type { UpgradeReply } from '../../api/schema/upgrade.ts';
 import type { OpenSession } from '../shell/command.ts';
+import { examples, note } from '../shell/help.ts';
 import type { Io } from '../shell/io.ts';
 import { columns, pairs } from '../shell/tables.ts';
 
 export function upgradeCommands(open: OpenSession): Command {
-  const upgrade = new Command('upgrade').description('rolling upgrades and the feature level');
+  const upgrade = new Command('upgrade')
+    .description('Check and finish a rolling upgrade')
+    .addHelpText('after', examples('holdfast cluster upgrade status'));
 
   upgrade
     .command('status')
-    .description("show each host's version, the feature level and the next step")
+    .description("Show each host's version, the feature level and the next step")
+    .addHelpText('after', examples('holdfast cluster upgrade status'))
     .action(async (_options, command) => {
       const session = open(command);
       const status = await upgradeStatus(await session.client());
@@ -21,11 +25,13 @@ export function upgradeCommands(open: OpenSession): Command {
 
   upgrade
     .command('finish')
-    .description('enable the new features once every host is upgraded; rollback ends here')
+    .description('Enable the new features once every host is upgraded')
+    .addHelpText('after', note('After this, no host can be rolled back to the older release.'))
+    .addHelpText('after', examples('holdfast cluster upgrade finish'))
     .action(async (_options, command) => {
       const session = open(command);
       const finishing = finishUpgrade(await session.client());
-      const status = await session.during('Finishing the upgrade', finishing);
+      const status = await session.during('finishing the upgrade', finishing);
       session.print(status, () => `The cluster is at feature level ${status.level}.\n`);
     });
   return upgrade;
@@ -45,7 +51,7 @@ function statusText(io: Io, status: UpgradeReply): string {
       host.version ?? '-',
       host.supportedLevel ?? '-',
       host.level ?? '-',
-      host.blocker ?? (host.reachable ? '-' : 'does not answer'),
+      host.blocker ?? (host.reachable ? '-' : 'unreachable'),
     ]),
   );
   return `${summary}\n${hosts}`;

@@ -20,12 +20,12 @@ import {
   hostNames,
   memorySize,
   plainName,
-  vmNames,
   wholeNumber,
 } from '../shell/arguments.ts';
 import { builtInGuest } from '../shell/built-in-guest.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { UsageError } from '../shell/failure.ts';
+import { examples } from '../shell/help.ts';
 import { readInput } from '../shell/input.ts';
 import type { Session } from '../shell/session.ts';
 import { defined, withHome } from '../shell/settings.ts';
@@ -37,68 +37,108 @@ import {
   each,
   ipArgument,
   nicArgument,
-  nicSyntax,
 } from './device-arguments.ts';
 import { assertFormats } from './existing-disks.ts';
 import { warnIfOneHost } from './failover-warning.ts';
+import { ruleOptions } from './restart-rules.ts';
 import { readVmFile } from './vm-file.ts';
 
-const examples = `
-Examples:
-  holdfast vm create web --memory 1GiB --cpus 2 --disk from=debian.qcow2,size=20GiB \\
-      --nic bridge=br0 --ssh-key ~/.ssh/id_ed25519.pub --ip 192.0.2.50/24,gateway=192.0.2.1
-  holdfast vm create new --memory 2GiB --disk 20GiB --cdrom installer.iso --nic bridge=br0`;
+const syntax = `
+Disks:
+  SIZE[,policy=NAME][,required=no]        an empty disk
+  from=FILE[,size=SIZE][,format=FORMAT]   import a raw, qcow2, vmdk, vhdx or vdi
+                                          image; also takes policy= and required=
+  path=PATH[,format=raw|qcow2]            a file or device on shared storage
+  With required=no, the VM starts even if the disk is inaccessible.
+
+Network cards:
+  bridge=NAME[,vlan=N]                    attach to a Linux bridge
+  user[,forward=[udp:][ADDRESS:]HOSTPORT:GUESTPORT][,restrict=yes]
+                                          QEMU user-mode networking
+  Both take [,mac=MAC][,model=virtio|e1000e][,mtu=N].`;
 
 export function addCreate(vm: Command, open: OpenSession): void {
   vm.command('create')
-    .description('create a VM; it stays powered off')
-    .argument('[name]', 'its name: lower-case letters, digits, hyphens', plainName)
-    .option('-f, --file <file>', 'take the VM from this YAML file (`-`: standard input)')
-    .option('--memory <size>', 'such as 1GiB (required)', memorySize)
+    .description('Create a VM, powered off')
+    .argument(
+      '[name]',
+      'name of the VM: lower-case letters, digits, hyphens (required without --file)',
+      plainName,
+    )
+    .option(
+      '-f, --file <file>',
+      'read the VM from this YAML file, or - for standard input; excludes the other options',
+    )
+    .option('--memory <size>', 'memory size, such as 1GiB (required without --file)', memorySize)
     .option(
       '--disk <disk>',
-      'an empty disk: SIZE[,policy=NAME][,required=no]; an imported image: from=FILE[,size=SIZE][,format=..][,policy=NAME]; or a disk on shared storage: path=PATH[,format=raw|qcow2] (required, repeatable)',
+      'a disk; see below (repeatable; required without --file)',
       diskArguments,
     )
-    .option('--cpus <number>', 'virtual processors', wholeNumber(1, limits.maxCpus))
-    .option('--nic <card>', `a network card: ${nicSyntax} (repeatable)`, each(nicArgument))
+    .option('--cpus <number>', 'number of vCPUs (default: 1)', wholeNumber(1, limits.maxCpus))
+    .option('--nic <card>', 'a network card; see below (repeatable)', each(nicArgument))
     .option('--cdrom <file>', 'import this ISO image into the CD-ROM drive', withHome)
     .option(
       '--ssh-key <file>',
-      'cloud-init: public keys for the default user (repeatable)',
+      'public SSH keys for the default user, set by cloud-init (repeatable)',
       each(String),
     )
     .option(
       '--ip <address>',
-      'cloud-init: ADDRESS/PREFIX[,gateway=..][,dns=..] or dhcp; once for each network card, in their order',
+      'address set by cloud-init: ADDRESS/PREFIX[,gateway=..][,dns=..] or dhcp; once per network card, in order',
       each(ipArgument),
     )
-    .option('--user-data <file>', 'cloud-init: a #cloud-config file or a script')
-    .option('--policy <name>', 'storage policy of its disks')
+    .option('--user-data <file>', 'user data for cloud-init: a #cloud-config file or a script')
+    .option(
+      '--policy <name>',
+      "storage policy of its disks (default: the cluster's default policy)",
+    )
     .option(
       '--boot <image>',
-      `\`disk\` to boot through the firmware, or a boot image of the hosts (default: \`disk\`; with only empty disks, the built-in guest ${builtInGuest})`,
+      `\`disk\` to boot through the firmware, or the name of a kernel in the host configuration (default: \`disk\`; with only empty disks, the built-in test guest \`${builtInGuest}\`)`,
       bootArgument,
     )
     .option(
       '--boot-order <devices>',
-      'of disk, cdrom and net (default: disk,cdrom)',
+      'boot order of disk, cdrom and net (default: disk,cdrom)',
       bootOrderArgument,
     )
     .addOption(
-      new Option('--cpu-model <model>', 'default: one that every host can run').choices(cpuModels),
+      new Option(
+        '--cpu-model <model>',
+        'CPU model; without it, one that every host can run',
+      ).choices(cpuModels),
     )
-    .option('--machine-type <type>', 'such as pc-q35-7.2 (default: the newest that every host has)')
     .option(
-      '--hosts <hosts>',
-      'such as h1,h2,h3: where its objects go, hosts with data first (default: where there is most space)',
+      '--machine-type <type>',
+      'QEMU machine type, such as pc-q35-7.2 (default: the newest that every host has)',
+    )
+    .option(
+      '--storage-hosts <hosts>',
+      'hosts that store its disks, replicas first and then witnesses, such as h1,h2,h3 (default: by site and free space)',
       hostNames,
     )
-    .option('--priority <priority>', 'highest, high, medium, low or lowest')
-    .option('--after <vms>', 'such as db,dns: VMs that run before it is restarted', vmNames)
-    .option('--separate <label>', 'VMs with the same label go to different hosts if they can')
-    .option('--unprotected', 'do not restart it when its host fails')
-    .addHelpText('after', examples)
+    .addOption(
+      new Option('--hosts <hosts>').argParser(hostNames).hideHelp().conflicts('storageHosts'),
+    )
+    .addOption(ruleOptions.priority)
+    .addOption(ruleOptions.after)
+    .addOption(ruleOptions.antiAffinity)
+    .addOption(ruleOptions.formerAntiAffinity)
+    .option('--unprotected', 'disable HA: do not restart it after a failure')
+    .addHelpText('after', syntax)
+    .addHelpText(
+      'after',
+      examples(
+        '# From a cloud image',
+        'holdfast vm create web --memory 1GiB --cpus 2 --disk from=debian.qcow2,size=20GiB \\',
+        '    --nic bridge=br0 --ssh-key ~/.ssh/id_ed25519.pub --ip 192.0.2.50/24,gateway=192.0.2.1',
+        '# To install from an ISO image',
+        'holdfast vm create new --memory 2GiB --disk 20GiB --cdrom installer.iso --nic bridge=br0',
+        '# From a VM file',
+        'holdfast vm create -f web.yaml',
+      ),
+    )
     .action(async (name, options, command) => {
       const session = open(command);
       const source = await sourceOf(name, options);
@@ -132,7 +172,7 @@ function defaultBoot({ disks, cdrom, bootOrder }: VmSource): string {
   const [first] = disks;
   if ((first?.path ?? first?.image ?? cdrom ?? bootOrder) !== undefined) return 'disk';
   if (disks.every(({ image }) => image === undefined)) return builtInGuest;
-  const todo = 'Put the disk with the system first, or say what boots with --cdrom or --boot.';
+  const todo = 'Put the disk with the system first, or choose what boots with --cdrom or --boot.';
   throw new UsageError('A VM boots from its first disk, and that one is empty.', todo);
 }
 
@@ -152,8 +192,10 @@ interface CreateOptions {
   readonly cpuModel?: CpuModel | undefined;
   readonly machineType?: string | undefined;
   readonly hosts?: readonly string[] | undefined;
-  readonly priority?: string | undefined;
+  readonly storageHosts?: readonly string[] | undefined;
+  readonly priority?: RestartPriority | undefined;
   readonly after?: readonly string[] | undefined;
+  readonly antiAffinity?: string | undefined;
   readonly separate?: string | undefined;
   readonly unprotected?: true | undefined;
 }
@@ -167,15 +209,16 @@ async function sourceOf(name: string | undefined, options: CreateOptions): Promi
   }
   const { memory, disk, cpus, nic, cdrom, policy, boot, bootOrder, cpuModel, machineType } =
     options;
-  const { hosts, priority, after, separate, unprotected } = options;
+  const { priority, after, unprotected } = options;
+  const hosts = options.storageHosts ?? options.hosts;
+  const separate = options.antiAffinity ?? options.separate;
   if (name === undefined) throw new UsageError('The name of the VM is missing.');
   if (memory === undefined) throw new UsageError('--memory is missing.');
   if (disk === undefined) throw new UsageError('--disk is missing.');
   return {
     ...{ name, memoryBytes: memory, disks: disk },
     ...defined({ cpus, nics: nic, cdrom, policy, boot, bootOrder, cpuModel, machineType }),
-    ...defined({ hosts, after, separate, cloudInit: await cloudInitOf(options) }),
-    ...defined({ priority: priority as RestartPriority | undefined }), // the host checks it
+    ...defined({ hosts, priority, after, separate, cloudInit: await cloudInitOf(options) }),
     ...(unprotected ? { protected: false } : {}),
   };
 }

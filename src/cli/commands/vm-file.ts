@@ -1,85 +1,24 @@
-// Reads a VM from a YAML file (`vm create -f vm.yaml`). Sizes are written as people write them. An error names the key
-// and the line, because people edit the file in an editor, which shows lines.
+// Reads a VM from a YAML file (`vm create -f vm.yaml`). An error names the key and its line.
 
 import { dirname, resolve } from 'node:path';
-import { type Static, type TSchema, Type } from 'typebox';
 import { isMap, isNode, isPair, isScalar, LineCounter, type Node, parseDocument } from 'yaml';
-import {
-  BootOrder,
-  type CloudInitBody,
-  cloudInit,
-  hardwareChoice,
-  NicRequests,
-} from '../../api/schema/devices.ts';
+import type { CloudInitBody } from '../../api/schema/devices.ts';
 import { compileCheck, formatPath, type Problem } from '../../api/schema/problems.ts';
-import {
-  Boot,
-  Cpus,
-  DiskPath,
-  HostNames,
-  haRules,
-  Name,
-  ObjectHosts,
-  Policy,
-  Protected,
-  VmRequestSchema,
-} from '../../api/schema/vm.ts';
+import { VmRequestSchema } from '../../api/schema/vm-request.ts';
 import { limits } from '../../model/limits.ts';
 import { parseSize, sizeSyntax } from '../../model/quantities.ts';
 import type { VmSource } from '../images/import.ts';
-import { imageFormats } from '../images/qemu-img.ts';
 import { UsageError } from '../shell/failure.ts';
 import { defined, withHome } from '../shell/settings.ts';
 import { readSshKeys, readUserData } from './cloud-init-files.ts';
-
-const Size = Type.Union([Type.String(), Type.Integer()], { description: sizeSyntax });
-
-const File = Type.String({ minLength: 1, description: 'the path of a file' });
-
-const closed = <Properties extends Record<string, TSchema>>(properties: Properties) =>
-  Type.Object(properties, { additionalProperties: false });
-
-const VmFileSchema = closed({
-  name: Name,
-  cpus: Type.Optional(Cpus),
-  memory: Size,
-  disks: Type.Array(
-    closed({
-      size: Type.Optional(Size),
-      policy: Type.Optional(Policy),
-      required: Type.Optional(Protected),
-      path: Type.Optional(DiskPath),
-      from: Type.Optional(File),
-      format: Type.Optional(Type.Enum([...imageFormats], { description: imageFormats.join(', ') })),
-    }),
-    {
-      description: 'a list of disks, each with a `size`, a `from` or a `path`',
-    },
-  ),
-  policy: Type.Optional(Policy),
-  boot: Type.Optional(Boot),
-  protected: Type.Optional(Protected),
-  nics: Type.Optional(NicRequests),
-  cdrom: Type.Optional(File),
-  bootOrder: Type.Optional(BootOrder),
-  cloudInit: Type.Optional(
-    closed({
-      ...cloudInit,
-      sshKeyFiles: Type.Optional(Type.Array(File, { description: 'a list of files' })),
-      userDataFile: Type.Optional(File),
-    }),
-  ),
-  ...hardwareChoice,
-  ...haRules,
-  hosts: Type.Optional(HostNames),
-  objectHosts: Type.Optional(ObjectHosts),
-});
+import { readyWhenValue, whenHungValue } from './restart-rules.ts';
+import { renamedKeys, type VmFile, VmFileSchema } from './vm-file-schema.ts';
 
 const checkFile = compileCheck(VmFileSchema);
 const checkRequest = compileCheck(VmRequestSchema);
 
-/** The VM in `text`, the content of `file`. `name`, if given, replaces the name in it. Files that it names are relative
- * to its folder. */
+/** Parses `text`, the content of `file`. `name`, if given, overrides the name in it. Relative paths start at the file's
+ * folder. */
 export async function readVmFile(
   text: string,
   file: string,
@@ -89,7 +28,7 @@ export async function readVmFile(
   const document = parseDocument(text, { lineCounter: lines, prettyErrors: false });
   const broken = document.errors[0];
   if (broken !== undefined) {
-    throw wrong(file, lines.linePos(broken.pos[0]).line, `no valid YAML: ${broken.message}`);
+    throw wrong(file, lines.linePos(broken.pos[0]).line, `invalid YAML: ${broken.message}`);
   }
   const lineOf = (path: readonly string[]): number => {
     const offset = offsetOf(document.contents, path);
@@ -101,7 +40,15 @@ export async function readVmFile(
       ? { ...content, name }
       : content;
   failOn(checkFile(value), (path) => path);
-  const spec = value as Static<typeof VmFileSchema>;
+  const spec = value as VmFile;
+  for (const [former, current] of renamedKeys) {
+    if (spec[former] === undefined || spec[current] === undefined) continue;
+    throw wrong(
+      file,
+      lineOf([former]),
+      `\`${former}\` is the former name of \`${current}\`: give only one`,
+    );
+  }
 
   const sizeOf = (size: string | number, path: readonly string[]): number => {
     const bytes = parseSize(size);
@@ -110,11 +57,11 @@ export async function readVmFile(
     throw wrong(file, lineOf(path), text);
   };
   const near = (path: string): string => resolve(dirname(file), withHome(path));
-  const { memory, disks: described, cdrom, cloudInit: seed, ...rest } = spec;
+  const { memory, disks: described, cdrom, cloudInit: seed, ...rest } = withApiNames(spec);
   const disks = described.map(({ size, from, ...disk }, index) => {
     const path = ['disks', String(index)];
     if (((size ?? from) === undefined) === (disk.path === undefined)) {
-      const text = `\`${formatPath(path)}\`: expected either a \`size\`, for a new disk, or the \`path\` of one that is there; or an image to import \`from\``;
+      const text = `\`${formatPath(path)}\`: expected \`size\` (a new disk), \`from\` (an image to import) or \`path\` (a disk on shared storage)`;
       throw wrong(file, lineOf(path), text);
     }
     const sized = size === undefined ? {} : { sizeBytes: sizeOf(size, [...path, 'size']) };
@@ -137,7 +84,7 @@ export async function readVmFile(
     throw wrong(file, lineOf(['cloudInit', 'userDataFile']), text);
   }
   return {
-    ...(request as VmSource), // the check has seen to the formats of disks at paths
+    ...(request as VmSource), // `checkRequest` has checked the formats of disks at paths
     ...defined({ cdrom: cdrom && near(cdrom), cloudInit: seed && (await withFiles(seed, near)) }),
   };
 
@@ -152,8 +99,21 @@ export async function readVmFile(
   }
 }
 
+/** The API, like the stored definition, keeps the names and values of the first release. */
+function withApiNames({ antiAffinity, storageHosts, readyWhen, whenHung, ...rest }: VmFile) {
+  return {
+    ...rest,
+    ...defined({
+      separate: antiAffinity,
+      hosts: storageHosts,
+      readyWhen: readyWhen && readyWhenValue(readyWhen),
+      whenHung: whenHung && whenHungValue(whenHung),
+    }),
+  };
+}
+
 async function withFiles(
-  seed: NonNullable<Static<typeof VmFileSchema>['cloudInit']>,
+  seed: NonNullable<VmFile['cloudInit']>,
   near: (path: string) => string,
 ): Promise<CloudInitBody> {
   const { sshKeyFiles = [], userDataFile, ...plain } = seed;
@@ -167,7 +127,7 @@ async function withFiles(
 }
 
 function wrong(file: string, line: number, text: string): UsageError {
-  return new UsageError(`${file}, line ${line}: ${text}.`, 'Correct the file and try again.');
+  return new UsageError(`${file}, line ${line}: ${text}.`, '');
 }
 
 /** The offset of a key in the text; for a missing key, that of the place where it would be. */

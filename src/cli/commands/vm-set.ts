@@ -7,45 +7,37 @@ import type { VmChangeBody } from '../../api/schema/vm-change.ts';
 import { limits } from '../../model/limits.ts';
 import { cpuModels } from '../../model/vm/hardware.ts';
 import type { HostAffinity } from '../../model/vm/vm.ts';
-import {
-  hostNames,
-  memorySize,
-  plainName,
-  vmNames,
-  wholeNumber,
-  yesOrNo,
-} from '../shell/arguments.ts';
+import { hostNames, memorySize, plainName, wholeNumber, yesOrNo } from '../shell/arguments.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { UsageError } from '../shell/failure.ts';
+import { examples, note } from '../shell/help.ts';
 import type { Session } from '../shell/session.ts';
 import { defined, oneOf } from '../shell/settings.ts';
-import { pendingLines } from '../shell/vm-devices.ts';
+import { pendingLines } from '../views/vm-devices.ts';
 import { bootArgument, bootOrderArgument, each, nicArgument } from './device-arguments.ts';
 import { warnIfOneHost } from './failover-warning.ts';
-
-const examples = `
-Memory, CPUs, network cards and what boots take effect at the next start or \`vm reboot\`; the rest at once.
-
-Examples:
-  holdfast vm set web --memory 2GiB --cpus 4
-  holdfast vm set web --nic nic0,bridge=br1,vlan=20 --add-nic bridge=backup
-  holdfast vm set web --priority high --after db --unset separate`;
+import { readyWhenValue, ruleOptions, whenHungValue } from './restart-rules.ts';
 
 /** Options that `--unset` takes, and their fields in the request. */
 const removable = {
   after: 'after',
-  separate: 'separate',
+  'anti-affinity': 'separate',
   affinity: 'affinity',
   'boot-order': 'bootOrder',
 } as const;
 
+function removableOption(text: string): keyof typeof removable {
+  if (text === 'separate') return 'anti-affinity'; // its former name
+  return oneOf(Object.keys(removable) as (keyof typeof removable)[])(text);
+}
+
 export function addSet(vm: Command, open: OpenSession): void {
   vm.command('set')
-    .description('change a VM: name, size, network cards, restart rules, protection')
+    .description("Change a VM's name, size, network cards or HA settings")
     .argument('<name>', 'name or id of the VM')
-    .option('--name <name>', 'rename it', plainName)
-    .option('--memory <size>', 'such as 2GiB', memorySize)
-    .option('--cpus <number>', 'virtual processors', wholeNumber(1, limits.maxCpus))
+    .option('--name <name>', 'new name', plainName)
+    .option('--memory <size>', 'memory size, such as 2GiB', memorySize)
+    .option('--cpus <number>', 'number of vCPUs', wholeNumber(1, limits.maxCpus))
     .option(
       '--nic <card>',
       'replace a network card, keeping its MAC address: [nicN,] (default: nic0) and then as for `vm create` (repeatable)',
@@ -53,59 +45,72 @@ export function addSet(vm: Command, open: OpenSession): void {
     )
     .option('--add-nic <card>', 'add a network card (repeatable)', each(nicArgument))
     .option('--remove-nic <nic>', 'remove a network card, such as nic1 (repeatable)', each(String))
-    .option('--boot <image>', '`disk`, or a boot image of the hosts', bootArgument)
-    .option('--boot-order <devices>', 'such as cdrom,disk', bootOrderArgument)
-    .addOption(
-      new Option('--cpu-model <model>', 'the processor that the guest sees').choices(cpuModels),
+    .option(
+      '--boot <image>',
+      '`disk`, or the name of a kernel in the host configuration',
+      bootArgument,
     )
-    .option('--machine-type <type>', 'such as pc-q35-7.2')
-    .option('--protected <yes|no>', 'whether it is restarted when its host fails', yesOrNo)
-    .addOption(
-      new Option('--priority <priority>', 'order of restarts').choices([
-        'highest',
-        'high',
-        'medium',
-        'low',
-        'lowest',
-      ] as const),
-    )
-    .option('--after <vms>', 'such as db,dns: VMs that run before it is restarted', vmNames)
+    .option('--boot-order <devices>', 'boot order, such as cdrom,disk', bootOrderArgument)
+    .addOption(new Option('--cpu-model <model>', 'CPU model').choices(cpuModels))
+    .option('--machine-type <type>', 'QEMU machine type, such as pc-q35-7.2')
+    .option('--protected <yes|no>', 'whether HA restarts it after a failure', yesOrNo)
+    .addOption(ruleOptions.priority)
+    .addOption(ruleOptions.after)
     .addOption(
       new Option(
         '--ready-when <event>',
-        'what VMs that start after it wait for: its start, or its first heartbeat',
-      ).choices(['started', 'heard'] as const),
+        "what VMs that start after it wait for: its start, or its guest's first heartbeat",
+      )
+        .choices(['started', 'heartbeat'])
+        .argParser(readyWhenValue),
     )
-    .option('--separate <label>', 'VMs with the same label go to different hosts if they can')
+    .addOption(ruleOptions.antiAffinity)
+    .addOption(ruleOptions.formerAntiAffinity)
     .option(
       '--affinity <hosts>',
-      'hosts that it prefers, or is bound to: h1,h2[,required=yes]',
+      'preferred hosts, such as h1,h2; with ,required=yes the only ones',
       affinity,
     )
     .addOption(
       new Option(
         '--isolation-response <action>',
-        'what happens to the guest when its host is cut off',
+        'action when its host is isolated from the cluster',
       ).choices(['pause', 'kill'] as const),
     )
     .addOption(
-      new Option('--when-hung <action>', 'what happens to a guest that hangs').choices([
-        'restart',
-        'leave',
-      ] as const),
+      new Option(
+        '--when-hung <action>',
+        'action when the guest stops sending heartbeats and doing disk I/O',
+      )
+        .choices(['restart', 'ignore'])
+        .argParser(whenHungValue),
     )
     .option(
       '--unset <option>',
       `remove a setting: ${Object.keys(removable).join(', ')} (repeatable)`,
-      each(oneOf(Object.keys(removable) as (keyof typeof removable)[])),
+      each(removableOption),
     )
-    .option('--disk <disk>', 'with --required: which of its disks, such as disk1')
+    .option('--disk <disk>', 'the disk that --required applies to, such as disk1')
     .option(
       '--required <yes|no>',
-      'no: it can be started while the disk cannot be reached, and gets it when it can',
+      'whether the VM needs the disk to start; an optional disk is hot-plugged once it is accessible',
       yesOrNo,
     )
-    .addHelpText('after', examples)
+    .addHelpText(
+      'after',
+      note(
+        'Memory, CPUs, network cards, hardware and boot settings take effect at the next start or `vm reboot`; the rest at once.',
+      ),
+    )
+    .addHelpText(
+      'after',
+      examples(
+        'holdfast vm set web --memory 2GiB --cpus 4',
+        'holdfast vm set web --nic nic0,bridge=br1,vlan=20 --add-nic bridge=backup',
+        'holdfast vm set web --priority high --after db --unset anti-affinity',
+        'holdfast vm set db --disk disk1 --required no',
+      ),
+    )
     .action(async (name, options, command) => {
       const {
         disk,
@@ -115,10 +120,12 @@ export function addSet(vm: Command, open: OpenSession): void {
         addNic,
         removeNic = [],
         unset = [],
+        antiAffinity,
         ...plain
       } = options;
       const change: VmChangeBody = {
         ...defined({ ...plain, memoryBytes: memory, addNics: addNic }),
+        ...defined({ separate: antiAffinity }),
         ...nicChanges(nic, removeNic),
       };
       const both = unset.find((option) => removable[option] in change);
@@ -129,24 +136,24 @@ export function addSet(vm: Command, open: OpenSession): void {
       const session = open(command);
       if (disk === undefined && required === undefined && !isEmpty)
         return apply(session, name, all);
+      if (disk === undefined && required === undefined)
+        throw new UsageError('No change was given.');
       if (disk === undefined || required === undefined || !isEmpty) {
-        throw new UsageError(
-          'Expected something to change. --disk and --required go together, and alone.',
-        );
+        throw new UsageError('--disk and --required must be used together, without other changes.');
       }
       const info = await (await session.client()).setRequired(name, disk, required);
       const text = required ? 'requires' : 'does not require';
-      session.print(info, () => `${info.name} ${text} ${disk}.\n`);
+      session.print(info, () => `VM ${info.name} ${text} ${disk}.\n`);
     });
 }
 
 async function apply(session: Session, name: string, change: VmChangeBody): Promise<void> {
   const client = await session.client();
   const { boot, ...others } = change;
-  // This one alone works at every feature level.
+  // Unlike `changeVm`, this works at every feature level.
   if (boot !== undefined && Object.keys(others).length === 0) {
     const info = await client.setBoot(name, boot);
-    return session.print(info, () => `${info.name} boots ${boot} from its next start on.\n`);
+    return session.print(info, () => `VM ${info.name} will boot ${boot} at its next start.\n`);
   }
   const info = await client.changeVm(name, change);
   session.print(info, changedText);

@@ -1,4 +1,4 @@
-// `holdfast vm ...`: starting, stopping, showing and removing VMs.
+// `holdfast vm ...`: the group, and its commands that start, stop, show and remove VMs.
 
 import { Command } from '@commander-js/extra-typings';
 import type { VmReply } from '../../api/schema/vm.ts';
@@ -6,8 +6,9 @@ import { roundSize } from '../../model/quantities.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { confirm, isInteractive } from '../shell/confirm.ts';
 import { Interrupted } from '../shell/failure.ts';
+import { examples, note } from '../shell/help.ts';
 import type { Io } from '../shell/io.ts';
-import { vmTable, vmText } from '../shell/tables.ts';
+import { vmTable, vmText } from '../views/vm.ts';
 import { addConsoleCommands } from './console.ts';
 import { assertUnused } from './existing-disks.ts';
 import { metadataCommands } from './metadata.ts';
@@ -15,13 +16,16 @@ import { addCreate } from './vm-create.ts';
 import { addSet } from './vm-set.ts';
 
 export function vmCommands(open: OpenSession): Command {
-  const vm = new Command('vm').description('virtual machines');
+  const vm = new Command('vm')
+    .description('Create, run and manage virtual machines')
+    .addHelpText('after', examples('holdfast vm list'));
   addCreate(vm, open);
 
   vm.command('start')
-    .description('start a VM; done when its guest runs')
+    .description('Start a VM and wait until it runs')
     .argument('<name>', 'name or id of the VM')
-    .option('--on <host>', 'start it on this host (default: where it fits best)')
+    .option('--on <host>', 'host to start it on (default: chosen automatically)')
+    .addHelpText('after', examples('holdfast vm start web', 'holdfast vm start web --on h2'))
     .action(async (name, { on }, command) => {
       const session = open(command);
       const client = await session.client();
@@ -29,25 +33,33 @@ export function vmCommands(open: OpenSession): Command {
       if (power === 'off') await assertUnused(pathsOf(spec));
       const work = client.startVm(name, on === undefined ? {} : { on });
       const info = await session.during(`starting ${name}`, work);
-      session.print(info, () => `${info.name} is ${info.power} on ${info.host ?? 'no host'}.\n`);
+      session.print(info, () => `VM ${info.name} is ${info.power} on ${info.host ?? 'no host'}.\n`);
     });
 
   vm.command('stop')
-    .description('switch a VM off; asks the guest first')
+    .description('Shut a VM down; HA does not restart it')
     .argument('<name>', 'name or id of the VM')
-    .option('--force', 'end it at once, as if its power was cut')
+    .option('--force', 'kill the guest at once, like a power cut')
+    .addHelpText(
+      'after',
+      note(
+        'This presses the ACPI power button, and kills the guest if it still runs after 90 s (timings.powerOffGrace).',
+      ),
+    )
+    .addHelpText('after', examples('holdfast vm stop web'))
     .action(async (name, { force }, command) => {
       const session = open(command);
       const client = await session.client();
       const work = client.stopVm(name, force === undefined ? {} : { force });
       const info = await session.during(`stopping ${name}`, work);
-      session.print(info, () => `${info.name} is ${info.power}.\n`);
+      session.print(info, () => `VM ${info.name} is ${info.power}.\n`);
     });
 
   addRestarts(vm, open);
 
   vm.command('list')
-    .description('all VMs that this part of the cluster knows')
+    .description('List the VMs')
+    .addHelpText('after', examples('holdfast vm list'))
     .action(async (_options, command) => {
       const session = open(command);
       const vms = await (await session.client()).vms();
@@ -55,8 +67,9 @@ export function vmCommands(open: OpenSession): Command {
     });
 
   vm.command('show')
-    .description('one VM, its objects and copies, and why it does not run if it does not')
+    .description("Show a VM's state, settings and disks")
     .argument('<name>', 'name or id of the VM')
+    .addHelpText('after', examples('holdfast vm show web'))
     .action(async (name, _options, command) => {
       const session = open(command);
       const detail = await (await session.client()).vm(name);
@@ -69,20 +82,22 @@ export function vmCommands(open: OpenSession): Command {
   vm.addCommand(metadataCommands(open));
 
   vm.command('remove')
-    .description('remove a VM that is switched off, with its disk objects')
+    .description('Remove a powered-off VM and destroy its disks')
     .argument('<name>', 'name or id of the VM')
     .option('-y, --yes', 'do not ask for confirmation at a terminal')
+    .addHelpText('after', note('Disks on shared storage (path=) are not deleted.'))
+    .addHelpText('after', examples('holdfast vm remove web'))
     .action(async (name, { yes }, command) => {
       const session = open(command);
       const client = await session.client();
       const info = await client.vm(name);
       const asks = yes !== true && isInteractive(session.io);
       if (asks) await confirmRemoval(session.io, info);
-      // The name may belong to another VM by the time somebody has answered.
+      // The name may belong to another VM by the time the user has confirmed.
       await session.during(`removing ${name}`, client.removeVm(asks ? info.id : name));
       const kept = pathsOf(info.spec);
-      const rest = kept.length === 0 ? '' : ` ${kept.join(' and ')} stays as it is.`;
-      session.print({ removed: name }, () => `${name} is removed.${rest}\n`);
+      const rest = kept.length === 0 ? '' : ` Not deleted: ${kept.join(', ')}.`;
+      session.print({ removed: name }, () => `Removed VM ${info.name}.${rest}\n`);
     });
   return vm;
 }
@@ -91,7 +106,7 @@ export function vmCommands(open: OpenSession): Command {
 const pathsOf = ({ disks }: VmReply['spec']): string[] =>
   disks.flatMap((disk) => ('path' in disk ? [disk.path] : []));
 
-/** A VM that runs is refused by its host, so there is nothing to ask. */
+/** The host refuses to remove a running VM, so there is nothing to confirm then. */
 async function confirmRemoval(io: Io, { name, power, spec }: VmReply): Promise<void> {
   const disks = spec.disks.flatMap((disk) =>
     'path' in disk ? [] : [`${disk.name} (${roundSize(disk.sizeBytes)})`],
@@ -103,39 +118,41 @@ async function confirmRemoval(io: Io, { name, power, spec }: VmReply): Promise<v
 
 function addRestarts(vm: Command, open: OpenSession): void {
   vm.command('reboot')
-    .description('shut the guest down and start it again; pending changes take effect')
+    .description('Shut a VM down and start it again, applying pending changes')
     .argument('<name>', 'name or id of the VM')
-    .addHelpText('after', '\nExample:\n  holdfast vm reboot web')
+    .addHelpText('after', examples('holdfast vm reboot web'))
     .action(async (name, _options, command) => {
       const session = open(command);
       const client = await session.client();
       const info = await session.during(`rebooting ${name}`, client.rebootVm(name));
-      session.print(info, () => `${info.name} was rebooted on ${info.host ?? 'no host'}.\n`);
+      session.print(info, () => `Rebooted VM ${info.name} on ${info.host ?? 'no host'}.\n`);
     });
 
   vm.command('reset')
-    .description('press the reset button; the guest loses what it has not saved')
+    .description('Hard-reset a VM; the guest loses unsaved data')
     .argument('<name>', 'name or id of the VM')
-    .addHelpText('after', '\nExample:\n  holdfast vm reset web')
+    .addHelpText('after', examples('holdfast vm reset web'))
     .action(async (name, _options, command) => {
       const session = open(command);
       const info = await (await session.client()).resetVm(name);
-      session.print(info, () => `${info.name} was reset.\n`);
+      session.print(info, () => `Reset VM ${info.name}.\n`);
     });
 }
 
 function cdromCommands(open: OpenSession): Command {
-  const cdrom = new Command('cdrom').description("a VM's CD-ROM drive");
+  const cdrom = new Command('cdrom')
+    .description("Eject or insert a VM's CD-ROM")
+    .addHelpText('after', examples('holdfast vm cdrom eject web'));
   const actions = [
-    ['eject', 'empty the drive, now and for later starts', true],
-    ['insert', "put the VM's ISO image back", false],
+    ['eject', 'Eject the ISO image, also for later starts', true],
+    ['insert', "Insert the VM's ISO image again", false],
   ] as const;
   for (const [action, description, ejected] of actions) {
     cdrom
       .command(action)
       .description(description)
       .argument('<name>', 'name or id of the VM')
-      .addHelpText('after', `\nExample:\n  holdfast vm cdrom ${action} web`)
+      .addHelpText('after', examples(`holdfast vm cdrom ${action} web`))
       .action(async (name, _options, command) => {
         const session = open(command);
         const info = await (await session.client()).setCdromEjected(name, ejected);

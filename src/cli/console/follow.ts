@@ -1,4 +1,4 @@
-// Follows a VM's log until it is told to stop: across restarts of the guest, failovers, and the loss of the host that
+// Follows a VM's log until it is aborted: across restarts of the guest, failovers, and the loss of the host that
 // the command talks to. The cursor makes sure that nothing is shown twice.
 
 import { setTimeout as sleep } from 'node:timers/promises';

@@ -97,7 +97,7 @@ async function copyOut(
     },
   );
   stop();
-  const { status, complaint } = (await copied) ?? { status: null, complaint: '' };
+  const { status, stderr } = (await copied) ?? { status: null, stderr: '' };
   signal.throwIfAborted();
   // If the lock was lost, somebody may have written to the disk during the copy.
   if (ended?.code === 'already-running') {
@@ -106,10 +106,10 @@ async function copyOut(
   }
   if (ended !== null) throw new ApiError(ended);
   if (status === 0) return sizeBytes;
-  const isFull = complaint.includes('No space left');
+  const isFull = stderr.includes('No space left');
   throw new ApiError({
     code: isFull ? 'disk-full' : 'disk-error',
-    message: `Exporting ${vm}/${disk} to ${file} failed: ${complaint || 'qemu-img was killed'}.`,
+    message: `Exporting ${vm}/${disk} to ${file} failed: ${stderr || 'qemu-img was killed'}.`,
     todo: isFull ? 'Free space there, and retry.' : `See \`holdfast object show ${vm}/${disk}\`.`,
   });
 }

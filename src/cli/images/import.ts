@@ -3,7 +3,8 @@
 
 import { type ApiClient, ApiError } from '../../api/client/client.ts';
 import { type Fill, importVm } from '../../api/client/import.ts';
-import type { VmReply, VmRequestBody } from '../../api/schema/vm.ts';
+import type { VmReply } from '../../api/schema/vm.ts';
+import type { VmRequestBody } from '../../api/schema/vm-request.ts';
 import { limits } from '../../model/limits.ts';
 import { formatSize, roundSize } from '../../model/quantities.ts';
 import { cdromName } from '../../model/vm/vm.ts';
@@ -73,8 +74,8 @@ export async function createWithImages(
       // A new disk reads as zeros, so holes are skipped. `writeback` makes qemu-img flush at the end.
       const options = ['-n', '--target-is-zero', '-W', '-t', 'writeback', '-f', image.format];
       const args = [...options, image.path, nbdImage(socket, name)];
-      const { status, complaint } = await convert(args, bar.update, stop).finally(bar.end);
-      if (status !== 0) throw copyFailed(image, body.name, complaint || 'qemu-img was killed');
+      const { status, stderr } = await convert(args, bar.update, stop).finally(bar.end);
+      if (status !== 0) throw copyFailed(image, body.name, stderr || 'qemu-img was killed');
     }
   };
   return importVm(await client.answeringSocket(), body, fill, signal);

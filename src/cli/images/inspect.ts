@@ -3,6 +3,7 @@
 
 import { open, stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
+import { roundSize } from '../../model/quantities.ts';
 import { UsageError } from '../shell/failure.ts';
 import { compressedEnd } from './qcow2-end.ts';
 import { formatOfName, type ImageFormat, imageFormats, qemuImg } from './qemu-img.ts';
@@ -122,12 +123,12 @@ function assertNoArchive(path: string, head: Buffer): void {
 async function readInfo(path: string, format?: ImageFormat): Promise<Info> {
   let text = '';
   const args = ['info', '--output=json', ...(format === undefined ? [] : ['-f', format]), path];
-  const { status, complaint } = await qemuImg(args, (line) => (text += line));
+  const { status, stderr } = await qemuImg(args, (line) => (text += line));
   if (status === 0) return JSON.parse(text) as Info;
-  if (/Failed to get .*lock/.test(complaint)) {
+  if (/Failed to get .*lock/.test(stderr)) {
     throw new UsageError(`${path} is in use by another program.`, 'Shut down the VM that uses it.');
   }
-  const why = complaint.replace(`Could not open '${path}': `, '');
+  const why = stderr.replace(`Could not open '${path}': `, '');
   throw new UsageError(`${path} is damaged or incomplete: ${why}.`, copyAgain);
 }
 
@@ -136,7 +137,7 @@ async function assertRecognised({ path, format, sizeBytes }: Image, head: Buffer
   const named = formatOfName(path);
   if (named !== null && named !== format) {
     const content = format === 'raw' ? 'has no header of that format' : `has a ${format} header`;
-    const todo = `If the file is intact, say what it is: \`from=FILE,format=${format}\`.`;
+    const todo = `If the file is intact, give its format: \`from=FILE,format=${format}\`.`;
     throw new UsageError(`${path} is named like a ${named} image, but ${content}.`, todo);
   }
   if (format !== 'raw') return;
@@ -152,7 +153,7 @@ async function assertRecognised({ path, format, sizeBytes }: Image, head: Buffer
   if (isWholeSectors && (hasBootSector || /\.(raw|img)$/i.test(path))) return;
   throw new UsageError(
     `${path} is not an image of a known format (${imageFormats.join(', ')}).`,
-    'If it is a raw disk, say so: `from=FILE,format=raw`.',
+    'If it is a raw disk, use `from=FILE,format=raw`.',
   );
 }
 
@@ -196,7 +197,7 @@ async function assertComplete({ path, format }: Image, info: Info): Promise<void
   // Status 2 is corruption, 1 a check that could not finish. 3 is leaked space, which harms nobody.
   const check = await qemuImg(['check', '-f', format, path], () => {});
   if (check.status === 1 || check.status === 2) {
-    const why = check.complaint.replace(/^ERROR:? /, '').replace(/\.$/, '');
+    const why = check.stderr.replace(/^ERROR:? /, '').replace(/\.$/, '');
     throw new UsageError(`${path} is damaged or truncated: ${why}.`, copyAgain);
   }
   const file = await stat(path);
@@ -210,6 +211,6 @@ async function assertComplete({ path, format }: Image, info: Info): Promise<void
 }
 
 function truncated(path: string, hasBytes: number, needsBytes: number): UsageError {
-  const text = `${path} is truncated: it has ${hasBytes} bytes, and its content reaches to byte ${needsBytes}.`;
+  const text = `${path} is truncated: it has ${roundSize(hasBytes)}, and at least ${roundSize(needsBytes - hasBytes)} is missing.`;
   return new UsageError(text, copyAgain);
 }

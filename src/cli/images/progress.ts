@@ -1,4 +1,4 @@
-// Shows on standard error how far a copy is: as a bar on a terminal, otherwise as a line for each tenth.
+// Shows the progress of a copy on standard error: a bar on a terminal, otherwise a line for every 10%.
 
 import type { Session } from '../shell/session.ts';
 

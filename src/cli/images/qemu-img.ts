@@ -16,7 +16,7 @@ export interface Outcome {
   /** Null if it was killed. */
   readonly status: number | null;
   /** What it wrote to standard error, on one line. */
-  readonly complaint: string;
+  readonly stderr: string;
 }
 
 /** Output is handed over line by line, because a map of a large image does not fit into memory. */
@@ -30,10 +30,10 @@ export function qemuImg(
     const kill = (): void => void child.kill('SIGKILL');
     if (signal?.aborted) kill();
     signal?.addEventListener('abort', kill, { once: true });
-    let said = '';
+    let errorText = '';
     createInterface({ input: child.stdout }).on('line', onLine);
     child.stderr.setEncoding('utf8').on('data', (text: string) => {
-      said = (said + text).slice(0, 4096);
+      errorText = (errorText + text).slice(0, 4096);
     });
     child.once('error', (error: NodeJS.ErrnoException) => {
       const todo = 'Install it: `apt-get install qemu-utils`.';
@@ -41,8 +41,8 @@ export function qemuImg(
     });
     child.once('close', (status) => {
       signal?.removeEventListener('abort', kill);
-      const complaint = (said.split('\n')[0] ?? '').replace(/^qemu-img: /, '');
-      resolve({ status, complaint });
+      const stderr = (errorText.split('\n')[0] ?? '').replace(/^qemu-img: /, '');
+      resolve({ status, stderr });
     });
   });
 }

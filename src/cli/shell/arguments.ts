@@ -1,8 +1,7 @@
-// Values on the command line, checked as they are read. A bad value is wrong usage, and the message says what was
-// expected.
+// Parsers for option values. An invalid value is a usage error, and its message says what was expected.
 
 import { InvalidArgumentError } from '@commander-js/extra-typings';
-import { namePattern } from '../../api/schema/vm.ts';
+import { namePattern } from '../../api/schema/common.ts';
 import { parseAddress } from '../../model/address.ts';
 import { limits } from '../../model/limits.ts';
 import { formatSize, parseSize, sizeSyntax } from '../../model/quantities.ts';
@@ -46,7 +45,7 @@ function pathArgument(text: string): DiskSource {
   const [, path = '', named] = /^path=(.*?)(?:,format=([^,/]*))?$/su.exec(text) ?? [];
   if (!isPlainPath(path)) {
     throw new InvalidArgumentError(
-      `Expected an absolute path of at most ${limits.maxPathLength} characters without \`.\`, \`..\`, empty steps and control characters.`,
+      `Expected an absolute path of at most ${limits.maxPathLength} characters without \`.\`, \`..\`, \`//\` or control characters.`,
     );
   }
   if (named === undefined) return { path };
@@ -93,7 +92,7 @@ export function plainName(text: string): string {
 export function hostNames(text: string): string[] {
   const names = text.split(',').map((name) => name.trim());
   if (names.every((name) => name !== '')) return names;
-  throw new InvalidArgumentError('Expected names of hosts with commas between them.');
+  throw new InvalidArgumentError('Expected host names separated by commas.');
 }
 
 /** `a,b,c`. */

@@ -1,5 +1,5 @@
-// The guest that comes with Holdfast (`guest/`, built by `make build` into `build/guest`): it counts
-// on its disk, so that a VM without an operating system has something to run and something to lose.
+// The built-in test guest (`guest/`, built by `make guest` into `build/guest`). It writes a counter to its disk, so
+// that a VM without an operating system has something to run and data to lose.
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -14,7 +14,7 @@ const kernelLine =
   'console=ttyS0 quiet panic=-1 nokaslr no_timer_check mitigations=off nopti ' +
   'random.trust_cpu=on audit=0';
 
-/** Settings that tell a new host of the guest; empty if the guest has not been built. */
+/** The configuration that registers the guest on a new host; empty if the guest has not been built. */
 export function builtInGuestSettings(): OptionalSettings {
   const kernel = join(folder, 'vmlinuz');
   const initrd = join(folder, 'initrd');

@@ -1,5 +1,4 @@
-// What the files of commands have in common. An action gets its session from the global options, which may stand
-// anywhere on the line. Its result is the promise that the program waits for.
+// Opens the session of a command from the global options, which may appear anywhere on the command line.
 
 import type { Io } from './io.ts';
 import { createSession, type Session } from './session.ts';

@@ -1,4 +1,4 @@
-// Asks a person at a terminal before something is destroyed.
+// Asks for confirmation at a terminal before data is destroyed.
 
 import { createInterface } from 'node:readline';
 import type { Io } from './io.ts';

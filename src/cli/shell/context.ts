@@ -1,5 +1,5 @@
-// Finds the hosts that a command talks to. A context names the sockets of several hosts, so that the command works even
-// if one of them is dead.
+// Finds the hosts that a command talks to. A context file lists the API sockets of several hosts, so that commands work
+// when one of them is down.
 
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
@@ -7,24 +7,27 @@ import { homedir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { type Static, Type } from 'typebox';
 import { parse } from 'yaml';
+import { closed, field, optional } from '../../api/schema/common.ts';
 import { compileCheck, problemsText } from '../../api/schema/problems.ts';
 import { UsageError } from './failure.ts';
 
-const ContextSchema = Type.Object(
-  {
-    sockets: Type.Array(Type.String({ description: 'the path of a socket' }), {
+export const ContextSchema = closed({
+  sockets: field(
+    Type.Array(Type.String({ description: 'the path of a socket' }), {
       minItems: 1,
       description: 'a list of socket paths',
     }),
-    /** Written by `holdfast demo`: what `demo --stop` ends and removes. */
-    demo: Type.Optional(Type.String({ description: "the demo's folder" })),
-  },
-  { additionalProperties: false },
-);
+    'API sockets. A command uses the first that answers.',
+  ),
+  demo: optional(
+    Type.String({ description: 'a path' }),
+    'Written by `holdfast demo`: the directory that `demo --stop` removes.',
+  ),
+});
 export type Context = Static<typeof ContextSchema>;
 
 const checkContext = compileCheck(ContextSchema);
-const defaultSocket = '/run/holdfast/api.sock';
+export const defaultSocket = '/run/holdfast/api.sock';
 
 export interface ContextOptions {
   readonly context?: string | undefined;
@@ -46,14 +49,14 @@ export async function findContext(
   return existsSync(usual) ? readContext(usual) : { sockets: [defaultSocket] };
 }
 
-/** Reads a context file; relative paths in it start at the file's folder. Throws UsageError if it can not be used. */
+/** Reads a context file; relative paths in it start at the file's folder. Throws UsageError if it cannot be used. */
 export async function readContext(file: string): Promise<Context> {
   let value: unknown;
   try {
     value = parse(await readFile(file, 'utf8'));
   } catch (error) {
     const text = error instanceof Error ? error.message : String(error);
-    throw new UsageError(`The context file ${file} can not be read: ${text}`, contextTodo);
+    throw new UsageError(`The context file ${file} cannot be read: ${text}`, contextTodo);
   }
   const problems = checkContext(value);
   if (problems.length > 0) {

@@ -1,33 +1,39 @@
-// How a command fails: one line says what happened, and one line what to do. The exit status says which kind of failure
-// it was, so that scripts need not read the text.
+// How a command fails: one line says what happened, and a second gives a hint if there is one. The exit status tells
+// scripts the kind of failure.
 
 import { ApiError } from '../../api/client/client.ts';
-import type { ErrorReply } from '../../api/schema/vm.ts';
-import { errorCatalogue, HoldfastError } from '../../model/errors.ts';
+import type { ErrorReply } from '../../api/schema/common.ts';
+import { HoldfastError } from '../../model/errors.ts';
 import type { Io } from './io.ts';
 
 export const exitStatus = { done: 0, failed: 1, wrongUsage: 2 } as const;
 
-/** The command line, or a file that it names, is not what it should be. */
+/** Error codes that only the CLI reports. A failed system call has its errno name as the code, such as `ENOENT`. */
+export const cliErrorCodes = {
+  'wrong-usage': 'The command line, or a file that it names, is invalid.',
+  interrupted: 'The command was interrupted by a signal, or a confirmation was declined.',
+} as const;
+
+/** The command line, or a file that it names, is invalid. */
 export class UsageError extends Error {
   readonly todo: string;
-  constructor(message: string, todo = 'Run the command with --help to see what it takes.') {
+  constructor(message: string, todo = 'Run the command with --help for its usage.') {
     super(message);
     this.name = 'UsageError';
     this.todo = todo;
   }
 }
 
-/** Somebody asked the command to stop before its work was done. */
+/** The user stopped the command before it was done. */
 export class Interrupted extends Error {
   readonly todo: string;
-  constructor(message: string, todo = 'Nothing is left to be done.') {
+  constructor(message: string, todo = '') {
     super(message);
     this.todo = todo;
   }
 }
 
-/** The command ran and its work failed; everything about it has been said already. */
+/** The command failed and has already printed why. */
 export class AlreadySaid extends Error {}
 
 export function describe(error: unknown): ErrorReply {
@@ -42,11 +48,10 @@ export function describe(error: unknown): ErrorReply {
   }
   const system = error as NodeJS.ErrnoException;
   if (system instanceof Error && typeof system.code === 'string') {
-    const todo = 'Look at the named file or folder.';
-    return { code: system.code, message: system.message, todo };
+    return { code: system.code, message: system.message, todo: '' };
   }
   const message = error instanceof Error ? error.message : String(error);
-  return { code: 'internal', message, todo: errorCatalogue.internal.todo };
+  return { code: 'internal', message, todo: 'This is a bug in Holdfast.' };
 }
 
 export function printFailure(io: Io, error: unknown, json: boolean): number {
@@ -61,7 +66,7 @@ export function printFailure(io: Io, error: unknown, json: boolean): number {
   return error instanceof UsageError ? exitStatus.wrongUsage : exitStatus.failed;
 }
 
-/** Messages quote names and files' content, which must not control the terminal. */
+/** Messages quote names and file content, which must not control the terminal. */
 function oneLine(text: string): string {
   const escaped = (character: string): string =>
     `\\x${character.charCodeAt(0).toString(16).padStart(2, '0')}`;

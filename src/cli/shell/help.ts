@@ -1,25 +1,32 @@
-// The parts of `--help` that all commands share: a section of examples, and the mark on required options.
+// The parts of `--help` that all commands share: notes, examples, and the mark on required options.
 
 import { Help, type HelpConfiguration } from '@commander-js/extra-typings';
 
+const plain = new Help();
+
 /**
  * Formats the examples of a command, for `.addHelpText('after', examples(...))`. Each line is a shell command that
- * runs `holdfast`, or a `# comment` on the next one. A test parses every example against the command tree.
+ * runs `holdfast`, its indented continuation, or a `# comment` on the next one.
+ * A test parses every example against the command tree.
  */
 export function examples(...lines: readonly string[]): string {
-  const count = lines.filter((line) => !line.startsWith('#')).length;
+  const count = lines.filter((line) => /^[^# ]/.test(line)).length;
   return `\n${count === 1 ? 'Example' : 'Examples'}:\n${lines.map((line) => `  ${line}`).join('\n')}`;
 }
 
-/** Marks an option that its action requires. One declared with `.requiredOption()` is marked automatically. */
-export function required(description: string): string {
-  return `${description} (required)`;
+/** Formats a paragraph that follows the options, for `.addHelpText('after', note(...))`. */
+export function note(text: string): string {
+  return `\n${plain.boxWrap(text, 80)}`;
 }
 
-/** The program applies this to every command. */
+const capital = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
+
+/** The program applies this to every command. It also capitalises descriptions, commander's own among them. */
 export const helpConfiguration: HelpConfiguration = {
   optionDescription(option) {
-    const text = new Help().optionDescription(option);
-    return option.mandatory && option.defaultValue === undefined ? required(text) : text;
+    const text = capital(plain.optionDescription(option));
+    return option.mandatory && option.defaultValue === undefined ? `${text} (required)` : text;
   },
+  argumentDescription: (argument) => capital(plain.argumentDescription(argument)),
+  subcommandDescription: (command) => capital(plain.subcommandDescription(command)),
 };

@@ -1,4 +1,4 @@
-// What a command reads: a file, or standard input.
+// Reads a command's input from a file or from standard input.
 
 import { readFile } from 'node:fs/promises';
 import { text } from 'node:stream/consumers';
@@ -11,6 +11,6 @@ export async function readInput(what: string, file: string): Promise<string> {
     return file === '-' ? await text(process.stdin) : await readFile(file, 'utf8');
   } catch (error) {
     const why = error instanceof Error ? error.message : String(error);
-    throw new UsageError(`${what} ${file} can not be read: ${why}.`);
+    throw new UsageError(`${what} ${file} cannot be read: ${why}.`, '');
   }
 }

@@ -1,5 +1,5 @@
-// Where a command writes to. It is no fault if the reader goes away (`holdfast vm list | head -1`): what is written
-// after that is dropped, and `closed` tells commands that would go on writing for ever.
+// A command's output streams. A reader that goes away (`holdfast vm list | head -1`) is not an error: further output is
+// dropped, and `closed` stops commands that would write forever.
 
 import { fstatSync } from 'node:fs';
 import { styleText } from 'node:util';
@@ -16,7 +16,7 @@ export interface Io {
   style(format: Format, text: string): string;
 }
 
-const leaving = ['EPIPE', 'ECONNRESET'];
+const readerGoneCodes = ['EPIPE', 'ECONNRESET'];
 
 export function processIo(): Io {
   const closed = new AbortController();
@@ -24,21 +24,21 @@ export function processIo(): Io {
   stdout.on('error', (error: NodeJS.ErrnoException) => {
     if (closed.signal.aborted) return;
     closed.abort();
-    if (leaving.includes(error.code ?? '')) return;
-    stderr.write(`error: what the command has to say can not be written: ${error.message}\n`);
+    if (readerGoneCodes.includes(error.code ?? '')) return;
+    stderr.write(`error: Cannot write to standard output: ${error.message}\n`);
     process.once('exit', () => (process.exitCode = 1));
   });
   stderr.on('error', () => undefined);
   const output = fstatSync(1);
-  // A command that writes nothing is not told that its reader is gone, so this looks once a second.
+  // A command that writes nothing gets no EPIPE, so poll once a second.
   if (output.isFIFO() || output.isSocket()) {
-    const look = async (): Promise<void> => {
+    const poll = async (): Promise<void> => {
       const { hasReader } = await import('./pipe-reader.ts');
       if (!hasReader(1)) closed.abort();
       if (closed.signal.aborted) clearInterval(watch);
     };
     const watch = setInterval(() => {
-      look().catch(() => clearInterval(watch)); // an upgrade has just replaced the program's files
+      poll().catch(() => clearInterval(watch)); // an upgrade has just replaced the program's files
     }, 1000);
     watch.unref();
   }

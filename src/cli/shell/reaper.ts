@@ -1,5 +1,5 @@
-// Cleans up if this command itself is killed. A shell waits for a word from it. If the pipe ends without that word, the
-// shell runs the command with which a user would clean up.
+// Cleans up if this process is killed. A detached shell waits for a line on a pipe; if the pipe closes without one, the
+// shell runs the clean-up command.
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,5 +1,5 @@
-// What every command works with: its output (tables for people, JSON for programs), progress, and a
-// client for the hosts of the context.
+// What every command works with: its output (tables or JSON), progress messages, and an API client for the hosts of the
+// context.
 
 import { type ApiClient, createClient } from '../../api/client/client.ts';
 import { findContext } from './context.ts';
@@ -18,9 +18,9 @@ export interface Session {
   readonly json: boolean;
   readonly options: GlobalOptions;
   client(): Promise<ApiClient>;
-  /** Prints the command's result: as JSON, or as the text that `human` makes of it. */
+  /** Prints the command's result: as JSON, or as the text that `human` returns. */
   print<Value>(value: Value, human: (value: Value) => string): void;
-  /** Shows on standard error what is going on while `work` takes its time. */
+  /** Shows `text` on standard error until `work` settles. */
   during<Value>(text: string, work: Promise<Value>): Promise<Value>;
 }
 

@@ -51,7 +51,7 @@ export function oneOf<const Word extends string>(words: readonly Word[]): (text:
   };
 }
 
-/** A shell does not expand `~` in the middle of a word, and nobody does in a file. */
+/** Expands `~/`, which a shell leaves alone in the middle of a word, as in `from=~/a.img`. */
 export function withHome(path: string): string {
   return path.startsWith('~/') ? homedir() + path.slice(1) : path;
 }

@@ -1,4 +1,4 @@
-// Ctrl-C and its relatives as something that a command can wait for, so that it ends in order.
+// Turns SIGINT, SIGTERM and SIGHUP into an abort signal, so that a command can clean up before it exits.
 
 import { Interrupted } from './failure.ts';
 import { watchHangup } from './hangup.ts';

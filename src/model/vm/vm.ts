@@ -1,4 +1,4 @@
-// What a VM is to its user: the specification that stands in `vm.json` of its namespace object.
+// A VM's specification, stored as `vm.json` in its namespace object.
 
 import type { ObjectId } from '../ids.ts';
 import type { StoragePolicy } from '../policy.ts';
@@ -82,7 +82,8 @@ export function pathDisks(disks: readonly DiskSpec[]): PathDisk[] {
   return disks.filter(isPathDisk);
 }
 
-export type RestartPriority = 'highest' | 'high' | 'medium' | 'low' | 'lowest';
+export const restartPriorities = ['highest', 'high', 'medium', 'low', 'lowest'] as const;
+export type RestartPriority = (typeof restartPriorities)[number];
 
 /** Rules that HA follows when it restarts a VM or when the VM's host is cut off. They are part of the VM's protection
  * state, from which any master can read them. */

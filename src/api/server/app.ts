@@ -1,0 +1,92 @@
+// The Fastify application without its routes: validation, error replies and keep-alives.
+
+import type { TypeBoxTypeProvider } from '@fastify/type-provider-typebox';
+import fastify, {
+  type FastifyBaseLogger,
+  type FastifyInstance,
+  type FastifyReply,
+  type RawReplyDefaultExpression,
+  type RawRequestDefaultExpression,
+  type RawServerDefault,
+} from 'fastify';
+import type { TSchema } from 'typebox';
+import { HoldfastError } from '../../model/errors.ts';
+import type { Log } from '../../ports/log.ts';
+import type { ErrorReply } from '../schema/common.ts';
+import { compileCheck, problemsText } from '../schema/problems.ts';
+import { errorReply } from './error-replies.ts';
+
+declare module 'fastify' {
+  /** docs/reference/api.md is generated from these. */
+  interface FastifySchema {
+    /** What the route does, in one sentence. */
+    summary?: string;
+    details?: string;
+    /** The reply, a list of such, or a description if it is not JSON; absent: `{}`. */
+    returns?: TSchema | readonly [TSchema] | string;
+  }
+}
+
+export type App = FastifyInstance<
+  RawServerDefault,
+  RawRequestDefaultExpression,
+  RawReplyDefaultExpression,
+  FastifyBaseLogger,
+  TypeBoxTypeProvider
+>;
+
+const maxBodyBytes = 256 * 1024;
+/** Enough for the names of ten thousand VMs in a URL. */
+const maxHeaderBytes = 1024 * 1024;
+
+export function createApp(log: Log, keepAliveMs = 5000): App {
+  const app = fastify({
+    bodyLimit: maxBodyBytes,
+    http: { maxHeaderSize: maxHeaderBytes },
+    routerOptions: { maxParamLength: 256 },
+  }).withTypeProvider<TypeBoxTypeProvider>();
+  app.setValidatorCompiler(({ schema }) => {
+    const check = compileCheck(schema);
+    return (value: unknown) => {
+      const problems = check(value);
+      if (problems.length === 0) return { value };
+      return { error: new HoldfastError('bad-request', `${capital(problemsText(problems))}.`) };
+    };
+  });
+  app.setSerializerCompiler(() => (value) => JSON.stringify(value));
+  app.setErrorHandler((error, request, reply) => {
+    const { status, body } = errorReply(error);
+    if (status >= 500) {
+      const detail = error instanceof Error ? (error.stack ?? error.message) : String(error);
+      log.warn('a request failed', { method: request.method, url: request.url, detail });
+    }
+    return answer(reply, status, body);
+  });
+  app.setNotFoundHandler((request, reply) =>
+    answer(reply, 404, {
+      code: 'bad-request',
+      message: `There is no ${request.method} ${request.url} in this API.`,
+      todo: 'Check that the client and the daemon are of the same release.',
+    }),
+  );
+  // Sends `102 Processing`: creating a thick disk may take hours, and a guest may be slow to shut down.
+  app.addHook('onRequest', async (request, { raw }) => {
+    if (request.method === 'GET') return;
+    const beat = setInterval(() => {
+      if (!raw.headersSent) raw.writeProcessing();
+    }, keepAliveMs);
+    raw.once('close', () => clearInterval(beat));
+  });
+  // Commands without options may come without a body.
+  app.addHook('preValidation', async (request) => {
+    request.body ??= {};
+  });
+
+  return app;
+}
+
+function answer(reply: FastifyReply, status: number, body: ErrorReply): FastifyReply {
+  return reply.code(status).type('application/json; charset=utf-8').send(JSON.stringify(body));
+}
+
+const capital = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);

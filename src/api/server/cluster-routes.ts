@@ -1,0 +1,97 @@
+// Routes for the cluster as a whole, its upgrade and its hosts.
+
+import type { Manager } from '../../manager/api.ts';
+import {
+  type ClusterReply,
+  ClusterStatusSchema,
+  HostInfoSchema,
+  HostParamsSchema,
+  HostRemovalSchema,
+  type HostReply,
+  type RecoveryReply,
+  type TokenReply,
+  TokenSchema,
+  VmRecoverySchema,
+} from '../schema/cluster.ts';
+import { NothingSchema } from '../schema/common.ts';
+import { type UpgradeReply, UpgradeStatusSchema } from '../schema/upgrade.ts';
+import type { App } from './app.ts';
+
+/** What the daemon itself does for the API, rather than the manager. */
+export interface HostCommands {
+  /** Creates a join token; rejects if this host does not have the key of the cluster CA. */
+  createToken(): Promise<string>;
+}
+
+export function addClusterRoutes(app: App, manager: Manager): void {
+  app.get(
+    '/v1/cluster',
+    { schema: { summary: 'Get the status of the cluster.', returns: ClusterStatusSchema } },
+    (): ClusterReply => manager.status(),
+  );
+  app.get(
+    '/v1/recoveries',
+    {
+      schema: {
+        summary: 'List the timelines of recent failovers. Ask the master.',
+        returns: [VmRecoverySchema],
+      },
+    },
+    (): readonly RecoveryReply[] => manager.recoveries(),
+  );
+  app.get(
+    '/v1/cluster/upgrade',
+    { schema: { summary: 'Get the state of a rolling upgrade.', returns: UpgradeStatusSchema } },
+    (): Promise<UpgradeReply> => manager.upgrade.status(),
+  );
+  app.post(
+    '/v1/cluster/upgrade/finish',
+    {
+      schema: {
+        summary: 'Raise the feature level. This cannot be undone.',
+        body: NothingSchema,
+        returns: UpgradeStatusSchema,
+      },
+    },
+    (): Promise<UpgradeReply> => manager.upgrade.finish(),
+  );
+}
+
+export function addHostRoutes(app: App, manager: Manager, commands: HostCommands): void {
+  app.get(
+    '/v1/hosts',
+    { schema: { summary: 'List the hosts.', returns: [HostInfoSchema] } },
+    (): readonly HostReply[] => manager.hosts(),
+  );
+  app.post(
+    '/v1/hosts/tokens',
+    {
+      schema: {
+        summary: 'Create a join token (status 201).',
+        details:
+          'The host needs the key of the cluster CA. A token is valid for one join, within an hour.',
+        body: NothingSchema,
+        returns: TokenSchema,
+      },
+    },
+    async (_request, reply): Promise<TokenReply> => {
+      const token = await commands.createToken();
+      reply.code(201);
+      return { token };
+    },
+  );
+  app.delete(
+    '/v1/hosts/:host',
+    {
+      schema: {
+        summary: 'Remove a host that is down, permanently.',
+        params: HostParamsSchema,
+        querystring: HostRemovalSchema,
+      },
+    },
+    async (request) => {
+      await manager.removeHost(request.params.host, { force: request.query.force === 'true' });
+      return {};
+    },
+  );
+}

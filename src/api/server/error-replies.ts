@@ -1,0 +1,58 @@
+// Maps errors to HTTP statuses and reply bodies.
+
+import type { FastifyError } from 'fastify';
+import { type ErrorCode, errorCatalogue, HoldfastError } from '../../model/errors.ts';
+import type { ErrorReply } from '../schema/common.ts';
+
+const statuses: Partial<Record<ErrorCode, number>> = {
+  'unknown-vm': 404,
+  'unknown-host': 404,
+  'unknown-object': 404,
+  'name-in-use': 409,
+  'bad-request': 400,
+  'policy-unsatisfiable': 422,
+  'lock-held': 409,
+  'not-protected': 409,
+  'last-copy': 409,
+  conflict: 409,
+  'upgrade-required': 409,
+  'already-running': 409,
+  'not-running': 409,
+  'outcome-unknown': 504,
+  fenced: 409,
+  timeout: 504,
+  unauthorized: 401,
+  'no-capacity': 507,
+  'disk-full': 507,
+  inaccessible: 503,
+  unreachable: 503,
+  'no-master': 503,
+  stopped: 503,
+};
+
+export function httpStatus(code: ErrorCode): number {
+  return statuses[code] ?? 500;
+}
+
+export function errorReply(error: unknown): { status: number; body: ErrorReply } {
+  if (error instanceof HoldfastError) {
+    const { code, message, todo } = error;
+    return { status: httpStatus(code), body: { code, message, todo } };
+  }
+  // Fastify's own errors: not JSON, too large, wrong content type.
+  const { statusCode, message } = error as FastifyError;
+  if (statusCode !== undefined && statusCode >= 400 && statusCode < 500) {
+    const todo = statusCode === 413 ? 'Split it into several requests.' : 'Send one JSON object.';
+    const body = { code: 'bad-request', message, todo };
+    return { status: statusCode, body };
+  }
+  const text = error instanceof Error ? error.message : String(error);
+  return {
+    status: 500,
+    body: {
+      code: 'internal',
+      message: `The request failed: ${text}`,
+      todo: errorCatalogue.internal.todo,
+    },
+  };
+}

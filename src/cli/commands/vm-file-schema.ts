@@ -1,0 +1,96 @@
+// The schema of the VM file: the keys of the API's request, with sizes as text and with paths of local files.
+
+import { type Static, Type } from 'typebox';
+import { closed, field, formerName, optional } from '../../api/schema/common.ts';
+import { cloudInit } from '../../api/schema/devices.ts';
+import { bootMeaning, diskKeys, VmRequestSchema } from '../../api/schema/vm-request.ts';
+import { limits } from '../../model/limits.ts';
+import { sizeSyntax } from '../../model/quantities.ts';
+import { imageFormats } from '../images/qemu-img.ts';
+
+const api = VmRequestSchema.properties;
+const Size = Type.Union([Type.String(), Type.Integer()], { description: sizeSyntax });
+const File = Type.String({ minLength: 1, description: 'the path of a file' });
+
+const Disk = closed({
+  size: optional(
+    Size,
+    'Size of a new disk: 1 MiB to 62 TiB, a multiple of 4 KiB. With `from`, it makes the disk larger than the image.',
+    'with `from`, the size of the image',
+  ),
+  from: optional(File, 'Image to import. The command reads it, with the permissions of its user.'),
+  path: diskKeys.path,
+  format: optional(
+    Type.Enum([...imageFormats], { description: `one of ${imageFormats.join(', ')}` }),
+    'Format of `from`, or of `path` (raw or qcow2 only). Give `raw` for a raw image that an untrusted guest has written.',
+    '`from`: by content. `path`: `qcow2` for `*.qcow2`, else `raw`',
+  ),
+  policy: diskKeys.policy,
+  required: diskKeys.required,
+});
+
+const CloudInit = closed({
+  sshKeys: cloudInit.sshKeys,
+  sshKeyFiles: optional(
+    Type.Array(File, { description: 'a list of files' }),
+    'Files with more public keys.',
+  ),
+  ip: cloudInit.ip,
+  userData: cloudInit.userData,
+  userDataFile: optional(File, 'File with the user data, instead of `userData`.'),
+});
+
+export const VmFileSchema = closed({
+  name: api.name,
+  cpus: api.cpus,
+  memory: field(Size, 'Memory size: 16 MiB to 16 TiB.'),
+  disks: field(
+    Type.Array(Disk, { description: 'a list of disks, each with a `size`, a `from` or a `path`' }),
+    `1 to ${limits.maxDisks} disks, named \`disk0\`, \`disk1\` and so on.`,
+  ),
+  policy: api.policy,
+  storageHosts: api.hosts,
+  objectHosts: api.objectHosts,
+  cdrom: optional(
+    File,
+    'ISO image to import as the disk object `cdrom`. The VM starts without it if it is inaccessible.',
+  ),
+  boot: optional(
+    api.boot,
+    bootMeaning,
+    '`disk`; `counter` with only empty disks and neither `cdrom` nor `bootOrder`',
+  ),
+  bootOrder: api.bootOrder,
+  cpuModel: api.cpuModel,
+  machineType: api.machineType,
+  nics: api.nics,
+  cloudInit: optional(
+    CloudInit,
+    'Gives the guest a NoCloud seed, with the name of the VM as host name. It cannot be changed later, and every API user can read it.',
+  ),
+  protected: api.protected,
+  priority: api.priority,
+  after: api.after,
+  readyWhen: optional(
+    Type.Enum(['started', 'heartbeat', 'heard'], { description: 'started or heartbeat' }),
+    "What VMs that start after this one wait for: its start, or its guest's first heartbeat.",
+    '`started`',
+  ),
+  antiAffinity: api.separate,
+  affinity: api.affinity,
+  isolationResponse: api.isolationResponse,
+  whenHung: optional(
+    Type.Enum(['restart', 'ignore', 'leave'], { description: 'restart or ignore' }),
+    'What happens to a guest that has stopped sending heartbeats and does no disk I/O.',
+    '`restart`',
+  ),
+  separate: formerName('antiAffinity', api.separate),
+  hosts: formerName('storageHosts', api.hosts),
+});
+export type VmFile = Static<typeof VmFileSchema>;
+
+/** Former and current names. */
+export const renamedKeys = [
+  ['separate', 'antiAffinity'],
+  ['hosts', 'storageHosts'],
+] as const;

@@ -1,0 +1,129 @@
+// Hosts and the cluster's status as text.
+
+import type { ClusterReply, HostReply } from '../../api/schema/cluster.ts';
+import { roundSize } from '../../model/quantities.ts';
+import type { Io } from '../shell/io.ts';
+import { columns, pairs } from '../shell/tables.ts';
+
+export function hostTable(io: Io, hosts: readonly HostReply[]): string {
+  if (hosts.length === 0) return 'No host is known.\n';
+  const hasSites = hosts.some((host) => host.site !== null);
+  return columns(
+    io,
+    [
+      'NAME',
+      ...(hasSites ? ['SITE'] : []),
+      'STATE',
+      'STORAGE',
+      'VMS',
+      'CPUS',
+      'MEMORY',
+      'DISK FREE',
+      'DISK TOTAL',
+      'VERSION',
+      'ACCEL',
+      'PROBLEM',
+    ],
+    hosts.map((host) => [
+      host.name,
+      ...(hasSites ? [host.site ?? '-'] : []),
+      stateText(io, host),
+      host.storage === 'reachable' ? host.storage : io.style('red', host.storage),
+      host.vms,
+      host.cpus,
+      roundSize(host.memoryBytes),
+      roundSize(host.diskFreeBytes),
+      roundSize(host.diskTotalBytes),
+      host.version ?? '-',
+      host.capabilities?.accelerator ?? '-',
+      problemText(io, host),
+    ]),
+  );
+}
+
+export function hostText(io: Io, host: HostReply): string {
+  const overview = pairs(io, [
+    ['Name', host.name],
+    ...(host.site === null ? [] : [['Site', host.site] as const]),
+    ['State', stateText(io, host)],
+    ['Storage', host.storage === 'reachable' ? host.storage : io.style('red', host.storage)],
+    ['VMs', host.vms],
+    ['CPUs', host.cpus],
+    ['Memory', roundSize(host.memoryBytes)],
+    ['Version', host.version ?? '-'],
+    ...capabilityRows(host),
+  ]);
+  if (host.devices.length === 0) return `${overview}\nIts devices have not been reported yet.\n`;
+  const devices = columns(
+    io,
+    ['DEVICE', 'CLASS', 'HEALTH', 'FREE', 'TOTAL', 'COMPONENTS', 'LATENCY', 'PROBLEM'],
+    host.devices.map((device) => [
+      device.name,
+      device.class,
+      device.problem === null ? io.style('green', 'ok') : io.style('red', 'failed'),
+      device.problem === null ? roundSize(device.freeBytes) : '-',
+      device.problem === null ? roundSize(device.totalBytes) : '-',
+      device.components,
+      device.latencyMs === null ? '-' : `${device.latencyMs.toFixed(1)} ms`,
+      device.problem ?? fullnessText(io, device.fill),
+    ]),
+  );
+  return `${overview}\n${devices}`;
+}
+
+function capabilityRows({ capabilities }: HostReply): [string, string][] {
+  if (capabilities == null) return [];
+  const { accelerator, fallbackReason, bridges, vlanBridges, machineTypes, cpuModels } =
+    capabilities;
+  const named = bridges.map((name) => (vlanBridges.includes(name) ? `${name} (VLANs)` : name));
+  return [
+    [
+      'Accelerator',
+      fallbackReason === undefined ? accelerator : `${accelerator}: ${fallbackReason}`,
+    ],
+    ['Bridges', named.join(', ') || 'none'],
+    ['CPU models', cpuModels.join(', ') || 'none'],
+    ['Machine types', machineTypes.join(', ') || 'none'],
+  ];
+}
+
+export function clusterText(io: Io, cluster: ClusterReply): string {
+  const { vms } = cluster;
+  const overview = pairs(io, [
+    ['Cluster', cluster.cluster],
+    ['Answered by', cluster.answeredBy],
+    ['Master', cluster.master ?? io.style('red', 'none')],
+    ['Accelerator', cluster.accelerator],
+    ['VMs', `${vms.total}: ${vms.running} running, ${vms.protected} protected`],
+  ]);
+  const waiting =
+    cluster.waiting.length === 0
+      ? ''
+      : `\n${columns(
+          io,
+          ['WAITING', 'FOR', 'REASON'],
+          cluster.waiting.map((vm) => [vm.name, vm.reason, vm.text]),
+        )}`;
+  return `${overview}\n${hostTable(io, cluster.hosts)}${waiting}`;
+}
+
+function problemText(io: Io, host: HostReply): string {
+  if (host.problem !== null) return host.problem;
+  const failed = host.devices.find(({ problem }) => problem !== null);
+  if (failed !== undefined) return io.style('red', `device ${failed.name}: ${failed.problem}`);
+  const emulates = host.capabilities?.fallbackReason !== undefined;
+  const slow = emulates ? io.style('yellow', 'no KVM: guests are emulated') : '';
+  return [fullnessText(io, host.diskFill, 'storage '), slow]
+    .filter((text) => text !== '')
+    .join('; ');
+}
+
+function fullnessText(io: Io, fill: HostReply['diskFill'], prefix = ''): string {
+  if (fill === 'full') return io.style('red', `${prefix}full: takes no new objects`);
+  return fill === 'nearFull' ? io.style('yellow', `${prefix}nearly full`) : '';
+}
+
+function stateText(io: Io, host: HostReply): string {
+  if (host.state === 'master') return io.style('green', host.state);
+  return host.state === 'connectedToMaster' ? host.state : io.style('yellow', host.state);
+}

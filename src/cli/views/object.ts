@@ -1,0 +1,134 @@
+// Storage objects as text: a table of their health, and the layout of one as a tree.
+
+import type { ObjectReply } from '../../api/schema/storage.ts';
+import { roundSize } from '../../model/quantities.ts';
+import type { Io } from '../shell/io.ts';
+import { columns, pairs } from '../shell/tables.ts';
+import { failures } from './policy.ts';
+
+export function objectTable(io: Io, objects: readonly ObjectReply[], problems: boolean): string {
+  if (objects.length === 0) {
+    return problems ? 'All objects comply with their policies.\n' : 'There are no objects.\n';
+  }
+  return columns(
+    io,
+    ['OBJECT', 'SIZE', 'TOLERATES', 'REPLICAS', 'VOTERS', 'STATE', 'PROBLEM'],
+    objects.map((object) => [
+      `${object.vmName}/${object.label}`,
+      object.kind === 'namespace' ? '-' : roundSize(object.sizeBytes),
+      failures(object.policy),
+      replicas(object),
+      `${object.votes.filter((vote) => vote.state === 'reachable').length} of ${object.votes.length}`,
+      stateText(io, object),
+      object.problems.join('; '),
+    ]),
+  );
+}
+
+export function objectText(io: Io, object: ObjectReply): string {
+  const { policy, votes, accessible, problems } = object;
+  const overview = pairs(io, [
+    ['Object', `${object.vmName}/${object.label}`],
+    ['Id', object.object],
+    ['Kind', object.kind],
+    ...(object.kind === 'disk' ? [['Size', roundSize(object.sizeBytes)] as const] : []),
+    [
+      'Policy',
+      `tolerates ${failures(object.policy)}, ${policy.stripes} ${policy.stripes === 1 ? 'stripe' : 'stripes'}, ${policy.thick === true ? 'thick' : 'thin'}${policy.deviceClass === undefined ? '' : `, on ${policy.deviceClass} devices`}`,
+    ],
+    ['Accessible', accessible.accessible ? 'yes' : io.style('red', `no: ${accessible.text}`)],
+    ['In sync', object.inSync.join(' ') || '-'],
+    ...(object.resync === null ? [] : [['Resync', resyncText(object.resync)] as const]),
+    ['Compliant', problems.length === 0 ? 'yes' : io.style('yellow', `no: ${problems.join('; ')}`)],
+  ]);
+  const mirrors = mirrorBranches(io, object.components);
+  const next: Branch = {
+    text: 'target layout, being filled',
+    branches: mirrorBranches(io, object.next),
+  };
+  const needed = Math.floor(object.voters.length / 2) + 1;
+  const voters: Branch = {
+    text: `voters, ${needed} of ${object.voters.length} needed`,
+    branches: votes.map((vote) => ({
+      text: `${vote.host} (${vote.role}): ${colored(io, vote.state)}`,
+      branches: [],
+    })),
+  };
+  const root: Branch = {
+    text: `${object.vmName}/${object.label}`,
+    branches: [...mirrors, ...(object.next.length === 0 ? [] : [next]), voters],
+  };
+  return `${overview}\n${treeText(root)}`;
+}
+
+function mirrorBranches(io: Io, components: readonly Part[]): Branch[] {
+  return mirrorsOf(components).map(
+    ([mirror, parts]): Branch => ({
+      text: `mirror ${mirror}`,
+      branches: parts.map((part) => ({
+        text: `stripe ${part.stripe}`,
+        branches: [
+          {
+            text: `${part.component} on ${part.host}${deviceText(part)}: ${colored(io, part.state)}`,
+            branches: [],
+          },
+        ],
+      })),
+    }),
+  );
+}
+
+function resyncText(resync: NonNullable<ObjectReply['resync']>): string {
+  const { bytesDone, bytesLeft, bytesPerSecond, secondsLeft } = resync;
+  const left = `${roundSize(bytesLeft)} of ${roundSize(bytesDone + bytesLeft)} left`;
+  if (secondsLeft === null) return left;
+  const time = secondsLeft < 120 ? `${secondsLeft} s` : `${Math.ceil(secondsLeft / 60)} min`;
+  return `${left}, ${roundSize(bytesPerSecond)}/s, about ${time}`;
+}
+
+interface Branch {
+  readonly text: string;
+  readonly branches: readonly Branch[];
+}
+
+function treeText(branch: Branch, indent = ''): string {
+  const below = branch.branches.map((one, index) => {
+    const isLast = index === branch.branches.length - 1;
+    const rest = treeText(one, `${indent}${isLast ? '   ' : '│  '}`);
+    return `${indent}${isLast ? '└─ ' : '├─ '}${rest}`;
+  });
+  return `${branch.text}\n${below.join('')}`;
+}
+
+type Part = ObjectReply['components'][number];
+
+function mirrorsOf(components: readonly Part[]): [number, Part[]][] {
+  const mirrors = new Map<number, Part[]>();
+  for (const part of components) {
+    mirrors.set(part.mirror, [...(mirrors.get(part.mirror) ?? []), part]);
+  }
+  return [...mirrors];
+}
+
+function replicas(object: ObjectReply): string {
+  if (object.kind === 'namespace') return '-';
+  const whole = mirrorsOf(object.components).filter(([, parts]) =>
+    parts.every((part) => part.state === 'active'),
+  );
+  return `${whole.length} of ${object.policy.failuresToTolerate + 1}`;
+}
+
+function stateText(io: Io, { accessible, problems }: ObjectReply): string {
+  if (!accessible.accessible) return io.style('red', 'inaccessible');
+  return problems.length === 0 ? 'ok' : io.style('yellow', 'degraded');
+}
+
+/** Names the device only if the host has several. */
+function deviceText({ device }: Part): string {
+  return device === null ? '' : `, device ${device}`;
+}
+
+function colored(io: Io, state: string): string {
+  if (state === 'active' || state === 'reachable') return io.style('green', state);
+  return io.style(state === 'degraded' ? 'red' : 'yellow', state);
+}

@@ -1,0 +1,129 @@
+// VMs as text, for `vm list` and `vm show`.
+
+import type { VmDetailReply, VmReply } from '../../api/schema/vm.ts';
+import { roundSize } from '../../model/quantities.ts';
+import type { Io } from '../shell/io.ts';
+import { columns, pairs } from '../shell/tables.ts';
+import { failures } from './policy.ts';
+import { deviceRows, pendingLines } from './vm-devices.ts';
+
+export function vmTable(io: Io, vms: readonly VmReply[]): string {
+  if (vms.length === 0) return 'There are no VMs. Create one with `holdfast vm create`.\n';
+  return columns(
+    io,
+    ['NAME', 'POWER', 'HOST', 'READY', 'PROTECTION', 'MEMORY', 'DISKS', 'ADDRESSES', 'NOTE'],
+    vms.map((vm) => [
+      vm.name,
+      powerText(io, vm),
+      vm.host ?? '-',
+      vm.ready ? 'yes' : 'no',
+      protectionText(io, vm),
+      roundSize(vm.spec.memoryBytes),
+      vm.spec.disks
+        .filter((disk) => !('media' in disk))
+        .map((disk) => ('path' in disk ? disk.path : roundSize(disk.sizeBytes)))
+        .join(' + '),
+      vm.addresses?.slice(0, 2).join(',') || '-',
+      vm.note ?? (vm.pending?.length ? 'changes pending until its next start' : ''),
+    ]),
+  );
+}
+
+export function vmText(io: Io, vm: VmDetailReply): string {
+  const { spec } = vm;
+  const overview = pairs(io, [
+    ['Name', vm.name],
+    ['Id', vm.id],
+    ['Power', powerText(io, vm)],
+    ['Host', vm.host ?? '-'],
+    ['Ready', vm.ready ? 'yes' : 'no'],
+    ['Protection', protectionText(io, vm)],
+    ['Accessible', vm.accessible ? 'yes' : io.style('red', 'no')],
+    ['Lock epoch', vm.epoch],
+    ['CPUs', spec.cpus],
+    ['Memory', roundSize(spec.memoryBytes)],
+    ['Boot', spec.boot],
+    ...deviceRows(vm),
+    ...pendingLines(vm).map(
+      (line, i) => [i === 0 ? 'Pending' : '', io.style('yellow', line)] as const,
+    ),
+    ['Priority', spec.priority],
+    ...rules(spec),
+    ...(vm.detached.length === 0
+      ? []
+      : [['Detached', io.style('yellow', vm.detached.join(', '))] as const]),
+    ...(vm.note === null ? [] : [['Note', vm.note] as const]),
+    ...(vm.restart === null ? [] : restartRows(vm.restart)),
+  ]);
+  const objects = columns(
+    io,
+    ['OBJECT', 'SIZE', 'TOLERATES', 'VOTERS', 'REPLICAS', 'STATE'],
+    vm.objects.map((object) => [
+      object.kind === 'namespace' ? 'namespace' : object.name,
+      object.kind === 'namespace' ? '-' : roundSize(object.sizeBytes),
+      failures(object.policy),
+      object.voters.join(' '),
+      object.components.map((part) => `${part.host}:${part.state}`).join(' ') || '-',
+      object.accessible.accessible ? 'accessible' : io.style('red', object.accessible.text),
+    ]),
+  );
+  const onPaths = spec.disks.flatMap((disk) =>
+    'path' in disk ? [[disk.name, disk.path, disk.format]] : [],
+  );
+  if (onPaths.length === 0) return `${overview}\n${objects}`;
+  return `${overview}\n${objects}\n${columns(io, ['DISK', 'PATH', 'FORMAT'], onPaths)}`;
+}
+
+function rules({
+  after = [],
+  readyWhen,
+  separate,
+  affinity,
+  isolationResponse,
+  whenHung,
+}: VmDetailReply['spec']): [string, string][] {
+  const rows: [string, string | undefined][] = [
+    ['Starts after', after.length === 0 ? undefined : after.join(', ')],
+    ['Ready when', readyWhen === 'heard' ? 'heartbeat' : readyWhen],
+    ['Anti-affinity', separate],
+    [
+      affinity?.required === true ? 'Required hosts' : 'Preferred hosts',
+      affinity?.hosts.join(', '),
+    ],
+    ['On isolation', isolationResponse],
+    ['When hung', whenHung === 'leave' ? 'ignore' : whenHung],
+  ];
+  return rows.flatMap(([label, value]) => (value === undefined ? [] : [[label, value]]));
+}
+
+function powerText(io: Io, vm: VmReply): string {
+  if (vm.power === 'running') return io.style('green', vm.power);
+  return vm.power === 'off' ? vm.power : io.style('yellow', vm.power);
+}
+
+function protectionText(io: Io, { protection, note }: VmReply): string {
+  if (protection.status === 'protected') return io.style('green', 'protected');
+  const { status, reason } = protection;
+  const text = reason === note ? status : `${status}: ${reason}`; // the note is printed beside it
+  return status === 'pending' ? io.style('yellow', text) : text;
+}
+
+type Restart = NonNullable<VmDetailReply['restart']>;
+
+const restartReasons: Readonly<Record<Restart['finding'], string>> = {
+  guestEnded: 'the guest exited',
+  guestHung: 'the guest hung',
+  cutOff: 'its host lost access to its storage',
+  partitioned: 'its host was unreachable on the HA network',
+  daemonEnded: 'the daemon of its host exited',
+  hostSilent: 'its host was unreachable on both networks',
+  unknown: 'its previous host is unknown',
+};
+
+/** A line for the reason, and one for each piece of evidence. */
+function restartRows(restart: Restart): [string, string][] {
+  const { at, master, term, finding, evidence } = restart;
+  const time = new Date(at).toISOString().slice(0, 19).replace('T', ' ');
+  const found = `${time} by ${master} in term ${term}: ${restartReasons[finding] ?? finding}`;
+  return [['Restarted', found], ...evidence.map((seen): [string, string] => ['', seen])];
+}
