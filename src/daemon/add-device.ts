@@ -1,6 +1,5 @@
-// Makes a folder, the root of a mounted file system, a device of this host. This is an operator's act, done once. A
-// daemon that finds no device in a place never makes one there, because the place may be the empty mount point of a
-// device that is not mounted.
+// Initialises a mounted file system as a data device of this host. Only an operator does this. The daemon never
+// initialises a device, because an empty directory may be the mount point of a device that is not mounted.
 
 import { open, readFile, realpath, stat, statfs } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
@@ -22,7 +21,7 @@ import {
 } from '../storage/devices/identity.ts';
 import { type HostConfig, parseConfig, readConfig } from './config.ts';
 
-const lockAgainMs = 100;
+const lockRetryMs = 100;
 
 export interface NewDevice {
   readonly configFile: string;
@@ -37,7 +36,7 @@ export interface NewDevice {
 export interface AddedDevice {
   readonly device: string;
   readonly path: string;
-  /** The configuration already had this path with the same class and capacity: a running daemon takes the device by
+  /** The configuration already had this path with the same class and capacity: a running daemon picks the device up by
    * itself. */
   readonly wasConfigured: boolean;
 }
@@ -47,30 +46,30 @@ export interface AddedDevice {
 export async function addDevice(wanted: NewDevice): Promise<AddedDevice> {
   const folder = dirname(resolve(wanted.configFile));
   const handle = await open(folder).catch((error: unknown) => {
-    throw new HoldfastError('bad-request', `${folder} can not be read: ${String(error)}`);
+    throw new HoldfastError('bad-request', `${folder} cannot be read: ${String(error)}`);
   });
   try {
     // One at a time: otherwise two calls could read the same configuration, and one would overwrite what the other
     // adds.
-    while (!flock(handle.fd, folder)) await pause(lockAgainMs);
-    return await addAlone(wanted);
+    while (!flock(handle.fd, folder)) await pause(lockRetryMs);
+    return await addLocked(wanted);
   } finally {
     await handle.close();
   }
 }
 
-async function addAlone(wanted: NewDevice): Promise<AddedDevice> {
+async function addLocked(wanted: NewDevice): Promise<AddedDevice> {
   const config = await readConfig(wanted.configFile);
   if (config.kind === 'witness') {
     throw new HoldfastError('bad-request', `${config.name} is a witness, which holds no data`);
   }
   const path = resolve(wanted.path);
   const known = config.devices.find((one) => one.path === path);
-  // Check that the device can be written into the configuration before anything is made.
+  // Check that the device can be written into the configuration before anything is created.
   await withDevice(config, path, wanted, null);
   await assertOwnFileSystem(path, wanted.sharesFileSystem === true);
   await assertLocal(path);
-  const { device } = await makeOurs(config, path);
+  const { device } = await initialise(config, path);
   await assertOnlyHere(config, path, device);
   const text = await withDevice(config, path, wanted, device);
   const now = parseConfig(text, config.file).devices.find((one) => one.path === path);
@@ -79,10 +78,10 @@ async function addAlone(wanted: NewDevice): Promise<AddedDevice> {
   return { device, path, wasConfigured: isAsBefore };
 }
 
-async function makeOurs(config: HostConfig, path: string): Promise<DeviceIdentity> {
+async function initialise(config: HostConfig, path: string): Promise<DeviceIdentity> {
   const disk = await openExistingFolder(path).catch((error: unknown) => {
     throw isError(error, 'conflict')
-      ? new HoldfastError('conflict', `${path} is a device that a daemon uses`, { cause: error })
+      ? new HoldfastError('conflict', `${path} is in use by a running daemon`, { cause: error })
       : asHoldfastError(error);
   });
   try {
@@ -97,7 +96,7 @@ async function makeOurs(config: HostConfig, path: string): Promise<DeviceIdentit
     return await initialiseDevice(disk, { cluster, host, id: createRandom().id() });
   } catch (error) {
     const { message } = error as Error;
-    throw new HoldfastError('conflict', `${path} is not made a device: ${message}`, {
+    throw new HoldfastError('conflict', `Cannot initialise ${path} as a device: ${message}`, {
       cause: error,
     });
   } finally {
@@ -110,24 +109,26 @@ async function makeOurs(config: HostConfig, path: string): Promise<DeviceIdentit
 async function assertOnlyHere(config: HostConfig, path: string, device: StoreId): Promise<void> {
   for (const other of config.devices) {
     if (other.path === path) continue;
-    const said = await readFile(join(other.path, identityFile), 'utf8').catch(() => '');
-    if (!said.includes(device)) continue;
-    const text = `${path} has the same device as ${other.path}, or a copy of it: empty the copy, or unmount the other one`;
-    throw new HoldfastError('conflict', text);
+    const identity = await readFile(join(other.path, identityFile), 'utf8').catch(() => '');
+    if (!identity.includes(device)) continue;
+    const text = `${path} has the same device as ${other.path}, or a copy of it`;
+    throw new HoldfastError('conflict', text, {
+      todo: 'Empty the copy, or unmount one of the two.',
+    });
   }
 }
 
 const blockBytes = 4096;
 
-/** Writes the configuration file. If the host's own device is full, which another device may mend, the file is changed
- * in place: its last block has room. */
+/** Writes the configuration file. If the main device is full, which may be why a device is being added, the file is
+ * rewritten in place, within its last block. */
 async function write(file: string, text: string): Promise<void> {
   try {
     await writeFileDurably(file, text);
   } catch (error) {
     const bytes = Buffer.from(text);
-    const roomBytes = Math.ceil((await stat(file)).size / blockBytes) * blockBytes;
-    if (!isError(error, 'disk-full') || bytes.length > roomBytes) throw error;
+    const allocatedBytes = Math.ceil((await stat(file)).size / blockBytes) * blockBytes;
+    if (!isError(error, 'disk-full') || bytes.length > allocatedBytes) throw error;
     const handle = await open(file, 'r+');
     try {
       await handle.write(bytes, 0, bytes.length, 0);
@@ -143,21 +144,20 @@ async function assertOwnFileSystem(path: string, mayShare: boolean): Promise<voi
   try {
     const place = await realpath(path);
     const [own, around] = await Promise.all([stat(place), stat(dirname(place))]);
-    if (!own.isDirectory()) throw new HoldfastError('bad-request', `${path} is no folder`);
+    if (!own.isDirectory()) throw new HoldfastError('bad-request', `${path} is not a directory`);
     if (mayShare || own.dev !== around.dev) return;
   } catch (cause) {
     if (cause instanceof HoldfastError) throw cause;
     const why = cause instanceof Error ? cause.message : String(cause);
-    throw new HoldfastError('bad-request', `${path} can not be used: ${why}`, { cause });
+    throw new HoldfastError('bad-request', `${path} cannot be used: ${why}`, { cause });
   }
-  throw new HoldfastError(
-    'conflict',
-    `nothing is mounted at ${path}: mount the device first, or say --shared if it is meant to be on the file system around it`,
-  );
+  throw new HoldfastError('conflict', `Nothing is mounted at ${path}`, {
+    todo: 'Mount the device first, or use --skip-mount-check for a plain directory.',
+  });
 }
 
 /** File systems that another machine or process serves, by their numbers in statfs(2). */
-const served: Readonly<Record<number, string>> = {
+const remoteFileSystems: Readonly<Record<number, string>> = {
   0x6969: 'NFS',
   0x517b: 'SMB',
   0xff534d42: 'CIFS',
@@ -171,10 +171,12 @@ const served: Readonly<Record<number, string>> = {
  * to what is behind it hang, and with them a daemon that starts a program: the kernel closes the daemon's files
  * first. */
 async function assertLocal(path: string): Promise<void> {
-  const kind = served[(await statfs(path)).type >>> 0];
+  const kind = remoteFileSystems[(await statfs(path)).type >>> 0];
   if (kind === undefined) return;
-  const text = `${path} is on ${kind}: when that hangs, so does the whole daemon. A device is local; copies are kept on several hosts`;
-  throw new HoldfastError('conflict', text);
+  const text = `${path} is on ${kind}, which would hang the whole daemon if it hung`;
+  throw new HoldfastError('conflict', text, {
+    todo: 'Use a local file system. Holdfast replicates between hosts itself.',
+  });
 }
 
 /** Returns the text of the configuration with one more device, or with another one at this path. Its comments stay, and
@@ -194,9 +196,9 @@ async function withDevice(
   const devices = document.get('devices');
   const index = config.devices.findIndex((one) => one.path === path);
   if (index !== -1) {
-    const { path: _, ...said } = entry;
+    const { path: _, ...keys } = entry;
     document.deleteIn(['devices', index, 'capacity']);
-    for (const [key, value] of Object.entries(said)) document.setIn(['devices', index, key], value);
+    for (const [key, value] of Object.entries(keys)) document.setIn(['devices', index, key], value);
   } else if (isSeq(devices)) devices.add(document.createNode(entry));
   else if (isMap(document.contents)) document.set('devices', document.createNode([entry]));
   const text = document.toString();

@@ -1,10 +1,8 @@
-// Creates a host: the first one of a new cluster, or one that joins a cluster with a token. Either way its folder is
-// completed next to its final place and then moved there in one step, so that a failure or a crash leaves the folder as
-// it was: absent or empty.
+// Creates a host: the first of a new cluster, or one that joins with a token. Its directory is built beside its final
+// place and then renamed, so a failure or a crash leaves that place absent or empty.
 //
-// What is in the folder: config.yaml, ca.crt, host.crt and host.key, on the first host also ca.key, data/ with the list of
-// members and the feature level, and context.yaml, with which commands find the host. All paths in the configuration are
-// relative to it.
+// The directory holds config.yaml, ca.crt, host.crt, host.key, ca.key on the first host, data/ with the member list and
+// the feature level, and context.yaml for the CLI. Paths in the configuration are relative to it.
 
 import { lookup } from 'node:dns/promises';
 import { once } from 'node:events';
@@ -38,7 +36,7 @@ import {
   signHost,
 } from '../platform/net/pki.ts';
 import { type ConfigSettings, formatConfig, parseConfig, statePaths } from './config.ts';
-import { isAnywhere } from './own-entry.ts';
+import { isWildcard } from './own-entry.ts';
 
 /** What a new cluster and a join both need to know of the new host. */
 export interface NewHost {
@@ -66,7 +64,7 @@ export interface MadeHost {
   readonly members: readonly Member[];
 }
 
-/** Makes a new cluster of one host. Rejects with `conflict` if the folder has content, and with
+/** Creates a cluster of one host. Rejects with `conflict` if the folder has content, and with
  * `bad-request` for an impossible name, address or setting. */
 export async function initCluster(host: NewHost & { readonly cluster: string }): Promise<MadeHost> {
   const config = configOf(host, host.cluster, true);
@@ -89,15 +87,15 @@ export async function initCluster(host: NewHost & { readonly cluster: string }):
   });
 }
 
-/** Makes a host of the cluster that issued the token. Also rejects with `unauthorized` if the token
- * has expired or was used, `name-in-use`, and `unreachable` if its issuer can not be reached. */
+/** Joins the cluster that issued the token. Also rejects with `unauthorized` if the token
+ * has expired or was used, `name-in-use`, and `unreachable` if its issuer cannot be reached. */
 export async function joinCluster(host: NewHost & { readonly token: string }): Promise<MadeHost> {
   const token = readJoinToken(host.token);
-  // Report everything that can be wrong here before the cluster takes the host in.
+  // Report all local errors before the cluster admits the host.
   const config = configOf(host, token.cluster, false);
   await assertOthersFindNames(host);
-  // At a wrong address the others would look for this host in vain, or find another one, and both addresses can not be
-  // changed at once later.
+  // With a wrong address the others would reach nothing, or another host, and the two addresses cannot be changed
+  // together later.
   for (const address of [host.storageAddress, host.haAddress]) await assertOwn(address);
   const place = resolve(host.dir);
   const requestFile = join(dirname(place), `.${basename(place)}.join`);
@@ -115,7 +113,7 @@ export async function joinCluster(host: NewHost & { readonly token: string }): P
   return made;
 }
 
-/** Asks to join with a key of the host's own. Once the cluster has taken a host in, the host's name belongs to this
+/** Asks to join with a key of the host's own. Once the cluster has admitted a host, the host's name belongs to this
  * key, so the key is durable before the cluster is asked. A user who was interrupted runs the command again, and the
  * machine becomes that host. */
 async function askWithOwnKey(
@@ -173,7 +171,7 @@ async function askIssuer(token: JoinToken, request: JsonValue): Promise<JoinAnsw
       const mayBeTaken = failure?.code === 'outcome-unknown';
       if (!isError(error, 'unreachable') && !isError(error, 'outcome-unknown')) {
         if (!mayBeTaken) throw error;
-        const text = `${failure?.message}. Asked again it says: ${asHoldfastError(error).message}`;
+        const text = `${failure?.message}. A retry failed with: ${asHoldfastError(error).message}`;
         throw new HoldfastError('outcome-unknown', text, { cause: error });
       }
       if (!mayBeTaken) failure = error;
@@ -191,12 +189,14 @@ async function assertOthersFindNames({ storageAddress, haAddress }: NewHost): Pr
     if (isIP(name) !== 0 || name === 'localhost') continue;
     const found = await lookup(name).catch(() => null); // an unknown name is reported when the host listens
     if (found === null || !/^(127\.|::1$)/.test(found.address)) continue;
-    const text = `The other hosts can not find this one at ${address}: here ${name} is ${found.address}`;
-    throw new HoldfastError('bad-request', `${text}. Correct /etc/hosts, or name an address`);
+    const text = `Other hosts cannot reach this one at ${address}: here ${name} resolves to ${found.address}`;
+    throw new HoldfastError('bad-request', text, {
+      todo: 'Correct /etc/hosts, or give an IP address.',
+    });
   }
 }
 
-/** Rejects with `bad-request` for an address that this machine can not listen at. */
+/** Rejects with `bad-request` for an address that this machine cannot listen at. */
 async function assertOwn(address: string): Promise<void> {
   const server = createServer();
   try {
@@ -206,8 +206,8 @@ async function assertOwn(address: string): Promise<void> {
     const { code, message } = error as NodeJS.ErrnoException;
     if (code !== 'EADDRNOTAVAIL' && code !== 'EADDRINUSE') return; // such as a port for root only: its daemon can
     const why =
-      code === 'EADDRINUSE' ? 'something listens there already' : 'it is none of this machine';
-    throw new HoldfastError('bad-request', `The address ${address} can not be used: ${why}`, {
+      code === 'EADDRINUSE' ? 'it is already in use' : 'it is not an address of this machine';
+    throw new HoldfastError('bad-request', `The address ${address} cannot be used: ${why}`, {
       cause: message,
     });
   } finally {
@@ -223,13 +223,12 @@ function describe(host: NewHost, issuer: boolean): Member {
 
 /** Returns the text of the host's configuration, checked for its final place. */
 function configOf(host: NewHost, cluster: string, issuer: boolean): string {
-  const anywhere = [host.storageAddress, host.haAddress].find(isAnywhere);
-  if (anywhere !== undefined) {
-    const text = `The other hosts can not find this one at ${anywhere}: name an address of this machine`;
-    throw new HoldfastError(
-      'bad-request',
-      `${text}; its configuration may say ${anywhere} afterwards`,
-    );
+  const wildcard = [host.storageAddress, host.haAddress].find(isWildcard);
+  if (wildcard !== undefined) {
+    const text = `Other hosts cannot reach this one at ${wildcard}`;
+    throw new HoldfastError('bad-request', text, {
+      todo: `Give an address of this machine. You can set ${wildcard} in its configuration afterwards.`,
+    });
   }
   const runDir = usualRunDir(host.dir);
   const settings: ConfigSettings = {
@@ -252,8 +251,9 @@ function configOf(host: NewHost, cluster: string, issuer: boolean): string {
   return formatConfig(settings, filesIn(host.dir).configFile);
 }
 
-/** Returns the usual run directory for a host's folder. What QEMU writes and the daemon makes while guests run must not
- * be on a disk: a disk that hangs would hold the guests up, though their own disks have copies elsewhere. `/run` is
+/** Returns the usual run directory for a host's folder. Files that QEMU and the daemon write while guests run must not
+ * be on a disk: a hung disk would stall the guests, although their own disks have replicas elsewhere.
+ * `/run` is
  * memory, and is to the sockets of a service what `/var/lib` is to its state (Filesystem Hierarchy Standard 3.0, 3.15).
  * Null for hosts in other folders, as in trials: they have everything in one place. */
 export function usualRunDir(dir: string): string | null {
@@ -295,7 +295,7 @@ async function makeFolder<T>(dir: string, fill: (draft: string) => Promise<T>): 
   const place = resolve(dir);
   await refuseContent(place);
   const made = await mkdir(dirname(place), { recursive: true }).catch((error: unknown) => {
-    throw notMade(place, error);
+    throw cannotCreate(place, error);
   });
   let draft: string | null = null;
   try {
@@ -310,7 +310,7 @@ async function makeFolder<T>(dir: string, fill: (draft: string) => Promise<T>): 
     if (made !== undefined) await removeEmpty(dirname(place), made);
     const { code } = error as NodeJS.ErrnoException;
     if (code === 'ENOTEMPTY' || code === 'EEXIST') throw notEmpty(place);
-    if (draft === null) throw notMade(place, error);
+    if (draft === null) throw cannotCreate(place, error);
     throw asHoldfastError(error);
   }
 }
@@ -331,7 +331,7 @@ async function refuseContent(place: string): Promise<void> {
   try {
     const isMounted = (await stat(place)).dev !== (await stat(dirname(place))).dev;
     if (isMounted) {
-      const text = `${place} is a mount point: name a folder in it, such as ${join(place, 'host')}`;
+      const text = `${place} is a mount point: use a directory inside it, such as ${join(place, 'host')}`;
       throw new HoldfastError('bad-request', text);
     }
     if ((await readdir(place)).length > 0) throw notEmpty(place);
@@ -342,9 +342,11 @@ async function refuseContent(place: string): Promise<void> {
   }
 }
 
-function notMade(place: string, cause: unknown): HoldfastError {
+function cannotCreate(place: string, cause: unknown): HoldfastError {
   const why = cause instanceof Error ? cause.message : String(cause);
-  return new HoldfastError('bad-request', `The folder ${place} can not be made: ${why}`, { cause });
+  return new HoldfastError('bad-request', `Cannot create the directory ${place}: ${why}`, {
+    cause,
+  });
 }
 
 function notEmpty(place: string): HoldfastError {

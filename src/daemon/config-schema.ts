@@ -1,14 +1,13 @@
-// The schema of a host's configuration file. It is the check and the type, and its descriptions are the words that
-// explain a mistake: each reads after "expected".
+// The schema of a host's configuration file: its check, its type and the text of docs/reference/configuration.md.
 
 import Type, { type Static, type TString } from 'typebox';
-import { deviceClasses } from '../model/device.ts';
-import { limits, timings } from '../model/limits.ts';
-import { durationSyntax, sizeSyntax } from '../model/quantities.ts';
+import { currentKeys, field, formerName, optional } from '../api/schema/common.ts';
+import { deviceClasses, usualClass } from '../model/device.ts';
+import { limits, type Timings, timings } from '../model/limits.ts';
+import { durationSyntax, formatDuration, sizeSyntax } from '../model/quantities.ts';
 import { logLevels } from '../platform/log.ts';
 import { nameSyntax } from '../platform/net/identity.ts';
 
-const closed = { additionalProperties: false } as const;
 const text = (expected: string) => Type.String({ description: expected, minLength: 1 });
 const path = text('a path');
 const address = text('"ADDRESS:PORT"');
@@ -27,72 +26,189 @@ function choice<const Values extends readonly string[]>(values: Values) {
 }
 
 function group<Properties extends Type.TProperties>(properties: Properties) {
-  const description = `a group of keys: ${Object.keys(properties).join(', ')}`;
-  return Type.Object(properties, { ...closed, description });
+  const description = `a group of keys: ${currentKeys(properties).join(', ')}`;
+  return Type.Object(properties, { additionalProperties: false, description });
 }
 
 type WithoutUnit<Key> = Key extends `${infer Name}Ms` ? Name : never;
-export type TimingName = WithoutUnit<keyof typeof timings>;
+/** `leaseDuration` and so on: in the file, the unit is part of the value. */
+export type TimingName = WithoutUnit<keyof Timings>;
 
-/** `leaseDuration`, ...: the file gives the unit with the value. */
-export const timingNames = Object.keys(timings).map((key) => key.slice(0, -2)) as TimingName[];
+const timingMeanings: Readonly<Record<TimingName, string>> = {
+  heartbeatInterval: 'Time between two heartbeats, for each pair of hosts and each network.',
+  leaseDuration:
+    "How long a host's locks are protected after its last heartbeat. Failover waits for this.",
+  safetyMargin:
+    'A host pauses its guests this long before its lease expires. It covers clock drift and the time to pause.',
+  suspectAfter: 'Silence after which HA suspects a host and storage treats it as unreachable.',
+  failAfter: 'Silence after which HA declares a host failed.',
+  componentTimeout: 'A replica that does not answer for this long leaves the in-sync set.',
+  finishAfter:
+    'A voter that sees no commit of an accepted change for this long completes the change itself.',
+  registerTimeout: "Timeout of one message of the consensus protocol for an object's record.",
+  changeTimeout: "Timeout of a change to an object's record, with all retries.",
+  directorySync: 'Interval at which two hosts compare their object directories.',
+  resyncRetry: 'Interval between attempts to resynchronise an absent replica.',
+  repairDelay:
+    'After a host or device has been away this long, its replicas and votes are rebuilt elsewhere.',
+  repairInterval: 'Interval between checks for objects that need repair.',
+  bitmapClear: 'Idle time after which bits of the write-intent bitmap are cleared.',
+  tombstoneAge:
+    'How long a host keeps the tombstone of a deleted object before it agrees to drop it.',
+  tombstoneInterval: 'Interval between checks for tombstones to drop.',
+  scrubInterval: 'Period in which every block on the host is checked against its checksum.',
+  agingInterval:
+    "Interval at which a device's generation advances. A device restored from a snapshot younger than this is not detected.",
+  guestSilentAfter: 'A guest whose heartbeats stop for this long is reported as silent.',
+  guestHungAfter:
+    'A silent guest is hung after this much more time without heartbeats or disk I/O. Keep it above 16 s, the longest that QEMU waits to reconnect a disk.',
+  powerOffGrace:
+    'How long `vm stop` and `vm reboot` wait for the guest to shut down before they kill it.',
+};
+
+export const timingNames = Object.keys(timingMeanings) as TimingName[];
+
+/** Timings whose key in the file differs from their name in `Timings`. That name is accepted too, and is the only one
+ * that releases up to 0.2.0 read. */
+const timingKeys = { agingInterval: 'generationInterval', finishAfter: 'commitTimeout' } as const;
+
+export type TimingKey = TimingName | (typeof timingKeys)[keyof typeof timingKeys];
+
+export function timingKey(name: TimingName): TimingKey {
+  return (timingKeys as Partial<Record<TimingName, TimingKey>>)[name] ?? name;
+}
 
 const timingProperties = Object.fromEntries(
-  timingNames.map((key) => [key, Type.Optional(duration)]),
-) as Record<TimingName, Type.TOptional<TString>>;
+  timingNames.flatMap((name) => {
+    const key = timingKey(name);
+    const schema = optional(
+      duration,
+      timingMeanings[name],
+      `\`${formatDuration(timings[`${name}Ms`])}\``,
+    );
+    const former = key === name ? [] : [[name, formerName(key, schema)]];
+    return [[key, schema], ...former];
+  }),
+) as Record<TimingKey, Type.TOptional<TString>>;
+
+const addressAdvice =
+  'Prefer a number, or a name in `/etc/hosts`: the name server may be a VM. After the host has joined, `0.0.0.0` or `[::]` listens on all addresses.';
+
+const tls = group({
+  ca: field(path, 'Certificate of the cluster CA.'),
+  certificate: field(path, "This host's certificate."),
+  key: field(path, "This host's private key."),
+  caKey: optional(
+    path,
+    'Key of the cluster CA. Only a host with it can create join tokens, so keep a copy or give it to a second host.',
+  ),
+});
+
+const capacity = group({
+  cpus: optional(
+    Type.Integer({ minimum: 0, description: 'a number of CPUs' }),
+    'CPUs offered to guests.',
+    'all',
+  ),
+  memory: optional(size, 'Memory offered to guests.', '90% of the machine'),
+  disk: optional(
+    size,
+    'Space that replicas may use on the main device, which holds `dataDir`.',
+    'all',
+  ),
+  diskClass: optional(choice(deviceClasses), 'Class of the main device.', `\`${usualClass}\``),
+  nearFullAtPercent: optional(
+    percent,
+    'Utilisation from which an event and `host list` report a device.',
+    `\`${limits.nearFullAtPercent}\``,
+  ),
+  fullAtPercent: optional(
+    percent,
+    'Utilisation from which a device takes no new objects. Existing ones can grow to the last byte.',
+    `\`${limits.fullAtPercent}\``,
+  ),
+});
+
+const device = group({
+  path: field(path, 'Mount point of a local file system.'),
+  class: field(choice(deviceClasses), 'Device class, which storage policies can ask for.'),
+  capacity: optional(size, 'Space that replicas may use on it.', 'all'),
+  id: optional(
+    text('the id of a device'),
+    'Written by `host add-device`. It identifies the device while that cannot be read.',
+  ),
+});
 
 const image = group({
-  kernel: path,
-  initrd: Type.Optional(path),
-  append: Type.Optional(Type.String({ description: 'a kernel command line' })),
+  kernel: field(path, 'Kernel image.'),
+  initrd: optional(path, 'Initial RAM disk.'),
+  append: optional(Type.String({ description: 'a kernel command line' }), 'Kernel command line.'),
+});
+
+const hypervisor = group({
+  driver: optional(
+    choice(['qemu', 'process']),
+    '`process` is for tests: guests are plain processes that act like the built-in guest.',
+    '`qemu`',
+  ),
+  accelerator: optional(
+    choice(['auto', 'kvm', 'tcg']),
+    '`auto` uses KVM, and emulates (TCG) if KVM does not work.',
+    '`auto`',
+  ),
+  images: optional(
+    Type.Record(Type.String(), image, { description: 'boot images by their names' }),
+    'Kernels that VMs can boot directly with `--boot NAME`. `cluster init` and `host join` add `counter` if it is built. The name `disk` is reserved.',
+  ),
+});
+
+const log = group({
+  level: optional(choice(logLevels), 'The least severe level that is logged.', '`info`'),
+  file: optional(path, 'File to append to, one JSON object per line.', 'standard output'),
 });
 
 export const configSchema = group({
-  cluster: name,
-  name,
-  kind: Type.Optional(choice(['full', 'witness'])),
-  site: Type.Optional(name),
-  dataDir: path,
-  runDir: Type.Optional(path),
-  storage: group({ address }),
-  ha: group({ address }),
-  tls: group({ ca: path, certificate: path, key: path, caKey: Type.Optional(path) }),
-  api: Type.Optional(group({ socket: path })),
-  capacity: Type.Optional(
-    group({
-      cpus: Type.Optional(Type.Integer({ minimum: 0, description: 'a number of processors' })),
-      memory: Type.Optional(size),
-      disk: Type.Optional(size),
-      diskClass: Type.Optional(choice(deviceClasses)),
-      nearFullAtPercent: Type.Optional(percent),
-      fullAtPercent: Type.Optional(percent),
-    }),
+  cluster: field(name, 'Name of the cluster.'),
+  name: field(name, 'Name of this host. It must match its certificate, and cannot be changed.'),
+  kind: optional(
+    choice(['full', 'witness']),
+    'A `witness` only votes; it has no data and no VMs.',
+    '`full`',
   ),
-  devices: Type.Optional(
-    Type.Array(
-      group({
-        path,
-        class: choice(deviceClasses),
-        capacity: Type.Optional(size),
-        id: Type.Optional(Type.String({ minLength: 1, description: 'the id of a device' })),
-      }),
-      {
-        description: 'a list of devices, each with a path and a class',
-        maxItems: limits.maxDevices,
-      },
+  site: optional(
+    name,
+    'Failure domain. The replicas and voters of an object are spread across sites.',
+  ),
+  dataDir: field(path, 'Directory of the store and of the member list.'),
+  runDir: optional(
+    path,
+    'Directory of sockets and guest logs. It should be in memory, so that a hung device cannot stall guests; for a host under `/var/lib/NAME`, `cluster init` and `host join` write `/run/NAME`. A change takes effect when the daemon starts with no guest running.',
+    '`DATADIR/run`',
+  ),
+  storage: group({ address: field(address, `Address on the storage network. ${addressAdvice}`) }),
+  ha: group({
+    address: field(
+      address,
+      'Address on the HA network. It must differ from `storage.address`, at least in the port.',
     ),
-  ),
-  hypervisor: Type.Optional(
+  }),
+  tls,
+  api: Type.Optional(
     group({
-      driver: Type.Optional(choice(['qemu', 'process'])),
-      accelerator: Type.Optional(choice(['auto', 'kvm', 'tcg'])),
-      images: Type.Optional(
-        Type.Record(Type.String(), image, { description: 'boot images by their names' }),
-      ),
+      socket: field(path, 'The API socket, at most 107 bytes long.', '`RUNDIR/api.sock`'),
     }),
   ),
+  capacity: Type.Optional(capacity),
+  devices: optional(
+    Type.Array(device, {
+      description: 'a list of devices, each with a path and a class',
+      maxItems: limits.maxDevices,
+    }),
+    `Up to ${limits.maxDevices} data devices besides the main one. Add them with \`holdfast host add-device\`, which also initialises them.`,
+  ),
+  hypervisor: Type.Optional(hypervisor),
+  log: Type.Optional(log),
   timings: Type.Optional(group(timingProperties)),
-  log: Type.Optional(group({ level: Type.Optional(choice(logLevels)), file: Type.Optional(path) })),
 });
 
 /** The configuration as written in the file. */

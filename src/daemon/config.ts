@@ -1,11 +1,9 @@
-// The configuration of one host: read from YAML, checked in full, and turned into numbers, absolute
-// paths and defaults, so that nothing behind this file meets a value that it can not use. A mistake
-// is reported with its line, its key, what was expected there and what was found.
+// The configuration of one host: read from YAML, validated in full, and turned into numbers, absolute paths and
+// defaults, so that no other module meets an unusable value.
 
 import { readFile } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
-import { Errors } from 'typebox/value';
-import { isMap, isNode, isScalar, isSeq, LineCounter, parseDocument, stringify } from 'yaml';
+import { stringify } from 'yaml';
 import { parseAddress } from '../model/address.ts';
 import { type DeviceClass, usualClass } from '../model/device.ts';
 import { HoldfastError } from '../model/errors.ts';
@@ -22,12 +20,8 @@ import type { LogLevel } from '../platform/log.ts';
 import { isName, nameSyntax } from '../platform/net/identity.ts';
 import { maxSocketPathBytes } from '../platform/net/streams.ts';
 import { runFiles } from '../qemu/run-files.ts';
-import {
-  type ConfigSettings,
-  configSchema,
-  type TimingName,
-  timingNames,
-} from './config-schema.ts';
+import { type Complain, checkConfig, type Path } from './config-check.ts';
+import { type ConfigSettings, type TimingKey, timingKey, timingNames } from './config-schema.ts';
 
 export type { ConfigSettings } from './config-schema.ts';
 
@@ -42,7 +36,7 @@ export interface DeviceConfig {
   readonly path: string;
   readonly class: DeviceClass;
   readonly capacityBytes: number | null;
-  /** The device's identity, for as long as the device can not be read. */
+  /** The device's identity, for as long as the device cannot be read. */
   readonly id: StoreId | null;
 }
 
@@ -52,7 +46,7 @@ export interface HostConfig {
   readonly cluster: string;
   readonly name: HostId;
   readonly kind: HostKind;
-  /** Hosts of one site may fail together; copies and voters go to several. */
+  /** Hosts of one site may fail together; replicas and voters are spread across sites. */
   readonly site: string | null;
   readonly dataDir: string;
   /** Folder of sockets and of the guests' logs. */
@@ -63,7 +57,7 @@ export interface HostConfig {
     readonly ca: string;
     readonly certificate: string;
     readonly key: string;
-    /** Only on hosts that make join tokens. */
+    /** Only on hosts that create join tokens. */
     readonly caKey: string | null;
   };
   readonly api: { readonly socket: string };
@@ -77,7 +71,7 @@ export interface HostConfig {
     readonly nearFullAtPercent: number;
     readonly fullAtPercent: number;
   };
-  /** Devices for components, besides the store's own. */
+  /** Data devices, besides the main one. */
   readonly devices: readonly DeviceConfig[];
   readonly hypervisor: {
     /** `process` is for labs: guests are processes that do what the built-in guest does. */
@@ -123,14 +117,14 @@ function guestSocket(runDir: string): string {
   return served.length > heartbeatSocket.length ? served : heartbeatSocket;
 }
 
-/** Rejects with `bad-request`, one line per mistake. */
+/** Rejects with `bad-request`, one line per error. */
 export async function readConfig(file: string): Promise<HostConfig> {
   let text: string;
   try {
     text = await readFile(file, 'utf8');
   } catch (cause) {
     const why = cause instanceof Error ? cause.message : String(cause);
-    throw new HoldfastError('bad-request', `${file} can not be read: ${why}`, { cause });
+    throw new HoldfastError('bad-request', `${file} cannot be read: ${why}`, { cause });
   }
   return parseConfig(text, file);
 }
@@ -143,113 +137,8 @@ export function formatConfig(settings: ConfigSettings, place: string): string {
   return text;
 }
 
-type Path = readonly (string | number)[];
-/** Notes a mistake at a key. */
-type Complain = (path: Path, problem: string) => void;
-
 export function parseConfig(text: string, file: string): HostConfig {
-  const lines = new LineCounter();
-  const document = parseDocument(text, { lineCounter: lines, prettyErrors: false });
-  const problems: { line: number; text: string }[] = [];
-  for (const error of document.errors) {
-    problems.push({ line: lines.linePos(error.pos[0]).line, text: error.message });
-  }
-  refuse(file, problems);
-
-  const complain: Complain = (path, problem) => {
-    const key = path.length === 0 ? '' : `${path.join('.')}: `;
-    problems.push({ line: lineOf(path), text: `${key}${problem}` });
-  };
-  /** Returns the line of the key, or of the closest enclosing key that exists. */
-  function lineOf(path: Path): number {
-    let node: unknown = document.contents;
-    let line = 1;
-    for (const part of path) {
-      if (isSeq(node)) {
-        node = node.items[Number(part)];
-        if (isNode(node) && node.range) line = lines.linePos(node.range[0]).line;
-        continue;
-      }
-      if (!isMap(node)) break;
-      const pair = node.items.find(
-        ({ key }) => isScalar(key) && String(key.value) === String(part),
-      );
-      if (pair === undefined) break;
-      if (isScalar(pair.key) && pair.key.range) line = lines.linePos(pair.key.range[0]).line;
-      node = pair.value;
-    }
-    return line;
-  }
-
-  let settings: unknown;
-  try {
-    settings = document.toJS();
-  } catch (error) {
-    complain([], error instanceof Error ? error.message : String(error)); // aliases without bound
-    refuse(file, problems);
-  }
-  checkShape(settings, complain);
-  refuse(file, problems);
-  const config = interpret(settings as ConfigSettings, file, complain);
-  refuse(file, problems);
-  return config;
-}
-
-function refuse(file: string, problems: { line: number; text: string }[]): void {
-  if (problems.length === 0) return;
-  problems.sort((a, b) => a.line - b.line);
-  const report = problems.map(({ line, text }) => `${file}:${line}: ${text}`).join('\n');
-  throw new HoldfastError('bad-request', report);
-}
-
-/** Complains once about each place that does not fit the schema. */
-function checkShape(settings: unknown, complain: Complain): void {
-  const seen = new Set<string>();
-  const report = (path: Path, problem: string) => {
-    if (seen.has(path.join('/'))) return;
-    seen.add(path.join('/'));
-    complain(path, problem);
-  };
-  for (const error of Errors(configSchema, settings)) {
-    const path = error.instancePath.split('/').slice(1).map(unescapePointer);
-    if (error.keyword === 'additionalProperties') continue; // reported for the property itself
-    if (error.keyword === 'required') {
-      for (const key of error.params.requiredProperties) {
-        report([...path, key], `is missing; expected ${expectedAt([...path, key])}`);
-      }
-    } else if (error.keyword === 'boolean') {
-      report(path, `unknown key; expected ${expectedAt(path.slice(0, -1))}`);
-    } else {
-      report(
-        path,
-        `expected ${expectedAt(path)}, found ${JSON.stringify(valueAt(settings, path))}`,
-      );
-    }
-  }
-}
-
-function unescapePointer(part: string): string {
-  return part.replaceAll('~1', '/').replaceAll('~0', '~');
-}
-
-interface SchemaNode {
-  readonly description?: string;
-  readonly properties?: Readonly<Record<string, SchemaNode>>;
-  readonly patternProperties?: Readonly<Record<string, SchemaNode>>;
-  readonly items?: SchemaNode;
-}
-
-function expectedAt(path: Path): string {
-  let node: SchemaNode | undefined = configSchema as SchemaNode;
-  for (const key of path) {
-    node =
-      node?.properties?.[key] ?? node?.items ?? Object.values(node?.patternProperties ?? {})[0];
-  }
-  return node?.description ?? 'another value';
-}
-
-function valueAt(value: unknown, path: Path): unknown {
-  return path.reduce<unknown>((at, key) => (at as Record<string, unknown> | null)?.[key], value);
+  return checkConfig(text, file, (settings, complain) => interpret(settings, file, complain));
 }
 
 function interpret(settings: ConfigSettings, file: string, complain: Complain): HostConfig {
@@ -308,7 +197,7 @@ function interpret(settings: ConfigSettings, file: string, complain: Complain): 
     const path = absolute(device.path);
     const earlier = (settings.devices ?? []).slice(0, index).map((one) => absolute(one.path));
     if (path === statePaths(dataDir).store || earlier.includes(path)) {
-      complain([...at, 'path'], `${path} is a device of this host already`);
+      complain([...at, 'path'], `${path} is already a device of this host`);
     }
     return {
       path,
@@ -318,11 +207,11 @@ function interpret(settings: ConfigSettings, file: string, complain: Complain): 
     };
   });
   if (devices.length > 0 && settings.kind === 'witness') {
-    complain(['devices'], 'a witness holds no data, and needs no devices for it');
+    complain(['devices'], 'a witness holds no data, so it cannot have devices');
   }
   const cpus = settings.capacity?.cpus ?? null;
   if (cpus !== null && cpus > limits.maxCpus) {
-    mismatch(['capacity', 'cpus'], `at most ${limits.maxCpus} processors`, cpus);
+    mismatch(['capacity', 'cpus'], `at most ${limits.maxCpus} CPUs`, cpus);
   }
   const nearFullAtPercent = settings.capacity?.nearFullAtPercent ?? limits.nearFullAtPercent;
   const fullAtPercent = settings.capacity?.fullAtPercent ?? limits.fullAtPercent;
@@ -370,23 +259,28 @@ function interpret(settings: ConfigSettings, file: string, complain: Complain): 
 }
 
 function interpretTimings(
-  settings: Readonly<Partial<Record<TimingName, string>>>,
+  settings: Readonly<Partial<Record<TimingKey, string>>>,
   complain: Complain,
 ): Timings {
   const timings: { -readonly [key in keyof Timings]: number } = { ...defaultTimings };
-  let sound = true;
+  let isValid = true;
   for (const name of timingNames) {
-    const found = settings[name];
+    const current = timingKey(name);
+    const key = settings[current] === undefined ? name : current;
+    if (key !== name && settings[name] !== undefined) {
+      complain(['timings', name], `is the former name of ${key}; give only one`);
+    }
+    const found = settings[key];
     if (found === undefined) continue;
     const durationMs = parseDuration(found);
     if (durationMs === null || durationMs === 0) {
-      sound = false;
-      complain(['timings', name], `expected ${durationSyntax}, found ${JSON.stringify(found)}`);
+      isValid = false;
+      complain(['timings', key], `expected ${durationSyntax}, found ${JSON.stringify(found)}`);
     } else {
       timings[`${name}Ms`] = durationMs;
     }
   }
-  const problem = sound ? timingsProblem(timings) : null;
+  const problem = isValid ? timingsProblem(timings) : null;
   if (problem !== null) complain(['timings'], problem);
   return timings;
 }

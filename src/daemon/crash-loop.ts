@@ -1,17 +1,17 @@
-// A daemon that ends again and again soon after its start must not keep its VMs. With each start it says that it lives,
-// so their locks stay with it, although its guests have no disks most of the time. After some such starts it therefore
-// says nothing for a while, so that other hosts may start the VMs that are protected.
+// Crash-loop back-off. Each start of a daemon renews its lease, so a daemon that keeps crashing would keep its VMs'
+// locks although their guests have no disks most of the time. After several such starts it stays silent for two leases,
+// so that HA can restart its protected VMs elsewhere.
 
 import { type Clock, pause } from '../ports/clock.ts';
 import type { Log } from '../ports/log.ts';
 import type { SmallFile } from '../ports/small-file.ts';
 
-const mostStarts = 5;
+const maxStarts = 5;
 const withinMs = 60_000;
 
-/** Must be awaited before anybody hears of this daemon. Resolves with a function to call when the daemon was told to
- * end and does so. `file` has the starts that were not followed by such an end. */
-export async function restAfterShortLives(options: {
+/** Must be awaited before the daemon sends a heartbeat. Resolves with a function to call at a clean stop. `file` lists
+ * the starts since the last clean stop. */
+export async function backOffAfterCrashLoop(options: {
   readonly file: SmallFile;
   readonly clock: Clock;
   readonly log: Log;
@@ -23,15 +23,15 @@ export async function restAfterShortLives(options: {
     file.write(JSON.stringify(starts)).catch(() => undefined);
   const nowMs = clock.now();
   const known = startsIn(await file.read().catch(() => null));
-  // The clock starts again with the machine, so some of these times may be of an earlier run of it.
+  // The clock restarts at boot, so some of these times may be from an earlier boot.
   const starts = known.filter((ms) => ms <= nowMs && nowMs - ms < withinMs);
-  if (starts.length >= mostStarts) {
-    const restMs = 2 * options.leaseDurationMs;
-    const seconds = restMs / 1000;
+  if (starts.length >= maxStarts) {
+    const delayMs = 2 * options.leaseDurationMs;
+    const seconds = delayMs / 1000;
     log.warn(
-      `the daemon has ended ${starts.length} times within a minute: it waits ${seconds} s, so that others may start its VMs`,
+      `the daemon crashed ${starts.length} times within a minute; waiting ${seconds} s so that other hosts can restart its VMs`,
     );
-    await pause(clock, restMs);
+    await pause(clock, delayMs);
   }
   await keep([...starts, clock.now()]);
   return () => keep([]);

@@ -1,8 +1,8 @@
-// Bounds the logs of guests (`serial.log` and `guest.log` in a VM's folder of the run directory). A guest may write to
-// its console for years, and a VM that was removed, or runs elsewhere by now, leaves its folder behind.
+// Limits the size of guest logs (`serial.log` and `guest.log` in a VM's run directory). A guest may write to its
+// console for years, and a VM that was removed or moved leaves its directory behind.
 //
-// QEMU and the guard have the logs open and remember places in them. So a log is never cut off or moved while it grows:
-// its old part becomes a hole, which takes no room and reads as zeros.
+// QEMU and the guard keep the logs open and remember offsets in them, so a live log is never truncated or rotated. Its
+// old part is replaced by a hole, which takes no space and reads as zeros.
 
 import { existsSync } from 'node:fs';
 import { open, readdir, rmdir, stat, statfs, unlink } from 'node:fs/promises';
@@ -19,7 +19,7 @@ const keptBytes = { onDisk: 16 * mebibyte, inMemory: mebibyte };
 /** TMPFS_MAGIC of statfs(2) */
 const tmpfs = 0x01021994;
 const keptMs = 30 * 24 * 3_600_000;
-const lookMs = 60_000;
+const checkIntervalMs = 60_000;
 
 async function folders(runDir: string): Promise<RunFiles[]> {
   const names = await readdir(runDir).catch(() => []);
@@ -58,7 +58,12 @@ async function trim(path: string): Promise<void> {
     await new Promise<void>((resolve, reject) => {
       punchHole(file.fd, 0, size - kept, (outcome) => {
         if (outcome === 'punched') resolve();
-        else reject(outcome === 'unsupported' ? new Error(`${path} can have no holes`) : outcome);
+        else
+          reject(
+            outcome === 'unsupported'
+              ? new Error(`the file system of ${path} does not support holes`)
+              : outcome,
+          );
       });
     });
   } finally {
@@ -66,22 +71,21 @@ async function trim(path: string): Promise<void> {
   }
 }
 
-/** Bounds the logs, and keeps room for guests that are to be started, until it is stopped. If it fails, that harms
- * nobody and is logged once. */
+/** Trims the logs and reserves space for starting guests, until stopped. A failure is harmless and is logged once. */
 export function keepRunDir(runDir: string, log: Log): { stop(): void } {
-  let told = '';
-  let isLooking = false;
-  const look = async () => {
-    if (isLooking) return; // on a device that hangs, each look would block another thread
-    isLooking = true;
+  let lastError = '';
+  let isChecking = false;
+  const check = async () => {
+    if (isChecking) return; // on a device that hangs, each check would block another thread
+    isChecking = true;
     await keepSpareRoom(runDir).catch(() => {}); // others report a full device
     await trimLogs(runDir).catch((error: unknown) => {
-      if (told !== String(error)) log.warn('the logs of guests grow', { error: String(error) });
-      told = String(error);
+      if (lastError !== String(error)) log.warn('cannot trim guest logs', { error: String(error) });
+      lastError = String(error);
     });
-    isLooking = false;
+    isChecking = false;
   };
-  const timer = setInterval(() => void look(), lookMs).unref();
-  void look();
+  const timer = setInterval(() => void check(), checkIntervalMs).unref();
+  void check();
   return { stop: () => clearInterval(timer) };
 }

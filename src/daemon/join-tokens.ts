@@ -1,10 +1,9 @@
-// The issuer's side of joining: makes tokens and honours each once. Only a host with the key of the cluster's authority
-// can do that; the others say which host has it.
+// The issuer's side of joining: creates tokens and accepts each once. Only a host with the key of the cluster CA can do
+// that; the others name a host that has it.
 //
-// A token is used up, durably and together with the answer, before the answer is given. A host may ask again for the
-// same name with the same key, because the answer was lost or could not be used. It then gets the same answer, also
-// with another token, because the first may have expired since. Only the host that was given the name last gets this
-// answer.
+// A token is durably marked as used, together with the reply, before the reply is sent. If the reply is lost, the
+// joining host may ask again with the same name and key. It gets the same reply, even with another token, because the
+// first may have expired. Only the host that was last given the name gets this reply.
 
 import { readFile } from 'node:fs/promises';
 import { HoldfastError } from '../model/errors.ts';
@@ -22,10 +21,10 @@ import {
   tokenValidityMs,
 } from '../platform/net/pki.ts';
 import { type HostConfig, statePaths } from './config.ts';
-import { told } from './own-entry.ts';
+import { advertisedAddress } from './own-entry.ts';
 
 export interface JoinTokens {
-  /** Makes a new token; `expiresAt` is in milliseconds since 1970. Rejects with `unauthorized` on a host without the
+  /** Creates a token; `expiresAt` is in milliseconds since 1970. Rejects with `unauthorized` on a host without the
    * authority's key. */
   create(): Promise<{ readonly token: string; readonly expiresAt: number }>;
   /** For the transports' `onJoin`. When it resolves, the new host is among the members. */
@@ -43,7 +42,7 @@ interface UsedToken {
 /** Used tokens are remembered for longer than any token is valid, even if clocks are set back. */
 const rememberMs = 30 * 24 * 3_600_000 + tokenValidityMs;
 
-/** `reached`: the hosts that this one is in touch with, itself included. `levels`: those in effect on this host. */
+/** `reached`: the hosts that this one can reach, itself included. `levels`: those in effect on this host. */
 export function createJoinTokens(
   config: HostConfig,
   members: Members,
@@ -55,15 +54,15 @@ export function createJoinTokens(
 
   async function authority(): Promise<Authority> {
     if (members.get(config.name)?.removed) {
-      const text = `${config.name} was removed from the cluster, which would not hear of a host that joins here: give its ca.key to another host`;
-      throw new HoldfastError('unauthorized', text);
+      const text = `${config.name} was removed from the cluster and cannot admit hosts. Move its ca.key to another host`;
+      throw new HoldfastError('unauthorized', text, { todo: '' });
     }
     if (config.tls.caKey === null) {
       const issuers = members.list().filter((member) => member.issuer);
       const names = issuers.map((member) => member.name).join(' or ');
-      const where = names === '' ? 'no known host has it' : `do it on ${names}`;
-      const message = `${config.name} has no key of the cluster's authority; ${where}`;
-      throw new HoldfastError('unauthorized', message);
+      const where = names === '' ? 'no known host has it' : `run the command on ${names}`;
+      const message = `${config.name} does not have the key of the cluster CA; ${where}`;
+      throw new HoldfastError('unauthorized', message, { todo: '' });
     }
     return {
       certificate: await readFile(config.tls.ca, 'utf8'),
@@ -71,15 +70,15 @@ export function createJoinTokens(
     };
   }
 
-  /** Throws if another part of the cluster might give the same name: in a cluster that is cut in two each half might do
-   * so, and both hosts would hold the same locks. */
-  function assertNamesOnce(): void {
+  /** Throws if an issuer in another partition might admit a host of the same name: both hosts would hold the same
+   * locks. */
+  function assertNoRivalIssuer(): void {
     const there = reached();
     const known = members.list();
     const silent = known.filter(({ name }) => name !== config.name && !there.includes(name));
     if (2 * silent.length < known.length || !silent.some(({ issuer }) => issuer)) return;
     const names = silent.map(({ name }) => name).join(', ');
-    const text = `${config.name} does not reach ${names}, where a host of the same name may join meanwhile. Join when they are back, or remove those that are gone for good`;
+    const text = `${config.name} cannot reach ${names}, where a host of the same name could join meanwhile. Join when they are back, or remove those that are permanently lost`;
     throw new HoldfastError('conflict', text);
   }
 
@@ -95,7 +94,7 @@ export function createJoinTokens(
   async function accept(request: JsonValue, ticket: JoinTicket): Promise<JsonValue> {
     const ca = await authority();
     if (ticket.issuer !== config.name) {
-      throw new HoldfastError('unauthorized', `This token is to be used at ${ticket.issuer}`);
+      throw new HoldfastError('unauthorized', `This token is valid only at ${ticket.issuer}`);
     }
     const { csr, supportedLevel, ...described } = readRequest(request);
     levelsFor(described.member.name, supportedLevel);
@@ -104,21 +103,21 @@ export function createJoinTokens(
     const used = await loadUsed(file);
     const earlierUse = used[ticket.serial];
     if (earlierUse !== undefined && earlierUse.request !== asked) {
-      throw new HoldfastError('unauthorized', 'This token has been used already');
+      throw new HoldfastError('unauthorized', 'This token has already been used');
     }
     const known = members.get(member.name);
     if (known?.removed === true) {
-      const text = `The host "${member.name}" was removed from the cluster, and its name is not given again`;
+      const text = `The host "${member.name}" was removed from the cluster, and its name cannot be used again`;
       throw new HoldfastError('name-in-use', text);
     }
     let use = lastOf(member.name, used);
     // Another issuer may have given the name to another machine since.
     const isTaken = known !== undefined && known.joinedWith !== asked;
     if (isTaken) {
-      throw new HoldfastError('name-in-use', `The cluster has a host "${member.name}" already`);
+      throw new HoldfastError('name-in-use', `The cluster already has a host "${member.name}"`);
     }
     // If the host is not a member as far as is known here, another issuer may have given its name since.
-    if (known === undefined) assertNamesOnce();
+    if (known === undefined) assertNoRivalIssuer();
     if (use?.request !== asked) {
       use = {
         name: member.name,
@@ -129,7 +128,7 @@ export function createJoinTokens(
     }
     used[ticket.serial] = { ...use, usedAt: Date.now() };
     await writeFileDurably(file, `${JSON.stringify(used)}\n`);
-    // The host's addresses may have been corrected since it first asked, when the others heard of it.
+    // The host's addresses may have been corrected since its first request.
     await members.merge([known === undefined ? member : changed(known, member)], member.name);
     // The floor may have risen while the member was saved, and this host may have reported it without the new member.
     const joined = levelsFor(member.name, supportedLevel);
@@ -143,8 +142,8 @@ export function createJoinTokens(
       const { name, cluster, storage, ha } = config;
       const own = members.get(name);
       const addresses = [
-        told(storage.address, own?.storageAddress ?? storage.address),
-        told(ha.address, own?.haAddress ?? ha.address),
+        advertisedAddress(storage.address, own?.storageAddress ?? storage.address),
+        advertisedAddress(ha.address, own?.haAddress ?? ha.address),
       ];
       return {
         token: await createJoinToken(issuer, { cluster, issuer: name, addresses }),
@@ -176,8 +175,7 @@ function readRequest(request: JsonValue) {
   return { member, csr, supportedLevel: isLevel(supportedLevel) ? supportedLevel : 0 };
 }
 
-/** Returns the last use of a token for this name. The host of an earlier use may never have heard that it got the
- * name. */
+/** Returns the last use of a token for this name. The host of an earlier use may never have received the reply. */
 function lastOf(name: HostId, used: Record<string, UsedToken>): UsedToken | null {
   const all = Object.values(used).filter((use) => use.name === name);
   return all.sort((a, b) => b.usedAt - a.usedAt)[0] ?? null;
@@ -195,6 +193,6 @@ async function loadUsed(file: string): Promise<Record<string, UsedToken>> {
     const entries = Object.entries(JSON.parse(text) as Record<string, UsedToken>);
     return Object.fromEntries(entries.filter(([, use]) => use.usedAt > Date.now() - rememberMs));
   } catch (cause) {
-    throw new HoldfastError('bad-request', `${file} can not be read`, { cause });
+    throw new HoldfastError('bad-request', `${file} cannot be read`, { cause });
   }
 }

@@ -1,11 +1,11 @@
-// The host daemon: reads its configuration, and makes a host out of that and the ports of this machine. It runs until a
-// signal says stop; its guests do not notice.
+// The host daemon: reads its configuration, and builds a host from it and this machine's ports. It runs until a signal
+// stops it; its guests keep running.
 
 import { X509Certificate } from 'node:crypto';
 import { mkdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { createHost, type Host } from '../host/create-host.ts';
+import { createHost, type Host, type HostOptions } from '../host/create-host.ts';
 import type { Member as HostMember } from '../host/members.ts';
 import { HoldfastError } from '../model/errors.ts';
 import { createClock } from '../platform/clock.ts';
@@ -13,7 +13,7 @@ import { openDeviceFolder, openLocalDisk } from '../platform/disk/disk.ts';
 import { smallFile } from '../platform/disk/durable-file.ts';
 import { createLog, leaveProcess } from '../platform/log.ts';
 import { readIdentity, type TlsCredentials } from '../platform/net/identity.ts';
-import { type Member, openMembers, readMembers } from '../platform/net/members.ts';
+import { type Member, type Members, openMembers, readMembers } from '../platform/net/members.ts';
 import { createStreams } from '../platform/net/streams.ts';
 import { createTlsTransport } from '../platform/net/tls-transport.ts';
 import { createRandom } from '../platform/random.ts';
@@ -32,18 +32,18 @@ import {
   readConfig,
   statePaths,
 } from './config.ts';
-import { restAfterShortLives } from './crash-loop.ts';
+import { backOffAfterCrashLoop } from './crash-loop.ts';
 import { keepRunDir, removeOldLogs } from './guest-logs.ts';
 import { createJoinTokens } from './join-tokens.ts';
 import { correctOwnEntry } from './own-entry.ts';
-import { pointLog } from './probe-log.ts';
+import { probeLog } from './probe-log.ts';
 import { runDirInUse } from './run-dir.ts';
 import { serveUntilStopped } from './serve.ts';
 
 /** Opening the store usually takes milliseconds. */
-const patienceMs = 5000;
+const slowOpenMs = 5000;
 
-/** Resolves when the daemon was told to stop and has stopped; rejects if it can not start. */
+/** Resolves when the daemon has stopped on a signal; rejects if it cannot start. */
 export async function runDaemon(configFile: string): Promise<void> {
   try {
     while ((await runOnce(configFile)) === 'again');
@@ -57,16 +57,23 @@ async function runOnce(configFile: string): Promise<'stopped' | 'again'> {
   const log = createLog({ host: configured.name, ...configured.log });
   const paths = statePaths(configured.dataDir);
   await assertOwnData(configured);
-  // Open the store before anything is written: another daemon may be running, and would go by what is written when it
-  // is started anew.
+  // Lock the store before anything is written: another daemon may be running, and would read those files when it
+  // restarts.
   const notice = setTimeout(() => {
-    log.warn(`waiting for ${paths.store}: its device hangs, or keeps a daemon that was killed`);
-  }, patienceMs);
+    log.warn(
+      `waiting for ${paths.store}: its device hangs, or a killed daemon is still blocked on it`,
+    );
+  }, slowOpenMs);
   const disk = await openLocalDisk(paths.store).finally(() => clearTimeout(notice));
   const clock = createClock();
   const { leaseDurationMs } = configured.timings;
   const starts = smallFile(paths.starts);
-  const endedAsTold = await restAfterShortLives({ file: starts, clock, log, leaseDurationMs });
+  const recordCleanStop = await backOffAfterCrashLoop({
+    file: starts,
+    clock,
+    log,
+    leaseDurationMs,
+  });
   const random = createRandom();
   const kept = smallFile(paths.runDir);
   const formerRunDir = join(configured.dataDir, 'run');
@@ -112,26 +119,11 @@ async function runOnce(configFile: string): Promise<'stopped' | 'again'> {
   const haNetwork = network('HA', config.ha.address);
   const logs = keepRunDir(config.runDir, log);
   try {
-    // A host is still worth much with one of its two networks dead, so a known address may be away. An address that the
-    // host never had is a mistake.
-    const own = members.get(config.name);
-    const bound = [
-      await storageNetwork.listen({ mayBeAway: own?.storageAddress === config.storage.address }),
-      await haNetwork.listen({ mayBeAway: own?.haAddress === config.ha.address }),
-    ];
-    // A copy of the host on another machine would speak in its name: locks of VMs that run would be taken from the
-    // host.
-    if (bound.every((address) => address === null)) {
-      const both = `${config.storage.address} and ${config.ha.address}`;
-      throw new HoldfastError(
-        'bad-request',
-        `This machine has neither address of ${config.name}, or can not look up their names: ${both}`,
-      );
-    }
-    // Only now that the networks listen: nobody must learn of an address that could not be served.
+    await listenOnNetworks(config, members, storageNetwork, haNetwork);
+    // Announce the addresses only now that the host listens on them.
     correctOwnEntry(config, members);
     await removeOldLogs(config.runDir).catch((error: unknown) => {
-      log.warn('old logs of guests stay', { error: String(error) });
+      log.warn('cannot remove old guest logs', { error: String(error) });
     });
     const guests = await openGuests(config, clock, log);
     const ports = {
@@ -145,31 +137,14 @@ async function runOnce(configFile: string): Promise<'stopped' | 'again'> {
       streams: createStreams(),
       guests,
       consoles: createGuestConsoles({ runDir: config.runDir, clock, log }),
-      probe: pointLog(log.child('points')),
+      probe: probeLog(log.child('points')),
       restart,
     };
     host = await createHost(ports, {
       cluster: config.cluster,
       name: config.name,
       kind: config.kind,
-      members: {
-        list: () => members.list().map(asHost),
-        removed: () =>
-          members
-            .all()
-            .filter((member) => member.removed === true)
-            .map(asHost),
-        all: () => [...members.all()],
-        isRemoved: (host) => members.get(host)?.removed === true,
-        isLastIssuer: (host) =>
-          members.get(host)?.issuer === true &&
-          !members.list().some(({ name, issuer }) => issuer && name !== host),
-        remove: (host) => members.remove(host),
-        tell(told, teller) {
-          const isNews = members.hear(readMembers(told), teller);
-          return correctOwnEntry(config, members) || isNews;
-        },
-      },
+      members: membersPort(config, members),
       policyFile: smallFile(paths.policies),
       levelFile: smallFile(paths.level),
       timings: config.timings,
@@ -189,7 +164,7 @@ async function runOnce(configFile: string): Promise<'stopped' | 'again'> {
       socketPath: config.api.socket,
       stop: async () => host?.stop(),
     });
-    if (end === 'stopped') await endedAsTold();
+    if (end === 'stopped') await recordCleanStop();
     return end;
   } finally {
     logs.stop();
@@ -197,6 +172,54 @@ async function runOnce(configFile: string): Promise<'stopped' | 'again'> {
     disk.close();
     clock.stop();
   }
+}
+
+type Network = ReturnType<typeof createTlsTransport>;
+
+/** Rejects unless the host can listen on at least one of its two networks. */
+async function listenOnNetworks(
+  config: HostConfig,
+  members: Members,
+  storageNetwork: Network,
+  haNetwork: Network,
+): Promise<void> {
+  // A host is still useful with one network down, so an address that it had before may be missing. A missing address
+  // that it never had is a configuration error.
+  const own = members.get(config.name);
+  const bound = [
+    await storageNetwork.listen({ mayBeAway: own?.storageAddress === config.storage.address }),
+    await haNetwork.listen({ mayBeAway: own?.haAddress === config.ha.address }),
+  ];
+  // A clone of the host on another machine would impersonate it, and take over the locks of its running VMs.
+  if (bound.every((address) => address === null)) {
+    const both = `${config.storage.address} and ${config.ha.address}`;
+    throw new HoldfastError(
+      'bad-request',
+      `This machine has neither address of ${config.name}, or cannot resolve their names: ${both}`,
+    );
+  }
+}
+
+/** Presents the stored member list to the host. */
+function membersPort(config: HostConfig, members: Members): HostOptions['members'] {
+  return {
+    list: () => members.list().map(asHost),
+    removed: () =>
+      members
+        .all()
+        .filter((member) => member.removed === true)
+        .map(asHost),
+    all: () => [...members.all()],
+    isRemoved: (host) => members.get(host)?.removed === true,
+    isLastIssuer: (host) =>
+      members.get(host)?.issuer === true &&
+      !members.list().some(({ name, issuer }) => issuer && name !== host),
+    remove: (host) => members.remove(host),
+    tell(entries, sender) {
+      const hasChanged = members.hear(readMembers(entries), sender);
+      return correctOwnEntry(config, members) || hasChanged;
+    },
+  };
 }
 
 /** Rejects with `conflict` if the data folder is not that of this host. The folder of every host has a list of members
@@ -209,13 +232,13 @@ async function assertOwnData({ dataDir, name }: HostConfig): Promise<void> {
   const names = known.list().map((member) => member.name);
   const why =
     names.length > 0
-      ? `${members} names ${names.join(', ')}. A host keeps its name: give it the one that it had`
-      : `there is no ${members}. Is its disk mounted? If it is lost, begin with an empty folder and a copy of that file from another host`;
-  const text = `${dataDir} is not the data folder of ${name}: ${why}`;
+      ? `${members} names ${names.join(', ')}. A host cannot be renamed: restore its name in the configuration`
+      : `there is no ${members}. Is its disk mounted? If the disk is lost, start with an empty directory and a copy of that file from another host`;
+  const text = `${dataDir} is not the data directory of ${name}: ${why}`;
   throw new HoldfastError('conflict', text);
 }
 
-/** A host of a kind that only newer builds know counts as a witness: it is given neither guests nor data. */
+/** A host of a kind that only newer builds know is treated as a witness: it is given neither guests nor data. */
 function asHost(member: Member): HostMember {
   const isKnown = member.kind === 'full' || member.kind === 'witness';
   return isKnown ? (member as HostMember) : { ...member, kind: 'witness' };
@@ -277,7 +300,9 @@ async function readCredentials(config: HostConfig): Promise<TlsCredentials> {
   if (identity?.role !== 'host' || identity.name !== config.name) {
     const whose = identity?.role === 'host' ? identity.name : 'no host';
     const text = `${config.tls.certificate} is the certificate of ${whose}, not of ${config.name}`;
-    throw new HoldfastError('bad-request', `${text}. A host that has lost its own joins anew`);
+    throw new HoldfastError('bad-request', text, {
+      todo: 'A host that has lost its certificate must join again under a new name.',
+    });
   }
   return { ca: ca ?? '', certificate: certificate ?? '', key: key ?? '' };
 }

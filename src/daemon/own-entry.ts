@@ -1,7 +1,6 @@
-// What this host tells the others about itself. The configuration has the last word on its site, on its addresses, and
-// on whether it can make join tokens. The host finds the others where they are, and tells them once it has. If its
-// system disk was restored from an old image, the others may know a later entry than the host does: that entry is
-// corrected, too.
+// This host's own entry in the member list. The configuration is authoritative for its site, its addresses and whether
+// it can create join tokens. The host announces changes once it has connected to the others. If its system disk was
+// restored from an old image, the others may hold a newer entry than its own; that one is corrected too.
 
 import { formatAddress, parseAddress } from '../model/address.ts';
 import { changed, type Member, type Members } from '../platform/net/members.ts';
@@ -18,23 +17,22 @@ function configured(config: HostConfig, own: Member): Member {
   const { site: _, ...rest } = own;
   return {
     ...rest,
-    storageAddress: told(config.storage.address, own.storageAddress),
-    haAddress: told(config.ha.address, own.haAddress),
+    storageAddress: advertisedAddress(config.storage.address, own.storageAddress),
+    haAddress: advertisedAddress(config.ha.address, own.haAddress),
     issuer: config.tls.caKey !== null,
     ...(config.site === null ? {} : { site: config.site }),
   };
 }
 
-/** Whether an `ADDRESS:PORT` stands for all addresses of a host: nobody else can dial that. */
-export function isAnywhere(address: string): boolean {
+/** Whether an `ADDRESS:PORT` is a wildcard address, which other hosts cannot connect to. */
+export function isWildcard(address: string): boolean {
   const host = parseAddress(address)?.host;
   return host === '0.0.0.0' || host === '::';
 }
 
-/** Returns the address that the others are told. If the host listens on all its addresses, they go on dialling the one
- * that they know. */
-export function told(configured: string, known: string): string {
+/** Returns the address to announce. With a wildcard address, the others keep using the one that they know. */
+export function advertisedAddress(configured: string, known: string): string {
   const [here, there] = [parseAddress(configured), parseAddress(known)];
-  if (!isAnywhere(configured) || here === null || there === null) return configured;
+  if (!isWildcard(configured) || here === null || there === null) return configured;
   return formatAddress({ host: there.host, port: here.port });
 }

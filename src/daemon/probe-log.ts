@@ -1,10 +1,10 @@
-// Writes the points of HA (see ports/probe.ts) into the log of a real daemon, at `log.level: debug`. There are few of
-// them, and their number says how much HA had to do. The other points are too many to be written down.
+// Logs HA's probe points (see ports/probe.ts) at `log.level: debug`. Their number shows how much work HA did. The other
+// probe points are too frequent to log.
 
 import type { Log } from '../ports/log.ts';
 import type { Probe } from '../ports/probe.ts';
 
-export function pointLog(log: Log): Probe {
+export function probeLog(log: Log): Probe {
   return {
     reached(point) {
       if (point.at.startsWith('ha.') || point.at === 'protection.set') {

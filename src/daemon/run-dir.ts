@@ -1,6 +1,6 @@
-// The folder of the guests' sockets. Guests are found by the paths of their sockets: a daemon that looked for them in
-// another folder would find none, and would give their locks back while they run. So if guests run in the folder of the
-// previous daemon, this daemon keeps using it, whatever the configuration says by now.
+// Chooses the run directory. Running guests are found by their socket paths: a daemon that looked in another directory
+// would find none, and would release their locks while they run. So the previous directory stays in use while guests
+// run in it, whatever the configuration says.
 
 import type { Log } from '../ports/log.ts';
 import type { SmallFile } from '../ports/small-file.ts';
@@ -17,12 +17,14 @@ export async function runDirInUse(
   const before = (await kept.read()) ?? former;
   if (before === configured) return configured;
   if ((await vmsWithProcesses(before)).size > 0) {
-    const text = `guests run with their sockets in ${before}: it stays in use until a daemon starts when none does`;
+    const text = `guests still have their sockets in ${before}; the new runDir applies once the daemon starts with no guest running`;
     log.warn(text, { configured });
     return before;
   }
   await kept.write(configured).catch((error: unknown) => {
-    log.warn('the runDir is not remembered, and must not be changed', { error: String(error) });
+    log.warn('cannot record the runDir; do not change it while guests run', {
+      error: String(error),
+    });
   });
   return configured;
 }

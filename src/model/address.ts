@@ -1,4 +1,4 @@
-// Where a host listens: `192.0.2.7:7400`, `host-1.example:7400` or `[2001:db8::7]:7400`.
+// Parses and formats a listen address: `192.0.2.7:7400`, `host-1.example:7400` or `[2001:db8::7]:7400`.
 
 export interface Address {
   readonly host: string;

@@ -1,5 +1,5 @@
-// Classes of the devices that a host pools, as storage policies name them. There are only two, because what an operator
-// knows of a device is whether it was bought for speed or for room.
+// Device classes, as storage policies name them. There are only two, because an operator knows little more of a device
+// than whether it is fast or large.
 
 export const deviceClasses = ['fast', 'large'] as const;
 export type DeviceClass = (typeof deviceClasses)[number];

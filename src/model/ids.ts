@@ -1,6 +1,5 @@
-// Names and counters. Every counter of the system is a branded number, because the worst bugs of a
-// fencing protocol are an epoch compared with a ballot, or a term with an incarnation: the compiler
-// refuses to mix them.
+// Branded identifiers and counters. The worst bugs of a fencing protocol compare an epoch with a ballot, or a term with
+// an incarnation; with brands, the compiler refuses to mix them.
 
 declare const brand: unique symbol;
 type Branded<Base, Name extends string> = Base & { readonly [brand]: Name };

@@ -1,4 +1,4 @@
-// Counts the requests in flight, and calls back those who wait until there are none.
+// Counts requests in flight, and calls waiters back when there are none.
 
 export class InFlight {
   private count = 0;

@@ -1,5 +1,5 @@
-// Limits, and the timings that operators can set. `timingsProblem` checks the relations between the timings. What
-// concerns HA alone is in `ha/limits.ts`.
+// Limits, and the defaults of the timings that operators can set. `timingsProblem` checks the relations between the
+// timings. HA's own limits are in `ha/limits.ts`.
 
 export const timings = {
   /** Time between two heartbeats of a pair of hosts, on each network. */
@@ -15,17 +15,17 @@ export const timings = {
   failAfterMs: 2500,
   /** A component that is silent for this long leaves the in-sync set. */
   componentTimeoutMs: 2000,
-  /** A voter that has heard of no commit for this long finishes the change itself. */
+  /** A voter that sees no commit for this long completes the change itself. */
   finishAfterMs: 500,
-  /** Time-out of one message of the register protocol. */
+  /** Timeout of one message of the register protocol. */
   registerTimeoutMs: 1000,
-  /** Time-out of a change of a record, including all its retries. */
+  /** Timeout of a change of a record, including all its retries. */
   changeTimeoutMs: 8000,
   /** Time between two comparisons of the directories of two hosts. */
   directorySyncMs: 5000,
-  /** Time between two attempts to bring an absent copy back. */
+  /** Time between two attempts to resynchronise an absent replica. */
   resyncRetryMs: 1000,
-  /** A host that is away for this long is replaced as a voter and as the place of a copy. */
+  /** A host that is away for this long is replaced as a voter and as the host of a replica. */
   repairDelayMs: 3_600_000,
   /** Time between two checks for what needs repair. */
   repairIntervalMs: 2000,
@@ -37,16 +37,15 @@ export const timings = {
   tombstoneIntervalMs: 600_000,
   /** Period in which every block of a host's components is compared with its checksum once. */
   scrubIntervalMs: 7 * 24 * 3_600_000,
-  /** Time between two steps of a device's age. A restored image of the device that is younger than this can not be told
-   * from the device itself. */
+  /** Interval at which a device's generation advances. A rollback to an image younger than this is not detected. */
   agingIntervalMs: 60_000,
-  /** A guest that has reported before and is now silent for this long, while its process runs, may hang. */
+  /** A guest whose heartbeats stop for this long, while its process runs, is suspected of hanging. */
   guestSilentAfterMs: 15000,
-  /** A guest that may hang counts as hung after this much more time without a report and without a disk request. Must
+  /** A suspected guest counts as hung after this much more time without a heartbeat or a disk request. Must
    * be longer than QEMU waits between two attempts to reach a disk (16 s), or a guest whose disk was away would count
    * as hung. */
   guestHungAfterMs: 30000,
-  /** How long a guest may take to switch itself off, when its user asks for it, before it is ended. systemd gives a
+  /** How long a guest may take to shut down on request before it is killed. systemd gives a
    * service the same time. */
   powerOffGraceMs: 90_000,
 } as const;
@@ -93,24 +92,35 @@ export const limits = {
   fullAtPercent: 95,
 } as const;
 
-/** Returns why these timings can not be used, or null if they can. Checks the relations that safety or liveness rest
- * on. */
+/** The relations between timings that safety or liveness depend on. */
+export const timingRules: readonly { readonly text: string; holds(t: Timings): boolean }[] = [
+  {
+    text: 'leaseDuration must exceed safetyMargin by more than two heartbeat intervals',
+    holds: (t) => t.safetyMarginMs < t.leaseDurationMs - 2 * t.heartbeatIntervalMs,
+  },
+  {
+    text: 'safetyMargin must be at least 2% of leaseDuration, to cover clock drift',
+    holds: (t) => t.safetyMarginMs >= t.leaseDurationMs / 50,
+  },
+  {
+    text: 'suspectAfter must be at least two heartbeat intervals',
+    holds: (t) => t.suspectAfterMs >= 2 * t.heartbeatIntervalMs,
+  },
+  {
+    text: 'repairDelay must be longer than leaseDuration and failAfter together',
+    holds: (t) => t.repairDelayMs >= t.leaseDurationMs + t.failAfterMs,
+  },
+  {
+    text: 'tombstoneAge must be longer than changeTimeout and leaseDuration together',
+    holds: (t) => t.tombstoneAgeMs >= t.changeTimeoutMs + t.leaseDurationMs,
+  },
+  {
+    text: 'failAfter must be longer than suspectAfter',
+    holds: (t) => t.failAfterMs > t.suspectAfterMs,
+  },
+];
+
+/** Returns the first rule that these timings break, or null. */
 export function timingsProblem(t: Timings): string | null {
-  if (t.safetyMarginMs >= t.leaseDurationMs - 2 * t.heartbeatIntervalMs) {
-    return 'leaseDuration must exceed safetyMargin by more than two heartbeat intervals';
-  }
-  if (t.safetyMarginMs < t.leaseDurationMs / 50) {
-    return 'safetyMargin must be at least 2% of leaseDuration, or clock drift eats it';
-  }
-  if (t.suspectAfterMs < 2 * t.heartbeatIntervalMs) {
-    return 'suspectAfter must be at least two heartbeat intervals';
-  }
-  if (t.repairDelayMs < t.leaseDurationMs + t.failAfterMs) {
-    return 'repairDelay must be longer than leaseDuration and failAfter together';
-  }
-  if (t.tombstoneAgeMs < t.changeTimeoutMs + t.leaseDurationMs) {
-    return 'tombstoneAge must be longer than changeTimeout and leaseDuration together';
-  }
-  if (t.failAfterMs <= t.suspectAfterMs) return 'failAfter must be longer than suspectAfter';
-  return null;
+  return timingRules.find((rule) => !rule.holds(t))?.text ?? null;
 }

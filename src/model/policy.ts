@@ -1,17 +1,17 @@
-// A storage policy says what an object must survive; a blueprint is made from it.
+// Storage policies: what an object must survive. An object's blueprint is derived from its policy.
 
 import type { DeviceClass } from './device.ts';
 
 export interface StoragePolicy {
   /** Number of hosts (f) that may fail without loss of data or accessibility; 2f+1 hosts are needed. */
   readonly failuresToTolerate: number;
-  /** Number of components over which each copy is spread (RAID 0 below RAID 1). */
+  /** Number of components over which each replica is striped (RAID 0 below RAID 1). */
   readonly stripes: number;
   /** True: all space of the components is written, and so allocated, when they are created. Otherwise space is
    * allocated as the guest writes. */
   readonly thick?: boolean;
   /** Components go only on devices of this class. Absent: on `large` devices, and on `fast` ones if no large one has
-   * room. */
+   * space. */
   readonly deviceClass?: DeviceClass;
 }
 

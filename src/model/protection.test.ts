@@ -3,7 +3,7 @@ import { readProtection } from './protection.ts';
 
 const plain = { protected: true, name: 'web', epoch: 1, memoryBytes: 1, cpus: 1, priority: 'high' };
 
-it('rules that can not be understood count as none', () => {
+it('rules that cannot be understood count as none', () => {
   const good = { ...plain, after: ['db'], affinity: { hosts: ['host-1'] } };
   expect(readProtection(good)).toBe(good);
   expect(readProtection(plain)).toBe(plain);

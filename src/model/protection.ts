@@ -24,7 +24,7 @@ export interface RestartFacts extends HaRules {
 
 export interface ProtectionState extends RestartFacts {
   readonly protected: boolean;
-  /** Epoch of the power-on that asked for protection: a delayed SET of an older one is refused. */
+  /** Epoch of the power-on that asked for protection: a delayed write from an older one is refused. */
   readonly epoch: Epoch;
 }
 
@@ -38,8 +38,8 @@ export function restartFacts(spec: VmSpec, needs?: readonly string[]): RestartFa
   };
 }
 
-/** Returns the protection state in a metadata value, or null if there is none that can be understood. Rules that can
- * not be understood count as absent: those of one VM must not keep HA from serving the others. */
+/** Returns the protection state in a metadata value, or null if there is none that can be understood. Malformed rules count as
+ * absent: those of one VM must not keep HA from serving the others. */
 export function readProtection(value: JsonValue | undefined): ProtectionState | null {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return null;
   const state = value as { readonly [key: string]: JsonValue };
@@ -57,15 +57,15 @@ export function protectionOf({
   return readProtection(metadata[haService]?.[protectionKey]);
 }
 
-/** Refuses what would take a protected VM that is off for the moment from HA: its host may have just failed. */
+/** The error for an operation on a protected VM that is momentarily off: its host may have just failed. */
 export function shallRun(name: string): HoldfastError {
-  const text = `VM ${name} is protected and shall run: HA starts it as soon as it can. Stop it first`;
+  const text = `VM ${name} is protected, and HA restarts it as soon as it can. Stop it first`;
   return new HoldfastError('conflict', text);
 }
 
 /** What `vm show` says of a VM's protection. */
 export type ProtectionStatus =
-  /** Something is not recorded yet: that a running VM is to be protected, or that a VM was switched off. */
+  /** Something is not recorded yet: that a running VM is to be protected, or that a VM was powered off. */
   | { readonly status: 'pending'; readonly reason: string }
   | { readonly status: 'protected' }
   | { readonly status: 'unprotected'; readonly reason: string };

@@ -34,10 +34,10 @@ export interface Component {
   readonly sizeBytes: number;
 }
 
-/** The tree of a disk's components: mirror -> stripe -> component. */
+/** The layout of a disk's components: mirror -> stripe -> component. */
 export interface Blueprint {
   readonly stripeBytes: number;
-  /** All components were created with their full space allocated, and none of it has been given back. */
+  /** All components were created with their full space allocated, and none of it has been released. */
   readonly thick?: true;
   /** All components are on devices of this class. */
   readonly deviceClass?: DeviceClass;
@@ -45,13 +45,13 @@ export interface Blueprint {
 }
 
 /** Drops `thick` and `deviceClass` unless `policy` still asks for them. They are true of all components only as long as
- * it does: afterwards space may be given back, and copies may be rebuilt on any device. */
+ * it does: afterwards space may be released, and replicas may be rebuilt on any device. */
 export function underPolicy(
-  { thick, deviceClass, ...tree }: Blueprint,
+  { thick, deviceClass, ...layout }: Blueprint,
   policy: StoragePolicy,
 ): Blueprint {
   return {
-    ...tree,
+    ...layout,
     ...(thick === true && policy.thick === true ? { thick } : {}),
     ...(deviceClass !== undefined && deviceClass === policy.deviceClass ? { deviceClass } : {}),
   };
@@ -65,7 +65,7 @@ export function isOnClass(
   return policy.deviceClass === undefined || policy.deviceClass === deviceClass;
 }
 
-/** Why a lock is held without running a guest. `repair`: to bring the VM's disks up to date; given up as soon as
+/** Why a lock is held without running a guest. `repair`: to bring the VM's disks up to date; released as soon as
  * anybody else wants the lock. `serve`: somebody uses one of the VM's disks, until they stop or their host does. */
 export type LockUse = 'repair' | 'serve';
 
@@ -99,7 +99,7 @@ interface RecordBase {
   /** The object has, or once had, other voters than those it was created with. Stores that this record does not name
    * may therefore still hold states of it. */
   readonly votersChanged?: true;
-  /** Its maker has chosen hosts at fewer sites than it could be at, so it is never spread over more of them. */
+  /** Its creator chose hosts at fewer sites than it could be at, so it is never spread over more of them. */
   readonly gathered?: true;
   /** Features that a host must know to lock, open, repair or remove the object. Any host may vote on it. */
   readonly needs?: readonly string[];
@@ -131,7 +131,7 @@ export interface DiskRecord extends RecordBase {
   readonly name: string;
   readonly sizeBytes: number;
   readonly blueprint: Blueprint;
-  /** The tree that is to replace `blueprint`. The opening that `fence` names is filling it; the next opening makes it
+  /** The target layout, which is to replace `blueprint`. The opening that `fence` names is filling it; the next opening makes it
    * void. Nobody reads from it (docs/protocols/policy.md). */
   readonly next?: Blueprint;
   readonly inSync: readonly ComponentId[];
@@ -153,7 +153,7 @@ export function components(blueprint: Blueprint): Component[] {
   return blueprint.mirrors.flatMap((mirror) => mirror.stripes);
 }
 
-/** All components that take space, including those of the tree that is being filled. */
+/** All components that take space, including those of the target layout. */
 export function allComponents({ blueprint, next }: DiskRecord): Component[] {
   return next === undefined
     ? components(blueprint)

@@ -1,6 +1,5 @@
-// The steps of one failover and when each was reached. The demo, the timelines and the scenarios share this schema. All
-// times are in milliseconds; null means "not yet". In a master's own record they count from the failure, which is the
-// last sign of life of the failed host.
+// The timeline of one failover, shared by the API, the demo and the scenarios. Times are in milliseconds; null means
+// not yet. In a master's record they count from the failed host's last heartbeat.
 
 import type { HostId, VmId } from './ids.ts';
 

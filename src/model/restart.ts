@@ -1,5 +1,5 @@
-// What HA has done for a VM so far, and why it was allowed to. This is kept in the VM's own metadata, so that any later
-// master can continue from there and people can read afterwards why it was done.
+// HA's restart attempts for a VM, and its reason for the last restart. Both are stored in the VM's metadata, so that a
+// later master can continue and an operator can read why the VM was restarted.
 
 import type { Epoch, HostId, Term } from './ids.ts';
 import type { JsonValue } from './json.ts';
@@ -13,7 +13,7 @@ export const restartKey = 'restart';
 export interface Attempts {
   /** Starts that failed. */
   readonly failed: number;
-  /** Starts by HA after which the guest soon ended. */
+  /** Starts by HA after which the guest soon exited. */
   readonly endedSoon: number;
 }
 
@@ -21,17 +21,17 @@ export const noAttempts: Attempts = { failed: 0, endedSoon: 0 };
 
 /** What happened to the previous instance of a VM, as far as the master could tell. */
 export type Finding =
-  /** The guest ended on a host that lives. */
+  /** The guest exited on a live host. */
   | 'guestEnded'
-  /** The guest hung on a host that lives, and that host ended it. */
+  /** The guest hung on a live host, which killed it. */
   | 'guestHung'
-  /** It is paused on a host that lives and can not use its objects. */
+  /** It is paused on a live host that cannot access its objects. */
   | 'cutOff'
-  /** Its host can not be reached on the HA network, but can be on the storage network. */
+  /** Its host cannot be reached on the HA network, but can be on the storage network. */
   | 'partitioned'
-  /** Its host lives, and has closed its sessions: the daemon has ended. */
+  /** Its host is alive and has closed its sessions: the daemon exited. */
   | 'daemonEnded'
-  /** Nothing is heard from its host on either network: the host has no power, or is cut off from everybody. */
+  /** Its host sends no heartbeats on either network: it has no power, or is isolated. */
   | 'hostSilent'
   /** Nobody knows where it ran. */
   | 'unknown';

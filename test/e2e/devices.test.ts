@@ -39,11 +39,11 @@ beforeAll(async () => {
       mkdirSync(place(host));
       expect(await addDevice(host)).toMatchObject({
         status: 1,
-        err: expect.stringContaining('nothing is mounted at'),
+        err: expect.stringContaining('Nothing is mounted at'),
       });
-      expect(await addDevice(host, '--shared')).toMatchObject({
+      expect(await addDevice(host, '--skip-mount-check')).toMatchObject({
         status: 0,
-        out: expect.stringContaining('restart the daemon'),
+        out: expect.stringContaining('Restart the daemon'),
       });
       cluster.killDaemon(host);
       await cluster.boot(host);
@@ -197,7 +197,9 @@ it('may be replaced by an empty one, which the copy is made anew on', async () =
   rmSync(place('host-2'), { recursive: true });
   mkdirSync(place('host-2'));
   await losesOnlyIts('host-2');
-  expect((await addDevice('host-2', '--shared')).out).toContain('takes it within some seconds');
+  expect((await addDevice('host-2', '--skip-mount-check')).out).toContain(
+    'picks it up within seconds',
+  );
   await isWhole();
   const after = await client.object('db/disk0');
   expect(after.components[1]?.component).not.toBe(before.components[1]?.component);

@@ -53,7 +53,7 @@ it('a host with another data folder, or whose disk is not mounted, does not star
   const { status, err } = await cluster.run('host', 'run', '--config', config);
   expect([status, err]).toEqual([
     1,
-    expect.stringMatching(/not the data folder of host-1.*mounted/),
+    expect.stringMatching(/not the data directory of host-1.*mounted/),
   ]);
   expect(existsSync(join(cluster.folder, 'host-1', 'elsewhere'))).toBe(false);
 });

@@ -20,5 +20,5 @@ it('the daemon needs no packages but those that were built into it', async () =>
       resolve(err),
     );
   });
-  expect(said).toMatch(/none\.yaml can not be read/);
+  expect(said).toMatch(/none\.yaml cannot be read/);
 });

@@ -31,6 +31,27 @@ function problemsOf(text: string): string[] {
   }
 }
 
+describe('a renamed timing', () => {
+  it.each([
+    ['generationInterval', 'agingInterval', 'agingIntervalMs'],
+    ['commitTimeout', 'finishAfter', 'finishAfterMs'],
+  ])('%s is also read as %s, but not both', (current, former, field) => {
+    for (const key of [current, former]) {
+      const config = parseConfig(`${minimal}timings: {${key}: 700ms}\n`, 'host.yaml');
+      expect(config.timings).toEqual({ ...timings, [field]: 700 });
+      expect(problemsOf(`${minimal}timings: {${key}: soon}\n`)).toEqual([
+        expect.stringContaining(`timings.${key}: expected a duration`),
+      ]);
+    }
+    expect(problemsOf(`${minimal}timings: {${current}: 1s, ${former}: 1s}\n`)).toEqual([
+      `host.yaml:12: timings.${former}: is the former name of ${current}; give only one`,
+    ]);
+    const [unknown] = problemsOf(`${minimal}timings: {typo: 1s}\n`);
+    expect(unknown).toContain(current);
+    expect(unknown).not.toContain(former);
+  });
+});
+
 describe('a configuration', () => {
   it('needs little, and gets defaults and absolute paths', () => {
     expect(parseConfig(minimal, '/etc/holdfast/host.yaml')).toEqual({
@@ -205,7 +226,7 @@ devices:
     [
       'half a processor',
       `${minimal}capacity:\n  cpus: 0.5\n`,
-      'host.yaml:13: capacity.cpus: expected a number of processors, found 0.5',
+      'host.yaml:13: capacity.cpus: expected a number of CPUs, found 0.5',
     ],
     [
       'a device without a class',
@@ -215,7 +236,7 @@ devices:
     [
       'a device twice',
       `${minimal}devices:\n  - {path: /a, class: fast}\n  - {path: /a, class: fast}\n`,
-      'host.yaml:14: devices.1.path: /a is a device of this host already',
+      'host.yaml:14: devices.1.path: /a is already a device of this host',
     ],
     [
       'devices of a witness',
@@ -225,7 +246,7 @@ devices:
     [
       'too many processors',
       `${minimal}capacity:\n  cpus: 1000000\n`,
-      'host.yaml:13: capacity.cpus: expected at most 512 processors',
+      'host.yaml:13: capacity.cpus: expected at most 512 CPUs',
     ],
     [
       'a duration without a unit',
@@ -290,7 +311,7 @@ devices:
   it('that is not there is said to be so', async () => {
     await expect(readConfig('/nowhere/host.yaml')).rejects.toMatchObject({
       code: 'bad-request',
-      message: expect.stringContaining('/nowhere/host.yaml can not be read'),
+      message: expect.stringContaining('/nowhere/host.yaml cannot be read'),
     });
   });
 

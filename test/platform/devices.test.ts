@@ -145,7 +145,7 @@ it('makes a folder a device once, and names it in the configuration', async () =
   const { pool } = await host(['nvme1']);
   expect(pool.report().devices).toMatchObject([{ id: device, problem: null }]);
   expect(pool.named(storeId(device))?.name).toBe('nvme1');
-  await expect(made('nvme1')).rejects.toThrow(/a device that a daemon uses/);
+  await expect(made('nvme1')).rejects.toThrow(/in use by a running daemon/);
 });
 
 it('gives up a device that hangs, though the machine remembers what is on it', async () => {
@@ -209,9 +209,9 @@ it('makes no device of what is not mounted, in use for something else, or not th
   await writeFile(at('files/inner/letter'), 'dear');
   const add = (name: string, sharesFileSystem: boolean) =>
     addDevice({ configFile, path: at(name), class: 'large', sharesFileSystem });
-  await expect(add('files', false)).rejects.toThrow(/nothing is mounted at .*files/);
+  await expect(add('files', false)).rejects.toThrow(/Nothing is mounted at .*files/);
   await expect(add('files', true)).rejects.toThrow(/not empty: there is inner\/letter/);
-  await expect(add('none', true)).rejects.toThrow(/none can not be used: ENOENT/);
+  await expect(add('none', true)).rejects.toThrow(/none cannot be used: ENOENT/);
   expect((await readConfig(configFile)).devices).toEqual([]);
 });
 
@@ -384,7 +384,7 @@ it('devices that are added at the same moment are all in the configuration', asy
 it('a copy of a device is refused: the daemon would take either of them', async () => {
   await made('old');
   await cp(at('old'), at('new'), { recursive: true });
-  await expect(made('new')).rejects.toThrow(/a copy of it: empty the copy/);
+  await expect(made('new')).rejects.toThrow(/same device as .*, or a copy of it/);
   await rm(at('old'), { recursive: true }); // it is mounted elsewhere now
   await made('new');
   expect((await readConfig(configFile)).devices).toHaveLength(2);

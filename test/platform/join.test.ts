@@ -214,7 +214,7 @@ describe('joining', () => {
     await joinCluster(joining(folder, 'host-2', token));
     await expect(joinCluster(joining(folder, 'host-3', token))).rejects.toMatchObject({
       code: 'unauthorized',
-      message: expect.stringContaining('used already'),
+      message: expect.stringContaining('already been used'),
     });
     expect(readdirSync(folder).sort()).toEqual(['first', 'host-2']);
     // Also after a restart of the issuer.
@@ -285,7 +285,7 @@ describe('joining', () => {
     };
     await expect(joinCluster(again)).rejects.toMatchObject({
       code: 'name-in-use',
-      message: expect.stringContaining('not given again'),
+      message: expect.stringContaining('cannot be used again'),
     });
   });
 
@@ -316,7 +316,7 @@ describe('joining', () => {
     await first.members.merge([other('host-9', true)], hostId('host-9'));
     await expect(join('host-3')).rejects.toMatchObject({
       code: 'conflict',
-      message: expect.stringContaining('host-1 does not reach host-2, host-8, host-9'),
+      message: expect.stringContaining('host-1 cannot reach host-2, host-8, host-9'),
     });
     first.reached.push(hostId('host-2'));
     await expect(join('host-3')).rejects.toMatchObject({ code: 'conflict' });
@@ -421,8 +421,8 @@ describe('joining', () => {
     const second = await run(made.configFile);
     await expect(second.tokens.create()).rejects.toMatchObject({
       code: 'unauthorized',
-      message: expect.stringContaining('do it on host-1'),
-      todo: expect.stringContaining('on a host that has the key'), // not: join once more
+      message: expect.stringContaining('run the command on host-1'),
+      todo: '', // the message says what to do
     });
   });
 

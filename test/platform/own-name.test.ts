@@ -14,7 +14,8 @@ it('is no address for a host', async () => {
   const dir = await temporaryFolder();
   await expect(initCluster({ ...host, dir, storageAddress: 'vm-3:7440' })).rejects.toMatchObject({
     code: 'bad-request',
-    message: expect.stringContaining('here vm-3 is 127.0.1.1. Correct /etc/hosts'),
+    message: expect.stringContaining('here vm-3 resolves to 127.0.1.1'),
+    todo: expect.stringContaining('Correct /etc/hosts'),
   });
   await initCluster({ ...host, dir, storageAddress: 'storage.vm-3:7440' });
 });

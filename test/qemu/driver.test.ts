@@ -130,7 +130,7 @@ describe('QEMU', { timeout: patience }, () => {
     const refused = (why: string) => ({
       code: 'path-unusable',
       message: expect.stringMatching(
-        new RegExp(`^VM vm-1: its disk0, ${folder}/\\S+, can not be used on host-1: ${why}`),
+        new RegExp(`^VM vm-1: its disk0, ${folder}/\\S+, cannot be used on host-1: ${why}`),
       ),
     });
     await expect(start('none', 'raw')).rejects.toMatchObject(refused('No such file or directory$'));

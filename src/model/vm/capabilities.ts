@@ -26,7 +26,7 @@ export type Requirements = {
   readonly needs?: readonly string[];
 };
 
-/** What a host tells the others. */
+/** What a host announces to the others. */
 export type Offer = HostCapabilities & {
   /** The `needs` that its build knows. */
   readonly features: readonly string[];

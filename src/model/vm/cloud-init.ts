@@ -1,4 +1,4 @@
-// What cloud-init in a guest is told, through a NoCloud seed that each host generates from the VM's definition.
+// A VM's cloud-init settings. Each host generates the NoCloud seed from them.
 
 export interface StaticAddress {
   /** IPv4 or IPv6, with the prefix length: `192.0.2.50/24`. */

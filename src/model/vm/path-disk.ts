@@ -1,5 +1,5 @@
 // A disk that is not an object of the store: an existing file or block device on storage that every host sees under the
-// same path. Holdfast neither creates nor removes it, and keeps no copy of it. It only starts a guest with the disk,
+// same path. Holdfast neither creates nor removes it, and does not replicate it. It only starts a guest with the disk,
 // under the lock of the VM's namespace object (docs/decisions/0012-disks-on-shared-storage.md).
 
 import { limits } from '../limits.ts';
@@ -31,12 +31,12 @@ export function isPlainPath(path: string): boolean {
   );
 }
 
-/** Returns the message that tells people why a guest can not use the disk on that host. */
+/** Returns the message for why a guest cannot use the disk on that host. */
 export function unusableText(
   vm: string,
   { name, path }: PathDisk,
   host: string,
   why: string,
 ): string {
-  return `VM ${vm}: its ${name}, ${path}, can not be used on ${host}: ${why}`;
+  return `VM ${vm}: its ${name}, ${path}, cannot be used on ${host}: ${why}`;
 }

@@ -89,7 +89,7 @@ describe('a VM whose only disk is a path', () => {
     const [waiting] = manager('host-2').status().waiting;
     expect(waiting).toMatchObject({ name: 'web', reason: 'retry' });
     expect(waiting?.text).toMatch(
-      /VM web: its disk0, \/mnt\/nfs\/web.img, can not be used on host-\d: No such file/,
+      /VM web: its disk0, \/mnt\/nfs\/web.img, cannot be used on host-\d: No such file/,
     );
     // Rounds become rare: at least 0.5, 1, 2, 4, 8 and then 15 seconds lie between them.
     expect(starts().length).toBeLessThanOrEqual(6 * 3);
