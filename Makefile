@@ -8,7 +8,7 @@ VITEST := node_modules/vitest/vitest.mjs run
 SANDBOX := $(NODE) scripts/sandbox.mjs
 SOURCES := $(shell find src -name '*.ts' -not -name '*.test.ts')
 
-.PHONY: build help setup demo check test lint test-unit test-e2e test-debian golden planted-bugs
+.PHONY: reference build help setup demo check test lint test-unit test-e2e test-debian golden planted-bugs
 .PHONY: bench-sim bench-storage bench-failover bench-import soak explore crash-test format clean
 .PHONY: packages packages-debian packages-test node24 guest debian-image
 .DELETE_ON_ERROR:
@@ -71,6 +71,9 @@ explore: build ## random faults on virtual time; SEEDS=100000, ARGS="--minutes 6
 ROUNDS := 200
 crash-test: packages-test build ## kill real daemons under load and check for lost data; ROUNDS=200 SEED=7 HOSTS=4
 	@ROUNDS=$(ROUNDS) $(SANDBOX) $(NODE) $(VITEST) --project crash --disable-console-intercept
+
+reference: node_modules/.stamp node24 ## generate docs/reference from the code
+	@build/node24/bin/node --no-warnings scripts/reference.mjs
 
 format: node_modules/.stamp ## format the code and sort the imports
 	@$(NODE) node_modules/@biomejs/biome/bin/biome check --write .

@@ -1,0 +1,189 @@
+// docs/reference/api.md: the routes that the server registers, and the schemas that they declare.
+
+import type { FastifySchema } from 'fastify';
+import type { TSchema } from 'typebox';
+import { ClusterEventSchema, HostInfoSchema } from '../../src/api/schema/cluster.ts';
+import { CloudInit, NicReply, NicRequest } from '../../src/api/schema/devices.ts';
+import {
+  ComponentSchema,
+  ObjectInfoSchema,
+  ObjectViewSchema,
+} from '../../src/api/schema/object.ts';
+import { compileCheck, problemsText } from '../../src/api/schema/problems.ts';
+import { PolicyInfoSchema } from '../../src/api/schema/storage.ts';
+import { UpgradeStatusSchema } from '../../src/api/schema/upgrade.ts';
+import { VmDetailSchema, VmInfoSchema, VmSpecSchema } from '../../src/api/schema/vm.ts';
+import { StoragePolicySchema, VmRequestSchema } from '../../src/api/schema/vm-request.ts';
+import { createApp } from '../../src/api/server/app.ts';
+import { type ApiOptions, addRoutes } from '../../src/api/server/server.ts';
+import { defaultSocket } from '../../src/cli/shell/context.ts';
+import { keysOf, keyTable, type NamedTypes, nameOf, type Schema, valueTypes } from './keys.ts';
+import { block, code, link, page, table } from './markdown.ts';
+
+const requestTypes: NamedTypes = {
+  'VM request': VmRequestSchema,
+  'Network card': NicRequest,
+  'cloud-init': CloudInit,
+  'Policy settings': StoragePolicySchema,
+};
+
+const replyTypes: NamedTypes = {
+  VM: VmInfoSchema,
+  'VM detail': VmDetailSchema,
+  'VM spec': VmSpecSchema,
+  'Assigned network card': NicReply,
+  Host: HostInfoSchema,
+  Object: ObjectViewSchema,
+  'Named object': ObjectInfoSchema,
+  Component: ComponentSchema,
+  Policy: PolicyInfoSchema,
+  'Upgrade status': UpgradeStatusSchema,
+  Event: ClusterEventSchema,
+};
+
+/** Types that are listed as additions to another. */
+const baseTypes: Readonly<Record<string, string>> = {
+  'VM detail': 'VM',
+  'Named object': 'Object',
+  'Assigned network card': 'Network card',
+};
+
+const named = { ...requestTypes, ...replyTypes };
+
+const newVm = { name: 'web', memoryBytes: 2 ** 30, disks: [{ sizeBytes: 20 * 2 ** 30 }] };
+
+/** Each is checked against its route's schema. A route that is not here must accept an empty body or query. */
+const exampleInputs: Readonly<Record<string, object>> = {
+  'POST /v1/vms': newVm,
+  'POST /v1/imports': newVm,
+  'PATCH /v1/vms/:vm': { cpus: 4, after: null },
+  'POST /v1/vms/:vm/start': { on: 'h2' },
+  'POST /v1/vms/:vm/boot': { boot: 'disk' },
+  'POST /v1/vms/:vm/required': { disk: 'disk1', required: false },
+  'POST /v1/vms/:vm/cdrom': { ejected: true },
+  'GET /v1/vms/:vm/logs': { lines: '20' },
+  'POST /v1/vms/:vm/console/input': { data: 'bHMK' },
+  'POST /v1/vms/:vm/disks/:disk/policy': { policy: 'mirror-3' },
+  'POST /v1/vms/:vm/disks/:disk/serve': { socket: '/tmp/web.sock', readOnly: true },
+  'GET /v1/objects': { problems: 'true' },
+  'GET /v1/metadata': { service: 'backup', key: 'last' },
+  'PUT /v1/metadata': { changes: [{ vm: 'web', service: 'backup', key: 'last', value: 3 }] },
+  'POST /v1/policies': { name: 'gold', failuresToTolerate: 2 },
+};
+
+const exampleParams: Readonly<Record<string, string>> = {
+  ':vm': 'web',
+  ':disk': 'disk0',
+  ':host': 'h3',
+  ':policy': 'gold',
+  ':object': 'web%2Fdisk0',
+};
+
+interface Route {
+  readonly method: string;
+  readonly url: string;
+  readonly schema: FastifySchema;
+}
+
+const titleOf = ({ method, url }: Route): string => `${method} ${url}`;
+
+/** Registers the real routes on an application that never listens, so no handler runs. */
+function registeredRoutes(): Route[] {
+  const unused = { log: {}, manager: {}, hostCommands: {} } as ApiOptions;
+  const app = createApp(unused.log);
+  const routes: Route[] = [];
+  app.addHook('onRoute', ({ method, url, schema = {} }) => {
+    if (method !== 'HEAD') routes.push({ method: String(method), url, schema: { ...schema } });
+  });
+  addRoutes(app, unused);
+  return routes;
+}
+
+function example(route: Route): string {
+  const { method, url, schema } = route;
+  const input = exampleInputs[titleOf(route)];
+  const expected = (schema.body ?? schema.querystring) as TSchema | undefined;
+  const problems = expected === undefined ? [] : compileCheck(expected)(input ?? {});
+  if (problems.length > 0)
+    throw new Error(`The example of ${titleOf(route)}: ${problemsText(problems)}`);
+  const path = url.startsWith('/v1/imports/')
+    ? url.replace(':vm', '$id')
+    : url.replace(/:\w+/g, (param) => exampleParams[param] ?? param);
+  if (input === undefined) return `api ${method} ${path}`;
+  if (schema.body !== undefined) return `api ${method} ${path} --json '${JSON.stringify(input)}'`;
+  return `api ${method} '${path}?${new URLSearchParams({ ...input }).toString()}'`;
+}
+
+/** A link if the schema has a section of its own, otherwise its table. */
+function shape(
+  label: string,
+  schema: Schema | undefined,
+  defaults: 'all' | 'none',
+  prefix = '',
+): string[] {
+  if (schema === undefined || keysOf(schema).length === 0) return [];
+  const name = nameOf(schema, named);
+  if (name !== undefined) return [`${label}: ${prefix}${link(name)}.`];
+  return [
+    `${label}: ${prefix === '' ? '' : `${prefix}these objects.`}`.trim(),
+    keyTable(keysOf(schema, named), { named, defaults }),
+  ];
+}
+
+function reply({ returns }: FastifySchema): string[] {
+  if (returns === undefined) return ['Reply: `{}`.'];
+  if (typeof returns === 'string') return [`Reply: ${returns}.`];
+  if (Array.isArray(returns)) return shape('Reply', returns[0] as Schema, 'none', 'a list of ');
+  return shape('Reply', returns as Schema, 'none');
+}
+
+function routeSection(route: Route): string[] {
+  const { summary, details = '', querystring, body } = route.schema;
+  if (summary === undefined) throw new Error(`${titleOf(route)} has no summary in its schema`);
+  return [
+    `### ${titleOf(route)}`,
+    `${summary} ${details}`.trim(),
+    route.url.endsWith('/vnc') ? '' : block('sh', example(route)),
+    ...shape('Query', querystring as Schema | undefined, 'all'),
+    ...shape('Body', body as Schema | undefined, route.method === 'PATCH' ? 'none' : 'all'),
+    ...reply(route.schema),
+  ];
+}
+
+function typeSection(name: string): string[] {
+  const base = baseTypes[name];
+  const rowsOf = (type: string) => keysOf(named[type] as Schema, named);
+  const inherited = base === undefined ? [] : rowsOf(base).map((key) => JSON.stringify(key));
+  const own = rowsOf(name).filter((key) => !inherited.includes(JSON.stringify(key)));
+  return [
+    `### ${name}`,
+    base === undefined ? '' : `The keys of ${link(base)}, and:`,
+    keyTable(own, { named, defaults: name in requestTypes ? 'all' : 'none' }),
+  ];
+}
+
+export function apiPage(): string {
+  const routes = registeredRoutes();
+  return page('HTTP API', 'src/api', [
+    'Each host serves JSON over HTTP on a Unix socket (`api.socket` in its [configuration](configuration.md)), and answers for the part of the cluster that it can reach. Only the owner of the socket can open it, and may then do everything. The examples use this shell function:',
+    block(
+      'sh',
+      `api() { m=$1 p=$2; shift 2; curl -sN --unix-socket ${defaultSocket} -X "$m" "http://localhost$p" "$@"; }`,
+    ),
+    [
+      '- `:vm` is the name or the id of a VM. Sizes are in bytes.',
+      `- ${valueTypes.name}`,
+      '- A request with an unknown key is refused. A body has at most 256 KiB, and may be left out if no key is required.',
+      '- A failure has a status of 400 or more and the body `{code, message, todo}`; see [errors](errors.md).',
+      '- While a request other than `GET` runs, the host sends `102 Processing` every 5 s.',
+    ].join('\n'),
+    table(
+      ['Route', 'Purpose'],
+      routes.map((route) => [link(code(titleOf(route))), route.schema.summary ?? '']),
+    ),
+    '## Routes',
+    ...routes.flatMap(routeSection),
+    '## Types',
+    ...Object.keys(named).flatMap(typeSection),
+  ]);
+}

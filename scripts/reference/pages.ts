@@ -1,0 +1,16 @@
+// The generated pages of docs/reference. test/cli/reference.test.ts fails if the files differ from them.
+
+import { apiPage } from './api.ts';
+import { errorsPage, eventsPage } from './catalogues.ts';
+import { cliPage } from './cli.ts';
+import { configurationPage } from './configuration.ts';
+import { vmFilePage } from './vm-file.ts';
+
+export const referencePages: Readonly<Record<string, () => string>> = {
+  'cli.md': cliPage,
+  'configuration.md': configurationPage,
+  'vm-file.md': vmFilePage,
+  'api.md': apiPage,
+  'events.md': eventsPage,
+  'errors.md': errorsPage,
+};

@@ -1,0 +1,85 @@
+// docs/reference/vm-file.md: the YAML file of `vm create -f`.
+
+import { StoragePolicySchema } from '../../src/api/schema/vm-request.ts';
+import { VmFileSchema } from '../../src/cli/commands/vm-file-schema.ts';
+import { builtInPolicies, hostsNeeded } from '../../src/model/policy.ts';
+import { formerNamesTable, keysOf, keyTable, valueTypes } from './keys.ts';
+import { block, code, page, table } from './markdown.ts';
+
+export const exampleVmFile = `
+name: web
+memory: 1GiB
+cpus: 2
+disks:
+  - {from: debian.qcow2, size: 20GiB}
+  - {size: 100GiB, policy: single, required: false}
+  - {path: /mnt/nfs/archive.qcow2}
+policy: {failuresToTolerate: 1, stripes: 2}
+cdrom: tools.iso
+bootOrder: [disk, cdrom]
+cpuModel: x86-64-v2-AES
+nics:
+  - {bridge: br0, vlan: 20}
+  - {user: true, restrict: true, forwards: [{hostPort: 2222, guestPort: 22}]}
+cloudInit:
+  sshKeyFiles: [id_ed25519.pub]
+  userDataFile: web.cloud-config
+  ip:
+    nic0: {address: 192.0.2.50/24, gateway: 192.0.2.1, dns: [192.0.2.1]}
+    nic1: dhcp
+priority: high
+after: [db, dns]
+readyWhen: heartbeat
+antiAffinity: frontend
+affinity: {hosts: [h1, h2], required: true}
+`;
+
+/** A key that is in none of these is listed under "Machine". */
+const sections: Readonly<Record<string, readonly string[]>> = {
+  Disks: ['disks', 'policy', 'storageHosts', 'objectHosts', 'cdrom'],
+  'Network cards': ['nics'],
+  'cloud-init': ['cloudInit'],
+  'High availability': [
+    'protected',
+    'priority',
+    'after',
+    'readyWhen',
+    'antiAffinity',
+    'affinity',
+    'isolationResponse',
+    'whenHung',
+  ],
+};
+
+export function vmFilePage(): string {
+  const named = { 'Storage policy': StoragePolicySchema };
+  const keys = keysOf(VmFileSchema, named);
+  const sectionOf = (path: string): string =>
+    Object.keys(sections).find((title) => sections[title]?.includes(path.replace(/\W.*/, ''))) ??
+    'Machine';
+  const builtIn = Object.entries(builtInPolicies).map(([name, policy]) => [
+    code(name),
+    ...[policy.failuresToTolerate, policy.failuresToTolerate + 1, hostsNeeded(policy)].map(String),
+  ]);
+  return page('VM file', 'src/cli/commands/vm-file-schema.ts', [
+    '`holdfast vm create -f web.yaml` creates a VM from a YAML file. A name on the command line overrides `name`. Unknown keys are refused. Relative paths start at the directory of the file, and `~/` is your home directory.',
+    block('yaml', exampleVmFile),
+    `${valueTypes.name}\n${valueTypes.size}`,
+    ...['Machine', ...Object.keys(sections)].flatMap((title) => [
+      `## ${title}`,
+      keyTable(
+        keys.filter(({ path }) => sectionOf(path) === title),
+        { named },
+      ),
+    ]),
+    "A guest's heartbeat is what it writes to its virtio port `org.holdfast.heartbeat`, or an answer of its QEMU guest agent, which is polled every 5 s. A guest with neither is never considered hung.",
+    '## Storage policy',
+    '`policy` is the name of a policy from `holdfast policy list`, or these keys:',
+    keyTable(keysOf(StoragePolicySchema)),
+    'Every cluster has these policies. `mirror` is the default until `holdfast policy default` sets another.',
+    table(['Name', 'Failures tolerated', 'Replicas', 'Hosts needed'], builtIn),
+    '## Former names',
+    'These are still accepted. The [API](api.md) and `--output json` use them.',
+    formerNamesTable(keys),
+  ]);
+}
