@@ -3,6 +3,7 @@
 import { expect, it } from 'vitest';
 import { DiskError } from '../../../src/ports/disk.ts';
 import { Cluster } from '../../support/cluster.ts';
+import { mustFire } from '../../support/must-happen.ts';
 
 const MiB = 2 ** 20;
 
@@ -21,11 +22,11 @@ it.each([
     await cluster.runWeb({ disks: [{ sizeBytes: 8 * MiB }], policy });
     const { manager } = cluster.machine('host-1');
     const { disk } = cluster.machine('host-2').virtual.device('nvme');
-    disk.fault = (kind, file) => {
+    disk.fault = mustFire((kind, file) => {
       const isBad = kind === what && file.endsWith('.data');
       disk.slowerByMs = isBad ? takesMs : 0; // of this operation alone
       return isBad ? new DiskError('failed', 'no') : null;
-    };
+    });
     await cluster.run(1_200_000);
     expect(manager.object('web/disk0').problems).toEqual([]);
     cluster.assertSafe();

@@ -4,6 +4,7 @@ import { afterEach, expect, it, vi } from 'vitest';
 import { HoldfastError } from '../../../src/model/errors.ts';
 import { GuestHandle } from '../../../src/simulator/world/guest/guest-handle.ts';
 import { Cluster } from '../../support/cluster.ts';
+import { mustBeCalled } from '../../support/must-happen.ts';
 
 const MiB = 2 ** 20;
 const others = ['host-2', 'host-3', 'host-4', 'host-5'];
@@ -40,7 +41,9 @@ async function restartedBesideRemnant(): Promise<Cluster> {
   const unended = new HoldfastError('timeout', 'processes of VM web do not end');
   const { epoch } = cluster.machine('host-1').guest('web');
   const { kill } = GuestHandle.prototype;
-  vi.spyOn(GuestHandle.prototype, 'kill').mockImplementation(function (this: GuestHandle) {
+  mustBeCalled(vi.spyOn(GuestHandle.prototype, 'kill')).mockImplementation(function (
+    this: GuestHandle,
+  ) {
     return this.epoch === epoch ? Promise.reject(unended) : kill.call(this);
   });
   cluster.world.heal('storage');
@@ -73,7 +76,9 @@ it('does not go on under a newer lock of its host', async () => {
   // It can not be ended when its host hears of the restart.
   const remnant = cluster.machine('host-1').guest('web');
   const { kill } = GuestHandle.prototype;
-  vi.spyOn(GuestHandle.prototype, 'kill').mockImplementation(function (this: GuestHandle) {
+  mustBeCalled(vi.spyOn(GuestHandle.prototype, 'kill')).mockImplementation(function (
+    this: GuestHandle,
+  ) {
     const unended = new HoldfastError('timeout', 'processes of VM web do not end');
     return this.epoch === remnant.epoch ? Promise.reject(unended) : kill.call(this);
   });

@@ -6,6 +6,7 @@ import { HoldfastError } from '../../../src/model/errors.ts';
 import { hostId } from '../../../src/model/ids.ts';
 import { GuestHandle } from '../../../src/simulator/world/guest/guest-handle.ts';
 import { Cluster } from '../../support/cluster.ts';
+import { mustBeCalled } from '../../support/must-happen.ts';
 
 const MiB = 2 ** 20;
 
@@ -55,9 +56,9 @@ it('its guard does not answer when the lease lapses, and stops it by itself', as
   cluster.machine('host-1').crash();
   await cluster.run(10_000);
   expect(cluster.running('web')).toEqual(['host-5']);
-  const spy = vi
-    .spyOn(GuestHandle.prototype, 'pause')
-    .mockRejectedValueOnce(new HoldfastError('timeout', 'the guard did not answer: pause'));
+  const spy = mustBeCalled(vi.spyOn(GuestHandle.prototype, 'pause')).mockRejectedValueOnce(
+    new HoldfastError('timeout', 'the guard did not answer: pause'),
+  );
   cluster.world.block('storage', 'host-5', 'host-3');
   cluster.world.block('storage', 'host-3', 'host-5');
   await cluster.run(60_000);

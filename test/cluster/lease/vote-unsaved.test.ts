@@ -4,6 +4,7 @@
 import { expect, it } from 'vitest';
 import { DiskError } from '../../../src/ports/disk.ts';
 import { Cluster } from '../../support/cluster.ts';
+import { mustFire } from '../../support/must-happen.ts';
 
 const MiB = 2 ** 20;
 
@@ -13,10 +14,11 @@ for (const isProtected of [true, false]) {
     await cluster.start();
     await cluster.makeWeb({ disks: [{ sizeBytes: 4 * MiB }], protected: isProtected });
     const { disk } = cluster.machine('host-2').virtual;
-    disk.fault = (operation, file) =>
+    disk.fault = mustFire((operation, file) =>
       operation === 'write' && file.startsWith('registers/journal')
         ? new DiskError('full', 'no space left')
-        : null;
+        : null,
+    );
     const { manager, name } = cluster.machine('host-1');
     await cluster.wait(manager.startVm('web', { on: name }));
     await cluster.run(20_000);

@@ -4,6 +4,7 @@ import { expect, it } from 'vitest';
 import { hostId } from '../../../src/model/ids.ts';
 import { DiskError } from '../../../src/ports/disk.ts';
 import { Cluster } from '../../support/cluster.ts';
+import { mustFire } from '../../support/must-happen.ts';
 
 const MiB = 2 ** 20;
 
@@ -14,9 +15,10 @@ it('follows a policy that can be met within minutes after one that could not', a
   const policy = { failuresToTolerate: 0, stripes: 1 } as const;
   await cluster.runWeb({ disks: [{ sizeBytes: 8 * MiB }], policy, hosts: [hostId('host-1')] });
   const { manager } = cluster.machine('host-1');
-  for (const { virtual } of cluster.machines)
-    virtual.device('nvme').disk.fault = (kind, file) =>
-      kind === 'write' && file.endsWith('.data') ? new DiskError('failed', 'no') : null;
+  const fault = mustFire((kind: string, file: string) =>
+    kind === 'write' && file.endsWith('.data') ? new DiskError('failed', 'no') : null,
+  );
+  for (const { virtual } of cluster.machines) virtual.device('nvme').disk.fault = fault;
   await cluster.wait(manager.setDiskPolicy('web', 'disk0', { ...policy, deviceClass: 'fast' }));
   await cluster.run(1_800_000);
   await cluster.wait(manager.setDiskPolicy('web', 'disk0', { ...policy, stripes: 2 }));

@@ -4,6 +4,7 @@ import { expect, it } from 'vitest';
 import { hostId } from '../../../src/model/ids.ts';
 import { DiskError } from '../../../src/ports/disk.ts';
 import { Cluster } from '../../support/cluster.ts';
+import { mustFire } from '../../support/must-happen.ts';
 
 const MiB = 2 ** 20;
 
@@ -17,11 +18,11 @@ it.each([0, 10_000])(
     await cluster.runWeb({ disks: [{ sizeBytes: 8 * MiB }], policy, hosts: [hostId('host-1')] });
     const { manager } = cluster.machine('host-1');
     const { disk } = cluster.machine('host-1').virtual.device('nvme');
-    disk.fault = (kind, file) => {
+    disk.fault = mustFire((kind, file) => {
       const isBad = kind === 'write' && file.endsWith('.data');
       disk.slowerByMs = isBad ? takesMs : 0; // of this operation alone
       return isBad ? new DiskError('failed', 'no') : null;
-    };
+    });
     await cluster.wait(manager.setDiskPolicy('web', 'disk0', { ...policy, deviceClass: 'fast' }));
     await cluster.run(1_200_000);
     expect(manager.object('web/disk0').problems).toEqual([]);

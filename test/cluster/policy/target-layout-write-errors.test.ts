@@ -4,6 +4,7 @@ import { expect, it } from 'vitest';
 import { hostId } from '../../../src/model/ids.ts';
 import { DiskError } from '../../../src/ports/disk.ts';
 import { Cluster } from '../../support/cluster.ts';
+import { mustFire } from '../../support/must-happen.ts';
 
 const MiB = 2 ** 20;
 
@@ -14,8 +15,9 @@ it('moves a disk to devices that take it where one of them does not', async () =
   const policy = { failuresToTolerate: 0, stripes: 1 } as const;
   await cluster.runWeb({ disks: [{ sizeBytes: 8 * MiB }], policy, hosts: [hostId('host-1')] });
   const { manager } = cluster.machine('host-1');
-  cluster.machine('host-1').virtual.device('nvme').disk.fault = (kind, file) =>
-    kind === 'write' && file.endsWith('.data') ? new DiskError('failed', 'no') : null;
+  cluster.machine('host-1').virtual.device('nvme').disk.fault = mustFire((kind, file) =>
+    kind === 'write' && file.endsWith('.data') ? new DiskError('failed', 'no') : null,
+  );
   await cluster.wait(manager.setDiskPolicy('web', 'disk0', { ...policy, deviceClass: 'fast' }));
   await cluster.run(600_000);
   expect(manager.object('web/disk0').problems).toEqual([]);
@@ -41,8 +43,9 @@ it.each([false, true])(
     }
     await cluster.runWeb({ disks });
     if (isTheirs)
-      cluster.machine('host-1').virtual.device('nvme').disk.fault = (kind, file) =>
-        kind === 'write' && file.endsWith('.data') ? new DiskError('failed', 'no') : null;
+      cluster.machine('host-1').virtual.device('nvme').disk.fault = mustFire((kind, file) =>
+        kind === 'write' && file.endsWith('.data') ? new DiskError('failed', 'no') : null,
+      );
     for (const name of names)
       await cluster.wait(manager.setDiskPolicy(name, 'disk0', { ...policy, deviceClass: 'fast' }));
     await cluster.run(10_000);

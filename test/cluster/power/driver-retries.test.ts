@@ -5,6 +5,7 @@ import { HoldfastError } from '../../../src/model/errors.ts';
 import { hostId } from '../../../src/model/ids.ts';
 import { GuestHandle } from '../../../src/simulator/world/guest/guest-handle.ts';
 import { Cluster } from '../../support/cluster.ts';
+import { mustBeCalled } from '../../support/must-happen.ts';
 
 const MiB = 2 ** 20;
 const hosts = ['host-1', 'host-2', 'host-3'];
@@ -25,7 +26,7 @@ beforeEach(async () => {
 afterEach(() => void vi.restoreAllMocks());
 
 it('ends a guest that did not end at once, and HA starts it again', async () => {
-  vi.spyOn(GuestHandle.prototype, 'kill').mockRejectedValueOnce(unended);
+  mustBeCalled(vi.spyOn(GuestHandle.prototype, 'kill')).mockRejectedValueOnce(unended);
   cluster.machine('host-1').guest('web').panic();
   await cluster.run(500);
   expect(cluster.running('web')).toHaveLength(1); // the old one still
@@ -46,7 +47,7 @@ it('ends a guest that its user wants off, also where he was told that it did not
 
 it('has a guest go on that could not at once', async () => {
   const refusal = new HoldfastError('timeout', 'the guard did not answer: resume');
-  vi.spyOn(GuestHandle.prototype, 'resume').mockRejectedValueOnce(refusal);
+  mustBeCalled(vi.spyOn(GuestHandle.prototype, 'resume')).mockRejectedValueOnce(refusal);
   cluster.world.partition('storage', [['host-1'], ['host-2'], ['host-3']]);
   await cluster.run(6000); // it stands, and nobody can take it over
   expect(cluster.running('web')).toEqual([]);

@@ -7,6 +7,7 @@ import { hostId } from '../../../src/model/ids.ts';
 import { timings } from '../../../src/model/limits.ts';
 import { GuestHandle } from '../../../src/simulator/world/guest/guest-handle.ts';
 import { Cluster } from '../../support/cluster.ts';
+import { mustBeCalled } from '../../support/must-happen.ts';
 
 const MiB = 2 ** 20;
 afterEach(() => void vi.restoreAllMocks());
@@ -176,7 +177,9 @@ it('can be switched off while its guest, which has crashed, is being ended', asy
   const cluster = await clusterWithGuest(4, 'host-3');
   const { manager } = cluster.machine('host-1');
   const { kill } = GuestHandle.prototype;
-  vi.spyOn(GuestHandle.prototype, 'kill').mockImplementation(async function (this: GuestHandle) {
+  mustBeCalled(vi.spyOn(GuestHandle.prototype, 'kill')).mockImplementation(async function (
+    this: GuestHandle,
+  ) {
     // It takes a while to give much memory back.
     await new Promise<void>((resolve) => void cluster.world.time.after(3000, resolve));
     return kill.call(this);
@@ -398,6 +401,7 @@ it('can be switched off though HA has taken its lock before the end of its prote
   });
   const stopped = two.manager.stopVm('web', { force: true });
   await cluster.until(() => cluster.running('web').length === 1, 7000);
+  expect(isCut).toBe(true);
   cluster.world.heal('storage');
   expect(await cluster.wait(stopped)).toMatchObject({ power: 'off' });
   await cluster.run(30_000);

@@ -113,6 +113,7 @@ it('which HA tries in vain to start, and the host that was asked fails in the mi
     },
   });
   await cluster.wait(stop(cluster, 'host-2'));
+  expect(isCut).toBe(true);
   cluster.machine('host-2').killDaemon();
   for (const machine of cluster.machines) machine.virtual.startFailure = null;
   cluster.world.heal('storage');

@@ -132,6 +132,7 @@ describe('a host without a store', () => {
     });
     user.manager.removeVm('web').catch(() => undefined);
     await cluster.run(5000);
+    expect(user.host).toBeNull();
     expect(manager.vms()[0]?.note).toBe('it is being removed');
     await cluster.until(() => manager.vms().length === 0, 120_000);
   });

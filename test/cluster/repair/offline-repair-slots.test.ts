@@ -52,6 +52,7 @@ it.each([false, true])(
     await cluster.wait(manager.setDiskPolicy('dead-1', 'disk0', policy));
     await cluster.wait(manager.setDiskPolicy('dead-2', 'disk0', policy));
     await cluster.run(60_000);
+    expect(victims.size).toBe(strikes ? 0 : 2);
     await cluster.wait(manager.setDiskPolicy('well', 'disk0', policy));
     await cluster.run(600_000);
     expect(manager.object('well/disk0').components).toHaveLength(3);

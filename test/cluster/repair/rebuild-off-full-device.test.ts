@@ -4,6 +4,7 @@ import { expect, it } from 'vitest';
 import { hostId } from '../../../src/model/ids.ts';
 import { DiskError } from '../../../src/ports/disk.ts';
 import { Cluster } from '../../support/cluster.ts';
+import { mustFire } from '../../support/must-happen.ts';
 
 const MiB = 2 ** 20;
 const repairDelayMs = 20_000;
@@ -93,8 +94,9 @@ it('makes a copy anew elsewhere where its device works and does not take it, and
   const policy = { failuresToTolerate: 1, stripes: 1, deviceClass: 'fast' } as const;
   await cluster.runWeb({ disks: [{ sizeBytes: 8 * MiB }], policy });
   const { manager, events } = cluster.machine('host-1');
-  cluster.machine('host-2').virtual.device('nvme').disk.fault = (kind, file) =>
-    kind === 'write' && file.endsWith('.data') ? new DiskError('failed', 'no') : null;
+  cluster.machine('host-2').virtual.device('nvme').disk.fault = mustFire((kind, file) =>
+    kind === 'write' && file.endsWith('.data') ? new DiskError('failed', 'no') : null,
+  );
   await cluster.run(90_000);
   expect(events.filter(({ text }) => text.includes('up to date')).length).toBeLessThan(5);
   await cluster.until(() => manager.object('web/disk0').problems.length === 0, 120_000);

@@ -24,7 +24,9 @@ it.each(['head', 'data'])(
     };
     const { manager } = cluster.machine('host-1');
     await cluster.wait(manager.removeVm('web'));
-    await cluster.run(2 * 3_600_000);
+    const isFree = () => cluster.machines.every((one) => one.disk.usedBytes < 16 * MiB);
+    await cluster.until(isFree, 2 * 3_600_000, 1000);
+    await cluster.run(60_000);
     expect(failures).toBe(1);
     expect(manager.vms()).toEqual([]);
     expect(cluster.machine('host-1').disk.usedBytes).toBeLessThan(16 * MiB);

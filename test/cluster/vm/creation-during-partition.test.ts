@@ -28,6 +28,7 @@ it('a VM that ran and is off is not removed by a host that missed that it is mad
       disks: [{ sizeBytes: 4 * MiB }],
     }),
   );
+  expect(isCut).toBe(true);
   await cluster.wait(manager.startVm('web', { on: hostId('host-2') }));
   await cluster.run(2000);
   expect(cluster.writes('web')).toBeGreaterThan(5);
