@@ -1,0 +1,98 @@
+// Keeps the manual in step with the repository: links, anchors and file paths in its pages must exist, and the import
+// table must equal the import rules.
+
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { describe, expect, test } from 'vitest';
+import { mayImport } from '../.dependency-cruiser.mjs';
+
+const root = join(import.meta.dirname, '..');
+const read = (page: string) => readFileSync(join(root, page), 'utf8');
+
+const pages = [
+  'README.md',
+  'CHANGELOG.md',
+  'CONTRIBUTING.md',
+  'bench/README.md',
+  ...readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' })
+    .filter((file) => file.endsWith('.md'))
+    .map((file) => join('docs', file)),
+];
+
+const captures = (text: string, pattern: RegExp) =>
+  [...text.matchAll(pattern)].map(([, capture = '']) => capture);
+
+const withoutFences = (text: string) => text.replace(/^```.*?^```/gms, '');
+
+/** The anchors that GitHub generates for a page's headings. A repeated heading gets a number. */
+function anchorsOf(page: string): string[] {
+  const slugs = captures(withoutFences(read(page)), /^#+ (.*)$/gm).map((heading) =>
+    heading
+      .toLowerCase()
+      .replace(/[^\p{L}\p{N} _-]/gu, '')
+      .replaceAll(' ', '-'),
+  );
+  return slugs.map((slug, index) => {
+    const earlier = slugs.slice(0, index).filter((other) => other === slug).length;
+    return earlier === 0 ? slug : `${slug}-${earlier}`;
+  });
+}
+
+interface Link {
+  readonly text: string;
+  /** Relative to the repository. */
+  readonly file: string;
+  readonly anchor: string | undefined;
+}
+
+function relativeLinksOf(page: string): Link[] {
+  const prose = withoutFences(read(page)).replace(/`[^`\n]*`/g, '');
+  return captures(prose, /\]\(([^)\s]+)\)/g)
+    .filter((text) => !/^[a-z]+:/.test(text))
+    .map((text) => {
+      const [path = '', anchor] = text.split('#');
+      return { text, file: path === '' ? page : join(dirname(page), path), anchor };
+    });
+}
+
+function resolves({ file, anchor }: Link): boolean {
+  return existsSync(join(root, file)) && (anchor === undefined || anchorsOf(file).includes(anchor));
+}
+
+/** Paths into the repository, in prose and in code. Of a pattern, only the directory before its `*` is returned. */
+function pathsOf(page: string): string[] {
+  const path = /(?<![\w./-])((?:src|test|scenarios|scripts|bench|guest|docs)\/[\w./*-]*)/g;
+  return captures(read(page), path).map((text) => text.replace(/[^/]*\*.*|\.+$/, ''));
+}
+
+describe.each(pages)('%s', (page) => {
+  test('has no broken link', () => {
+    const broken = relativeLinksOf(page).filter((link) => !resolves(link));
+    expect(broken.map(({ text }) => text)).toEqual([]);
+  });
+
+  test('names only files that exist', () => {
+    expect(pathsOf(page).filter((path) => !existsSync(join(root, path)))).toEqual([]);
+  });
+});
+
+test('every page is linked from another', () => {
+  const linked = pages.flatMap((page) =>
+    relativeLinksOf(page)
+      .map(({ file }) => file)
+      .filter((file) => file !== page),
+  );
+  expect(pages.filter((page) => page !== 'README.md' && !linked.includes(page))).toEqual([]);
+});
+
+test('the import table equals the import rules', () => {
+  const [section = ''] = captures(
+    read('docs/internals/architecture.md'),
+    /\n## Import rules\n(.*?)\n## /gs,
+  );
+  const table = [...section.matchAll(/^\| `(.*?)` \|(.*)\|$/gm)].map(([, module, targets = '']) => [
+    module,
+    captures(targets, /`(.*?)`/g),
+  ]);
+  expect(Object.fromEntries(table)).toEqual(mayImport);
+});
