@@ -3,7 +3,14 @@
 import Type, { type Static, type TString } from 'typebox';
 import { currentKeys, field, formerName, optional } from '../api/schema/common.ts';
 import { deviceClasses, usualClass } from '../model/device.ts';
-import { limits, type Timings, timings } from '../model/limits.ts';
+import {
+  limits,
+  type TimingKey,
+  type TimingName,
+  timingKey,
+  timingNames,
+  timings,
+} from '../model/limits.ts';
 import { durationSyntax, formatDuration, sizeSyntax } from '../model/quantities.ts';
 import { logLevels } from '../platform/log.ts';
 import { nameSyntax } from '../platform/net/identity.ts';
@@ -29,10 +36,6 @@ function group<Properties extends Type.TProperties>(properties: Properties) {
   const description = `a group of keys: ${currentKeys(properties).join(', ')}`;
   return Type.Object(properties, { additionalProperties: false, description });
 }
-
-type WithoutUnit<Key> = Key extends `${infer Name}Ms` ? Name : never;
-/** `leaseDuration` and so on: in the file, the unit is part of the value. */
-export type TimingName = WithoutUnit<keyof Timings>;
 
 const timingMeanings: Readonly<Record<TimingName, string>> = {
   heartbeatInterval: 'Time between two heartbeats, for each pair of hosts and each network.',
@@ -65,18 +68,6 @@ const timingMeanings: Readonly<Record<TimingName, string>> = {
   powerOffGrace:
     'How long `vm stop` and `vm reboot` wait for the guest to shut down before they kill it.',
 };
-
-export const timingNames = Object.keys(timingMeanings) as TimingName[];
-
-/** Timings whose key in the file differs from their name in `Timings`. That name is accepted too, and is the only one
- * that releases up to 0.2.0 read. */
-const timingKeys = { agingInterval: 'generationInterval', finishAfter: 'commitTimeout' } as const;
-
-export type TimingKey = TimingName | (typeof timingKeys)[keyof typeof timingKeys];
-
-export function timingKey(name: TimingName): TimingKey {
-  return (timingKeys as Partial<Record<TimingName, TimingKey>>)[name] ?? name;
-}
 
 const timingProperties = Object.fromEntries(
   timingNames.flatMap((name) => {

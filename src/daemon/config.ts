@@ -12,7 +12,10 @@ import { type HostId, hostId, type StoreId, storeId, type VmId, vmId } from '../
 import {
   timings as defaultTimings,
   limits,
+  type TimingKey,
   type Timings,
+  timingKey,
+  timingNames,
   timingsProblem,
 } from '../model/limits.ts';
 import { durationSyntax, parseDuration, parseSize, sizeSyntax } from '../model/quantities.ts';
@@ -21,7 +24,7 @@ import { isName, nameSyntax } from '../platform/net/identity.ts';
 import { maxSocketPathBytes } from '../platform/net/streams.ts';
 import { runFiles } from '../qemu/run-files.ts';
 import { type Complain, checkConfig, type Path } from './config-check.ts';
-import { type ConfigSettings, type TimingKey, timingKey, timingNames } from './config-schema.ts';
+import type { ConfigSettings } from './config-schema.ts';
 
 export type { ConfigSettings } from './config-schema.ts';
 

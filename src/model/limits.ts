@@ -52,6 +52,22 @@ export const timings = {
 
 export type Timings = { readonly [key in keyof typeof timings]: number };
 
+type WithoutUnit<Key> = Key extends `${infer Name}Ms` ? Name : never;
+/** `leaseDuration` and so on: in a file, the unit is part of the value. */
+export type TimingName = WithoutUnit<keyof Timings>;
+
+export const timingNames = Object.keys(timings).map((key) => key.slice(0, -2)) as TimingName[];
+
+/** Timings whose key in a file differs from their name here. That name is accepted too, and is the only one that
+ * older releases read. */
+const timingKeys = { agingInterval: 'generationInterval', finishAfter: 'commitTimeout' } as const;
+
+export type TimingKey = TimingName | (typeof timingKeys)[keyof typeof timingKeys];
+
+export function timingKey(name: TimingName): TimingKey {
+  return (timingKeys as Partial<Record<TimingName, TimingKey>>)[name] ?? name;
+}
+
 export const limits = {
   maxFrameBytes: 34 * 1024 * 1024,
   maxNbdRequestBytes: 32 * 1024 * 1024,

@@ -38,8 +38,8 @@ export function restartFacts(spec: VmSpec, needs?: readonly string[]): RestartFa
   };
 }
 
-/** Returns the protection state in a metadata value, or null if there is none that can be understood. Malformed rules count as
- * absent: those of one VM must not keep HA from serving the others. */
+/** Returns the protection state in a metadata value, or null if there is none that can be understood. Malformed rules
+ * count as absent: those of one VM must not keep HA from serving the others. */
 export function readProtection(value: JsonValue | undefined): ProtectionState | null {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return null;
   const state = value as { readonly [key: string]: JsonValue };

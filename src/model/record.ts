@@ -131,8 +131,8 @@ export interface DiskRecord extends RecordBase {
   readonly name: string;
   readonly sizeBytes: number;
   readonly blueprint: Blueprint;
-  /** The target layout, which is to replace `blueprint`. The opening that `fence` names is filling it; the next opening makes it
-   * void. Nobody reads from it (docs/protocols/policy.md). */
+  /** The target layout, which is to replace `blueprint`. The opening that `fence` names is filling it; the next
+   * opening makes it void. Nobody reads from it (docs/protocols/policy.md). */
   readonly next?: Blueprint;
   readonly inSync: readonly ComponentId[];
   readonly fence: Fence;

@@ -6,7 +6,7 @@ import type { JsonValue } from './json.ts';
 
 /** Metadata key of the service `ha`, for `Attempts`. */
 export const attemptsKey = 'attempts';
-/** Metadata key of the service of the host that runs the VM, for `ProofOfDeath`. */
+/** Metadata key of the service of the host that runs the VM, for the reason of the last restart. */
 export const restartKey = 'restart';
 
 /** How often in a row HA failed to keep a VM running. The count ends when the VM has run for a while. */

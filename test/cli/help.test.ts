@@ -16,7 +16,7 @@ function invocations(script: string): string[][] {
     .filter((line) => line !== '' && !line.startsWith('#'))
     .map((line) => {
       const words: string[] = line.match(/'[^']*'|"[^"]*"|\S+/g) ?? [];
-      expect(words, line).toContain('holdfast');
+      expect(words).toContain('holdfast');
       const rest = words.slice(words.indexOf('holdfast') + 1);
       const end = rest.findIndex((word) => ['|', '>', '<', '&&', '#'].includes(word));
       return (end === -1 ? rest : rest.slice(0, end)).map((word) =>

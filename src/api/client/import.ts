@@ -62,8 +62,8 @@ export async function importVm(
 function causeOf(end: unknown, failure: Error | null): Error {
   if (end instanceof Error) return end;
   const { ended } = end as { readonly ended: ErrorReply };
-  const isOwnDoing = ended.message === 'The import was cancelled';
-  return isOwnDoing && failure !== null ? failure : new ApiError(ended);
+  const wasCancelledByUs = ended.message === 'The import was cancelled';
+  return wasCancelledByUs && failure !== null ? failure : new ApiError(ended);
 }
 
 function hostGone(socketPath: string): ApiError {

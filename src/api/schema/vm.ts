@@ -95,7 +95,7 @@ export const VmInfoSchema = closed({
   ),
 });
 
-const RestartReason = closed({
+const RestartReasonSchema = closed({
   finding: field(
     Type.Enum([
       'guestEnded',
@@ -118,7 +118,7 @@ const RestartReason = closed({
 
 export const VmDetailSchema = closed({
   ...VmInfoSchema.properties,
-  restart: field(nullable(RestartReason), 'Why HA last restarted it.'),
+  restart: field(nullable(RestartReasonSchema), 'Why HA last restarted it.'),
   objects: field(Type.Array(ObjectViewSchema), 'Its storage objects.'),
 });
 

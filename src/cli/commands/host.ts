@@ -18,7 +18,15 @@ export function hostCommands(open: OpenSession): Command {
   const host = new Command('host')
     .description('Run, join, inspect and remove hosts')
     .addHelpText('after', examples('holdfast host list'));
+  addRun(host);
+  addJoining(host, open);
+  addInspection(host, open);
+  addDeviceCommand(host, open);
+  addRemove(host, open);
+  return host;
+}
 
+function addRun(host: Command): void {
   host
     .command('run')
     .description('Run the host daemon in the foreground')
@@ -35,7 +43,9 @@ export function hostCommands(open: OpenSession): Command {
       const { runDaemon } = await import('../../daemon/main.ts');
       await runDaemon(config);
     });
+}
 
+function addJoining(host: Command, open: OpenSession): void {
   host
     .command('token')
     .description('Create a token with which one host can join within an hour')
@@ -104,7 +114,9 @@ export function hostCommands(open: OpenSession): Command {
         () => `Host ${name} joined cluster ${made.cluster}.\n${nextSteps(made)}`,
       );
     });
+}
 
+function addInspection(host: Command, open: OpenSession): void {
   host
     .command('list')
     .description('List the hosts with their state and capacity')
@@ -115,6 +127,23 @@ export function hostCommands(open: OpenSession): Command {
       session.print(hosts, () => hostTable(session.io, hosts));
     });
 
+  host
+    .command('show')
+    .description('Show a host with its capabilities and storage devices')
+    .argument('<host>', 'name of the host')
+    .addHelpText('after', examples('holdfast host show h1'))
+    .action(async (name, _options, command) => {
+      const session = open(command);
+      const hosts = await (await session.client()).hosts();
+      const found = hosts.find((one) => one.name === name);
+      if (found === undefined) {
+        throw new HoldfastError('unknown-host', `The cluster has no host ${name}`);
+      }
+      session.print(found, () => hostText(session.io, found));
+    });
+}
+
+function addDeviceCommand(host: Command, open: OpenSession): void {
   host
     .command('add-device')
     .description("Add a mounted, empty file system to this host's storage")
@@ -151,22 +180,9 @@ export function hostCommands(open: OpenSession): Command {
         : `Added it to ${configFile}. Restart the daemon to use it; guests keep running.`;
       session.print(added, () => `${added.path} is device ${added.device}.\n${next}\n`);
     });
+}
 
-  host
-    .command('show')
-    .description('Show a host with its capabilities and storage devices')
-    .argument('<host>', 'name of the host')
-    .addHelpText('after', examples('holdfast host show h1'))
-    .action(async (name, _options, command) => {
-      const session = open(command);
-      const hosts = await (await session.client()).hosts();
-      const found = hosts.find((one) => one.name === name);
-      if (found === undefined) {
-        throw new HoldfastError('unknown-host', `The cluster has no host ${name}`);
-      }
-      session.print(found, () => hostText(session.io, found));
-    });
-
+function addRemove(host: Command, open: OpenSession): void {
   host
     .command('remove')
     .description('Permanently remove a host that is down')
@@ -182,7 +198,6 @@ export function hostCommands(open: OpenSession): Command {
       await (await session.client()).removeHost(name, { force });
       session.print({ removed: name }, () => `Removed host ${name} from the cluster.\n`);
     });
-  return host;
 }
 
 async function readToken(token: string | undefined, file: string | undefined): Promise<string> {

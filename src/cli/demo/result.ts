@@ -1,6 +1,6 @@
 // Computes the demo's result from what was seen before and after the failure. All functions are pure.
 
-import type { EventReply, RecoveryReply } from '../../api/schema/vm.ts';
+import type { EventReply, RecoveryReply } from '../../api/schema/cluster.ts';
 import type { Recovery } from '../../model/recovery.ts';
 import type { Observation } from './observer.ts';
 

@@ -12,7 +12,7 @@ export type IpConfig = 'dhcp' | StaticAddress;
 export interface CloudInit {
   /** Public keys, one line of `authorized_keys` each. */
   readonly sshKeys?: readonly string[];
-  /** By the name of a network card. A card without an entry uses DHCP if it is the first, and is left alone otherwise. */
+  /** By the name of a network card. Without an entry, the first card uses DHCP and the others are left alone. */
   readonly ip?: Readonly<Record<string, IpConfig>>;
   /** Handed to the guest unchanged. */
   readonly userData?: string;
