@@ -135,7 +135,7 @@ describe('a host that is heard again', () => {
       await it.run(5000);
       it.boot('h2');
     });
-    expect(told).toEqual(['h2 is heard on the HA network again; its daemon was started anew.']);
+    expect(told).toEqual(['h2 is online on the HA network again; its daemon was restarted.']);
   });
 
   test('was cut off, or stood still, if the same one speaks', async () => {
@@ -144,8 +144,8 @@ describe('a host that is heard again', () => {
       await it.run(5000);
       it.network.healAll();
     });
-    const text = 'its daemon ran all the time: it was cut off, or it stood still';
-    expect(told).toEqual([`h2 is heard on the HA network again; ${text}.`]);
+    const text = 'its daemon kept running, so it was partitioned or stalled';
+    expect(told).toEqual([`h2 is online on the HA network again; ${text}.`]);
   });
 
   test('and was never heard: nothing is known of its past', async () => {

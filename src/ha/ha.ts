@@ -344,7 +344,7 @@ class HaModule implements Ha {
 
   #reportProtect(master: HostId, report: ProtectReport): void {
     const done = (error: HoldfastError | null) => {
-      if (error !== null) this.#log.debug(`${report.name}: ${error.message}; it is reported again`);
+      if (error !== null) this.#log.debug(`${report.name}: ${error.message}; will report it again`);
     };
     this.#peer.request(master, 'ha.protect', report, noPayload, haLimits.protectTimeoutMs, done);
   }
@@ -374,7 +374,7 @@ class HaModule implements Ha {
       this.#turn(nowMs);
     } catch (error) {
       pauseMs = brokenTurnPauseMs;
-      this.#log.error(`a turn broke off: ${String(error)}`);
+      this.#log.error(`the HA loop failed: ${String(error)}`);
     }
     this.#timer?.cancel();
     const dueMs = Math.min(
@@ -414,9 +414,9 @@ class HaModule implements Ha {
   /** The silence that this host sees is its own, not that of the other hosts. */
   #stalled(forMs: number, nowMs: number): void {
     const seconds = (forMs / 1000).toFixed(1);
-    this.#log.warn(`stood still for ${seconds} s; listening again before anything else`);
+    this.#log.warn(`stalled for ${seconds} s; waiting for fresh heartbeats`);
     this.#membership.forgive(nowMs);
-    this.#election.restart(nowMs, `it stood still for ${seconds} s`);
+    this.#election.restart(nowMs, `it stalled for ${seconds} s`);
   }
 
   #reviewProtection(nowMs: number): void {
@@ -441,7 +441,7 @@ class HaModule implements Ha {
         if (!ready || awaited.get(vm) !== host) continue;
         const name = this.#recoveries.ready(vm, host, nowMs);
         if (name === null) continue;
-        const text = `The guest of ${name} is heard on ${host}.`;
+        const text = `The guest of ${name} is responding on ${host}.`;
         this.#emit('failover.guestReady', text, { id: vm, name });
       }
     }
@@ -459,7 +459,7 @@ class HaModule implements Ha {
     this.#master?.close();
     this.#master = null;
     this.#options.probe.reached({ at: 'ha.abdicated' });
-    this.#emit('master.abdicated', `${this.#self} is master no longer: ${why}.`);
+    this.#emit('master.abdicated', `${this.#self} is no longer master: ${why}.`);
   }
 
   #createMaster(): Master {

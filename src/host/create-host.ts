@@ -275,7 +275,7 @@ class RunningHost implements Host {
     const list = options.members.list();
     if (!this.#wasRemoved && list.length > 0 && !list.some((member) => member.name === self)) {
       this.#wasRemoved = true;
-      const text = `${self} was removed from the cluster: nothing that is here counts any more`;
+      const text = `${self} was removed from the cluster: its data is no longer used`;
       log.error(`${text}; its daemon may be stopped`);
       events.emit('host.removed', text);
       if (this.#upSinceMs !== null) this.#leave();

@@ -78,7 +78,7 @@ export function gossipMembers(options: {
     try {
       isChanged = members.tell(body, from);
     } catch (error) {
-      log.warn(`the member list of ${from} was not taken: ${String(error)}`);
+      log.warn(`rejected the member list of ${from}: ${String(error)}`);
       return;
     }
     if (isChanged) {

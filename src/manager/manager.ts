@@ -74,7 +74,7 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
   /** Throws if this host has stalled since: the user may have retried on another host meanwhile. */
   function assertAwakeSince(atMs: number): void {
     if (!ha.stoodStillSince(atMs)) return;
-    throw new HoldfastError('unreachable', `${self} stood still for a while; ask again`);
+    throw new HoldfastError('unreachable', `${self} was stalled; try again`);
   }
 
   async function serveDisk(nameOrId: string, request: DiskServiceRequest): Promise<DiskService> {
@@ -114,7 +114,7 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
     await control(find(vm), 'syncCdrom').catch((error: unknown) => {
       if (isError(error, 'not-running')) return;
       const { code, message } = asHoldfastError(error, 'internal');
-      throw new HoldfastError(code, `The running guest of VM ${name} did not follow: ${message}`, {
+      throw new HoldfastError(code, `Cannot change the CD-ROM of running VM ${name}: ${message}`, {
         todo: 'The change takes effect at its next start, or when you repeat the command.',
       });
     });

@@ -39,7 +39,7 @@ export async function recordAbsentDisks(
   const names = missing.map((one) => one.name);
   await record(storage, vm, names);
   for (const { name, reason } of missing) {
-    const without = `VM ${vm.name} starts without ${name}, which it does not require`;
+    const without = `VM ${vm.name} starts without its optional disk ${name}`;
     emit('vm.diskDetached', `${without}: ${reason}`, vm);
   }
 }
@@ -61,7 +61,7 @@ export function hotplugAbsentDisks(
     if ('reason' in opened || isOver() || guest.state !== 'running') return false;
     await guest.attachDisk({ name, socket: opened.socket });
     if (absent.includes(name) && !isOver()) {
-      emit('vm.diskAttached', `VM ${vm.name} has ${name}: it was plugged in`, vm);
+      emit('vm.diskAttached', `Attached ${name} to VM ${vm.name}`, vm);
     }
     return true;
   }
@@ -73,7 +73,7 @@ export function hotplugAbsentDisks(
         if (await attach(name)) pending.delete(name);
       } catch (error) {
         const { message } = asHoldfastError(error);
-        const text = `${vm.name}: ${name} is not plugged in: ${message}`;
+        const text = `${vm.name}: cannot attach ${name}: ${message}`;
         if (isError(error, 'guest-failed')) {
           pending.delete(name);
           refused.push(name);

@@ -50,7 +50,7 @@ export class Adopter {
     entry.onLeaseValid = () => this.#queueReopen(entry);
     if (guest.wasHeard) entry.heartbeat.expect();
     if (guest.isMute) entry.heartbeat.mute();
-    log.info(`found the guest of ${name} (${guest.state})`, { vm, epoch });
+    log.info(`adopted the guest of ${name} (${guest.state})`, { vm, epoch });
     onPoweredOn(vm, epoch);
   }
 

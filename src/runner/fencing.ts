@@ -103,7 +103,7 @@ export class Fencing implements LeaseEvents {
     markLost(entry);
     if (!entry.life.is('stopping')) {
       entry.life.become('stopping', why);
-      this.#context.emit('vm.lost', `VM ${entry.name} is ended here: ${why}`, entry);
+      this.#context.emit('vm.lost', `VM ${entry.name} was killed on this host: ${why}`, entry);
     }
     this.#vms.changed(entry);
     await killAndCloseDisks(entry);
@@ -118,7 +118,7 @@ export class Fencing implements LeaseEvents {
     await entry.guest.resume(deadlineMs);
     entry.heartbeat.resumed();
     if (entry.life.is('paused') && entry.life.become('running', 'its lease is valid again')) {
-      this.#context.emit('vm.resumed', `VM ${entry.name} goes on: its lease is valid again`, entry);
+      this.#context.emit('vm.resumed', `VM ${entry.name} resumed: its lease is valid again`, entry);
     }
   }
 
@@ -137,8 +137,8 @@ export class Fencing implements LeaseEvents {
   /** Kills a paused guest whose isolation response is `kill`. */
   #killIsolated(entry: LocalVm): void {
     if (this.#vms.isClosed || !this.#vms.isCurrent(entry) || !entry.life.is('paused')) return;
-    const why = 'its lease lapsed, and that is its isolation response';
-    this.#context.emit('vm.exited', `VM ${entry.name} is ended: ${why}`, entry);
+    const why = 'its lease lapsed, and its isolation response is kill';
+    this.#context.emit('vm.exited', `VM ${entry.name} was killed: ${why}`, entry);
     this.#teardown.crashed(entry);
   }
 
@@ -146,12 +146,12 @@ export class Fencing implements LeaseEvents {
     markLost(entry);
     this.#vms.changed(entry);
     // A cancelled start cleans up after itself.
-    if (!entry.life.is('starting')) this.#vms.step(entry, 'end', () => this.killLost(entry));
+    if (!entry.life.is('starting')) this.#vms.step(entry, 'kill', () => this.killLost(entry));
   }
 
   #whyLost(vm: VmId): string {
     if (this.#hasLeft) return 'this host was removed from the cluster';
-    return this.#context.storage.vm(vm) === null ? 'it was removed' : 'another host has its lock';
+    return this.#context.storage.vm(vm) === null ? 'it was removed' : 'another host holds its lock';
   }
 }
 

@@ -47,8 +47,8 @@ export class GuestDisks {
     // The guest's process may be coming up. The start kills it once it is there, before the lock is released.
     if (entry.life.is('starting')) return entry.start?.cancel('writesLost');
     // A reset would be faster, but it would wait for replies that the disk must not send any more.
-    const lost = 'acknowledged writes that it had not flushed are lost';
-    emit('vm.exited', `VM ${entry.name} is ended: ${lost}`, entry);
+    const lost = 'a disk lost acknowledged writes that were not flushed';
+    emit('vm.exited', `VM ${entry.name} was killed: ${lost}`, entry);
     const wasStopping = this.#vms.isStopping(entry);
     this.#teardown.crashed(entry);
     // The teardown kills the guest too, but for an adopted guest it is queued behind the opening of all its disks.

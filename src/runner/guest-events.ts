@@ -39,11 +39,11 @@ export class GuestEvents {
     const entry = vms.get(vm);
     const isHung = entry?.epoch === epoch && (await entry.hang.stillHangs());
     if (entry === undefined || !isHung || vms.isClosed || !entry.life.is('running')) {
-      throw new HoldfastError('conflict', `VM ${entry?.name ?? vm} does not hang here`);
+      throw new HoldfastError('conflict', `VM ${entry?.name ?? vm} is not hung on this host`);
     }
     this.#context.probe.reached({ at: 'guest.hung', vm, epoch });
     entry.hang.stop();
-    this.#context.emit('vm.exited', `VM ${entry.name} is ended: its guest hangs`, entry);
+    this.#context.emit('vm.exited', `VM ${entry.name} was killed: its guest is hung`, entry);
     teardown.crashed(entry);
   }
 
@@ -71,7 +71,7 @@ export class GuestEvents {
         this.#suspendHangWatch(entry);
         return;
       case 'mute':
-        emit('vm.silent', `What reports in the guest of VM ${entry.name} has ended`, entry);
+        emit('vm.silent', `The guest agent of VM ${entry.name} stopped responding`, entry);
         entry.heartbeat.mute();
         this.#suspendHangWatch(entry);
         return;
@@ -80,7 +80,7 @@ export class GuestEvents {
         teardown.crashed(entry);
         return;
       case 'ioError': {
-        const text = `VM ${entry.name} stopped after an error of ${event.disk}: ${event.detail}`;
+        const text = `VM ${entry.name} stopped after an I/O error on ${event.disk}: ${event.detail}`;
         emit('vm.exited', text, entry);
         teardown.crashed(entry);
         return;
@@ -89,7 +89,7 @@ export class GuestEvents {
         if (entry.onExit !== null) entry.onExit();
         else if (event.clean) this.#poweredItselfOff(entry, event.detail);
         else {
-          emit('vm.exited', `The guest of VM ${entry.name} has ended: ${event.detail}`, entry);
+          emit('vm.exited', `The guest of VM ${entry.name} exited: ${event.detail}`, entry);
           teardown.crashed(entry);
         }
     }
@@ -105,8 +105,8 @@ export class GuestEvents {
     const { emit } = this.#context;
     const { vms, recorder } = this.#parts;
     if (entry.life.is('stopping') || !entry.life.become('stopping', detail)) return;
-    vms.step(entry, 'end after power-off', async () => {
-      emit('vm.stopped', `VM ${entry.name} has switched itself off (${detail})`, entry);
+    vms.step(entry, 'power-off', async () => {
+      emit('vm.stopped', `VM ${entry.name} powered itself off (${detail})`, entry);
       await recorder.record(entry);
     });
   }

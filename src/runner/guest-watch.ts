@@ -31,7 +31,7 @@ export function watchGuest(options: {
     ...{ clock, activity, hungAfterMs: timings.guestHungAfterMs },
     changed(hangs) {
       if (hangs) {
-        const text = `The guest of VM ${vm.name} hangs: it is not heard, and asks nothing of its disks`;
+        const text = `The guest of VM ${vm.name} is hung: no heartbeat and no disk I/O`;
         emit('vm.hung', text, vm);
       }
       changed();
@@ -42,13 +42,13 @@ export function watchGuest(options: {
     events: {
       heard(afterSilence) {
         const again = afterSilence ? ' again' : '';
-        emit('vm.ready', `The guest of VM ${vm.name} reports${again}`, vm);
+        emit('vm.ready', `The guest of VM ${vm.name} is responding${again}`, vm);
         hang.end();
         changed();
       },
       silent(forMs) {
         const seconds = Math.round(forMs / 1000);
-        emit('vm.silent', `The guest of VM ${vm.name} has not been heard for ${seconds} s`, vm);
+        emit('vm.silent', `The guest of VM ${vm.name} has sent no heartbeat for ${seconds} s`, vm);
         hang.begin();
         changed();
       },

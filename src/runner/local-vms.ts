@@ -157,7 +157,7 @@ export class LocalVms {
   step(entry: LocalVm, what: string, action: () => Promise<void>, logged = ''): void {
     const { clock, log, timings } = this.#context;
     entry.steps = entry.steps.then(action).catch((error: unknown) => {
-      const text = `${entry.name}: ${what} failed, and is tried again: ${String(error)}`;
+      const text = `${entry.name}: ${what} failed and will be retried: ${String(error)}`;
       if (text !== logged) log.error(text, { vm: entry.vm });
       clock.after(timings.resyncRetryMs, () => {
         if (!this.#isClosed && this.isCurrent(entry)) this.step(entry, what, action, text);

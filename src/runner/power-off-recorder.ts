@@ -44,7 +44,7 @@ export class PowerOffRecorder {
       await storage.unlock(entry.vm, entry.epoch, { ...this.#unprotected(entry) });
     } catch (error) {
       const { message } = asHoldfastError(error);
-      log.warn(`power-off of ${entry.name} is recorded later: ${message}`, { vm: entry.vm });
+      log.warn(`power-off of ${entry.name} will be recorded later: ${message}`, { vm: entry.vm });
       this.#askOtherHosts(entry, entry.epoch);
     }
     await this.#removeWhenRecorded(entry);
@@ -69,7 +69,7 @@ export class PowerOffRecorder {
     const isReleased = lock && (lock.holder !== self || lock.epoch !== entry.epoch);
     if (isReleased && !this.#isStillProtected(entry)) {
       if (lock.epoch > entry.epoch && lock.holder !== null) {
-        const text = `VM ${entry.name} was switched off here before that could be recorded, and ${lock.holder} has started it since`;
+        const text = `VM ${entry.name} was powered off on this host, but ${lock.holder} restarted it before that could be recorded`;
         emit('vm.lost', text, entry);
       }
       await killAndCloseDisks(entry);
@@ -84,7 +84,7 @@ export class PowerOffRecorder {
     }
     clock.after(timings.heartbeatIntervalMs, () => {
       if (vms.isClosed || !vms.isCurrent(entry)) return; // its VM may have been removed
-      vms.step(entry, 'clear away after power-off', () => this.#removeWhenRecorded(entry));
+      vms.step(entry, 'cleanup after power-off', () => this.#removeWhenRecorded(entry));
     });
   }
 

@@ -86,23 +86,23 @@ export class PowerOff {
     entry.epoch = await storage.lock(vm, options).catch((error: unknown) => {
       vms.remove(entry);
       if (!isError(error, 'not-protected')) throw error;
-      throw new HoldfastError('not-running', `VM ${name} does not run`);
+      throw new HoldfastError('not-running', `VM ${name} is not running`);
     });
     vms.changed(entry);
-    emit('vm.stopped', `VM ${name}, which did not run, is not started again`, entry);
+    emit('vm.stopped', `VM ${name} was not running, and HA will not restart it`, entry);
     await recorder.record(entry);
   }
 
   async #shutDown(entry: LocalVm, force: boolean): Promise<void> {
     // A paused guest cannot shut down.
     const atOnce = force || entry.life.is('paused') || entry.disks === null;
-    entry.life.become('stopping', 'its user wants it off');
+    entry.life.become('stopping', 'power-off requested');
     await this.#finish(entry, !atOnce && (await this.#powerDown(entry)) === 'timedOut');
   }
 
   async #shutDownAndRelease(entry: LocalVm): Promise<void> {
     const { vms, teardown } = this.#parts;
-    entry.life.become('stopping', 'its user wants it rebooted');
+    entry.life.become('stopping', 'reboot requested');
     // Both at once: the guest's exit must not be missed, and marking the reboot takes less time than any shutdown.
     const [, how] = await Promise.all([this.#markReboot(entry, true), this.#powerDown(entry)]);
     if (!this.#reboots.has(entry)) return this.#finish(entry, how === 'timedOut');
@@ -111,7 +111,7 @@ export class PowerOff {
       this.#context.emit('vm.exited', text, entry);
     }
     await teardown.run(entry, entry.epoch).catch((error: unknown) => {
-      vms.step(entry, 'end for a reboot', () => teardown.run(entry, entry.epoch));
+      vms.step(entry, 'teardown for a reboot', () => teardown.run(entry, entry.epoch));
       throw error;
     });
   }
@@ -130,7 +130,7 @@ export class PowerOff {
   async #markReboot({ guest, name, vm }: LocalVm, isReboot: boolean): Promise<void> {
     const { log } = this.#context;
     await guest?.expectRestart(isReboot).catch((error: unknown) => {
-      log.warn(`only this daemon knows whether ${name} is to restart: ${String(error)}`, { vm });
+      log.warn(`cannot record whether ${name} is rebooting: ${String(error)}`, { vm });
     });
   }
 
@@ -145,12 +145,12 @@ export class PowerOff {
     const { vms, recorder } = this.#parts;
     const finish = async () => {
       if (entry.guest?.state !== 'exited') await entry.guest?.switchOff();
-      const how = timedOut ? 'was ended: its guest did not switch itself off' : 'was switched off';
+      const how = timedOut ? 'was killed: its guest did not shut down' : 'was powered off';
       this.#context.emit('vm.stopped', `VM ${entry.name} ${how}`, entry);
       await recorder.record(entry);
     };
     await finish().catch((error: unknown) => {
-      vms.step(entry, 'end after power-off', finish);
+      vms.step(entry, 'power-off', finish);
       throw error;
     });
   }
@@ -162,7 +162,7 @@ export class PowerOff {
     if (guest === null) return Promise.resolve('exited');
     return new Promise((resolve) => {
       const grace = clock.after(timings.powerOffGraceMs, () => {
-        log.warn(`${entry.name} did not switch itself off in time: it is ended`, { vm: entry.vm });
+        log.warn(`${entry.name} did not shut down in time; killing it`, { vm: entry.vm });
         resolve('timedOut');
       });
       entry.onExit = () => {
@@ -170,7 +170,7 @@ export class PowerOff {
         resolve('exited');
       };
       guest.powerDown().catch((error: unknown) => {
-        log.warn(`${entry.name} can not be asked to switch itself off: ${String(error)}`);
+        log.warn(`cannot ask ${entry.name} to shut down: ${String(error)}`);
         grace.cancel();
         resolve('timedOut');
       });

@@ -39,7 +39,9 @@ export class Teardown {
   async releaseLock({ vm, name }: LocalVm, locked: Epoch): Promise<void> {
     const { storage, log } = this.#context;
     await storage.unlock(vm, locked).catch((error: unknown) => {
-      log.warn(`lock of ${name} is given back later: ${asHoldfastError(error).message}`, { vm });
+      log.warn(`the lock of ${name} will be released later: ${asHoldfastError(error).message}`, {
+        vm,
+      });
     });
   }
 
@@ -47,7 +49,7 @@ export class Teardown {
    * counts as powered off instead. */
   crashed(entry: LocalVm): void {
     if (entry.life.is('stopping')) return entry.onExit?.();
-    if (!entry.life.become('stopping', 'its guest is of no use any more')) return;
-    this.#vms.step(entry, 'end after a crash', () => this.run(entry, entry.epoch));
+    if (!entry.life.become('stopping', 'its guest failed')) return;
+    this.#vms.step(entry, 'teardown after a crash', () => this.run(entry, entry.epoch));
   }
 }

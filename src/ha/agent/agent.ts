@@ -77,7 +77,7 @@ export function serveMasterRequests(options: {
   function admits(from: HostId, reply: Pick<TypedReply<never>, 'fail'>): boolean {
     const master = options.master();
     if (master === from) return true;
-    const text = `${peer.self} follows ${master ?? 'no master'} and takes no order of ${from}`;
+    const text = `${peer.self} follows ${master ?? 'no master'} and refuses requests from ${from}`;
     reply.fail(new HoldfastError('no-master', text));
     return false;
   }

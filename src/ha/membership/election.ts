@@ -38,7 +38,7 @@ export type Decision =
 
 const stay: Decision = { kind: 'stay' };
 
-/** Negative if `a` is the better master. */
+/** Negative if `a` ranks higher. */
 export function compareRank(
   a: Pick<Claim, 'reachable' | 'host'>,
   b: Pick<Claim, 'reachable' | 'host'>,
@@ -53,18 +53,18 @@ export function decide(view: ElectionView): Decision {
   switch (view.self.role) {
     case 'master':
       if (best === undefined || compareRank(view.self, best) < 0) return stay;
-      return { kind: 'follow', master: best.host, why: `${best.host} is the better master` };
+      return { kind: 'follow', master: best.host, why: `${best.host} ranks higher` };
     case 'agent':
       if (masters.some((claim) => claim.host === view.following)) return stay;
       if (best !== undefined)
         return { kind: 'follow', master: best.host, why: 'its master is gone' };
       return {
         kind: 'elect',
-        why: `it hears no master, ${view.following ?? 'nobody'} was the last`,
+        why: `no master is reachable; the last was ${view.following ?? 'none'}`,
       };
     case 'election':
       if (best !== undefined)
-        return { kind: 'follow', master: best.host, why: 'it hears a master' };
+        return { kind: 'follow', master: best.host, why: 'it found a master' };
       return standing(view);
   }
 }
@@ -79,6 +79,6 @@ function standing(view: ElectionView): Decision {
   const highest = Math.max(view.self.term, ...view.linked.map((claim) => claim.term));
   const why = unanimous
     ? 'all members take part in the election and it ranks first'
-    : `of ${candidates.length + 1} in the election it ranks first`;
+    : `it ranks first of ${candidates.length + 1} in the election`;
   return { kind: 'stand', term: term(highest + 1), why };
 }

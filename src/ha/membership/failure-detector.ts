@@ -43,7 +43,7 @@ export class FailureDetector {
     if (answer) heartbeats.beat([from], election.claim(), election.master(), nowMs);
     if (wantsList) heartbeats.requestList(from);
     if (!wasLinked && member?.condition === 'linked') {
-      emit('host.up', `${from} is heard on the HA network${absenceText(lastInstance, beat)}.`);
+      emit('host.up', `${from} is online on the HA network${absenceText(lastInstance, beat)}.`);
     }
     return changed;
   }
@@ -73,8 +73,8 @@ export class FailureDetector {
     }
     if (election.role !== 'master') return;
     if (membership.count > 0 && !isAnyAlive && reachable.size <= 1) {
-      states.set(self, 'networkIsolated', 'it hears nobody on either network');
-    } else states.set(self, 'master', 'it hears others');
+      states.set(self, 'networkIsolated', 'it reaches no host on either network');
+    } else states.set(self, 'master', 'it reaches other hosts');
   }
 
   #report({ member, before }: ConditionChange): void {
@@ -86,9 +86,12 @@ export class FailureDetector {
     const level = election.role === 'master' || member.beat?.role === 'master' ? 'info' : 'debug';
     log[level](`${host}: ${before} -> ${condition}, silent for ${silence}`);
     if (condition === 'suspected') {
-      emit('host.suspected', `${host} has been silent on the HA network for ${silence}.`);
+      emit('host.suspected', `${host} has sent no heartbeat on the HA network for ${silence}.`);
     } else if (condition === 'failed') {
-      emit('host.failed', `${host} counts as failed: silent on the HA network for ${silence}.`);
+      emit(
+        'host.failed',
+        `${host} is marked failed: no heartbeat on the HA network for ${silence}.`,
+      );
     }
   }
 }
@@ -99,6 +102,6 @@ export class FailureDetector {
 function absenceText(before: string | null, { instance }: Heartbeat): string {
   if (before === null) return '';
   return before === instance
-    ? ' again; its daemon ran all the time: it was cut off, or it stood still'
-    : ' again; its daemon was started anew';
+    ? ' again; its daemon kept running, so it was partitioned or stalled'
+    : ' again; its daemon was restarted';
 }

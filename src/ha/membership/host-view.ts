@@ -44,6 +44,6 @@ export function claimOf({ host, beat }: Member): Claim[] {
 
 /** Text for the log when a host's state changes. */
 export function describe({ condition, beat }: Member): string {
-  if (beat === null) return 'nothing heard of it';
+  if (beat === null) return 'never seen';
   return `${condition}, ${beat.role}${beat.master === null ? '' : ` of ${beat.master}`}`;
 }

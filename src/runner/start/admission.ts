@@ -3,6 +3,7 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
+import { formatSize, roundSize } from '../../model/quantities.ts';
 import { type Offer, unmetRequirement } from '../../model/vm/capabilities.ts';
 import { unusableText } from '../../model/vm/path-disk.ts';
 import { pathDisks, requirementsOf } from '../../model/vm/vm.ts';
@@ -32,16 +33,16 @@ export class Admission {
     const view = storage.vm(vm);
     if (kind === 'witness') {
       const text = `VM ${view?.name ?? vm}: ${self} is a witness and runs no VMs`;
-      throw new HoldfastError('no-capacity', text, { todo: 'Start it on another host.' });
+      throw new HoldfastError('no-capacity', text);
     }
-    if (view === null) throw new HoldfastError('unknown-vm', `VM ${vm} is not known here`);
+    if (view === null) throw new HoldfastError('unknown-vm', `VM ${vm} is not known on this host`);
     const existing = this.#parts.vms.get(vm);
     if (existing !== undefined && isSuperseded(existing)) {
-      const text = 'what is left here of an earlier guest has not ended yet';
+      const text = 'an earlier guest on this host is still being cleaned up';
       throw new HoldfastError('guest-failed', `VM ${view.name}: ${text}`);
     }
     if (existing !== undefined) {
-      throw new HoldfastError('already-running', `VM ${view.name} runs here already`);
+      throw new HoldfastError('already-running', `VM ${view.name} is already running on this host`);
     }
     if (this.#parts.hasLeft()) {
       const text = `${self} was removed from the cluster and runs no VMs`;
@@ -64,7 +65,7 @@ export class Admission {
     }
     const bootProblem = await guests.bootProblem(spec.boot);
     if (bootProblem !== null) {
-      const text = `VM ${name} can not be started on ${self}: ${bootProblem}`;
+      const text = `VM ${name} cannot be started on ${self}: ${bootProblem}`;
       throw new HoldfastError('path-unusable', text);
     }
     for (const disk of pathDisks(spec.disks)) {
@@ -85,7 +86,7 @@ export class Admission {
     const totalBytes = this.#context.guests.capacity().memoryBytes;
     const freeBytes = totalBytes - this.#parts.vms.usedMemoryBytes() + ownBytes;
     if (spec.memoryBytes <= freeBytes) return;
-    const text = `VM ${name} needs ${spec.memoryBytes} bytes of memory, and ${Math.max(0, freeBytes)} are free here`;
+    const text = `VM ${name} needs ${formatSize(spec.memoryBytes)} of memory, and this host has ${roundSize(Math.max(0, freeBytes))} free`;
     throw new HoldfastError('no-capacity', text);
   }
 }

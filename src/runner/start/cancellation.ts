@@ -57,14 +57,14 @@ function errorOf(reason: Reason, name: string): HoldfastError {
     case 'requesterGone':
       return new HoldfastError(
         'conflict',
-        `VM ${name}: who asked for its start is not heard any more`,
+        `VM ${name}: the host that requested the start is unreachable`,
       );
     case 'daemonStopping':
       return new HoldfastError('stopped', 'The daemon is stopping');
     case 'lockLost':
       return new HoldfastError('lock-held', `VM ${name}: its lock was lost`);
     case 'writesLost': {
-      const what = 'a disk of it lost acknowledged writes while it was started; start it again';
+      const what = 'a disk lost acknowledged writes during the start; start the VM again';
       return new HoldfastError('guest-failed', `VM ${name}: ${what}`);
     }
   }

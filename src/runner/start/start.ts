@@ -109,7 +109,7 @@ export class Starter {
       }
     } catch (error) {
       await teardown.run(entry, epoch).catch(() => {
-        vms.step(entry, 'end after a failed start', () => teardown.run(entry, epoch));
+        vms.step(entry, 'teardown after a failed start', () => teardown.run(entry, epoch));
       });
       throw asHoldfastError(error, 'guest-failed');
     }
@@ -144,7 +144,7 @@ export class Starter {
     const { vm, name } = view;
     const deadlineMs = storage.leaseDeadline(vm);
     if (deadlineMs === null) {
-      throw new HoldfastError('inaccessible', `VM ${name}: its lease lapsed while it was started`);
+      throw new HoldfastError('inaccessible', `VM ${name}: its lease lapsed during the start`);
     }
     probe.reached({ at: 'guest.starting', vm, epoch });
     cancellation.assertMay('launch');
@@ -160,7 +160,7 @@ export class Starter {
     const deadlineMs = this.#context.storage.leaseDeadline(entry.vm);
     cancellation.assertMay('run');
     if (!entry.life.become('running', `epoch ${epoch}`)) {
-      const text = `VM ${view.name}: its guest ended while it was started`;
+      const text = `VM ${view.name}: its guest exited during the start`;
       throw new HoldfastError('guest-failed', text);
     }
     return deadlineMs;

@@ -37,7 +37,7 @@ it.each([0, 150, 350])(
     one.virtual.thawDaemon();
     await cluster.run(20_000);
     expect(one.manager.status().master).toBe('host-1');
-    expect(cluster.log.filter((line) => line.includes('stood still'))).toEqual([]);
+    expect(cluster.log.filter((line) => line.includes('stalled for'))).toEqual([]);
     expect(isProtected()).toBe(true);
 
     two.crash();

@@ -37,7 +37,7 @@ async function lose(outageMs: number, groups: readonly (readonly string[])[]): P
   expect(cluster.boots('web')).toBe(1);
   expect(cluster.running('web')).toEqual(['host-1']);
   const told = cluster.machines.flatMap(({ events }) => events.map(({ text }) => text));
-  expect(told.filter((text) => /error|has ended|is reset|is ended/.test(text))).toEqual([]);
+  expect(told.filter((text) => /error|exited|was reset|was killed/.test(text))).toEqual([]);
   cluster.assertSafe();
 }
 

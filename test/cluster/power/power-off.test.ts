@@ -325,7 +325,7 @@ it('runs on where HA has started it before its power-off could be recorded, whic
   await cluster.run(5000);
   expect(cluster.running('web')).toHaveLength(1);
   expect(events.at(-1)?.text).toMatch(
-    /^VM web was switched off here .* host-\d has started it since$/,
+    /^VM web was powered off on this host, but host-\d restarted it before/,
   );
 });
 

@@ -71,7 +71,7 @@ describe('a disk that is not required', () => {
     expect(web(host)).toMatchObject({ detached: ['disk1'], accessible: true });
     expect(web(host).note).toMatch(/runs without disk1, and gets it when it can be reached/);
     expect(told(host)).toContainEqual(
-      expect.stringMatching(/^VM web starts without disk1, .*0 of the 2 voters/),
+      expect.stringMatching(/^VM web starts without its optional disk disk1: .*0 of the 2 voters/),
     );
     const before = cluster.writes('web');
     await cluster.run(5000);
@@ -80,7 +80,7 @@ describe('a disk that is not required', () => {
     await bringOthersBack();
     await hasBoth(host);
     expect(web(host)).toMatchObject({ note: null });
-    expect(told(host)).toContain('VM web has disk1: it was plugged in');
+    expect(told(host)).toContain('Attached disk1 to VM web');
     await writesToBoth();
     expect(cluster.boots('web')).toBe(2);
     cluster.assertSafe();
@@ -115,7 +115,7 @@ describe('a disk that is not required', () => {
     await hasBoth('host-1');
     await writesToBoth();
     expect(cluster.boots('web')).toBe(1);
-    expect(events.filter((event) => /plugged in/.test(event.text)).length).toBeLessThan(2);
+    expect(events.filter((event) => /^Attached /.test(event.text)).length).toBeLessThan(2);
     cluster.assertSafe();
   });
 
