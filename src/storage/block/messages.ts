@@ -10,7 +10,7 @@ export interface ComponentMessages {
   'component.create': Message<CreateComponent>;
   'component.abandon': Message<AbandonComponent>;
   /** Opens the component and fences off older writers. */
-  'component.take': Message<TakeComponent, TakeAnswer>;
+  'component.take': Message<FenceComponent, FenceResponse>;
   /** The payload of the response is the data. */
   'component.read': Message<ReadComponent>;
   'component.write': Message<WriteComponent>;
@@ -39,13 +39,13 @@ export interface AbandonComponent {
   readonly component: ComponentId;
 }
 
-export interface TakeComponent {
+export interface FenceComponent {
   readonly component: ComponentId;
   readonly fence: Fence;
 }
 
 /** The payload of the answer is the write-intent bitmap's set regions, see `encodeRegions`. */
-export interface TakeAnswer {
+export interface FenceResponse {
   /** Goes into all requests of this writer. Another take makes it void. */
   readonly token: string;
   readonly incarnation: string;

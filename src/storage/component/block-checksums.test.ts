@@ -36,8 +36,8 @@ async function reopen(): Promise<number[]> {
   tokens += 1;
   component = await clock.wait(openComponent(device.attach(), name, () => `token-${tokens}`));
   const fence = { epoch: epoch(tokens), open: 1 };
-  const taken = await clock.wait(component.take(fence));
-  token = taken.answer.token;
+  const taken = await clock.wait(component.fence(fence));
+  token = taken.response.token;
   return [...taken.regions];
 }
 

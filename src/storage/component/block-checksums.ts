@@ -352,7 +352,7 @@ export class BlockChecksums {
       for (const done of waiting) done(error);
     };
     this.reads.read(this.offsetOf(index), bytes, (error) => {
-      if (error instanceof UnreadableError && !this.isClosed) this.beginAnew(page, landed);
+      if (error instanceof UnreadableError && !this.isClosed) this.recreatePage(page, landed);
       else landed(error);
     });
     return page;
@@ -360,7 +360,7 @@ export class BlockChecksums {
 
   /** Makes a new page in place of one that can not be read. The blocks that it is for are unsettled, as after a crash,
    * so the write-intent bits of their regions have to be set. */
-  private beginAnew(page: Page, done: Done): void {
+  private recreatePage(page: Page, done: Done): void {
     const firstBlock = page.index * entriesPerPage;
     const lastBlock = Math.min(firstBlock + entriesPerPage, this.dataBytes / blockBytes) - 1;
     const first = regionOf(firstBlock);

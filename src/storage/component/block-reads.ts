@@ -15,7 +15,7 @@ export class UnreadableError extends DiskError {
 }
 
 /** The least time for which a reader waits. */
-export interface Patience {
+export interface ReadTimeout {
   readonly clock: Clock;
   readonly ms: number;
 }
@@ -33,11 +33,11 @@ export class BlockReads {
    * longer to say so than readers wait; some drives need seconds, each time. */
   private readonly lost = new Map<number, { readonly length: number; readonly atMs: number }>();
   /** Reads under way that find out whether these ranges are still unreadable. */
-  private readonly looks = new Map<number, Promise<boolean>>();
-  private readonly patience: Patience | null;
+  private readonly probes = new Map<number, Promise<boolean>>();
+  private readonly timeout: ReadTimeout | null;
 
-  constructor(disk: LocalDisk, file: DiskFile, blockBytes: number, patience: Patience | null) {
-    this.patience = patience;
+  constructor(disk: LocalDisk, file: DiskFile, blockBytes: number, timeout: ReadTimeout | null) {
+    this.timeout = timeout;
     this.disk = disk;
     this.file = file;
     this.blockBytes = blockBytes;
@@ -57,18 +57,18 @@ export class BlockReads {
     offset: number,
     target: Uint8Array,
     done: (error: DiskError | null) => void,
-    isForCertain = false,
+    isDefinitive = false,
   ): void {
-    const lost = isForCertain ? null : this.lostIn(offset, target.length);
-    if (lost === null) return this.readAnew(offset, target, done);
-    void Promise.race([this.isStillLost(...lost), this.outOfPatience()]).then((isLost) => {
+    const lost = isDefinitive ? null : this.lostIn(offset, target.length);
+    if (lost === null) return this.readFromDevice(offset, target, done);
+    void Promise.race([this.isStillLost(...lost), this.timedOut()]).then((isLost) => {
       if (!isLost) return this.read(offset, target, done);
       const known = new DiskError('failed', 'it could not be read before');
       done(new UnreadableError(offset, target.length, known));
     });
   }
 
-  private readAnew(
+  private readFromDevice(
     offset: number,
     target: Uint8Array,
     done: (error: DiskError | null) => void,
@@ -89,15 +89,15 @@ export class BlockReads {
   }
 
   private lose(offset: number, length: number): void {
-    this.lost.set(offset, { length, atMs: this.patience?.clock.now() ?? 0 });
+    this.lost.set(offset, { length, atMs: this.timeout?.clock.now() ?? 0 });
   }
 
   /** Finds an unreadable range that overlaps this one. A longer range says nothing about a single block of it: which
    * block is unreadable is found out by reading each. */
   private lostIn(offset: number, length: number): readonly [at: number, bytes: number] | null {
     for (const [at, { length: bytes, atMs }] of this.lost) {
-      const isOld = (this.patience?.clock.now() ?? 0) > atMs + lostForMs;
-      if (isOld && !this.looks.has(at)) this.lost.delete(at);
+      const isOld = (this.timeout?.clock.now() ?? 0) > atMs + lostForMs;
+      if (isOld && !this.probes.has(at)) this.lost.delete(at);
       else if (at < offset + length && offset < at + bytes)
         if (length > this.blockBytes || bytes === this.blockBytes) return [at, bytes];
     }
@@ -107,33 +107,33 @@ export class BlockReads {
   /** Whether the range is still unreadable and the device still takes long to say so. An error that comes soon does not
    * count: what is behind it has to be found out. */
   private isStillLost(at: number, bytes: number): Promise<boolean> {
-    const known = this.looks.get(at);
+    const known = this.probes.get(at);
     if (known !== undefined) return known;
     const isSlow = this.stopwatch();
-    const look = new Promise<boolean>((resolve) => {
+    const probe = new Promise<boolean>((resolve) => {
       this.file.read(at, new Uint8Array(bytes), (error) => {
-        this.looks.delete(at);
+        this.probes.delete(at);
         const isLost = error !== null && isSlow();
         if (isLost) this.lose(at, bytes);
         else this.lost.delete(at);
         resolve(isLost);
       });
     });
-    this.looks.set(at, look);
-    return look;
+    this.probes.set(at, probe);
+    return probe;
   }
 
   private stopwatch(): () => boolean {
-    const { patience } = this;
-    if (patience === null) return () => false;
-    const startMs = patience.clock.now();
-    return () => patience.clock.now() - startMs >= patience.ms;
+    const { timeout } = this;
+    if (timeout === null) return () => false;
+    const startMs = timeout.clock.now();
+    return () => timeout.clock.now() - startMs >= timeout.ms;
   }
 
   /** Resolves to true after the time that a reader waits. */
-  private outOfPatience(): Promise<boolean> {
+  private timedOut(): Promise<boolean> {
     return new Promise((resolve) => {
-      this.patience?.clock.after(this.patience.ms, () => resolve(true));
+      this.timeout?.clock.after(this.timeout.ms, () => resolve(true));
     });
   }
 

@@ -7,7 +7,7 @@ import type { DiskError, DiskFile } from '../../ports/disk.ts';
 import type { BlockChecksums } from './block-checksums.ts';
 import { type BlockReads, UnreadableError } from './block-reads.ts';
 import { componentError } from './errors.ts';
-import { dataOf } from './files.ts';
+import { dataPath } from './files.ts';
 import type { ComponentMeta } from './meta.ts';
 import type { ComponentSyncs } from './syncs.ts';
 
@@ -48,13 +48,13 @@ export class CheckedBlocks {
 
   /** Reads whole blocks, and has their checksums in memory when it calls back. `UnreadableError`: at least one can not
    * be read. */
-  read(firstBlock: number, lastBlock: number, done: WithBytes, isForCertain = false): void {
+  read(firstBlock: number, lastBlock: number, done: WithBytes, isDefinitive = false): void {
     const bytes = new Uint8Array((lastBlock - firstBlock + 1) * blockBytes);
     const landed = (error: DiskError | null) => {
       if (error !== null) return done(error, bytes);
       this.sums.load(firstBlock, lastBlock, (failure) => done(failure, bytes));
     };
-    this.reads.read(firstBlock * blockBytes, bytes, landed, isForCertain);
+    this.reads.read(firstBlock * blockBytes, bytes, landed, isDefinitive);
   }
 
   /**
@@ -68,7 +68,7 @@ export class CheckedBlocks {
       const verdict = this.sums.check(block, one);
       if (verdict === 'good') continue;
       const { component, object } = this.meta;
-      const what = `${dataOf(component)} of object ${object}: the block at offset ${block * blockBytes}`;
+      const what = `${dataPath(component)} of object ${object}: the block at offset ${block * blockBytes}`;
       if (verdict === 'bad') {
         return new HoldfastError('bad-block', `${what} does not match its checksum`);
       }
@@ -121,7 +121,7 @@ export class CheckedBlocks {
       if (!isUnreadable && this.sums.check(block, held) !== 'bad') return done(null, held);
       const bytes = isUnreadable ? new Uint8Array(blockBytes) : held;
       const finish = (failure: DiskError | null) => done(failure, bytes);
-      this.giveUp(block, block, (failure) => {
+      this.markBad(block, block, (failure) => {
         if (failure !== null || !isUnreadable) finish(failure);
         else this.data.write(block * blockBytes, [bytes], finish);
       });
@@ -131,7 +131,7 @@ export class CheckedBlocks {
 
   /** Marks blocks as bad, whatever they hold. The mark is durable when `done` is called without an error, so that
    * nothing that a crash leaves there is taken for what was written. */
-  giveUp(firstBlock: number, lastBlock: number, done: Done): void {
+  markBad(firstBlock: number, lastBlock: number, done: Done): void {
     this.sums.load(firstBlock, lastBlock, (loadError) => {
       if (loadError !== null) return done(loadError);
       this.sums.putBad(firstBlock, lastBlock);

@@ -34,7 +34,7 @@ function open(): Promise<OpenComponent> {
 }
 
 async function take(component: OpenComponent, at = 1, opening = 1) {
-  return (await clock.wait(component.take(fence(at, opening)))).answer;
+  return (await clock.wait(component.fence(fence(at, opening)))).response;
 }
 
 function write(
@@ -87,12 +87,12 @@ describe('a component', () => {
       landed = true;
     });
     await clock.run(10);
-    const taking = component.take(fence(2));
+    const taking = component.fence(fence(2));
     const landedBefore = taking.then(() => landed);
     await clock.run(100);
     expect(landed).toBe(false);
     expect(await clock.wait(landedBefore)).toBe(true);
-    expect(await content(component, (await taking).answer.token)).toBe(7);
+    expect(await content(component, (await taking).response.token)).toBe(7);
   });
 
   it('says at each take that it may have lost writes, until a flush', async () => {
@@ -200,7 +200,7 @@ describe('a component', () => {
     await take(await open(), 1);
     device.latencyMs = ({ kind }) => (kind === 'sync' ? 1000 : 0.1);
     const second = await open();
-    void second.take(fence(2)).catch(() => undefined);
+    void second.fence(fence(2)).catch(() => undefined);
     await clock.run(1);
     device.kill(); // the newer slot is written and not synced
     const third = open();

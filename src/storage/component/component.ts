@@ -8,14 +8,14 @@ import { limits } from '../../model/limits.ts';
 import { compareFences, type Fence } from '../../model/record.ts';
 import type { DiskError, DiskFile, LocalDisk } from '../../ports/disk.ts';
 import type { ZeroOptions } from '../block/block-device.ts';
-import type { TakeAnswer } from '../block/messages.ts';
+import type { FenceResponse } from '../block/messages.ts';
 import type { RegionSet } from '../block/region-set.ts';
 import { BlockChecksums, PageCache } from './block-checksums.ts';
-import { BlockReads, type Patience } from './block-reads.ts';
+import { BlockReads, type ReadTimeout } from './block-reads.ts';
 import { CheckedBlocks } from './checked-blocks.ts';
 import { componentError, syncFailed } from './errors.ts';
 import { openComponentFiles } from './files.ts';
-import { ComponentHead } from './header.ts';
+import { ComponentHeader } from './header.ts';
 import type { ComponentMeta } from './meta.ts';
 import { ComponentSyncs } from './syncs.ts';
 import type { WriteIntent } from './write-intent.ts';
@@ -26,14 +26,14 @@ type Done = (error: HoldfastError | null) => void;
 const { blockBytes } = limits;
 
 export interface FenceResult {
-  readonly answer: TakeAnswer;
+  readonly response: FenceResponse;
   /** The regions whose write-intent bits are set. */
   readonly regions: RegionSet;
 }
 
 export interface OpenComponent {
   readonly meta: ComponentMeta;
-  take(fence: Fence): Promise<FenceResult>;
+  fence(fence: Fence): Promise<FenceResult>;
   /**
    * Fails with `bad-block` if a block is not what was written or can not be read, and with `unsettled-block` if a crash
    * may be the reason that a block does not match its checksum. With `adopt`, such a block is taken as it is from now
@@ -60,7 +60,7 @@ export interface OpenComponent {
    * read. Needs no token, and may be called at any time: a write in flight may make a good block seem bad.
    */
   verify(offset: number, length: number): Promise<number[]>;
-  readonly isTaken: boolean;
+  readonly hasWriter: boolean;
   /** One of the component's files takes no more changes. The component is of use again when it is opened anew, and then
    * reports `mayHaveLost`. */
   readonly isSpent: boolean;
@@ -79,36 +79,36 @@ export async function openComponent(
   newToken: () => string,
   hasLost = false,
   cache = new PageCache(),
-  patience: Patience | null = null,
+  timeout: ReadTimeout | null = null,
 ): Promise<OpenComponent> {
   const files = await openComponentFiles(disk, component);
   const { data, intent } = files;
-  const head = new ComponentHead(disk, files.head, files.meta, files.sequence);
+  const header = new ComponentHeader(disk, files.header, files.meta, files.sequence);
   try {
     // The loss is noted durably, or whoever opens the component after this daemon would not know of it.
     if (hasLost || disk.doubts.has(component)) {
-      await head.change({ incarnation: '' });
+      await header.change({ incarnation: '' });
       disk.doubts.delete(component);
     }
     // After a failed sync, cached data would still be read, and be gone with the next loss of power. A device that was
     // given up and came back could not even note that a sync had failed.
-    if (head.mayHaveLost) await data.dropCached();
+    if (header.mayHaveLost) await data.dropCached();
   } catch (error) {
-    await Promise.all([head.close(), data.close()]);
+    await Promise.all([header.close(), data.close()]);
     throw error;
   }
-  return new Component({ disk, name: component, head, data, intent, newToken, cache, patience });
+  return new Component({ disk, name: component, header, data, intent, newToken, cache, timeout });
 }
 
 interface ComponentParts {
   readonly disk: LocalDisk;
   readonly name: string;
-  readonly head: ComponentHead;
+  readonly header: ComponentHeader;
   readonly data: DiskFile;
   readonly intent: WriteIntent;
   readonly newToken: () => string;
   readonly cache: PageCache;
-  readonly patience: Patience | null;
+  readonly timeout: ReadTimeout | null;
 }
 
 class Component implements OpenComponent {
@@ -133,17 +133,17 @@ class Component implements OpenComponent {
   private fenceQueue: Promise<unknown> = Promise.resolve();
 
   constructor(parts: ComponentParts) {
-    const { disk, head, data, intent, cache, patience } = parts;
-    const reads = new BlockReads(disk, data, blockBytes, patience);
-    const sums = new BlockChecksums(data, head.meta.sizeBytes, disk.crc32, reads, intent, cache);
+    const { disk, header, data, intent, cache, timeout } = parts;
+    const reads = new BlockReads(disk, data, blockBytes, timeout);
+    const sums = new BlockChecksums(data, header.meta.sizeBytes, disk.crc32, reads, intent, cache);
     sums.unsettle(intent.regions());
     const syncs = new ComponentSyncs({
-      ...{ disk, head, data, intent, sums, inFlight: this.inFlight },
+      ...{ disk, header, data, intent, sums, inFlight: this.inFlight },
       failed: () => {
         this.token = null;
       },
     });
-    const blocks = new CheckedBlocks(head.meta, data, reads, sums, syncs);
+    const blocks = new CheckedBlocks(header.meta, data, reads, sums, syncs);
     this.parts = parts;
     this.sums = sums;
     this.syncs = syncs;
@@ -152,7 +152,7 @@ class Component implements OpenComponent {
   }
 
   get meta(): ComponentMeta {
-    return this.parts.head.meta;
+    return this.parts.header.meta;
   }
 
   get isBusy(): boolean {
@@ -163,15 +163,15 @@ class Component implements OpenComponent {
     return this.inFlight.isIdle && !this.reading.isIdle;
   }
 
-  get isTaken(): boolean {
+  get hasWriter(): boolean {
     return this.token !== null;
   }
 
   get isSpent(): boolean {
-    return this.parts.data.isSpent || this.parts.head.isSpent;
+    return this.parts.data.isSpent || this.parts.header.isSpent;
   }
 
-  take(fence: Fence): Promise<FenceResult> {
+  fence(fence: Fence): Promise<FenceResult> {
     const result = this.fenceQueue.then(() => this.applyFence(fence));
     this.fenceQueue = result.catch(() => undefined);
     return result;
@@ -261,23 +261,23 @@ class Component implements OpenComponent {
 
   async close(): Promise<void> {
     const { inFlight, syncs } = this;
-    const { head, data } = this.parts;
+    const { header, data } = this.parts;
     this.token = null;
     if (!inFlight.isIdle) await new Promise<void>((resolve) => inFlight.idle(resolve));
     await this.blocks.close();
-    await head.settled;
+    await header.settled;
     // The device may work again by now, and the next open learns of the loss only from the header.
-    if (syncs.isLossUntold) await syncs.tellLoss();
-    await Promise.all([head.close(), data.close()]);
+    if (syncs.isLossUnrecorded) await syncs.recordLoss();
+    await Promise.all([header.close(), data.close()]);
   }
 
   private async applyFence(fence: Fence): Promise<FenceResult> {
     const { inFlight, reading } = this;
-    const { disk, name, head, intent, newToken } = this.parts;
-    if (compareFences(fence, head.meta.fence) < 0) {
+    const { disk, name, header, intent, newToken } = this.parts;
+    if (compareFences(fence, header.meta.fence) < 0) {
       throw new HoldfastError(
         'fenced',
-        `component ${name} has taken the newer fence ${head.meta.fence.epoch}.${head.meta.fence.open}`,
+        `component ${name} has taken the newer fence ${header.meta.fence.epoch}.${header.meta.fence.open}`,
       );
     }
     this.token = null; // from here on no request of an older writer begins
@@ -289,14 +289,14 @@ class Component implements OpenComponent {
       throw new HoldfastError('unreachable', `component ${name} was closed meanwhile`);
     }
     // A new writer did not issue the writes that failed.
-    if (compareFences(fence, head.meta.fence) > 0) this.unreportedErrors.clear();
-    await head.change({ fence });
+    if (compareFences(fence, header.meta.fence) > 0) this.unreportedErrors.clear();
+    await header.change({ fence });
     this.token = newToken();
     return {
-      answer: {
+      response: {
         token: this.token,
         incarnation: disk.incarnation,
-        mayHaveLost: head.mayHaveLost,
+        mayHaveLost: header.mayHaveLost,
         isUnsettled: this.sums.isUnsettled,
       },
       regions: intent.regions(),

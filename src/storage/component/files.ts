@@ -10,8 +10,8 @@ import { BlockChecksums } from './block-checksums.ts';
 import { type ComponentMeta, decodeSlots, encodeSlot, slotBytes } from './meta.ts';
 import { createWriteIntent, type WriteIntent } from './write-intent.ts';
 
-export const headOf = (component: string): string => `components/${component}.head`;
-export const dataOf = (component: string): string => `components/${component}.data`;
+export const headerPath = (component: string): string => `components/${component}.head`;
+export const dataPath = (component: string): string => `components/${component}.data`;
 const bitmapOffset = 2 * slotBytes;
 
 export async function createComponentFiles(
@@ -21,22 +21,22 @@ export async function createComponentFiles(
   mustCopyAll = false,
 ): Promise<void> {
   await disk.settled;
-  await made(disk, dataOf(meta.component), (data) =>
+  await createFile(disk, dataPath(meta.component), (data) =>
     data.resize(BlockChecksums.fileBytes(meta.sizeBytes)),
   );
   // The head comes last: a component exists when its head does.
-  await made(disk, headOf(meta.component), async (head) => {
+  await createFile(disk, headerPath(meta.component), async (header) => {
     // All of the file is written, zeros too, so that the component can be taken and written to even if its device is
     // full by then.
     const rest = new Uint8Array(slotBytes + bitmapBytes(meta.sizeBytes));
     if (mustCopyAll) rest.set(allRegions(meta.sizeBytes), slotBytes);
-    await writeTo(head, slotBytes, rest);
-    await writeTo(head, 0, encodeSlot({ ...meta, incarnation: disk.incarnation }, 1));
+    await writeTo(header, slotBytes, rest);
+    await writeTo(header, 0, encodeSlot({ ...meta, incarnation: disk.incarnation }, 1));
   });
 }
 
 /** Makes a file, fills it, and makes that durable. */
-async function made(
+async function createFile(
   disk: LocalDisk,
   name: string,
   fill: (file: DiskFile) => Promise<void>,
@@ -51,13 +51,13 @@ async function made(
 }
 
 export async function removeComponentFiles(disk: LocalDisk, component: string): Promise<void> {
-  await disk.remove(headOf(component));
-  await disk.remove(dataOf(component));
+  await disk.remove(headerPath(component));
+  await disk.remove(dataPath(component));
   disk.doubts.delete(component);
 }
 
 interface ComponentFiles {
-  readonly head: DiskFile;
+  readonly header: DiskFile;
   readonly data: DiskFile;
   readonly meta: ComponentMeta;
   /** The sequence number of the head's newest slot. */
@@ -71,43 +71,43 @@ export async function openComponentFiles(
   component: string,
 ): Promise<ComponentFiles> {
   await disk.settled;
-  const head = await disk.open(headOf(component), { create: false });
+  const header = await disk.open(headerPath(component), { create: false });
   try {
-    return await readHead(disk, component, head);
+    return await readHeader(disk, component, header);
   } catch (error) {
-    await head.close();
+    await header.close();
     throw error;
   }
 }
 
-async function readHead(
+async function readHeader(
   disk: LocalDisk,
   component: string,
-  head: DiskFile,
+  header: DiskFile,
 ): Promise<ComponentFiles> {
   const slots = new Uint8Array(2 * slotBytes);
-  await readFrom(head, 0, slots);
+  await readFrom(header, 0, slots);
   const { meta, sequence } = decodeSlots(slots, component);
   // A daemon that died may have left the newest slot written but not synced. The other slot must not be written before
   // this one is durable.
-  await writeTo(head, (sequence % 2) * slotBytes, encodeSlot(meta, sequence));
-  await syncFile(head);
+  await writeTo(header, (sequence % 2) * slotBytes, encodeSlot(meta, sequence));
+  await syncFile(header);
   const bits = new Uint8Array(bitmapBytes(meta.sizeBytes));
-  await readFrom(head, bitmapOffset, bits);
-  const intent = createWriteIntent(head, bitmapOffset, bits);
-  const data = await disk.open(dataOf(component), { create: false });
+  await readFrom(header, bitmapOffset, bits);
+  const intent = createWriteIntent(header, bitmapOffset, bits);
+  const data = await disk.open(dataPath(component), { create: false });
   try {
-    await makeRoomForChecksums(data, meta.sizeBytes, intent);
+    await addChecksumTable(data, meta.sizeBytes, intent);
   } catch (error) {
     await data.close();
     throw error;
   }
-  return { head, data, meta, sequence, intent };
+  return { header, data, meta, sequence, intent };
 }
 
 /** Adds the table of checksums to a component that was made before there were any. What it holds is taken as it is,
  * region by region. */
-async function makeRoomForChecksums(
+async function addChecksumTable(
   data: DiskFile,
   sizeBytes: number,
   intent: WriteIntent,

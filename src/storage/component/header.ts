@@ -3,10 +3,10 @@
 
 import type { DiskFile, LocalDisk } from '../../ports/disk.ts';
 import { syncFile, writeTo } from '../../ports/disk-calls.ts';
-import { headOf } from './files.ts';
+import { headerPath } from './files.ts';
 import { type ComponentMeta, encodeSlot, slotBytes } from './meta.ts';
 
-export class ComponentHead {
+export class ComponentHeader {
   /** What the last change that succeeded has made durable, except for a loss that was only noted here (`loses`). */
   meta: ComponentMeta;
   /** Resolves when no change is in flight, whatever came of the last one. */
@@ -37,7 +37,7 @@ export class ComponentHead {
       // After a failed sync the open file takes no more changes. The failure has to be noted in it all the same,
       // because the daemon may end, so the file is opened again.
       const file = this.file.isSpent
-        ? await this.disk.open(headOf(next.component), { create: false })
+        ? await this.disk.open(headerPath(next.component), { create: false })
         : this.file;
       try {
         await writeTo(
@@ -57,7 +57,7 @@ export class ComponentHead {
   }
 
   /** Notes in memory alone that writes may be lost. */
-  loses(): void {
+  noteLoss(): void {
     this.meta = { ...this.meta, incarnation: '' };
   }
 

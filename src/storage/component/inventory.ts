@@ -6,15 +6,15 @@ import type { CreateComponent } from '../block/messages.ts';
 import { objectOf } from '../block/orphans.ts';
 import type { Device, DevicePool } from '../devices/pool.ts';
 import { allocate } from './allocate.ts';
-import { createComponentFiles, dataOf, removeComponentFiles } from './files.ts';
+import { createComponentFiles, dataPath, removeComponentFiles } from './files.ts';
 import type { OpenComponents } from './open-components.ts';
-import type { CopyRoom } from './space-reservations.ts';
+import type { SpaceReservations } from './space-reservations.ts';
 
 interface InventoryOptions {
   readonly self: HostId;
   readonly pool: DevicePool;
   readonly open: OpenComponents;
-  readonly reservations: CopyRoom;
+  readonly reservations: SpaceReservations;
   readonly isDeleted: (object: ObjectId) => boolean;
 }
 
@@ -95,7 +95,7 @@ export class ComponentInventory {
       const fence = { epoch: 0 as Epoch, open: 0 };
       await createComponentFiles(disk, { ...meta, fence }, mustCopyAll);
       if (thick) {
-        await allocate(disk, dataOf(id), () => {
+        await allocate(disk, dataPath(id), () => {
           this.assertNotDeleted(request.object);
           // No record names the component any more, so further writes would take space that is counted as free.
           if (!this.has(id)) throw new HoldfastError('conflict', `${id} is not wanted any more`);

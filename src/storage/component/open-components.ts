@@ -67,7 +67,7 @@ export class OpenComponents {
     fencing.set(id, (fencing.get(id) ?? 0) + 1);
     try {
       this.closeIfSpent(id);
-      return await (await this.open(id)).take(fence);
+      return await (await this.open(id)).fence(fence);
     } finally {
       const left = (fencing.get(id) ?? 1) - 1;
       if (left > 0) fencing.set(id, left);
@@ -81,7 +81,7 @@ export class OpenComponents {
     const component = await this.open(id);
     const isClosed = () => this.ready.get(id) !== component;
     const release = async () => {
-      const isInUse = wasOpen || component.isTaken || this.fencing.has(id);
+      const isInUse = wasOpen || component.hasWriter || this.fencing.has(id);
       // A spent component stays open, because that may be the only sign that one of its syncs has failed.
       if (isInUse || component.isSpent || isClosed()) return;
       this.opened.delete(id);

@@ -10,8 +10,8 @@ import type { BorrowedComponent } from './open-components.ts';
 
 const pieceBytes = 1024 * 1024;
 /** While requests are in flight, a piece is put off by `asidePauseMs`, at most `asideMost` times. */
-const asidePauseMs = 50;
-const asideMost = 20;
+const yieldMs = 50;
+const maxYields = 20;
 /** Where there is nothing to scrub yet, the scrub looks again after an interval divided by this. */
 const emptyPart = 100;
 
@@ -41,9 +41,9 @@ export function createScrub(options: {
     });
   }
 
-  async function stepAside(): Promise<void> {
-    for (let tries = 0; tries < asideMost && !stopped && options.isBusy(); tries += 1) {
-      await pause(asidePauseMs);
+  async function yieldToRequests(): Promise<void> {
+    for (let tries = 0; tries < maxYields && !stopped && options.isBusy(); tries += 1) {
+      await pause(yieldMs);
     }
   }
 
@@ -54,7 +54,7 @@ export function createScrub(options: {
       const pieces = Math.max(1, Math.ceil(sizeBytes / pieceBytes));
       for (let done = 0; done < pieces && !stopped; done += 1) {
         await pause(shareMs / pieces);
-        await stepAside();
+        await yieldToRequests();
         if (stopped) return;
         if (used.isClosed()) used = await options.use(id);
         const { component } = used;

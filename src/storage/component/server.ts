@@ -11,10 +11,10 @@ import {
   type CreateComponent,
   decodeRegions,
   encodeRegions,
+  type FenceComponent,
+  type FenceResponse,
   type FlushComponent,
   type ReadComponent,
-  type TakeAnswer,
-  type TakeComponent,
   type WriteComponent,
   type ZeroComponent,
 } from '../block/messages.ts';
@@ -25,7 +25,7 @@ import { componentError } from './errors.ts';
 import type { ComponentInventory } from './inventory.ts';
 import type { OpenComponents } from './open-components.ts';
 import type { Sweeper } from './sweeper.ts';
-import type { LongSyncs } from './sync-keepalive.ts';
+import type { SyncKeepalive } from './sync-keepalive.ts';
 
 type Reply = TypedReply<null>;
 
@@ -36,7 +36,7 @@ interface ServerOptions {
   readonly open: OpenComponents;
   readonly inventory: ComponentInventory;
   readonly sweeper: Sweeper;
-  readonly keepalive: LongSyncs;
+  readonly keepalive: SyncKeepalive;
 }
 
 export class ComponentServer {
@@ -137,7 +137,11 @@ export class ComponentServer {
     });
   }
 
-  private openAndFence(from: HostId, request: TakeComponent, reply: TypedReply<TakeAnswer>): void {
+  private openAndFence(
+    from: HostId,
+    request: FenceComponent,
+    reply: TypedReply<FenceResponse>,
+  ): void {
     const { pool, open, keepalive, log } = this.options;
     const { component: id, fence } = request;
     const device = pool.holding(id);
@@ -146,11 +150,11 @@ export class ComponentServer {
       const stopKeepalive = keepalive.began(device.disk, () => {
         if (open.get(id)?.isOnlyReading !== true) reply.working();
       });
-      const { answer, regions } = await open.openAndFence(id, fence).finally(stopKeepalive);
+      const { response, regions } = await open.openAndFence(id, fence).finally(stopKeepalive);
       open.writers.set(id, from);
-      log.debug(`${from} has taken ${id}`, { mayHaveLost: answer.mayHaveLost });
+      log.debug(`${from} has taken ${id}`, { mayHaveLost: response.mayHaveLost });
       const hasFailedSync = open.failedSyncs.has(id);
-      return [hasFailedSync ? { ...answer, hasFailedSync } : answer, encodeRegions(regions)];
+      return [hasFailedSync ? { ...response, hasFailedSync } : response, encodeRegions(regions)];
     });
   }
 

@@ -17,9 +17,9 @@ import { ComponentInventory } from './inventory.ts';
 import { OpenComponents } from './open-components.ts';
 import { createScrub, type Scrub } from './scrub.ts';
 import { ComponentServer } from './server.ts';
-import { CopyRoom, type CopyRoomOptions } from './space-reservations.ts';
+import { SpaceReservations, type SpaceReservationsOptions } from './space-reservations.ts';
 import { Sweeper } from './sweeper.ts';
-import { LongSyncs } from './sync-keepalive.ts';
+import { SyncKeepalive } from './sync-keepalive.ts';
 
 export interface ComponentStore {
   /** Removes the components of a deleted object, now and whenever one turns up. */
@@ -47,7 +47,7 @@ interface ComponentStoreOptions {
   readonly isDeleted: (object: ObjectId) => boolean;
   /** The last known record of the disk. */
   readonly diskOf: (object: ObjectId) => DiskRecord | null;
-  readonly roomForCopies: CopyRoomOptions['roomOn'];
+  readonly roomForCopies: SpaceReservationsOptions['freeBytesOn'];
 }
 
 export function createComponentStore(options: ComponentStoreOptions): ComponentStore {
@@ -55,9 +55,9 @@ export function createComponentStore(options: ComponentStoreOptions): ComponentS
   const peer = typedPeer<ComponentMessages>(options.peer);
   const { self } = peer;
   const open = new OpenComponents({ self, clock, pool, log, timeoutMs, incarnation });
-  const reservations = new CopyRoom({
+  const reservations = new SpaceReservations({
     self,
-    roomOn: options.roomForCopies,
+    freeBytesOn: options.roomForCopies,
     isNamed({ object, component }) {
       const record = diskOf(object);
       return record !== null && allComponents(record).some(({ id }) => id === component);
@@ -66,7 +66,7 @@ export function createComponentStore(options: ComponentStoreOptions): ComponentS
   const inventory = new ComponentInventory({ self, pool, open, reservations, isDeleted });
   const isStopped = () => open.isStopped;
   const sweeper = new Sweeper({ clock, log, pool, inventory, isDeleted, diskOf, isStopped });
-  const keepalive = new LongSyncs(clock, timeoutMs);
+  const keepalive = new SyncKeepalive(clock, timeoutMs);
 
   pool.onChange((device) => {
     if (device.problem === null) sweeper.scan(device);
@@ -132,7 +132,7 @@ function badBlockReporter(
   return (component, offset) => {
     const { component: id, object } = component.meta;
     const writer = open.writers.get(id);
-    if (!component.isTaken || writer === undefined) return report(id, object, offset);
+    if (!component.hasWriter || writer === undefined) return report(id, object, offset);
     // The mismatch may be a write in flight. The writer can tell, and it knows the other replicas. But it may have closed
     // the disk since.
     peer.ask(writer, 'component.bad', { component: id, object, offset }, options.timeoutMs).then(

@@ -8,24 +8,24 @@ import type { LocalDisk } from '../../ports/disk.ts';
 
 /** The writes that a device has to end within an interval to count as making progress. A slow one (a spinning disk)
  * ends 50. */
-const leastWrites = 10;
+const minWrites = 10;
 /** The interval, as a part of the time after which nobody waits for an answer any more. */
 const intervalPart = 1 / 4;
 
 interface Waiting extends InLine {
   readonly disk: LocalDisk;
   readonly sinceMs: number;
-  readonly tell: () => void;
+  readonly sendKeepalive: () => void;
 }
 
-export class LongSyncs {
+export class SyncKeepalive {
   private readonly clock: Clock;
   private readonly intervalMs: number;
   /** In the order in which they began. */
   private readonly waiting = new Line<Waiting>();
   /** By device: how many writes it had ended when it was last looked at. */
   private ended = new Map<LocalDisk, number | null>();
-  private isLooking = false;
+  private isPolling = false;
 
   constructor(clock: Clock, timeoutMs: number) {
     this.clock = clock;
@@ -33,31 +33,37 @@ export class LongSyncs {
   }
 
   /** Notes that something begins to wait for a sync. The returned function is to be called when that is over. */
-  began(disk: LocalDisk, tell: () => void): () => void {
-    const one: Waiting = { disk, sinceMs: this.clock.now(), tell, previous: null, next: null };
+  began(disk: LocalDisk, sendKeepalive: () => void): () => void {
+    const one: Waiting = {
+      disk,
+      sinceMs: this.clock.now(),
+      sendKeepalive,
+      previous: null,
+      next: null,
+    };
     this.waiting.add(one);
-    if (!this.isLooking) this.lookLater();
+    if (!this.isPolling) this.schedulePoll();
     return () => void this.waiting.remove(one);
   }
 
-  private lookLater(): void {
-    this.isLooking = true;
+  private schedulePoll(): void {
+    this.isPolling = true;
     this.clock.after(this.intervalMs, () => {
-      this.isLooking = false;
-      this.look();
+      this.isPolling = false;
+      this.poll();
     });
   }
 
-  private look(): void {
+  private poll(): void {
     if (this.waiting.first === null) return this.ended.clear();
-    this.lookLater();
+    this.schedulePoll();
     const before = this.clock.now() - this.intervalMs;
     const ended = new Map<LocalDisk, number | null>();
-    for (const { disk, sinceMs, tell } of this.waiting.all()) {
+    for (const { disk, sinceMs, sendKeepalive } of this.waiting.all()) {
       if (sinceMs > before) break;
       if (!ended.has(disk)) ended.set(disk, disk.endedWrites());
       const [now, earlier] = [ended.get(disk) ?? null, this.ended.get(disk) ?? null];
-      if (now !== null && earlier !== null && now - earlier >= leastWrites) tell();
+      if (now !== null && earlier !== null && now - earlier >= minWrites) sendKeepalive();
     }
     this.ended = ended;
   }

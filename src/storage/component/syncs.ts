@@ -6,18 +6,18 @@
 import type { InFlight } from '../../model/in-flight.ts';
 import { DiskError, type DiskFile, type LocalDisk } from '../../ports/disk.ts';
 import type { BlockChecksums } from './block-checksums.ts';
-import type { ComponentHead } from './header.ts';
+import type { ComponentHeader } from './header.ts';
 import type { WriteIntent } from './write-intent.ts';
 
 type Done = (error: DiskError | null) => void;
 
 /** After this many bytes the component begins a sync that nobody has asked for. The next sync that a request waits for,
  * of any component on the device, then has less to write. */
-const mostUnsyncedBytes = 256 * 1024 * 1024;
+const maxUnsyncedBytes = 256 * 1024 * 1024;
 
 interface Parts {
   readonly disk: LocalDisk;
-  readonly head: ComponentHead;
+  readonly header: ComponentHeader;
   readonly data: DiskFile;
   readonly intent: WriteIntent;
   readonly sums: BlockChecksums;
@@ -29,7 +29,7 @@ interface Parts {
 
 export class ComponentSyncs {
   /** A sync has failed, and the head does not say so yet. */
-  isLossUntold = false;
+  isLossUnrecorded = false;
   private readonly parts: Parts;
   private failedSyncs = 0;
   private isInDoubt = false;
@@ -48,7 +48,7 @@ export class ComponentSyncs {
     const { inFlight } = this.parts;
     this.writes += 1;
     this.unsyncedBytes += bytes;
-    if (this.unsyncedBytes < mostUnsyncedBytes) return;
+    if (this.unsyncedBytes < maxUnsyncedBytes) return;
     inFlight.began();
     // If this sync fails, the next request hears of it.
     this.syncData(() => inFlight.ended());
@@ -56,7 +56,7 @@ export class ComponentSyncs {
 
   /** Syncs the data, and those checksums that are written out. */
   syncData(done: Done): void {
-    const { data, sums, intent, head, failed } = this.parts;
+    const { data, sums, intent, header, failed } = this.parts;
     this.unsyncedBytes = 0;
     const failedBefore = this.failedSyncs;
     const writesBefore = this.writes;
@@ -65,7 +65,7 @@ export class ComponentSyncs {
       const isDurable = error === null && this.failedSyncs === failedBefore;
       if (isDurable) {
         this.syncedWrites = Math.max(this.syncedWrites, writesBefore);
-        if (!this.isLossUntold) this.trust();
+        if (!this.isLossUnrecorded) this.trust();
       }
       landed(isDurable);
       if (isDurable) return done(null);
@@ -73,10 +73,10 @@ export class ComponentSyncs {
       if (error !== null) {
         this.failedSyncs += 1;
         failed();
-        head.loses();
-        this.isLossUntold = true;
+        header.noteLoss();
+        this.isLossUnrecorded = true;
         this.doubt();
-        void this.tellLoss();
+        void this.recordLoss();
       }
       done(error ?? new DiskError('failed', 'another sync failed at the same time'));
     });
@@ -94,12 +94,12 @@ export class ComponentSyncs {
 
   /** After a flush, stops reporting a loss: the writer knows what was lost, and has replaced it or does without it. */
   settleLosses(done: (error: unknown) => void): void {
-    const { head, disk } = this.parts;
-    if (!head.mayHaveLost) return done(null);
+    const { header, disk } = this.parts;
+    if (!header.mayHaveLost) return done(null);
     const failedBefore = this.failedSyncs;
-    head.change({ incarnation: disk.incarnation }).then(() => {
+    header.change({ incarnation: disk.incarnation }).then(() => {
       if (this.failedSyncs === failedBefore) return done(null);
-      head.loses();
+      header.noteLoss();
       done(new DiskError('failed', 'a sync failed at the same time'));
     }, done);
   }
@@ -117,10 +117,10 @@ export class ComponentSyncs {
   }
 
   /** Notes the loss in the head, durably, if that is possible. */
-  async tellLoss(): Promise<void> {
+  async recordLoss(): Promise<void> {
     try {
-      await this.parts.head.change({ incarnation: '' });
-      this.isLossUntold = false;
+      await this.parts.header.change({ incarnation: '' });
+      this.isLossUnrecorded = false;
       this.trust();
     } catch {
       // The next take in this run opens the component anew, and that reports the loss.
@@ -128,6 +128,6 @@ export class ComponentSyncs {
   }
 
   private get component(): string {
-    return this.parts.head.meta.component;
+    return this.parts.header.meta.component;
   }
 }

@@ -73,7 +73,7 @@ export class WritePath {
     const last = Math.floor((offset + length - 1) / blockBytes);
     this.setIntent(offset, length, (error) => {
       if (error !== null) done(error);
-      else this.parts.blocks.giveUp(offset / blockBytes, last, done);
+      else this.parts.blocks.markBad(offset / blockBytes, last, done);
     });
   }
 

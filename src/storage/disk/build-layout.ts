@@ -6,12 +6,12 @@ import type { ComponentId, HostId } from '../../model/ids.ts';
 import type { Blueprint, Component } from '../../model/record.ts';
 import type { RegionSet } from '../block/region-set.ts';
 import { Mirror } from '../mirror/mirror.ts';
-import { Copy, type CopyState } from '../mirror/replica.ts';
+import { Replica, type ReplicaState } from '../mirror/replica.ts';
 import type { DiskState } from './disk-state.ts';
 import type { InSyncSet } from './in-sync-set.ts';
-import { type Tree, treeOf } from './target-layout.ts';
+import { type Layout, layoutOf } from './target-layout.ts';
 
-export class TreeMaker {
+export class LayoutBuilder {
   private readonly state: DiskState;
   private readonly inSync: InSyncSet;
   /** Called when there are regions to be cleared later. */
@@ -26,22 +26,22 @@ export class TreeMaker {
   }
 
   /** `mayBeEmpty`: the tree may be given up, and then nobody needs what is written to it. */
-  tree(
+  layout(
     blueprint: Blueprint,
-    stateOf: (component: ComponentId) => CopyState,
+    stateOf: (component: ComponentId) => ReplicaState,
     mayBeEmpty = false,
-  ): Tree {
+  ): Layout {
     const { clock, gate } = this.state.options;
     const mirrors: Mirror[] = [];
-    const tree = treeOf(blueprint, mirrors);
+    const layout = layoutOf(blueprint, mirrors);
     for (let stripe = 0; stripe < (blueprint.mirrors[0]?.stripes.length ?? 0); stripe += 1) {
-      const copies = blueprint.mirrors.flatMap(({ stripes }) => {
+      const replicas = blueprint.mirrors.flatMap(({ stripes }) => {
         const component = stripes[stripe];
         if (component === undefined) return [];
-        return this.copy(component, tree, stripe, stateOf(component.id));
+        return this.replica(component, layout, stripe, stateOf(component.id));
       });
       mirrors.push(
-        new Mirror(copies, {
+        new Mirror(replicas, {
           clock,
           gate,
           canUnmap: blueprint.thick !== true,
@@ -51,22 +51,27 @@ export class TreeMaker {
         }),
       );
     }
-    return tree;
+    return layout;
   }
 
-  copy(component: Component, tree: Tree, stripe: number, copyState: CopyState): Copy {
+  replica(
+    component: Component,
+    layout: Layout,
+    stripe: number,
+    replicaState: ReplicaState,
+  ): Replica {
     const { fence, options } = this.state;
     const { peer, clock, timings } = options;
-    return new Copy(component, copyState, {
+    return new Replica(component, replicaState, {
       peer,
       clock,
       timings,
       fence,
-      onTrouble: (copy, trouble, error) => this.inSync.onTrouble(copy, trouble, error),
-      onLoss: (copy) => this.inSync.onLoss(copy),
-      onRefused: (copy, error) => this.inSync.onRefused(copy, error),
+      onFault: (replica, fault, error) => this.inSync.onFault(replica, fault, error),
+      onLoss: (replica) => this.inSync.onLoss(replica),
+      onRefused: (replica, error) => this.inSync.onRefused(replica, error),
       onReady: (one, unsettled) => {
-        const mirror = tree.mirrors[stripe] as Mirror;
+        const mirror = layout.mirrors[stripe] as Mirror;
         mirror.retryReads();
         if (unsettled.size > 0) settle(mirror, one, unsettled);
       },
@@ -100,8 +105,8 @@ export class TreeMaker {
 }
 
 /** Settles regions of a copy whose daemon was restarted, and which does not know for certain what it holds there. */
-function settle(mirror: Mirror, copy: Copy, regions: RegionSet): void {
-  if (copy.state !== 'inSync') return; // all that the copy may lack is copied to it anyway
+function settle(mirror: Mirror, replica: Replica, regions: RegionSet): void {
+  if (replica.state !== 'inSync') return; // all that the copy may lack is copied to it anyway
   mirror.markDirty(regions);
-  mirror.settle(regions, copy);
+  mirror.settle(regions, replica);
 }

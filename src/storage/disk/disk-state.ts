@@ -6,14 +6,14 @@ import type { ComponentId, Epoch } from '../../model/ids.ts';
 import type { Fence } from '../../model/record.ts';
 import type { ProgressMeter } from '../api/progress.ts';
 import type { Mirror } from '../mirror/mirror.ts';
-import type { Copy } from '../mirror/replica.ts';
+import type { Replica } from '../mirror/replica.ts';
 import { GuestLoad } from '../mirror/resync-throttle.ts';
 import type { DiskOptions } from './open-disk.ts';
 import type { DiskIo } from './striped-io.ts';
-import { type NextTree, type Tree, treeOf } from './target-layout.ts';
+import { type Layout, layoutOf, type TargetLayout } from './target-layout.ts';
 
 /** `meter` is null until it is known what the copy has missed. */
-export interface Attempt {
+export interface ResyncAttempt {
   meter: ProgressMeter | null;
 }
 
@@ -21,18 +21,18 @@ export class DiskState {
   readonly options: DiskOptions;
   sizeBytes = 0;
   fence: Fence = { epoch: 0 as Epoch, open: 0 };
-  tree: Tree = treeOf({ stripeBytes: 1, mirrors: [] }, []);
+  layout: Layout = layoutOf({ stripeBytes: 1, mirrors: [] }, []);
   /** Where requests go: to the present tree, or to both it and the next one. */
-  io: DiskIo = this.tree.io;
+  io: DiskIo = this.layout.io;
   /** The tree that is being filled to take the place of the present one. */
-  next: NextTree | null = null;
+  target: TargetLayout | null = null;
   isClosed = false;
   /** Acknowledged writes are lost, so no request is answered any more. */
-  isMute = false;
+  isSuspended = false;
   /** Copies that the record counts, but that are not yet equal to the one that is read. */
-  readonly reconciling = new Set<Copy>();
+  readonly reconciling = new Set<Replica>();
   /** Attempts to bring copies back that are under way. */
-  readonly syncs = new Map<ComponentId, Attempt>();
+  readonly resyncs = new Map<ComponentId, ResyncAttempt>();
   readonly load: GuestLoad;
 
   constructor(options: DiskOptions) {
@@ -42,11 +42,11 @@ export class DiskState {
 
   /** One mirror for each stripe. */
   get mirrors(): readonly Mirror[] {
-    return this.tree.mirrors;
+    return this.layout.mirrors;
   }
 
-  get copies(): Copy[] {
-    return this.mirrors.flatMap((mirror) => mirror.copies);
+  get replicas(): Replica[] {
+    return this.mirrors.flatMap((mirror) => mirror.replicas);
   }
 
   mirror(stripe: number): Mirror {
@@ -58,25 +58,25 @@ export class DiskState {
   }
 
   /** The other copies of this copy's stripe. */
-  others(copy: Copy): Copy[] {
-    const mirror = this.mirrors.find((one) => one.copies.includes(copy));
-    return mirror?.copies.filter((one) => one !== copy) ?? [];
+  others(replica: Replica): Replica[] {
+    const mirror = this.mirrors.find((one) => one.replicas.includes(replica));
+    return mirror?.replicas.filter((one) => one !== replica) ?? [];
   }
 
   /** Notes that an attempt to bring the copy up to date has ended because its device refused the data. */
-  notTaken(copy: Copy): void {
+  noteWriteRejected(replica: Replica): void {
     const { clock, refusals } = this.options;
-    copy.refusedAtMs = clock.now();
-    refusals.note(copy.component.id, 'notTaken');
+    replica.refusedAtMs = clock.now();
+    refusals.note(replica.component.id, 'writeRejected');
   }
 
-  inUse(why: string): HoldfastError {
+  conflict(why: string): HoldfastError {
     return new HoldfastError('conflict', `${this.options.name}: ${why}`);
   }
 }
 
-export function idsOf(copies: readonly Copy[]): ReadonlySet<ComponentId> {
-  return new Set(copies.map((copy) => copy.component.id));
+export function idsOf(replicas: readonly Replica[]): ReadonlySet<ComponentId> {
+  return new Set(replicas.map((replica) => replica.component.id));
 }
 
 export function stopped(): HoldfastError {

@@ -788,7 +788,7 @@ describe('a disk', () => {
     await wait(
       world.running.get(three)?.peer.ask(three, 'component.create', request, 1000) as never,
     );
-    await wait((session().disk as OpenDisk).replaceCopy(old.id, added));
+    await wait((session().disk as OpenDisk).replaceReplica(old.id, added));
   }
 
   async function loseSecond(): Promise<void> {
@@ -863,7 +863,7 @@ describe('a disk', () => {
     const counting = world.record.blueprint.mirrors[1]?.stripes[0] as Component;
     const added = { ...counting, id: componentId('x.m1.s0.r2'), host: three };
     const disk = session().disk as OpenDisk;
-    await expect(wait(disk.replaceCopy(counting.id, added))).rejects.toThrow('is in use');
+    await expect(wait(disk.replaceReplica(counting.id, added))).rejects.toThrow('is in use');
   });
 
   it('ends an attempt to stripe it otherwise when it is closed while the components are made', async () => {

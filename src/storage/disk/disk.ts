@@ -13,19 +13,19 @@ import type { Blueprint, Component } from '../../model/record.ts';
 import { together } from '../api/progress.ts';
 import type { ZeroOptions } from '../block/block-device.ts';
 import { nameSuffix } from '../block/orphans.ts';
-import { takeCopies } from '../mirror/open-replicas.ts';
+import { openReplicas } from '../mirror/open-replicas.ts';
 import { createRangeLocks } from '../mirror/range-locks.ts';
-import type { Copy } from '../mirror/replica.ts';
-import { TreeMaker } from './build-layout.ts';
+import type { Replica } from '../mirror/replica.ts';
+import { LayoutBuilder } from './build-layout.ts';
 import { DiskState, stopped } from './disk-state.ts';
 import { InSyncSet } from './in-sync-set.ts';
-import { TreeChanges } from './layout-changes.ts';
-import type { DiskOptions, DiskResync, Filling, OpenDisk } from './open-disk.ts';
-import { Hold } from './quiesce.ts';
+import { LayoutChanges } from './layout-changes.ts';
+import type { DiskOptions, DiskResync, FillProgress, OpenDisk } from './open-disk.ts';
+import { Quiesce } from './quiesce.ts';
 import { RecordChanges } from './record-changes.ts';
 import { opened } from './record-steps.ts';
 import { Restriping } from './restriping.ts';
-import { CatchUp } from './resync.ts';
+import { Resyncer } from './resync.ts';
 
 const refusedPauseMs = 500;
 
@@ -50,12 +50,12 @@ class Disk implements OpenDisk {
   readonly object: ObjectId;
   private readonly state: DiskState;
   private readonly inSync: InSyncSet;
-  private readonly catchUp: CatchUp;
-  private readonly make: TreeMaker;
-  private readonly treeChanges: TreeChanges;
+  private readonly resyncer: Resyncer;
+  private readonly builder: LayoutBuilder;
+  private readonly layoutChanges: LayoutChanges;
   private readonly restriping: Restriping;
-  private readonly hold: Hold;
-  private namesGiven = 0;
+  private readonly quiesce: Quiesce;
+  private namesIssued = 0;
   /** Keeps writes that the device of the last copy refused, and later writes that overlap them, in order of arrival. */
   private readonly order = createRangeLocks();
   private refused = 0;
@@ -67,17 +67,17 @@ class Disk implements OpenDisk {
     this.state = new DiskState(options);
     const { state } = this;
     const changes = new RecordChanges(state);
-    const look = () => this.catchUp.look();
+    const schedulePoll = () => this.resyncer.schedulePoll();
     this.inSync = new InSyncSet(state, changes, {
       fenced: () => this.abandon(),
-      absent: look,
+      absent: schedulePoll,
     });
     changes.onFree = () => this.inSync.removeFailing();
-    this.catchUp = new CatchUp(state, this.inSync);
-    this.make = new TreeMaker(state, this.inSync, look);
-    this.hold = new Hold(state);
-    this.treeChanges = new TreeChanges(state, changes, this.inSync, this.make, look);
-    this.restriping = new Restriping(state, changes, this.make, this.hold, this.catchUp);
+    this.resyncer = new Resyncer(state, this.inSync);
+    this.builder = new LayoutBuilder(state, this.inSync, schedulePoll);
+    this.quiesce = new Quiesce(state);
+    this.layoutChanges = new LayoutChanges(state, changes, this.inSync, this.builder, schedulePoll);
+    this.restriping = new Restriping(state, changes, this.builder, this.quiesce, this.resyncer);
   }
 
   async open(): Promise<void> {
@@ -87,23 +87,23 @@ class Disk implements OpenDisk {
     state.fence = record.fence;
     probe.reached({ at: 'disk.fenced', object, epoch, open: record.fence.open });
     state.sizeBytes = record.sizeBytes;
-    state.tree = this.make.tree(record.blueprint, (id) =>
+    state.layout = this.builder.layout(record.blueprint, (id) =>
       record.inSync.includes(id) ? 'inSync' : 'absent',
     );
-    state.io = state.tree.io;
-    const taken = await Promise.all(
-      state.mirrors.map((mirror) => takeCopies(mirror, state.options)),
+    state.io = state.layout.io;
+    const results = await Promise.all(
+      state.mirrors.map((mirror) => openReplicas(mirror, state.options)),
     );
-    await this.inSync.dropFromRecord(taken.flatMap(({ unusable }) => unusable));
-    const isAnyLost = taken.some(({ mayHaveLost }) => mayHaveLost);
+    await this.inSync.dropFromRecord(results.flatMap(({ unusable }) => unusable));
+    const isAnyLost = results.some(({ mayHaveLost }) => mayHaveLost);
     // Must come before the first flush: after a flush the components would not report the loss to the next opening.
     if (isAnyLost && guestRuns) return this.inSync.writesLost();
     for (const [stripe, mirror] of state.mirrors.entries())
-      this.catchUp.reconcile(mirror, taken[stripe]?.whole ?? []);
+      this.resyncer.reconcile(mirror, results[stripe]?.intact ?? []);
     // The loss is settled, because no guest runs that saw the lost writes. After a flush the components stop reporting
     // it.
     if (isAnyLost) for (const mirror of state.mirrors) mirror.flush(() => {});
-    this.catchUp.begin();
+    this.resyncer.begin();
     probe.reached({ at: 'disk.opened', object, epoch });
   }
 
@@ -112,7 +112,7 @@ class Disk implements OpenDisk {
   }
 
   get canUnmap(): boolean {
-    return this.state.tree.blueprint.thick !== true;
+    return this.state.layout.blueprint.thick !== true;
   }
 
   read(
@@ -122,11 +122,11 @@ class Disk implements OpenDisk {
   ): void {
     const { state } = this;
     if (state.isClosed) return done(stopped(), new Uint8Array(0));
-    if (this.hold.isOn) return this.hold.keep(() => this.read(offset, length, done));
+    if (this.quiesce.isActive) return this.quiesce.defer(() => this.read(offset, length, done));
     state.load.began();
     state.io.read(offset, length, (error, bytes) => {
       state.load.ended();
-      if (!state.isMute) done(error, bytes);
+      if (!state.isSuspended) done(error, bytes);
     });
   }
 
@@ -137,7 +137,8 @@ class Disk implements OpenDisk {
     done: (error: HoldfastError | null) => void,
   ): void {
     if (this.state.isClosed) return done(stopped());
-    if (this.hold.isOn) return this.hold.keep(() => this.write(offset, bytes, fua, done));
+    if (this.quiesce.isActive)
+      return this.quiesce.defer(() => this.write(offset, bytes, fua, done));
     const submit = (landed: Landed) => this.state.io.write(offset, bytes, fua, landed);
     this.change(offset, bytes.length, submit, done);
   }
@@ -149,33 +150,34 @@ class Disk implements OpenDisk {
     done: (error: HoldfastError | null) => void,
   ): void {
     if (this.state.isClosed) return done(stopped());
-    if (this.hold.isOn) return this.hold.keep(() => this.zero(offset, length, how, done));
+    if (this.quiesce.isActive)
+      return this.quiesce.defer(() => this.zero(offset, length, how, done));
     const submit = (landed: Landed) => this.state.io.zero(offset, length, how, landed);
     this.change(offset, length, submit, done);
   }
 
   flush(done: (error: HoldfastError | null) => void): void {
     if (this.state.isClosed) return done(stopped());
-    if (this.hold.isOn) return this.hold.keep(() => this.flush(done));
+    if (this.quiesce.isActive) return this.quiesce.defer(() => this.flush(done));
     this.state.io.flush(this.request(() => done(null)));
   }
 
   verify(component: ComponentId, offset: number): void {
     if (this.state.isClosed) return;
     for (const mirror of this.state.mirrors) {
-      const copy = mirror.copies.find((one) => one.component.id === component);
-      if (copy !== undefined) mirror.verify(copy, offset);
+      const replica = mirror.replicas.find((one) => one.component.id === component);
+      if (replica !== undefined) mirror.verify(replica, offset);
     }
   }
 
   resync(): DiskResync | null {
-    const { next, syncs, isMute } = this.state;
-    if (isMute || (syncs.size === 0 && next === null)) return null;
-    const meters = [...syncs.values(), next].flatMap((one) => one?.meter ?? []);
+    const { target, resyncs, isSuspended } = this.state;
+    if (isSuspended || (resyncs.size === 0 && target === null)) return null;
+    const meters = [...resyncs.values(), target].flatMap((one) => one?.meter ?? []);
     const progress = together(meters.map((meter) => meter.get()));
     if (progress === null) return null;
-    const filled = next?.copies.filter((copy) => copy.state !== 'absent') ?? [];
-    const components = [...syncs.keys(), ...filled.map(({ component }) => component.id)];
+    const filled = target?.replicas.filter((replica) => replica.state !== 'absent') ?? [];
+    const components = [...resyncs.keys(), ...filled.map(({ component }) => component.id)];
     const steps = meters.reduce((sum, meter) => sum + meter.steps, 0);
     return { ...progress, components, steps };
   }
@@ -184,66 +186,66 @@ class Disk implements OpenDisk {
     return this.state.mirrors.some((mirror) => mirror.isDirty);
   }
 
-  filling(): Filling | null {
-    const { next } = this.state;
-    return next === null ? null : { next: next.tree.blueprint, regionsLeft: next.left };
+  filling(): FillProgress | null {
+    const { target } = this.state;
+    return target === null ? null : { next: target.layout.blueprint, regionsLeft: target.left };
   }
 
   newSuffix(): string {
-    this.namesGiven += 1;
-    return nameSuffix(this.state.fence, this.namesGiven);
+    this.namesIssued += 1;
+    return nameSuffix(this.state.fence, this.namesIssued);
   }
 
-  async askCopies(): Promise<boolean> {
-    const counts = ({ state }: Copy) => state !== 'absent' && state !== 'syncing';
+  async probeReplicas(): Promise<boolean> {
+    const isInSyncSet = ({ state }: Replica) => state !== 'absent' && state !== 'syncing';
     // Do not ask a copy that no other copy could replace: the answer would be of no use, and the copy may still be
     // readable.
-    const counting = this.state.copies.filter(
-      (copy) => counts(copy) && this.state.others(copy).some(counts),
+    const inSyncSet = this.state.replicas.filter(
+      (replica) => isInSyncSet(replica) && this.state.others(replica).some(isInSyncSet),
     );
-    const ask = (copy: Copy) => new Promise<boolean>((resolve) => copy.ask(resolve));
-    return (await Promise.all(counting.map(ask))).every((isThere) => isThere);
+    const probe = (replica: Replica) => new Promise<boolean>((resolve) => replica.probe(resolve));
+    return (await Promise.all(inSyncSet.map(probe))).every((isAlive) => isAlive);
   }
 
   wasRefused(component: ComponentId): boolean {
-    const copy = this.state.copies.find((one) => one.component.id === component);
-    return copy !== undefined && copy.refusedAtMs !== null;
+    const replica = this.state.replicas.find((one) => one.component.id === component);
+    return replica !== undefined && replica.refusedAtMs !== null;
   }
 
   assertReplaceable(old: ComponentId): void {
-    this.treeChanges.replaceable(old);
+    this.layoutChanges.replaceable(old);
   }
 
-  replaceCopy(old: ComponentId, added: Component): Promise<void> {
-    return this.treeChanges.replaceCopy(old, added);
+  replaceReplica(old: ComponentId, added: Component): Promise<void> {
+    return this.layoutChanges.replaceReplica(old, added);
   }
 
   addMirror(stripes: readonly Component[]): Promise<void> {
-    return this.treeChanges.addMirror(stripes);
+    return this.layoutChanges.addMirror(stripes);
   }
 
   removeMirror(gone: ReadonlySet<ComponentId>): Promise<void> {
-    return this.treeChanges.removeMirror(gone);
+    return this.layoutChanges.removeMirror(gone);
   }
 
-  async restripe(next: Blueprint, makeComponents: () => Promise<void>): Promise<void> {
-    this.treeChanges.assertNone();
-    await this.restriping.begin(next, makeComponents);
+  async restripe(target: Blueprint, makeComponents: () => Promise<void>): Promise<void> {
+    this.layoutChanges.assertNone();
+    await this.restriping.begin(target, makeComponents);
   }
 
-  async giveUpNext(next: Blueprint, reason: string): Promise<void> {
-    const filling = this.state.next;
-    if (filling === null) await this.restriping.forget(next);
-    else this.restriping.giveUp(filling, reason);
+  async giveUpNext(target: Blueprint, reason: string): Promise<void> {
+    const filling = this.state.target;
+    if (filling === null) await this.restriping.forget(target);
+    else this.restriping.abort(filling, reason);
   }
 
   async close(): Promise<void> {
     const { state } = this;
     if (state.isClosed) return;
     state.isClosed = true;
-    this.catchUp.end();
+    this.resyncer.end();
     const { gate, clock, timings } = state.options;
-    if (gate.isOpen() && !state.isMute) {
+    if (gate.isOpen() && !state.isSuspended) {
       await new Promise<void>((resolve) => {
         const limit = clock.after(timings.componentTimeoutMs, resolve);
         state.io.idle(() => {
@@ -259,10 +261,10 @@ class Disk implements OpenDisk {
   abandon(): void {
     const { state } = this;
     state.isClosed = true;
-    this.catchUp.end();
-    for (const copy of state.copies) copy.end();
-    state.next?.giveUp();
-    this.hold.letGo();
+    this.resyncer.end();
+    for (const replica of state.replicas) replica.end();
+    state.target?.abort();
+    this.quiesce.resume();
   }
 
   settled(then: () => void): void {
@@ -279,11 +281,11 @@ class Disk implements OpenDisk {
   /** Submits a change, and has `insist` retry it if the device of the last copy refuses it. Between the attempts
    * nothing in the disk waits for the change, so its range can be copied to a place that takes writes. */
   private change(offset: number, length: number, submit: Submit, done: Done): void {
-    if (this.refused > 0) return this.insist(offset, length, submit, done, 0);
+    if (this.refused > 0) return this.retryInOrder(offset, length, submit, done, 0);
     const { attempts } = this;
     attempts.began();
     const landed = (isRefused: boolean) => {
-      if (isRefused) this.insist(offset, length, submit, done, refusedPauseMs);
+      if (isRefused) this.retryInOrder(offset, length, submit, done, refusedPauseMs);
       else done(null);
       attempts.ended();
     };
@@ -294,14 +296,14 @@ class Disk implements OpenDisk {
    * Retries a change until the device of the last copy takes it. Later changes that overlap it are done after it: its
    * client may have disconnected since, and the retry must not undo what another client writes.
    */
-  private insist(
+  private retryInOrder(
     offset: number,
     length: number,
     submit: Submit,
     done: Done,
     pauseMs: number,
   ): void {
-    const { state, hold } = this;
+    const { state, quiesce } = this;
     const { clock } = state.options;
     this.refused += 1;
     this.order.acquire(offset, length, true, (release) => {
@@ -312,7 +314,7 @@ class Disk implements OpenDisk {
       };
       const attempt = () => {
         if (state.isClosed) return clock.defer(() => over(stopped()));
-        if (hold.isOn) return hold.keep(attempt);
+        if (quiesce.isActive) return quiesce.defer(attempt);
         const landed = (isRefused: boolean) => {
           if (isRefused) clock.after(refusedPauseMs, attempt);
           else over(null);
@@ -330,7 +332,7 @@ class Disk implements OpenDisk {
     state.load.began();
     return (isRefused = false) => {
       state.load.ended();
-      if (!state.isMute) landed(isRefused);
+      if (!state.isSuspended) landed(isRefused);
     };
   }
 }

@@ -2,15 +2,15 @@
 
 import { expect, it } from 'vitest';
 import { zeroPieceBytes } from '../mirror/mirror.ts';
-import { DuplexIo } from './dual-write.ts';
+import { DualWriteIo } from './dual-write.ts';
 import type { StripedIo } from './striped-io.ts';
 
 it('has a long zeroing in flight until its last piece is done', () => {
   const landed: (() => void)[] = [];
-  const tree = {
+  const layout = {
     zero: (_offset: number, _length: number, _how: unknown, done: () => void) => landed.push(done),
   } as unknown as StripedIo;
-  const io = new DuplexIo(tree, tree);
+  const io = new DualWriteIo(layout, layout);
   const done: string[] = [];
   const how = { unmap: false, fua: false };
   io.zero(0, 3 * zeroPieceBytes.written, how, () => done.push('zeroed'));

@@ -18,7 +18,7 @@ import type { DiskIo, StripedIo } from './striped-io.ts';
 /** `isRefused`: see `Written`. */
 type Done = (isRefused?: boolean) => void;
 
-export class DuplexIo implements DiskIo {
+export class DualWriteIo implements DiskIo {
   private readonly from: StripedIo;
   private readonly to: StripedIo;
   private readonly locks = createRangeLocks();
@@ -32,7 +32,7 @@ export class DuplexIo implements DiskIo {
   }
 
   /** From now on nothing goes to the tree that was being filled. */
-  giveUp(): void {
+  abort(): void {
     this.isSingle = true;
   }
 
@@ -148,10 +148,10 @@ export class DuplexIo implements DiskIo {
   }
 
   private both(submit: (io: StripedIo, landed: Done) => void, done: Done): void {
-    const trees = this.isSingle ? [this.from] : [this.from, this.to];
-    let missing = trees.length;
+    const layouts = this.isSingle ? [this.from] : [this.from, this.to];
+    let missing = layouts.length;
     let isAnyRefused = false;
-    for (const io of trees) {
+    for (const io of layouts) {
       submit(io, (isRefused = false) => {
         isAnyRefused ||= isRefused;
         missing -= 1;

@@ -7,14 +7,14 @@ import { allComponents, type ObjectRecord } from '../../model/record.ts';
 import type { Clock } from '../../ports/clock.ts';
 import { objectOf } from '../block/orphans.ts';
 
-/** `notTaken`: the host gives the component, but its device does not take what the copy lacks. `notGiven`: the
+/** `writeRejected`: the host gives the component, but its device does not take what the copy lacks. `openFailed`: the
  * component's files can not be used. `late`: the component may be in order, but does not answer in time. */
-type How = 'notTaken' | 'notGiven' | 'late';
+type FailureKind = 'writeRejected' | 'openFailed' | 'late';
 
 interface Refusal {
   readonly sinceMs: number;
   readonly lastMs: number;
-  readonly how: How;
+  readonly kind: FailureKind;
 }
 
 export class Refusals {
@@ -26,20 +26,20 @@ export class Refusals {
   }
 
   /** Notes how an attempt to bring the copy up to date has ended. */
-  note(component: ComponentId, how: How): void {
+  note(component: ComponentId, kind: FailureKind): void {
     const lastMs = this.#clock.now();
     const before = this.#refusals.get(component);
     this.#refusals.set(component, {
       sinceMs: before?.sinceMs ?? lastMs,
       lastMs,
       // A device that takes seconds to refuse what it is given lets the next attempt pass.
-      how: before?.how === 'notTaken' ? 'notTaken' : how,
+      kind: before?.kind === 'writeRejected' ? 'writeRejected' : kind,
     });
   }
 
-  /** The host gives the component, which ends every refusal except `notTaken`. */
-  given(component: ComponentId): void {
-    if (this.#refusals.get(component)?.how !== 'notTaken') this.forget(component);
+  /** The host gives the component, which ends every refusal except `writeRejected`. */
+  noteOpened(component: ComponentId): void {
+    if (this.#refusals.get(component)?.kind !== 'writeRejected') this.forget(component);
   }
 
   forget(component: ComponentId): void {
@@ -53,7 +53,7 @@ export class Refusals {
   }
 
   isLate(component: ComponentId): boolean {
-    return this.#refusals.get(component)?.how === 'late';
+    return this.#refusals.get(component)?.kind === 'late';
   }
 
   /** Forgets refusals that this record has made obsolete: a copy that it counts was brought up to date, by whichever

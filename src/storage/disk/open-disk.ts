@@ -66,14 +66,14 @@ export interface OpenDisk extends BlockDevice {
   resync(): DiskResync | null;
   /** Asks the copies that count, and tells whether all answer. One that does not is in trouble from then on. A disk
    * that nobody uses does not find out otherwise. */
-  askCopies(): Promise<boolean>;
+  probeReplicas(): Promise<boolean>;
   /** Whether the device refused this copy's data when that was tried last. */
   wasRefused(component: ComponentId): boolean;
   /** Throws if `replaceCopy` would be refused at present, so that no component is made in vain. */
   assertReplaceable(old: ComponentId): void;
   /** Puts a component that exists and holds nothing yet in the place of one that does not count. Rejects with
    * `conflict` if the old one counts or is being brought back, and with the error of the record's change. */
-  replaceCopy(old: ComponentId, added: Component): Promise<void>;
+  replaceReplica(old: ComponentId, added: Component): Promise<void>;
   /** Returns a suffix for the name of a new component. None is given twice, whoever opens the disk. */
   newSuffix(): string;
   /** Adds a mirror of components that exist and hold nothing yet. Rejects as `replaceCopy` does. */
@@ -89,7 +89,7 @@ export interface OpenDisk extends BlockDevice {
   /** Some regions may differ between copies or may not be durable on all of them, or their bits are not cleared yet. */
   readonly isDirty: boolean;
   /** The tree that is being filled. Null: none is. */
-  filling(): Filling | null;
+  filling(): FillProgress | null;
   /** Waits for requests in flight, if the lease is valid, and closes the disk. */
   close(): Promise<void>;
 }
@@ -100,7 +100,7 @@ export interface DiskResync extends Progress {
   readonly steps: number;
 }
 
-export interface Filling {
+export interface FillProgress {
   readonly next: Blueprint;
   readonly regionsLeft: number;
 }

@@ -4,48 +4,48 @@ import type { DiskState } from './disk-state.ts';
 
 /** How long requests may be held back while others are in flight: a request that waits for a host that is away must not
  * make all others wait. */
-const longestHoldMs = 1000;
+const maxQuiesceMs = 1000;
 
-export class Hold {
+export class Quiesce {
   private readonly state: DiskState;
-  private held: (() => void)[] | null = null;
+  private deferred: (() => void)[] | null = null;
 
   constructor(state: DiskState) {
     this.state = state;
   }
 
-  get isOn(): boolean {
-    return this.held !== null;
+  get isActive(): boolean {
+    return this.deferred !== null;
   }
 
   /** Keeps a request until the hold ends. To be called only while the hold is on. */
-  keep(request: () => void): void {
-    this.held?.push(request);
+  defer(request: () => void): void {
+    this.deferred?.push(request);
   }
 
   /** Runs the action while no request is in flight, and holds new ones back until it is done. Resolves to false if the
    * requests in flight did not end soon enough, or if requests are held for something else. */
   async whileIdle(action: () => Promise<void>): Promise<boolean> {
-    if (this.isOn) return false; // whoever began the hold lets its requests go
-    this.held = [];
+    if (this.isActive) return false; // whoever began the hold lets its requests go
+    this.deferred = [];
     try {
       const isIdle = await this.isIdleSoon();
       if (isIdle) await action();
       return isIdle;
     } finally {
-      this.letGo();
+      this.resume();
     }
   }
 
-  letGo(): void {
-    const held = this.held ?? [];
-    this.held = null;
-    for (const resume of held) resume();
+  resume(): void {
+    const deferred = this.deferred ?? [];
+    this.deferred = null;
+    for (const resume of deferred) resume();
   }
 
   private isIdleSoon(): Promise<boolean> {
     return new Promise((resolve) => {
-      const limit = this.state.options.clock.after(longestHoldMs, () => resolve(false));
+      const limit = this.state.options.clock.after(maxQuiesceMs, () => resolve(false));
       this.state.io.idle(() => {
         limit.cancel();
         resolve(true);

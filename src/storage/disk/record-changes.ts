@@ -45,7 +45,7 @@ export class RecordChanges {
 
   /** Tries a change until it is known whether it was made, and rejects if it was not. `step` returns null if the change
    * can not be made any more; then this rejects with `RefusedError`. */
-  async settled(step: (current: DiskRecord) => DiskRecord | null): Promise<DiskRecord> {
+  async commit(step: (current: DiskRecord) => DiskRecord | null): Promise<DiskRecord> {
     const { object, name, change, clock, timings } = this.state.options;
     const pauseMs = timings.heartbeatIntervalMs / 2;
     const why = `${name}: its record is not as it was expected to be`;

@@ -91,28 +91,32 @@ export function withoutMirror(
   if (mirrors.length === blueprint.mirrors.length) return current;
   const inSync = current.inSync.filter((id) => !gone.has(id));
   const isSpare = mirrors.length > current.policy.failuresToTolerate;
-  return isSpare && everyStripeCounts(mirrors, inSync)
+  return isSpare && isEveryStripeInSync(mirrors, inSync)
     ? { ...current, blueprint: { ...blueprint, mirrors }, inSync }
     : null;
 }
 
 /** Names `next` as the tree to be filled. Null: the record names another one. */
-export function withNext(current: DiskRecord, fence: Fence, next: Blueprint): DiskRecord | null {
+export function withTarget(current: DiskRecord, fence: Fence, next: Blueprint): DiskRecord | null {
   assertFence(current, fence);
-  if (current.next !== undefined) return isSameTree(current.next, next) ? current : null;
+  if (current.next !== undefined) return isSameLayout(current.next, next) ? current : null;
   return { ...current, next };
 }
 
 /** Returns `current` itself if it names `next` as the tree to be filled. Null: `next` was given up. */
-export function naming(current: DiskRecord, fence: Fence, next: Blueprint): DiskRecord | null {
+export function requireTarget(
+  current: DiskRecord,
+  fence: Fence,
+  next: Blueprint,
+): DiskRecord | null {
   assertFence(current, fence);
-  return current.next !== undefined && isSameTree(current.next, next) ? current : null;
+  return current.next !== undefined && isSameLayout(current.next, next) ? current : null;
 }
 
 /** Gives up `next`. Returns `current` itself if it does not name `next` any more. */
-export function withNextGivenUp(current: DiskRecord, fence: Fence, next: Blueprint): DiskRecord {
+export function withoutTarget(current: DiskRecord, fence: Fence, next: Blueprint): DiskRecord {
   assertFence(current, fence);
-  if (current.next === undefined || !isSameTree(current.next, next)) return current;
+  if (current.next === undefined || !isSameLayout(current.next, next)) return current;
   return withoutNext(current);
 }
 
@@ -126,9 +130,9 @@ export function swapped(
   inSync: readonly ComponentId[],
 ): DiskRecord | null {
   assertFence(current, fence);
-  if (isSameTree(current.blueprint, next)) return current;
-  if (current.next === undefined || !isSameTree(current.next, next)) return null;
-  if (!everyStripeCounts(next.mirrors, inSync)) return null;
+  if (isSameLayout(current.blueprint, next)) return current;
+  if (current.next === undefined || !isSameLayout(current.next, next)) return null;
+  if (!isEveryStripeInSync(next.mirrors, inSync)) return null;
   const { policy, blueprint: present } = current;
   const wanted = Math.min(policy.failuresToTolerate + 1, present.mirrors.length);
   if (next.mirrors.length < wanted) return null;
@@ -142,16 +146,19 @@ function withoutNext(current: DiskRecord): DiskRecord {
 }
 
 /** No component name is used twice, so one common name identifies the tree. */
-function isSameTree(a: Blueprint, b: Blueprint): boolean {
+function isSameLayout(a: Blueprint, b: Blueprint): boolean {
   const names = new Set(components(a).map(({ id }) => id));
   return components(b).some(({ id }) => names.has(id));
 }
 
-function everyStripeCounts(mirrors: Blueprint['mirrors'], inSync: readonly ComponentId[]): boolean {
+function isEveryStripeInSync(
+  mirrors: Blueprint['mirrors'],
+  inSync: readonly ComponentId[],
+): boolean {
   const width = mirrors[0]?.stripes.length ?? 0;
-  const counts = (stripe: number) =>
+  const isInSyncSet = (stripe: number) =>
     mirrors.some(({ stripes }) => inSync.some((id) => id === stripes[stripe]?.id));
-  return width > 0 && Array.from({ length: width }, (_, stripe) => stripe).every(counts);
+  return width > 0 && Array.from({ length: width }, (_, stripe) => stripe).every(isInSyncSet);
 }
 
 function assertFence(current: DiskRecord, fence: Fence): void {

@@ -5,35 +5,35 @@ import { asHoldfastError, isError } from '../../model/errors.ts';
 import { type Blueprint, components } from '../../model/record.ts';
 import { pause } from '../../ports/clock.ts';
 import { ProgressMeter } from '../api/progress.ts';
-import { Pace } from '../mirror/resync-throttle.ts';
-import type { TreeMaker } from './build-layout.ts';
+import { ResyncThrottle } from '../mirror/resync-throttle.ts';
+import type { LayoutBuilder } from './build-layout.ts';
 import { type DiskState, stopped } from './disk-state.ts';
 import { hostsOf } from './layout-changes.ts';
-import type { Hold } from './quiesce.ts';
+import type { Quiesce } from './quiesce.ts';
 import { type RecordChanges, RefusedError } from './record-changes.ts';
-import { naming, swapped, withNext, withNextGivenUp } from './record-steps.ts';
-import type { CatchUp } from './resync.ts';
-import { NextTree } from './target-layout.ts';
+import { requireTarget, swapped, withoutTarget, withTarget } from './record-steps.ts';
+import type { Resyncer } from './resync.ts';
+import { TargetLayout } from './target-layout.ts';
 
 export class Restriping {
   private readonly state: DiskState;
   private readonly changes: RecordChanges;
-  private readonly make: TreeMaker;
-  private readonly hold: Hold;
-  private readonly catchUp: CatchUp;
+  private readonly builder: LayoutBuilder;
+  private readonly quiesce: Quiesce;
+  private readonly resyncer: Resyncer;
 
   constructor(
     state: DiskState,
     changes: RecordChanges,
-    make: TreeMaker,
-    hold: Hold,
-    catchUp: CatchUp,
+    builder: LayoutBuilder,
+    quiesce: Quiesce,
+    resyncer: Resyncer,
   ) {
     this.state = state;
     this.changes = changes;
-    this.make = make;
-    this.hold = hold;
-    this.catchUp = catchUp;
+    this.builder = builder;
+    this.quiesce = quiesce;
+    this.resyncer = resyncer;
   }
 
   async begin(blueprint: Blueprint, makeComponents: () => Promise<void>): Promise<void> {
@@ -41,75 +41,75 @@ export class Restriping {
     const { object, probe, clock, name, onEvent } = state.options;
     const { sizeBytes } = state;
     this.assertServed();
-    const to = this.make.tree(blueprint, () => 'syncing', true);
-    const pace = new Pace(clock, state.load);
-    const next = new NextTree(state.tree, to, sizeBytes, clock, pace, (reason) =>
-      this.giveUp(next, reason),
+    const to = this.builder.layout(blueprint, () => 'syncing', true);
+    const throttle = new ResyncThrottle(clock, state.load);
+    const target = new TargetLayout(state.layout, to, sizeBytes, clock, throttle, (reason) =>
+      this.abort(target, reason),
     );
-    state.next = next;
+    state.target = target;
     try {
-      await this.changes.settled((current) => withNext(current, state.fence, blueprint));
+      await this.changes.commit((current) => withTarget(current, state.fence, blueprint));
       probe.reached({ at: 'next.begun', object });
       await makeComponents();
-      await next.take();
-      await this.whileIdle(next, async () => {
-        state.io = next.io;
+      await target.openAndFence();
+      await this.whileIdle(target, async () => {
+        state.io = target.io;
       });
       probe.reached({ at: 'next.filling', object });
     } catch (error) {
-      this.giveUp(next, asHoldfastError(error).message);
+      this.abort(target, asHoldfastError(error).message);
       throw error;
     }
     onEvent(
       'restriping',
       `${name} is being copied to ${blueprint.mirrors.length} x ${to.mirrors.length} new components, on ${hostsOf(components(blueprint))}`,
     );
-    next.fill(new ProgressMeter(clock, sizeBytes), () => void this.finish(next));
+    target.fill(new ProgressMeter(clock, sizeBytes), () => void this.finish(target));
   }
 
-  giveUp(next: NextTree, reason: string): void {
+  abort(target: TargetLayout, reason: string): void {
     const { state } = this;
-    if (next.isGivenUp || next.isJoining || state.next !== next) return;
-    next.giveUp();
+    if (target.isAborted || target.isJoining || state.target !== target) return;
+    target.abort();
     if (state.isClosed) return;
     const { log, name } = state.options;
     log.warn(`${name} keeps its stripes for now: ${reason}`);
-    next.io.idle(() => {
-      if (state.io === next.io) state.io = state.tree.io;
+    target.io.idle(() => {
+      if (state.io === target.io) state.io = state.layout.io;
     });
-    this.forget(next.tree.blueprint)
+    this.forget(target.layout.blueprint)
       .catch((error: unknown) =>
         // Repair removes it from the record, or the next opening does.
         log.debug(`${name}: ${String(error)}`),
       )
       .finally(() => {
-        state.next = null;
+        state.target = null;
       });
   }
 
   /** Removes a next tree that nobody fills from the record. */
-  async forget(next: Blueprint): Promise<void> {
+  async forget(target: Blueprint): Promise<void> {
     const { fence } = this.state;
-    await this.changes.settled((current) => withNextGivenUp(current, fence, next));
+    await this.changes.commit((current) => withoutTarget(current, fence, target));
   }
 
   /** Swaps the filled tree in, and retries until that succeeds: hours of copying are not thrown away because the record
    * can not be reached for a moment. */
-  private async finish(next: NextTree): Promise<void> {
+  private async finish(target: TargetLayout): Promise<void> {
     const { state } = this;
     const { clock, timings, log, name } = state.options;
     for (let tries = 0; ; tries += 1) {
       try {
         // A swap holds requests back, so it is not tried again before the record can be reached.
         if (tries > 0) {
-          const { blueprint } = next.tree;
-          await this.changes.settled((current) => naming(current, state.fence, blueprint));
+          const { blueprint } = target.layout;
+          await this.changes.commit((current) => requireTarget(current, state.fence, blueprint));
         }
-        return await this.swap(next);
+        return await this.swap(target);
       } catch (error) {
         const { message } = asHoldfastError(error);
-        const isOver = state.isClosed || next.isGivenUp || state.next !== next;
-        if (isOver || isFinal(error)) return this.giveUp(next, message);
+        const isOver = state.isClosed || target.isAborted || state.target !== target;
+        if (isOver || isFinal(error)) return this.abort(target, message);
         if (tries === 0) log.warn(`${name} gets its other stripes later: ${message}`);
       }
       await pause(clock, timings.resyncRetryMs);
@@ -117,56 +117,56 @@ export class Restriping {
   }
 
   /** Makes the record count the filled tree, which has everything, instead of the present one. */
-  private async swap(next: NextTree): Promise<void> {
+  private async swap(target: TargetLayout): Promise<void> {
     const { state } = this;
     const { object, probe, name, onEvent } = state.options;
-    await this.whileIdle(next, async () => {
-      await next.flush();
+    await this.whileIdle(target, async () => {
+      await target.flush();
       probe.reached({ at: 'next.swapping', object });
-      const inSync = next.joining();
+      const inSync = target.joining();
       const record = await this.changes
-        .settled((current) => swapped(current, state.fence, next.tree.blueprint, inSync))
+        .commit((current) => swapped(current, state.fence, target.layout.blueprint, inSync))
         .catch((error: unknown) => {
-          next.notJoined();
+          target.notJoined();
           throw error;
         });
       if (state.isClosed) return;
       probe.reached({ at: 'next.swapped', object });
-      for (const copy of state.copies) copy.end();
-      state.tree = next.tree;
-      state.io = next.tree.io;
-      state.next = null;
-      state.syncs.clear();
+      for (const replica of state.replicas) replica.end();
+      state.layout = target.layout;
+      state.io = target.layout.io;
+      state.target = null;
+      state.resyncs.clear();
       state.reconciling.clear();
-      for (const copy of state.copies) {
-        if (record.inSync.includes(copy.component.id)) copy.state = 'inSync';
+      for (const replica of state.replicas) {
+        if (record.inSync.includes(replica.component.id)) replica.state = 'inSync';
       }
     });
-    const stripes = next.tree.mirrors.length;
+    const stripes = target.layout.mirrors.length;
     onEvent(
       'restriped',
-      `${name} has ${stripes} ${stripes === 1 ? 'stripe' : 'stripes'} now, on ${hostsOf(components(next.tree.blueprint))}`,
+      `${name} has ${stripes} ${stripes === 1 ? 'stripe' : 'stripes'} now, on ${hostsOf(components(target.layout.blueprint))}`,
     );
-    this.catchUp.look();
+    this.resyncer.schedulePoll();
   }
 
   /** Throws if a stripe has no copy that serves it. Its requests wait, perhaps for ever, and waiting for them would
    * keep repair from others. */
   private assertServed(): void {
-    const isServed = this.state.mirrors.every(({ copies }) =>
-      copies.some((copy) => copy.state === 'inSync' && copy.isReady),
+    const isServed = this.state.mirrors.every(({ replicas }) =>
+      replicas.some((replica) => replica.state === 'inSync' && replica.isReady),
     );
-    if (!isServed) throw this.state.inUse('no copy of one of its stripes answers');
+    if (!isServed) throw this.state.conflict('no copy of one of its stripes answers');
   }
 
   /** Runs the action while no request is in flight. Retries until that is possible, or until no copy of a stripe
    * answers. */
-  private async whileIdle(next: NextTree, action: () => Promise<void>): Promise<void> {
+  private async whileIdle(target: TargetLayout, action: () => Promise<void>): Promise<void> {
     const { clock, timings } = this.state.options;
     for (;;) {
       if (this.state.isClosed) throw stopped();
-      if (next.isGivenUp) throw this.state.inUse('it was given up');
-      if (await this.hold.whileIdle(action)) return;
+      if (target.isAborted) throw this.state.conflict('it was given up');
+      if (await this.quiesce.whileIdle(action)) return;
       this.assertServed();
       await pause(clock, timings.resyncRetryMs);
     }

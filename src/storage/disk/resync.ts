@@ -4,20 +4,20 @@
 import type { Timer } from '../../ports/clock.ts';
 import { ProgressMeter } from '../api/progress.ts';
 import type { Mirror } from '../mirror/mirror.ts';
-import { type Copy, isOfDevice, mayPass } from '../mirror/replica.ts';
-import { Pace } from '../mirror/resync-throttle.ts';
-import type { Attempt, DiskState } from './disk-state.ts';
+import { isDeviceError, isTransient, type Replica } from '../mirror/replica.ts';
+import { ResyncThrottle } from '../mirror/resync-throttle.ts';
+import type { DiskState, ResyncAttempt } from './disk-state.ts';
 import type { InSyncSet } from './in-sync-set.ts';
 
 /** Pause before a copy that its device refused is tried again, because each attempt begins anew. */
 const refusedPauseMs = 60_000;
 
-export class CatchUp {
+export class Resyncer {
   private readonly state: DiskState;
   private readonly inSync: InSyncSet;
   private timer: Timer | null = null;
   /** When the copies are next looked after, if there is need. Null while the disk is being opened. */
-  private nextLookMs: number | null = null;
+  private nextPollMs: number | null = null;
 
   constructor(state: DiskState, inSync: InSyncSet) {
     this.state = state;
@@ -26,13 +26,13 @@ export class CatchUp {
 
   /** Makes the in-sync copies equal and durable where the last writer may have left them otherwise. `whole`: copies that
    * have lost nothing. */
-  reconcile(mirror: Mirror, whole: readonly Copy[]): void {
+  reconcile(mirror: Mirror, intact: readonly Replica[]): void {
     const { reconciling } = this.state;
-    const counting = mirror.copies.filter((copy) => copy.state === 'inSync');
-    const kept = counting.filter((copy) => whole.includes(copy));
-    const best = kept.length > 0 ? kept : counting;
-    const source = best.find((copy) => copy.isLocal) ?? best[0];
-    const targets = counting.filter((copy) => copy !== source);
+    const inSyncSet = mirror.replicas.filter((replica) => replica.state === 'inSync');
+    const kept = inSyncSet.filter((replica) => intact.includes(replica));
+    const best = kept.length > 0 ? kept : inSyncSet;
+    const source = best.find((replica) => replica.isLocal) ?? best[0];
+    const targets = inSyncSet.filter((replica) => replica !== source);
     const regions = mirror.dirtyRegions();
     if (regions.size === 0) return;
     // Until that is done, only the source is read, and nothing at all from these regions. If the source fails
@@ -41,11 +41,11 @@ export class CatchUp {
       target.state = 'joining';
       reconciling.add(target);
     }
-    mirror.reconcile(regions, counting, () => {
+    mirror.reconcile(regions, inSyncSet, () => {
       // This includes the source, because another copy may have taken its place.
-      for (const copy of counting) {
-        reconciling.delete(copy);
-        if (copy.state === 'joining' && !copy.mayBeOut) copy.state = 'inSync';
+      for (const replica of inSyncSet) {
+        reconciling.delete(replica);
+        if (replica.state === 'joining' && !replica.isMembershipUnknown) replica.state = 'inSync';
       }
       mirror.retryReads();
       // Without targets nothing was copied, so nobody has read these regions yet.
@@ -56,8 +56,8 @@ export class CatchUp {
   /** Starts looking after the copies, now that the disk is open. */
   begin(): void {
     const { clock, timings } = this.state.options;
-    this.nextLookMs = clock.now() + timings.resyncRetryMs;
-    this.look();
+    this.nextPollMs = clock.now() + timings.resyncRetryMs;
+    this.schedulePoll();
   }
 
   end(): void {
@@ -69,56 +69,57 @@ export class CatchUp {
    * when there may be. (A timer for every open disk, whether it is written to or not, would be 10,000 events per second
    * with 10,000 VMs.)
    */
-  look(): void {
+  schedulePoll(): void {
     const { state } = this;
     const { clock, timings, gate } = state.options;
-    if (state.isClosed || state.isMute || this.timer !== null || this.nextLookMs === null) return;
-    if (!state.mirrors.some((mirror) => mirror.isDirty || mirror.copies.some(isAbsent))) return;
+    if (state.isClosed || state.isSuspended || this.timer !== null || this.nextPollMs === null)
+      return;
+    if (!state.mirrors.some((mirror) => mirror.isDirty || mirror.replicas.some(isAbsent))) return;
     // After intervals with nothing to do, the next look keeps to the same rhythm.
     const intervalMs = timings.resyncRetryMs;
-    const lateMs = clock.now() - this.nextLookMs;
-    if (lateMs >= 0) this.nextLookMs += (Math.floor(lateMs / intervalMs) + 1) * intervalMs;
-    this.timer = clock.after(Math.max(0, this.nextLookMs - clock.now()), () => {
+    const lateMs = clock.now() - this.nextPollMs;
+    if (lateMs >= 0) this.nextPollMs += (Math.floor(lateMs / intervalMs) + 1) * intervalMs;
+    this.timer = clock.after(Math.max(0, this.nextPollMs - clock.now()), () => {
       this.timer = null;
-      if (state.isClosed || state.isMute) return;
-      this.nextLookMs = clock.now() + intervalMs;
+      if (state.isClosed || state.isSuspended) return;
+      this.nextPollMs = clock.now() + intervalMs;
       for (const mirror of state.mirrors) {
         mirror.clearQuiet(timings.bitmapClearMs);
-        for (const copy of mirror.copies) {
-          if (isAbsent(copy) && gate.isOpen()) this.bringBack(mirror, copy);
+        for (const replica of mirror.replicas) {
+          if (isAbsent(replica) && gate.isOpen()) this.startResync(mirror, replica);
         }
       }
-      this.look();
+      this.schedulePoll();
     });
   }
 
-  private bringBack(mirror: Mirror, copy: Copy): void {
-    const { syncs, options, load } = this.state;
+  private startResync(mirror: Mirror, replica: Replica): void {
+    const { resyncs, options, load } = this.state;
     const { clock, refusals } = options;
-    const { id, host } = copy.component;
-    if (syncs.has(id) || copy.isReplaced || !options.peer.isConnected(host)) return;
-    if (copy.refusedAtMs !== null && clock.now() - copy.refusedAtMs < refusedPauseMs) return;
-    const attempt: Attempt = { meter: null };
-    syncs.set(id, attempt);
+    const { id, host } = replica.component;
+    if (resyncs.has(id) || replica.isLeaving || !options.peer.isConnected(host)) return;
+    if (replica.refusedAtMs !== null && clock.now() - replica.refusedAtMs < refusedPauseMs) return;
+    const attempt: ResyncAttempt = { meter: null };
+    resyncs.set(id, attempt);
     // False once the copy has been dropped, which makes this attempt void.
-    const isCurrent = () => !this.state.isClosed && syncs.get(id) === attempt;
-    copy.take((error, _mayHaveLost, regions) => {
+    const isCurrent = () => !this.state.isClosed && resyncs.get(id) === attempt;
+    replica.openAndFence((error, _mayHaveLost, regions) => {
       if (!isCurrent()) return;
       if (error !== null) {
         const isLate = error.code === 'timeout' && options.isReachable(host);
-        if (isOfDevice(error)) this.state.notTaken(copy);
+        if (isDeviceError(error)) this.state.noteWriteRejected(replica);
         // The component's files may be gone, or damaged.
-        else if (!mayPass(error)) refusals.note(id, 'notGiven');
+        else if (!isTransient(error)) refusals.note(id, 'openFailed');
         else if (isLate) refusals.note(id, 'late');
         // Pause the attempts, or the copy would be in use whenever repair wants to make it anew.
-        if (isLate && refusals.hasLasted(id, refusedPauseMs)) copy.refusedAtMs = clock.now();
-        syncs.delete(id);
+        if (isLate && refusals.hasLasted(id, refusedPauseMs)) replica.refusedAtMs = clock.now();
+        resyncs.delete(id);
         return;
       }
-      refusals.given(id);
-      if (copy.hasFailedThere) this.state.notTaken(copy);
+      refusals.noteOpened(id);
+      if (replica.hostReportsFailedSync) this.state.noteWriteRejected(replica);
       // From here on the copy gets every write. What it missed is in the union of the bits.
-      copy.state = 'syncing';
+      replica.state = 'syncing';
       const missed = mirror.dirtyRegions();
       missed.addAll(regions);
       options.onEvent(
@@ -127,26 +128,27 @@ export class CatchUp {
       );
       const meter = new ProgressMeter(clock, mirror.bytesOf(missed));
       attempt.meter = meter;
-      const pace = new Pace(clock, load);
+      const throttle = new ResyncThrottle(clock, load);
       const keepEveryMs = options.timings.bitmapClearMs;
-      mirror.resync(missed, copy, { isWanted: isCurrent, pace, meter, keepEveryMs }, () => {
-        this.join(copy, isCurrent);
+      mirror.resync(missed, replica, { isWanted: isCurrent, throttle, meter, keepEveryMs }, () => {
+        this.join(replica, isCurrent);
       });
     });
   }
 
   /** Makes the record count the copy again, now that it holds everything. */
-  private join(copy: Copy, isCurrent: () => boolean): void {
+  private join(replica: Replica, isCurrent: () => boolean): void {
     const { options } = this.state;
-    const { host } = copy.component;
-    const isWanted = () => isCurrent() && (copy.state === 'syncing' || copy.state === 'joining');
-    this.inSync.join(copy, isWanted, () => {
-      copy.refusedAtMs = null;
+    const { host } = replica.component;
+    const isWanted = () =>
+      isCurrent() && (replica.state === 'syncing' || replica.state === 'joining');
+    this.inSync.join(replica, isWanted, () => {
+      replica.refusedAtMs = null;
       options.onEvent('copyRestored', `The copy of ${options.name} on ${host} is in sync again`);
     });
   }
 }
 
-function isAbsent(copy: Copy): boolean {
-  return copy.state === 'absent';
+function isAbsent(replica: Replica): boolean {
+  return replica.state === 'absent';
 }

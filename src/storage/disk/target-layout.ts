@@ -11,75 +11,75 @@ import type { Clock } from '../../ports/clock.ts';
 import type { ProgressMeter } from '../api/progress.ts';
 import { allRegions, RegionSet } from '../block/region-set.ts';
 import type { Mirror } from '../mirror/mirror.ts';
-import type { Copy } from '../mirror/replica.ts';
-import { Rounds } from '../mirror/resync-passes.ts';
-import type { Pace } from '../mirror/resync-throttle.ts';
-import { DuplexIo } from './dual-write.ts';
+import type { Replica } from '../mirror/replica.ts';
+import { ResyncPasses } from '../mirror/resync-passes.ts';
+import type { ResyncThrottle } from '../mirror/resync-throttle.ts';
+import { DualWriteIo } from './dual-write.ts';
 import { StripedIo } from './striped-io.ts';
 
 /** The mirrors and stripes of a disk, as its writer uses them: a `Mirror` for each stripe. */
-export interface Tree {
+export interface Layout {
   readonly blueprint: Blueprint;
   readonly mirrors: readonly Mirror[];
   readonly io: StripedIo;
 }
 
-export function treeOf(blueprint: Blueprint, mirrors: readonly Mirror[]): Tree {
+export function layoutOf(blueprint: Blueprint, mirrors: readonly Mirror[]): Layout {
   return { blueprint, mirrors, io: new StripedIo(mirrors, blueprint.stripeBytes) };
 }
 
-export class NextTree {
-  readonly tree: Tree;
-  readonly io: DuplexIo;
+export class TargetLayout {
+  readonly layout: Layout;
+  readonly io: DualWriteIo;
   readonly begunAtMs: number;
   /** The number of regions that are still to be copied. */
   left: number;
-  isGivenUp = false;
+  isAborted = false;
   /** The record may count the tree already, so it can not be given up. */
   isJoining = false;
-  private onGivenUp: () => void = () => {};
+  private onAborted: () => void = () => {};
   private readonly sizeBytes: number;
   private readonly clock: Clock;
   /** Null until filling begins. */
   meter: ProgressMeter | null = null;
-  private readonly pace: Pace;
+  private readonly throttle: ResyncThrottle;
   private readonly onUseless: (reason: string) => void;
 
   /** The copies of `to` are `syncing`. `onUseless`: one of them is lost. */
   constructor(
-    from: Tree,
-    to: Tree,
+    from: Layout,
+    to: Layout,
     sizeBytes: number,
     clock: Clock,
-    pace: Pace,
+    throttle: ResyncThrottle,
     onUseless: (reason: string) => void,
   ) {
-    this.tree = to;
-    this.io = new DuplexIo(from.io, to.io);
+    this.layout = to;
+    this.io = new DualWriteIo(from.io, to.io);
     this.sizeBytes = sizeBytes;
     this.clock = clock;
     this.begunAtMs = clock.now();
-    this.pace = pace;
+    this.throttle = throttle;
     this.onUseless = onUseless;
     this.left = Math.ceil(sizeBytes / limits.regionBytes);
   }
 
-  get copies(): Copy[] {
-    return this.tree.mirrors.flatMap(({ copies }) => copies);
+  get replicas(): Replica[] {
+    return this.layout.mirrors.flatMap(({ replicas }) => replicas);
   }
 
-  has(copy: Copy): boolean {
-    return this.tree.mirrors.some(({ copies }) => copies.includes(copy));
+  has(replica: Replica): boolean {
+    return this.layout.mirrors.some(({ replicas }) => replicas.includes(replica));
   }
 
   /** Takes all components for this writer. Rejects if one of them can not be taken. */
-  async take(): Promise<void> {
+  async openAndFence(): Promise<void> {
     this.assertWanted(); // the disk may have been closed while the components were made
-    const taken = this.tree.mirrors.flatMap((mirror) =>
-      mirror.copies.map(
-        (copy) =>
+    const opened = this.layout.mirrors.flatMap((mirror) =>
+      mirror.replicas.map(
+        (replica) =>
           new Promise<void>((resolve, reject) => {
-            copy.take((error, _mayHaveLost, regions) => {
+            replica.openAndFence((error, _mayHaveLost, regions) => {
               if (error !== null) return reject(error);
               mirror.markDirty(regions);
               resolve();
@@ -88,9 +88,9 @@ export class NextTree {
       ),
     );
     const over = new Promise<void>((resolve) => {
-      this.onGivenUp = resolve;
+      this.onAborted = resolve;
     });
-    await Promise.race([Promise.all(taken), over]);
+    await Promise.race([Promise.all(opened), over]);
     this.assertWanted();
   }
 
@@ -98,15 +98,15 @@ export class NextTree {
   fill(meter: ProgressMeter, done: () => void): void {
     this.meter = meter;
     const regions = new RegionSet(allRegions(this.sizeBytes));
-    const rounds = new Rounds(this.clock, regions, meter);
+    const passes = new ResyncPasses(this.clock, regions, meter);
     const step = (from: number) => {
-      if (this.isGivenUp) return;
-      const region = rounds.next(from);
-      if (region === null) return rounds.goOn(() => step(0), done);
+      if (this.isAborted) return;
+      const region = passes.next(from);
+      if (region === null) return passes.nextPass(() => step(0), done);
       const offset = region * limits.regionBytes;
       const length = Math.min(limits.regionBytes, this.sizeBytes - offset);
-      this.pace.next((copied) =>
-        rounds.copy(
+      this.throttle.next((copied) =>
+        passes.copy(
           region,
           { offset, length },
           (part, landed) => this.io.copy(part, landed),
@@ -123,42 +123,42 @@ export class NextTree {
 
   /** Makes everything in the tree durable. To be called while nothing is in flight. Rejects if the tree is given up. */
   async flush(): Promise<void> {
-    await new Promise<void>((resolve) => this.tree.io.flush(() => resolve()));
+    await new Promise<void>((resolve) => this.layout.io.flush(() => resolve()));
     this.assertWanted();
   }
 
   /** Returns the components, which have everything. From now on the record may count them. */
   joining(): ComponentId[] {
     this.isJoining = true;
-    for (const copy of this.copies) copy.state = 'joining';
-    return this.copies.map(({ component }) => component.id);
+    for (const replica of this.replicas) replica.state = 'joining';
+    return this.replicas.map(({ component }) => component.id);
   }
 
   /** The swap has failed for certain: the record does not count the copies, and they go on as before. */
   notJoined(): void {
     this.isJoining = false;
-    for (const copy of this.copies) if (copy.state === 'joining') copy.state = 'syncing';
+    for (const replica of this.replicas) if (replica.state === 'joining') replica.state = 'syncing';
   }
 
   /** The tree is of no use without this copy. The present tree may have all of its copies again by the end, and they
    * would go for fewer. */
-  lose({ component }: Copy): void {
+  lose({ component }: Replica): void {
     this.onUseless(`the new component on ${component.host} was lost`);
   }
 
-  giveUp(): void {
-    if (this.isGivenUp) return;
-    this.isGivenUp = true;
-    this.onGivenUp();
-    this.io.giveUp();
-    for (const copy of this.copies) {
-      copy.drop();
-      copy.end();
+  abort(): void {
+    if (this.isAborted) return;
+    this.isAborted = true;
+    this.onAborted();
+    this.io.abort();
+    for (const replica of this.replicas) {
+      replica.drop();
+      replica.end();
     }
   }
 
   private assertWanted(): void {
-    if (this.isGivenUp)
+    if (this.isAborted)
       throw new HoldfastError('conflict', 'The tree that was being filled is given up');
   }
 }

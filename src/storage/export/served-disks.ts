@@ -17,7 +17,7 @@ export interface ServedDisks {
   /** The resyncs that this host is running. */
   resyncs(): ObjectResync[];
   /** Opens the disks of a powered-off VM, and skips those that cannot be opened. */
-  openForRepair(record: NamespaceRecord, epoch: Epoch): Promise<RepairedDisks>;
+  openForRepair(record: NamespaceRecord, epoch: Epoch): Promise<DisksInRepair>;
   openDisks(): readonly ObjectId[];
   /** Null: the disk is not open on this host. */
   openDisk(record: DiskRecord): OpenDisk | null;
@@ -25,7 +25,7 @@ export interface ServedDisks {
   stop(): Promise<void>;
 }
 
-export interface RepairedDisks {
+export interface DisksInRepair {
   readonly disks: readonly OpenDisk[];
   close(): Promise<void>;
 }
@@ -72,7 +72,7 @@ export function createServedDisks(options: DiskOpenerOptions): ServedDisks {
     };
   }
 
-  async function openForRepair(record: NamespaceRecord, epoch: Epoch): Promise<RepairedDisks> {
+  async function openForRepair(record: NamespaceRecord, epoch: Epoch): Promise<DisksInRepair> {
     const disks: OpenDisk[] = [];
     const close = async () => {
       if (inRepair.get(record.vm) === disks) inRepair.delete(record.vm);

@@ -7,7 +7,7 @@ import { limits } from '../../model/limits.ts';
 import { Line } from '../../model/linked-list.ts';
 import { RegionSet } from '../block/region-set.ts';
 import { Mirror } from './mirror.ts';
-import type { Copy } from './replica.ts';
+import type { Replica } from './replica.ts';
 
 const bytes = new Uint8Array(4096);
 
@@ -16,7 +16,7 @@ type Done = (error: HoldfastError | null, it: Uint8Array) => void;
 /** A mirror of one copy. `flushed` lets its flushes land. */
 function alone(): { mirror: Mirror; flushed: () => void } {
   const flushes: (() => void)[] = [];
-  const copy = {
+  const replica = {
     state: 'inSync',
     isReady: true,
     component: { sizeBytes: limits.maxDiskBytes },
@@ -28,12 +28,12 @@ function alone(): { mirror: Mirror; flushed: () => void } {
       done: (error: null, it: Uint8Array) => void,
     ) => done(null, bytes),
   };
-  const mirror = mirrorOf([copy as unknown as Copy]);
+  const mirror = mirrorOf([replica as unknown as Replica]);
   return { mirror, flushed: () => flushes.splice(0).forEach((landed) => landed()) };
 }
 
-function mirrorOf(copies: Copy[]): Mirror {
-  return new Mirror(copies, {
+function mirrorOf(replicas: Replica[]): Mirror {
+  return new Mirror(replicas, {
     clock: new VirtualClock(),
     gate: { isOpen: () => true, pass: (proceed) => proceed() },
     canUnmap: true,
@@ -66,7 +66,7 @@ it('closes many regions without comparing each with all others', () => {
 
 it('makes copies equal though the source fails while it is read block by block', () => {
   const sizeBytes = 2 * limits.blockBytes;
-  const copy = (host: string, state: Copy['state'], value: number) => {
+  const replica = (host: string, state: Replica['state'], value: number) => {
     const content = new Uint8Array(sizeBytes).fill(value);
     return {
       ...{ state, isReady: true, component: { host, sizeBytes }, content },
@@ -80,9 +80,9 @@ it('makes copies equal though the source fails while it is read block by block',
       },
     };
   };
-  const source = copy('host-1', 'inSync', 1);
-  const second = copy('host-2', 'joining', 2);
-  const third = copy('host-3', 'joining', 3);
+  const source = replica('host-1', 'inSync', 1);
+  const second = replica('host-2', 'joining', 2);
+  const third = replica('host-3', 'joining', 3);
   const { read } = source;
   // A crash has left a block half written, so the region is read block by block. The source fails at the second block.
   source.read = (at, length, adopt, done) => {
@@ -93,9 +93,9 @@ it('makes copies equal though the source fails while it is read block by block',
     if (at > 0) second.state = 'inSync';
     read(at, length, adopt, done);
   };
-  const copies = [source, second, third] as unknown as Copy[];
+  const replicas = [source, second, third] as unknown as Replica[];
   const done = vi.fn<() => void>();
-  mirrorOf(copies).reconcile(RegionSet.of([0]), copies, done);
+  mirrorOf(replicas).reconcile(RegionSet.of([0]), replicas, done);
   expect(done).toHaveBeenCalledOnce();
   expect(third.content).toEqual(second.content);
 });

@@ -12,10 +12,15 @@ import { zeroRuns } from '../block/zero-runs.ts';
 import { ClosedRegions } from './closed-regions.ts';
 import { DirtyRegions } from './dirty-regions.ts';
 import { createRangeLocks } from './range-locks.ts';
-import { type BadBlock, type Repairing, readBlockwise, type Sources } from './read-repair.ts';
-import { type Copy, isOfBlock } from './replica.ts';
-import { type Range, Rounds } from './resync-passes.ts';
-import type { Pace } from './resync-throttle.ts';
+import {
+  type BadBlock,
+  type ReadRepairContext,
+  type ReadSources,
+  readAndRepair,
+} from './read-repair.ts';
+import { isBlockError, type Replica } from './replica.ts';
+import { type Range, ResyncPasses } from './resync-passes.ts';
+import type { ResyncThrottle } from './resync-throttle.ts';
 
 /** Lets requests through while the lease is valid. */
 export interface Gate {
@@ -31,10 +36,10 @@ export const zeroPieceBytes = { unmapped: 64 * 1024 * 1024, written: 4 * 1024 * 
 /** `isRefused`: the device of the last copy did not take the change, so it has to be submitted again. */
 export type Written = (isRefused: boolean) => void;
 
-const usual: Sources = { also: [], first: null };
+const usual: ReadSources = { also: [], first: null };
 
 export class Mirror {
-  readonly copies: Copy[];
+  readonly replicas: Replica[];
   private readonly locks = createRangeLocks();
   private readonly closed = new ClosedRegions();
   private readonly dirty: DirtyRegions;
@@ -43,11 +48,11 @@ export class Mirror {
   private readonly gate: Gate;
   private readonly canUnmap: boolean;
   private readonly mayBeEmpty: boolean;
-  private readonly repairing: Repairing;
+  private readonly repairContext: ReadRepairContext;
   private clearing = false;
 
   constructor(
-    copies: Copy[],
+    replicas: Replica[],
     options: {
       readonly clock: Clock;
       readonly gate: Gate;
@@ -59,34 +64,34 @@ export class Mirror {
       readonly mayBeEmpty?: boolean;
       /** Called when the first region becomes dirty, so that there is something to clear later. */
       readonly onDirty: () => void;
-      readonly onBadBlock: Repairing['tell'];
+      readonly onBadBlock: ReadRepairContext['report'];
     },
   ) {
-    this.copies = copies;
+    this.replicas = replicas;
     this.clock = options.clock;
     this.dirty = new DirtyRegions(options.clock, options.onDirty);
     this.gate = options.gate;
     this.canUnmap = options.canUnmap;
     this.mayBeEmpty = options.mayBeEmpty ?? false;
-    this.repairing = {
-      copies,
+    this.repairContext = {
+      replicas,
       gate: this.gate,
       wait: (retry) => this.waitingReads.push(retry),
       mark: (offset, length) => this.mark(offset, length),
-      tell: options.onBadBlock,
+      report: options.onBadBlock,
     };
   }
 
-  replace(old: Copy, added: Copy): void {
-    this.copies[this.copies.indexOf(old)] = added;
+  replace(old: Replica, added: Replica): void {
+    this.replicas[this.replicas.indexOf(old)] = added;
   }
 
-  add(copy: Copy): void {
-    this.copies.push(copy);
+  add(replica: Replica): void {
+    this.replicas.push(replica);
   }
 
-  remove(copy: Copy): void {
-    this.copies.splice(this.copies.indexOf(copy), 1);
+  remove(replica: Replica): void {
+    this.replicas.splice(this.replicas.indexOf(replica), 1);
   }
 
   read(
@@ -104,16 +109,21 @@ export class Mirror {
 
   /** Checks a block of this copy that was reported as bad, and replaces it from another copy if it is. The block is
    * locked, so no write in flight can make a good block look bad. */
-  verify(copy: Copy, offset: number): void {
+  verify(replica: Replica, offset: number): void {
     const { blockBytes } = limits;
-    const { sizeBytes } = copy.component;
-    if (copy.state !== 'inSync' || offset < 0 || offset >= sizeBytes || offset % blockBytes !== 0) {
+    const { sizeBytes } = replica.component;
+    if (
+      replica.state !== 'inSync' ||
+      offset < 0 ||
+      offset >= sizeBytes ||
+      offset % blockBytes !== 0
+    ) {
       return;
     }
     this.lockBlocks(offset, blockBytes, false, (release) => {
       const length = Math.min(blockBytes, sizeBytes - offset);
       const range = { offset, length, sizeBytes };
-      readBlockwise(this.repairing, range, { also: [], first: copy }, release);
+      readAndRepair(this.repairContext, range, { also: [], first: replica }, release);
     });
   }
 
@@ -121,14 +131,14 @@ export class Mirror {
    * Reads the regions, from `copy` if possible: a crash of its host may have left blocks that do not match their
    * checksums. The read finds out what these blocks should hold before anything clears the write-intent bits.
    */
-  settle(regions: RegionSet, copy: Copy | null): void {
+  settle(regions: RegionSet, replica: Replica | null): void {
     const step = (from: number) => {
       const region = regions.next(from);
       if (region === null) return;
       const { offset, length } = this.rangeOf(region);
       if (length === 0) return;
       this.lockBlocks(offset, length, false, (release) => {
-        this.readLocked(offset, length, { also: [], first: copy }, () => {
+        this.readLocked(offset, length, { also: [], first: replica }, () => {
           release();
           step(region + 1);
         });
@@ -141,7 +151,7 @@ export class Mirror {
     this.change(
       offset,
       bytes.length,
-      (copy, landed, refused) => copy.write(offset, bytes, fua, landed, refused),
+      (replica, landed, refused) => replica.write(offset, bytes, fua, landed, refused),
       done,
     );
   }
@@ -160,7 +170,7 @@ export class Mirror {
       this.change(
         at,
         piece,
-        (copy, landed, refused) => copy.zero(at, piece, piecewise, landed, refused),
+        (replica, landed, refused) => replica.zero(at, piece, piecewise, landed, refused),
         (isRefused) => (isRefused ? done(true) : step(at + piece)),
       );
     };
@@ -169,12 +179,17 @@ export class Mirror {
 
   /** Marks these blocks as bad on every copy, because nobody knows what they should hold. */
   writeBad(offset: number, length: number, done: () => void): void {
-    this.change(offset, length, (copy, landed) => copy.writeBad(offset, length, landed), done);
+    this.change(
+      offset,
+      length,
+      (replica, landed) => replica.writeBad(offset, length, landed),
+      done,
+    );
   }
 
   flush(done: () => void): void {
     this.gate.pass(() => {
-      this.toAll(this.targets(), (copy, landed) => copy.flush(landed), done);
+      this.toAll(this.targets(), (replica, landed) => replica.flush(landed), done);
     });
   }
 
@@ -196,7 +211,7 @@ export class Mirror {
    * closed to requests at once, before the first request comes. Each one is opened when all copies durably hold what
    * the in-sync copy holds.
    */
-  reconcile(regions: RegionSet, targets: readonly Copy[], done: () => void): void {
+  reconcile(regions: RegionSet, targets: readonly Replica[], done: () => void): void {
     this.closed.close(regions);
     const left = regions.copy();
     const step = (from: number) => {
@@ -218,13 +233,13 @@ export class Mirror {
     // then.
     this.toAll(
       this.targets(),
-      (copy, landed) => copy.flush(landed),
+      (replica, landed) => replica.flush(landed),
       () => step(0),
     );
   }
 
   bytesOf(regions: RegionSet): number {
-    const size = this.copies[0]?.component.sizeBytes ?? 0;
+    const size = this.replicas[0]?.component.sizeBytes ?? 0;
     const last = Math.ceil(size / limits.regionBytes) - 1;
     const missing = regions.has(last) ? limits.regionBytes - this.rangeOf(last).length : 0;
     return regions.size * limits.regionBytes - missing;
@@ -237,17 +252,17 @@ export class Mirror {
    */
   resync(
     regions: RegionSet,
-    target: Copy,
+    target: Replica,
     how: {
       readonly isWanted: () => boolean;
-      readonly pace: Pace;
+      readonly throttle: ResyncThrottle;
       readonly meter: ProgressMeter;
       readonly keepEveryMs: number;
     },
     done: () => void,
   ): void {
-    const { isWanted, pace, meter, keepEveryMs } = how;
-    const rounds = new Rounds(this.clock, regions, meter);
+    const { isWanted, throttle, meter, keepEveryMs } = how;
+    const passes = new ResyncPasses(this.clock, regions, meter);
     let copied = new RegionSet();
     let keptAtMs = this.clock.now();
     const keep = (then: () => void) =>
@@ -262,12 +277,12 @@ export class Mirror {
       });
     const step = (from: number) => {
       if (!isWanted()) return;
-      const region = rounds.next(from);
-      if (region === null) return keep(() => rounds.goOn(() => step(0), done));
+      const region = passes.next(from);
+      if (region === null) return keep(() => passes.nextPass(() => step(0), done));
       if (this.clock.now() - keptAtMs >= keepEveryMs) return keep(() => step(from));
-      pace.next((ended) =>
+      throttle.next((ended) =>
         this.lockRegion(region, (release) =>
-          rounds.copy(
+          passes.copy(
             region,
             this.rangeOf(region),
             (part, landed) => this.copyRange(part, [target], false, landed),
@@ -294,31 +309,31 @@ export class Mirror {
   /** Clears the write-intent bits of regions that had no write for `quietMs` and are durable on every copy. */
   clearQuiet(quietMs: number): void {
     if (this.clearing || !this.dirty.settleQuiet(quietMs)) return;
-    if (!this.gate.isOpen() || !this.isWhole()) return;
+    if (!this.gate.isOpen() || !this.isHealthy()) return;
     const quiet = this.dirty.quietOnes();
     this.clearing = true;
     this.toAll(
-      [...this.copies],
-      (copy, landed) => copy.flush(landed),
+      [...this.replicas],
+      (replica, landed) => replica.flush(landed),
       () => {
         this.clearing = false;
-        if (!this.isWhole()) return;
+        if (!this.isHealthy()) return;
         const regions = this.dirty.removeQuiet(quiet);
-        if (regions.size > 0) for (const copy of this.copies) copy.clearIntent(regions);
+        if (regions.size > 0) for (const replica of this.replicas) replica.clearIntent(regions);
       },
     );
   }
 
   /** Whether every copy of the blueprint is in sync and answers. */
-  isWhole(): boolean {
-    return this.copies.every((copy) => copy.state === 'inSync' && copy.isReady);
+  isHealthy(): boolean {
+    return this.replicas.every((replica) => replica.state === 'inSync' && replica.isReady);
   }
 
   /** Submits the same change to every copy that counts or is to count. */
   private change(
     offset: number,
     length: number,
-    submit: (copy: Copy, landed: () => void, refused: () => void) => void,
+    submit: (replica: Replica, landed: () => void, refused: () => void) => void,
     done: Written,
   ): void {
     this.lockBlocks(offset, length, true, (release) => {
@@ -329,8 +344,8 @@ export class Mirror {
           throw new Error('a mirror without a copy that counts');
         }
         let isRefused = false;
-        const submitTo = (copy: Copy, landed: () => void) =>
-          submit(copy, landed, () => {
+        const submitTo = (replica: Replica, landed: () => void) =>
+          submit(replica, landed, () => {
             isRefused = true;
             landed();
           });
@@ -345,13 +360,13 @@ export class Mirror {
     });
   }
 
-  private targets(): Copy[] {
-    return this.copies.filter((copy) => copy.state !== 'absent');
+  private targets(): Replica[] {
+    return this.replicas.filter((replica) => replica.state !== 'absent');
   }
 
   private rangeOf(region: number): Range {
     const offset = region * limits.regionBytes;
-    const size = this.copies[0]?.component.sizeBytes ?? 0;
+    const size = this.replicas[0]?.component.sizeBytes ?? 0;
     return { offset, length: Math.max(0, Math.min(limits.regionBytes, size - offset)) };
   }
 
@@ -395,7 +410,7 @@ export class Mirror {
    * Calls back with those that could not be read. */
   private copyRange(
     range: Range,
-    targets: readonly Copy[],
+    targets: readonly Replica[],
     durable: boolean,
     done: (unread: readonly Range[]) => void,
   ): void {
@@ -406,22 +421,23 @@ export class Mirror {
     // Nobody has read anything of a region that is being reconciled, so blocks that a target holds are as good.
     this.readLocked(offset, length, { also: durable ? targets : [], first: null }, (bytes, bad) => {
       // A target that took the source's place meanwhile may hold something other than what was read from the source.
-      if (before.some((copy) => copy.state === 'inSync')) {
+      if (before.some((replica) => replica.state === 'inSync')) {
         return this.copyRange(range, targets, durable, done);
       }
       // If the source fails, one of these copies may become the in-sync one before it has the bytes.
       const written = behind();
       // Its device may then have refused some of the bytes, so the others have to get what it holds.
       const again = () => this.copyRange(range, targets, durable, done);
-      const over = () => (written.some((copy) => copy.state === 'inSync') ? again() : done(bad));
+      const over = () =>
+        written.some((replica) => replica.state === 'inSync') ? again() : done(bad);
       const flush = () => {
-        const counting = written.filter((copy) => copy.state !== 'absent');
-        if (durable) this.toAll(counting, (copy, landed) => copy.flush(landed), over);
+        const inSyncSet = written.filter((replica) => replica.state !== 'absent');
+        if (durable) this.toAll(inSyncSet, (replica, landed) => replica.flush(landed), over);
         else over();
       };
       this.toAll(
         written,
-        (copy, landed) => this.copyAround(copy, offset, bytes, bad, landed),
+        (replica, landed) => this.copyAround(replica, offset, bytes, bad, landed),
         flush,
       );
     });
@@ -430,13 +446,13 @@ export class Mirror {
   /** Copies the bytes around bad blocks. A block that is bad in the source becomes bad in the target too, because what
    * the target holds there may be old. */
   private copyAround(
-    copy: Copy,
+    replica: Replica,
     offset: number,
     bytes: Uint8Array,
     bad: readonly BadBlock[],
     done: () => void,
   ): void {
-    if (bad.length === 0) return this.copyBytes(copy, offset, bytes, done);
+    if (bad.length === 0) return this.copyBytes(replica, offset, bytes, done);
     let missing = 1;
     const landed = () => {
       missing -= 1;
@@ -445,13 +461,13 @@ export class Mirror {
     const copyUpTo = (from: number, to: number) => {
       if (from === to) return;
       missing += 1;
-      this.copyBytes(copy, from, bytes.subarray(from - offset, to - offset), landed);
+      this.copyBytes(replica, from, bytes.subarray(from - offset, to - offset), landed);
     };
     let from = offset;
     for (const block of bad) {
       copyUpTo(from, block.offset);
       missing += 1;
-      copy.writeBad(block.offset, block.length, landed);
+      replica.writeBad(block.offset, block.length, landed);
       from = block.offset + block.length;
     }
     copyUpTo(from, offset + bytes.length);
@@ -459,7 +475,7 @@ export class Mirror {
   }
 
   /** Zeroes runs of zeros instead of writing them: where the source holds nothing, the target needs no space either. */
-  private copyBytes(copy: Copy, offset: number, bytes: Uint8Array, done: () => void): void {
+  private copyBytes(replica: Replica, offset: number, bytes: Uint8Array, done: () => void): void {
     const runs = zeroRuns(bytes, offset);
     let missing = runs.length;
     const landed = () => {
@@ -470,35 +486,37 @@ export class Mirror {
       const options = { unmap: this.canUnmap, fua: false };
       // The copy may be the last one by now. Nothing waits for what the last copy's device refuses, so a refusal ends
       // it too.
-      if (isZero) copy.zero(offset + at, length, options, landed, landed);
-      else copy.write(offset + at, bytes.subarray(at, at + length), false, landed, landed);
+      if (isZero) replica.zero(offset + at, length, options, landed, landed);
+      else replica.write(offset + at, bytes.subarray(at, at + length), false, landed, landed);
     }
   }
 
   private toAll(
-    copies: readonly Copy[],
-    submit: (copy: Copy, landed: () => void) => void,
+    replicas: readonly Replica[],
+    submit: (replica: Replica, landed: () => void) => void,
     done: () => void,
   ): void {
-    let missing = copies.length;
+    let missing = replicas.length;
     if (missing === 0) return done();
     const landed = () => {
       missing -= 1;
       if (missing === 0) done();
     };
-    for (const copy of copies) submit(copy, landed);
+    for (const replica of replicas) submit(replica, landed);
   }
 
   private readLocked(
     offset: number,
     length: number,
-    sources: Sources,
+    sources: ReadSources,
     done: (bytes: Uint8Array, bad: readonly BadBlock[]) => void,
   ): void {
     this.gate.pass(() => {
-      const ready = this.copies.filter((copy) => copy.state === 'inSync' && copy.isReady);
-      const wanted = ready.find((copy) => copy === sources.first);
-      const source = wanted ?? ready.find((copy) => copy.isLocal) ?? ready[0];
+      const ready = this.replicas.filter(
+        (replica) => replica.state === 'inSync' && replica.isReady,
+      );
+      const wanted = ready.find((replica) => replica === sources.first);
+      const source = wanted ?? ready.find((replica) => replica.isLocal) ?? ready[0];
       const again = () => this.readLocked(offset, length, sources, done);
       // What was read counts only if the lease still holds: otherwise another writer may have written since, without
       // this copy.
@@ -511,9 +529,9 @@ export class Mirror {
         return;
       }
       source.read(offset, length, false, (error: HoldfastError | null, bytes) => {
-        if (error !== null && isOfBlock(error)) {
+        if (error !== null && isBlockError(error)) {
           const range = { offset, length, sizeBytes: source.component.sizeBytes };
-          readBlockwise(this.repairing, range, sources, found);
+          readAndRepair(this.repairContext, range, sources, found);
         } else if (error !== null || source.state !== 'inSync') again();
         else found(bytes, []);
       });
@@ -528,6 +546,6 @@ export class Mirror {
 }
 
 /** Whether the copy is to have everything, but may not have it yet. */
-function isBehind(copy: Copy): boolean {
-  return copy.state !== 'absent' && copy.state !== 'inSync';
+function isBehind(replica: Replica): boolean {
+  return replica.state !== 'absent' && replica.state !== 'inSync';
 }

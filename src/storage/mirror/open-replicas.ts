@@ -7,9 +7,9 @@ import type { Timings } from '../../model/limits.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { RegionSet } from '../block/region-set.ts';
 import type { Mirror } from './mirror.ts';
-import type { Copy } from './replica.ts';
+import type { Replica } from './replica.ts';
 
-interface Surroundings {
+interface OpenContext {
   /** For people: `web-1/disk0`. */
   readonly name: string;
   readonly clock: Clock;
@@ -22,77 +22,80 @@ interface Surroundings {
   readonly guestRuns: boolean;
 }
 
-interface Taken {
-  readonly copy: Copy;
+interface OpenResult {
+  readonly replica: Replica;
   readonly error: HoldfastError | null;
   readonly mayHaveLost: boolean;
   readonly regions: RegionSet;
 }
 
-export interface TakenCopies {
-  readonly unusable: readonly Copy[];
+export interface OpenedReplicas {
+  readonly unusable: readonly Replica[];
   /** Those that have kept everything. */
-  readonly whole: readonly Copy[];
+  readonly intact: readonly Replica[];
   /** Some that are used may have lost writes that were not flushed. */
   readonly mayHaveLost: boolean;
 }
 
 /** Takes all in-sync components of a stripe. Those that do not answer in time are unusable. Rejects with `fenced`, and
  * with `inaccessible` if none answers. */
-export async function takeCopies(mirror: Mirror, surroundings: Surroundings): Promise<TakenCopies> {
-  const counting = mirror.copies.filter((copy) => copy.state === 'inSync');
-  const results = await takeAll(counting, surroundings);
-  const taken = results.filter(isThere);
+export async function openReplicas(mirror: Mirror, context: OpenContext): Promise<OpenedReplicas> {
+  const inSyncSet = mirror.replicas.filter((replica) => replica.state === 'inSync');
+  const results = await openAll(inSyncSet, context);
+  const opened = results.filter(isAlive);
   const fenced = results.find((result) => result.error?.code === 'fenced');
   if (fenced?.error) throw fenced.error;
-  if (taken.length === 0) {
-    const hosts = counting.map((copy) => copy.component.host).join(', ');
+  if (opened.length === 0) {
+    const hosts = inSyncSet.map((replica) => replica.component.host).join(', ');
     throw new HoldfastError(
       'inaccessible',
-      `${surroundings.name}: no in-sync copy answers; they are on ${hosts} (${results[0]?.error?.message ?? 'none'})`,
+      `${context.name}: no in-sync copy answers; they are on ${hosts} (${results[0]?.error?.message ?? 'none'})`,
     );
   }
-  for (const { regions } of taken) mirror.markDirty(regions);
-  const usable = copiesOf(usableOf(taken, surroundings));
+  for (const { regions } of opened) mirror.markDirty(regions);
+  const usable = replicasOf(usableOf(opened, context));
   return {
-    unusable: counting.filter((copy) => !usable.includes(copy)),
-    whole: copiesOf(taken.filter((result) => !result.mayHaveLost)),
-    mayHaveLost: taken.some(({ copy, mayHaveLost }) => mayHaveLost && usable.includes(copy)),
+    unusable: inSyncSet.filter((replica) => !usable.includes(replica)),
+    intact: replicasOf(opened.filter((result) => !result.mayHaveLost)),
+    mayHaveLost: opened.some(({ replica, mayHaveLost }) => mayHaveLost && usable.includes(replica)),
   };
 }
 
 /** Each copy still has what was flushed, so any of them may serve; the others may have rotten blocks. But a running
  * guest has seen more than that. */
-function usableOf(taken: readonly Taken[], { guestRuns }: Surroundings): readonly Taken[] {
-  const kept = taken.filter(({ mayHaveLost }) => !mayHaveLost);
-  return guestRuns && kept.length > 0 ? kept : taken;
+function usableOf(
+  opened: readonly OpenResult[],
+  { guestRuns }: OpenContext,
+): readonly OpenResult[] {
+  const kept = opened.filter(({ mayHaveLost }) => !mayHaveLost);
+  return guestRuns && kept.length > 0 ? kept : opened;
 }
 
 /** Takes the copies. If only some of them will count, these are asked again: they may be gone since, and the record
  * would come to count them alone. */
-async function takeAll(copies: readonly Copy[], surroundings: Surroundings): Promise<Taken[]> {
-  const results = await Promise.all(copies.map((copy) => takeOne(copy, surroundings)));
-  const chosen = usableOf(results.filter(isThere), surroundings);
+async function openAll(replicas: readonly Replica[], context: OpenContext): Promise<OpenResult[]> {
+  const results = await Promise.all(replicas.map((replica) => openOne(replica, context)));
+  const chosen = usableOf(results.filter(isAlive), context);
   if (chosen.length === 0 || chosen.length === results.length) return results;
   const others = results.filter((result) => !chosen.includes(result));
-  const again = await takeAll(copiesOf(chosen), surroundings);
-  if (again.some(isThere)) return [...others, ...again];
-  return [...(await takeAll(copiesOf(others), surroundings)), ...again];
+  const again = await openAll(replicasOf(chosen), context);
+  if (again.some(isAlive)) return [...others, ...again];
+  return [...(await openAll(replicasOf(others), context)), ...again];
 }
 
-const isThere = ({ error }: Taken) => error === null;
-const copiesOf = (results: readonly Taken[]) => results.map(({ copy }) => copy);
+const isAlive = ({ error }: OpenResult) => error === null;
+const replicasOf = (results: readonly OpenResult[]) => results.map(({ replica }) => replica);
 
-function takeOne(copy: Copy, surroundings: Surroundings): Promise<Taken> {
-  const { clock, timings, isReachable, mayReturn } = surroundings;
-  const { host } = copy.component;
+function openOne(replica: Replica, context: OpenContext): Promise<OpenResult> {
+  const { clock, timings, isReachable, mayReturn } = context;
+  const { host } = replica.component;
   const until = clock.now() + timings.componentTimeoutMs;
   return new Promise((resolve) => {
     const attempt = () => {
-      copy.take((error, mayHaveLost, regions) => {
+      replica.openAndFence((error, mayHaveLost, regions) => {
         const mayAnswer = error?.code === 'unreachable' && (isReachable(host) || mayReturn(host));
         if (mayAnswer && clock.now() < until) clock.after(100, attempt);
-        else resolve({ copy, error, mayHaveLost, regions });
+        else resolve({ replica, error, mayHaveLost, regions });
       });
     };
     attempt();

@@ -6,7 +6,7 @@
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
-import { type Copy, isOfBlock } from './replica.ts';
+import { isBlockError, type Replica } from './replica.ts';
 
 /** A block that no copy has right. */
 export interface BadBlock {
@@ -16,15 +16,15 @@ export interface BadBlock {
 }
 
 /** The parts of the mirror that are needed here. */
-export interface Repairing {
-  readonly copies: readonly Copy[];
+export interface ReadRepairContext {
+  readonly replicas: readonly Replica[];
   readonly gate: { isOpen(): boolean; pass(proceed: () => void): void };
   /** Calls `retry` when a copy is ready again or no longer counts. */
   readonly wait: (retry: () => void) => void;
   /** Marks the range as being written until the returned function is called. */
   readonly mark: (offset: number, length: number) => () => void;
   /** Reports a block that was bad on these hosts. `error`: no copy has it right; null: it was repaired. */
-  readonly tell: (offset: number, hosts: readonly HostId[], error: HoldfastError | null) => void;
+  readonly report: (offset: number, hosts: readonly HostId[], error: HoldfastError | null) => void;
 }
 
 interface Range {
@@ -34,18 +34,18 @@ interface Range {
   readonly sizeBytes: number;
 }
 
-export interface Sources {
+export interface ReadSources {
   /** The copy that is asked before all others. Null: any. */
-  readonly first: Copy | null;
+  readonly first: Replica | null;
   /** Copies that are not in sync, but whose blocks are as good for this read. */
-  readonly also: readonly Copy[];
+  readonly also: readonly Replica[];
 }
 
 /** The caller has locked the blocks. */
-export function readBlockwise(
-  mirror: Repairing,
+export function readAndRepair(
+  mirror: ReadRepairContext,
   range: Range,
-  sources: Sources,
+  sources: ReadSources,
   done: (bytes: Uint8Array, bad: readonly BadBlock[]) => void,
 ): void {
   const whole = new Uint8Array(range.length);
@@ -69,26 +69,26 @@ export function readBlockwise(
 }
 
 function readBlock(
-  mirror: Repairing,
+  mirror: ReadRepairContext,
   block: Range,
-  sources: Sources,
+  sources: ReadSources,
   done: (error: HoldfastError | null, bytes: Uint8Array) => void,
 ): void {
   const { offset, length } = block;
   const again = () => readBlock(mirror, block, sources, done);
-  const failures: { readonly copy: Copy; readonly error: HoldfastError }[] = [];
+  const failures: { readonly replica: Replica; readonly error: HoldfastError }[] = [];
 
   function found(bytes: Uint8Array): void {
     // The lease may have ended meanwhile, and another writer may have written.
     if (!mirror.gate.isOpen()) return mirror.gate.pass(again);
     repair(
       mirror,
-      failures.map(({ copy }) => copy),
+      failures.map(({ replica }) => replica),
       offset,
       bytes,
       () => {
         const hosts = badHosts();
-        if (hosts.length > 0) mirror.tell(offset, hosts, null);
+        if (hosts.length > 0) mirror.report(offset, hosts, null);
         done(null, bytes);
       },
     );
@@ -97,20 +97,20 @@ function readBlock(
   function badHosts(): HostId[] {
     return failures
       .filter(({ error }) => error.code === 'bad-block')
-      .map(({ copy }) => copy.component.host);
+      .map(({ replica }) => replica.component.host);
   }
 
-  function ask(copies: readonly Copy[], index: number): void {
-    const source = copies[index];
+  function ask(replicas: readonly Replica[], index: number): void {
+    const source = replicas[index];
     if (source === undefined) return noneMatches();
     const { state } = source;
     source.read(offset, length, false, (error, bytes) => {
       if (source.state !== state) again();
       else if (error === null) found(bytes);
-      else if (!isOfBlock(error)) again();
+      else if (!isBlockError(error)) again();
       else {
-        failures.push({ copy: source, error });
-        ask(copies, index + 1);
+        failures.push({ replica: source, error });
+        ask(replicas, index + 1);
       }
     });
   }
@@ -118,9 +118,10 @@ function readBlock(
   function noneMatches(): void {
     const index = failures.findIndex(({ error }) => error.code === 'unsettled-block');
     // A reconciliation may take long, and its targets get what is adopted here. Any other copy that joins has everything.
-    const isReconciled = (copy: Copy) => copy.state === 'joining' && !copy.mayBeOut;
-    const others = mirror.copies.filter(
-      (copy) => mayHaveIt(copy) && (index < 0 || !isReconciled(copy)),
+    const isReconciled = (replica: Replica) =>
+      replica.state === 'joining' && !replica.isMembershipUnknown;
+    const others = mirror.replicas.filter(
+      (replica) => mayHaveIt(replica) && (index < 0 || !isReconciled(replica)),
     );
     // One may have become ready while others were asked, and that is not announced again. If a copy stays away it is
     // removed, and `again` is called then.
@@ -128,22 +129,22 @@ function readBlock(
     if (others.length > 0) return mirror.wait(again);
     const [unsettled] = index < 0 ? [] : failures.splice(index, 1);
     if (unsettled !== undefined) {
-      const { copy } = unsettled;
-      const { state } = copy;
-      copy.read(offset, length, true, (error, bytes) => {
-        if (error === null && copy.state === state) found(bytes);
+      const { replica } = unsettled;
+      const { state } = replica;
+      replica.read(offset, length, true, (error, bytes) => {
+        if (error === null && replica.state === state) found(bytes);
         else again();
       });
     } else {
       const error = failures[0]?.error ?? new HoldfastError('internal', 'no copy was asked');
-      mirror.tell(offset, badHosts(), error);
+      mirror.report(offset, badHosts(), error);
       done(error, new Uint8Array(0));
     }
   }
 
   mirror.gate.pass(() => {
-    const ready = mirror.copies.filter(canBeAsked);
-    if (!ready.some((copy) => copy.state === 'inSync')) return mirror.wait(again);
+    const ready = mirror.replicas.filter(canBeAsked);
+    if (!ready.some((replica) => replica.state === 'inSync')) return mirror.wait(again);
     ask(
       ready.sort((a, b) => rank(a) - rank(b)),
       0,
@@ -151,42 +152,42 @@ function readBlock(
   });
 
   /** Until the record says otherwise, a copy that is to be removed may stay. */
-  function mayHaveIt(copy: Copy): boolean {
-    const { state } = copy;
-    const counts =
-      state === 'inSync' || state === 'joining' || (state === 'failing' && !copy.isReplaced);
-    return counts && !failures.some((one) => one.copy === copy);
+  function mayHaveIt(replica: Replica): boolean {
+    const { state } = replica;
+    const isInSyncSet =
+      state === 'inSync' || state === 'joining' || (state === 'failing' && !replica.isLeaving);
+    return isInSyncSet && !failures.some((one) => one.replica === replica);
   }
 
-  function canBeAsked(copy: Copy): boolean {
-    return copy.isReady && (copy.state === 'inSync' || isTarget(copy));
+  function canBeAsked(replica: Replica): boolean {
+    return replica.isReady && (replica.state === 'inSync' || isTarget(replica));
   }
 
-  function isTarget(copy: Copy): boolean {
-    return copy.state === 'joining' && sources.also.includes(copy);
+  function isTarget(replica: Replica): boolean {
+    return replica.state === 'joining' && sources.also.includes(replica);
   }
 
   /** The order in which copies are asked: `first`, the local one in sync, others in sync, all others. */
-  function rank(copy: Copy): number {
-    if (copy === sources.first) return 0;
-    return copy.state !== 'inSync' ? 3 : copy.isLocal ? 1 : 2;
+  function rank(replica: Replica): number {
+    if (replica === sources.first) return 0;
+    return replica.state !== 'inSync' ? 3 : replica.isLocal ? 1 : 2;
   }
 }
 
 function repair(
-  mirror: Repairing,
-  copies: readonly Copy[],
+  mirror: ReadRepairContext,
+  replicas: readonly Replica[],
   offset: number,
   bytes: Uint8Array,
   done: () => void,
 ): void {
-  const targets = copies.filter((copy) => copy.state !== 'absent');
+  const targets = replicas.filter((replica) => replica.state !== 'absent');
   if (targets.length === 0) return done();
   const finished = mirror.mark(offset, bytes.length);
   let missing = targets.length;
-  for (const copy of targets) {
+  for (const replica of targets) {
     // The repair is durable, or a loss of power could bring the bad block back, as something that a crash has left.
-    copy.write(offset, bytes, true, () => {
+    replica.write(offset, bytes, true, () => {
       missing -= 1;
       if (missing > 0) return;
       finished();

@@ -22,10 +22,10 @@ import { RegionSet } from '../block/region-set.ts';
  * reads do not use it yet. `syncing`: it gets all writes, and what it missed is being copied to it. `failing`: the
  * record counts it, and it is to be removed. `absent`: the record does not count it, and nothing is sent to it.
  */
-export type CopyState = 'inSync' | 'joining' | 'syncing' | 'failing' | 'absent';
+export type ReplicaState = 'inSync' | 'joining' | 'syncing' | 'failing' | 'absent';
 
 /** `silent`: no answer for too long, or an error of its device. `fenced`: another writer has opened the disk. */
-export type Trouble = 'silent' | 'fenced';
+export type ReplicaFault = 'silent' | 'fenced';
 
 /** What becomes of a copy that may have lost acknowledged writes. `out`: it no longer counts, or soon will not. `wait`:
  * another copy may still have the writes. `over`: no copy has them, and the disk stops answering. */
@@ -51,30 +51,30 @@ interface Operation extends InLine {
   readonly refused: (() => void) | null;
 }
 
-const retakePauseMs = 100;
+const reopenDelayMs = 100;
 /** Pause between attempts with the last copy of a disk, whose trouble may be a full device. */
-const persistPauseMs = 500;
+const lastReplicaRetryMs = 500;
 
-export class Copy {
-  state: CopyState;
+export class Replica {
+  state: ReplicaState;
   readonly component: Component;
   /** The component can serve reads: it is taken, and not in trouble at present. */
   isReady = false;
   /** The copy is about to be replaced by another component, or removed without a replacement. */
-  isReplaced = false;
+  isLeaving = false;
   /** When the copy came back without writes that it had acknowledged. Null: it has lost none, as far as is known. */
   lostSinceMs: number | null = null;
   /** The record may not count the copy: its removal or its joining may or may not have been committed. */
-  mayBeOut = false;
+  isMembershipUnknown = false;
   /** When the device last refused data of this copy, for lack of space or with an error, or was too slow for too long.
    * Null: never since the copy last joined. */
   refusedAtMs: number | null = null;
   /** At the last take, the host reported a failed sync of this component. */
-  hasFailedThere = false;
+  hostReportsFailedSync = false;
   /** When it was decided last that the copy is to be removed. */
   failingSinceMs = 0;
   /** Send time of the newest request that the copy has answered with its device, not just from its host's memory. */
-  private heardMs = Number.NEGATIVE_INFINITY;
+  private lastConfirmedMs = Number.NEGATIVE_INFINITY;
   /** A sync of the component has failed. Its host may not have been able to note that. */
   private hasFailedSync = false;
   private token = '';
@@ -83,9 +83,9 @@ export class Copy {
   /** Starts at 1, which stands for everything that was written before this opening. */
   private acknowledgedWrites = 1;
   private flushedWrites = 0;
-  private troubleSinceMs: number | null = null;
-  private persisting = false;
-  private retaking = false;
+  private faultSinceMs: number | null = null;
+  private isRetryingForever = false;
+  private isReopening = false;
   private ended = false;
   private timer: Timer | null = null;
 
@@ -95,15 +95,15 @@ export class Copy {
     readonly clock: Clock;
     readonly timings: Timings;
     readonly fence: Fence;
-    readonly onTrouble: (copy: Copy, trouble: Trouble, error: HoldfastError | null) => void;
-    readonly onLoss: (copy: Copy) => LossDecision;
+    readonly onFault: (replica: Replica, fault: ReplicaFault, error: HoldfastError | null) => void;
+    readonly onLoss: (replica: Replica) => LossDecision;
     /** The device has refused a write. Returns whether the copy stays all the same. */
-    readonly onRefused: (copy: Copy, error: HoldfastError) => boolean;
+    readonly onRefused: (replica: Replica, error: HoldfastError) => boolean;
     /** `unsettled`: the regions in which the host does not know for certain what the component holds. */
-    readonly onReady: (copy: Copy, unsettled: RegionSet) => void;
+    readonly onReady: (replica: Replica, unsettled: RegionSet) => void;
   };
 
-  constructor(component: Component, state: CopyState, options: Copy['options']) {
+  constructor(component: Component, state: ReplicaState, options: Replica['options']) {
     this.component = component;
     this.state = state;
     this.options = options;
@@ -120,22 +120,23 @@ export class Copy {
   }
 
   /** Whether the copy has been in trouble for so long that it would be removed if it were not the last one. */
-  get isSilent(): boolean {
+  get isUnresponsive(): boolean {
     const { clock, timings } = this.options;
-    const sinceMs = this.troubleSinceMs;
+    const sinceMs = this.faultSinceMs;
     return (
-      this.persisting || (sinceMs !== null && clock.now() - sinceMs >= timings.componentTimeoutMs)
+      this.isRetryingForever ||
+      (sinceMs !== null && clock.now() - sinceMs >= timings.componentTimeoutMs)
     );
   }
 
   /** Whether the device has carried out a request that was sent at `atMs` or later. Plain writes and reads prove
    * nothing: when a device is dead, its host's memory goes on with them for a while. */
   hasAnsweredSince(atMs: number): boolean {
-    return this.heardMs >= atMs;
+    return this.lastConfirmedMs >= atMs;
   }
 
-  private heard(sentAtMs: number): void {
-    if (sentAtMs > this.heardMs) this.heardMs = sentAtMs;
+  private confirm(sentAtMs: number): void {
+    if (sentAtMs > this.lastConfirmedMs) this.lastConfirmedMs = sentAtMs;
   }
 
   /** Marks the copy for removal from the record. It counts until the record says otherwise. */
@@ -146,7 +147,7 @@ export class Copy {
   }
 
   /** Takes the component for this writer. `regions` are those whose write-intent bits are set. */
-  take(
+  openAndFence(
     done: (
       error: HoldfastError | null,
       mayHaveLost: boolean,
@@ -164,23 +165,23 @@ export class Copy {
       body,
       noPayload,
       timings.componentTimeoutMs,
-      (error, taken, payload) => {
+      (error, response, payload) => {
         if (this.ended) return;
         if (error !== null) return done(error, false, new RegionSet(), false);
-        this.heard(sentAtMs);
-        this.token = taken.token;
-        this.hasFailedThere = taken.hasFailedSync === true;
-        const restarted = this.incarnation !== null && this.incarnation !== taken.incarnation;
-        this.incarnation = taken.incarnation;
-        this.troubleSinceMs = null;
-        this.persisting = false;
+        this.confirm(sentAtMs);
+        this.token = response.token;
+        this.hostReportsFailedSync = response.hasFailedSync === true;
+        const restarted = this.incarnation !== null && this.incarnation !== response.incarnation;
+        this.incarnation = response.incarnation;
+        this.faultSinceMs = null;
+        this.isRetryingForever = false;
         this.isReady = true;
-        const mayHaveLost = taken.mayHaveLost || restarted || this.hasFailedSync;
+        const mayHaveLost = response.mayHaveLost || restarted || this.hasFailedSync;
         const regions = decodeRegions(payload);
         // A bit is cleared only when everything that was written to its region is durable. So without any bits, all
         // writes from before this opening are.
         if (this.acknowledgedWrites === 1 && regions.size === 0) this.flushedWrites = 1;
-        done(null, mayHaveLost, regions, taken.isUnsettled);
+        done(null, mayHaveLost, regions, response.isUnsettled);
       },
     );
   }
@@ -221,23 +222,23 @@ export class Copy {
   /**
    * Finds out whether the copy is there, by a flush that no request waits for. A copy whose device is full is there.
    */
-  ask(done: (isThere: boolean) => void): void {
+  probe(done: (isAlive: boolean) => void): void {
     // A copy that is not ready may have lost writes, and would no longer report that after a flush.
     if (!this.isReady) return done(false);
     this.flushOnce((error, sentAtMs) => {
       if (this.ended) return done(false);
-      const isThere = error === null || error.code === 'disk-full';
-      if (!isThere && isRefusal(error) && this.options.onRefused(this, error)) {
+      const isAlive = error === null || error.code === 'disk-full';
+      if (!isAlive && isRefusal(error) && this.options.onRefused(this, error)) {
         // A dead device refuses writes, too. So a read decides: a copy that can still be read is there.
         const length = Math.min(limits.blockBytes, this.component.sizeBytes);
         return this.readOnce(0, length, false, (failure) => {
-          const isReadable = !this.ended && (failure === null || isOfBlock(failure));
-          if (isReadable) this.heard(sentAtMs);
+          const isReadable = !this.ended && (failure === null || isBlockError(failure));
+          if (isReadable) this.confirm(sentAtMs);
           done(isReadable);
         });
       }
-      if (!isThere) this.trouble(error, sentAtMs);
-      done(isThere);
+      if (!isAlive) this.fault(error, sentAtMs);
+      done(isAlive);
     });
   }
 
@@ -255,7 +256,7 @@ export class Copy {
       (error) => {
         if (error === null) this.flushed(covers);
         else this.hasFailedSync ||= error.code === 'sync-failed';
-        if (error === null || error.code === 'disk-full') this.heard(sentAtMs);
+        if (error === null || error.code === 'disk-full') this.confirm(sentAtMs);
         done(error, sentAtMs);
       },
     );
@@ -295,7 +296,7 @@ export class Copy {
       noPayload,
       timings.componentTimeoutMs,
       (error, _body, bytes) => {
-        if (error !== null && !isOfBlock(error) && !this.ended) this.trouble(error, sentAtMs);
+        if (error !== null && !isBlockError(error) && !this.ended) this.fault(error, sentAtMs);
         done(error, bytes);
       },
     );
@@ -310,19 +311,19 @@ export class Copy {
 
   /** Keeps the copy in spite of its trouble: tries until the copy is back, or until the disk, which is told of each
    * failure, can do without it. */
-  persist(): void {
-    this.persisting = true;
-    this.retakeAfter(persistPauseMs);
+  keepRetrying(): void {
+    this.isRetryingForever = true;
+    this.reopenAfter(lastReplicaRetryMs);
   }
 
   /** Gives up a copy that the record does not count any more: no write waits for it. Reads in flight still end. */
   drop(): void {
     this.state = 'absent';
-    this.mayBeOut = false;
+    this.isMembershipUnknown = false;
     this.isReady = false;
     this.lostSinceMs = null;
-    this.persisting = false;
-    this.troubleSinceMs = null;
+    this.isRetryingForever = false;
+    this.faultSinceMs = null;
     this.incarnation = null;
     this.hasFailedSync = false;
     this.timer?.cancel();
@@ -379,10 +380,10 @@ export class Copy {
         if (error !== null) {
           this.hasFailedSync ||= error.code === 'sync-failed';
           // An error for an older token says nothing: the operation has been sent again since.
-          if (token === this.token) this.notDone(operation, error, sentAtMs);
+          if (token === this.token) this.onOperationError(operation, error, sentAtMs);
           return;
         }
-        if (operation.type === 'component.flush' || operation.fua) this.heard(sentAtMs);
+        if (operation.type === 'component.flush' || operation.fua) this.confirm(sentAtMs);
         this.outstanding.remove(operation);
         if (operation.type === 'component.flush') {
           this.flushed(operation.covers);
@@ -394,13 +395,13 @@ export class Copy {
     );
   }
 
-  private notDone(operation: Operation, error: HoldfastError, sentAtMs: number): void {
+  private onOperationError(operation: Operation, error: HoldfastError, sentAtMs: number): void {
     const { refused, type } = operation;
     // A failed sync is not a mere refusal: it puts more than this operation in doubt.
     const isRefused = isRefusal(error);
-    if (error.code === 'disk-full') this.heard(sentAtMs);
+    if (error.code === 'disk-full') this.confirm(sentAtMs);
     const mayStay = isRefused && (refused !== null || type === 'component.flush');
-    if (!mayStay || !this.options.onRefused(this, error)) return this.trouble(error, sentAtMs);
+    if (!mayStay || !this.options.onRefused(this, error)) return this.fault(error, sentAtMs);
     if (refused !== null) {
       this.outstanding.remove(operation);
       return refused();
@@ -408,7 +409,7 @@ export class Copy {
     // The copy can still be read. The flush is tried again until the device takes it.
     operation.fields = { isLast: true };
     const { token } = this;
-    this.options.clock.after(persistPauseMs, () => {
+    this.options.clock.after(lastReplicaRetryMs, () => {
       const isSame = !this.ended && this.isReady && token === this.token;
       if (isSame && this.outstanding.has(operation)) this.send(operation);
     });
@@ -419,7 +420,7 @@ export class Copy {
     return this.state === 'absent' || this.state === 'failing';
   }
 
-  private trouble(error: HoldfastError, sinceMs: number): void {
+  private fault(error: HoldfastError, sinceMs: number): void {
     if (this.isOut()) return;
     this.isReady = false;
     const { clock, timings } = this.options;
@@ -427,15 +428,15 @@ export class Copy {
     // A request can only last this long if the host kept sending `working`, so the trouble starts now, not when the
     // request was sent.
     const wasWorking = error.code !== 'timeout' && nowMs - sinceMs > timings.componentTimeoutMs;
-    this.troubleSinceMs ??= wasWorking ? nowMs : sinceMs;
-    if (mayPass(error)) this.retake();
-    else this.options.onTrouble(this, 'silent', error);
+    this.faultSinceMs ??= wasWorking ? nowMs : sinceMs;
+    if (isTransient(error)) this.reopen();
+    else this.options.onFault(this, 'silent', error);
   }
 
-  private retakeAfter(pauseMs: number): void {
+  private reopenAfter(pauseMs: number): void {
     this.timer ??= this.options.clock.after(pauseMs, () => {
       this.timer = null;
-      if (!this.isOut()) this.retake();
+      if (!this.isOut()) this.reopen();
     });
   }
 
@@ -443,20 +444,20 @@ export class Copy {
   private loseWrites(): void {
     this.isReady = false;
     this.lostSinceMs ??= this.options.clock.now();
-    if (this.options.onLoss(this) === 'wait') this.retakeAfter(retakePauseMs);
+    if (this.options.onLoss(this) === 'wait') this.reopenAfter(reopenDelayMs);
   }
 
-  private retake(): void {
-    if (this.retaking || this.timer !== null || this.ended) return;
+  private reopen(): void {
+    if (this.isReopening || this.timer !== null || this.ended) return;
     const { clock, timings } = this.options;
-    const troubleMs = clock.now() - (this.troubleSinceMs ?? clock.now());
-    if (troubleMs >= timings.componentTimeoutMs && !this.persisting) {
-      this.options.onTrouble(this, 'silent', null);
+    const faultMs = clock.now() - (this.faultSinceMs ?? clock.now());
+    if (faultMs >= timings.componentTimeoutMs && !this.isRetryingForever) {
+      this.options.onFault(this, 'silent', null);
       return;
     }
-    this.retaking = true;
-    this.take((error, mayHaveLost, regions, isUnsettled) => {
-      this.retaking = false;
+    this.isReopening = true;
+    this.openAndFence((error, mayHaveLost, regions, isUnsettled) => {
+      this.isReopening = false;
       if (this.isOut()) {
         this.isReady = false;
         return;
@@ -469,33 +470,33 @@ export class Copy {
         if (mayHaveLost) this.flushOnce(() => {});
         this.options.onReady(this, isUnsettled ? regions : new RegionSet());
       } else if (error.code === 'fenced') {
-        this.options.onTrouble(this, 'fenced', error);
-      } else if (mayPass(error) && !this.persisting) {
-        this.retakeAfter(retakePauseMs);
+        this.options.onFault(this, 'fenced', error);
+      } else if (isTransient(error) && !this.isRetryingForever) {
+        this.reopenAfter(reopenDelayMs);
       } else {
-        this.options.onTrouble(this, 'silent', error);
+        this.options.onFault(this, 'silent', error);
       }
     });
   }
 }
 
 /** Whether the trouble may pass: the component could not be reached, or a restart of its host made the token void. */
-export function mayPass(error: HoldfastError): boolean {
+export function isTransient(error: HoldfastError): boolean {
   return error.code === 'timeout' || error.code === 'unreachable' || error.code === 'fenced';
 }
 
 /** Whether the component's host is reachable but fails to store data. `internal`, an unexpected exception on that host,
  * is handled like a device error: retrying at once does not help, and the replica may have to be rebuilt elsewhere. */
-export function isOfDevice(error: HoldfastError | null): boolean {
+export function isDeviceError(error: HoldfastError | null): boolean {
   return ['disk-full', 'disk-error', 'sync-failed', 'internal'].includes(error?.code ?? '');
 }
 
 /** Whether the device refused just this operation, so that nothing else is in doubt. */
 function isRefusal(error: HoldfastError): boolean {
-  return isOfDevice(error) && error.code !== 'sync-failed';
+  return isDeviceError(error) && error.code !== 'sync-failed';
 }
 
 /** Whether the error only says that some block is not, or may not be, what was written to it. */
-export function isOfBlock(error: HoldfastError): boolean {
+export function isBlockError(error: HoldfastError): boolean {
   return error.code === 'bad-block' || error.code === 'unsettled-block';
 }

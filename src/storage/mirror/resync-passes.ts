@@ -11,17 +11,17 @@ export interface Range {
   readonly length: number;
 }
 
-const rounds = 3;
+const maxPasses = 3;
 const pauseMs = 5000;
 
-export class Rounds {
+export class ResyncPasses {
   private readonly clock: Clock;
   private readonly meter: ProgressMeter;
   private left: RegionSet;
   /** By region: what is to be copied of it in this round; absent: all of it. */
   private parts: ReadonlyMap<number, readonly Range[]> = new Map();
   private unread = new Map<number, readonly Range[]>();
-  private round = 1;
+  private pass = 1;
 
   constructor(clock: Clock, regions: RegionSet, meter: ProgressMeter) {
     this.clock = clock;
@@ -54,8 +54,8 @@ export class Rounds {
         });
         return;
       }
-      this.meter.add(this.round === 1 ? whole.length : 0);
-      const isOver = unread.length === 0 || this.round === rounds;
+      this.meter.add(this.pass === 1 ? whole.length : 0);
+      const isOver = unread.length === 0 || this.pass === maxPasses;
       if (!isOver) this.unread.set(region, unread);
       done(isOver);
     };
@@ -63,9 +63,9 @@ export class Rounds {
   }
 
   /** Calls `go` when the next round is due, or `done` if there is none. */
-  goOn(go: () => void, done: () => void): void {
+  nextPass(go: () => void, done: () => void): void {
     if (this.unread.size === 0) return done();
-    this.round += 1;
+    this.pass += 1;
     this.left = RegionSet.of(this.unread.keys());
     this.parts = this.unread;
     this.unread = new Map();

@@ -3,7 +3,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { VirtualClock } from '../../../test/support/virtual-clock.ts';
 import { ProgressMeter, together } from '../api/progress.ts';
-import { GuestLoad, Pace } from './resync-throttle.ts';
+import { GuestLoad, ResyncThrottle } from './resync-throttle.ts';
 
 let clock: VirtualClock;
 let load: GuestLoad;
@@ -15,10 +15,10 @@ beforeEach(() => {
 
 /** Makes copies for a second, each of which takes `copyMs`. Resolves to their number. */
 async function copiesInASecond(copyMs: number): Promise<number> {
-  const pace = new Pace(clock, load);
+  const throttle = new ResyncThrottle(clock, load);
   let copies = 0;
   const step = () =>
-    pace.next((copied) =>
+    throttle.next((copied) =>
       clock.after(copyMs, () => {
         copies += 1;
         copied();

@@ -9,12 +9,12 @@
 import type { Clock } from '../../ports/clock.ts';
 
 /** The least part of the time that the copying gets, however busy the guests are. */
-const leastShare = 1 / 5;
+const minShare = 1 / 5;
 /** A shorter pause is not worth a timer. */
-const leastPauseMs = 1;
+const minPauseMs = 1;
 /** A longer pause would mean that the copy and the guests have waited for a host that was away, which does not say how
  * busy a device is. */
-const mostPauseMs = 5000;
+const maxPauseMs = 5000;
 
 /** The guests' requests to one disk. */
 export class GuestLoad {
@@ -52,7 +52,7 @@ export class GuestLoad {
 }
 
 /** Paces one piece of work, which makes one copy after the other. */
-export class Pace {
+export class ResyncThrottle {
   private readonly clock: Clock;
   private readonly load: GuestLoad;
   private pauseMs = 0;
@@ -64,7 +64,7 @@ export class Pace {
 
   /** Begins a copy when it is time to; `copied` is to be called when it is done. */
   next(begin: (copied: () => void) => void): void {
-    if (this.pauseMs < leastPauseMs) this.copy(begin);
+    if (this.pauseMs < minPauseMs) this.copy(begin);
     else this.clock.after(this.pauseMs, () => this.copy(begin));
   }
 
@@ -72,9 +72,9 @@ export class Pace {
     const before = this.load.total();
     const beganAtMs = this.clock.now();
     begin(() => {
-      const longestMs = (this.clock.now() - beganAtMs) * (1 / leastShare - 1);
+      const longestMs = (this.clock.now() - beganAtMs) * (1 / minShare - 1);
       // The growth of the total is the mean number in flight times the time that the copy took.
-      this.pauseMs = Math.min(mostPauseMs, longestMs, this.load.total() - before);
+      this.pauseMs = Math.min(maxPauseMs, longestMs, this.load.total() - before);
     });
   }
 }

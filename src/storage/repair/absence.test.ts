@@ -36,6 +36,6 @@ it('takes a voter for gone that is named by another device than the main one', (
   expect(absence.isVoterGone(h1, main)).toBe(false);
   expect(absence.isVoterGone(h1, other)).toBe(true);
   expect(absence.isGone(h1, other)).toBe(false);
-  expect(absence.isAnyoneGone()).toBe(true);
-  expect(absenceWith(0).isAnyoneGone()).toBe(false);
+  expect(absence.isAnythingGone()).toBe(true);
+  expect(absenceWith(0).isAnythingGone()).toBe(false);
 });

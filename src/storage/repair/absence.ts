@@ -24,7 +24,7 @@ export interface Absence {
   isFull(host: HostId, store: StoreId): boolean;
   /** Whether any of this is true of a host or store that some record names. Must be called regularly, because it also
    * keeps track of the time without other hosts. */
-  isAnyoneGone(): boolean;
+  isAnythingGone(): boolean;
 }
 
 export function createAbsence(options: {
@@ -37,7 +37,7 @@ export function createAbsence(options: {
   const { clock, timings, heartbeats } = options;
   /** This host has heard of nobody before this time. */
   const startedAtMs = clock.now();
-  let lookedAtMs = startedAtMs;
+  let polledAtMs = startedAtMs;
   /** Since when this host has heard of no other; null: it hears of some host. */
   let aloneSinceMs: number | null = null;
   /** How much of a host's silence fell into times when this host heard of nobody. Once such a time is over it does not
@@ -92,19 +92,19 @@ export function createAbsence(options: {
     return clock.now() - sinceMs >= timings.repairDelayMs;
   }
 
-  function lookAround(): void {
+  function trackIsolation(): void {
     const nowMs = clock.now();
     const hosts = options.members();
     const silent = hosts.filter((host) => !heartbeats.isReachable(host));
     for (const host of hosts) if (!silent.includes(host)) aloneMs.delete(host);
     if (hosts.length - silent.length < 2) {
-      aloneSinceMs ??= lookedAtMs;
+      aloneSinceMs ??= polledAtMs;
     } else if (aloneSinceMs !== null) {
       const forMs = nowMs - aloneSinceMs;
       for (const host of silent) aloneMs.set(host, (aloneMs.get(host) ?? 0) + forMs);
       aloneSinceMs = null;
     }
-    lookedAtMs = nowMs;
+    polledAtMs = nowMs;
   }
 
   return {
@@ -113,8 +113,8 @@ export function createAbsence(options: {
     isVoterGone,
     isReplaced,
     isFull,
-    isAnyoneGone() {
-      lookAround();
+    isAnythingGone() {
+      trackIsolation();
       return [...options.usage.places()].some(
         ([store, host]) =>
           isFull(host, store) ||

@@ -38,9 +38,9 @@ export interface LayoutChange {
   /** Whether the component's device rejected the last resync, as far as this host knows. */
   wasRefused(record: DiskRecord, component: Component): boolean;
   /** Creates a component and puts it in the place of one that is out of sync. False if the disk is not open here. */
-  replaceCopy(record: DiskRecord, old: Component, target: Target): Promise<boolean>;
+  replaceReplica(record: DiskRecord, old: Component, target: Target): Promise<boolean>;
   /** Probes the disk's replicas, so that unresponsive ones leave the in-sync set even if nobody writes. */
-  askCopies(record: DiskRecord): void;
+  probeReplicas(record: DiskRecord): void;
 }
 
 interface LayoutChangeOptions extends RemoteComponentsOptions {
@@ -87,7 +87,7 @@ class LayoutChanger implements LayoutChange {
     switch (action.kind) {
       case 'restripe':
         return this.restripe(record, disk);
-      case 'giveUp':
+      case 'abortTarget':
         return disk.giveUpNext(action.next, 'its policy asks for something else');
       case 'dropAborted':
         return disk.giveUpNext(action.next, 'nobody fills it');
@@ -96,7 +96,7 @@ class LayoutChanger implements LayoutChange {
         return this.addMirror(record, disk);
       case 'removeMirror':
         // A remaining mirror may have failed unnoticed, and then another step comes first.
-        if (!(await disk.askCopies())) {
+        if (!(await disk.probeReplicas())) {
           throw new HoldfastError('conflict', 'not all copies that count answer');
         }
         // The probe may have taken long, and the policy may ask for all mirrors again.
@@ -111,18 +111,22 @@ class LayoutChanger implements LayoutChange {
     return this.options.openDisk(record)?.wasRefused(id) === true;
   }
 
-  askCopies(record: DiskRecord): void {
-    void this.options.openDisk(record)?.askCopies();
+  probeReplicas(record: DiskRecord): void {
+    void this.options.openDisk(record)?.probeReplicas();
   }
 
-  async replaceCopy(record: DiskRecord, old: Component, { host, store }: Target): Promise<boolean> {
+  async replaceReplica(
+    record: DiskRecord,
+    old: Component,
+    { host, store }: Target,
+  ): Promise<boolean> {
     const disk = this.options.openDisk(record);
     if (disk === null) return false;
     disk.assertReplaceable(old.id);
     const [position = old.id] = /^.*\.m\d+\.s\d+/.exec(old.id) ?? [];
     const id = componentId(`${position}.${disk.newSuffix()}`);
     const added: Component = { id, host, store, sizeBytes: old.sizeBytes };
-    await this.remote.createAndCommit(record, [added], () => disk.replaceCopy(old.id, added));
+    await this.remote.createAndCommit(record, [added], () => disk.replaceReplica(old.id, added));
     return true;
   }
 

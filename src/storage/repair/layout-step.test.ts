@@ -7,7 +7,7 @@ import { sitesOf } from '../../../test/support/sites.ts';
 import { componentId, type HostId, hostId, objectId, storeId } from '../../model/ids.ts';
 import type { StoragePolicy } from '../../model/policy.ts';
 import type { Blueprint, DiskRecord } from '../../model/record.ts';
-import { hostsOfOthers, isLaidOut, layoutStep } from './layout-step.ts';
+import { hasPolicyLayout, hostsOfOthers, layoutStep } from './layout-step.ts';
 import { followed, withPolicy } from './policy-change.ts';
 
 /** One mirror on each of these hosts, with this many stripes. */
@@ -61,7 +61,7 @@ describe('the next step towards a policy', () => {
   it('is none where all is as it says, however thick', () => {
     expect(step(disk(mirror, tree(['h1', 'h2'], 1)))).toBeNull();
     expect(step(disk(mirror, tree(['h1', 'h2'], 1, true)))).toBeNull();
-    expect(isLaidOut(disk(mirror, tree(['h1', 'h2'], 1)))).toBe(true);
+    expect(hasPolicyLayout(disk(mirror, tree(['h1', 'h2'], 1)))).toBe(true);
   });
 
   it('builds another tree for other stripes or thick components, and adds mirrors otherwise', () => {
@@ -74,10 +74,10 @@ describe('the next step towards a policy', () => {
     const record = (next: Blueprint) =>
       disk({ failuresToTolerate: 1, stripes: 2 }, tree(['h1', 'h2'], 1), { next });
     expect(step(record(tree(['h3', 'h4'], 2)))).toBeNull();
-    expect(step(record(tree(['h3', 'h4'], 3)))).toBe('giveUp');
-    expect(step(record(tree(['h3'], 2)))).toBe('giveUp');
-    expect(step(record(tree(['h3', 'h4'], 2, true)))).toBe('giveUp');
-    expect(isLaidOut(record(tree(['h3', 'h4'], 2)))).toBe(false);
+    expect(step(record(tree(['h3', 'h4'], 3)))).toBe('abortTarget');
+    expect(step(record(tree(['h3'], 2)))).toBe('abortTarget');
+    expect(step(record(tree(['h3', 'h4'], 2, true)))).toBe('abortTarget');
+    expect(hasPolicyLayout(record(tree(['h3', 'h4'], 2)))).toBe(false);
   });
 
   it('takes away what is missed least, and never a whole copy that is needed', () => {
@@ -109,7 +109,7 @@ describe('a mirror whose stripes are on several hosts', () => {
 
   it('is replaced by one that is on one host, also on one of its own', () => {
     const record = disk(wide, scattered(['h1', 'h2']));
-    expect(isLaidOut(record)).toBe(false);
+    expect(hasPolicyLayout(record)).toBe(false);
     expect(step(record)).toBe('addMirror');
     expect([...hostsOfOthers(record.blueprint)]).toEqual(['h2']);
   });

@@ -16,13 +16,13 @@ export type LayoutStep =
   /** Build a tree beside the present one. */
   | { readonly kind: 'restripe' }
   /** Give up the tree that is being built: it is not the one that the policy asks for. */
-  | { readonly kind: 'giveUp'; readonly next: Blueprint }
+  | { readonly kind: 'abortTarget'; readonly next: Blueprint }
   | { readonly kind: 'addMirror' }
   /** Add one at a site with fewer of them, so that another one can go. */
   | { readonly kind: 'spread' }
   | { readonly kind: 'removeMirror'; readonly gone: ReadonlySet<ComponentId> };
 
-export interface Surroundings {
+export interface LayoutView {
   readonly self: HostId;
   /** The component's host or device does not answer at present. */
   readonly isAway: (component: Component) => boolean;
@@ -32,24 +32,24 @@ export interface Surroundings {
 }
 
 /** Null: there is nothing to do, or nothing at present. */
-export function layoutStep(record: DiskRecord, surroundings: Surroundings): LayoutStep | null {
+export function layoutStep(record: DiskRecord, view: LayoutView): LayoutStep | null {
   const { policy, blueprint, next } = record;
-  if (next !== undefined) return isWanted(next, policy) ? null : { kind: 'giveUp', next };
+  if (next !== undefined) return isWanted(next, policy) ? null : { kind: 'abortTarget', next };
   if (!hasShape(blueprint, policy)) return { kind: 'restripe' };
-  const spare = blueprint.mirrors.length - copiesOf(policy);
+  const spare = blueprint.mirrors.length - replicasOf(policy);
   const scattered = blueprint.mirrors.filter((one) => hostsOf(one).size > 1);
   const isMoving = scattered.some(({ stripes }) =>
-    stripes.some((one) => !record.inSync.includes(one.id) && surroundings.isLost(one)),
+    stripes.some((one) => !record.inSync.includes(one.id) && view.isLost(one)),
   );
   const isScattered = scattered.length > 0 && !isMoving;
   if (spare < 0 || (spare === 0 && isScattered)) return { kind: 'addMirror' };
-  if (spare === 0) return canSpread(record, surroundings) ? { kind: 'spread' } : null;
-  const gone = leastWanted(record, surroundings);
+  if (spare === 0) return canSpread(record, view) ? { kind: 'spread' } : null;
+  const gone = leastWanted(record, view);
   return gone === null ? null : { kind: 'removeMirror', gone };
 }
 
 /** Only a disk that has all of its copies is copied elsewhere for a better place. */
-function canSpread({ blueprint, inSync }: DiskRecord, { sites, isAway }: Surroundings): boolean {
+function canSpread({ blueprint, inSync }: DiskRecord, { sites, isAway }: LayoutView): boolean {
   return (
     sites.canSpread(blueprint.mirrors.map(hostOf), 'data') &&
     components(blueprint).every((one) => inSync.includes(one.id) && !isAway(one))
@@ -59,12 +59,12 @@ function canSpread({ blueprint, inSync }: DiskRecord, { sites, isAway }: Surroun
 const hostOf = ({ stripes }: Blueprint['mirrors'][number]) => stripes[0]?.host as HostId;
 
 /** Mirrors, stripes and space are as the policy says, and each mirror is on one host. */
-export function isLaidOut({ policy, blueprint, next }: DiskRecord): boolean {
+export function hasPolicyLayout({ policy, blueprint, next }: DiskRecord): boolean {
   const { mirrors } = blueprint;
   return (
     next === undefined &&
     hasShape(blueprint, policy) &&
-    mirrors.length === copiesOf(policy) &&
+    mirrors.length === replicasOf(policy) &&
     mirrors.every((one) => hostsOf(one).size === 1)
   );
 }
@@ -79,21 +79,23 @@ function hostsOf({ stripes }: Blueprint['mirrors'][number]): ReadonlySet<HostId>
   return new Set(stripes.map(({ host }) => host));
 }
 
-function copiesOf({ failuresToTolerate }: StoragePolicy): number {
+function replicasOf({ failuresToTolerate }: StoragePolicy): number {
   return failuresToTolerate + 1;
 }
 
 /** Whether the tree can stay, perhaps with more or fewer mirrors. Thick components do not violate a thin policy. */
-function hasShape(tree: Blueprint, policy: StoragePolicy): boolean {
-  const isAsThick = policy.thick !== true || tree.thick === true;
-  return tree.mirrors[0]?.stripes.length === policy.stripes && isAsThick && isOnClass(tree, policy);
+function hasShape(layout: Blueprint, policy: StoragePolicy): boolean {
+  const isAsThick = policy.thick !== true || layout.thick === true;
+  return (
+    layout.mirrors[0]?.stripes.length === policy.stripes && isAsThick && isOnClass(layout, policy)
+  );
 }
 
 function isWanted(next: Blueprint, policy: StoragePolicy): boolean {
   const isAsThick = (policy.thick === true) === (next.thick === true);
   const isOfClass = policy.deviceClass === next.deviceClass;
   return (
-    hasShape(next, policy) && isAsThick && isOfClass && next.mirrors.length === copiesOf(policy)
+    hasShape(next, policy) && isAsThick && isOfClass && next.mirrors.length === replicasOf(policy)
   );
 }
 
@@ -103,7 +105,7 @@ function isWanted(next: Blueprint, policy: StoragePolicy): boolean {
  * a better site than the others, none goes unless nothing is left of it. */
 function leastWanted(
   { policy, blueprint, inSync }: DiskRecord,
-  { self, isAway, isLost, sites }: Surroundings,
+  { self, isAway, isLost, sites }: LayoutView,
 ): ReadonlySet<ComponentId> | null {
   const isWhole = ({ stripes }: Blueprint['mirrors'][number]) =>
     stripes.every(({ id }) => inSync.includes(id));
@@ -113,10 +115,10 @@ function leastWanted(
     stripes.every((one) => !inSync.includes(one.id) && isLost(one)),
   );
   const able = () => {
-    if (whole <= copiesOf(policy) && blueprint.mirrors.some(isSpread)) return lost;
+    if (whole <= replicasOf(policy) && blueprint.mirrors.some(isSpread)) return lost;
     if (scattered.length === 0) return blueprint.mirrors.filter(isSpare);
     if (lost.length > 0) return lost;
-    return scattered.filter((one) => whole - Number(isWhole(one)) >= copiesOf(policy));
+    return scattered.filter((one) => whole - Number(isWhole(one)) >= replicasOf(policy));
   };
   /** Whether enough copies of each stripe count without this mirror. One that is not whole may have the only good copy
    * of a stripe. */
@@ -125,7 +127,7 @@ function leastWanted(
       const others = blueprint.mirrors.filter(
         ({ stripes }) => stripes !== one.stripes && inSync.some((id) => id === stripes[stripe]?.id),
       );
-      return !inSync.includes(part.id) || others.length >= copiesOf(policy);
+      return !inSync.includes(part.id) || others.length >= replicasOf(policy);
     });
   const atSameSite = (host: HostId) =>
     blueprint.mirrors.filter((one) => sites.of(hostOf(one)) === sites.of(host)).length;

@@ -37,7 +37,7 @@ const recentMs = 60_000;
 const cooldownMs = 10_000;
 const maxBackoffMs = 600_000;
 
-export interface OffRepair {
+export interface OfflineRepair {
   start(): void;
   /** Releases all locks. */
   stop(): Promise<void>;
@@ -63,7 +63,7 @@ interface Backoff {
   readonly untilMs: number;
 }
 
-export function createOffRepair(options: OfflineRepairOptions): OffRepair {
+export function createOffRepair(options: OfflineRepairOptions): OfflineRepair {
   const scheduler = new OfflineScheduler(options);
   return { start: () => scheduler.poll(), stop: () => scheduler.stop() };
 }
@@ -135,8 +135,8 @@ class OfflineScheduler {
     const { clock, timings, directory, absence } = this.options;
     this.timer = clock.after(timings.repairIntervalMs, () => this.poll());
     this.devicesWithCapacity = this.options.placesWithRoom().join();
-    const isAnyoneGone = absence.isAnyoneGone();
-    if (isAnyoneGone) {
+    const isAnythingGone = absence.isAnythingGone();
+    if (isAnythingGone) {
       for (const record of directory.namespaces()) {
         if (!cooldowns.has(record.vm)) this.consider(record);
       }
@@ -145,7 +145,7 @@ class OfflineScheduler {
     }
     // VMs that were tried before come last, so that those that cannot be repaired do not starve the others.
     for (const vm of cooldowns.keys()) {
-      if (isAnyoneGone || pending.has(vm)) this.consider(directory.namespace(vm));
+      if (isAnythingGone || pending.has(vm)) this.consider(directory.namespace(vm));
     }
   }
 

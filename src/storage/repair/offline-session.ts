@@ -10,10 +10,10 @@ import type { Log } from '../../ports/log.ts';
 import { objectAccessibility } from '../directory/accessibility.ts';
 import type { Directory } from '../directory/directory.ts';
 import type { OpenDisk } from '../disk/open-disk.ts';
-import type { RepairedDisks, ServedDisks } from '../export/served-disks.ts';
+import type { DisksInRepair, ServedDisks } from '../export/served-disks.ts';
 import type { Locks } from '../lock/locks.ts';
 import type { Absence } from './absence.ts';
-import { isLaidOut } from './layout-step.ts';
+import { hasPolicyLayout } from './layout-step.ts';
 
 /** The longest time for which a resync may show no progress: a drive may need a second to fail a block, and a region has
  * hundreds. */
@@ -53,7 +53,7 @@ export class OfflineSession {
     const { locks, disks, directory, log } = options;
     const epoch = await locks.lock(vm.vm, { use: 'repair' }, assertIdle);
     this.epoch = epoch;
-    let open: RepairedDisks | null = null;
+    let open: DisksInRepair | null = null;
     try {
       if (!this.isInterrupted && disksOf(directory, vm).some((disk) => hasWork(options, disk))) {
         log.info(`${vm.name}, which is switched off, is being repaired`, { epoch });
@@ -107,12 +107,14 @@ export function disksOf(directory: Directory, vm: NamespaceRecord): DiskRecord[]
 
 /** Whether the disk's layout differs from its policy, or one of its replicas is out of sync. */
 export function isDegraded(disk: DiskRecord): boolean {
-  return !isLaidOut(disk) || components(disk.blueprint).some(({ id }) => !disk.inSync.includes(id));
+  return (
+    !hasPolicyLayout(disk) || components(disk.blueprint).some(({ id }) => !disk.inSync.includes(id))
+  );
 }
 
 /** Whether opening the disk now could improve it. */
 export function hasWork({ absence, isStoreReachable }: SessionOptions, disk: DiskRecord): boolean {
-  if (!isLaidOut(disk)) return true;
+  if (!hasPolicyLayout(disk)) return true;
   // A component that is gone may still be in the in-sync set, because only a writer notices that it is missing.
   return components(disk.blueprint).some(
     ({ id, host, store }) =>

@@ -14,7 +14,7 @@ import {
 } from '../../model/record.ts';
 import { sitesFor } from '../placement/sites.ts';
 import type { LayoutAction, LayoutChange } from './layout-change.ts';
-import { isLaidOut } from './layout-step.ts';
+import { hasPolicyLayout } from './layout-step.ts';
 import type { PolicyChange } from './policy-change.ts';
 import {
   type ClusterView,
@@ -26,7 +26,7 @@ import {
   targetVoters,
   votingComponents,
 } from './targets.ts';
-import { isVotedFor } from './wanted-voters.ts';
+import { hasPolicyVoters } from './wanted-voters.ts';
 
 export type RepairStep =
   /** Make the namespace object follow the policies of its disks. */
@@ -94,11 +94,11 @@ export function planRepair(
 export function isCompliant(view: PlanView, record: RepairableRecord): boolean {
   if (record.nextVoters !== undefined) return false;
   if (record.kind === 'namespace') {
-    const isVoted = isVotedFor({ ...record, data: [] });
+    const isVoted = hasPolicyVoters({ ...record, data: [] });
     return isVoted && view.policyChange.isAsTolerant(record) && !canSpread(view, record);
   }
-  const isVoted = isVotedFor({ ...record, data: components(record.blueprint) });
-  return isLaidOut(record) && isVoted && !canSpread(view, record);
+  const isVoted = hasPolicyVoters({ ...record, data: components(record.blueprint) });
+  return hasPolicyLayout(record) && isVoted && !canSpread(view, record);
 }
 
 /** Whether a replica or a vote belongs at another site, and that site has a host for it. */
@@ -180,8 +180,10 @@ function willMoveVoters(
 
 /** Votes follow data, so a disk's voters are judged only once its layout is as its policy says. */
 function hasWrongVoters(view: ClusterView, record: RepairableRecord): boolean {
-  if (record.kind === 'namespace') return !isVotedFor({ ...record, data: [] });
-  return isLaidOut(record) && !isVotedFor({ ...record, data: votingComponents(view, record) });
+  if (record.kind === 'namespace') return !hasPolicyVoters({ ...record, data: [] });
+  return (
+    hasPolicyLayout(record) && !hasPolicyVoters({ ...record, data: votingComponents(view, record) })
+  );
 }
 
 /** Whether another host should vote because of its site. */

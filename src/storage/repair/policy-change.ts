@@ -59,12 +59,12 @@ export function createPolicyChange(options: {
     const able = hosts.filter(
       (host) => has.has(host.host) || hasRoom(host, policy, record.sizeBytes),
     );
-    const copies = policy.failuresToTolerate + 1;
-    if (able.length >= copies) return;
+    const replicas = policy.failuresToTolerate + 1;
+    if (able.length >= replicas) return;
     const where = policy.deviceClass === undefined ? '' : ` on ${policy.deviceClass} devices`;
     throw new HoldfastError(
       'no-capacity',
-      `${copies} hosts with ${record.sizeBytes} free bytes${where} are needed, and there are ${able.length}`,
+      `${replicas} hosts with ${record.sizeBytes} free bytes${where} are needed, and there are ${able.length}`,
     );
   }
 

@@ -7,7 +7,7 @@ import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import { type Clock, pause } from '../../ports/clock.ts';
 import type { ComponentMessages, CreateComponent } from '../block/messages.ts';
 import type { OpenDisk } from '../disk/open-disk.ts';
-import { isOfDevice } from '../mirror/replica.ts';
+import { isDeviceError } from '../mirror/replica.ts';
 import type { UnfitDevices } from '../placement/device-backoff.ts';
 
 const timeoutMs = 60_000;
@@ -78,7 +78,7 @@ export class RemoteComponents {
     try {
       await this.peer.ask(component.host, 'component.create', request, timeoutMs);
     } catch (error) {
-      if (isOfDevice(asHoldfastError(error))) unfit.note(component.store, startedAtMs);
+      if (isDeviceError(asHoldfastError(error))) unfit.note(component.store, startedAtMs);
       throw error;
     }
   }

@@ -45,7 +45,7 @@ async function followers(records: readonly ObjectRecord[], known: number): Promi
     sites: sitesOf(),
     absence: {
       isFull: () => false,
-      isAnyoneGone: () => false,
+      isAnythingGone: () => false,
       isGone: () => false,
       isHostGone: () => false,
       isVoterGone: () => false,

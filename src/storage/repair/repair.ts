@@ -110,8 +110,8 @@ class RepairScheduler implements RepairStatus {
     this.checkSites();
     this.checkOpenDisks();
     // While nothing is gone, only pending objects can need a step, so the directory is not scanned.
-    const isAnyoneGone = absence.isAnyoneGone();
-    if (isAnyoneGone) {
+    const isAnythingGone = absence.isAnythingGone();
+    if (isAnythingGone) {
       for (const { record } of directory.entries()) {
         if (!backoffs.has(record.id)) this.consider(record);
       }
@@ -124,7 +124,7 @@ class RepairScheduler implements RepairStatus {
     for (const object of backoffs.keys()) {
       const record = directory.get(object)?.record;
       if (!isRepairable(record)) backoffs.delete(object);
-      else if (isAnyoneGone || pending.has(object)) this.consider(record);
+      else if (isAnythingGone || pending.has(object)) this.consider(record);
     }
   }
 
@@ -166,7 +166,7 @@ class RepairScheduler implements RepairStatus {
       // An idle disk does not notice that a replica is unreachable, and would keep it in the in-sync set.
       const isUnreachable = ({ id, host, store }: Component) =>
         record.inSync.includes(id) && !options.isStoreReachable(host, store);
-      if (all.some(isUnreachable)) options.layoutChange.askCopies(record);
+      if (all.some(isUnreachable)) options.layoutChange.probeReplicas(record);
     }
   }
 

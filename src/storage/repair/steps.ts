@@ -63,7 +63,7 @@ async function rebuild(
   lost: Component,
 ): Promise<void> {
   const target = rebuildTarget(context, record, lost);
-  if (!(await context.layoutChange.replaceCopy(record, lost, target))) return;
+  if (!(await context.layoutChange.replaceReplica(record, lost, target))) return;
   const from = target.host === lost.host ? `a device of ${lost.host}` : lost.host;
   const to = target.host === lost.host ? 'another one' : target.host;
   const why = context.absence.isGone(lost.host, lost.store) ? 'is gone' : 'does not take it';

@@ -24,7 +24,11 @@ interface Wanted {
 }
 
 /** The voters are as many as the policy asks for, and each host with data is one. */
-export function isVotedFor({ policy, voters, data }: Pick<Wanted, 'policy' | 'voters' | 'data'>) {
+export function hasPolicyVoters({
+  policy,
+  voters,
+  data,
+}: Pick<Wanted, 'policy' | 'voters' | 'data'>) {
   return (
     voters.length === hostsNeeded(policy) &&
     data.every(({ host }) => voters.some((voter) => voter.host === host))

@@ -47,7 +47,7 @@ describe('one device takes no writes any more, and the host of the other copy is
     let reads = 0;
     for (let second = 0; second < 120; second += 1) {
       // What repair does at each look, because the store is reported to take no writes.
-      if (who === 'repair asks' && second % 5 === 4) void disk.opened?.askCopies();
+      if (who === 'repair asks' && second % 5 === 4) void disk.opened?.probeReplicas();
       if (who === 'the guest flushes' && second === 4) void disk.flush();
       if (second === 40) world.startHost(disk.host(2));
       void disk.read().then(() => {
@@ -73,7 +73,7 @@ describe('one device is dead, and the host of the other copy, which has everythi
     world.crash(disk.host(2), false);
     world.disk(disk.host(1)).fault = () => new DiskError('failed', 'EIO');
     for (let second = 0; second < 120; second += 1) {
-      if (who === 'repair asks' && second % 5 === 0) void disk.opened?.askCopies();
+      if (who === 'repair asks' && second % 5 === 0) void disk.opened?.probeReplicas();
       if (who === 'the guest flushes' && second === 0) void disk.flush();
       if (who === 'the guest writes' && second === 0) void disk.write(3, 0, block);
       if (who === 'the guest reads' && second === 0) void disk.read();

@@ -30,7 +30,7 @@ async function open(): Promise<void> {
   component = await clock.wait(
     openComponent(device.attach(), name, () => `token-${opening}`, false, cache),
   );
-  ({ token } = (await clock.wait(component.take({ epoch: epoch(opening), open: 1 }))).answer);
+  ({ token } = (await clock.wait(component.fence({ epoch: epoch(opening), open: 1 }))).response);
 }
 const send = (value: number, at: number, length = block) =>
   new Promise<unknown>((resolve) =>

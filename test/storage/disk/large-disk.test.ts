@@ -10,7 +10,7 @@ import type { DiskFile } from '../../../src/ports/disk.ts';
 import { decodeRegions, encodeRegions } from '../../../src/storage/block/messages.ts';
 import { createWriteIntent } from '../../../src/storage/component/write-intent.ts';
 import { Mirror } from '../../../src/storage/mirror/mirror.ts';
-import { Copy } from '../../../src/storage/mirror/replica.ts';
+import { Replica } from '../../../src/storage/mirror/replica.ts';
 import { VirtualClock } from '../../support/virtual-clock.ts';
 
 const sizeBytes = 16 * 2 ** 40;
@@ -43,12 +43,12 @@ it('no turn of the event loop takes long, however large the disk is', async () =
   } as Peer;
   const copies = ['host-1', 'host-2'].map((host) => {
     const component = { id: componentId(host), host: hostId(host), store: storeId(''), sizeBytes };
-    const copy = new Copy(component, 'inSync', {
+    const replica = new Replica(component, 'inSync', {
       ...{ peer, clock, timings, fence: { epoch: epoch(1), open: 1 } },
-      ...{ onTrouble() {}, onLoss: () => 'out', onRefused: () => false, onReady() {} },
+      ...{ onFault() {}, onLoss: () => 'out', onRefused: () => false, onReady() {} },
     });
-    copy.take(() => {});
-    return copy;
+    replica.openAndFence(() => {});
+    return replica;
   });
   const mirror = new Mirror(copies, {
     clock,

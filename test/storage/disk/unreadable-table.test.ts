@@ -26,8 +26,8 @@ it('keeps what is known of bad blocks when its page leaves the memory', async ()
   const component = await clock.wait(
     openComponent(device.attach(), name, () => 'token', false, cache),
   );
-  const { answer } = await clock.wait(component.take({ epoch: epoch(1), open: 1 }));
-  const { token } = answer;
+  const { response } = await clock.wait(component.fence({ epoch: epoch(1), open: 1 }));
+  const { token } = response;
   type Result = HoldfastError | null;
   const done = (ask: (resolve: (result: Result) => void) => void) =>
     clock.wait(new Promise<Result>(ask));
