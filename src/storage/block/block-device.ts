@@ -1,16 +1,16 @@
-// A disk as a server of block protocols sees it: numbered bytes, a volatile cache, a flush.
+// The interface of a disk towards a block protocol server such as NBD: a range of bytes with a volatile write cache.
 
 import type { HoldfastError } from '../../model/errors.ts';
 
 export interface ZeroOptions {
-  /** The space is to be given back. Otherwise the range keeps its space, or gets some if it has none. */
+  /** Deallocate the range. Otherwise it keeps its space, or gets some if it has none. */
   readonly unmap: boolean;
   readonly fua: boolean;
 }
 
 export interface BlockDevice {
   readonly sizeBytes: number;
-  /** Whether space can be given back; false for a disk that was promised all of its space. */
+  /** Whether space can be deallocated; false for a thick-provisioned disk. */
   readonly canUnmap: boolean;
   /** Reads the range, and waits as long as it takes. An error means that the range is unreadable. */
   read(
@@ -18,15 +18,15 @@ export interface BlockDevice {
     length: number,
     done: (error: HoldfastError | null, bytes: Uint8Array) => void,
   ): void;
-  /** Calls back when every in-sync copy has the bytes, durably if `fua`. The bytes must not change until then. */
+  /** Calls back when every in-sync replica has the bytes, durably if `fua`. The bytes must not change until then. */
   write(
     offset: number,
     bytes: Uint8Array,
     fua: boolean,
     done: (error: HoldfastError | null) => void,
   ): void;
-  /** Makes the range read as zeros on every copy, and calls back as `write` does. Without `canUnmap` the space is kept,
-   * whatever is asked for. */
+  /** Makes the range read as zeros on every replica, and calls back as `write` does. Without `canUnmap` the space is
+   * kept, whatever is asked for. */
   zero(
     offset: number,
     length: number,

@@ -1,4 +1,4 @@
-// The messages between the writer of a disk and the hosts of its components (`component.*`).
+// The component protocol (`component.*`): the messages between the writer of a disk and the hosts of its components.
 
 import type { ComponentId, ObjectId, StoreId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
@@ -26,15 +26,15 @@ export interface CreateComponent {
   readonly component: ComponentId;
   readonly object: ObjectId;
   readonly sizeBytes: number;
-  /** The device of the host on which the component is made. Absent: the main one. */
+  /** The device on which the component is created. Absent: the host's main device. */
   readonly store?: StoreId;
-  /** All space of the component is to be allocated before the answer. */
+  /** Allocate all space of the component before responding. */
   readonly thick?: true;
-  /** The component takes the place of another one, so all data is to be copied to it. */
+  /** The component is a new replica of existing data, so it starts with all write-intent bits set. */
   readonly mustCopyAll?: true;
 }
 
-/** Removes a component that will never be named by the writer that had it made. */
+/** Removes a component that its creator will never add to the record. */
 export interface AbandonComponent {
   readonly component: ComponentId;
 }
@@ -44,16 +44,16 @@ export interface FenceComponent {
   readonly fence: Fence;
 }
 
-/** The payload of the answer is the write-intent bitmap's set regions, see `encodeRegions`. */
+/** The payload is the set of regions whose write-intent bits are set; see `encodeRegions`. */
 export interface FenceResponse {
-  /** Goes into all requests of this writer. Another take makes it void. */
+  /** Sent with every request of this writer. The next `component.take` invalidates it. */
   readonly token: string;
   readonly incarnation: string;
-  /** Acknowledged writes that were not flushed may be lost. Reported at each take until a flush. */
+  /** Acknowledged writes that were not flushed may be lost. Reported by each `component.take` until a flush. */
   readonly mayHaveLost: boolean;
   /** Some blocks of the regions may not match their checksums because of a crash. */
   readonly isUnsettled: boolean;
-  /** A sync has failed, and none has succeeded since. The writer that asked for it may have given up waiting. */
+  /** A sync has failed, and none has succeeded since. The writer that asked for it may have timed out. */
   readonly hasFailedSync?: boolean;
 }
 
@@ -62,7 +62,7 @@ export interface ReadComponent {
   readonly token: string;
   readonly offset: number;
   readonly length: number;
-  /** Blocks that a crash may have left half written are to be taken as they are. */
+  /** Accept blocks that a crash may have torn as they are, and update their checksums. */
   readonly adopt: boolean;
 }
 
@@ -72,11 +72,11 @@ export interface WriteComponent {
   readonly token: string;
   readonly offset: number;
   readonly fua: boolean;
-  /** In place of a payload: so many bytes (whole blocks) are bad, because nobody knows what they should be. */
+  /** In place of a payload: mark this many bytes (whole blocks) as bad, because no replica has their content. */
   readonly badBytes?: number;
 }
 
-/** From the scrub to the writer that has taken the component: this block is not what was written. */
+/** From the scrub to the component's writer: this block fails its checksum or cannot be read. */
 export interface BadBlock {
   readonly component: ComponentId;
   readonly object: ObjectId;

@@ -1,5 +1,6 @@
-// Tells, by what is known of a disk's record, whether a component on a host may still be of use. A host that was away
-// may have heard neither when a component came into use nor when it went out of use.
+// Detects orphans: components that no record of their disk will ever name again. The decision needs only the last known
+// record, because a host that was offline may have missed both the record that added a component and the one that
+// dropped it.
 
 import type { ComponentId, ObjectId } from '../../model/ids.ts';
 import { objectId } from '../../model/ids.ts';
@@ -11,13 +12,15 @@ import {
   type ObjectRecord,
 } from '../../model/record.ts';
 
-/** Returns the suffix of a component's name, if the component is made while its disk is open. No opening gives one
- * twice. */
+/** Returns the name suffix for a component that is created while its disk is open. The fence and the count make it
+ * unique. */
 export function nameSuffix({ epoch, open }: Fence, count: number): string {
   return `e${epoch}o${open}n${count}`;
 }
 
-/** The opening that made the component, and the component's number there. Null: it was made with the disk. */
+/**
+ * The fence of the open that created the component, and its sequence number there. Null: it was created with the disk.
+ */
 function origin(component: ComponentId): { readonly by: Fence; readonly count: number } | null {
   const [, epoch, open, count] = /\.e(\d+)o(\d+)n(\d+)$/.exec(component) ?? [];
   if (epoch === undefined) return null;
@@ -29,11 +32,11 @@ function origin(component: ComponentId): { readonly by: Fence; readonly count: n
 
 /**
  * Whether no record names the component, now or ever again. That is certain if `record` does not name it, and one of
- * these is true: the previous record named it; it was made with the disk; it was made by an older opening than the
- * record's; or it was made by the same opening, before something that the record names.
+ * these is true: the previous record named it; it was created with the disk; it was created under an older fence than
+ * the record's; or it was created under the same fence, before a component that the record names.
  *
- * The reasons: no change is committed under an older fence; what a record does not name any more, no later one names;
- * and an opening makes one thing after the other, and names each only once it is made.
+ * The reasons: no change is committed under an older fence; a component that one record drops is in no later one; and a
+ * writer creates components one after the other, and names each only once it exists.
  */
 export function isLeftover(
   component: ComponentId,

@@ -1,6 +1,6 @@
-// A set of regions of a component or a stripe. When a large disk is rebuilt, the set has all of them, tens of millions.
-// A `Set` takes some 40 bytes for each and can not hold more than 16 million, and a list takes seconds to make, during
-// which a host renews no lease. Here each region takes one bit, and operations on many regions work on whole bytes.
+// A bitmap of the regions of a component or stripe. The rebuild of a large disk has tens of millions of regions. A
+// `Set` takes about 40 bytes for each and cannot hold more than 16 million, and a list takes seconds to build, during
+// which the host renews no lease. Here a region takes one bit, and bulk operations work on whole bytes.
 
 import { limits } from '../../model/limits.ts';
 

@@ -1,5 +1,5 @@
-// Finds the zeros in a piece of data, which need not be sent, stored or kept as bytes. The data is looked at in grains
-// that are aligned to the disk, because a much smaller hole saves nothing.
+// Zero detection. Runs of zeros need not be sent or stored. The data is checked in grains that are aligned to the disk,
+// because a much smaller hole saves nothing.
 
 export interface Run {
   /** Within the bytes. */
@@ -8,7 +8,7 @@ export interface Run {
   readonly isZero: boolean;
 }
 
-/** One grain costs about 10 us to look at, and a hole of this size saves an operation of the disk. */
+/** One grain costs about 10 us to check, and a hole of this size saves an operation of the disk. */
 export const grainBytes = 64 * 1024;
 
 /** Splits `bytes`, which lie at `offset` of the disk, into runs of zeros and of data, in order. Runs that follow each

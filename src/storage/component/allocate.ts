@@ -1,7 +1,7 @@
-// Allocates the space of a whole component at once (`thick`), by writing zeros: every file system gives blocks for
-// them, and none for a file that is merely long. So a later write can not fail for want of space where blocks are
-// overwritten in place (ext4, XFS, Btrfs as it is used here). A file system that writes to a new place each time (ZFS,
-// or one under snapshots) promises nothing of the kind.
+// Thick provisioning. Allocates all space of a component by writing zeros: every file system allocates blocks for them,
+// and none for a sparse file. A later write then cannot fail for lack of space where blocks are overwritten in place
+// (ext4, XFS, Btrfs as it is used here). A copy-on-write file system (ZFS, or one with snapshots) gives no such
+// guarantee.
 
 import type { LocalDisk } from '../../ports/disk.ts';
 import { syncFile, writeTo } from '../../ports/disk-calls.ts';

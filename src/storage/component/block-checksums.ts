@@ -7,8 +7,8 @@
 // known to be bad, whatever it holds.
 //
 // While the daemon lives, the table in memory is exact. After a crash it is exact only where the write-intent bits are
-// clear. Blocks of other regions are *unsettled* until they are found to match, are overwritten, or are taken as they
-// are (`adopt`) because no copy has a better one. docs/protocols/disk.md says why that is safe.
+// clear. Blocks of other regions are *unsettled* until they are found to match, are overwritten, or are accepted as
+// they are (`adopt`) because no replica has a better one. docs/protocols/disk.md says why that is safe.
 
 import { limits } from '../../model/limits.ts';
 import { DiskError, type DiskFile } from '../../ports/disk.ts';
@@ -81,7 +81,7 @@ export class BlockChecksums {
   private readonly pages = new Map<number, Page>();
   private readonly dirty = new Set<Page>();
   private unsynced = new Set<Page>();
-  /** Pages that the device refused. True: it has taken them since, but they are not known to be durable. */
+  /** Pages that the device rejected. True: it has accepted them since, but they are not known to be durable. */
   private readonly refused = new Map<Page, boolean>();
   private writingOut = false;
   private queue: Done[] = [];
@@ -117,7 +117,7 @@ export class BlockChecksums {
     return roundedUp(sizeBytes) + Math.ceil(blocks / entriesPerPage) * blockBytes;
   }
 
-  /** Makes these regions unsettled, because the table can not be relied upon there. */
+  /** Makes these regions unsettled, because the table cannot be relied upon there. */
   unsettle(regions: RegionSet): void {
     this.unsettled.addAll(regions);
     for (const region of [...this.partlyUnsettled.keys()]) {
@@ -173,7 +173,7 @@ export class BlockChecksums {
     return isUnsettled ? 'unsettled' : 'bad';
   }
 
-  /** Takes an unsettled block as it is from now on. */
+  /** Accepts the current content of an unsettled block as valid. */
   adopt(block: number, bytes: Uint8Array): void {
     this.adoptions += 1;
     this.adopted.set(regionOf(block), this.adoptions);
@@ -246,7 +246,7 @@ export class BlockChecksums {
     if (!this.writingOut) this.writeNext();
   }
 
-  /** To be called when a sync begins; the returned function when it has ended. */
+  /** Call this when a sync begins; the returned function when it has ended. */
   syncing(): (isDurable: boolean) => void {
     const covered = this.unsynced;
     if (covered.size > 0) this.unsynced = new Set();
@@ -256,13 +256,13 @@ export class BlockChecksums {
         for (const page of taken) if (this.refused.get(page)) this.refused.delete(page);
       for (const page of covered) {
         if (!this.unsynced.has(page)) page.isUnsynced = false;
-        // After a failed sync the system may have dropped the page, and takes it for written.
+        // After a failed sync the system may have dropped the page, and considers it written.
         if (!isDurable) this.markDirty(page);
       }
     };
   }
 
-  /** To be called when a flush begins, before anything is written out; the returned function when it is done. */
+  /** Call this when a flush begins, before anything is written out; the returned function when it is done. */
   flushing(): () => void {
     const { adoptions } = this;
     return () => {
@@ -270,7 +270,7 @@ export class BlockChecksums {
     };
   }
 
-  /** Drops all pages. To be called when the component is closed. */
+  /** Drops all pages. Call this when the component is closed. */
   close(): void {
     this.isClosed = true;
     for (const page of this.pages.values()) this.cache.delete(page);
@@ -358,7 +358,7 @@ export class BlockChecksums {
     return page;
   }
 
-  /** Makes a new page in place of one that can not be read. The blocks that it is for are unsettled, as after a crash,
+  /** Creates a new page in place of one that cannot be read. The blocks that it is for are unsettled, as after a crash,
    * so the write-intent bits of their regions have to be set. */
   private recreatePage(page: Page, done: Done): void {
     const firstBlock = page.index * entriesPerPage;

@@ -1,27 +1,27 @@
-// Reads a component's file, and tells a device in trouble from one that works and only fails to return some block.
-// Another copy may know what such a block held, and writing it anew heals it. So it says nothing against the component
-// as a whole.
+// Reads a component's file, and distinguishes a failing device from a healthy one with an unreadable block (a latent
+// sector error). Another replica may have the content of such a block, and rewriting it heals it, so it does not
+// condemn the whole component.
 
 import type { Clock } from '../../ports/clock.ts';
 import { DiskError, type DiskFile, type LocalDisk } from '../../ports/disk.ts';
 import { readFrom } from '../../ports/disk-calls.ts';
 import { tryOut } from '../devices/pooled-device.ts';
 
-/** Some block in the range can not be read, though its device works. */
+/** Some block in the range cannot be read, though its device works. */
 export class UnreadableError extends DiskError {
   constructor(offset: number, length: number, cause: DiskError) {
     super('failed', `${offset}+${length} can not be read: ${cause.message}`, { cause });
   }
 }
 
-/** The least time for which a reader waits. */
+/** The minimum time for which a reader waits. */
 export interface ReadTimeout {
   readonly clock: Clock;
   readonly ms: number;
 }
 
 /** After this time an unreadable block is tried as any other: the error may have passed, and a device that is only busy
- * must not be taken for one that refuses. */
+ * must not be mistaken for one that fails. */
 const lostForMs = 120_000;
 
 export class BlockReads {
@@ -50,9 +50,8 @@ export class BlockReads {
     }
   }
 
-  /**
-   * `isForCertain`: the caller gives up what can not be read, so the device gets all the time that it needs to say so.
-   */
+  /** `isDefinitive`: the caller marks an unreadable block as bad, so the device gets all the time that it needs to
+   * answer. */
   read(
     offset: number,
     target: Uint8Array,
@@ -78,7 +77,7 @@ export class BlockReads {
       void this.isWorking().then((isWorking) => {
         if (!isWorking) return done(error);
         const isSlow = this.stopwatch();
-        // Read once more: an error that has passed is no reason to give up a block.
+        // Read once more: a transient error is no reason to mark a block as bad.
         this.file.read(offset, target, (again) => {
           if (again === null) return done(null);
           if (isSlow()) this.lose(offset, target.length);
@@ -104,8 +103,8 @@ export class BlockReads {
     return null;
   }
 
-  /** Whether the range is still unreadable and the device still takes long to say so. An error that comes soon does not
-   * count: what is behind it has to be found out. */
+  /** Whether the range is still unreadable and the device still takes long to say so. A prompt error is not enough: its
+   * cause has to be found first. */
   private isStillLost(at: number, bytes: number): Promise<boolean> {
     const known = this.probes.get(at);
     if (known !== undefined) return known;
@@ -145,7 +144,7 @@ export class BlockReads {
     return this.trial;
   }
 
-  /** The device works if it takes what is written, and gives back the first block of the file or the last. */
+  /** The device works if it accepts a write, and returns the first block of the file or the last. */
   private async attempt(): Promise<boolean> {
     const { blockBytes, file } = this;
     const readAt = (offset: number) => readFrom(file, offset, new Uint8Array(blockBytes));

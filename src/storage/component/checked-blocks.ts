@@ -1,5 +1,4 @@
-// The data of an open component in whole blocks, each beside its checksum: what is read is what was written, or it is
-// said not to be.
+// Block-level access to a component's data with checksum verification: a read returns what was written, or an error.
 
 import { HoldfastError } from '../../model/errors.ts';
 import { limits } from '../../model/limits.ts';
@@ -46,7 +45,7 @@ export class CheckedBlocks {
     this.syncs = syncs;
   }
 
-  /** Reads whole blocks, and has their checksums in memory when it calls back. `UnreadableError`: at least one can not
+  /** Reads whole blocks, and has their checksums in memory when it calls back. `UnreadableError`: at least one cannot
    * be read. */
   read(firstBlock: number, lastBlock: number, done: WithBytes, isDefinitive = false): void {
     const bytes = new Uint8Array((lastBlock - firstBlock + 1) * blockBytes);
@@ -83,7 +82,7 @@ export class CheckedBlocks {
     return unsettled;
   }
 
-  /** Returns the offsets of the blocks that are not what was written, or can not be read. */
+  /** Returns the offsets of the blocks that are not what was written, or cannot be read. */
   badOffsets(firstBlock: number, lastBlock: number): Promise<number[]> {
     return new Promise((resolve, reject) => {
       this.read(firstBlock, lastBlock, (error, bytes) => {
@@ -112,7 +111,7 @@ export class CheckedBlocks {
     return bad;
   }
 
-  /** Reads a block that is to be written in part. If it can not be read, or is not what was written, the rest of it is
+  /** Reads a block that is to be written in part. If it cannot be read, or is not what was written, the rest of it is
    * lost: it is marked as bad, and from then on it can be read and written. */
   readEdge(block: number, done: WithBytes): void {
     const landed = (error: DiskError | null, held: Uint8Array) => {
@@ -130,7 +129,7 @@ export class CheckedBlocks {
   }
 
   /** Marks blocks as bad, whatever they hold. The mark is durable when `done` is called without an error, so that
-   * nothing that a crash leaves there is taken for what was written. */
+   * nothing that a crash leaves there passes as valid data. */
   markBad(firstBlock: number, lastBlock: number, done: Done): void {
     this.sums.load(firstBlock, lastBlock, (loadError) => {
       if (loadError !== null) return done(loadError);
@@ -151,7 +150,7 @@ export class CheckedBlocks {
   }
 
   /** Enters the checksum of a block that is overwritten in part, and holds `held` until then. A block that was not good
-   * before keeps its entry, so the rest of it is not taken for good. */
+   * before keeps its entry, so the rest of it does not pass as good. */
   putPart(block: number, held: Uint8Array, { offset, length, bytes }: Content): void {
     const verdict = this.sums.check(block, held);
     const from = Math.max(offset, block * blockBytes);

@@ -1,6 +1,6 @@
-// One component on this host: its data with checksums, its head (identity and fence) and its write-intent bitmap. It
-// never returns bytes that are not what was written. It serves only the writer that took it last, with the newest
-// fence. A take first waits for what older writers have in flight, so that nothing of theirs lands afterwards.
+// One component on this host: its checksummed data, its header (identity and fence) and its write-intent bitmap. It
+// never returns bytes other than those that were written. It serves only the last writer to fence it, and accepts no
+// older fence. Fencing waits for the requests that older writers have in flight, so that none of them lands afterwards.
 
 import { HoldfastError } from '../../model/errors.ts';
 import { InFlight } from '../../model/in-flight.ts';
@@ -34,11 +34,8 @@ export interface FenceResult {
 export interface OpenComponent {
   readonly meta: ComponentMeta;
   fence(fence: Fence): Promise<FenceResult>;
-  /**
-   * Fails with `bad-block` if a block is not what was written or can not be read, and with `unsettled-block` if a crash
-   * may be the reason that a block does not match its checksum. With `adopt`, such a block is taken as it is from now
-   * on.
-   */
+  /** Fails with `bad-block` if a block is not what was written or cannot be read, and with `unsettled-block` if a crash
+   * may be the reason that a block does not match its checksum. With `adopt`, such a block is accepted as it is. */
   read(
     token: string,
     offset: number,
@@ -48,21 +45,19 @@ export interface OpenComponent {
   ): void;
   /** No two requests of a writer may touch the same block at once, unless both read. */
   write(token: string, offset: number, bytes: Uint8Array, fua: boolean, done: Done): void;
-  /** Marks whole blocks as bad, because no copy knows what they should hold. Reads then fail with `bad-block`. */
+  /** Marks whole blocks as bad, because no replica knows what they should hold. Reads then fail with `bad-block`. */
   writeBad(token: string, offset: number, length: number, done: Done): void;
   zero(token: string, offset: number, length: number, options: ZeroOptions, done: Done): void;
-  /** `isLast`: no other copy could serve, so the flush goes on without checksums that the device does not take. */
+  /** `isLast`: this is the last replica, so the flush succeeds even if the device rejects the checksums. */
   flush(token: string, done: Done, isLast?: boolean): void;
   /** `isSoon`: this becomes durable at once, not with the next bits that are set. */
   clearIntent(token: string, regions: RegionSet, isSoon?: boolean): void;
-  /**
-   * Returns the offsets of the blocks in a range (of whole blocks) that do not match their checksums or can not be
-   * read. Needs no token, and may be called at any time: a write in flight may make a good block seem bad.
-   */
+  /** Returns the offsets of the blocks in a range (of whole blocks) that do not match their checksums or cannot be
+   * read. Needs no token, and may be called at any time: a write in flight may make a good block seem bad. */
   verify(offset: number, length: number): Promise<number[]>;
   readonly hasWriter: boolean;
-  /** One of the component's files takes no more changes. The component is of use again when it is opened anew, and then
-   * reports `mayHaveLost`. */
+  /** One of the component's files accepts no more writes. The component has to be reopened, and then reports
+   * `mayHaveLost`. */
   readonly isSpent: boolean;
   /** Whether requests are in flight. */
   readonly isBusy: boolean;
@@ -71,8 +66,8 @@ export interface OpenComponent {
   close(): Promise<void>;
 }
 
-/** Rejects with DiskError `missing`, or with `store-damaged`. `newToken` must never repeat a token. `hasLost`: what was
- * not synced before this opening may be lost, though the machine has gone on. */
+/** Rejects with DiskError `missing`, or with `store-damaged`. `newToken` must never repeat a token. `hasLost`: writes
+ * that were not synced before this open may be lost, although the machine has not rebooted. */
 export async function openComponent(
   disk: LocalDisk,
   component: string,
@@ -85,13 +80,13 @@ export async function openComponent(
   const { data, intent } = files;
   const header = new ComponentHeader(disk, files.header, files.meta, files.sequence);
   try {
-    // The loss is noted durably, or whoever opens the component after this daemon would not know of it.
+    // Record the loss durably, or the next daemon to open the component would not know of it.
     if (hasLost || disk.doubts.has(component)) {
       await header.change({ incarnation: '' });
       disk.doubts.delete(component);
     }
-    // After a failed sync, cached data would still be read, and be gone with the next loss of power. A device that was
-    // given up and came back could not even note that a sync had failed.
+    // After a failed sync, cached data would still be read, and be gone with the next loss of power. A device that
+    // failed and came back could not even record that a sync had failed.
     if (header.mayHaveLost) await data.dropCached();
   } catch (error) {
     await Promise.all([header.close(), data.close()]);
@@ -248,7 +243,8 @@ class Component implements OpenComponent {
       if (regions.has(Math.floor(offset / limits.regionBytes)))
         this.unreportedErrors.delete(offset);
     }
-    // Where a bit is clear, a checksum mismatch means corruption, not a torn write. So unsettled regions keep their bits.
+    // Where a bit is clear, a checksum mismatch means corruption, not a torn write. So unsettled regions keep their
+    // bits.
     intent.clear(this.sums.settledOf(regions));
     if (isSoon) intent.writeOut();
   }

@@ -1,4 +1,5 @@
-// What a component's writers are told about errors of its device.
+// Translates the errors of a device into the error codes that a component's writer gets. Any other exception becomes
+// `internal`.
 
 import { asHoldfastError, type ErrorCode, HoldfastError } from '../../model/errors.ts';
 import { DiskError } from '../../ports/disk.ts';

@@ -1,5 +1,5 @@
-// The two files of a component. The head says what the component is and who has taken it, in two slots that are written
-// in turn; the write-intent bitmap follows them. The data file has the checksums behind the data.
+// The two files of a component. The `.head` file has the header (identity and fence) in two alternating slots, followed
+// by the write-intent bitmap. The `.data` file has the data, followed by the checksum table.
 
 import { limits } from '../../model/limits.ts';
 import type { Fence } from '../../model/record.ts';
@@ -24,9 +24,9 @@ export async function createComponentFiles(
   await createFile(disk, dataPath(meta.component), (data) =>
     data.resize(BlockChecksums.fileBytes(meta.sizeBytes)),
   );
-  // The head comes last: a component exists when its head does.
+  // The header comes last: a component exists when its header does.
   await createFile(disk, headerPath(meta.component), async (header) => {
-    // All of the file is written, zeros too, so that the component can be taken and written to even if its device is
+    // All of the file is written, zeros too, so that the component can be fenced and written to even if its device is
     // full by then.
     const rest = new Uint8Array(slotBytes + bitmapBytes(meta.sizeBytes));
     if (mustCopyAll) rest.set(allRegions(meta.sizeBytes), slotBytes);
@@ -35,7 +35,7 @@ export async function createComponentFiles(
   });
 }
 
-/** Makes a file, fills it, and makes that durable. */
+/** Creates a file, fills it, and makes that durable. */
 async function createFile(
   disk: LocalDisk,
   name: string,
@@ -60,7 +60,7 @@ interface ComponentFiles {
   readonly header: DiskFile;
   readonly data: DiskFile;
   readonly meta: ComponentMeta;
-  /** The sequence number of the head's newest slot. */
+  /** The sequence number of the header's newest slot. */
   readonly sequence: number;
   readonly intent: WriteIntent;
 }
@@ -105,8 +105,8 @@ async function readHeader(
   return { header, data, meta, sequence, intent };
 }
 
-/** Adds the table of checksums to a component that was made before there were any. What it holds is taken as it is,
- * region by region. */
+/** Adds the checksum table to a component from a release without checksums. Its data is accepted as it is, region by
+ * region. */
 async function addChecksumTable(
   data: DiskFile,
   sizeBytes: number,

@@ -1,4 +1,4 @@
-// The head of an open component. Changes are written one at a time, each into the slot of the older state. After a
+// The header of an open component. Changes are written one at a time, each into the slot of the older state. After a
 // failed write the same slot is used again.
 
 import type { DiskFile, LocalDisk } from '../../ports/disk.ts';
@@ -7,7 +7,7 @@ import { headerPath } from './files.ts';
 import { type ComponentMeta, encodeSlot, slotBytes } from './meta.ts';
 
 export class ComponentHeader {
-  /** What the last change that succeeded has made durable, except for a loss that was only noted here (`loses`). */
+  /** What the last successful change made durable, except for a loss that is only noted in memory (`noteLoss`). */
   meta: ComponentMeta;
   /** Resolves when no change is in flight, whatever came of the last one. */
   settled: Promise<unknown> = Promise.resolve();
@@ -34,8 +34,8 @@ export class ComponentHeader {
   change(change: Partial<ComponentMeta>): Promise<void> {
     const result = this.settled.then(async () => {
       const next = { ...this.meta, ...change };
-      // After a failed sync the open file takes no more changes. The failure has to be noted in it all the same,
-      // because the daemon may end, so the file is opened again.
+      // After a failed sync the open file accepts no more writes. The failure must still be recorded in it, because the
+      // daemon may exit, so the file is opened again.
       const file = this.file.isSpent
         ? await this.disk.open(headerPath(next.component), { create: false })
         : this.file;

@@ -1,6 +1,6 @@
-// What a component must remember durably besides its data: which object it belongs to, the newest fence that it took,
-// and the disk's incarnation under which it was last whole. Two slots are written in turn, each with a checksum, so
-// that a torn write leaves the older state readable.
+// The format of a component's header: its object, the newest fence that it accepted, and the device incarnation under
+// which it last had all acknowledged writes. Two checksummed slots are written alternately, so that a torn write leaves
+// the older state readable.
 
 import { crc32 } from '../../model/crc32.ts';
 import { HoldfastError } from '../../model/errors.ts';
@@ -36,7 +36,7 @@ export function encodeSlot(meta: ComponentMeta, sequence: number): Uint8Array {
   return slot;
 }
 
-/** Returns the newer one of the slots that are whole; throws `store-damaged` if none is. */
+/** Returns the newer one of the slots that are intact; throws `store-damaged` if none is. */
 export function decodeSlots(
   bytes: Uint8Array,
   name: string,

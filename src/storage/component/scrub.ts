@@ -1,6 +1,5 @@
-// The scrub compares all components of a host with their checksums once per interval, so that rot is found while
-// another copy can still replace the data. It goes slowly, in small pieces at equal distances, and steps aside for
-// requests.
+// The scrub verifies all components of a device against their checksums once per interval, so that bit rot is found
+// while another replica can still repair it. It reads small pieces at even intervals, and yields to guest requests.
 
 import type { ComponentId } from '../../model/ids.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
@@ -9,10 +8,10 @@ import type { OpenComponent } from './component.ts';
 import type { BorrowedComponent } from './open-components.ts';
 
 const pieceBytes = 1024 * 1024;
-/** While requests are in flight, a piece is put off by `asidePauseMs`, at most `asideMost` times. */
+/** While requests are in flight, a piece is delayed by `yieldMs`, at most `maxYields` times. */
 const yieldMs = 50;
 const maxYields = 20;
-/** Where there is nothing to scrub yet, the scrub looks again after an interval divided by this. */
+/** Where there is nothing to scrub yet, the scrub polls again after an interval divided by this. */
 const emptyPart = 100;
 
 export interface Scrub {
@@ -74,7 +73,7 @@ export function createScrub(options: {
     for (const id of [...ids.slice(first), ...ids.slice(0, first)]) {
       if (stopped) return;
       await scrubOne(id, intervalMs / ids.length).catch(async (error: unknown) => {
-        // The component was removed meanwhile, or its device is in trouble, which is reported elsewhere.
+        // The component was removed meanwhile, or its device has failed, which is reported elsewhere.
         log.debug(`component ${id} could not be scrubbed: ${String(error)}`);
         await pause(intervalMs / ids.length);
       });

@@ -1,5 +1,5 @@
 // The server side of the component protocol (`block/messages.ts`). Reads, writes and flushes go straight to an open
-// component, without a promise. Create, abandon and take are asynchronous and share their error handling.
+// component, without a promise. The other requests are asynchronous and share their error handling.
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { ComponentId, HostId } from '../../model/ids.ts';
@@ -215,8 +215,8 @@ export class ComponentServer {
     return null;
   }
 
-  /** Returns the callback that replies to a change, and sends keepalives until it is called. Even a write without FUA may
-   * wait for a sync: that of its write-intent bit. */
+  /** Returns the callback that replies to a change, and sends keepalives until it is called. Even a write without FUA
+   * may wait for a sync: that of its write-intent bit. */
   private completion(id: ComponentId, reply: Reply): (error: HoldfastError | null) => void {
     const { keepalive, pool } = this.options;
     const stopKeepalive = keepalive.began(pool.holding(id).disk, reply.working);

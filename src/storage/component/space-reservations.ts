@@ -1,7 +1,6 @@
-// Decides whether this host has room for a copy that is to be filled. When a host dies, its copies are made anew
-// elsewhere, all at once, by whoever runs the VMs, and each of them sees the same room. Only the host of the device
-// sees the requests one after the other. It refuses copies before they would fill the device so far that running guests
-// suffer.
+// Admission control for rebuilds. When a host dies, its replicas are rebuilt all at once by the hosts that run the VMs,
+// and each of them sees the same free space. Only the device's own host sees the requests in sequence. It rejects new
+// replicas before they would fill the device so far that running guests suffer.
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { ComponentId, HostId, StoreId } from '../../model/ids.ts';
@@ -9,21 +8,21 @@ import type { CreateComponent } from '../block/messages.ts';
 
 export interface SpaceReservationsOptions {
   readonly self: HostId;
-  /** Bytes free for copies, less what the copies that records name may still take. May be negative. */
+  /** Bytes free for new replicas, less what the replicas named in records may still allocate. May be negative. */
   readonly freeBytesOn: (store: StoreId | undefined) => number;
   readonly isNamed: (component: CreateComponent) => boolean;
 }
 
 export class SpaceReservations {
   private readonly options: SpaceReservationsOptions;
-  /** Components that are made or being made, and that no record known here names. */
+  /** Components that exist or are being created, and that no known record names. */
   private readonly unnamed = new Map<ComponentId, CreateComponent>();
 
   constructor(options: SpaceReservationsOptions) {
     this.options = options;
   }
 
-  /** Reserves room for a copy. Throws `no-capacity` if there is not enough. */
+  /** Reserves space for a replica. Throws `no-capacity` if there is not enough. */
   admit(request: CreateComponent): void {
     const { self, freeBytesOn, isNamed } = this.options;
     let neededBytes = isNamed(request) ? 0 : request.sizeBytes;
@@ -41,7 +40,7 @@ export class SpaceReservations {
     this.unnamed.set(request.component, request);
   }
 
-  /** Frees the room of a component that is gone. */
+  /** Releases the reservation of a component that was removed. */
   release(component: ComponentId): void {
     this.unnamed.delete(component);
   }

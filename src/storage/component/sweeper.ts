@@ -1,5 +1,6 @@
-// Garbage collection of components. The sweeper removes the components of deleted objects, and orphans that their disk's
-// record no longer names. It acts when a record changes, and scans a whole device at startup and when the device returns.
+// Garbage collection of components. The sweeper removes the components of deleted objects, and orphans that their
+// disk's record no longer names. It acts when a record changes, and scans a whole device at startup and when the device
+// returns.
 
 import type { ObjectId } from '../../model/ids.ts';
 import type { DiskRecord, ObjectRecord } from '../../model/record.ts';

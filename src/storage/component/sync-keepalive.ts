@@ -1,15 +1,14 @@
-// Tells whoever waits for a long sync that the answer will come. A sync may have gigabytes to write, of this component
-// or of others on the device, and a component that does not answer is taken for lost. The message is sent only as long
-// as the device makes progress: the time-out is meant for a device that hangs, or needs seconds for a single write.
+// Sends keepalives to writers that wait for a long sync. A sync may have gigabytes to write, of this component or of
+// others on the device, and a writer evicts a replica that does not respond. Keepalives are sent only while the device
+// makes progress: the timeout is meant for a device that hangs, or needs seconds for a single write.
 
 import { type InLine, Line } from '../../model/linked-list.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { LocalDisk } from '../../ports/disk.ts';
 
-/** The writes that a device has to end within an interval to count as making progress. A slow one (a spinning disk)
- * ends 50. */
+/** The writes that a device must complete in an interval to be making progress. A spinning disk completes 50. */
 const minWrites = 10;
-/** The interval, as a part of the time after which nobody waits for an answer any more. */
+/** The interval, as a fraction of the writer's timeout. */
 const intervalPart = 1 / 4;
 
 interface Waiting extends InLine {
@@ -23,7 +22,7 @@ export class SyncKeepalive {
   private readonly intervalMs: number;
   /** In the order in which they began. */
   private readonly waiting = new Line<Waiting>();
-  /** By device: how many writes it had ended when it was last looked at. */
+  /** How many writes each device had completed at the last poll. */
   private ended = new Map<LocalDisk, number | null>();
   private isPolling = false;
 
@@ -32,7 +31,7 @@ export class SyncKeepalive {
     this.intervalMs = timeoutMs * intervalPart;
   }
 
-  /** Notes that something begins to wait for a sync. The returned function is to be called when that is over. */
+  /** Registers a request that may wait for a sync. Call the returned function when it completes. */
   began(disk: LocalDisk, sendKeepalive: () => void): () => void {
     const one: Waiting = {
       disk,

@@ -1,7 +1,7 @@
-// Makes the changes of an open component durable. After a failed sync the system may have dropped what it could not
-// write: what was acknowledged before is in doubt, and another sync would succeed without it. So the loss is noted in
-// the component's head, and until that succeeds outside of the file system (`LocalDisk.doubts`): a file system that
-// fails may take no note of it, nor let this daemon go on.
+// Makes the writes of an open component durable. After a failed fsync the kernel may have dropped the dirty pages:
+// earlier acknowledged writes are in doubt, and the next fsync would succeed without them. So the loss is recorded in
+// the component's header. Until that succeeds it is also kept outside the file system (`LocalDisk.doubts`), because a
+// failing file system may neither store the header nor let this daemon continue.
 
 import type { InFlight } from '../../model/in-flight.ts';
 import { DiskError, type DiskFile, type LocalDisk } from '../../ports/disk.ts';
@@ -28,7 +28,7 @@ interface Parts {
 }
 
 export class ComponentSyncs {
-  /** A sync has failed, and the head does not say so yet. */
+  /** A sync has failed, and the header does not say so yet. */
   isLossUnrecorded = false;
   private readonly parts: Parts;
   private failedSyncs = 0;
@@ -43,14 +43,14 @@ export class ComponentSyncs {
     this.writes = parts.intent.regions().size > 0 ? 1 : 0;
   }
 
-  /** To be called for each write that has landed. */
+  /** Call this for each write that has landed. */
   wrote(bytes: number): void {
     const { inFlight } = this.parts;
     this.writes += 1;
     this.unsyncedBytes += bytes;
     if (this.unsyncedBytes < maxUnsyncedBytes) return;
     inFlight.began();
-    // If this sync fails, the next request hears of it.
+    // If this sync fails, the next request gets the error.
     this.syncData(() => inFlight.ended());
   }
 
@@ -82,8 +82,8 @@ export class ComponentSyncs {
     });
   }
 
-  /** Writes out the checksums, then syncs them and the data. `refused`: the device does not take the checksums, and
-   * nothing was synced. */
+  /** Writes out the checksums, then syncs them and the data. `refused`: the device rejects the checksums, and nothing
+   * was synced. */
   syncAll(refused: (error: DiskError) => void, synced: Done): void {
     this.parts.sums.writeOut((error) => {
       if (error === null) return this.syncData(synced);
@@ -116,14 +116,14 @@ export class ComponentSyncs {
     this.isInDoubt = false;
   }
 
-  /** Notes the loss in the head, durably, if that is possible. */
+  /** Records the loss in the header, durably, if that is possible. */
   async recordLoss(): Promise<void> {
     try {
       await this.parts.header.change({ incarnation: '' });
       this.isLossUnrecorded = false;
       this.trust();
     } catch {
-      // The next take in this run opens the component anew, and that reports the loss.
+      // The next `component.take` reopens the component, and that reports the loss.
     }
   }
 

@@ -1,6 +1,6 @@
-// The write-intent bitmap of one component (as Linux md's): one bit per region, durable before the
-// data of a write to the region, cleared only when every component of the blueprint holds the data
-// durably. So the set bits always cover where copies may differ.
+// The write-intent bitmap of one component (as Linux md's): one bit per region, durable before the data of a write to
+// the region, cleared only when every component of the blueprint holds the data durably. So the set bits always cover
+// where replicas may differ.
 
 import type { DiskError, DiskFile } from '../../ports/disk.ts';
 import { RegionSet } from '../block/region-set.ts';
@@ -53,7 +53,7 @@ export function createWriteIntent(
     const pages = [...changed];
     changed.clear();
     const images = pages.map((page) => bits.slice(page * pageBytes, (page + 1) * pageBytes));
-    // While a cleared bit is on its way to the file it no longer counts as durably set.
+    // While a cleared bit is on its way to the file it has left the in-sync set as durably set.
     eachByte((at, byte) => (durable[at] = (durable[at] as number) & byte));
     const finish = (error: DiskError | null) => {
       writing = false;

@@ -1,6 +1,6 @@
-// The write path of one component. A write first sets its write-intent bits durably, then reads any block that it covers
-// only in part, updates the checksums in memory, and writes the data. Data and checksums become durable with the next
-// sync. The caller has checked the writer's token and the range.
+// The write path of one component. A write first sets its write-intent bits durably, then reads any block that it
+// covers only in part, updates the checksums in memory, and writes the data. Data and checksums become durable with the
+// next sync. The caller has checked the writer's token and the range.
 
 import type { HoldfastError } from '../../model/errors.ts';
 import { limits } from '../../model/limits.ts';
@@ -87,7 +87,9 @@ export class WritePath {
     );
   }
 
-  /** Updates the checksums and writes the data. `edges` are the partly covered blocks, `edgeBytes` their old content. */
+  /**
+   * Updates the checksums and writes the data. `edges` are the partly covered blocks, `edgeBytes` their old content.
+   */
   private store(
     request: WriteRequest,
     edges: readonly number[],
@@ -122,8 +124,8 @@ export class WritePath {
     else data.write(offset, zeros(length), written);
   }
 
-  /** Clears the bad marks of overwritten blocks. The marks stay until the new data is durable, or a crash could make the
-   * old content pass as good. The new checksums must then be durable before the write is acknowledged. */
+  /** Clears the bad marks of overwritten blocks. The marks stay until the new data is durable, or a crash could make
+   * the old content pass as good. The new checksums must then be durable before the write is acknowledged. */
   private heal(request: WriteRequest, bad: readonly number[], done: WriteDone): void {
     const { sums, syncs, blocks } = this.parts;
     const synced = (error: DiskError | null) => done(error, syncFailed);

@@ -1,4 +1,4 @@
-// Makes the tree of copies that a blueprint describes, and passes the events of the copies to the parts of the disk
+// Builds the mirrors and replicas that a blueprint describes, and routes the replicas' events to the parts of the disk
 // that handle them.
 
 import type { HoldfastError } from '../../model/errors.ts';
@@ -25,7 +25,7 @@ export class LayoutBuilder {
     this.onDirty = onDirty;
   }
 
-  /** `mayBeEmpty`: the tree may be given up, and then nobody needs what is written to it. */
+  /** `mayBeEmpty`: the layout may be aborted, and then nobody needs what is written to it. */
   layout(
     blueprint: Blueprint,
     stateOf: (component: ComponentId) => ReplicaState,
@@ -78,7 +78,7 @@ export class LayoutBuilder {
     });
   }
 
-  /** `error`: no copy has the block right. Null: it was repaired. */
+  /** `error`: no replica has the block right. Null: it was repaired. */
   private onBadBlock(
     stripe: number,
     offset: number,
@@ -104,9 +104,9 @@ export class LayoutBuilder {
   }
 }
 
-/** Settles regions of a copy whose daemon was restarted, and which does not know for certain what it holds there. */
+/** Settles regions of a replica whose daemon was restarted, and which does not know for certain what it holds there. */
 function settle(mirror: Mirror, replica: Replica, regions: RegionSet): void {
-  if (replica.state !== 'inSync') return; // all that the copy may lack is copied to it anyway
+  if (replica.state !== 'inSync') return; // all that the replica may lack is copied to it anyway
   mirror.markDirty(regions);
   mirror.settle(regions, replica);
 }

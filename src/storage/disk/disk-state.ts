@@ -1,5 +1,5 @@
-// The present state of an open disk: its fence, its trees of copies, and whether it is still open. The parts that serve
-// requests, watch over the copies and change the tree share this, and nothing else.
+// The state of an open disk: its fence, its current and target layouts, and whether it is still open. This is all that
+// the I/O path, the in-sync set, the resync and the layout changes share.
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { ComponentId, Epoch } from '../../model/ids.ts';
@@ -12,7 +12,7 @@ import type { DiskOptions } from './open-disk.ts';
 import type { DiskIo } from './striped-io.ts';
 import { type Layout, layoutOf, type TargetLayout } from './target-layout.ts';
 
-/** `meter` is null until it is known what the copy has missed. */
+/** `meter` is null until it is known what the replica has missed. */
 export interface ResyncAttempt {
   meter: ProgressMeter | null;
 }
@@ -22,16 +22,16 @@ export class DiskState {
   sizeBytes = 0;
   fence: Fence = { epoch: 0 as Epoch, open: 0 };
   layout: Layout = layoutOf({ stripeBytes: 1, mirrors: [] }, []);
-  /** Where requests go: to the present tree, or to both it and the next one. */
+  /** Where requests go: to the current layout, or to both it and the target layout. */
   io: DiskIo = this.layout.io;
-  /** The tree that is being filled to take the place of the present one. */
+  /** The layout that is being filled to take the place of the current one. */
   target: TargetLayout | null = null;
   isClosed = false;
   /** Acknowledged writes are lost, so no request is answered any more. */
   isSuspended = false;
-  /** Copies that the record counts, but that are not yet equal to the one that is read. */
+  /** Replicas in the in-sync set that are not yet equal to the one that serves reads. */
   readonly reconciling = new Set<Replica>();
-  /** Attempts to bring copies back that are under way. */
+  /** The resyncs in progress. */
   readonly resyncs = new Map<ComponentId, ResyncAttempt>();
   readonly load: GuestLoad;
 
@@ -57,13 +57,13 @@ export class DiskState {
     return mirror;
   }
 
-  /** The other copies of this copy's stripe. */
+  /** The other replicas of this replica's stripe. */
   others(replica: Replica): Replica[] {
     const mirror = this.mirrors.find((one) => one.replicas.includes(replica));
     return mirror?.replicas.filter((one) => one !== replica) ?? [];
   }
 
-  /** Notes that an attempt to bring the copy up to date has ended because its device refused the data. */
+  /** Records that a resync of the replica has failed because its device rejected the data. */
   noteWriteRejected(replica: Replica): void {
     const { clock, refusals } = this.options;
     replica.refusedAtMs = clock.now();

@@ -1,10 +1,9 @@
 // An open disk, held by its only writer: the holder of its VM's lock. Opening a disk puts the writer's fence into the
-// record and into every in-sync component; from then on the disk serves reads and writes. `in-sync-set.ts` keeps the
-// record true to what the components hold, `catch-up.ts` brings copies up to date, and `tree-changes.ts` and
-// `restriping.ts` change the tree of copies.
+// record and into every in-sync component; from then on the disk serves reads and writes. `in-sync-set.ts` evicts and
+// adds replicas, `resync.ts` brings them up to date, and `layout-changes.ts` and `restriping.ts` change the layout.
 //
 // The record changes only through the object's register, under the fence. Before a write is acknowledged without a
-// copy, the record says that the copy does not count.
+// replica, that replica has left the record's in-sync set.
 
 import type { HoldfastError } from '../../model/errors.ts';
 import type { ComponentId, ObjectId } from '../../model/ids.ts';
@@ -56,7 +55,9 @@ class Disk implements OpenDisk {
   private readonly restriping: Restriping;
   private readonly quiesce: Quiesce;
   private namesIssued = 0;
-  /** Keeps writes that the device of the last copy refused, and later writes that overlap them, in order of arrival. */
+  /**
+   * Keeps writes that the device of the last replica refused, and later writes that overlap them, in order of arrival.
+   */
   private readonly order = createRangeLocks();
   private refused = 0;
   /** First attempts of changes. A change that is refused takes its place in `order` before its first attempt ends. */
@@ -96,7 +97,7 @@ class Disk implements OpenDisk {
     );
     await this.inSync.dropFromRecord(results.flatMap(({ unusable }) => unusable));
     const isAnyLost = results.some(({ mayHaveLost }) => mayHaveLost);
-    // Must come before the first flush: after a flush the components would not report the loss to the next opening.
+    // Must come before the first flush: after a flush the components would not report the loss to the next writer.
     if (isAnyLost && guestRuns) return this.inSync.writesLost();
     for (const [stripe, mirror] of state.mirrors.entries())
       this.resyncer.reconcile(mirror, results[stripe]?.intact ?? []);
@@ -198,7 +199,7 @@ class Disk implements OpenDisk {
 
   async probeReplicas(): Promise<boolean> {
     const isInSyncSet = ({ state }: Replica) => state !== 'absent' && state !== 'syncing';
-    // Do not ask a copy that no other copy could replace: the answer would be of no use, and the copy may still be
+    // Do not probe a replica that no other could replace: the result would be of no use, and the replica may still be
     // readable.
     const inSyncSet = this.state.replicas.filter(
       (replica) => isInSyncSet(replica) && this.state.others(replica).some(isInSyncSet),
@@ -278,8 +279,8 @@ class Disk implements OpenDisk {
     });
   }
 
-  /** Submits a change, and has `insist` retry it if the device of the last copy refuses it. Between the attempts
-   * nothing in the disk waits for the change, so its range can be copied to a place that takes writes. */
+  /** Submits a change, and has `retryInOrder` retry it if the device of the last replica refuses it. Between the
+   * attempts nothing in the disk waits for the change, so its range can be copied to a device that accepts writes. */
   private change(offset: number, length: number, submit: Submit, done: Done): void {
     if (this.refused > 0) return this.retryInOrder(offset, length, submit, done, 0);
     const { attempts } = this;
@@ -292,10 +293,8 @@ class Disk implements OpenDisk {
     submit(this.request(landed));
   }
 
-  /**
-   * Retries a change until the device of the last copy takes it. Later changes that overlap it are done after it: its
-   * client may have disconnected since, and the retry must not undo what another client writes.
-   */
+  /** Retries a change until the device of the last replica accepts it. Later changes that overlap it are done after it:
+   * its client may have disconnected since, and the retry must not undo what another client writes. */
   private retryInOrder(
     offset: number,
     length: number,
@@ -326,7 +325,7 @@ class Disk implements OpenDisk {
     });
   }
 
-  /** Counts a client's request as load until it has landed, and passes on its result unless the disk is mute. */
+  /** Counts a client's request as load until it has landed, and passes on its result unless the disk is suspended. */
   private request(landed: (isRefused: boolean) => void): Landed {
     const { state } = this;
     state.load.began();

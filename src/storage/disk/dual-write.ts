@@ -1,9 +1,9 @@
-// Serves a disk that has two trees, of which one is being filled to take the other's place. Reads come from the present
-// tree; every change goes to both and is done when both have it.
+// Dual writes during a layout change. Reads come from the current layout; every write goes to both the current and the
+// target layout, and completes when both have it.
 //
-// Each tree orders overlapping requests by the ranges of its own stripes, so two overlapping writes could land in one
-// order in one tree and in the other order in the other. Therefore all requests are first ordered by their range of the
-// disk, and so are the copies from one tree to the other.
+// Each layout orders overlapping requests by the ranges of its own stripes, so two overlapping writes could land in a
+// different order in each. Therefore all requests are first ordered by their range of the disk, and so is the
+// background copy.
 
 import type { HoldfastError } from '../../model/errors.ts';
 import { InFlight } from '../../model/in-flight.ts';
@@ -23,7 +23,7 @@ export class DualWriteIo implements DiskIo {
   private readonly to: StripedIo;
   private readonly locks = createRangeLocks();
   private readonly inFlight = new InFlight();
-  /** The tree that was being filled is given up. */
+  /** The layout that was being filled is aborted. */
   private isSingle = false;
 
   constructor(from: StripedIo, to: StripedIo) {
@@ -31,7 +31,7 @@ export class DualWriteIo implements DiskIo {
     this.to = to;
   }
 
-  /** From now on nothing goes to the tree that was being filled. */
+  /** From now on nothing goes to the layout that was being filled. */
   abort(): void {
     this.isSingle = true;
   }
@@ -85,7 +85,7 @@ export class DualWriteIo implements DiskIo {
     );
   }
 
-  /** Copies a range of whole blocks to the tree that is being filled. Those that can not be read are marked as bad
+  /** Copies a range of whole blocks to the layout that is being filled. Those that cannot be read are marked as bad
    * there, and given to `done`. */
   copy({ offset, length }: Range, done: (unread: readonly Range[]) => void): void {
     this.locked(offset, length, true, (release) => {
@@ -101,7 +101,7 @@ export class DualWriteIo implements DiskIo {
     });
   }
 
-  /** Copies a range block by block, because it can not be read as a whole. */
+  /** Copies a range block by block, because it cannot be read as a whole. */
   private copyBlocks(
     offset: number,
     end: number,
@@ -160,7 +160,7 @@ export class DualWriteIo implements DiskIo {
     }
   }
 
-  /** Locks whole blocks, as the trees do. The request counts as in flight from now on until it is released. */
+  /** Locks whole blocks, as the layouts do. The request counts as in flight from now on until it is released. */
   private locked(
     offset: number,
     length: number,

@@ -1,14 +1,14 @@
-// Copies that can not be brought up to date although their hosts are there: the device takes nothing, is too slow for
-// everything, or has lost the files. Once that has lasted, the copies are made anew. This is remembered apart from the
-// open disks, because a disk that nobody uses is only open for a moment at a time.
+// Tracks replicas whose resyncs keep failing although their hosts are up: the device rejects writes, is too slow, or
+// has lost the files. Once that has lasted long enough, repair rebuilds them. This state outlives the open disk,
+// because offline repair opens a disk only briefly.
 
 import type { ComponentId } from '../../model/ids.ts';
 import { allComponents, type ObjectRecord } from '../../model/record.ts';
 import type { Clock } from '../../ports/clock.ts';
 import { objectOf } from '../block/orphans.ts';
 
-/** `writeRejected`: the host gives the component, but its device does not take what the copy lacks. `openFailed`: the
- * component's files can not be used. `late`: the component may be in order, but does not answer in time. */
+/** `writeRejected`: the component opens, but its device rejects the resync. `openFailed`: the component's files are
+ * unusable. `late`: the component may be intact, but does not respond in time. */
 type FailureKind = 'writeRejected' | 'openFailed' | 'late';
 
 interface Refusal {
@@ -25,19 +25,19 @@ export class Refusals {
     this.#clock = clock;
   }
 
-  /** Notes how an attempt to bring the copy up to date has ended. */
+  /** Records a failed resync. */
   note(component: ComponentId, kind: FailureKind): void {
     const lastMs = this.#clock.now();
     const before = this.#refusals.get(component);
     this.#refusals.set(component, {
       sinceMs: before?.sinceMs ?? lastMs,
       lastMs,
-      // A device that takes seconds to refuse what it is given lets the next attempt pass.
+      // A device that needs seconds to reject a write makes the next attempt time out.
       kind: before?.kind === 'writeRejected' ? 'writeRejected' : kind,
     });
   }
 
-  /** The host gives the component, which ends every refusal except `writeRejected`. */
+  /** The component could be opened, which ends every kind of failure except `writeRejected`. */
   noteOpened(component: ComponentId): void {
     if (this.#refusals.get(component)?.kind !== 'writeRejected') this.forget(component);
   }
@@ -46,7 +46,7 @@ export class Refusals {
     this.#refusals.delete(component);
   }
 
-  /** Whether all attempts have been refused for at least `forMs`. */
+  /** Whether all attempts have failed for at least `forMs`. */
   hasLasted(component: ComponentId, forMs: number): boolean {
     const refusal = this.#refusals.get(component);
     return refusal !== undefined && refusal.lastMs - refusal.sinceMs >= forMs;
@@ -56,8 +56,8 @@ export class Refusals {
     return this.#refusals.get(component)?.kind === 'late';
   }
 
-  /** Forgets refusals that this record has made obsolete: a copy that it counts was brought up to date, by whichever
-   * writer, and a component that it does not name is not asked for any more. */
+  /** Forgets failures that this record makes obsolete: a replica in its in-sync set was resynced, by whichever writer,
+   * and a component that it does not name is no longer needed. */
   notice(record: ObjectRecord): void {
     for (const component of this.#refusals.keys()) {
       if (objectOf(component) !== record.id) continue;

@@ -1,5 +1,5 @@
-// Keeps the record's in-sync set true to what the components hold. A copy in trouble, or one that lost writes, leaves
-// the record before a write is acknowledged without it. The last copy of a stripe is never removed: its content is the
+// Maintains the in-sync set in the disk's record. A replica that has a fault, or has lost writes, is evicted from the
+// set before a write is acknowledged without it. The last replica of a stripe is never evicted: its content is the
 // disk, and all requests wait for it.
 
 import { type HoldfastError, isError } from '../../model/errors.ts';
@@ -16,7 +16,7 @@ import { type DiskState, idsOf } from './disk-state.ts';
 import type { RecordChanges } from './record-changes.ts';
 import { joined, without } from './record-steps.ts';
 
-/** Minimum time between two `full` events for the same copy. */
+/** Minimum time between two `full` events for the same replica. */
 const fullEventIntervalMs = 60_000;
 
 export class InSyncSet {
@@ -24,12 +24,12 @@ export class InSyncSet {
   private readonly changes: RecordChanges;
   /** Called when another writer has opened the disk. */
   private readonly abandon: () => void;
-  /** Called when there may be a copy to bring back. */
+  /** Called when there may be a replica to resync. */
   private readonly onAbsent: () => void;
   /** One timer for the retries of all failed changes. */
   private retry: Timer | null = null;
   private again: (() => void)[] = [];
-  /** Copies that were asked whether they are there. Others may be removed only once they answer. */
+  /** Replicas that are being probed. Others may be evicted only once these respond. */
   private readonly probing = new Set<Replica>();
   private readonly fullReportedAtMs = new Map<ComponentId, number>();
 
@@ -44,7 +44,7 @@ export class InSyncSet {
     this.onAbsent = on.absent;
   }
 
-  /** At opening: removes copies that did not answer, or lost writes, from the record before the first I/O. */
+  /** When the disk is opened: evicts replicas that did not respond, or lost writes, before the first I/O. */
   async dropFromRecord(unusable: readonly Replica[]): Promise<void> {
     if (unusable.length === 0) return;
     const { options, fence } = this.state;
@@ -67,8 +67,7 @@ export class InSyncSet {
     if (error?.code === 'disk-full') this.noteFull(replica, error);
     const isAlive = options.isReachable(replica.component.host);
     if (replica.state === 'syncing') {
-      // A timeout of a reachable host says nothing about refusals: at the next take the component tells what the
-      // trouble was.
+      // A timeout of a reachable host is inconclusive: the component reports the cause when it is reopened.
       if (isDeviceError(error)) this.state.noteWriteRejected(replica);
       else if (!isAlive) options.refusals.forget(replica.component.id);
     }
@@ -78,7 +77,7 @@ export class InSyncSet {
       target.lose(replica);
     } else if (replica.state === 'syncing') this.cancelResync(replica);
     else if (!this.state.options.gate.isOpen())
-      replica.keepRetrying(); // the lease is not valid: nobody is served, and the copy may be back first
+      replica.keepRetrying(); // the lease is not valid: nobody is served, and the replica may be back first
     else if (this.promoteReplacement(replica)) this.fail(replica, error?.message ?? fault);
     else {
       replica.keepRetrying();
@@ -86,18 +85,18 @@ export class InSyncSet {
     }
   }
 
-  /** Handles a write that the copy's device refused. Returns true if no other copy can serve, so that this one stays
-   * and does what it still can. */
+  /** Handles a write that the replica's device refused. Returns true if no other replica can serve, so that this one
+   * stays and does what it still can. */
   onRefused(replica: Replica, error: HoldfastError): boolean {
     const { isClosed, options } = this.state;
     if (isClosed || replica.state !== 'inSync') return false;
-    // While the lease is not valid, no copy is given up for another one.
+    // While the lease is not valid, no replica is evicted in favour of another.
     if (!options.gate.isOpen() || this.promoteReplacement(replica)) return false;
     if (error.code === 'disk-full') this.noteFull(replica, error);
     return true;
   }
 
-  /** Decides what becomes of a copy that may have lost writes that were acknowledged but not flushed. */
+  /** Decides what becomes of a replica that may have lost writes that were acknowledged but not flushed. */
   onLoss(replica: Replica): LossDecision {
     const { target, isClosed } = this.state;
     if (isClosed) return 'wait';
@@ -119,14 +118,14 @@ export class InSyncSet {
     const others = this.state
       .others(replica)
       .filter((one) => one.state === 'inSync' || one.state === 'joining');
-    // Copies that became unreachable together with this one may be back in a moment, so at first even silent ones are
-    // waited for.
+    // Replicas that became unreachable together with this one may be back in a moment, so at first even unresponsive
+    // ones are waited for.
     const { clock, timings } = this.state.options;
     const isNew = clock.now() - (replica.lostSinceMs ?? 0) < timings.componentTimeoutMs;
     const mayHaveKept = (one: Replica) =>
       one.lostSinceMs === null && (isNew || !one.isUnresponsive);
     if (replica.isMembershipUnknown || others.some(mayHaveKept)) return 'wait';
-    // No copy that is worth waiting for has kept the writes. This copy has everything that was flushed, so it is
+    // No replica that is worth waiting for has kept the writes. This replica has everything that was flushed, so it is
     // chosen.
     for (const other of others) this.fail(other, 'another copy was chosen after a loss of writes');
     this.writesLost();
@@ -134,10 +133,10 @@ export class InSyncSet {
   }
 
   /**
-   * Stops answering, because acknowledged writes are lost. A guest that saw them acknowledged must not learn what the
+   * Suspends the disk, because acknowledged writes are lost. A guest that saw them acknowledged must not learn what the
    * disk holds now, nor be told that anything is durable. The components get no more requests either, least of all a
-   * flush: after a flush they would not report the loss again. This daemon may die before it has ended the guest, and
-   * the next one would then go on serving that guest.
+   * flush: after a flush they would not report the loss again. This daemon may die before it has killed the guest, and
+   * the next one would then resume serving that guest.
    */
   writesLost(): void {
     const { state } = this;
@@ -148,14 +147,14 @@ export class InSyncSet {
     state.options.onWritesLost();
   }
 
-  /** Drops a copy that does not count, and ends the attempt to bring it back, if any. A new attempt may follow. */
+  /** Detaches a replica that is not in the in-sync set, and cancels its resync, if any. A new resync may follow. */
   cancelResync(replica: Replica): void {
     this.state.resyncs.delete(replica.component.id);
     replica.drop();
     this.onAbsent();
   }
 
-  /** Removes the failing copies from the record, unless another change of the record is under way. */
+  /** Evicts the failing replicas, unless another change of the record is in progress. */
   removeFailing(): void {
     const { state, changes } = this;
     state.options.gate.pass(() => {
@@ -177,12 +176,13 @@ export class InSyncSet {
         },
         (error) => {
           const isUnknown = isError(error, 'outcome-unknown');
-          // A mirror that is being removed meanwhile goes with that.
+          // A replica whose mirror is being removed leaves the set with that change.
           for (const replica of leaving().filter((one) => !one.isLeaving)) {
             replica.isMembershipUnknown ||= isUnknown;
-            // By the next attempt the other copies may be gone, so they are asked anew.
+            // By the next attempt the other replicas may be gone, so they are probed again.
             replica.failingSinceMs = state.options.clock.now();
-            // The copy still counts. By the time the record can be reached again, the copy may be reachable, too.
+            // The replica is still in the in-sync set. By the time the record can be reached again, the replica may be
+            // reachable, too.
             if (replica.isMembershipUnknown) continue;
             this.markInSync(replica);
             replica.keepRetrying();
@@ -194,10 +194,10 @@ export class InSyncSet {
   }
 
   /**
-   * Whether another in-sync copy has answered since it was decided to remove this one. It may have answered before, and
-   * be gone by now: hosts that lose their power together do so one after the other. Then the record would come to count
-   * it alone. So the other copy is asked first, and the removal goes on when it has answered. If it does not answer, it
-   * is in trouble itself, and this copy may stay instead.
+   * Whether another in-sync replica has responded since the eviction of this one was decided. An earlier response is
+   * not enough: hosts that lose power together fail one after the other, and the set would then consist of a dead
+   * replica alone. So the other replica is probed, and the eviction resumes when it responds. If it does not, it has a
+   * fault itself, and this replica may stay instead.
    */
   private confirmRemovable(replica: Replica): boolean {
     const staying = this.state.others(replica).filter(({ state }) => state === 'inSync');
@@ -220,25 +220,23 @@ export class InSyncSet {
     return false;
   }
 
-  /** Keeps the copies that were to be removed because this one seemed to be there. They have missed nothing: every write
-   * has waited for them. */
+  /** Cancels the evictions that relied on this replica being alive. Those replicas have missed nothing: every write has
+   * waited for them. */
   private keepOthers(replica: Replica): void {
     for (const other of this.state.others(replica)) {
       if (other.state === 'failing' && !other.isLeaving) this.keep(other);
     }
   }
 
-  /** Keeps a copy that was to be removed. The record may not count it any more, so the copy is added to it again. */
+  /** Cancels the eviction of a replica. It may have left the in-sync set already, so it is added again. */
   private keep(replica: Replica): void {
     replica.state = 'joining';
     replica.keepRetrying();
     this.join(replica, () => replica.state === 'joining');
   }
 
-  /**
-   * Makes the record count a copy that holds everything and gets every write. Retries until the record does, as long as
-   * `isWanted` says so. Calls `done` if the copy is still joining by then.
-   */
+  /** Adds a replica that has all data, and gets every write, to the in-sync set. Retries as long as `isWanted` says so.
+   * Calls `done` if the replica is still joining by then. */
   join(replica: Replica, isWanted: () => boolean, done: (() => void) | null = null): void {
     const { state, changes } = this;
     const { clock, timings, probe, object } = state.options;
@@ -250,7 +248,7 @@ export class InSyncSet {
       clock.after(timings.heartbeatIntervalMs / 10, again);
       return;
     }
-    // From here on the record may count the copy, so no write may go on without it.
+    // From here on the replica may be in the set, so no write may complete without it.
     replica.state = 'joining';
     probe.reached({ at: 'resync.joining', object, component: id });
     changes.attempt(
@@ -270,7 +268,7 @@ export class InSyncSet {
     );
   }
 
-  /** Sets the state of a copy that the record counts. It may still have to be made equal to the others. */
+  /** Sets the state of a replica that is in the in-sync set. It may still have to be reconciled with the others. */
   private markInSync(replica: Replica): void {
     replica.state = this.state.reconciling.has(replica) ? 'joining' : 'inSync';
   }
@@ -295,7 +293,7 @@ export class InSyncSet {
     });
   }
 
-  /** Tells only the probe that the record is committed; the disk has not acted on it yet. */
+  /** Reports the committed record to the probe, before the disk acts on it. */
   traceChange(record: DiskRecord, removed: readonly Replica[], added: readonly Replica[]): void {
     const { probe, object } = this.state.options;
     probe.reached({
@@ -325,20 +323,20 @@ export class InSyncSet {
     this.state.options.onFenced();
   }
 
-  /** Whether another copy can serve without this one. If this one is the source of a reconciliation, a target may take
-   * its place. */
+  /** Whether another replica can serve without this one. If this one is the source of a reconciliation, a target may
+   * take its place. */
   private promoteReplacement(replica: Replica): boolean {
     const { reconciling, mirrors } = this.state;
     const others = this.state.others(replica).filter((one) => one.isReady);
     if (others.some((one) => one.state === 'inSync')) return true;
-    // This copy is not the source of the reconciliation. The source may be back before it is given up itself.
+    // This replica is not the source of the reconciliation. The source may be back before it is evicted itself.
     if (replica.state !== 'inSync') return false;
     const successor = others.find(
       (one) => reconciling.has(one) && one.state === 'joining' && !one.isMembershipUnknown,
     );
     if (successor === undefined) return false;
     successor.state = 'inSync';
-    // From here on the old source is the copy that may differ.
+    // From here on the old source is the replica that may differ.
     reconciling.delete(successor);
     reconciling.add(replica);
     for (const mirror of mirrors) mirror.retryReads();

@@ -1,5 +1,6 @@
-// Adds a mirror to an open disk's tree, removes one, or replaces a component. Each of these is one change of the disk's
-// record (docs/protocols/policy.md). They run one at a time, because each begins with what the one before has left.
+// Adds a mirror to an open disk's layout, removes one, or replaces a component. Each of these is one change of the
+// disk's record (docs/protocols/policy.md). They run one at a time, because each begins with what the one before has
+// left.
 
 import type { ComponentId, HostId } from '../../model/ids.ts';
 import type { Component } from '../../model/record.ts';
@@ -15,7 +16,7 @@ export class LayoutChanges {
   private readonly changes: RecordChanges;
   private readonly inSync: InSyncSet;
   private readonly builder: LayoutBuilder;
-  /** Called when there may be a copy to bring back. */
+  /** Called when there may be a replica to resync. */
   private readonly onAbsent: () => void;
   private isUnderWay = false;
 
@@ -38,7 +39,7 @@ export class LayoutChanges {
     if (this.isUnderWay) throw this.state.conflict('another change of its tree is under way');
   }
 
-  /** Returns the copy of this component if it can be replaced at present; throws `conflict` otherwise. */
+  /** Returns the replica of this component if it can be replaced now; throws `conflict` otherwise. */
   replaceable(old: ComponentId): { readonly replica: Replica; readonly stripe: number } {
     const { state } = this;
     const stripe = state.mirrors.findIndex(({ replicas }) =>
@@ -92,7 +93,7 @@ export class LayoutChanges {
     const { state } = this;
     const { layout } = state;
     const leaving = state.replicas.filter(({ component }) => gone.has(component.id));
-    // The record may count a joining copy already.
+    // A joining replica may be in the in-sync set already.
     const inSyncSet = leaving.filter(({ state }) => state !== 'absent' && state !== 'syncing');
     const isFree = leaving.every(
       (replica) => !replica.isLeaving && !state.reconciling.has(replica),
@@ -102,7 +103,8 @@ export class LayoutChanges {
       throw state.conflict('another copy is not in sync');
     }
     this.assertNone();
-    // Nothing is sent to these copies any more, and writes wait until it is known that they do not count.
+    // Nothing is sent to these replicas any more, and writes wait until it is known that they have left the in-sync
+    // set.
     for (const replica of leaving) {
       replica.isLeaving = true;
       if (inSyncSet.includes(replica)) replica.fail();
@@ -115,7 +117,7 @@ export class LayoutChanges {
     } catch (error) {
       for (const replica of leaving) {
         replica.isLeaving = false;
-        // The copies that were there at the beginning may be gone by now, so they are asked anew.
+        // The replicas that were there at the beginning may be gone by now, so they are probed again.
         replica.failingSinceMs = state.options.clock.now();
       }
       this.inSync.removeFailing();

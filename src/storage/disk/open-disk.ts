@@ -1,4 +1,4 @@
-// What an open disk offers to its users and to repair, and what it needs.
+// The interface of an open disk towards its exports and repair, and the options with which it is opened.
 
 import type { ComponentId, Epoch, HostId, ObjectId, StoreId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
@@ -31,25 +31,25 @@ export type DiskEvent =
   | 'restriped';
 
 export interface DiskOptions {
-  /** Called when a device did not take what was copied to a new component. */
+  /** Called when a device rejected the data that was copied to a new component. */
   readonly onUnfit: (store: StoreId, begunAtMs: number) => void;
   readonly refusals: Refusals;
   readonly object: ObjectId;
-  /** For people: `web-1/disk0`. */
+  /** The name in messages, such as `web-1/disk0`. */
   readonly name: string;
   readonly epoch: Epoch;
   readonly guestRuns: boolean;
   /** Called when acknowledged writes that were not flushed are lost. The disk answers no request any more: the guest
-   * that made the writes has to be ended, and the disk closed. */
+   * that made the writes has to be killed, and the disk closed. */
   readonly onWritesLost: () => void;
   /** Called when another writer has opened the disk. */
   readonly onFenced: () => void;
   readonly onEvent: (type: DiskEvent, text: string) => void;
   readonly gate: Gate;
   readonly change: ChangeDisk;
-  /** Whether the host was heard of lately, so that it is worth waiting for. */
+  /** Whether the host sent a heartbeat recently, so that it is worth waiting for. */
   readonly isReachable: (host: HostId) => boolean;
-  /** Whether the host was heard so lately that it may only be restarting. */
+  /** Whether the host was last seen so recently that it may only be restarting. */
   readonly mayReturn: (host: HostId) => boolean;
   readonly peer: Peer;
   readonly clock: Clock;
@@ -60,35 +60,37 @@ export interface DiskOptions {
 
 export interface OpenDisk extends BlockDevice {
   readonly object: ObjectId;
-  /** Checks a block that was reported as bad in this component, and replaces it from another copy if it is. */
+  /** Checks a block that was reported as bad in this component, and replaces it from another replica if it is. */
   verify(component: ComponentId, offset: number): void;
-  /** Progress of what is being brought up to date, or filled. Null: nothing is. */
+  /** Progress of the running resyncs and of the copy to a target layout. Null: there are none. */
   resync(): DiskResync | null;
-  /** Asks the copies that count, and tells whether all answer. One that does not is in trouble from then on. A disk
-   * that nobody uses does not find out otherwise. */
+  /** Probes the in-sync replicas, and returns whether all respond. One that does not is handled as faulty. An idle disk
+   * would not notice otherwise. */
   probeReplicas(): Promise<boolean>;
-  /** Whether the device refused this copy's data when that was tried last. */
+  /** Whether the device refused this replica's data when that was tried last. */
   wasRefused(component: ComponentId): boolean;
-  /** Throws if `replaceCopy` would be refused at present, so that no component is made in vain. */
+  /** Throws if `replaceReplica` would be refused now, so that no component is created needlessly. */
   assertReplaceable(old: ComponentId): void;
-  /** Puts a component that exists and holds nothing yet in the place of one that does not count. Rejects with
-   * `conflict` if the old one counts or is being brought back, and with the error of the record's change. */
+  /** Puts a component that exists and holds nothing yet in the place of one that is not in sync. Rejects with
+   * `conflict` if the old one is in sync or resyncing, and with the error of the record's change. */
   replaceReplica(old: ComponentId, added: Component): Promise<void>;
   /** Returns a suffix for the name of a new component. None is given twice, whoever opens the disk. */
   newSuffix(): string;
-  /** Adds a mirror of components that exist and hold nothing yet. Rejects as `replaceCopy` does. */
+  /** Adds a mirror of components that exist and hold nothing yet. Rejects as `replaceReplica` does. */
   addMirror(stripes: readonly Component[]): Promise<void>;
   /** Removes the mirror of these components. Rejects with `conflict` if another one is not as good. */
   removeMirror(gone: ReadonlySet<ComponentId>): Promise<void>;
-  /** Fills another tree, which then takes the place of the present one. `make` makes its components once the record
-   * names them. Resolves when filling has begun; rejects if it can not begin. */
+  /** Copies the disk to a target layout, which then replaces the current one. `make` creates its components once the
+   * record names them. Resolves when copying has begun; rejects if it cannot begin. */
   restripe(next: Blueprint, make: () => Promise<void>): Promise<void>;
-  /** Gives up the next tree that the record names, unless the record may count it already. If nobody fills that tree,
-   * rejects as a change of the record does. */
+  /** Aborts the change to the target layout, unless the switch may be committed already. If nobody is filling that
+   * layout, rejects as a change of the record does. */
   giveUpNext(next: Blueprint, reason: string): Promise<void>;
-  /** Some regions may differ between copies or may not be durable on all of them, or their bits are not cleared yet. */
+  /**
+   * Some regions may differ between replicas or may not be durable on all of them, or their bits are not cleared yet.
+   */
   readonly isDirty: boolean;
-  /** The tree that is being filled. Null: none is. */
+  /** The layout that is being filled. Null: none is. */
   filling(): FillProgress | null;
   /** Waits for requests in flight, if the lease is valid, and closes the disk. */
   close(): Promise<void>;

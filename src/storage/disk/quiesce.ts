@@ -1,9 +1,9 @@
-// Holds requests back for a moment, until none is in flight, so that something can be done between them.
+// Quiesces a disk: defers new requests until none is in flight, so that an action can run between requests.
 
 import type { DiskState } from './disk-state.ts';
 
-/** How long requests may be held back while others are in flight: a request that waits for a host that is away must not
- * make all others wait. */
+/** How long requests may be deferred while others are in flight: one that waits for an unreachable host must not block
+ * all others. */
 const maxQuiesceMs = 1000;
 
 export class Quiesce {
@@ -18,15 +18,15 @@ export class Quiesce {
     return this.deferred !== null;
   }
 
-  /** Keeps a request until the hold ends. To be called only while the hold is on. */
+  /** Defers a request until the disk resumes. Call this only while `isActive`. */
   defer(request: () => void): void {
     this.deferred?.push(request);
   }
 
-  /** Runs the action while no request is in flight, and holds new ones back until it is done. Resolves to false if the
-   * requests in flight did not end soon enough, or if requests are held for something else. */
+  /** Runs the action while no request is in flight, and defers new ones until it is done. Resolves to false if the
+   * requests in flight did not complete in time, or if the disk is already quiesced. */
   async whileIdle(action: () => Promise<void>): Promise<boolean> {
-    if (this.isActive) return false; // whoever began the hold lets its requests go
+    if (this.isActive) return false; // whoever quiesced the disk resumes it
     this.deferred = [];
     try {
       const isIdle = await this.isIdleSoon();

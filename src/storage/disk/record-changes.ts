@@ -1,5 +1,5 @@
-// Changes of an open disk's record by its writer, one at a time. A change of unknown outcome is asked for again until
-// the outcome is known.
+// Serializes the writer's changes of an open disk's record. A change with an unknown outcome is retried until the
+// outcome is known.
 
 import { HoldfastError, isError } from '../../model/errors.ts';
 import type { DiskRecord } from '../../model/record.ts';
@@ -12,7 +12,7 @@ export class RefusedError extends HoldfastError {}
 export class RecordChanges {
   private readonly state: DiskState;
   private changing = false;
-  /** Called when a change by `settled` has ended, because another one may wait for that. */
+  /** Called when a change by `commit` has ended, because another one may wait for that. */
   onFree: () => void = () => {};
 
   constructor(state: DiskState) {
@@ -44,7 +44,7 @@ export class RecordChanges {
   }
 
   /** Tries a change until it is known whether it was made, and rejects if it was not. `step` returns null if the change
-   * can not be made any more; then this rejects with `RefusedError`. */
+   * cannot be made any more; then this rejects with `RefusedError`. */
   async commit(step: (current: DiskRecord) => DiskRecord | null): Promise<DiskRecord> {
     const { object, name, change, clock, timings } = this.state.options;
     const pauseMs = timings.heartbeatIntervalMs / 2;

@@ -1,5 +1,5 @@
 // The changes that a disk's writer makes to the disk's record. Each function returns the new record. It throws `fenced`
-// if the record has another fence than the writer's own, so that a writer whose time is over changes nothing.
+// if the record has another fence than the writer's own, so that a fenced writer changes nothing.
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { ComponentId, Epoch } from '../../model/ids.ts';
@@ -14,7 +14,7 @@ import {
 } from '../../model/record.ts';
 
 /** Opens the disk under this epoch, with the next fence. Throws `fenced` if a newer epoch has opened the disk. Drops
- * the next tree, if an older opening was filling one. */
+ * the target layout, if an earlier writer was filling one. */
 export function opened(current: DiskRecord, epoch: Epoch): DiskRecord {
   if (current.fence.epoch > epoch) throw fenced(current);
   const open = current.fence.epoch === epoch ? current.fence.open + 1 : 1;
@@ -31,8 +31,8 @@ export function without(
   return { ...current, inSync: current.inSync.filter((id) => !gone.has(id)) };
 }
 
-/** Adds the component to the in-sync set. Returns `current` itself if the component is no longer part of the tree
- * (after a swap of which nobody has heard yet). */
+/** Adds the component to the in-sync set. Returns `current` itself if the component is no longer part of the layout
+ * (after a swap that this writer has not seen yet). */
 export function joined(current: DiskRecord, fence: Fence, component: ComponentId): DiskRecord {
   assertFence(current, fence);
   if (!components(current.blueprint).some(({ id }) => id === component)) return current;
@@ -40,8 +40,8 @@ export function joined(current: DiskRecord, fence: Fence, component: ComponentId
   return { ...current, inSync: [...others, component] };
 }
 
-/** Puts `added` in the place of `old`. Returns `current` itself if `added` is there already. Null: `old` counts, or is
- * not there, so this can not be done any more. */
+/** Puts `added` in the place of `old`. Returns `current` itself if `added` is there already. Null: `old` is in sync, or
+ * is not there, so this cannot be done any more. */
 export function replaced(
   current: DiskRecord,
   fence: Fence,
@@ -58,8 +58,8 @@ export function replaced(
   return { ...current, blueprint: { ...current.blueprint, mirrors } };
 }
 
-/** Adds a mirror of components that hold nothing yet and do not count. Returns `current` itself if the mirror is there
- * already. Null: the tree has another number of stripes by now. */
+/** Adds a mirror of components that hold nothing yet and are not in sync. Returns `current` itself if the mirror is
+ * there already. Null: the layout has another number of stripes by now. */
 export function withMirror(
   current: DiskRecord,
   fence: Fence,
@@ -77,7 +77,7 @@ export function withMirror(
 }
 
 /** Removes the mirror of these components. Returns `current` itself if it is gone already. Null: a stripe would be left
- * without a copy that counts, or the policy, which may have changed since this was decided, asks for the mirror. */
+ * without an in-sync replica, or the policy, which may have changed since this was decided, asks for the mirror. */
 export function withoutMirror(
   current: DiskRecord,
   fence: Fence,
@@ -96,14 +96,14 @@ export function withoutMirror(
     : null;
 }
 
-/** Names `next` as the tree to be filled. Null: the record names another one. */
+/** Names `next` as the layout to be filled. Null: the record names another one. */
 export function withTarget(current: DiskRecord, fence: Fence, next: Blueprint): DiskRecord | null {
   assertFence(current, fence);
   if (current.next !== undefined) return isSameLayout(current.next, next) ? current : null;
   return { ...current, next };
 }
 
-/** Returns `current` itself if it names `next` as the tree to be filled. Null: `next` was given up. */
+/** Returns `current` itself if it names `next` as the layout to be filled. Null: `next` was aborted. */
 export function requireTarget(
   current: DiskRecord,
   fence: Fence,
@@ -113,16 +113,18 @@ export function requireTarget(
   return current.next !== undefined && isSameLayout(current.next, next) ? current : null;
 }
 
-/** Gives up `next`. Returns `current` itself if it does not name `next` any more. */
+/** Aborts the change to `next`. Returns `current` itself if it does not name `next` any more. */
 export function withoutTarget(current: DiskRecord, fence: Fence, next: Blueprint): DiskRecord {
   assertFence(current, fence);
   if (current.next === undefined || !isSameLayout(current.next, next)) return current;
   return withoutNext(current);
 }
 
-/** Makes `next` the disk's tree, with these of its components in sync. Returns `current` itself if that is done
- * already. Null: `next` was given up, one of its stripes would have no copy that counts, or the policy, which may have
- * changed since, asks for copies that the present tree has and `next` has not. */
+/**
+ * Makes `next` the disk's layout, with these of its components in sync. Returns `current` itself if that is done
+ * already. Null: `next` was aborted, one of its stripes would have no in-sync replica, or the policy, which may have
+ * changed since, asks for replicas that the current layout has and `next` has not.
+ */
 export function swapped(
   current: DiskRecord,
   fence: Fence,
@@ -145,7 +147,7 @@ function withoutNext(current: DiskRecord): DiskRecord {
   return rest;
 }
 
-/** No component name is used twice, so one common name identifies the tree. */
+/** No component name is used twice, so one common name identifies the layout. */
 function isSameLayout(a: Blueprint, b: Blueprint): boolean {
   const names = new Set(components(a).map(({ id }) => id));
   return components(b).some(({ id }) => names.has(id));

@@ -1,5 +1,5 @@
-// Gives an open disk another tree: fills it beside the present one, and swaps it in by one change of the record
-// (docs/protocols/policy.md, "Another striping"). Until that change it can be given up at any time.
+// Online layout change: fills a target layout beside the current one, and switches to it with one change of the record
+// (docs/protocols/policy.md, "Another striping"). Until then it can be aborted at any time.
 
 import { asHoldfastError, isError } from '../../model/errors.ts';
 import { type Blueprint, components } from '../../model/record.ts';
@@ -79,7 +79,7 @@ export class Restriping {
     });
     this.forget(target.layout.blueprint)
       .catch((error: unknown) =>
-        // Repair removes it from the record, or the next opening does.
+        // Repair removes it from the record, or the next writer does.
         log.debug(`${name}: ${String(error)}`),
       )
       .finally(() => {
@@ -87,20 +87,20 @@ export class Restriping {
       });
   }
 
-  /** Removes a next tree that nobody fills from the record. */
+  /** Removes a target layout that nobody fills from the record. */
   async forget(target: Blueprint): Promise<void> {
     const { fence } = this.state;
     await this.changes.commit((current) => withoutTarget(current, fence, target));
   }
 
-  /** Swaps the filled tree in, and retries until that succeeds: hours of copying are not thrown away because the record
-   * can not be reached for a moment. */
+  /** Swaps the filled layout in, and retries until that succeeds: hours of copying are not thrown away because the
+   * record cannot be reached for a moment. */
   private async finish(target: TargetLayout): Promise<void> {
     const { state } = this;
     const { clock, timings, log, name } = state.options;
     for (let tries = 0; ; tries += 1) {
       try {
-        // A swap holds requests back, so it is not tried again before the record can be reached.
+        // A swap quiesces the disk, so it is not tried again before the record can be reached.
         if (tries > 0) {
           const { blueprint } = target.layout;
           await this.changes.commit((current) => requireTarget(current, state.fence, blueprint));
@@ -116,7 +116,7 @@ export class Restriping {
     }
   }
 
-  /** Makes the record count the filled tree, which has everything, instead of the present one. */
+  /** Replaces the current layout in the record with the filled one. */
   private async swap(target: TargetLayout): Promise<void> {
     const { state } = this;
     const { object, probe, name, onEvent } = state.options;
@@ -150,7 +150,7 @@ export class Restriping {
     this.resyncer.schedulePoll();
   }
 
-  /** Throws if a stripe has no copy that serves it. Its requests wait, perhaps for ever, and waiting for them would
+  /** Throws if a stripe has no replica that serves it. Its requests wait, perhaps for ever, and waiting for them would
    * keep repair from others. */
   private assertServed(): void {
     const isServed = this.state.mirrors.every(({ replicas }) =>
@@ -159,7 +159,7 @@ export class Restriping {
     if (!isServed) throw this.state.conflict('no copy of one of its stripes answers');
   }
 
-  /** Runs the action while no request is in flight. Retries until that is possible, or until no copy of a stripe
+  /** Runs the action while no request is in flight. Retries until that is possible, or until no replica of a stripe
    * answers. */
   private async whileIdle(target: TargetLayout, action: () => Promise<void>): Promise<void> {
     const { clock, timings } = this.state.options;
@@ -173,7 +173,7 @@ export class Restriping {
   }
 }
 
-/** Whether a retry is useless: the record does not name the tree any more, or is not this writer's. */
+/** Whether a retry is useless: the record does not name the layout any more, or is not this writer's. */
 function isFinal(error: unknown): boolean {
   return error instanceof RefusedError || isError(error, 'fenced') || isError(error, 'unknown-vm');
 }

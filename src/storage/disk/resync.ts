@@ -1,5 +1,5 @@
-// Looks after copies that are, or may be, behind. It makes them equal after a crash of the last writer, brings absent
-// ones back, and clears the write-intent bits of regions that are not written to any more.
+// Background work on the replicas of an open disk: reconciles them after a crash of the last writer, resyncs absent
+// ones, and clears the write-intent bits of regions that are no longer written to.
 
 import type { Timer } from '../../ports/clock.ts';
 import { ProgressMeter } from '../api/progress.ts';
@@ -9,14 +9,14 @@ import { ResyncThrottle } from '../mirror/resync-throttle.ts';
 import type { DiskState, ResyncAttempt } from './disk-state.ts';
 import type { InSyncSet } from './in-sync-set.ts';
 
-/** Pause before a copy that its device refused is tried again, because each attempt begins anew. */
+/** Delay before a resync is retried after the device rejected it, because each attempt starts over. */
 const refusedPauseMs = 60_000;
 
 export class Resyncer {
   private readonly state: DiskState;
   private readonly inSync: InSyncSet;
   private timer: Timer | null = null;
-  /** When the copies are next looked after, if there is need. Null while the disk is being opened. */
+  /** The time of the next poll, if one is needed. Null while the disk is being opened. */
   private nextPollMs: number | null = null;
 
   constructor(state: DiskState, inSync: InSyncSet) {
@@ -24,8 +24,8 @@ export class Resyncer {
     this.inSync = inSync;
   }
 
-  /** Makes the in-sync copies equal and durable where the last writer may have left them otherwise. `whole`: copies that
-   * have lost nothing. */
+  /** Makes the in-sync replicas equal and durable where the last writer may have left them otherwise. `intact`:
+   * replicas that have lost nothing. */
   reconcile(mirror: Mirror, intact: readonly Replica[]): void {
     const { reconciling } = this.state;
     const inSyncSet = mirror.replicas.filter((replica) => replica.state === 'inSync');
@@ -42,7 +42,7 @@ export class Resyncer {
       reconciling.add(target);
     }
     mirror.reconcile(regions, inSyncSet, () => {
-      // This includes the source, because another copy may have taken its place.
+      // This includes the source, because another replica may have taken its place.
       for (const replica of inSyncSet) {
         reconciling.delete(replica);
         if (replica.state === 'joining' && !replica.isMembershipUnknown) replica.state = 'inSync';
@@ -53,7 +53,7 @@ export class Resyncer {
     });
   }
 
-  /** Starts looking after the copies, now that the disk is open. */
+  /** Starts polling, now that the disk is open. */
   begin(): void {
     const { clock, timings } = this.state.options;
     this.nextPollMs = clock.now() + timings.resyncRetryMs;
@@ -65,9 +65,8 @@ export class Resyncer {
   }
 
   /**
-   * Clears bits and brings absent copies back, once per interval, as long as there is something to do. To be called
-   * when there may be. (A timer for every open disk, whether it is written to or not, would be 10,000 events per second
-   * with 10,000 VMs.)
+   * Schedules a poll that clears bits and resyncs absent replicas, and repeats it as long as there is work. Call this
+   * when there may be some. (A permanent timer for every open disk would be 10,000 events per second with 10,000 VMs.)
    */
   schedulePoll(): void {
     const { state } = this;
@@ -75,7 +74,7 @@ export class Resyncer {
     if (state.isClosed || state.isSuspended || this.timer !== null || this.nextPollMs === null)
       return;
     if (!state.mirrors.some((mirror) => mirror.isDirty || mirror.replicas.some(isAbsent))) return;
-    // After intervals with nothing to do, the next look keeps to the same rhythm.
+    // After idle intervals, the next poll keeps the same phase.
     const intervalMs = timings.resyncRetryMs;
     const lateMs = clock.now() - this.nextPollMs;
     if (lateMs >= 0) this.nextPollMs += (Math.floor(lateMs / intervalMs) + 1) * intervalMs;
@@ -101,7 +100,7 @@ export class Resyncer {
     if (replica.refusedAtMs !== null && clock.now() - replica.refusedAtMs < refusedPauseMs) return;
     const attempt: ResyncAttempt = { meter: null };
     resyncs.set(id, attempt);
-    // False once the copy has been dropped, which makes this attempt void.
+    // False once the replica has been dropped, which makes this attempt void.
     const isCurrent = () => !this.state.isClosed && resyncs.get(id) === attempt;
     replica.openAndFence((error, _mayHaveLost, regions) => {
       if (!isCurrent()) return;
@@ -111,14 +110,14 @@ export class Resyncer {
         // The component's files may be gone, or damaged.
         else if (!isTransient(error)) refusals.note(id, 'openFailed');
         else if (isLate) refusals.note(id, 'late');
-        // Pause the attempts, or the copy would be in use whenever repair wants to make it anew.
+        // Pause the attempts, or the replica would be in use whenever repair wants to rebuild it.
         if (isLate && refusals.hasLasted(id, refusedPauseMs)) replica.refusedAtMs = clock.now();
         resyncs.delete(id);
         return;
       }
       refusals.noteOpened(id);
       if (replica.hostReportsFailedSync) this.state.noteWriteRejected(replica);
-      // From here on the copy gets every write. What it missed is in the union of the bits.
+      // From here on the replica gets every write. What it missed is in the union of the bits.
       replica.state = 'syncing';
       const missed = mirror.dirtyRegions();
       missed.addAll(regions);
@@ -136,7 +135,7 @@ export class Resyncer {
     });
   }
 
-  /** Makes the record count the copy again, now that it holds everything. */
+  /** Adds the replica to the in-sync set, now that it has all data. */
   private join(replica: Replica, isCurrent: () => boolean): void {
     const { options } = this.state;
     const { host } = replica.component;

@@ -1,7 +1,7 @@
-// The tree that is being filled to take the place of a disk's present one (docs/protocols/policy.md, "Another
-// striping"). Its copies get every change from the moment they are taken; what was there before is copied to them
-// region by region. Nobody reads this tree, and it counts for nothing before the record says so. Whatever goes wrong
-// with it, it is given up, and only time is lost.
+// The target layout that is being filled to replace a disk's current one (docs/protocols/policy.md, "Another
+// striping"). Its replicas get every write from the moment they are opened; existing data is copied to them region by
+// region. Nobody reads them, and they are not in sync until the record says so. On any fault the change is aborted, and
+// only time is lost.
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { ComponentId } from '../../model/ids.ts';
@@ -35,7 +35,7 @@ export class TargetLayout {
   /** The number of regions that are still to be copied. */
   left: number;
   isAborted = false;
-  /** The record may count the tree already, so it can not be given up. */
+  /** The switch to this layout may be committed already, so it cannot be aborted. */
   isJoining = false;
   private onAborted: () => void = () => {};
   private readonly sizeBytes: number;
@@ -45,7 +45,7 @@ export class TargetLayout {
   private readonly throttle: ResyncThrottle;
   private readonly onUseless: (reason: string) => void;
 
-  /** The copies of `to` are `syncing`. `onUseless`: one of them is lost. */
+  /** The replicas of `to` are `syncing`. `onUseless`: one of them is lost. */
   constructor(
     from: Layout,
     to: Layout,
@@ -72,9 +72,9 @@ export class TargetLayout {
     return this.layout.mirrors.some(({ replicas }) => replicas.includes(replica));
   }
 
-  /** Takes all components for this writer. Rejects if one of them can not be taken. */
+  /** Opens and fences all components. Rejects if one of them fails. */
   async openAndFence(): Promise<void> {
-    this.assertWanted(); // the disk may have been closed while the components were made
+    this.assertWanted(); // the disk may have been closed while the components were created
     const opened = this.layout.mirrors.flatMap((mirror) =>
       mirror.replicas.map(
         (replica) =>
@@ -94,7 +94,7 @@ export class TargetLayout {
     this.assertWanted();
   }
 
-  /** Copies everything while requests go on. `done` is not called if the tree is given up. */
+  /** Copies everything while requests continue. `done` is not called if the layout is aborted. */
   fill(meter: ProgressMeter, done: () => void): void {
     this.meter = meter;
     const regions = new RegionSet(allRegions(this.sizeBytes));
@@ -121,27 +121,27 @@ export class TargetLayout {
     step(0);
   }
 
-  /** Makes everything in the tree durable. To be called while nothing is in flight. Rejects if the tree is given up. */
+  /** Makes everything in the layout durable. Call this while nothing is in flight. Rejects if the layout is aborted. */
   async flush(): Promise<void> {
     await new Promise<void>((resolve) => this.layout.io.flush(() => resolve()));
     this.assertWanted();
   }
 
-  /** Returns the components, which have everything. From now on the record may count them. */
+  /** Returns the components, which have all data. From now on they may be in the in-sync set. */
   joining(): ComponentId[] {
     this.isJoining = true;
     for (const replica of this.replicas) replica.state = 'joining';
     return this.replicas.map(({ component }) => component.id);
   }
 
-  /** The swap has failed for certain: the record does not count the copies, and they go on as before. */
+  /** The switch has definitely failed: the replicas are not in the in-sync set, and continue as before. */
   notJoined(): void {
     this.isJoining = false;
     for (const replica of this.replicas) if (replica.state === 'joining') replica.state = 'syncing';
   }
 
-  /** The tree is of no use without this copy. The present tree may have all of its copies again by the end, and they
-   * would go for fewer. */
+  /** The layout is useless without this replica: the current layout may be fully redundant again by the end, and would
+   * be exchanged for one with fewer replicas. */
   lose({ component }: Replica): void {
     this.onUseless(`the new component on ${component.host} was lost`);
   }

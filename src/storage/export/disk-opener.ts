@@ -1,5 +1,5 @@
-// Opens one disk of a VM under the VM's lock and exports it over NBD. Also decides whether the VM can run without a disk
-// that fails to open.
+// Opens one disk of a VM under the VM's lock and exports it over NBD. Also decides whether the VM can run without a
+// disk that fails to open.
 
 import { asHoldfastError, isError } from '../../model/errors.ts';
 import type { EventType } from '../../model/events.ts';
@@ -81,7 +81,8 @@ export class DiskOpener {
       epoch,
       guestRuns,
       onWritesLost,
-      // An open that finishes after it was cancelled may be fenced by a new start of its own VM. The lock is not lost then.
+      // An open that finishes after it was cancelled may be fenced by a new start of its own VM. The lock is not lost
+      // then.
       onFenced: () => void (isCancelled() || holder.lost(record.vm, epoch)),
       onEvent: (type, text) => options.emit(`storage.${type}`, text, record),
       onUnfit: (store, startedAtMs) => options.unfit.note(store, startedAtMs),
@@ -98,8 +99,8 @@ export class DiskOpener {
     });
   }
 
-  /** Opens and exports a disk. If that fails and the VM can run without the disk, returns the reason instead of rejecting.
-   * Always rejects when fenced. */
+  /** Opens and exports a disk. If that fails and the VM can run without the disk, returns the reason instead of
+   * rejecting. Always rejects when fenced. */
   async tryExport(
     record: NamespaceRecord,
     object: ObjectId,
@@ -151,8 +152,8 @@ export class DiskOpener {
     }
   }
 
-  /** A guest that was adopted at startup may have waited for a required disk for so long that the disk is considered gone.
-   * The guest keeps waiting, but its other disks must be opened, or nobody would repair them. */
+  /** A guest that was adopted at startup may have waited for a required disk for so long that the disk is considered
+   * gone. The guest keeps waiting, but its other disks must be opened, or nobody would repair them. */
   private canRunWithout(record: NamespaceRecord, object: ObjectId, guestRuns: boolean): boolean {
     const { clock, timings } = this.options;
     if (this.isOptional(record, object)) return true;

@@ -1,5 +1,5 @@
-// The NBD exports of one VM, from its start until its disks are closed. A disk that the VM can run without may be opened
-// later: on request, or by retrying for a guest that is blocked on it.
+// The NBD exports of one VM, from its start until its disks are closed. A disk that the VM can run without may be
+// opened later: on request, or by retrying for a guest that is blocked on it.
 
 import { HoldfastError, isError } from '../../model/errors.ts';
 import type { ObjectId } from '../../model/ids.ts';
@@ -84,8 +84,8 @@ export class VmExports {
     }
   }
 
-  /** See `OpenDisks.activity`. An optional disk stops counting after it has been stuck for `repairDelay`: a disk that is
-   * gone must not keep a hung guest from being killed. */
+  /** See `OpenDisks.activity`. An optional disk stops counting after it has been stuck for `repairDelay`: a disk that
+   * is gone must not keep a hung guest from being killed. */
   activity(): ReturnType<OpenDisks['activity']> {
     const { clock, timings } = this.options;
     let requests = 0;

@@ -1,5 +1,6 @@
-// The dirty regions of a stripe, as its writer knows them: the copies may differ there, or the data may not be durable
-// on all of them. Regions that are being written are kept with their writes, quiet ones only as members of a set.
+// The dirty regions of a stripe, as its writer knows them: the replicas may differ there, or the data may not be
+// durable on all of them. Regions that are being written are kept with their writes, quiet ones only as members of a
+// set.
 
 import type { Clock } from '../../ports/clock.ts';
 import { RegionSet } from '../block/region-set.ts';

@@ -1,6 +1,6 @@
-// One stripe of a disk with all its copies (RAID 1). A write goes to every copy that counts and is acknowledged when
-// all have it. A read comes from an in-sync copy, the local one if there is one. The disk decides what to do about a
-// copy in trouble; until then, requests wait.
+// One stripe of a disk with all its replicas (RAID 1). A write goes to every replica that is in sync or resyncing, and
+// is acknowledged when all have it. A read comes from an in-sync replica, preferably the local one. The disk decides
+// what to do about a faulty replica; until then, requests block.
 
 import type { HoldfastError } from '../../model/errors.ts';
 import { limits } from '../../model/limits.ts';
@@ -30,10 +30,10 @@ export interface Gate {
 }
 
 /** The most bytes that one message zeroes. Unmapping is quick, but writing zeros takes as long as any write, and a
- * component that does not answer in time counts as silent. */
+ * component that does not answer in time is evicted. */
 export const zeroPieceBytes = { unmapped: 64 * 1024 * 1024, written: 4 * 1024 * 1024 } as const;
 
-/** `isRefused`: the device of the last copy did not take the change, so it has to be submitted again. */
+/** `isRefused`: the device of the last replica rejected the write, so it has to be submitted again. */
 export type Written = (isRefused: boolean) => void;
 
 const usual: ReadSources = { also: [], first: null };
@@ -56,11 +56,10 @@ export class Mirror {
     options: {
       readonly clock: Clock;
       readonly gate: Gate;
-      /** Zeroed space may be given back to the devices. */
+      /** Zeroed space may be deallocated. */
       readonly canUnmap: boolean;
-      /**
-       * The stripe may be left without copies: its tree may be given up, and then nobody needs what is written to it.
-       */
+      /** The stripe may be left without replicas: its layout may be aborted, and then nobody needs what is written to
+       * it. */
       readonly mayBeEmpty?: boolean;
       /** Called when the first region becomes dirty, so that there is something to clear later. */
       readonly onDirty: () => void;
@@ -107,8 +106,8 @@ export class Mirror {
     });
   }
 
-  /** Checks a block of this copy that was reported as bad, and replaces it from another copy if it is. The block is
-   * locked, so no write in flight can make a good block look bad. */
+  /** Checks a block of this replica that was reported as bad, and replaces it from another replica if it is. The block
+   * is locked, so no write in flight can make a good block look bad. */
   verify(replica: Replica, offset: number): void {
     const { blockBytes } = limits;
     const { sizeBytes } = replica.component;
@@ -127,10 +126,8 @@ export class Mirror {
     });
   }
 
-  /**
-   * Reads the regions, from `copy` if possible: a crash of its host may have left blocks that do not match their
-   * checksums. The read finds out what these blocks should hold before anything clears the write-intent bits.
-   */
+  /** Reads the regions, from `replica` if possible: a crash of its host may have left blocks that do not match their
+   * checksums. The read finds out what these blocks should hold before anything clears the write-intent bits. */
   settle(regions: RegionSet, replica: Replica | null): void {
     const step = (from: number) => {
       const region = regions.next(from);
@@ -156,7 +153,7 @@ export class Mirror {
     );
   }
 
-  /** Zeroes the range piece by piece. Each piece is handled like a write, so all copies zero the same bytes. */
+  /** Zeroes the range piece by piece. Each piece is handled like a write, so all replicas zero the same bytes. */
   zero(offset: number, length: number, options: ZeroOptions, done: Written): void {
     const unmap = options.unmap && this.canUnmap;
     const most = unmap ? zeroPieceBytes.unmapped : zeroPieceBytes.written;
@@ -177,7 +174,7 @@ export class Mirror {
     step(offset);
   }
 
-  /** Marks these blocks as bad on every copy, because nobody knows what they should hold. */
+  /** Marks these blocks as bad on every replica, because nobody knows what they should hold. */
   writeBad(offset: number, length: number, done: () => void): void {
     this.change(
       offset,
@@ -193,7 +190,7 @@ export class Mirror {
     });
   }
 
-  /** Adds regions in which the copies may differ according to their write-intent bitmaps. */
+  /** Adds regions in which the replicas may differ according to their write-intent bitmaps. */
   markDirty(regions: RegionSet): void {
     this.dirty.add(regions);
   }
@@ -207,9 +204,9 @@ export class Mirror {
   }
 
   /**
-   * Makes the copies equal and durable in regions where the last writer may have left them otherwise. The regions are
-   * closed to requests at once, before the first request comes. Each one is opened when all copies durably hold what
-   * the in-sync copy holds.
+   * Makes the replicas equal and durable in regions where the last writer may have left them otherwise. The regions are
+   * closed to requests at once, before the first request comes. Each one is opened when all replicas durably hold what
+   * the in-sync replica holds.
    */
   reconcile(regions: RegionSet, targets: readonly Replica[], done: () => void): void {
     this.closed.close(regions);
@@ -229,7 +226,7 @@ export class Mirror {
         step(wanted === null ? region + 1 : from);
       });
     };
-    // Flush every copy, not only the in-sync one: if that one fails, a target takes its place with what it holds by
+    // Flush every replica, not only the in-sync one: if that one fails, a target takes its place with what it holds by
     // then.
     this.toAll(
       this.targets(),
@@ -246,9 +243,9 @@ export class Mirror {
   }
 
   /**
-   * Brings a copy up to date, region by region, while requests go on. The copy holds everything durably when `done` is
-   * called. An interrupted resync need not start over: on the way, the copy's write-intent bits are cleared for copied
-   * regions whose bits are set on no other copy.
+   * Brings a replica up to date, region by region, while requests continue. The replica holds everything durably when
+   * `done` is called. An interrupted resync need not start over: on the way, the replica's write-intent bits are
+   * cleared for copied regions whose bits are set on no other replica.
    */
   resync(
     regions: RegionSet,
@@ -268,7 +265,7 @@ export class Mirror {
     const keep = (then: () => void) =>
       target.flush(() => {
         if (!isWanted()) return;
-        // Regions that were written to since have their bits set on all copies, and keep them.
+        // Regions that were written to since have their bits set on all replicas, and keep them.
         copied.deleteAll(this.dirty.all());
         if (copied.size > 0) target.clearIntent(copied, true);
         copied = new RegionSet();
@@ -299,14 +296,15 @@ export class Mirror {
     step(0);
   }
 
-  /** Retries reads that found no copy to read from. To be called when a copy is ready again or no longer counts. */
+  /** Retries reads that found no replica to read from. Call this when a replica is ready again or has left the in-sync
+   * set. */
   retryReads(): void {
     const waiting = this.waitingReads;
     this.waitingReads = [];
     for (const retry of waiting) retry();
   }
 
-  /** Clears the write-intent bits of regions that had no write for `quietMs` and are durable on every copy. */
+  /** Clears the write-intent bits of regions that had no write for `quietMs` and are durable on every replica. */
   clearQuiet(quietMs: number): void {
     if (this.clearing || !this.dirty.settleQuiet(quietMs)) return;
     if (!this.gate.isOpen() || !this.isHealthy()) return;
@@ -324,12 +322,12 @@ export class Mirror {
     );
   }
 
-  /** Whether every copy of the blueprint is in sync and answers. */
+  /** Whether every replica of the blueprint is in sync and answers. */
   isHealthy(): boolean {
     return this.replicas.every((replica) => replica.state === 'inSync' && replica.isReady);
   }
 
-  /** Submits the same change to every copy that counts or is to count. */
+  /** Submits the same write to every replica that is not absent. */
   private change(
     offset: number,
     length: number,
@@ -350,7 +348,7 @@ export class Mirror {
             landed();
           });
         this.toAll(targets, submitTo, () => {
-          // After a refusal the copies may differ, because others may have taken the change. So `finished` is not
+          // After a refusal the replicas may differ, because others may have taken the change. So `finished` is not
           // called, and the region stays dirty as if the write were still in flight.
           if (!isRefused) finished();
           release();
@@ -375,7 +373,7 @@ export class Mirror {
     this.lock(offset, length, true, locked);
   }
 
-  /** Locks whole blocks, because a part of a block can not be read or written without the rest of it. */
+  /** Locks whole blocks, because a part of a block cannot be read or written without the rest of it. */
   private lockBlocks(
     offset: number,
     length: number,
@@ -406,7 +404,7 @@ export class Mirror {
     return (release) => this.closed.pass(offset, length, () => locked(release));
   }
 
-  /** Copies whole blocks from an in-sync copy to the targets that are behind. The caller keeps requests out of them.
+  /** Copies whole blocks from an in-sync replica to the targets that are behind. The caller keeps requests out of them.
    * Calls back with those that could not be read. */
   private copyRange(
     range: Range,
@@ -424,7 +422,7 @@ export class Mirror {
       if (before.some((replica) => replica.state === 'inSync')) {
         return this.copyRange(range, targets, durable, done);
       }
-      // If the source fails, one of these copies may become the in-sync one before it has the bytes.
+      // If the source fails, one of these replicas may become the in-sync one before it has the bytes.
       const written = behind();
       // Its device may then have refused some of the bytes, so the others have to get what it holds.
       const again = () => this.copyRange(range, targets, durable, done);
@@ -484,8 +482,8 @@ export class Mirror {
     };
     for (const { at, length, isZero } of runs) {
       const options = { unmap: this.canUnmap, fua: false };
-      // The copy may be the last one by now. Nothing waits for what the last copy's device refuses, so a refusal ends
-      // it too.
+      // The replica may be the last one by now. Nothing waits for what the last replica's device refuses, so a refusal
+      // ends it too.
       if (isZero) replica.zero(offset + at, length, options, landed, landed);
       else replica.write(offset + at, bytes.subarray(at, at + length), false, landed, landed);
     }
@@ -518,8 +516,8 @@ export class Mirror {
       const wanted = ready.find((replica) => replica === sources.first);
       const source = wanted ?? ready.find((replica) => replica.isLocal) ?? ready[0];
       const again = () => this.readLocked(offset, length, sources, done);
-      // What was read counts only if the lease still holds: otherwise another writer may have written since, without
-      // this copy.
+      // The data is valid only if the lease still holds: otherwise another writer may have written since, without
+      // this replica.
       const found = (bytes: Uint8Array, bad: readonly BadBlock[]) => {
         if (this.gate.isOpen()) done(bytes, bad);
         else again();
@@ -545,7 +543,7 @@ export class Mirror {
   }
 }
 
-/** Whether the copy is to have everything, but may not have it yet. */
+/** Whether the replica is to have everything, but may not have it yet. */
 function isBehind(replica: Replica): boolean {
   return replica.state !== 'absent' && replica.state !== 'inSync';
 }

@@ -1,5 +1,5 @@
-// Takes the copies of one stripe when its disk is opened. Finds out which of those that count can be used, and whether
-// acknowledged writes may be lost on all of them.
+// Opens and fences the in-sync replicas of one stripe when its disk is opened. Finds out which of them are usable, and
+// whether acknowledged writes may be lost on all of them.
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
@@ -10,15 +10,15 @@ import type { Mirror } from './mirror.ts';
 import type { Replica } from './replica.ts';
 
 interface OpenContext {
-  /** For people: `web-1/disk0`. */
+  /** The name in messages, such as `web-1/disk0`. */
   readonly name: string;
   readonly clock: Clock;
   readonly timings: Timings;
-  /** Whether the host was heard of lately, so that it is worth waiting for. */
+  /** Whether the host sent a heartbeat recently, so that it is worth waiting for. */
   readonly isReachable: (host: HostId) => boolean;
-  /** Whether it was heard so lately that it may only be restarting. */
+  /** Whether it was last seen so recently that it may only be restarting. */
   readonly mayReturn: (host: HostId) => boolean;
-  /** A guest runs that has seen what was acknowledged before this opening. */
+  /** A guest runs that has seen what was acknowledged before the disk was opened. */
   readonly guestRuns: boolean;
 }
 
@@ -31,13 +31,13 @@ interface OpenResult {
 
 export interface OpenedReplicas {
   readonly unusable: readonly Replica[];
-  /** Those that have kept everything. */
+  /** Replicas that have lost no writes. */
   readonly intact: readonly Replica[];
-  /** Some that are used may have lost writes that were not flushed. */
+  /** A usable replica may have lost writes that were not flushed. */
   readonly mayHaveLost: boolean;
 }
 
-/** Takes all in-sync components of a stripe. Those that do not answer in time are unusable. Rejects with `fenced`, and
+/** Opens all in-sync components of a stripe. Those that do not answer in time are unusable. Rejects with `fenced`, and
  * with `inaccessible` if none answers. */
 export async function openReplicas(mirror: Mirror, context: OpenContext): Promise<OpenedReplicas> {
   const inSyncSet = mirror.replicas.filter((replica) => replica.state === 'inSync');
@@ -61,7 +61,7 @@ export async function openReplicas(mirror: Mirror, context: OpenContext): Promis
   };
 }
 
-/** Each copy still has what was flushed, so any of them may serve; the others may have rotten blocks. But a running
+/** Each replica still has what was flushed, so any of them may serve; the others may have corrupt blocks. But a running
  * guest has seen more than that. */
 function usableOf(
   opened: readonly OpenResult[],
@@ -71,8 +71,8 @@ function usableOf(
   return guestRuns && kept.length > 0 ? kept : opened;
 }
 
-/** Takes the copies. If only some of them will count, these are asked again: they may be gone since, and the record
- * would come to count them alone. */
+/** Opens the replicas. If only some will stay in the in-sync set, these are opened once more: they may have failed
+ * since, and the set would then consist of them alone. */
 async function openAll(replicas: readonly Replica[], context: OpenContext): Promise<OpenResult[]> {
   const results = await Promise.all(replicas.map((replica) => openOne(replica, context)));
   const chosen = usableOf(results.filter(isAlive), context);

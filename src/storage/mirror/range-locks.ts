@@ -1,5 +1,5 @@
 // Locks ranges of a stripe, so that overlapping requests go one after the other, in their order of arrival. Otherwise
-// the copies would end up with different bytes. Reads share a range; writes and the copies of a resync need it alone.
+// the replicas would end up with different bytes. Reads share a range; writes and resyncs lock it exclusively.
 
 import { type InLine, Line } from '../../model/linked-list.ts';
 

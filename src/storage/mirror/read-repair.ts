@@ -1,14 +1,13 @@
-// Repeats a read block by block, after it met a block that is not what was written to it. Each block comes from
-// whichever copy has it right, and is written again where it is wrong. A copy whose block matches its checksum comes
-// first. Then comes a copy on which a crash may have left the block half written, as a disk without checksums would
-// serve it. If there is neither, the read fails.
+// Read repair. After a read has hit a bad block, it is repeated block by block. Each block comes from whichever replica
+// has it intact, and is rewritten where it is bad. A block that matches its checksum is preferred. Next comes one that
+// a crash may have torn, which a disk without checksums would serve too. If there is neither, the read fails.
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import { isBlockError, type Replica } from './replica.ts';
 
-/** A block that no copy has right. */
+/** A block that no replica has right. */
 export interface BadBlock {
   readonly offset: number;
   readonly length: number;
@@ -19,11 +18,11 @@ export interface BadBlock {
 export interface ReadRepairContext {
   readonly replicas: readonly Replica[];
   readonly gate: { isOpen(): boolean; pass(proceed: () => void): void };
-  /** Calls `retry` when a copy is ready again or no longer counts. */
+  /** Calls `retry` when a replica is ready again or has left the in-sync set. */
   readonly wait: (retry: () => void) => void;
   /** Marks the range as being written until the returned function is called. */
   readonly mark: (offset: number, length: number) => () => void;
-  /** Reports a block that was bad on these hosts. `error`: no copy has it right; null: it was repaired. */
+  /** Reports a block that was bad on these hosts. `error`: no replica has it right; null: it was repaired. */
   readonly report: (offset: number, hosts: readonly HostId[], error: HoldfastError | null) => void;
 }
 
@@ -35,9 +34,9 @@ interface Range {
 }
 
 export interface ReadSources {
-  /** The copy that is asked before all others. Null: any. */
+  /** The replica that is asked before all others. Null: any. */
   readonly first: Replica | null;
-  /** Copies that are not in sync, but whose blocks are as good for this read. */
+  /** Replicas that are not in sync, but whose blocks are as good for this read. */
   readonly also: readonly Replica[];
 }
 
@@ -117,13 +116,14 @@ function readBlock(
 
   function noneMatches(): void {
     const index = failures.findIndex(({ error }) => error.code === 'unsettled-block');
-    // A reconciliation may take long, and its targets get what is adopted here. Any other copy that joins has everything.
+    // A reconciliation may take long, and its targets get what is adopted here. Any other replica that joins has
+    // everything.
     const isReconciled = (replica: Replica) =>
       replica.state === 'joining' && !replica.isMembershipUnknown;
     const others = mirror.replicas.filter(
       (replica) => mayHaveIt(replica) && (index < 0 || !isReconciled(replica)),
     );
-    // One may have become ready while others were asked, and that is not announced again. If a copy stays away it is
+    // One may have become ready while others were asked, and that is not announced again. If a replica stays away it is
     // removed, and `again` is called then.
     if (others.some(canBeAsked)) return again();
     if (others.length > 0) return mirror.wait(again);
@@ -151,7 +151,7 @@ function readBlock(
     );
   });
 
-  /** Until the record says otherwise, a copy that is to be removed may stay. */
+  /** Until the record is changed, a replica that is about to be evicted may stay. */
   function mayHaveIt(replica: Replica): boolean {
     const { state } = replica;
     const isInSyncSet =
@@ -167,7 +167,7 @@ function readBlock(
     return replica.state === 'joining' && sources.also.includes(replica);
   }
 
-  /** The order in which copies are asked: `first`, the local one in sync, others in sync, all others. */
+  /** The order in which replicas are asked: `first`, the local one in sync, others in sync, all others. */
   function rank(replica: Replica): number {
     if (replica === sources.first) return 0;
     return replica.state !== 'inSync' ? 3 : replica.isLocal ? 1 : 2;

@@ -1,9 +1,9 @@
-// One component as the writer of its disk sees it: a link that carries writes and flushes until they are acknowledged,
-// whatever happens to the session or the daemon in between.
+// One replica of a stripe as the disk's writer sees it: a link to a component that carries writes and flushes until
+// they are acknowledged, across reconnects and daemon restarts.
 //
-// When a request fails, the component is taken again (same fence, new token), and everything that it has not
-// acknowledged is sent once more. Writes in flight never overlap, so sending one twice is harmless. Trouble that lasts,
-// or can not pass, is reported to the disk, which decides through the object's register whether the copy still counts.
+// When a request fails, the component is reopened (same fence, new token), and everything that it has not acknowledged
+// is resent. Writes in flight never overlap, so resending is idempotent. A fault that persists, or is not transient, is
+// reported to the disk, which decides through the object's register whether the replica stays in the in-sync set.
 
 import type { HoldfastError } from '../../model/errors.ts';
 import { limits, type Timings } from '../../model/limits.ts';
@@ -18,17 +18,17 @@ import { type ComponentMessages, decodeRegions, encodeRegions } from '../block/m
 import { RegionSet } from '../block/region-set.ts';
 
 /**
- * `inSync`: the record counts the copy, and reads may use it. `joining`: the record may count it already, but guests'
- * reads do not use it yet. `syncing`: it gets all writes, and what it missed is being copied to it. `failing`: the
- * record counts it, and it is to be removed. `absent`: the record does not count it, and nothing is sent to it.
+ * `inSync`: in the record's in-sync set, and serves reads. `joining`: may be in the set already, but does not serve
+ * guest reads yet. `syncing`: gets all writes while a resync copies what it missed. `failing`: still in the set, and
+ * about to be evicted. `absent`: not in the set, and gets no requests.
  */
 export type ReplicaState = 'inSync' | 'joining' | 'syncing' | 'failing' | 'absent';
 
-/** `silent`: no answer for too long, or an error of its device. `fenced`: another writer has opened the disk. */
+/** `silent`: a timeout, or an error of the replica's device. `fenced`: another writer has opened the disk. */
 export type ReplicaFault = 'silent' | 'fenced';
 
-/** What becomes of a copy that may have lost acknowledged writes. `out`: it no longer counts, or soon will not. `wait`:
- * another copy may still have the writes. `over`: no copy has them, and the disk stops answering. */
+/** What happens to a replica that may have lost acknowledged writes. `out`: it is evicted. `wait`: another replica may
+ * still have the writes. `over`: no replica has them, and the disk is suspended. */
 export type LossDecision = 'out' | 'wait' | 'over';
 
 type OperationType = 'component.write' | 'component.zero' | 'component.flush';
@@ -46,41 +46,41 @@ interface Operation extends InLine {
   /** For a flush: the number of writes acknowledged before it was submitted. */
   readonly covers: number;
   readonly done: () => void;
-  /** Called instead of `done` if the device does not take the operation at present and the copy stays. Null: the
-   * operation is sent again until the device takes it. */
+  /** Called instead of `done` if the device rejects the operation and the replica is kept. Null: the operation is
+   * resent until the device accepts it. */
   readonly refused: (() => void) | null;
 }
 
 const reopenDelayMs = 100;
-/** Pause between attempts with the last copy of a disk, whose trouble may be a full device. */
+/** Delay between retries on the last replica of a disk, whose device may be full. */
 const lastReplicaRetryMs = 500;
 
 export class Replica {
   state: ReplicaState;
   readonly component: Component;
-  /** The component can serve reads: it is taken, and not in trouble at present. */
+  /** The component is open and has no fault, so it can serve reads. */
   isReady = false;
-  /** The copy is about to be replaced by another component, or removed without a replacement. */
+  /** The replica is about to be replaced by another component, or removed without a replacement. */
   isLeaving = false;
-  /** When the copy came back without writes that it had acknowledged. Null: it has lost none, as far as is known. */
+  /** When the replica came back without writes that it had acknowledged. Null: it has lost none, as far as is known. */
   lostSinceMs: number | null = null;
-  /** The record may not count the copy: its removal or its joining may or may not have been committed. */
+  /** Its eviction or its join has an unknown outcome, so the replica may or may not be in the in-sync set. */
   isMembershipUnknown = false;
-  /** When the device last refused data of this copy, for lack of space or with an error, or was too slow for too long.
-   * Null: never since the copy last joined. */
+  /** When the device last refused data of this replica, for lack of space or with an error, or was too slow for too
+   * long. Null: never since the replica last joined. */
   refusedAtMs: number | null = null;
-  /** At the last take, the host reported a failed sync of this component. */
+  /** When the component was last opened, its host reported a failed sync. */
   hostReportsFailedSync = false;
-  /** When it was decided last that the copy is to be removed. */
+  /** When the eviction of the replica was last decided. */
   failingSinceMs = 0;
-  /** Send time of the newest request that the copy has answered with its device, not just from its host's memory. */
+  /** Send time of the newest request that the replica has answered with its device, not just from its host's memory. */
   private lastConfirmedMs = Number.NEGATIVE_INFINITY;
   /** A sync of the component has failed. Its host may not have been able to note that. */
   private hasFailedSync = false;
   private token = '';
   private incarnation: string | null = null;
   private readonly outstanding = new Line<Operation>();
-  /** Starts at 1, which stands for everything that was written before this opening. */
+  /** Starts at 1, which stands for everything that was written before the disk was opened. */
   private acknowledgedWrites = 1;
   private flushedWrites = 0;
   private faultSinceMs: number | null = null;
@@ -97,7 +97,7 @@ export class Replica {
     readonly fence: Fence;
     readonly onFault: (replica: Replica, fault: ReplicaFault, error: HoldfastError | null) => void;
     readonly onLoss: (replica: Replica) => LossDecision;
-    /** The device has refused a write. Returns whether the copy stays all the same. */
+    /** The device has refused a write. Returns whether the replica stays all the same. */
     readonly onRefused: (replica: Replica, error: HoldfastError) => boolean;
     /** `unsettled`: the regions in which the host does not know for certain what the component holds. */
     readonly onReady: (replica: Replica, unsettled: RegionSet) => void;
@@ -119,7 +119,7 @@ export class Replica {
     return this.flushedWrites === this.acknowledgedWrites;
   }
 
-  /** Whether the copy has been in trouble for so long that it would be removed if it were not the last one. */
+  /** Whether the fault has lasted so long that the replica would be evicted if it were not the last one. */
   get isUnresponsive(): boolean {
     const { clock, timings } = this.options;
     const sinceMs = this.faultSinceMs;
@@ -130,7 +130,7 @@ export class Replica {
   }
 
   /** Whether the device has carried out a request that was sent at `atMs` or later. Plain writes and reads prove
-   * nothing: when a device is dead, its host's memory goes on with them for a while. */
+   * nothing: when a device is dead, its host's page cache keeps serving them for a while. */
   hasAnsweredSince(atMs: number): boolean {
     return this.lastConfirmedMs >= atMs;
   }
@@ -139,14 +139,14 @@ export class Replica {
     if (sentAtMs > this.lastConfirmedMs) this.lastConfirmedMs = sentAtMs;
   }
 
-  /** Marks the copy for removal from the record. It counts until the record says otherwise. */
+  /** Marks the replica for eviction. It stays in the in-sync set until the record is changed. */
   fail(): void {
     this.failingSinceMs = this.options.clock.now();
     this.state = 'failing';
     this.isReady = false;
   }
 
-  /** Takes the component for this writer. `regions` are those whose write-intent bits are set. */
+  /** Opens the component and fences off older writers. `regions` are those whose write-intent bits are set. */
   openAndFence(
     done: (
       error: HoldfastError | null,
@@ -179,7 +179,7 @@ export class Replica {
         const mayHaveLost = response.mayHaveLost || restarted || this.hasFailedSync;
         const regions = decodeRegions(payload);
         // A bit is cleared only when everything that was written to its region is durable. So without any bits, all
-        // writes from before this opening are.
+        // writes from before the disk was opened are durable.
         if (this.acknowledgedWrites === 1 && regions.size === 0) this.flushedWrites = 1;
         done(null, mayHaveLost, regions, response.isUnsettled);
       },
@@ -219,17 +219,15 @@ export class Replica {
     this.submit('component.flush', {}, noPayload, false, this.acknowledgedWrites, done);
   }
 
-  /**
-   * Finds out whether the copy is there, by a flush that no request waits for. A copy whose device is full is there.
-   */
+  /** Checks that the replica is alive, with a flush that no request waits for. A replica on a full device is alive. */
   probe(done: (isAlive: boolean) => void): void {
-    // A copy that is not ready may have lost writes, and would no longer report that after a flush.
+    // A replica that is not ready may have lost writes, and would no longer report that after a flush.
     if (!this.isReady) return done(false);
     this.flushOnce((error, sentAtMs) => {
       if (this.ended) return done(false);
       const isAlive = error === null || error.code === 'disk-full';
       if (!isAlive && isRefusal(error) && this.options.onRefused(this, error)) {
-        // A dead device refuses writes, too. So a read decides: a copy that can still be read is there.
+        // A dead device refuses writes, too. So a read decides: a replica that can still be read is alive.
         const length = Math.min(limits.blockBytes, this.component.sizeBytes);
         return this.readOnce(0, length, false, (failure) => {
           const isReadable = !this.ended && (failure === null || isBlockError(failure));
@@ -267,7 +265,7 @@ export class Replica {
     this.hasFailedSync = false;
   }
 
-  /** The errors `bad-block` and `unsettled-block` say nothing against the copy as a whole. */
+  /** The errors `bad-block` and `unsettled-block` say nothing against the replica as a whole. */
   read(
     offset: number,
     length: number,
@@ -309,14 +307,16 @@ export class Replica {
     this.peer.send(this.component.host, 'component.clear', body, encodeRegions(regions));
   }
 
-  /** Keeps the copy in spite of its trouble: tries until the copy is back, or until the disk, which is told of each
-   * failure, can do without it. */
+  /** Keeps the replica despite its fault, and retries until it is back. Each failure is reported to the disk, which may
+   * evict it then. */
   keepRetrying(): void {
     this.isRetryingForever = true;
     this.reopenAfter(lastReplicaRetryMs);
   }
 
-  /** Gives up a copy that the record does not count any more: no write waits for it. Reads in flight still end. */
+  /**
+   * Detaches a replica that has left the in-sync set: no write waits for it any more. Reads in flight still complete.
+   */
   drop(): void {
     this.state = 'absent';
     this.isMembershipUnknown = false;
@@ -331,8 +331,8 @@ export class Replica {
     for (const operation of this.outstanding.removeAll()) operation.done();
   }
 
-  /** Ends all traffic, because the disk is closed, has another tree, or has stopped answering. Nothing is sent any
-   * more, and no read, write or flush calls back. */
+  /** Ends all traffic, because the disk is closed, has another layout, or is suspended. Nothing is sent any more, and
+   * no read, write or flush calls back. */
   end(): void {
     this.ended = true;
     this.isReady = false;
@@ -406,7 +406,7 @@ export class Replica {
       this.outstanding.remove(operation);
       return refused();
     }
-    // The copy can still be read. The flush is tried again until the device takes it.
+    // The replica can still be read. The flush is retried until the device accepts it.
     operation.fields = { isLast: true };
     const { token } = this;
     this.options.clock.after(lastReplicaRetryMs, () => {
@@ -415,7 +415,7 @@ export class Replica {
     });
   }
 
-  /** Whether the copy does not count, or soon will not, so that nothing is sent to it any more. */
+  /** Whether the replica is evicted or about to be, so that nothing is sent to it any more. */
   private isOut(): boolean {
     return this.state === 'absent' || this.state === 'failing';
   }
@@ -425,7 +425,7 @@ export class Replica {
     this.isReady = false;
     const { clock, timings } = this.options;
     const nowMs = clock.now();
-    // A request can only last this long if the host kept sending `working`, so the trouble starts now, not when the
+    // A request can only last this long if the host kept sending `working`, so the fault starts now, not when the
     // request was sent.
     const wasWorking = error.code !== 'timeout' && nowMs - sinceMs > timings.componentTimeoutMs;
     this.faultSinceMs ??= wasWorking ? nowMs : sinceMs;
@@ -440,7 +440,7 @@ export class Replica {
     });
   }
 
-  /** The copy has lost acknowledged writes and may not go on: its outstanding operations are not sent to it. */
+  /** The replica has lost acknowledged writes and must not continue: its outstanding operations are not sent to it. */
   private loseWrites(): void {
     this.isReady = false;
     this.lostSinceMs ??= this.options.clock.now();
@@ -466,7 +466,7 @@ export class Replica {
         if (mayHaveLost && !this.isClean) return this.loseWrites();
         this.lostSinceMs = null;
         for (const operation of this.outstanding.all()) this.send(operation);
-        // Without this flush, each later take would report a loss, although nothing was lost.
+        // Without this flush, each later open would report a loss, although nothing was lost.
         if (mayHaveLost) this.flushOnce(() => {});
         this.options.onReady(this, isUnsettled ? regions : new RegionSet());
       } else if (error.code === 'fenced') {
@@ -480,7 +480,7 @@ export class Replica {
   }
 }
 
-/** Whether the trouble may pass: the component could not be reached, or a restart of its host made the token void. */
+/** Whether a retry may help: the component was unreachable, or a restart of its host invalidated the token. */
 export function isTransient(error: HoldfastError): boolean {
   return error.code === 'timeout' || error.code === 'unreachable' || error.code === 'fenced';
 }

@@ -1,6 +1,6 @@
-// The regions that are to be copied, in rounds. Blocks that the source does not give back are tried again a little later,
-// because such an error may pass. After the last round they count as lost: the source may go, and nobody would ask it
-// any more.
+// Tracks the regions of a resync over up to three passes. Blocks that the source cannot read are retried in the next
+// pass, because the error may be transient. After the last pass they are considered lost: the source may be removed,
+// and nobody would read it again.
 
 import type { Clock } from '../../ports/clock.ts';
 import type { ProgressMeter } from '../api/progress.ts';
@@ -18,7 +18,7 @@ export class ResyncPasses {
   private readonly clock: Clock;
   private readonly meter: ProgressMeter;
   private left: RegionSet;
-  /** By region: what is to be copied of it in this round; absent: all of it. */
+  /** By region: what is to be copied of it in this pass; absent: all of it. */
   private parts: ReadonlyMap<number, readonly Range[]> = new Map();
   private unread = new Map<number, readonly Range[]>();
   private pass = 1;
@@ -29,7 +29,7 @@ export class ResyncPasses {
     this.meter = meter;
   }
 
-  /** The first region of this round from this one on. Null: the round is over. */
+  /** The first region of this pass at or after `from`. Null: the pass is over. */
   next(from: number): number | null {
     return this.left.next(from);
   }
@@ -62,7 +62,7 @@ export class ResyncPasses {
     step(0);
   }
 
-  /** Calls `go` when the next round is due, or `done` if there is none. */
+  /** Calls `go` when the next pass is due, or `done` if there is none. */
   nextPass(go: () => void, done: () => void): void {
     if (this.unread.size === 0) return done();
     this.pass += 1;

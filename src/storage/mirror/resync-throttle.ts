@@ -1,19 +1,19 @@
-// Sets how fast a disk's data is copied in the background while guests use the disk. It is copied region by region.
-// After each region comes a pause of n times the time that the copy took, where n is the mean number of guest requests
-// in flight meanwhile (Little's law: a mean of n in flight is n requests served in the time of one).
+// Throttles a resync in favour of guest I/O. After each region the resync pauses for n times as long as the region
+// took, where n is the mean number of guest requests in flight meanwhile (Little's law: a mean of n in flight is n
+// requests served in the time of one).
 //
-// So the copying has one share among n + 1, whatever the devices are able to do. With an idle guest it never pauses,
-// with a busy one it yields, and where it slows the guest down, more is in flight and it yields more. But it never gets
-// less than a fifth, as in vSAN: as long as the copy is not there, the next failure may take the last one.
+// So the resync gets one share in n + 1, however fast the devices are. It never pauses for an idle guest, yields to a
+// busy one, and yields more where it slows the guest down. But it never gets less than a fifth, as in vSAN: until the
+// replica is in sync, the next failure may take the last one.
 
 import type { Clock } from '../../ports/clock.ts';
 
-/** The least part of the time that the copying gets, however busy the guests are. */
+/** The minimum share of time for the resync, however busy the guest is. */
 const minShare = 1 / 5;
 /** A shorter pause is not worth a timer. */
 const minPauseMs = 1;
-/** A longer pause would mean that the copy and the guests have waited for a host that was away, which does not say how
- * busy a device is. */
+/** A longer pause would mean that resync and guest both waited for an unreachable host, which says nothing about the
+ * load of a device. */
 const maxPauseMs = 5000;
 
 /** The guests' requests to one disk. */
@@ -51,7 +51,7 @@ export class GuestLoad {
   }
 }
 
-/** Paces one piece of work, which makes one copy after the other. */
+/** Throttles one resync, which copies one region after the other. */
 export class ResyncThrottle {
   private readonly clock: Clock;
   private readonly load: GuestLoad;
@@ -62,7 +62,7 @@ export class ResyncThrottle {
     this.load = load;
   }
 
-  /** Begins a copy when it is time to; `copied` is to be called when it is done. */
+  /** Calls `begin` when the next region is due. Call `copied` when the region is done. */
   next(begin: (copied: () => void) => void): void {
     if (this.pauseMs < minPauseMs) this.copy(begin);
     else this.clock.after(this.pauseMs, () => this.copy(begin));
@@ -73,7 +73,7 @@ export class ResyncThrottle {
     const beganAtMs = this.clock.now();
     begin(() => {
       const longestMs = (this.clock.now() - beganAtMs) * (1 / minShare - 1);
-      // The growth of the total is the mean number in flight times the time that the copy took.
+      // The growth of the total is the mean number in flight times the time that the region took.
       this.pauseMs = Math.min(maxPauseMs, longestMs, this.load.total() - before);
     });
   }

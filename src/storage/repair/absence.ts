@@ -1,6 +1,6 @@
-// Decides what is gone: a host that is away for `repairDelay`, one that is back with other devices, one that is no
-// longer a member, and a single device that has not worked for `repairDelay`. This is an opinion of this host alone. It
-// informs repair and decides nothing by itself.
+// Decides what is permanently gone: a host that has been unreachable for `repairDelay`, is back with other devices, or
+// is no longer a member; and a single device that has been failed for `repairDelay`. This is the opinion of one host.
+// It guides repair, and safety does not depend on it.
 
 import type { HostId, StoreId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
@@ -11,16 +11,16 @@ import type { Heartbeats } from '../lock/heartbeat.ts';
 import type { Usage } from '../placement/usage.ts';
 
 export interface Absence {
-  /** The host does not come back, as far as can be told. */
+  /** The host does not come back, as far as this host knows. */
   isHostGone(host: HostId): boolean;
-  /** The host does not come back with this device, as far as can be told. */
+  /** The host does not come back with this device, as far as this host knows. */
   isGone(host: HostId, store: StoreId): boolean;
-  /** The voter does not come back, as far as can be told. This is also true if the host has another main device now,
+  /** The voter does not come back, as far as this host knows. This is also true if the host has another main device now,
    * because a host keeps its votes there. */
   isVoterGone(host: HostId, store: StoreId): boolean;
   /** The host answers, with another main device. */
   isReplaced(host: HostId, store: StoreId): boolean;
-  /** The device works, but has been full for `repairDelay`: a copy there will not get what it lacks. */
+  /** The device works, but has been full for `repairDelay`: a replica there will not get what it lacks. */
   isFull(host: HostId, store: StoreId): boolean;
   /** Whether any of this is true of a host or store that some record names. Must be called regularly, because it also
    * keeps track of the time without other hosts. */
@@ -35,16 +35,15 @@ export function createAbsence(options: {
   readonly members: () => readonly HostId[];
 }): Absence {
   const { clock, timings, heartbeats } = options;
-  /** This host has heard of nobody before this time. */
+  /** This host has received no heartbeat before this time. */
   const startedAtMs = clock.now();
   let polledAtMs = startedAtMs;
-  /** Since when this host has heard of no other; null: it hears of some host. */
+  /** Since when this host has been isolated; null: it receives heartbeats. */
   let aloneSinceMs: number | null = null;
-  /** How much of a host's silence fell into times when this host heard of nobody. Once such a time is over it does not
-   * count: the silent host was not gone because of it, and when a network comes back, its hosts come back one by
-   * one. */
+  /** How much of each host's silence fell into times when this host was isolated. That time is not counted once it is
+   * over: it says nothing about the silent host, and when a network recovers, its hosts reappear one by one. */
   const aloneMs = new Map<HostId, number>();
-  /** Since when a device of a host that answers has not worked, or may be one that can not be identified. */
+  /** Since when a device of a host that answers has not worked, or may be one that cannot be identified. */
   const failedSince = new Map<StoreId, number>();
   const fullSince = new Map<StoreId, number>();
 

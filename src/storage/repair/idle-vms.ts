@@ -1,6 +1,6 @@
 // Decides whether offline repair may take a VM's lock: the VM must be powered off, and the lock free or abandoned.
-// Protected VMs are left to HA, which starts them. But a protected VM that nobody has run for `repairDelay` is treated as
-// powered off, so that it does not lose more replicas and votes.
+// Protected VMs are left to HA, which starts them. But a protected VM that nobody has run for `repairDelay` is treated
+// as powered off, so that it does not lose more replicas and votes.
 
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
@@ -58,9 +58,11 @@ export class IdleVms {
     return vm.lifecycle === 'ready' && (!isProtected(vm) || this.isStuckInHa(vm));
   }
 
-  /** Whether the lock has a holder that will neither use nor release it. The guest of an unreachable host may resume when
-   * the host is back, so its lock is left alone. A protected guest is killed then, so its lock can be taken once the host
-   * is gone. */
+  /**
+   * Whether the lock has a holder that will neither use nor release it. The guest of an unreachable host may resume
+   * when the host is back, so its lock is left alone. A protected guest is killed then, so its lock can be taken once
+   * the host is gone.
+   */
   isLockAbandoned(vm: NamespaceRecord): boolean {
     const { absence, isMember, isHostReachable, isWithoutStore } = this.options;
     const { holder, use } = vm.lock;

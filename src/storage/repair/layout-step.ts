@@ -1,5 +1,5 @@
-// Decides the next step that brings the tree of a disk in line with its policy. What is left to do follows from the
-// record, so any host can go on where another one stopped (docs/protocols/policy.md).
+// Decides the next step that brings the layout of a disk in line with its policy. What is left to do follows from the
+// record, so any host can resume where another one stopped (docs/protocols/policy.md).
 
 import type { ComponentId, HostId } from '../../model/ids.ts';
 import type { StoragePolicy } from '../../model/policy.ts';
@@ -13,9 +13,9 @@ import {
 import type { Sites } from '../placement/sites.ts';
 
 export type LayoutStep =
-  /** Build a tree beside the present one. */
+  /** Build a layout beside the current one. */
   | { readonly kind: 'restripe' }
-  /** Give up the tree that is being built: it is not the one that the policy asks for. */
+  /** Abort the target layout: it is not the one that the policy asks for. */
   | { readonly kind: 'abortTarget'; readonly next: Blueprint }
   | { readonly kind: 'addMirror' }
   /** Add one at a site with fewer of them, so that another one can go. */
@@ -24,14 +24,14 @@ export type LayoutStep =
 
 export interface LayoutView {
   readonly self: HostId;
-  /** The component's host or device does not answer at present. */
+  /** The component's host or device does not answer now. */
   readonly isAway: (component: Component) => boolean;
-  /** The component's host or device does not come back. It is made anew, unless it still counts. */
+  /** The component's host or device does not come back. It is rebuilt, unless it is still in sync. */
   readonly isLost: (component: Component) => boolean;
   readonly sites: Sites;
 }
 
-/** Null: there is nothing to do, or nothing at present. */
+/** Null: there is nothing to do, or nothing now. */
 export function layoutStep(record: DiskRecord, view: LayoutView): LayoutStep | null {
   const { policy, blueprint, next } = record;
   if (next !== undefined) return isWanted(next, policy) ? null : { kind: 'abortTarget', next };
@@ -48,7 +48,7 @@ export function layoutStep(record: DiskRecord, view: LayoutView): LayoutStep | n
   return gone === null ? null : { kind: 'removeMirror', gone };
 }
 
-/** Only a disk that has all of its copies is copied elsewhere for a better place. */
+/** Only a disk that has all of its replicas is copied elsewhere for a better place. */
 function canSpread({ blueprint, inSync }: DiskRecord, { sites, isAway }: LayoutView): boolean {
   return (
     sites.canSpread(blueprint.mirrors.map(hostOf), 'data') &&
@@ -69,12 +69,12 @@ export function hasPolicyLayout({ policy, blueprint, next }: DiskRecord): boolea
   );
 }
 
-/** Hosts where a new mirror must not go. A mirror on several hosts does not block them: it will be taken away. */
+/** Hosts where a new mirror must not go. A mirror on several hosts does not block them: it will be removed. */
 export function hostsOfOthers({ mirrors }: Blueprint): ReadonlySet<HostId> {
   return new Set(mirrors.map(hostsOf).flatMap((hosts) => (hosts.size > 1 ? [] : [...hosts])));
 }
 
-/** Several, if some of the mirror's components were made anew elsewhere and then the others came back. */
+/** Several, if some of the mirror's components were rebuilt elsewhere and then the others came back. */
 function hostsOf({ stripes }: Blueprint['mirrors'][number]): ReadonlySet<HostId> {
   return new Set(stripes.map(({ host }) => host));
 }
@@ -83,7 +83,7 @@ function replicasOf({ failuresToTolerate }: StoragePolicy): number {
   return failuresToTolerate + 1;
 }
 
-/** Whether the tree can stay, perhaps with more or fewer mirrors. Thick components do not violate a thin policy. */
+/** Whether the layout can stay, perhaps with more or fewer mirrors. Thick components do not violate a thin policy. */
 function hasShape(layout: Blueprint, policy: StoragePolicy): boolean {
   const isAsThick = policy.thick !== true || layout.thick === true;
   return (
@@ -99,10 +99,12 @@ function isWanted(next: Blueprint, policy: StoragePolicy): boolean {
   );
 }
 
-/** Chooses the mirror to take away. If one is on several hosts, it goes once enough others are whole; but a mirror of
- * which nothing is left goes before it, because it could not be made anew on these hosts. If none is on several hosts,
- * one goes without which enough copies of each stripe count. But while one is being made at
- * a better site than the others, none goes unless nothing is left of it. */
+/**
+ * Chooses the mirror to remove. One that spans several hosts goes once enough others are in sync; but a mirror that is
+ * entirely lost goes before it, because it could not be rebuilt on these hosts. If none spans several hosts, one goes
+ * without which each stripe has enough in-sync replicas. While a mirror is being built at a better site, only an
+ * entirely lost one goes.
+ */
 function leastWanted(
   { policy, blueprint, inSync }: DiskRecord,
   { self, isAway, isLost, sites }: LayoutView,
@@ -120,8 +122,8 @@ function leastWanted(
     if (lost.length > 0) return lost;
     return scattered.filter((one) => whole - Number(isWhole(one)) >= replicasOf(policy));
   };
-  /** Whether enough copies of each stripe count without this mirror. One that is not whole may have the only good copy
-   * of a stripe. */
+  /** Whether each stripe has enough in-sync replicas without this mirror. A mirror that is partly out of sync may have
+   * the only good replica of a stripe. */
   const isSpare = (one: Blueprint['mirrors'][number]) =>
     one.stripes.every((part, stripe) => {
       const others = blueprint.mirrors.filter(
@@ -131,7 +133,7 @@ function leastWanted(
     });
   const atSameSite = (host: HostId) =>
     blueprint.mirrors.filter((one) => sites.of(hostOf(one)) === sites.of(host)).length;
-  /** Whether the mirror is being made at a better site. */
+  /** Whether the mirror is being built at a better site. */
   const isSpread = (one: Blueprint['mirrors'][number]) => {
     const others = blueprint.mirrors.filter((other) => other !== one).map(hostOf);
     return !isWhole(one) && !lost.includes(one) && sites.isBetter(hostOf(one), others);

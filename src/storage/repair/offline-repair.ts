@@ -1,6 +1,6 @@
 // Schedules the repair of powered-off VMs: stale replicas, replicas on hosts that are gone, and disks that need another
-// layout. The responsible host (the first reachable voter) takes the VM's lock *for repair* and opens the disks without a
-// guest. They are then repaired like those of a running VM, so no new safety argument is needed: there is one writer,
+// layout. The responsible host (the first reachable voter) takes the VM's lock *for repair* and opens the disks without
+// a guest. They are then repaired like those of a running VM, so no new safety argument is needed: there is one writer,
 // under the lock, with a lease.
 //
 // Nobody has to wait for this. A host that wants the lock for anything else asks for it (`lock.yield`); the disks are
@@ -28,8 +28,8 @@ import {
   type SessionOptions,
 } from './offline-session.ts';
 
-/** How many VMs one host repairs at once. Copying a large disk may take hours, so a repair older than `recentMs` frees its
- * slot, up to `total`. */
+/** How many VMs one host repairs at once. Copying a large disk may take hours, so a repair older than `recentMs` frees
+ * its slot, up to `total`. */
 const maxRunning = { recent: 2, total: 8 };
 const recentMs = 60_000;
 /** After a repair, the lock is left to others for this long. The time doubles with each repair that changed nothing, up

@@ -15,8 +15,8 @@ import type { Locks } from '../lock/locks.ts';
 import type { Absence } from './absence.ts';
 import { hasPolicyLayout } from './layout-step.ts';
 
-/** The longest time for which a resync may show no progress: a drive may need a second to fail a block, and a region has
- * hundreds. */
+/** The longest time for which a resync may show no progress: a drive may need a second to fail a block, and a region
+ * has hundreds. */
 const resyncStallMs = 600_000;
 
 export interface SessionOptions {
@@ -83,8 +83,8 @@ export class OfflineSession {
       const steps = open.map((disk) => disk.resync()?.steps);
       const disks = disksOf(directory, record);
       const isIdle = !disks.some((disk) => isStepUnderWay(disk.id) && canFinish(disk));
-      // Intent bits that stay set would make the next open compare their regions. A component that is still being created
-      // would stay until then, even if it is no longer needed.
+      // Intent bits that stay set would make the next open compare their regions. A component that is still being
+      // created would stay until then, even if it is no longer needed.
       if (isIdle && !disks.some(isDegraded) && !open.some((disk) => disk.isDirty)) return;
       const progress = JSON.stringify([steps, record.revision, disks.map((disk) => disk.revision)]);
       if (progress !== lastProgress) {

@@ -1,5 +1,5 @@
-// Decides which repair steps an object needs next. The plan follows from the object's record and this host's view of the
-// cluster, so any host can resume where another one stopped. Nothing here has an effect; `steps.ts` runs the steps.
+// Decides which repair steps an object needs next. The plan follows from the object's record and this host's view of
+// the cluster, so any host can resume where another one stopped. Nothing here has an effect; `steps.ts` runs the steps.
 
 import type { HostId, ObjectId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
@@ -146,8 +146,8 @@ function lostComponents(view: PlanView, record: DiskRecord): Component[] {
   });
 }
 
-/** Returns a voter that is gone. One whose host is back with another store comes first: the others need another host, and
- * there may be none. */
+/** Returns a voter that is gone. One whose host is back with another store comes first: the others need another host,
+ * and there may be none. */
 function goneVoter(view: ClusterView, record: ObjectRecord): Voter | undefined {
   const gone = record.voters.filter(({ host, store }) => view.absence.isVoterGone(host, store));
   return gone.find(({ host }) => mainDeviceOf(view, host) !== null) ?? gone[0];

@@ -19,7 +19,7 @@ import type { Records } from '../directory/records.ts';
 import { hasRoom, type PlacementHost } from '../placement/placement.ts';
 
 export interface PolicyChange {
-  /** Rejects with `unknown-object`, with `policy-unsatisfiable` or `no-capacity` if the hosts within reach do not allow
+  /** Rejects with `unknown-object`, with `policy-unsatisfiable` or `no-capacity` if the reachable hosts do not allow
    * the policy now, and as changes of records do. */
   set(vm: NamespaceRecord, disk: string, policy: StoragePolicy): Promise<void>;
   /** Whether the namespace object tolerates what each disk of the VM does. */
@@ -116,9 +116,11 @@ export function isSamePolicy(a: StoragePolicy, b: StoragePolicy): boolean {
   );
 }
 
-/** Returns the namespace record, made as tolerant as the most tolerant disk. It keeps what it tolerated beyond its
- * disks: no failure with two hosts or fewer, otherwise one, or what its maker chose; but no more than a cluster of so many
- * `members` can give. */
+/**
+ * Returns the namespace record, made as tolerant as the most tolerant disk. It keeps what it tolerated beyond its
+ * disks: no failure with two hosts or fewer, otherwise one, or what its creator chose; but no more than a cluster of so
+ * many `members` can give.
+ */
 export function followed(
   current: NamespaceRecord,
   disks: readonly DiskRecord[],
@@ -136,7 +138,7 @@ export function followed(
     if (isPathDisk(disk)) return disk;
     const policy = policyOf(disk.name);
     if (policy === undefined || isSamePolicy(policy, disk.policy)) return disk;
-    // If the record said less than it tolerates, the rest would later seem to be its maker's choice.
+    // If the record said less than it tolerates, the rest would later seem to be its creator's choice.
     const isLess = policy.failuresToTolerate < disk.policy.failuresToTolerate;
     return isLess && !isKnown ? disk : { ...disk, policy };
   });

@@ -45,7 +45,8 @@ export class RemoteComponents {
       await this.createAll(record, added, record.blueprint.thick === true);
       await commit();
     } catch (error) {
-      // If the disk was closed or fenced meanwhile, the record may name the components after all. The next open finds out.
+      // If the disk was closed or fenced meanwhile, the record may name the components after all. The next open finds
+      // out.
       const mayBeCommitted = isError(error, 'stopped') || isError(error, 'fenced');
       if (!mayBeCommitted) for (const component of added) void this.abandon(record, component);
       throw error;

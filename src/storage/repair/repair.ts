@@ -132,9 +132,11 @@ class RepairScheduler implements RepairStatus {
     this.timer?.cancel();
   }
 
-  /** Returns the namespace object that may have to follow a disk's new policy. A record that is new to this host may hide
-   * such a change, so it is checked too. Checking every change of a namespace object would cost more than the changes
-   * themselves. */
+  /**
+   * Returns the namespace object that may have to follow a disk's new policy. A record that is new to this host may
+   * hide such a change, so it is checked too. Checking every change of a namespace object would cost more than the
+   * changes themselves.
+   */
   private namespaceToCheck(
     record: ObjectRecord,
     previous: ObjectRecord | null,

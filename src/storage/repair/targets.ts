@@ -39,9 +39,9 @@ export interface ClusterView {
  * Chooses the device on which a lost component is rebuilt. Throws `no-capacity` if there is none.
  *
  * All stripes of a replica belong on one host. So if another stripe is still in place, or has moved already, the
- * component goes to the same host, to any device with capacity. If no device there has any, it goes to another host, and
- * a later layout change gathers the replica on one host. A component whose device failed or was replaced also stays on
- * its host if it can. It never goes to a host that has another replica, because one failure would take both.
+ * component goes to the same host, to any device with capacity. If no device there has any, it goes to another host,
+ * and a later layout change gathers the replica on one host. A component whose device failed or was replaced also stays
+ * on its host if it can. It never goes to a host that has another replica, because one failure would take both.
  */
 export function rebuildTarget(view: ClusterView, record: DiskRecord, lost: Component): Target {
   const { mirrors } = record.blueprint;

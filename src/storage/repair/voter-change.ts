@@ -1,6 +1,6 @@
 // Replaces voters of one object, in the two steps of docs/protocols/register.md, "Changing the voters", and under the
 // rules that keep the lease of the VM's lock holder valid. Each step is one change of the record. After an interruption
-// the same host or another one goes on with what the record says.
+// the same host or another one resumes from what the record says.
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
@@ -17,7 +17,7 @@ import type { Records } from '../directory/records.ts';
 import type { LeaseHolder } from '../lock/holder.ts';
 
 export interface VoterChange {
-  /** Puts `next` beside the present voters in the record. Rejects with `conflict` if the record has changed, and with
+  /** Puts `next` beside the current voters in the record. Rejects with `conflict` if the record has changed, and with
    * `inaccessible` while the next voters could not decide anything. */
   begin(record: ObjectRecord, next: readonly Voter[]): Promise<void>;
   /** Makes `nextVoters` the voters. Returns false if the lease does not allow it yet. */
@@ -30,12 +30,12 @@ export function createVoterChange(options: {
   readonly holder: LeaseHolder;
   readonly probe: Probe;
   readonly isReachable: StoreReachable;
-  /** The host's main device takes nothing new. */
+  /** The host's main device is full. */
   readonly isFull: (host: HostId) => boolean;
 }): VoterChange {
   const { self, records, holder, probe, isReachable } = options;
 
-  /** Present voters go on voting even if their devices are full. */
+  /** Current voters keep voting even if their devices are full. */
   function canVote(record: ObjectRecord, { host, store }: Voter): boolean {
     const isVoter = record.voters.some((one) => one.host === host && one.store === store);
     return isReachable(host, store) && (isVoter || !options.isFull(host));
@@ -51,7 +51,7 @@ export function createVoterChange(options: {
 
   return {
     async begin(record, next) {
-      // Once most of the present voters have accepted this change, there is no way back. Without a majority of the next
+      // Once most of the current voters have accepted this change, there is no way back. Without a majority of the next
       // voters it could never be chosen, and the record could not be changed any more.
       if (!isQuorum({ voters: next }, (voter) => canVote(record, voter))) {
         const hosts = next.map(({ host }) => host).join(', ');

@@ -1,4 +1,4 @@
-// Decides which voters an object should have: 2f+1 on distinct hosts, all that hold its data among them. Present voters
+// Decides which voters an object should have: 2f+1 on distinct hosts, all that hold its data among them. Current voters
 // stay as far as possible, because a voter that stays has nothing to learn. But one goes if another host would be at a
 // better site.
 

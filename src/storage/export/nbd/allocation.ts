@@ -1,6 +1,6 @@
 // Finds out by reading which parts of a disk are data (NBD's `base:allocation`): a run of zeros is reported as a hole.
-// That is exact whatever the copies hold, and true of every one of them. The holes in the file of one copy would be
-// neither. The price is a read that never leaves the storage network.
+// That is exact whatever the replicas hold, and true of every one of them. The holes in the file of one replica would
+// be neither. The price is a read that never leaves the storage network.
 
 import type { HoldfastError } from '../../../model/errors.ts';
 import type { BlockDevice } from '../../block/block-device.ts';

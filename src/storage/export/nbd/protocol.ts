@@ -28,11 +28,11 @@ import {
 type State =
   /** The client's answer to the greeting. */
   | 'clientFlags'
-  /** The head of an option. */
+  /** The header of an option. */
   | 'option'
-  /** The rest of an option whose head has been read. */
+  /** The rest of an option whose header has been read. */
   | 'optionData'
-  /** The head of a request. */
+  /** The header of a request. */
   | 'request'
   /** The data of a write, which arrives in pieces and is put into one buffer. */
   | 'payload'
@@ -66,7 +66,7 @@ export type NbdEvent =
   | { readonly kind: 'answer'; readonly bytes: Uint8Array }
   /** The client said goodbye: answer the requests in progress, then close. */
   | { readonly kind: 'end' }
-  /** The client can not be understood or served: close at once. */
+  /** The client cannot be understood or served: close at once. */
   | { readonly kind: 'violation'; readonly reason: string };
 
 export class NbdProtocol {
@@ -249,7 +249,7 @@ export class NbdProtocol {
     return write;
   }
 
-  /** The error of a request that can not succeed whatever the device does; 0 if it may succeed. */
+  /** The error of a request that cannot succeed whatever the device does; 0 if it may succeed. */
   #refusal(code: number, flags: number, offset: number, length: number): number {
     if ((flags & ~(commandFlag.fua | this.#allowedFlags(code))) !== 0) return nbdError.einval;
     const { readOnly, canUnmap, sizeBytes } = this.#disk;

@@ -45,7 +45,7 @@ export interface NbdServer {
   close(): Promise<void>;
 }
 
-/** Rejects if it can not listen on the path. */
+/** Rejects if it cannot listen on the path. */
 export async function serveNbd(options: NbdServerOptions): Promise<NbdServer> {
   const { device, log, path } = options;
   const disk: NbdExport = {
