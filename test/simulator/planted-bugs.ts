@@ -146,7 +146,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     file: 'storage/disk/in-sync-set.ts',
     find: 'if (failing.length === 0) return;',
     replace: `if (failing.length === 0) return;
-      for (const copy of failing) copy.drop();`,
+      for (const replica of failing) replica.drop();`,
     foundBy: ['in-sync-before-acknowledge'],
     isEasyToFind: true,
   },
@@ -154,7 +154,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     name: 'take-over that skips the disks epoch',
     why: 'a component lets an older epoch in again',
     file: 'storage/component/component.ts',
-    find: 'if (compareFences(fence, head.meta.fence) < 0) {',
+    find: 'if (compareFences(fence, header.meta.fence) < 0) {',
     replace: 'if (fence.epoch < 0) {',
     foundBy: ['no-stale-write'],
   },
@@ -162,8 +162,8 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     name: 'resync joins before it is complete',
     why: 'the record counts a copy that does not hold everything yet',
     file: 'storage/disk/resync.ts',
-    find: 'mirror.resync(missed, copy, { isWanted: isCurrent, pace, meter, keepEveryMs }, () => {',
-    replace: `mirror.resync(missed, copy, { isWanted: isCurrent, pace, meter, keepEveryMs }, () => {});
+    find: 'mirror.resync(missed, replica, { isWanted: isCurrent, throttle, meter, keepEveryMs }, () => {',
+    replace: `mirror.resync(missed, replica, { isWanted: isCurrent, throttle, meter, keepEveryMs }, () => {});
       Promise.resolve().then(() => {`,
     foundBy: durability,
   },
@@ -180,8 +180,9 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     name: 'FLUSH of one copy only',
     why: 'the others may lose what was flushed',
     file: 'storage/mirror/mirror.ts',
-    find: 'this.toAll(this.targets(), (copy, landed) => copy.flush(landed), done);',
-    replace: 'this.toAll(this.targets().slice(0, 1), (copy, landed) => copy.flush(landed), done);',
+    find: 'this.toAll(this.targets(), (replica, landed) => replica.flush(landed), done);',
+    replace:
+      'this.toAll(this.targets().slice(0, 1), (replica, landed) => replica.flush(landed), done);',
     foundBy: durability,
   },
   {
@@ -217,7 +218,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     replace: `          finished();
             this.dirty.settleQuiet(0);
             const regions = this.dirty.removeQuiet(this.dirty.quietOnes());
-            for (const copy of this.copies) copy.clearIntent(regions);
+            for (const replica of this.replicas) replica.clearIntent(regions);
             release();`,
     foundBy: durability,
   },
