@@ -37,7 +37,7 @@ const serve = (host = 'host-1', ...flags: string[]): Promise<Service> =>
 /** The lock is given back: nothing says any more that the disk is served. */
 async function isFree(): Promise<void> {
   await until('the lock is free', async () => {
-    const { note } = await cluster.json<{ note: string | null }>('host-1', 'vm', 'show', 'db');
+    const { note } = await cluster.api('host-1').vm('db');
     return note === null;
   });
 }
@@ -149,7 +149,7 @@ describe('holdfast disk serve', () => {
     await isFree();
     expect(existsSync(socket)).toBe(false);
     // And then the VM has its disk again.
-    const { id } = await cluster.json<{ id: string }>('host-1', 'vm', 'show', 'db');
+    const { id } = await cluster.api('host-1').vm('db');
     await cluster.ask('host-1', 'vm', 'start', 'db', '--on', 'host-2');
     await until('the guest writes', () => cluster.reports('host-2', id).wrote > 3);
     const third = services.begin('host-1');

@@ -14,14 +14,6 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { RealCluster, stateOf, until } from './support/real-cluster.ts';
 
-interface Vm {
-  readonly id: string;
-  readonly power: string;
-  readonly host: string | null;
-  readonly protection: { readonly status: string };
-  readonly objects: readonly { readonly kind: string }[];
-}
-
 const hosts = ['host-1', 'host-2', 'host-3'];
 let cluster: RealCluster;
 let path: string;
@@ -37,7 +29,7 @@ afterAll(async () => {
   await cluster.end();
 });
 
-const show = () => cluster.json<Vm>('host-1', 'vm', 'show', 'web');
+const show = () => cluster.api('host-1').vm('web');
 
 function makeFile(): void {
   const file = openSync(path, 'w');
