@@ -8,7 +8,7 @@ import type { RunningVm } from '../runner/api.ts';
 
 export type { RunningVm };
 
-/** vSphere's names. `unknown`: the host has not been heard since this agent started. */
+/** vSphere's names. `unknown`: the host has not been seen since this agent started. */
 export type HostState =
   | 'unknown'
   | 'initializationError'
@@ -22,10 +22,10 @@ export type HostState =
 export interface HaHostView {
   readonly host: HostId;
   readonly state: HostState;
-  /** Milliseconds since its last heartbeat; null if never heard. */
+  /** Milliseconds since its last heartbeat; null if never seen. */
   readonly silentForMs: number | null;
   readonly running: readonly RunningVm[];
-  /** Undefined for a witness, a host that has not been heard, and a host of feature level 0. */
+  /** Undefined for a witness, a host that has not been seen, and a host of feature level 0. */
   readonly offer?: Offer | undefined;
   readonly cpus: number;
   readonly memoryBytes: number;
@@ -49,10 +49,10 @@ export interface Ha {
   /** Chooses the host on which to start a VM now, by capacity, access to its objects, its placement rules, data
    * locality and load. Null if no host can run it. */
   place(vm: VmId): HostId | null;
-  /** Whether this host has stood still since then, or did so just before. What was wanted of it by then may be over:
-   * whoever wanted it was not answered, and may have gone on with another host. */
+  /** Whether this host has stalled since then, or is just recovering from a stall. Requests from before must be
+   * dropped: their callers got no response, and may have retried on another host. */
   stoodStillSince(atMs: number): boolean;
-  /** The wait list of this partition's master: VMs that it can not start yet, and why. On agents it is some seconds
+  /** The wait list of this partition's master: VMs that it cannot start yet, and why. On agents it is some seconds
    * old. */
   waiting(): Waiting[];
   /** Failovers that this host carried out as master, oldest first. */

@@ -126,7 +126,7 @@ function openStore({ ports, options, build, log, events, loaded, networks }: Bas
     build,
     tooOld(error, note) {
       void networks.storage.stop();
-      void note().then(() => ports.restart(`its store can not be used: ${error.message}`));
+      void note().then(() => ports.restart(`its store cannot be used: ${error.message}`));
     },
     emit: events.emit,
   });

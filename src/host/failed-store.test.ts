@@ -5,7 +5,7 @@ import { VirtualClock } from '../../test/support/virtual-clock.ts';
 import { HoldfastError } from '../model/errors.ts';
 import { watchFailedStore } from './failed-store.ts';
 
-it('a store that can not be trusted is begun anew once somebody has emptied it, and not before', async () => {
+it('a store that cannot be trusted is begun anew once somebody has emptied it, and not before', async () => {
   const clock = new VirtualClock();
   const disk = new MemoryDisk(clock).attach();
   const restarts: string[] = [];

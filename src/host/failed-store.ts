@@ -1,7 +1,7 @@
-// Restarts a host whose store has failed, as soon as that can help. A store whose device has failed is not used any
-// more: only the next start finds out which of the last writes are on the disk. If the cause may pass (no space, a
-// device error), that start must not wait until somebody notices, so it is requested once the device takes writes
-// again. A store that can not be trusted is begun anew as soon as somebody has emptied it.
+// Restarts the daemon after its store has failed, as soon as that can help. A failed store is not used any more: only
+// the next start finds out which of the last writes are on the disk. If the cause may be transient (no space, a device
+// error), the restart is requested once the device accepts writes again, without waiting for an operator. A damaged
+// store is recreated as soon as an operator has emptied it.
 
 import type { HoldfastError } from '../model/errors.ts';
 import type { Clock, Timer } from '../ports/clock.ts';
@@ -13,10 +13,9 @@ import { storeFolder } from '../storage/devices/open.ts';
 import { tryOut } from '../storage/devices/pooled-device.ts';
 import { assertReadable } from '../storage/journal/readable.ts';
 
-const lookEveryMs = 5000;
-/** Minimum time between two starts, so that a device that fails again and again does not keep the host busy with
- * starting. */
-const leastUptimeMs = 15_000;
+const pollEveryMs = 5000;
+/** Minimum time between two starts, so that a flapping device does not cause a restart loop. */
+const minUptimeMs = 15_000;
 
 export function watchFailedStore(options: {
   readonly clock: Clock;
@@ -28,13 +27,13 @@ export function watchFailedStore(options: {
 }): { stop(): void } {
   const { clock, disk, log } = options;
   const startedAtMs = clock.now();
-  let timer: Timer = clock.after(lookEveryMs, look);
+  let timer: Timer = clock.after(pollEveryMs, poll);
   let stopped = false;
 
-  function look(): void {
-    timer = clock.after(lookEveryMs, look);
+  function poll(): void {
+    timer = clock.after(pollEveryMs, poll);
     const failure = options.failure();
-    if (failure === null || clock.now() - startedAtMs < leastUptimeMs) return;
+    if (failure === null || clock.now() - startedAtMs < minUptimeMs) return;
     timer.cancel();
     assertUsable(failure).then(
       () => {
@@ -42,14 +41,14 @@ export function watchFailedStore(options: {
       },
       (error: unknown) => {
         log.debug(`the device of the store does not work yet: ${String(error)}`);
-        if (!stopped) timer = clock.after(lookEveryMs, look);
+        if (!stopped) timer = clock.after(pollEveryMs, poll);
       },
     );
   }
 
   function assertUsable({ code }: HoldfastError): Promise<void> {
     // An existing store needs no free space to be opened, and what fills the device can go only once the store is open.
-    // A single place that can not be read would end every start.
+    // A single block that cannot be read would make every start fail.
     if (code === 'disk-error') return tryOut(disk).then(() => assertReadable(disk, storeFolder));
     return code === 'disk-full' ? tryDevice(disk) : assertEmptied(disk);
   }
@@ -63,7 +62,7 @@ export function watchFailedStore(options: {
 }
 
 async function assertEmptied(disk: LocalDisk): Promise<void> {
-  // The age file does not count. What it says of another device's age means nothing for a new device, and it may have
+  // The generation file is ignored. Another device's generation means nothing for a new device, and the file may have
   // been written since the device was emptied.
   const left = (await disk.list('')).find((name) => name !== ageFile);
   if (left !== undefined) throw new Error(`${left} is still there`);

@@ -1,5 +1,5 @@
-// What a host's API, and through it the CLI, can ask of the cluster. Any host answers for the whole
-// part of the cluster that it can reach.
+// The manager's interface: what a host's API, and through it the CLI, can ask of the cluster. Any host answers for the
+// whole part of the cluster that it can reach.
 
 import type { HostState, Waiting } from '../ha/api.ts';
 import type { DeviceClass } from '../model/device.ts';
@@ -34,13 +34,13 @@ export interface VmDetail extends VmInfo {
 
 export interface HostInfo {
   readonly name: HostId;
-  /** Version of its build; null if it has not been heard. */
+  /** Version of its build; null if it has not been seen. */
   readonly version: string | null;
   readonly state: HostState;
   readonly storage: 'reachable' | 'unreachable' | 'failed';
   readonly problem: string | null;
   readonly site: string | null;
-  /** What it offers to guests; null if it runs none or has not said. */
+  /** What it offers to guests; null if it runs none or has not reported it. */
   readonly capabilities: HostCapabilities | null;
   readonly vms: number;
   readonly cpus: number;
@@ -49,7 +49,7 @@ export interface HostInfo {
   readonly diskFreeBytes: number;
   /** `full`: none of its devices takes new objects. */
   readonly diskFill: 'ok' | 'nearFull' | 'full';
-  /** The main device comes first. Empty as long as nothing was heard of the host's devices. */
+  /** The main device comes first. Empty until the host has reported its devices. */
   readonly devices: readonly DeviceView[];
 }
 
@@ -134,7 +134,7 @@ export interface MetadataReply {
 
 export interface ObjectInfo extends ObjectView {
   readonly vmName: string;
-  /** `namespace`, or the name of a disk: `VM/LABEL` names an object for people. */
+  /** `namespace`, or the name of a disk: `VM/LABEL` names an object for users. */
   readonly label: string;
 }
 
@@ -175,7 +175,7 @@ export interface Manager {
   readonly consoles: Consoles;
   status(): ClusterStatus;
   hosts(): HostInfo[];
-  /** Removes a host that does not answer from the cluster for good: its votes and copies go to others. Rejects with
+  /** Removes a host that does not answer from the cluster permanently: its votes and replicas move. Rejects with
    * `unknown-host`, with `conflict` while the host answers, and, unless forced, with `last-copy` if VMs or disks would
    * be lost with it. */
   removeHost(name: string, options?: { readonly force?: boolean }): Promise<void>;
@@ -185,8 +185,8 @@ export interface Manager {
   /** Returns the objects of one VM, or of all; with `problems` only those that are out of compliance with their
    * policies. */
   objects(which: { readonly vm?: string; readonly problems?: boolean }): ObjectInfo[];
-  /** Resolves when this host knows what the others do. One that has just been started may take for whole what has failed
-   * since. */
+  /** Resolves when this host's directory has caught up with the others'. A host that has just started may show objects
+   * as healthy that have failed since. */
   caughtUp(): Promise<void>;
   /** Finds an object by id, or as `VM/LABEL`; throws `unknown-object`, `unknown-vm`. */
   object(name: string): ObjectInfo;
@@ -201,7 +201,7 @@ export interface Manager {
   setCdromEjected(nameOrId: string, ejected: boolean): Promise<VmInfo>;
   /** Resolves when the guest's process runs. `on`: the host to start it on. */
   startVm(nameOrId: string, options: { readonly on?: HostId }): Promise<VmInfo>;
-  /** Asks the guest to switch itself off; ends it after a grace time, or at once with `force`. */
+  /** Asks the guest to shut down; kills it after a grace period, or at once with `force`. */
   stopVm(nameOrId: string, options: { readonly force: boolean }): Promise<VmInfo>;
   /** Gives an existing disk another policy, by name or by content. Resolves when the change is agreed on. The work that
    * it takes is done in the background, while the guest runs. */
@@ -219,7 +219,7 @@ export interface Manager {
   /** Applies each change independently of the others. The outcomes are in the order of the requests. */
   setMetadata(changes: readonly MetadataRequest[]): Promise<MetadataOutcome[]>;
   removeVm(nameOrId: string): Promise<void>;
-  /** Serves a disk of a VM from this host. Rejects with `already-running` or `lock-held` if the VM is not switched
+  /** Serves a disk of a VM from this host. Rejects with `already-running` or `lock-held` if the VM is not powered
    * off. */
   serveDisk(nameOrId: string, request: DiskServiceRequest): Promise<DiskService>;
   recoveries(): VmRecovery[];

@@ -1,4 +1,4 @@
-// What this host tells the others that it offers to guests. A fall-back from KVM to emulation is reported once.
+// The capabilities that this host advertises to the others. A fallback from KVM to emulation is reported once.
 
 import { knownNeeds } from '../model/feature-level.ts';
 import type { HostKind } from '../model/host.ts';

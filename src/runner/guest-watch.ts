@@ -1,5 +1,5 @@
-// Watches one guest of this host, and tells when it is heard, falls silent or hangs. One witness is its heartbeat, the
-// other is what it asks of its disks (../hypervisor/hang-watch.ts).
+// Monitors one guest of this host, and emits events when it responds, falls silent or hangs. It combines the guest's
+// heartbeat (heartbeat.ts) with its disk activity (hang-watch.ts).
 
 import type { VmId } from '../model/ids.ts';
 import type { Timings } from '../model/limits.ts';
@@ -23,7 +23,7 @@ export function watchGuest(options: {
   readonly isRunning: () => boolean;
   readonly activity: () => Promise<DiskActivity | null>;
   readonly emit: Emit;
-  /** Called when what is reported of the guest has changed. */
+  /** Called when the guest's row in the VM list has changed. */
   readonly changed: () => void;
 }): GuestWatch {
   const { vm, clock, timings, isRunning, activity, emit, changed } = options;
@@ -57,8 +57,8 @@ export function watchGuest(options: {
   return { heartbeat, hang };
 }
 
-/** Returns what a guest has asked of its disks; null: that can not be told now. A guest without disks gives null, too:
- * its silence alone does not prove that it hangs. */
+/** Returns a guest's disk activity; null if that is unknown now. A guest without disks gives null, too: its silence
+ * alone does not prove that it is hung. */
 export async function activityOf(
   guest: Guest,
   disks: OpenDisks,

@@ -1,16 +1,15 @@
-// Decides whether a guest that has fallen silent hangs. Silence alone says little: the program that reports in the
-// guest may have ended while all else goes on. So the guest's disks are the second witness. A guest hangs if for some
-// time it has neither been heard nor asked its disks for anything, and waits for no answer. One that waits for an
-// answer hangs on its storage, and would do so on any other host. If nothing can be told (the guest is paused, its
-// disks are not open), that counts as activity.
+// Hang detection for a guest whose heartbeats have stopped. Silence alone says little: the guest agent may have crashed
+// while all else keeps running. So disk I/O is the second signal. A guest is hung if for some time it has sent neither
+// a heartbeat nor a disk request, and has no request in flight. One that waits for a request is blocked on its storage,
+// and would be on any other host. Unknown activity (the guest is paused, its disks are not open) counts as activity.
 
 import { type Clock, pause, type Timer } from '../ports/clock.ts';
 import type { DiskActivity } from '../ports/guests.ts';
 
-/** How many looks there are in the time after which a silent guest hangs. */
-const looks = 6;
-/** Pause before the last look. A daemon that stood still for a moment may read the order to end a guest before it
- * reads what the guest said meanwhile. */
+/** Number of polls within `hungAfterMs`. */
+const polls = 6;
+/** Delay before the last poll. A daemon that has briefly stalled may read the request to kill a guest before it reads
+ * the heartbeats that the guest sent meanwhile. */
 const lastChanceMs = 100;
 
 export class HangWatch {
@@ -19,17 +18,17 @@ export class HangWatch {
   readonly #activity: () => Promise<DiskActivity | null>;
   readonly #changed: (hangs: boolean) => void;
   #timer: Timer | null = null;
-  /** Grows with each beginning and end, so that the answer to an older question is ignored. */
+  /** Grows with each `begin` and `stop`, so that the result of an older poll is ignored. */
   #round = 0;
   #requests: number | null = null;
   #quietSinceMs = 0;
-  #lookedAtMs = 0;
+  #polledAtMs = 0;
   #hangs = false;
 
   constructor(options: {
     readonly clock: Clock;
     readonly hungAfterMs: number;
-    /** What the guest has asked of its disks; null: that can not be told now. */
+    /** The guest's disk activity; null if that is unknown now. */
     readonly activity: () => Promise<DiskActivity | null>;
     readonly changed: (hangs: boolean) => void;
   }) {
@@ -47,47 +46,47 @@ export class HangWatch {
   begin(): void {
     this.end();
     this.#requests = null;
-    this.#lookedAtMs = this.#clock.now();
-    void this.#lookAgain();
+    this.#polledAtMs = this.#clock.now();
+    void this.#pollRepeatedly();
   }
 
-  /** The guest is heard, or its silence says nothing any more. */
+  /** The guest has sent a heartbeat, or its silence no longer means anything. */
   end(): void {
     this.stop();
     this.#set(false);
   }
 
-  /** The guest has ended, or is being ended because it hangs. */
+  /** The guest has exited, or is being killed because it is hung. */
   stop(): void {
     this.#round += 1;
     this.#timer?.cancel();
   }
 
-  /** Looks once more; resolves to whether the guest still hangs. */
+  /** Polls once more; resolves to whether the guest is still hung. */
   async stillHangs(): Promise<boolean> {
     const round = this.#round;
     await pause(this.#clock, lastChanceMs);
-    if (round === this.#round) await this.#look();
+    if (round === this.#round) await this.#poll();
     return this.#hangs;
   }
 
-  async #lookAgain(): Promise<void> {
+  async #pollRepeatedly(): Promise<void> {
     const round = this.#round;
-    await this.#look();
+    await this.#poll();
     if (round !== this.#round) return;
-    const again = () => void this.#lookAgain();
-    this.#timer = this.#clock.after(this.#hungAfterMs / looks, again);
+    const again = () => void this.#pollRepeatedly();
+    this.#timer = this.#clock.after(this.#hungAfterMs / polls, again);
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     const round = this.#round;
     const activity = await this.#activity().catch(() => null);
     if (round !== this.#round) return;
     const nowMs = this.#clock.now();
-    // A daemon that stood still itself has not seen whether the guest did.
-    const isLate = nowMs - this.#lookedAtMs > (2 * this.#hungAfterMs) / looks;
+    // A daemon that has stalled itself cannot tell whether the guest was idle.
+    const isLate = nowMs - this.#polledAtMs > (2 * this.#hungAfterMs) / polls;
     const isQuiet = activity?.inFlight === 0 && activity.requests === this.#requests;
-    this.#lookedAtMs = nowMs;
+    this.#polledAtMs = nowMs;
     this.#requests = activity?.requests ?? null;
     if (isLate || !isQuiet) this.#quietSinceMs = nowMs;
     this.#set(nowMs - this.#quietSinceMs >= this.#hungAfterMs);

@@ -1,10 +1,10 @@
-// What is heard from inside a guest. A guest is ready when it is first heard. One that was heard and falls silent while
-// its process runs may hang. A paused guest cannot speak, so its silence says nothing.
+// Tracks the heartbeats of a guest. A guest is ready from its first heartbeat on. If they stop while its process runs,
+// it may be hung. A paused guest cannot send any, so its silence means nothing.
 
 import type { Clock, Timer } from '../ports/clock.ts';
 
 export interface GuestHeartbeatEvents {
-  /** The guest is heard for the first time, or again after a silence. */
+  /** The first heartbeat, or the first after a silence. */
   heard(afterSilence: boolean): void;
   silent(forMs: number): void;
 }
@@ -14,7 +14,7 @@ export class GuestHeartbeat {
   readonly #silentAfterMs: number;
   readonly #events: GuestHeartbeatEvents;
   readonly #isRunning: () => boolean;
-  /** The guest's silence counts from this time; null: nobody knows whether it ever speaks. */
+  /** The guest's silence counts from this time; null: it may never send a heartbeat. */
   #sinceMs: number | null = null;
   #isHeard = false;
   #isSilent = false;
@@ -34,42 +34,42 @@ export class GuestHeartbeat {
     this.#events = options.events;
   }
 
-  /** The guest has been heard recently. */
+  /** The guest has sent a heartbeat recently. */
   get isReady(): boolean {
     return this.#isHeard && !this.#isSilent;
   }
 
-  /** The guest has been heard since its start, however long ago. */
+  /** The guest has sent a heartbeat since its start, however long ago. */
   get wasHeard(): boolean {
     return this.#wasHeard;
   }
 
   beat(): void {
     if (this.#ended) return;
-    const isNews = !this.isReady;
+    const wasReady = this.isReady;
     const afterSilence = this.#isSilent;
     this.#sinceMs = this.#clock.now();
     this.#isHeard = true;
     this.#wasHeard = true;
     this.#isSilent = false;
-    if (isNews) this.#events.heard(afterSilence);
+    if (!wasReady) this.#events.heard(afterSilence);
     this.#watch(this.#silentAfterMs);
   }
 
-  /** An earlier daemon has heard the guest, so silence counts from now. */
+  /** An earlier daemon has received heartbeats, so silence counts from now. */
   expect(): void {
     this.#wasHeard = true;
     this.#sinceMs = this.#clock.now();
     this.#watch(this.#silentAfterMs);
   }
 
-  /** The guest starts anew. What reports in it may take any time to come up, if it ever does. */
+  /** The guest was reset. Its agent may take any time to come up, if it ever does. */
   reset(): void {
     this.mute();
     this.#wasHeard = false;
   }
 
-  /** What reports in the guest has ended, so its silence says nothing until it is heard again. */
+  /** The guest agent was stopped, so silence means nothing until the next heartbeat. */
   mute(): void {
     this.#sinceMs = null;
     this.#isHeard = false;
@@ -78,7 +78,7 @@ export class GuestHeartbeat {
     this.#timer = null;
   }
 
-  /** The guest goes on after a pause: silence counts from now. */
+  /** The guest was resumed: silence counts from now. */
   resumed(): void {
     if (this.#sinceMs !== null) this.#sinceMs = this.#clock.now();
   }

@@ -1,5 +1,5 @@
-// The life of a guest on one host, as a table of states. A VM that has none of these states is off here. Whether it
-// runs on another host is not known here.
+// The state machine of a guest on one host. A VM that has none of these states is off on this host; it may be running
+// on another.
 
 import type { GuestState } from '../model/vm/vm.ts';
 import type { Log } from '../ports/log.ts';
@@ -8,7 +8,7 @@ export const guestStates: Readonly<
   Record<GuestState, { readonly means: string; readonly next: readonly GuestState[] }>
 > = {
   starting: {
-    means: 'lock, disks and process are on their way; nothing runs for certain',
+    means: 'the lock is being taken, the disks opened or the process launched',
     next: ['running', 'stopping'],
   },
   running: {
@@ -16,11 +16,11 @@ export const guestStates: Readonly<
     next: ['paused', 'stopping'],
   },
   paused: {
-    means: 'its process stands still and does no I/O; it goes on when its lease is valid again',
+    means: 'its process is stopped and does no I/O; it resumes when its lease is valid again',
     next: ['running', 'stopping'],
   },
   stopping: {
-    means: 'it is switching itself off or is being ended; it never runs again under this epoch',
+    means: 'it is shutting down or being killed; it never runs again under this epoch',
     next: [],
   },
 };
@@ -47,7 +47,7 @@ export class LifeCycle {
     return states.includes(this.#state);
   }
 
-  /** Changes the state. If the table has no such step, it does nothing and returns false: a change that comes too
+  /** Changes the state. If the table has no such transition, it does nothing and returns false: a change that comes too
    * late is no error. */
   become(next: GuestState, reason: string): boolean {
     if (next === this.#state) return true;

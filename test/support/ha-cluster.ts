@@ -1,5 +1,5 @@
-// A cluster of HA modules on virtual time. The object store and the VM runners are fakes that do what the test says:
-// what is accessible to whom, whose lease lasts how long, how a start ends.
+// A cluster of HA modules on virtual time. The object store and the runners are fakes that the test controls: what is
+// accessible to whom, how long leases last, how a start ends.
 
 import type { Ha } from '../../src/ha/api.ts';
 import { createHa } from '../../src/ha/ha.ts';
@@ -43,7 +43,7 @@ interface FakeVm {
   attempts: JsonValue | undefined;
   /** Given with the last start by HA. */
   proof: ProofOfDeath | null;
-  /** Hosts that can not reach all objects of the VM. */
+  /** Hosts that cannot reach all objects of the VM. */
   readonly hiddenFrom: Set<HostId>;
   revision: number;
 }
@@ -239,7 +239,7 @@ export class HaCluster {
   readonly #vms = new Map<VmId, FakeVm>();
   readonly #watchers = new Map<HostId, Watcher>();
   readonly #diedAt = new Map<HostId, number>();
-  /** Hosts that are alive but can not renew their leases, and since when. */
+  /** Hosts that are alive but cannot renew their leases, and since when. */
   readonly #cutOffAt = new Map<HostId, number>();
   readonly #names: HostId[];
   readonly #witnesses: ReadonlySet<HostId>;
@@ -394,7 +394,7 @@ export class HaCluster {
     return Math.max(0, diedAt + this.leaseMs - this.clock.now());
   }
 
-  /** From now on the host can not renew its leases. */
+  /** From now on the host cannot renew its leases. */
   leaseEnds(host: HostId): void {
     this.#cutOffAt.set(host, this.clock.now());
   }

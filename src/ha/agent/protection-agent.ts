@@ -1,7 +1,7 @@
-// The agent's part of protection. Every VM that runs here and should be protected is reported to the master, and again
-// to each new master, until the directory shows its protection committed for the epoch at which it runs. The agent
-// starts from what runs, not from the power-on alone, so neither a restarted daemon nor a lost message leaves a VM
-// unprotected.
+// The agent's side of VM protection. Every VM that runs here and should be protected is reported to the master, and
+// again to each new master, until the directory shows its protection committed for the epoch at which it runs. The
+// agent reconciles against the list of running VMs, not against power-on events alone, so neither a daemon restart nor
+// a lost message leaves a VM unprotected.
 
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import { restartFacts } from '../../model/protection.ts';
@@ -13,10 +13,10 @@ import type { ProtectionView } from '../view/protection-view.ts';
 
 interface Wanted {
   readonly epoch: Epoch;
-  /** The VM has been in the list of what runs here. Once it leaves that list, the agent forgets it. */
+  /** The VM has been in this host's VM list. Once it leaves that list, the agent forgets it. */
   seenRunning: boolean;
   committed: boolean;
-  /** The master that the VM was last reported to; null: there is nothing to report, or nobody to report it to. */
+  /** The master that the VM was last reported to; null: there is nothing to report, or no master. */
   reportedTo: string | null;
   reportAgainMs: number;
 }
@@ -36,7 +36,7 @@ export class ProtectionAgent {
   readonly #ports: ProtectionAgentPorts;
   readonly #view: ProtectionView;
   readonly #wanted = new Map<VmId, Wanted>();
-  /** VMs that were switched off here, and up to which epoch, while they may still be in the list of what runs. */
+  /** VMs that were powered off here, and up to which epoch, while they may still be in the VM list. */
   readonly #ended = new Map<VmId, Epoch>();
 
   constructor(ports: ProtectionAgentPorts, view: ProtectionView) {
@@ -77,13 +77,13 @@ export class ProtectionAgent {
     return wanted === undefined ? null : wanted.committed ? 'committed' : 'pending';
   }
 
-  /** Brings what is wanted in line with what runs, and reports what is not committed. `news`: VMs about which
-   * something was heard since the last call; null: any VM. */
-  review(nowMs: number, news: ReadonlySet<VmId> | null = null): void {
+  /** Reconciles with the running VMs, and reports those that are not committed. `changed`: VMs whose records have
+   * changed since the last call; null: any VM. */
+  review(nowMs: number, changed: ReadonlySet<VmId> | null = null): void {
     this.#followRunning();
-    // A VM that was committed and has no news is still committed. That spares most of a hundred VMs.
+    // A VM that was committed and has not changed is still committed. That skips most VMs.
     const open = [...this.#wanted].filter(
-      ([vm, { committed }]) => !committed || news === null || news.has(vm),
+      ([vm, { committed }]) => !committed || changed === null || changed.has(vm),
     );
     if (open.length === 0) return;
     const { current } = this.#view.of(open.map(([vm]) => vm));

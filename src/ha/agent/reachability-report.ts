@@ -1,6 +1,6 @@
-// What an agent tells the master about the VMs that its own host reaches, because the master's host may not reach them
-// (docs/protocols/ha.md, "VMs that the master's host can not reach"). It remembers what it has told, with a version, so
-// that it tells only what is new since then. It begins when it is asked for the first time.
+// An agent's report of the VMs that its host can reach, for a master whose own host cannot (see
+// docs/internals/protocols/ha.md). The report is versioned, so that each response holds only the changes since the last
+// one. Nothing is tracked until a master first asks.
 
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { Clock } from '../../ports/clock.ts';
@@ -11,7 +11,7 @@ import type { ProtectionView } from '../view/protection-view.ts';
 
 type Storage = StorageAccess & Pick<StorageCatalog, 'vm'>;
 
-interface Told {
+interface Entry {
   /** The version in which the VM changed last. */
   readonly version: number;
   /** Revision of the namespace record; null: the VM is not reached. */
@@ -24,59 +24,59 @@ export class Outlook {
   readonly #view: ProtectionView;
   readonly #clock: Clock;
   readonly #instance: string;
-  readonly #tellNews: (master: HostId) => void;
-  readonly #told = new Map<VmId, Told>();
+  readonly #notifyMaster: (master: HostId) => void;
+  readonly #entries = new Map<VmId, Entry>();
   #version = 0;
-  /** VMs of which there may be news; null: any VM. */
-  #news: Set<VmId> | null = null;
+  /** VMs that may have changed; null: any VM. */
+  #dirty: Set<VmId> | null = null;
   #reached = '';
-  #lookedAtMs = Number.NEGATIVE_INFINITY;
-  /** The master that asked last, and whether it has been told since that there is news. */
-  #asker: { readonly host: HostId; readonly atMs: number; isTold: boolean } | null = null;
+  #scannedAtMs = Number.NEGATIVE_INFINITY;
+  /** The master that asked last, and whether it has been notified of changes since. */
+  #asker: { readonly host: HostId; readonly atMs: number; isNotified: boolean } | null = null;
 
   constructor(options: {
     readonly storage: Storage;
     readonly view: ProtectionView;
     readonly clock: Clock;
     readonly instance: string;
-    readonly tellNews: (master: HostId) => void;
+    readonly notifyMaster: (master: HostId) => void;
   }) {
     this.#storage = options.storage;
     this.#view = options.view;
     this.#clock = options.clock;
     this.#instance = options.instance;
-    this.#tellNews = options.tellNews;
+    this.#notifyMaster = options.notifyMaster;
   }
 
-  /** There may be news of these VMs. */
+  /** These VMs may have changed. */
   changed(vms: readonly VmId[]): void {
     const asker = this.#asker;
     if (asker === null) return;
     if (this.#clock.now() - asker.atMs >= haLimits.outlookFullMs) {
-      this.#asker = null; // nobody asks any more
-      this.#news = null;
+      this.#asker = null; // no master asks any more
+      this.#dirty = null;
       return;
     }
-    for (const vm of vms) this.#news?.add(vm);
-    if (!asker.isTold) this.#tellNews(asker.host);
-    asker.isTold = true;
+    for (const vm of vms) this.#dirty?.add(vm);
+    if (!asker.isNotified) this.#notifyMaster(asker.host);
+    asker.isNotified = true;
   }
 
   answer(from: HostId, { instance, since }: OutlookQuestion): OutlookAnswer {
-    this.#look();
-    this.#asker = { host: from, atMs: this.#clock.now(), isTold: false };
+    this.#scan();
+    this.#asker = { host: from, atMs: this.#clock.now(), isNotified: false };
     const known = instance === this.#instance ? since : 0;
-    const news = [...this.#told]
+    const changed = [...this.#entries]
       .filter(([, { version }]) => version > known)
       .sort(([, a], [, b]) => a.version - b.version);
-    const part = news.slice(0, haLimits.outlookVmsAtOnce);
+    const part = changed.slice(0, haLimits.outlookVmsAtOnce);
     const [, last] = part.at(-1) ?? [null, { version: this.#version }];
     const answer = { instance: this.#instance, version: last.version };
-    const isMore = part.length < news.length;
-    return { ...answer, isMore, ...this.#tell(part.map(([vm]) => vm)) };
+    const isMore = part.length < changed.length;
+    return { ...answer, isMore, ...this.#describe(part.map(([vm]) => vm)) };
   }
 
-  #tell(vms: readonly VmId[]): Pick<OutlookAnswer, 'vms' | 'gone' | 'removed'> {
+  #describe(vms: readonly VmId[]): Pick<OutlookAnswer, 'vms' | 'gone' | 'removed'> {
     const { current } = this.#view.of(vms);
     const seen: ToldVm[] = [];
     const gone: VmId[] = [];
@@ -84,7 +84,7 @@ export class Outlook {
     for (const vm of vms) {
       const view = this.#storage.vm(vm);
       if (view === null || view.lifecycle === 'removing') removed.push(vm);
-      else if (view.lifecycle === 'creating' || this.#told.get(vm)?.revision === null)
+      else if (view.lifecycle === 'creating' || this.#entries.get(vm)?.revision === null)
         gone.push(vm);
       else {
         const { name, revision, lock, dataHosts } = view;
@@ -96,36 +96,36 @@ export class Outlook {
     return { vms: seen, gone, removed };
   }
 
-  /** Checks the VMs that may have news, or all VMs if it is not known which these are: nobody tells what becomes
-   * inaccessible. */
-  #look(): void {
+  /** Checks the VMs that may have changed, or all VMs if it is not known which these are: the store does not notify
+   * when a VM becomes inaccessible. */
+  #scan(): void {
     const nowMs = this.#clock.now();
     const reached = this.#storage.reachableHosts().join();
-    const isOld = nowMs - this.#lookedAtMs >= haLimits.outlookFullMs;
-    const news = isOld || reached !== this.#reached ? null : this.#news;
-    const access = this.#storage.accessibility(news === null ? undefined : [...news]);
-    if (news === null) this.#lookedAtMs = nowMs;
+    const isOld = nowMs - this.#scannedAtMs >= haLimits.outlookFullMs;
+    const changed = isOld || reached !== this.#reached ? null : this.#dirty;
+    const access = this.#storage.accessibility(changed === null ? undefined : [...changed]);
+    if (changed === null) this.#scannedAtMs = nowMs;
     this.#reached = reached;
-    this.#news = new Set();
-    if (news === null) this.#forgetRemoved(nowMs);
-    for (const vm of news ?? new Set([...this.#told.keys(), ...access.keys()])) {
+    this.#dirty = new Set();
+    if (changed === null) this.#forgetRemoved(nowMs);
+    for (const vm of changed ?? new Set([...this.#entries.keys(), ...access.keys()])) {
       const isReached = access.get(vm)?.accessible === true;
       this.#note(vm, isReached ? (this.#storage.vm(vm)?.revision ?? null) : null);
     }
   }
 
   #note(vm: VmId, revision: number | null): void {
-    const told = this.#told.get(vm);
-    if (told === undefined ? revision === null : told.revision === revision) return;
+    const entry = this.#entries.get(vm);
+    if (entry === undefined ? revision === null : entry.revision === revision) return;
     this.#version += 1;
-    this.#told.set(vm, { version: this.#version, revision, atMs: this.#clock.now() });
+    this.#entries.set(vm, { version: this.#version, revision, atMs: this.#clock.now() });
   }
 
-  /** Every new master is told of all that is kept here, the oldest first: it must not hear of the VMs of years. */
+  /** Every new master gets all entries, oldest first, so those of removed VMs must not pile up. */
   #forgetRemoved(nowMs: number): void {
-    for (const [vm, { revision, atMs }] of this.#told) {
+    for (const [vm, { revision, atMs }] of this.#entries) {
       const isOld = revision === null && nowMs - atMs >= haLimits.outlookRemovedMs;
-      if (isOld && this.#storage.vm(vm) === null) this.#told.delete(vm);
+      if (isOld && this.#storage.vm(vm) === null) this.#entries.delete(vm);
     }
   }
 }

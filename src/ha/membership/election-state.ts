@@ -1,5 +1,5 @@
-// The role of this host in the election at the moment, and the master that it follows. It carries out what `decide`
-// decides, and tells its owner when this host becomes master or ceases to be.
+// This host's current role in the election, and the master that it follows. It applies the decisions of election.ts,
+// and calls back when this host is elected or abdicates.
 
 import type { HostKind } from '../../model/host.ts';
 import { type HostId, type Term, term } from '../../model/ids.ts';
@@ -21,7 +21,7 @@ interface ElectionStateOptions {
   readonly reachable: () => number;
   readonly onElected: (why: string) => void;
   readonly onAbdicated: (why: string) => void;
-  /** Called when the others should soon hear of a change. */
+  /** Called when a heartbeat should announce a change soon. */
   readonly onChange: () => void;
 }
 
@@ -65,7 +65,7 @@ export class ElectionState {
     this.#following = null;
   }
 
-  /** Gives up whatever role this host has, and listens again. */
+  /** Drops this host's role, and enters the election again. */
   restart(nowMs: number, why: string): void {
     if (this.#role === 'master') this.#options.onAbdicated(why);
     this.#enterElection(nowMs, why);
@@ -101,7 +101,7 @@ export class ElectionState {
     }
   }
 
-  /** True if `decide` could only say `stay`: this host follows a master that it hears, or is master and hears no
+  /** True if `decide` could only say `stay`: this host follows a linked master, or is master and is linked to no
    * other. That is nearly always so, and this check spares building the view of all hosts. */
   #isSettled(): boolean {
     const { membership } = this.#options;

@@ -1,7 +1,7 @@
-// Each agent decides alone who is master, from what it hears: no votes, no consensus. Safety comes from the locks. An
-// election only keeps two masters from doing the same work, so it may be wrong for a moment, but it must come to rest.
-// To that end all agents compute the same ranking, and a master that is heard and better than the other masters is not
-// replaced.
+// The master election, as a pure function. Each agent decides alone, from the heartbeats that it receives: no votes, no
+// consensus. Safety comes from the locks. An election only keeps two masters from doing the same work, so it may be
+// wrong for a moment, but it must converge. To that end all agents compute the same ranking, and a reachable master is
+// only replaced by another master that ranks higher.
 
 import type { HostKind } from '../../model/host.ts';
 import type { HostId, Term } from '../../model/ids.ts';
@@ -24,7 +24,7 @@ export interface ElectionView {
   /** How long this agent has been in the election, and how long it must have been before it stands. */
   readonly inElectionMs: number;
   readonly waitMs: number;
-  /** Claims of the members that this agent hears, itself not included. */
+  /** Claims of the members that are linked to this agent, itself not included. */
   readonly linked: readonly Claim[];
   /** How many other members there are. */
   readonly others: number;

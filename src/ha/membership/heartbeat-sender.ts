@@ -1,5 +1,5 @@
-// What this host tells the others about itself: heartbeats, and a list of its VMs, of the storage hosts that it
-// reaches and of what it offers to guests. The list is sent whenever it changed, but at most every 100 ms.
+// Sends this host's heartbeats and its VM list. The list also names the storage hosts that it reaches and its
+// capabilities. It is sent whenever it has changed, but at most every 100 ms.
 
 import type { HostId } from '../../model/ids.ts';
 import type { Peer } from '../../peer/peer.ts';
@@ -33,8 +33,8 @@ export class HeartbeatSender {
     this.#sent = { instance: options.instance, version: 0, vms: [], reaches: [] };
   }
 
-  /** Sends a heartbeat to these hosts. It tells each whether this host hears it, so there are at most two different
-   * bodies. */
+  /** Sends a heartbeat to these hosts. It tells each whether its heartbeats arrive here, so there are at most two
+   * different bodies. */
   beat(to: Iterable<HostId>, claim: Claim, master: HostId | null, nowMs: number): void {
     const heard: HostId[] = [];
     const unheard: HostId[] = [];
@@ -70,7 +70,7 @@ export class HeartbeatSender {
     this.#isListDue = true;
   }
 
-  /** Takes the hosts of the storage network that this one reaches now. */
+  /** Sets the hosts of the storage network that this one reaches now. */
   reaches(hosts: readonly HostId[]): void {
     if (hosts.join() === this.#reaches.join()) return;
     this.#reaches = hosts;

@@ -1,5 +1,5 @@
-// How this host sees the others, from what it hears on the HA network and which hosts it reaches on the storage
-// network.
+// Derives another host's state and status from its heartbeats on the HA network, and from whether it answers on the
+// storage network.
 
 import type { HostId } from '../../model/ids.ts';
 import type { HaHostView, HostState } from '../api.ts';
@@ -18,7 +18,7 @@ export function stateOf(
     return heardAtMs === null && before === 'unknown' ? 'unknown' : 'hostDown';
   }
   if (heardAtMs === null || beat === null) return 'unknown';
-  if (member.linkedAtMs === null) return before; // it does not hear us yet
+  if (member.linkedAtMs === null) return before; // the link is still one-way
   if (beat.role === 'election') return 'election';
   if (beat.role === 'master') return 'master';
   return beat.master === master ? 'connectedToMaster' : 'networkPartitionedFromMaster';

@@ -1,4 +1,4 @@
-// What a VM boots may be changed when there is a system on its disk.
+// What a VM boots from can be changed once its disk holds a system.
 
 import { expect, it } from 'vitest';
 import { Cluster } from '../../support/cluster.ts';

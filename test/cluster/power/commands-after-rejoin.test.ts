@@ -1,4 +1,5 @@
-// Commands to a host that was started, or was cut off, until just now: its directory lags by some hundred milliseconds.
+// Commands to a host that has just started or rejoined after a partition: its directory lags by some hundred
+// milliseconds.
 
 import { beforeEach, describe, expect, it } from 'vitest';
 import { hostId } from '../../../src/model/ids.ts';

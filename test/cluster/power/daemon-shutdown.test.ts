@@ -1,4 +1,4 @@
-// A daemon that begins anew in its process must let go of everything, whatever it was at.
+// A daemon that restarts within its process must release everything, whatever it was doing.
 
 import { expect, it } from 'vitest';
 import type { Host } from '../../../src/host/create-host.ts';

@@ -1,4 +1,4 @@
-// What a guest's driver could not do at once is tried again: no VM stays behind because of it.
+// Calls to the guest driver that fail are retried, so that no VM gets stuck.
 
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { HoldfastError } from '../../../src/model/errors.ts';

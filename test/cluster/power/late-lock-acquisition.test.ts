@@ -1,5 +1,6 @@
-// A user's wish is given up half-way: its host is cut off as it takes the lock, and is the only one that has accepted
-// that. The VM goes on where it was. When its host dies much later, and the other one is back, the take comes true.
+// A user's command is aborted half-way: its host is partitioned as it takes the lock, and is the only voter that has
+// accepted the change. The VM keeps running. Much later its host dies and the other one returns, and the old change is
+// committed after all.
 
 import { beforeEach, expect, it } from 'vitest';
 import type { VmRequest } from '../../../src/manager/api.ts';

@@ -1,4 +1,4 @@
-// The host that switches a VM off for its user, because the VM's own host is dead, is lost amid that.
+// A host records a power-off because the VM's own host is dead, and fails in the middle of that.
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../src/model/ids.ts';

@@ -1,4 +1,4 @@
-// A VM that was switched off stays off, whatever else happens to its guest and its host meanwhile.
+// A VM that was powered off stays off, whatever happens to its guest and its host meanwhile.
 
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import type { VmRequest } from '../../../src/manager/api.ts';

@@ -1,4 +1,4 @@
-// As "has a guest go on that could not at once" in tried-again.test.ts, where a new daemon has just opened the guest's disks.
+// A failed resume is retried, as in driver-retries.test.ts, also when a new daemon has just reopened the guest's disks.
 
 import { afterEach, expect, it, vi } from 'vitest';
 import { HoldfastError } from '../../../src/model/errors.ts';

@@ -1,5 +1,5 @@
-// A daemon stands still in the middle of a user's command. When it goes on, what the command rests on is long over, and
-// its user has gone on with another host.
+// A daemon stalls in the middle of a user's command. When it resumes, the command's premises no longer hold, and the
+// user has retried on another host.
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../src/model/ids.ts';

@@ -1,3 +1,5 @@
+// A VM starts while the daemon of a host with one of its replicas restarts.
+
 import { expect, it } from 'vitest';
 import { hostId } from '../../../src/model/ids.ts';
 import { Cluster } from '../../support/cluster.ts';

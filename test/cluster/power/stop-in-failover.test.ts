@@ -1,5 +1,5 @@
-// A user switches a VM off while its host is cut off or stands still, and HA starts it elsewhere at the same moment. Who is
-// told that it is off may rely on it.
+// A user powers a VM off while its host is partitioned or stalled, and HA restarts it elsewhere at the same moment. A
+// user who is told that it is off can rely on that.
 
 import { describe, expect, it } from 'vitest';
 import type { DiskRequest } from '../../../src/manager/api.ts';

@@ -1,5 +1,5 @@
-// A host whose daemon starts without a usable store, and finds guests that it can not serve: they stand,
-// others may have them, and what became of their locks it learns though it can not ask.
+// A daemon starts without a usable store, and adopts guests whose disks it cannot serve. They stay paused, other hosts
+// may take them over, and the daemon learns what became of their locks although it cannot vote.
 
 import { describe, expect, it } from 'vitest';
 import type { VmRequest } from '../../../src/manager/api.ts';
