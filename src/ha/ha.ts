@@ -19,7 +19,7 @@ import type { VmRunner } from '../runner/api.ts';
 import type { Storage } from '../storage/api/storage.ts';
 import { serveMasterRequests } from './agent/agent.ts';
 import { ProtectionAgent } from './agent/protection-agent.ts';
-import { Outlook } from './agent/reachability-report.ts';
+import { ReachabilityReport } from './agent/reachability-report.ts';
 import { WaitListCache } from './agent/wait-list-cache.ts';
 import type { Ha, HaHostView, HostState } from './api.ts';
 import { Recoveries } from './failover/recoveries.ts';
@@ -76,7 +76,7 @@ class HaModule implements Ha {
   readonly #targets: Targets;
   readonly #view: ProtectionView;
   readonly #own: VmAccess;
-  readonly #reachability: Outlook;
+  readonly #reachability: ReachabilityReport;
   readonly #protection: ProtectionAgent;
   readonly #recoveries = new Recoveries();
   readonly #heartbeats: HeartbeatSender;
@@ -141,9 +141,9 @@ class HaModule implements Ha {
     this.#targets = new Targets({ self, kind, membership: this.#membership, runner, storage });
     this.#view = new ProtectionView(storage, clock);
     this.#own = ownVmAccess(storage, this.#view);
-    this.#reachability = new Outlook({
+    this.#reachability = new ReachabilityReport({
       ...{ storage, view: this.#view, clock, instance },
-      tellNews: (master) => this.#peer.send(master, 'ha.news', null),
+      notifyMaster: (master) => this.#peer.send(master, 'ha.news', null),
     });
     this.#protection = new ProtectionAgent(
       {

@@ -49,7 +49,7 @@ export class Adopter {
     if (guest.state === 'exited') return;
     entry.onLeaseValid = () => this.#queueReopen(entry);
     if (guest.wasHeard) entry.heartbeat.expect();
-    if (guest.isMute) entry.heartbeat.mute();
+    if (guest.isMute) entry.heartbeat.agentStopped();
     log.info(`adopted the guest of ${name} (${guest.state})`, { vm, epoch });
     onPoweredOn(vm, epoch);
   }

@@ -37,7 +37,7 @@ export class GuestEvents {
   async killHung(vm: VmId, epoch: Epoch): Promise<void> {
     const { vms, teardown } = this.#parts;
     const entry = vms.get(vm);
-    const isHung = entry?.epoch === epoch && (await entry.hang.stillHangs());
+    const isHung = entry?.epoch === epoch && (await entry.hang.isStillHung());
     if (entry === undefined || !isHung || vms.isClosed || !entry.life.is('running')) {
       throw new HoldfastError('conflict', `VM ${entry?.name ?? vm} is not hung on this host`);
     }
@@ -72,7 +72,7 @@ export class GuestEvents {
         return;
       case 'mute':
         emit('vm.silent', `The guest agent of VM ${entry.name} stopped responding`, entry);
-        entry.heartbeat.mute();
+        entry.heartbeat.agentStopped();
         this.#suspendHangWatch(entry);
         return;
       case 'panicked':

@@ -40,7 +40,7 @@ export function watchGuest(options: {
   const heartbeat = new GuestHeartbeat({
     ...{ clock, isRunning, silentAfterMs: timings.guestSilentAfterMs },
     events: {
-      heard(afterSilence) {
+      responding(afterSilence) {
         const again = afterSilence ? ' again' : '';
         emit('vm.ready', `The guest of VM ${vm.name} is responding${again}`, vm);
         hang.end();

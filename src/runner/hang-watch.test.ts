@@ -30,10 +30,10 @@ it('hangs when it has asked for nothing for long enough, and is told of once', a
   const { said, watch, go } = watched();
   watch.begin();
   await go(29_000);
-  expect([watch.hangs, said]).toEqual([false, []]);
+  expect([watch.isHung, said]).toEqual([false, []]);
   await go(60_000);
-  expect([watch.hangs, said]).toEqual([true, [true]]);
-  const still = watch.stillHangs();
+  expect([watch.isHung, said]).toEqual([true, [true]]);
+  const still = watch.isStillHung();
   await go(1000);
   expect(await still).toBe(true);
 });
@@ -70,7 +70,7 @@ it('is taken back when it asks for something, also at the last look', async () =
   watch.begin();
   await go(40_000);
   guest.activity = { requests: 8, inFlight: 0 };
-  const still = watch.stillHangs();
+  const still = watch.isStillHung();
   await go(1000);
   expect(await still).toBe(false);
   expect(said).toEqual([true, false]);
@@ -80,7 +80,7 @@ it('is heard at the last look, if its sign has come already and only waits to be
   const { clock, said, watch, go } = watched();
   watch.begin();
   await go(40_000);
-  const still = watch.stillHangs();
+  const still = watch.isStillHung();
   clock.after(1, () => watch.end()); // the order is read before the guest's sign
   for (let turn = 0; turn < 5; turn += 1) await Promise.resolve();
   await go(1000);
@@ -99,7 +99,7 @@ it('ends when the guest is heard, and keeps what was seen of one that is being e
   await go(40_000);
   watch.stop();
   await go(40_000);
-  expect([watch.hangs, said]).toEqual([true, [true]]);
+  expect([watch.isHung, said]).toEqual([true, [true]]);
   watch.end();
   expect(said).toEqual([true, false]);
 });

@@ -23,7 +23,7 @@ export class HangWatch {
   #requests: number | null = null;
   #quietSinceMs = 0;
   #polledAtMs = 0;
-  #hangs = false;
+  #isHung = false;
 
   constructor(options: {
     readonly clock: Clock;
@@ -38,8 +38,8 @@ export class HangWatch {
     this.#changed = options.changed;
   }
 
-  get hangs(): boolean {
-    return this.#hangs;
+  get isHung(): boolean {
+    return this.#isHung;
   }
 
   /** The guest is silent from now on. */
@@ -63,11 +63,11 @@ export class HangWatch {
   }
 
   /** Polls once more; resolves to whether the guest is still hung. */
-  async stillHangs(): Promise<boolean> {
+  async isStillHung(): Promise<boolean> {
     const round = this.#round;
     await pause(this.#clock, lastChanceMs);
     if (round === this.#round) await this.#poll();
-    return this.#hangs;
+    return this.#isHung;
   }
 
   async #pollRepeatedly(): Promise<void> {
@@ -93,8 +93,8 @@ export class HangWatch {
   }
 
   #set(hangs: boolean): void {
-    if (hangs === this.#hangs) return;
-    this.#hangs = hangs;
+    if (hangs === this.#isHung) return;
+    this.#isHung = hangs;
     this.#changed(hangs);
   }
 }

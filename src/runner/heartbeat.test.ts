@@ -11,7 +11,7 @@ function watched() {
     silentAfterMs: 1000,
     isRunning: () => guest.runs,
     events: {
-      heard: (afterSilence) => said.push(afterSilence ? 'heard again' : 'heard'),
+      responding: (afterSilence) => said.push(afterSilence ? 'heard again' : 'heard'),
       silent: () => said.push('silent'),
     },
   });
@@ -33,7 +33,7 @@ it('tells of a silence, and of its end', () => {
   const { clock, said, heartbeat } = watched();
   heartbeat.beat();
   clock.advance(1500);
-  expect([heartbeat.isReady, heartbeat.wasHeard]).toEqual([false, true]);
+  expect([heartbeat.isReady, heartbeat.hasResponded]).toEqual([false, true]);
   heartbeat.beat();
   clock.advance(5000);
   expect(said).toEqual(['heard', 'silent', 'heard again', 'silent']);
@@ -75,10 +75,10 @@ it('counts the silence of a guest that an earlier daemon has heard, and takes it
 it('expects nothing of a guest that has reset itself until it is heard anew', () => {
   const { clock, said, heartbeat } = watched();
   heartbeat.beat();
-  heartbeat.mute(); // what reports in the guest has ended; the guest has come up all the same
-  expect([heartbeat.isReady, heartbeat.wasHeard]).toEqual([false, true]);
+  heartbeat.agentStopped(); // what reports in the guest has ended; the guest has come up all the same
+  expect([heartbeat.isReady, heartbeat.hasResponded]).toEqual([false, true]);
   heartbeat.reset();
-  expect([heartbeat.isReady, heartbeat.wasHeard]).toEqual([false, false]);
+  expect([heartbeat.isReady, heartbeat.hasResponded]).toEqual([false, false]);
   clock.advance(30_000);
   heartbeat.beat();
   clock.advance(1500);
@@ -88,7 +88,7 @@ it('expects nothing of a guest that has reset itself until it is heard anew', ()
 it('expects nothing of a guest that had become mute before the daemon was restarted, but knows that it came up', () => {
   const { clock, said, heartbeat } = watched();
   heartbeat.expect();
-  heartbeat.mute();
+  heartbeat.agentStopped();
   clock.advance(30_000);
-  expect([heartbeat.wasHeard, said]).toEqual([true, []]);
+  expect([heartbeat.hasResponded, said]).toEqual([true, []]);
 });

@@ -5,7 +5,7 @@ import type { Clock, Timer } from '../ports/clock.ts';
 
 export interface GuestHeartbeatEvents {
   /** The first heartbeat, or the first after a silence. */
-  heard(afterSilence: boolean): void;
+  responding(afterSilence: boolean): void;
   silent(forMs: number): void;
 }
 
@@ -40,7 +40,7 @@ export class GuestHeartbeat {
   }
 
   /** The guest has sent a heartbeat since its start, however long ago. */
-  get wasHeard(): boolean {
+  get hasResponded(): boolean {
     return this.#wasHeard;
   }
 
@@ -52,7 +52,7 @@ export class GuestHeartbeat {
     this.#isHeard = true;
     this.#wasHeard = true;
     this.#isSilent = false;
-    if (!wasReady) this.#events.heard(afterSilence);
+    if (!wasReady) this.#events.responding(afterSilence);
     this.#watch(this.#silentAfterMs);
   }
 
@@ -65,12 +65,12 @@ export class GuestHeartbeat {
 
   /** The guest was reset. Its agent may take any time to come up, if it ever does. */
   reset(): void {
-    this.mute();
+    this.agentStopped();
     this.#wasHeard = false;
   }
 
   /** The guest agent was stopped, so silence means nothing until the next heartbeat. */
-  mute(): void {
+  agentStopped(): void {
     this.#sinceMs = null;
     this.#isHeard = false;
     this.#isSilent = false;

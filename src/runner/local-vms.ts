@@ -206,8 +206,8 @@ export class LocalVms {
     const { vm, name, epoch, life, heartbeat, hang } = entry;
     const spec = this.spec(entry);
     const row: RunningVm = {
-      ...{ vm, name, epoch, state: life.state, hung: hang.hangs },
-      ...{ ready: heartbeat.isReady, wasHeard: heartbeat.wasHeard },
+      ...{ vm, name, epoch, state: life.state, hung: hang.isHung },
+      ...{ ready: heartbeat.isReady, wasHeard: heartbeat.hasResponded },
       cpus: spec?.cpus ?? 1,
       memoryBytes: spec?.memoryBytes ?? 0,
       ...(entry.addresses.length === 0 ? {} : { addresses: entry.addresses }),

@@ -10,13 +10,13 @@ import type { VmRunner } from '../../runner/api.ts';
 import type { StorageAccess, StorageCatalog, StorageLocks } from '../../storage/api/storage.ts';
 import type { HaMessages } from '../messages.ts';
 import type { VmAccess } from '../view/vm-access.ts';
-import type { Outlook } from './reachability-report.ts';
+import type { ReachabilityReport } from './reachability-report.ts';
 
 export function serveMasterRequests(options: {
   readonly peer: TypedPeer<HaMessages>;
   readonly storage: StorageAccess & Pick<StorageCatalog, 'vm'> & Pick<StorageLocks, 'hasStore'>;
   readonly own: VmAccess;
-  readonly reachability: Outlook;
+  readonly reachability: ReachabilityReport;
   readonly runner: VmRunner;
   readonly log: Log;
   /** The master that this host follows; null if there is none, or if this module is stopped or has just stalled. */

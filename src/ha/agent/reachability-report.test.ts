@@ -5,7 +5,7 @@ import { VirtualClock } from '../../../test/support/virtual-clock.ts';
 import { hostId, type VmId, vmId } from '../../model/ids.ts';
 import type { Storage } from '../../storage/api/storage.ts';
 import type { ProtectionView } from '../view/protection-view.ts';
-import { Outlook } from './reachability-report.ts';
+import { ReachabilityReport } from './reachability-report.ts';
 
 it('tells a new master only of VMs that were removed lately', () => {
   const clock = new VirtualClock();
@@ -19,7 +19,13 @@ it('tells a new master only of VMs that were removed lately', () => {
         : null,
   } as unknown as Storage;
   const view = { of: () => ({ current: new Map() }) } as unknown as ProtectionView;
-  const outlook = new Outlook({ storage, view, clock, instance: 'i', tellNews() {} });
+  const outlook = new ReachabilityReport({
+    storage,
+    view,
+    clock,
+    instance: 'i',
+    notifyMaster() {},
+  });
   const told = () => outlook.answer(hostId('h2'), { instance: null, since: 0 });
   for (let day = 0; day < 100; day += 1) {
     there = Array.from({ length: 10 }, (_, index) => vmId(`vm-${day}-${index}`));

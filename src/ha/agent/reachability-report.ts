@@ -19,7 +19,7 @@ interface Entry {
   readonly atMs: number;
 }
 
-export class Outlook {
+export class ReachabilityReport {
   readonly #storage: Storage;
   readonly #view: ProtectionView;
   readonly #clock: Clock;

@@ -46,7 +46,7 @@ interface Paused {
 }
 
 /** What a heartbeat asks of its receiver. */
-export interface Heard {
+export interface HeartbeatResult {
   /** The heartbeat says something new, or the link is new. */
   readonly changed: boolean;
   /** The host was silent before and may not know yet that it is heard, so it needs an answer. */
@@ -160,7 +160,7 @@ export class Membership {
     return heardAtMs !== null && nowMs - heardAtMs < this.#timings.suspectAfterMs;
   }
 
-  heard(from: HostId, beat: Heartbeat, nowMs: number): Heard {
+  heard(from: HostId, beat: Heartbeat, nowMs: number): HeartbeatResult {
     const member = this.#members.get(from);
     if (member === undefined) return { changed: false, answer: false, wantsList: false };
     const answer = !this.hears(from, nowMs);
