@@ -1,0 +1,175 @@
+// The outgoing side of the TLS transport: dials each known host, verifies its certificate, and redials with jittered
+// exponential backoff.
+
+import type { TcpNetConnectOpts } from 'node:net';
+import { connect, type SecureContext, type TLSSocket } from 'node:tls';
+import { parseAddress } from '../../model/address.ts';
+import type { HostId } from '../../model/ids.ts';
+import type { Clock, Timer } from '../../ports/clock.ts';
+import type { Log } from '../../ports/log.ts';
+import type { Random } from '../../ports/random.ts';
+import { readIdentity } from './identity.ts';
+import { createNameLookup } from './name-lookup.ts';
+import type { SessionClose, TlsSession } from './tls-session.ts';
+
+/** Timeout of the TCP connect. The kernel of a reachable host answers at once, however busy its daemon is. TCP would
+ * retransmit a lost SYN only after a second, and guests would wait that long when the network comes back. */
+const connectTimeoutMs = 400;
+/** After this many consecutive failures the other side may dial instead. Its address may have changed while this host
+ * was down, or it may not have announced the new one yet. */
+const failuresBeforeReversal = 10;
+const minRedialMs = 100;
+const maxRedialMs = 400;
+/** Interval between dials of a slow route. Most former hosts never return, but one that is powered on again must learn
+ * of its removal before it starts VMs, which takes it more than 2 s. */
+const slowRedialMs = 1000;
+
+export interface TlsDialerOptions {
+  readonly network: string;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Log;
+  readonly secureContext: SecureContext;
+  readonly protocols: string[];
+  /** Whether a session with the host is up, whichever side dialled. */
+  isConnected(host: HostId): boolean;
+  isStopped(): boolean;
+  openSession(host: HostId, socket: TLSSocket): TlsSession;
+}
+
+/** A host that this one dials. */
+interface Route {
+  readonly host: HostId;
+  readonly address: string;
+  /** Dialled rarely, and only while there is no session: the host was removed, or is the side that should dial. */
+  readonly isSlow: boolean;
+  failures: number;
+  /** `failures` at the moment when the host dialled in out of turn and was redialled; null if it has not. */
+  failuresAtCall: number | null;
+  session: TlsSession | null;
+  redial: Timer | null;
+}
+
+export class TlsDialer {
+  readonly #options: TlsDialerOptions;
+  readonly #routes = new Map<HostId, Route>();
+  readonly #lookup = createNameLookup();
+
+  constructor(options: TlsDialerOptions) {
+    this.#options = options;
+  }
+
+  hosts(): Iterable<HostId> {
+    return this.#routes.keys();
+  }
+
+  /** Starts dialling the host, unless it has a route already. */
+  add(host: HostId, address: string, isSlow: boolean): void {
+    if (this.#routes.has(host)) return;
+    const route: Route = {
+      host,
+      address,
+      isSlow,
+      failures: 0,
+      failuresAtCall: null,
+      session: null,
+      redial: null,
+    };
+    this.#routes.set(host, route);
+    if (isSlow) this.#dialLater(route, slowRedialMs);
+    else this.#dial(route);
+  }
+
+  /** Stops dialling the host, and closes the session that was dialled. */
+  remove(host: HostId, reason: string): void {
+    const route = this.#routes.get(host);
+    this.#routes.delete(host);
+    route?.redial?.cancel();
+    route?.session?.close(reason);
+  }
+
+  hasDialled(session: TlsSession): boolean {
+    return this.#routes.get(session.host)?.session === session;
+  }
+
+  /** Whether a dial has failed even after the host itself reached this one. */
+  hasFailedSinceCall(host: HostId): boolean {
+    const { failures = 0, failuresAtCall = null } = this.#routes.get(host) ?? {};
+    return failuresAtCall !== null && failures > failuresAtCall;
+  }
+
+  /** The host dialled in out of turn. If dials to it have been failing, the network may be back: redial now. */
+  onCall(host: HostId): void {
+    const route = this.#routes.get(host);
+    if (route === undefined) return;
+    if (route.failures < failuresBeforeReversal || route.failuresAtCall !== null) return;
+    route.session?.close('it is dialled anew');
+    route.redial?.cancel();
+    route.failuresAtCall = route.failures;
+    this.#dial(route);
+  }
+
+  onSessionUp(host: HostId): void {
+    const route = this.#routes.get(host);
+    if (route === undefined) return;
+    route.failures = 0;
+    route.failuresAtCall = null;
+  }
+
+  /** Redials if this host had dialled the session. */
+  onSessionClosed(session: TlsSession, { wasUp, reason }: SessionClose): void {
+    const { network, log, isStopped } = this.#options;
+    const { host } = session;
+    const route = this.#routes.get(host);
+    if (route?.session !== session) return;
+    route.session = null;
+    if (isStopped()) return;
+    if (!wasUp) {
+      const message = `${host} at ${route.address} can not be reached: ${reason}`;
+      if (route.failures === 0) log.warn(message, { network, host });
+      else log.debug(message, { network, host });
+    }
+    const backoffMs = Math.min(maxRedialMs, minRedialMs * 2 ** Math.min(route.failures, 10));
+    route.failures += 1;
+    this.#dialLater(route, route.isSlow ? slowRedialMs : backoffMs);
+  }
+
+  #dial(route: Route): void {
+    const { network, clock, log, isConnected, openSession } = this.#options;
+    if (route.isSlow && isConnected(route.host)) return this.#dialLater(route, slowRedialMs);
+    const target = parseAddress(route.address);
+    if (target === null) return log.error(`${route.address} is not an address`, { network });
+    const socket = this.#connect(route, target);
+    const session = openSession(route.host, socket);
+    const timeout = clock.after(connectTimeoutMs, () => session.close('it does not answer'));
+    socket.once('connect', () => timeout.cancel());
+    socket.once('close', () => timeout.cancel());
+    route.session = session;
+  }
+
+  #connect(route: Route, target: { host: string; port: number }): TLSSocket {
+    const tcp: TcpNetConnectOpts = {
+      ...target,
+      lookup: this.#lookup,
+      // A name may resolve to a second address, which needs its share of the timeout.
+      autoSelectFamilyAttemptTimeout: connectTimeoutMs / 2,
+    };
+    return connect({
+      ...tcp,
+      secureContext: this.#options.secureContext,
+      minVersion: 'TLSv1.3',
+      ALPNProtocols: this.#options.protocols,
+      servername: route.host,
+      checkServerIdentity: (_, certificate) => {
+        const identity = readIdentity(certificate);
+        if (identity?.role === 'host' && identity.name === route.host) return undefined;
+        return new Error(`the certificate at ${route.address} is not that of ${route.host}`);
+      },
+    });
+  }
+
+  #dialLater(route: Route, withinMs: number): void {
+    const { clock, random } = this.#options;
+    route.redial = clock.after(withinMs * (0.5 + random.next() / 2), () => this.#dial(route));
+  }
+}

@@ -1,0 +1,162 @@
+// One TLS connection to another host: framing, the handshake and idle timeouts, and the send queue. The transport
+// decides when a session is up; a session that is closed is never reused.
+
+import type { TLSSocket } from 'node:tls';
+import type { HostId } from '../../model/ids.ts';
+import { limits } from '../../model/limits.ts';
+import type { Clock, Timer } from '../../ports/clock.ts';
+import type { SessionEnd } from '../../ports/transport.ts';
+import { FrameReader, FrameWriter } from './frame-stream.ts';
+
+export const handshakeTimeoutMs = 1500;
+/** A peer that responds but reads slowly must not fill this host's memory. */
+const maxQueuedBytes = 4 * limits.maxFrameBytes;
+/** The most bulk data queued ahead of a later heartbeat: 30 ms at 1 Gbit/s. The backlog behind it is unbounded, because
+ * it belongs to guest requests in flight, whose data is in memory anyway. */
+const maxAheadBytes = 4 * 1024 * 1024;
+
+export interface SessionClose {
+  readonly wasUp: boolean;
+  readonly reason: string;
+  readonly end: SessionEnd;
+}
+
+export interface TlsSessionOptions {
+  readonly clock: Clock;
+  readonly idleTimeoutMs: number;
+  onFrame(session: TlsSession, frame: Uint8Array): void;
+  /** Called once, from within `close`. */
+  onClose(session: TlsSession, close: SessionClose): void;
+}
+
+interface BulkFrame {
+  readonly chunks: readonly Uint8Array[];
+  readonly sent: () => void;
+}
+
+export class TlsSession {
+  readonly host: HostId;
+  readonly socket: TLSSocket;
+  readonly #options: TlsSessionOptions;
+  readonly #writer: FrameWriter;
+  /** Bulk frames that wait for space in the socket, in order. */
+  #backlog: BulkFrame[] = [];
+  #state: 'opening' | 'up' | 'closed' = 'opening';
+  #lastReceivedAt: number;
+  /** The handshake timeout while opening, then the idle timeout. */
+  #timer: Timer;
+
+  constructor(host: HostId, socket: TLSSocket, options: TlsSessionOptions) {
+    this.host = host;
+    this.socket = socket;
+    this.#options = options;
+    this.#writer = new FrameWriter(socket);
+    this.#lastReceivedAt = options.clock.now();
+    this.#timer = options.clock.after(handshakeTimeoutMs, () =>
+      this.close('the handshake takes too long'),
+    );
+    this.#watchSocket();
+  }
+
+  get isUp(): boolean {
+    return this.#state === 'up';
+  }
+
+  get isClosed(): boolean {
+    return this.#state === 'closed';
+  }
+
+  /** Ends the handshake: from now on only the idle timeout applies. */
+  markUp(): void {
+    const { clock, idleTimeoutMs } = this.#options;
+    this.#state = 'up';
+    this.#timer.cancel();
+    this.#timer = clock.after(idleTimeoutMs, () => this.#checkIdle());
+  }
+
+  /** Writes a frame of the handshake. */
+  greet(frame: Uint8Array): void {
+    this.#writer.write([frame]);
+  }
+
+  /** See `Transport.send`. */
+  send(chunks: readonly Uint8Array[], sent?: () => void): boolean {
+    if (this.socket.destroyed) return false;
+    if (this.#queuedBytes() > maxQueuedBytes) {
+      // Deferred, because the caller of `send` does not expect a callback from within.
+      this.#options.clock.defer(() => this.close('the peer reads too slowly'));
+      return false;
+    }
+    if (sent === undefined) this.#writer.write(chunks);
+    else {
+      this.#backlog.push({ chunks, sent });
+      this.#drainBacklog();
+    }
+    return true;
+  }
+
+  close(reason: string, end: SessionEnd = 'silent'): void {
+    if (this.isClosed) return;
+    const wasUp = this.isUp;
+    this.#state = 'closed';
+    this.#timer.cancel();
+    this.socket.destroy();
+    this.#backlog = [];
+    this.#options.onClose(this, { wasUp, reason, end });
+  }
+
+  #watchSocket(): void {
+    const { socket } = this;
+    const reader = new FrameReader(limits.maxFrameBytes);
+    const onFrame = (frame: Uint8Array) => {
+      this.#options.onFrame(this, frame);
+      return !this.isClosed;
+    };
+    let failure = 'it closed the connection';
+    let end: SessionEnd = 'closed';
+    socket.setNoDelay(true);
+    socket.on('data', (bytes: Buffer) => {
+      if (this.isClosed) return;
+      this.#lastReceivedAt = this.#options.clock.now();
+      failure = 'it closed the connection';
+      if (!reader.push(bytes, onFrame)) this.close('a frame is too long');
+    });
+    socket.on('drain', () => this.#drainBacklog());
+    socket.on('secureConnect', () => {
+      failure = 'it does not accept the certificate of this host'; // unless its hello arrives
+    });
+    socket.on('error', (error: NodeJS.ErrnoException) => {
+      failure = error.message;
+      if (error.code !== 'ECONNRESET') end = 'silent';
+    });
+    socket.on('close', () => this.close(failure, end));
+  }
+
+  #checkIdle(): void {
+    const { clock, idleTimeoutMs } = this.#options;
+    const idleMs = clock.now() - this.#lastReceivedAt;
+    if (idleMs < idleTimeoutMs) {
+      this.#timer = clock.after(idleTimeoutMs - idleMs, () => this.#checkIdle());
+      return;
+    }
+    // If this daemon itself was stalled, the peer's data has arrived and is read in this turn of the event loop.
+    clock.defer(() => {
+      if (!this.isUp) return;
+      if (clock.now() - this.#lastReceivedAt < idleTimeoutMs) return this.#checkIdle();
+      this.close(`nothing was heard for ${Math.round(idleMs)} ms`);
+    });
+  }
+
+  #queuedBytes(): number {
+    return this.socket.writableLength + this.#writer.pendingBytes;
+  }
+
+  #drainBacklog(): void {
+    while (this.#queuedBytes() < maxAheadBytes) {
+      const next = this.#backlog.shift();
+      if (next === undefined) return;
+      this.#writer.write(next.chunks);
+      next.sent();
+    }
+  }
+}
