@@ -19,7 +19,8 @@ import type { BootImage } from './command-line.ts';
 import { nicRefusal } from './devices/nic-problems.ts';
 import { tapsOf } from './devices/taps.ts';
 import { GuardClient, startGuard } from './guard/client.ts';
-import { QemuGuest, startTimeoutMs } from './guest.ts';
+import { QemuGuest } from './guest/guest.ts';
+import { startTimeoutMs } from './guest/watchdog.ts';
 import type { GuestMachine } from './guest-machine.ts';
 import { nobodyListens } from './line-socket.ts';
 import type { PathKind } from './path-kind.ts';
@@ -343,7 +344,7 @@ class QemuDriver implements GuestDriver {
       if (nowMs >= status.nowMs + 1) {
         throw guestFailed(`this host's clock is ${nowMs - status.nowMs} ms ahead of the guard's`);
       }
-      await guest.contact();
+      await guest.waitUntilUp();
     } catch (error) {
       await this.#undo(guest);
       throw await this.#startError(launch, files, record, tooLong ?? error);
@@ -417,7 +418,7 @@ class QemuDriver implements GuestDriver {
       const { name, epoch: number } = await probe.status();
       // The guard itself says who its guest is; the launch record only adds what a guard does not know.
       const guest = this.#guestOf({ vm, name, epoch: epoch(number) }, files, record);
-      guest.found();
+      guest.adopt();
       await guest.connectGuard();
       this.#guests.set(vm, guest);
       return guest;
@@ -464,7 +465,7 @@ class QemuDriver implements GuestDriver {
     }
     const guest = this.#guestOf({ vm, name: record.name, epoch: record.epoch }, files, record);
     this.#guests.set(vm, guest);
-    guest.outlast();
+    guest.killUntilGone();
     return guest;
   }
 }

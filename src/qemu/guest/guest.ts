@@ -1,0 +1,422 @@
+// One guest as the daemon sees it: a set of connections to processes that outlive the daemon. The guard reports whether
+// the guest runs and how it exited (process.ts). QEMU's monitor carries commands and machine events. The heartbeat port
+// or the QEMU guest agent shows that the guest's OS is alive. Each connection is re-established if it breaks.
+
+import { HoldfastError, isError } from '../../model/errors.ts';
+import type { Epoch, VmId } from '../../model/ids.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { DiskActivity, Guest, GuestEvent, ServedDisk } from '../../ports/guests.ts';
+import type { Log } from '../../ports/log.ts';
+import { GuestAgent } from '../agent/guest-agent.ts';
+import { HeartbeatReader } from '../agent/heartbeat.ts';
+import { LiveDevices } from '../devices/live-devices.ts';
+import type { GuardStatus, GuestExit } from '../guard/client.ts';
+import { type Exited, exitEvent } from '../guard/exit.ts';
+import { blockActivity } from '../qmp/block-activity.ts';
+import { Monitor } from '../qmp/monitor.ts';
+import type { QmpClient } from '../qmp/qmp.ts';
+import {
+  endsInTime,
+  guestFailed,
+  type LaunchRecord,
+  type RunFiles,
+  removeRunFiles,
+  unanswered,
+} from '../run-files.ts';
+import { GuestEventQueue } from './event-queue.ts';
+import { type LaunchChange, LaunchFile } from './launch-file.ts';
+import { GuestProcess } from './process.ts';
+import { QemuWatchdog } from './watchdog.ts';
+
+export interface GuestContext {
+  /** This host's name, for messages. */
+  readonly host: string;
+  readonly files: RunFiles;
+  readonly clock: Clock;
+  readonly log: Log;
+  /** How the guest was started; null if that record is lost. */
+  readonly launch: LaunchRecord | null;
+  readonly hasAgentPort: boolean;
+  /** Called when the guest was killed or detached, and no longer belongs to the driver. `cleanup` is the removal of
+   * its files if that is still in progress, else null. */
+  gone(guest: QemuGuest, cleanup: Promise<unknown> | null): void;
+}
+
+const powerDownRepeatMs = 5000;
+/** How long stopping a guest may wait for its run files. The VM's lock is held until the guest has stopped, and
+ * leftover files are no reason to hold it. */
+const filesTimeoutMs = 3000;
+
+/** `Promise.withResolvers`, which Node 20 lacks. */
+function deferred() {
+  let resolve: () => void = () => {};
+  let reject: (error: HoldfastError) => void = () => {};
+  const promise = new Promise<void>((onResolve, onReject) => {
+    resolve = onResolve;
+    reject = onReject;
+  });
+  return { promise, resolve, reject };
+}
+
+export class QemuGuest implements Guest {
+  readonly vm: VmId;
+  readonly name: string;
+  readonly epoch: Epoch;
+  readonly #context: GuestContext;
+  readonly #launch: LaunchFile;
+  readonly #events: GuestEventQueue;
+  readonly #process: GuestProcess;
+  readonly #watchdog: QemuWatchdog;
+  readonly #heartbeat: HeartbeatReader;
+  readonly #monitor: Monitor;
+  /** Null if the machine has no port for a guest agent. */
+  readonly #agent: GuestAgent | null;
+  readonly #devices: LiveDevices;
+  /** Settles when QEMU first responds, or the guest is paused or exits. */
+  readonly #up = deferred();
+  /** Killed, powered off or detached: no more events, no more reconnects. */
+  #isReleased = false;
+  #killing: Promise<void> | null = null;
+
+  constructor(identity: Pick<Guest, 'vm' | 'name' | 'epoch'>, context: GuestContext) {
+    const { files, clock, log } = context;
+    this.vm = identity.vm;
+    this.name = identity.name;
+    this.epoch = identity.epoch;
+    this.#context = context;
+    this.#launch = new LaunchFile(files, context.launch);
+    this.#events = new GuestEventQueue(clock);
+    this.#process = this.#createProcess(context);
+    this.#watchdog = new QemuWatchdog({
+      ...{ name: this.name, clock, log, process: this.#process },
+      isReleased: () => this.#isReleased,
+    });
+    this.#heartbeat = new HeartbeatReader({
+      ...{ path: files.heartbeatSocket, clock, log },
+      onLine: (line) => this.#onHeartbeat(line),
+    });
+    this.#monitor = this.#createMonitor(context);
+    this.#agent = context.hasAgentPort ? this.#createAgent(context) : null;
+    this.#devices = this.#createDevices(context);
+    this.#up.promise.catch(() => {});
+  }
+
+  get state(): Guest['state'] {
+    return this.#process.state;
+  }
+
+  get memoryBytes(): number {
+    return this.#launch.record?.memoryBytes ?? 0;
+  }
+
+  get disks(): readonly string[] | null {
+    return this.#launch.record?.disks ?? null;
+  }
+
+  get wasHeard(): boolean {
+    return this.#launch.record?.heard === true;
+  }
+
+  get isMute(): boolean {
+    return this.#launch.record?.mute === true;
+  }
+
+  /** See `GuestProcess.connect`. */
+  connectGuard(): Promise<GuardStatus> {
+    return this.#process.connect();
+  }
+
+  /** Resolves when QEMU has responded and its taps are attached, or the guest has been paused. Rejects if the guest
+   * exits first. */
+  async waitUntilUp(): Promise<void> {
+    this.#watchdog.isStarting = this.#monitor.client === null;
+    await this.#up.promise;
+    await this.#devices.network;
+  }
+
+  /** Takes over a guest from an earlier daemon, and restarts the timers that ran there. */
+  adopt(): void {
+    const { record } = this.#launch;
+    this.#watchdog.isStarting = record?.comesUp === true;
+    this.#watchdog.watchStart();
+    if (record?.ends !== undefined) this.#watchdog.watchExit();
+    if (record?.restarts === true) this.#repeatPowerDown();
+  }
+
+  /** See `GuestProcess.killUntilGone`. */
+  killUntilGone(): void {
+    void this.#process.killUntilGone();
+  }
+
+  handle(onEvent: (event: GuestEvent) => void): void {
+    this.#events.setHandler(onEvent);
+    if (this.state === 'exited' || this.#isReleased) return;
+    this.#heartbeat.start();
+    this.#agent?.start();
+  }
+
+  async pathActivity(): Promise<DiskActivity | null> {
+    const { client } = this.#monitor;
+    return this.state === 'running' && client !== null ? blockActivity(client) : null;
+  }
+
+  extend(deadlineMs: number): void {
+    this.#process.extend(deadlineMs);
+  }
+
+  pause(): Promise<void> {
+    return this.#process.pause();
+  }
+
+  async resume(deadlineMs: number): Promise<void> {
+    await this.#process.requireGuard().resume(deadlineMs);
+    this.#process.markResumed();
+    this.#monitor.seek();
+    // If the lease lapsed while QEMU was starting, `start` no longer waits for its first response, so a timer has to.
+    this.#watchdog.watchStart();
+    if (this.#monitor.client !== null) this.#devices.reconcile();
+    await this.#monitor.continue();
+  }
+
+  async powerDown(): Promise<void> {
+    try {
+      await this.#requireQmp().execute('system_powerdown');
+    } catch (error) {
+      // The repeats also cover a QEMU that is slow to respond.
+      if (!isError(error, 'timeout') && !isError(error, 'unreachable')) throw error;
+    }
+    this.#repeatPowerDown();
+  }
+
+  async expectRestart(restarts: boolean): Promise<void> {
+    if (this.#isReleased) return;
+    await this.#saveOrThrow({ restarts });
+  }
+
+  async reset(): Promise<void> {
+    await this.#requireQmp().execute('system_reset');
+  }
+
+  setCdromEjected(ejected: boolean): Promise<void> {
+    return this.#devices.setCdromEjected(ejected);
+  }
+
+  attachDisk(disk: ServedDisk): Promise<void> {
+    return this.#devices.attachDisk(disk);
+  }
+
+  async switchOff(): Promise<void> {
+    const { clock, log } = this.#context;
+    this.#release();
+    this.#stopHeartbeats();
+    try {
+      await this.#process.requireGuard().kill();
+      this.#process.markKilled();
+      await this.#saveOrThrow({ off: true });
+    } catch (error) {
+      log.warn('that a guest was switched off is known to this daemon only', {
+        vm: this.name,
+        error: String(error),
+      });
+      try {
+        await this.kill();
+      } catch (problem) {
+        // Every process of the guest has received SIGKILL. They exit when their storage unblocks, perhaps under a later
+        // daemon.
+        await endsInTime(this.#launch.update({ off: true }), clock, filesTimeoutMs);
+        throw problem;
+      }
+    }
+  }
+
+  kill(): Promise<void> {
+    this.#killing ??= this.#kill().catch((error: unknown) => {
+      this.#killing = null; // allow a retry
+      throw error;
+    });
+    return this.#killing;
+  }
+
+  detach(): void {
+    this.#disconnect();
+    this.#context.gone(this, null);
+  }
+
+  async #kill(): Promise<void> {
+    const { files, clock, log } = this.#context;
+    this.#release();
+    // Fail a waiting start at once: nobody connects to QEMU any more, and the kill may fail or take long.
+    this.#up.reject(guestFailed(`VM ${this.name} was killed`));
+    try {
+      const guard = this.#process.requireGuard();
+      await guard.kill();
+      await guard.release();
+    } catch (error) {
+      log.info('the processes of the guest are ended without its guard', {
+        vm: this.name,
+        error: String(error),
+      });
+      if (!(await this.#process.killDirectly())) {
+        throw new HoldfastError('timeout', `processes of VM ${this.name} do not end`);
+      }
+    }
+    this.#process.markKilled();
+    this.#disconnect();
+    // Leftover files do no harm: a daemon that finds them will see that the guest is gone.
+    const warn = (error: unknown) =>
+      log.warn('the run files of a guest that has ended stay', {
+        vm: this.name,
+        error: String(error),
+      });
+    const cleanup = this.#launch.idle.then(() => removeRunFiles(files)).catch(warn);
+    const isClean = await endsInTime(cleanup, clock, filesTimeoutMs);
+    if (!isClean) warn(unanswered(this.name, files));
+    this.#context.gone(this, isClean ? null : cleanup);
+  }
+
+  #release(): void {
+    this.#isReleased = true;
+    this.#events.close();
+  }
+
+  #disconnect(): void {
+    this.#release();
+    this.#process.guard?.close();
+    this.#monitor.close();
+    this.#stopHeartbeats();
+    this.#watchdog.cancelStart();
+  }
+
+  #stopHeartbeats(): void {
+    this.#heartbeat.stop();
+    this.#agent?.stop();
+  }
+
+  /** A guest that was still booting has missed the request; one that received it ignores the repeat. */
+  #repeatPowerDown(): void {
+    this.#context.clock.after(powerDownRepeatMs, () => {
+      if (this.state !== 'running') return;
+      this.#monitor.client?.execute('system_powerdown').catch(() => undefined);
+      this.#repeatPowerDown();
+    });
+  }
+
+  #requireQmp(): QmpClient {
+    if (this.state !== 'running') {
+      throw new HoldfastError('not-running', `VM ${this.name} is ${this.state}`);
+    }
+    if (this.#monitor.client !== null) return this.#monitor.client;
+    throw new HoldfastError('unreachable', `QEMU of VM ${this.name} does not answer`);
+  }
+
+  /** Updates the launch record; rejects if the write fails or hangs. */
+  async #saveOrThrow(change: LaunchChange): Promise<void> {
+    const { files, clock } = this.#context;
+    const saved = this.#launch.update(change);
+    if (!(await endsInTime(saved, clock, filesTimeoutMs))) throw unanswered(this.name, files);
+    await saved;
+  }
+
+  /** Updates the launch record in the background; a failure is only logged. */
+  #save(change: LaunchChange): void {
+    if (this.#isReleased) return;
+    this.#launch.update(change).catch((error: unknown) => {
+      this.#context.log.warn('what was heard of a guest is not kept', { error: String(error) });
+    });
+  }
+
+  #onHeartbeat(line: string): void {
+    if (!this.wasHeard || this.isMute) this.#save({ heard: true, mute: false });
+    this.#events.emit({ type: 'heartbeat', line });
+    this.#monitor.heard();
+  }
+
+  /** Waits for QEMU's last events before it reports the exit: SHUTDOWN and its reason may still be in the socket. */
+  async #reportExit(exit: GuestExit | null): Promise<void> {
+    await this.#monitor.lastWords();
+    const { files, clock } = this.#context;
+    const launch = this.#launch;
+    const endReason = this.#monitor.endReason ?? launch.record?.ends ?? null;
+    const event: Exited =
+      launch.record?.off === true
+        ? { type: 'exited', clean: true, detail: 'its user wanted it off' }
+        : await exitEvent(exit, endReason, files, launch.record?.logOffset ?? 0, clock);
+    this.#up.reject(guestFailed(`VM ${this.name}: ${event.detail}`));
+    const isReboot = event.clean && launch.record?.restarts === true && launch.record.off !== true;
+    this.#events.emit(
+      isReboot ? { ...event, clean: false, detail: 'it shut down for a reboot' } : event,
+    );
+  }
+
+  #createProcess({ files, clock, log }: GuestContext): GuestProcess {
+    return new GuestProcess({
+      ...{ name: this.name, files, clock, log },
+      isReleased: () => this.#isReleased,
+      isObserved: () => this.#events.hasHandler,
+      on: {
+        connected: () => this.#monitor.seek(),
+        paused: () => {
+          this.#up.resolve();
+          this.#events.emit({ type: 'paused' });
+        },
+        exited: (exit) => {
+          this.#stopHeartbeats();
+          void this.#reportExit(exit);
+        },
+      },
+    });
+  }
+
+  #createMonitor({ files, clock, log, hasAgentPort }: GuestContext): Monitor {
+    return new Monitor({
+      ...{ path: files.qmpSocket, vm: this.name, clock, log, hasAgentPort },
+      isWanted: () => !this.#isReleased && this.state === 'running',
+      on: {
+        connected: () => {
+          this.#watchdog.isStarting = false;
+          if (this.#launch.record?.comesUp === true) this.#save({ comesUp: false });
+          this.#devices.reconcile();
+          this.#up.resolve();
+        },
+        mute: () => {
+          if (!this.wasHeard || this.isMute) return;
+          this.#save({ mute: true });
+          this.#events.emit({ type: 'mute' });
+        },
+        panicked: () => this.#events.emit({ type: 'panicked' }),
+        reset: () => {
+          if (this.wasHeard) this.#save({ heard: false, mute: false });
+          this.#events.emit({ type: 'reset' });
+          this.#agent?.forgetAddresses();
+        },
+        ioError: (node, detail) => {
+          const disk = this.disks?.includes(node) ? node : 'unknown';
+          this.#events.emit({ type: 'ioError', disk, detail });
+        },
+        ending: (ends) => {
+          this.#save({ ends });
+          this.#watchdog.watchExit();
+        },
+      },
+    });
+  }
+
+  #createAgent({ files, clock }: GuestContext): GuestAgent {
+    return new GuestAgent({
+      ...{ path: files.agentSocket, clock },
+      isRunning: () => this.state === 'running',
+      onAnswer: () => this.#onHeartbeat('the guest agent answers'),
+      onAddresses: (addresses) => this.#events.emit({ type: 'addresses', addresses }),
+    });
+  }
+
+  #createDevices({ host, clock, log }: GuestContext): LiveDevices {
+    return new LiveDevices({
+      ...{ vm: this.name, host, clock, log },
+      qmp: () => this.#requireQmp(),
+      isRunning: () => !this.#isReleased && this.state === 'running',
+      record: () => this.#launch.record,
+      remember: (change) => (this.#isReleased ? Promise.resolve() : this.#launch.update(change)),
+    });
+  }
+}

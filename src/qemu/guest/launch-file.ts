@@ -1,0 +1,36 @@
+// A guest's launch record, in memory and in `launch.json`, where a later daemon finds it. An update takes effect in
+// memory at once; the writes are serialised.
+
+import { type LaunchRecord, type RunFiles, writeRecord } from '../run-files.ts';
+
+export type LaunchChange = Partial<Omit<LaunchRecord, 'vm'>>;
+
+export class LaunchFile {
+  readonly #files: RunFiles;
+  #record: LaunchRecord | null;
+  #idle: Promise<void> = Promise.resolve();
+
+  constructor(files: RunFiles, record: LaunchRecord | null) {
+    this.#files = files;
+    this.#record = record;
+  }
+
+  /** Null if the record was lost; updates then do nothing. */
+  get record(): LaunchRecord | null {
+    return this.#record;
+  }
+
+  /** Resolves when the writes queued so far have finished or failed. */
+  get idle(): Promise<void> {
+    return this.#idle;
+  }
+
+  update(change: LaunchChange): Promise<void> {
+    if (this.#record === null) return Promise.resolve();
+    const record = { ...this.#record, ...change };
+    this.#record = record;
+    const written = this.#idle.then(() => writeRecord(this.#files, record));
+    this.#idle = written.catch(() => undefined);
+    return written;
+  }
+}
