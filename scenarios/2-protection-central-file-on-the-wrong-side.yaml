@@ -1,10 +1,9 @@
-# Section 2, the example against a central protection file: five hosts, the file's two copies on h1
-# and h2, and a failure that parts these from h3, h4 and h5. All VMs are stored on h3, h4 and h5.
+# Protection state survives a partition that would cut off a central protection file (patent, section 2). Of five hosts,
+# h1 and h2 would hold the file's two replicas, and are partitioned from h3, h4 and h5, which store all VMs.
 #
-# To be seen: the product keeps each VM's protection state in the VM's own namespace object, so the
-# master of h3, h4, h5 knows every VM that it can reach. It restarts `moved`, whose host is on the other
-# side, and `web`, whose host dies later. The weakness of the file itself is seen with
-# `holdfast sim compare`: there the master on that side knows none of the VMs.
+# Expected: each VM's protection state is in its own namespace object, so the master of h3, h4 and h5 knows every VM
+# that it can reach. It restarts `moved`, whose host is on the other side, and `web`, whose host dies later. `holdfast
+# sim compare` shows that with a central file this master knows none of the VMs.
 name: Five hosts split, and a central file would be on the wrong side
 duration: 90s
 cluster: { hosts: 5, networks: shared }

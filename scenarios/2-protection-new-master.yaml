@@ -1,8 +1,7 @@
-# Section 2, GET by a newly elected master: the master's host dies, and later the host of the VMs.
+# A new master learns which VMs are protected (patent, section 2). The master's host dies, and later the VMs' host.
 #
-# To be seen: the new master learns every protected VM from one GET, answered from the in-memory
-# directory, at the moment of its election; when h3 dies it restarts VMs that only the old master had
-# been told of.
+# Expected: on its election the new master learns all protected VMs from one metadata read, served from the in-memory
+# directory. When h3 dies, it restarts VMs that had been reported only to the old master.
 name: A new master knows what the old one protected
 duration: 60s
 cluster: { hosts: 4 }

@@ -1,9 +1,8 @@
-# Section 2, the GET that is invoked again after a change of accessibility: `web` is switched on while h2 is cut off, and
-# all hosts with its objects are down when h2 can hear others again, so h2 can not learn that `web` is protected.
+# The master reads the metadata again when accessibility changes (patent, section 2). `web` is powered on while h2 is
+# isolated, and all hosts with its objects are down when h2 reconnects, so h2 cannot learn that `web` is protected.
 #
-# To be seen: nobody waits for `web` while its objects are out of reach (the new master has never
-# heard that it shall run); when they are back the GET is repeated, finds it protected, and `web` is restarted. Of `seen`
-# h2 knows from before that it is protected: it is on the wait list all the time.
+# Expected: `web` is on no wait list while its objects are unreachable. When they return, the repeated read finds it
+# protected, and it is restarted. h2 already knew that `seen` is protected, so that VM is on the wait list throughout.
 name: A VM that the new master has never heard of comes back
 duration: 100s
 cluster: { hosts: 5 }

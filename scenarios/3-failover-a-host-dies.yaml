@@ -1,5 +1,7 @@
-# Section 3, first two flow charts, the straight way: failure detected, VMs identified by their
-# protection state, accessible, restart list, placed, started. The first example of the scenario format.
+# The basic failover (patent, section 3, first two flow charts). A host dies with four VMs.
+#
+# Expected: the master detects the failure, finds the VMs protected and accessible, places them, and starts each at the
+# first attempt.
 name: A host dies
 duration: 60s
 cluster: { hosts: 3, networks: shared }

@@ -1,9 +1,8 @@
-# Section 3, third flow chart (the wait list), and the notifications that report VM after VM: h2 to h5
-# lose their power together, and come back one after the other. Each VM has one copy on h5, which stays
-# away, and one on a host of its own.
+# VMs leave the wait list one by one (patent, section 3, third flow chart). h2 to h5 lose power together and return one
+# after another. Each VM has one replica on h5, which stays down, and one on a different host for each VM.
 #
-# To be seen: all VMs go to the wait list with their reason; each leaves it when its own objects are
-# accessible again, and not a moment before. No attempt fails.
+# Expected: all VMs go on the wait list with their reason. Each leaves it when its own objects are accessible, and no
+# earlier. No start attempt fails.
 name: Accessibility returns VM by VM
 duration: 90s
 cluster: { hosts: 5 }

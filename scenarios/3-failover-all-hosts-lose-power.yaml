@@ -1,8 +1,7 @@
-# No host is left, and one after the other comes back: what must run is written nowhere but in the
-# objects, and on no disk of a host that could be said to be in charge.
+# The whole cluster loses power, and the hosts return one by one. Which VMs must run is recorded only in their objects.
 #
-# To be seen: a master is elected of those that are back; each VM starts as soon as its own objects are
-# accessible. `far` does not wait for h1, nor `near` for h4; meanwhile `near` is on the wait list with what it lacks.
+# Expected: the hosts that are back elect a master, and each VM starts as soon as its own objects are accessible. `far`
+# does not wait for h1, nor `near` for h4; meanwhile the wait list shows what `near` lacks.
 name: All hosts lose their power
 duration: 90s
 cluster: { hosts: 4 }

@@ -1,8 +1,7 @@
-# Section 3, second flow chart, "wait for host capacity change": no host that is left has room for `big`.
+# A VM waits for host capacity (patent, section 3, second flow chart). No surviving host has enough capacity for `big`.
 #
-# To be seen: `big` waits for capacity while `small`, with a lower priority, is restarted; it starts when
-# its host is back.
-name: Room for a VM comes back with its host
+# Expected: `big` waits while the lower-priority `small` is restarted, and starts when its host is back.
+name: Capacity for a VM comes back with its host
 duration: 80s
 cluster:
   hosts:

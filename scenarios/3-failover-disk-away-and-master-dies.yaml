@@ -1,7 +1,8 @@
-# `db` waits for a disk, and `app` for `db`, when the master dies. The namespace object of `db` can be reached all the time.
+# The wait list survives a change of master. `db` waits for a disk, and `app` for `db`, when the master dies. The
+# namespace object of `db` stays reachable.
 #
-# To be seen: the new master finds both protected, though `db` lacks a disk, and puts both on the wait list with the
-# reasons that they had. When the disk is back `db` is started, and then `app`.
+# Expected: the new master finds both VMs protected and puts them on its wait list with the same reasons. When the disk
+# is back, `db` starts, and then `app`.
 name: A disk is away, and then the master dies
 duration: 120s
 cluster: { hosts: 6 }

@@ -1,6 +1,6 @@
-# Section 1.2, local restart: a guest ends by itself on a host that lives.
+# Local restart (patent, section 1.2). A guest crashes on a healthy host.
 #
-# To be seen: the master has it restarted on its own host, where its data is; nothing else happens.
+# Expected: the master restarts it on the same host, where its data is. Nothing else happens.
 name: A guest dies and is restarted where it was
 duration: 40s
 cluster: { hosts: 3 }

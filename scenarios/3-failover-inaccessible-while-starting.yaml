@@ -1,9 +1,7 @@
-# Section 3, second flow chart, the second look at accessibility: `web` was accessible when it was placed, and is not
-# any more when its start fails. The disks of h3 and h4 are slow, so the start takes its time, and these
-# hosts lose their storage network in the middle of it.
+# A VM becomes inaccessible during its restart (patent, section 3, second flow chart). The disks of h3 and h4 are slow,
+# so the start of `web` takes long, and these hosts lose their storage network in the middle of it.
 #
-# To be seen: the failed attempt puts `web` on the wait list, and is not repeated until its objects are
-# accessible again.
+# Expected: the failed attempt puts `web` on the wait list, and is not repeated until its objects are accessible again.
 name: A VM becomes inaccessible while it is being started
 duration: 80s
 cluster:

@@ -1,8 +1,8 @@
-# Sections 2 and 3 at once: the master's host and the host of the VMs lose their power in the same moment,
-# so nobody who detects the failure has been master before.
+# The master's host and the VMs' host lose power at the same moment (patent, sections 2 and 3), so no survivor has been
+# master before.
 #
-# To be seen: the new master finds out from the directory what must run. The election costs no time of
-# its own: the locks' leases end later than it does.
+# Expected: the new master learns from the directory which VMs must run. The election adds no delay, because it ends
+# before the leases expire.
 name: The master dies together with the host of the VMs
 duration: 50s
 cluster: { hosts: 5 }

@@ -1,8 +1,7 @@
-# Section 3, last paragraph: the namespace object is accessible and a disk is not. A storage layer that
-# can only answer for namespace objects makes the master try, and fail, again and again
-# (`holdfast sim compare` shows it).
+# A VM's namespace object is accessible but a disk is not (patent, section 3, last paragraph). If storage reported only
+# on namespace objects, the master would try and fail repeatedly; `holdfast sim compare` shows that.
 #
-# To be seen: the wait list names the disk; `db` is started once, when its disk is back.
+# Expected: the wait list names the disk, and `db` is started once, when the disk is back.
 name: The namespace object is accessible, a disk is not
 duration: 80s
 cluster: { hosts: 6 }

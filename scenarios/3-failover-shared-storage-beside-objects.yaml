@@ -1,8 +1,7 @@
-# Section 3, first flow chart, the question "is it a VSAN VM?": `plain` lies on storage that every host
-# sees, `web` on objects that are out of reach for the moment.
+# VMs on shared storage and on objects fail over independently (patent, section 3, first flow chart). `plain` is on
+# storage that every host sees; the objects of `web` are unreachable for a while.
 #
-# To be seen: `plain` goes straight to the restart list, `web` to the wait list, and neither stands in
-# the other's way.
+# Expected: `plain` goes straight to the restart list and `web` to the wait list. Neither delays the other.
 name: A VM on shared storage beside a VM on objects
 duration: 80s
 cluster: { hosts: 4 }

@@ -1,9 +1,8 @@
-# Section 4.1, failover: "each master module will in parallel attempt to restart each VM", and the lock
-# lets one of them. The HA network splits, then h2 dies with its VMs. Both masters know the VMs as
-# protected, and both can reach their objects.
+# Two masters try to restart the same VMs, and the lock admits one (patent, section 4.1). The HA network splits, then h2
+# dies with its VMs. Both masters know that the VMs are protected and can reach their objects.
 #
-# To be seen: for each VM one master wins. The other one finds the lock live again, records that the VM
-# is held by the other partition, and leaves it alone.
+# Expected: for each VM one master wins. The other finds the lock held, records that the VM runs in the other partition,
+# and leaves it alone.
 name: The HA network splits and a host dies; both masters try
 duration: 80s
 cluster: { hosts: 6 }

@@ -1,9 +1,9 @@
-# Section 4.1: the HA network splits, the storage network does not. Each side elects a master; both see
-# the whole store.
+# The HA network splits and the storage network does not (patent, section 4.1). Each side elects a master, and both see
+# all storage.
 #
-# To be seen: nothing happens to any guest. Each master knows the VMs of the other side, sees that their
-# locks are live, and waits for these locks without an attempt and without an alarm. A SET is possible
-# on both sides: `new-near` and `new-far` are switched on and protected meanwhile.
+# Expected: no guest is disturbed. Each master sees that the other side's VMs hold their locks, and waits without a
+# start attempt or an alarm. Both sides can write metadata: `new-near` and `new-far` are powered on and become protected
+# during the split.
 name: The HA network splits, the storage network does not
 duration: 80s
 cluster: { hosts: 6 }

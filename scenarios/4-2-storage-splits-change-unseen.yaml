@@ -1,9 +1,9 @@
-# Section 4.2, issue C and its flow chart: a change of accessibility that only agents can see. h5 and h6
-# die, so nobody reaches `far`; h6 comes back on the far side of the split.
+# A change of accessibility that only agents can see (patent, section 4.2, issue C). h5 and h6 die, so no host reaches
+# `far`. h6 returns on the far side of a storage partition.
 #
-# To be seen: the master tells its agents what it waits for, h4 or h6 reports that `far` is accessible,
-# and the master has it started there.
-name: Storage splits, HA does not; agents see what the master can not
+# Expected: the master sends its wait list to the agents, h4 or h6 reports that `far` is accessible, and the master
+# starts it there.
+name: Storage splits, HA does not; agents see what the master cannot
 duration: 90s
 cluster: { hosts: 6 }
 vms: [{ name: far, on: h5, components: [h5, h6, h4] }]

@@ -1,7 +1,7 @@
-# Section 4.2, issue B: which hosts can start a VM that the master's own host can not reach? The second
-# example of the scenario format: a host dies on each side, and the master is on the wrong side of `far`.
+# The master restarts a VM that its own host cannot reach (patent, section 4.2, issue B). The storage network splits, a
+# host dies on each side, and the master is on the wrong side for `far`.
 #
-# To be seen: the master asks its agents who can reach `far`, and has it started on h4 or h6.
+# Expected: the master asks its agents which of them can reach `far`, and starts it on h4 or h6.
 name: Storage splits, HA does not; a host on each side dies
 duration: 80s
 cluster: { hosts: 6, networks: separate }

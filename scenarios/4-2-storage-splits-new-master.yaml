@@ -1,8 +1,8 @@
-# Section 4.2, issue D: a master that is elected during the split can not see the VMs of the other side. h1, the
-# master, dies with `near`; h4 is elected, because it reaches more storage hosts than h2 and h3.
+# A master elected during a storage partition cannot see the other side's VMs (patent, section 4.2, issue D). The master
+# h1 dies with `near`. h4 is elected, because it reaches more storage hosts than h2 and h3.
 #
-# To be seen: the new master asks its agents to GET what they can reach, learns through h2 or h3 that `near` is
-# protected, and has it restarted there. `far` is not disturbed.
+# Expected: the new master has its agents read the metadata that they can reach, learns through h2 or h3 that `near` is
+# protected, and restarts it there. `far` is not disturbed.
 name: Storage splits, HA does not; a new master learns through its agents
 duration: 60s
 cluster: { hosts: 6 }

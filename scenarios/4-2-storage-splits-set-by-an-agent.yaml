@@ -1,9 +1,9 @@
-# Section 4.2, issue A and its flow chart: the master's host can not reach the namespace object, while the
-# hosts of agents can. A user switches `late` on, on the far side of the split.
+# An agent writes protection state for a master that cannot reach the VM (patent, section 4.2, issue A). A user powers
+# on `late` on the far side of a storage partition.
 #
-# To be seen: the master's own SET fails; it asks agents, one of them reaches the VM and makes the SET in
-# its place. `late` is protected during the split; when the user switches it off again, nobody starts it.
-name: Storage splits, HA does not; a SET on the far side
+# Expected: the master's own metadata write fails, and an agent makes it instead. `late` becomes protected during the
+# split. After the user powers it off, it is not restarted.
+name: Storage splits, HA does not; a metadata write on the far side
 duration: 80s
 cluster: { hosts: 6 }
 vms:

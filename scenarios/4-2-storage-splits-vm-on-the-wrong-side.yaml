@@ -1,9 +1,8 @@
-# Section 4.2: `lost` runs on h5, and all its objects are on the other side of the split. h5 lives, and
-# the master hears it.
+# A running VM is cut off from its objects (patent, section 4.2). `lost` runs on h5, and all its objects are across a
+# storage partition. h5 stays connected to the master.
 #
-# To be seen: the guest is paused at the end of its lease, because h5 can not renew it. The master learns
-# that it stands still, and that others can reach its objects, and has it restarted there; the old
-# instance is ended when h5 is back.
+# Expected: h5 cannot renew the lease, so the guest is paused. The master learns that, and restarts the VM on a host
+# that reaches its objects. The old instance is killed when h5 reconnects.
 name: Storage splits, HA does not; a VM is cut off from its objects
 duration: 80s
 cluster: { hosts: 6 }

@@ -1,8 +1,8 @@
-# Section 4.2: the storage network splits, the HA network does not. There is one master, h1; it reaches
-# the objects of `near` and `mixed`, and not those of `far`.
+# The storage network splits and the HA network does not (patent, section 4.2). The one master, h1, reaches the objects
+# of `near` and `mixed`, but not those of `far`.
 #
-# To be seen: what the master's own side can carry is carried as ever: `near` is restarted after its
-# host's death. `far` runs on undisturbed on its side, and is still protected.
+# Expected: failover on the master's side works as usual: `near` is restarted after its host dies. `far` keeps running
+# on its side and stays protected.
 name: Storage splits, HA does not; the master's side
 duration: 80s
 cluster: { hosts: 6 }

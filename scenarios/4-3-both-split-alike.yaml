@@ -1,8 +1,8 @@
-# Section 4.3, separate networks that fail at the same points: each side has its own master, and each
-# VM is accessible to one of them.
+# Both networks split along the same line (patent, section 4.3). Each side has its own master, and each VM is accessible
+# to one of them. Then a host dies on each side.
 #
-# To be seen: each master restarts what its side can reach. `moved` runs on the far side and is stored on
-# the near one: it is paused there, and started here, and never runs twice. Then a host dies on each side.
+# Expected: each master restarts what its side can reach. `moved` runs on the far side but is stored on the near one: it
+# is paused there, started here, and never runs twice.
 name: Both networks split alike
 duration: 110s
 cluster: { hosts: 6 }

@@ -1,8 +1,8 @@
-# Section 4.3, HA and storage on one network: two to four.
+# HA and storage share one network, which splits into two hosts and four (patent, section 4.3).
 #
-# To be seen: `web` is stored on both sides, with the majority of its voters in the larger one; there it
-# is restarted. `left` has its majority on the smaller side, and goes on there. After the heal the
-# paused instance of `web` is ended, and the copy on h2 is brought up to date.
+# Expected: `web` has most of its voters on the larger side, and is restarted there. `left` has its majority on the
+# smaller side, and keeps running there. After the partition heals, the paused instance of `web` is killed and its
+# replica on h2 is resynced.
 name: The one network splits two to four
 duration: 90s
 cluster: { hosts: 6, networks: shared }

@@ -1,8 +1,8 @@
-# Section 4.4: the storage network splits into h1 h2 h3 and h4 h5 h6, the HA network into h1 h4 and
-# h2 h3 h5 h6, with h1 and h2 as masters. h5 dies with `far`. Neither master's own host can reach `far`;
-# h4, an agent of one, and h6, an agent of the other, can.
+# The networks split differently, and only agents can reach a VM (patent, section 4.4). Storage splits into h1 h2 h3 and
+# h4 h5 h6; HA into h1 h4 and h2 h3 h5 h6, with the masters h1 and h2. h5 dies with `far`. Neither master's host reaches
+# `far`, but each has an agent that does: h4 and h6.
 #
-# To be seen: both masters go on asking their agents until the right pair is found, one start wins.
+# Expected: both masters keep asking their agents until they find one that reaches `far`. One start wins.
 name: Both networks split differently; only agents can
 duration: 80s
 cluster: { hosts: 6 }

@@ -1,8 +1,8 @@
-# Section 4.4: the storage network splits into h1 h2 h3 and h4 h5 h6, the HA network into h1 h2 h3 h4 and
-# h5 h6. h4 dies with `far`: the master on its side of the HA network (h1) knows that `far` is protected
-# and can not reach it; the master of the other side (h5) can.
+# The networks split differently, and only one master can reach a VM (patent, section 4.4). Storage splits into h1 h2 h3
+# and h4 h5 h6; HA into h1 h2 h3 h4 and h5 h6. h4 dies with `far`. Its master h1 knows that `far` is protected but
+# cannot reach it; the other master, h5, can.
 #
-# To be seen: h1 keeps `far` on its wait list, for storage; h5 finds the lock free, and restarts it.
+# Expected: h1 keeps `far` on its wait list for storage. h5 finds the lock free and restarts it.
 name: Both networks split differently; the other master can
 duration: 80s
 cluster: { hosts: 6 }

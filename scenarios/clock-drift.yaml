@@ -1,9 +1,9 @@
-# Clocks as wrong as a scenario may have them: the holder's clock runs slow by a tenth, its voters' clocks fast
-# by a tenth. The safety margin, a quarter of the lease, is there for that. h2 is cut off, so its own
-# clock tells it when to pause, and the voters' clocks tell when its lock ends.
+# Leases hold under the largest clock drift that a scenario allows: the holder's clock is 10% slow and its voters'
+# clocks are 10% fast. The safety margin, a quarter of the lease, covers that. h2 is isolated, so its own clock decides
+# when it pauses, and the voters' clocks decide when its lock expires.
 #
-# To be seen: `web` is paused on h2 before any voter lets another host take its lock; and while nothing is
-# wrong but the clocks, no lease lapses: `calm` never pauses.
+# Expected: `web` is paused on h2 before any voter lets another host take its lock. Drift alone lets no lease lapse:
+# `calm` never pauses.
 name: Clock drift at the limit
 duration: 60s
 cluster:

@@ -1,7 +1,9 @@
-# h3, with both stripes of a copy, is taken for gone: one stripe is made anew elsewhere, and then h3 comes back
-# with the other. Now two hosts can take that copy away, and three voters have no room for all hosts with
-# data. So a copy is made that is on one host, and only then, when it has everything, the other goes.
-name: A copy whose stripes came to lie on two hosts is made one again
+# A replica whose stripes end up on two hosts is consolidated. h3, with both stripes of a replica, is presumed lost. One
+# stripe is rebuilt elsewhere, then h3 returns with the other. Now the loss of either host breaks that replica, and
+# three voters cannot include all hosts with data.
+#
+# Expected: a new replica is built on one host, and the split one is removed only when the new one is in sync.
+name: A replica whose stripes end up on two hosts is consolidated
 duration: 90s
 cluster: { hosts: 5, options: { repairDelay: 20s } }
 vms:
@@ -9,7 +11,7 @@ vms:
 steps:
   - { at: 10s, crash: h3 }
   - { at: 32s, boot: h3 }
-  - { at: 60s, crash: h2 } # and the new copy has all
+  - { at: 60s, crash: h2 } # the new replica has all data by now
 expect:
   - { at: 30s, vm: web, state: running, on: [h1] }
   - { at: 85s, vm: web, state: running, on: [h1] }

@@ -1,9 +1,9 @@
-# Of the devices that a host pools one fails alone, one is taken out and put back, and one is replaced by an
-# empty one. The hosts live.
+# Single data devices fail while their hosts stay up: one dies, one is unplugged and plugged back in, and one is
+# replaced by an empty one.
 #
-# To be seen: only what is on that device stops counting. `usual`, on the main devices of the same hosts, has
-# all its copies all the time. What was on h2's is made anew on another device of h2, which has one, after
-# `repairDelay`; h3's is back before, with what it has missed. Nothing is restarted, nobody is paused.
+# Expected: only the components on that device drop out of sync. `usual`, on the same hosts' main devices, keeps all its
+# replicas. After `repairDelay` the components of h2's device are rebuilt on another device of h2; h3's device returns
+# earlier and is resynced. No VM is restarted or paused.
 name: Losing one device loses only its components
 duration: 150s
 cluster:

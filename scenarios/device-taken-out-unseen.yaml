@@ -1,9 +1,9 @@
-# Both daemons that have to do with a disk die, and while they are dead the device with one of its copies is taken out and
-# put back: what had not been synced is gone, and the device may look like the one that was there. Six times, each at another
-# moment of the guests' writes.
+# A device loses unsynced writes while no daemon is watching. Both daemons that handle a disk die, and meanwhile the
+# device with one of its replicas is unplugged and plugged back in; it may look unchanged. This happens six times, at
+# different points of the guests' writes.
 #
-# To be seen: the next daemon of h2 knows that the copies there may have lost writes, so they are made good from the others before a
-# flush vouches for them. No guest misses what it has flushed, and none is restarted. Seed 971178 of `explore`.
+# Expected: the next daemon of h2 knows that its replicas may have lost writes, and resyncs them before a flush is
+# acknowledged. No guest loses flushed data, and none is restarted.
 name: A device is taken out while its daemon is dead
 duration: 75s
 cluster:

@@ -1,7 +1,7 @@
-# A storage device fails under running VMs; the host itself lives.
+# A storage device fails under running VMs; its host stays up.
 #
-# To be seen: the copies on h2 stop counting, and the guests go on with the other ones, also `local`,
-# which runs on h2 itself. Nothing is restarted, nobody is paused.
+# Expected: the replicas on h2 drop out of sync, and the guests continue on the others, including `local`, which runs on
+# h2. No VM is restarted or paused.
 name: A disk fails under running VMs
 duration: 60s
 cluster: { hosts: 4 }

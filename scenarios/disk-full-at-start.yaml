@@ -1,6 +1,7 @@
-# h2 gets a new disk, which is full before its store could be made: the host works without a store of its own, and its
-# guest is restarted elsewhere. When there is room again, nobody has to notice and restart the daemon: it begins
-# anew by itself, and h2's store is one that VMs can be placed on.
+# h2 gets a new disk, which is full before its store can be created.
+#
+# Expected: h2 runs without a store, and its guest is restarted elsewhere. When space is freed, the daemon restarts
+# itself without an operator, and VMs can be placed on its store.
 name: A new disk that is full when the host starts
 duration: 60s
 cluster: { hosts: 4 }

@@ -1,7 +1,7 @@
-# Three hosts, and each object needs three. The disk of h2 fails and is replaced by an empty one: no other host could take
-# the copy and the votes that went with it.
+# A disk is replaced in a cluster without a spare host. There are three hosts, and each object needs three. The disk of
+# h2 fails and is replaced by an empty one.
 #
-# To be seen: h2 takes its own place again, as another voter with its new store; so web stands the loss of h1 after that.
+# Expected: h2 rejoins each object as a new voter with its new store, so `web` then survives the loss of h1.
 name: A failed disk is replaced where no other host could take its place
 duration: 100s
 cluster: { hosts: 3 }

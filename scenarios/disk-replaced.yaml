@@ -1,8 +1,8 @@
-# A failed storage device is replaced by an empty one. The daemon is started anew for that; its guests run on
+# A failed storage device is replaced by an empty one. The daemon is restarted for that, while its guests keep running
 # under their guards.
 #
-# To be seen: h2 gets its leases again from its voters (`far` has none on h2), so that its guests need not
-# pause; it does not vote with its empty register, because nobody takes that for an answer.
+# Expected: h2 regains its leases from the voters (`far` has none on h2), so its guests do not pause. Its empty
+# registers do not count as votes.
 name: A failed disk is replaced by an empty one
 duration: 90s
 cluster: { hosts: 4 }

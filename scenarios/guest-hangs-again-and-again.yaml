@@ -1,7 +1,8 @@
-# A guest hangs five times within twenty minutes: it runs for minutes each time, so no failure of it is a quick one.
+# Restarts of a hung guest are rate-limited. A guest hangs five times in twenty minutes; it runs for minutes each time,
+# so none of the failures counts as a quick one.
 #
-# To be seen: three times it is restarted, each time where it was. Then it is left alone, which an event says; and an hour after
-# the first of the restarts it is restarted once more.
+# Expected: it is restarted three times on the same host. Then HA leaves it alone and says so in an event. An hour after
+# the first restart it is restarted once more.
 name: A guest hangs again and again
 duration: 4000s
 cluster: { hosts: 3 }

@@ -1,7 +1,7 @@
-# A guest whose disks lie on storage that all hosts see hangs. That storage sees no host's requests: what the guest asks
-# of it is known from what runs the guest alone.
+# A guest with disks on shared storage hangs. Its I/O bypasses the daemon, so only the hypervisor can tell whether it
+# still makes requests.
 #
-# To be seen: as with disk objects, the guest is ended and restarted where it was.
+# Expected: as with disk objects, the guest is killed and restarted on the same host.
 name: A guest on shared storage hangs
 duration: 80s
 cluster: { hosts: 3 }

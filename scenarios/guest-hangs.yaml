@@ -1,8 +1,8 @@
-# A guest hangs: its heartbeat stops, and it asks nothing of its disks any more.
+# Guests hang: their heartbeats and their disk I/O stop.
 #
-# To be seen: its host says that it hangs, the master has it ended, and it is restarted where it was. It hangs
-# again soon, and is restarted on another host. So does `near`, and is, on the host that is the master. `left` hangs as
-# well, and its rules leave it alone; `plain` is not protected, and nobody ends it either.
+# Expected: the host reports the hang, and the master has the guest killed and restarted on the same host. When it hangs
+# again soon, it is restarted on another host. The same goes for `near`, which runs on the master's host. `left` is left
+# alone by its own setting, and `plain` because it is not protected.
 name: A guest hangs, and hangs again soon
 duration: 180s
 cluster: { hosts: 3 }

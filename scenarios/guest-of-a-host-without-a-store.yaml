@@ -1,6 +1,8 @@
-# h2 gets a new disk, which is full: its daemon has no store, and can not open the disks of the guests that it finds. `moves`
-# is restarted where its objects can be used. `stays` may run on h2 alone: its guest stands, as it is, until there is
-# room for a store, and goes on. `shared` needs nothing of h2's store and runs on.
+# A daemon starts without a store and finds running guests. h2 gets a new disk, which is full, so it cannot open their
+# disks.
+#
+# Expected: `moves` is restarted on a host that can use its objects. `stays` may run only on h2, so it stays paused
+# until there is space for a store, then resumes. `shared` does not need the store and keeps running.
 name: Guests of a host that starts without a store
 duration: 80s
 cluster: { hosts: 4 }

@@ -1,7 +1,8 @@
-# The only copy of a disk answers nothing for more than a minute: its guest waits for it, and is silent meanwhile.
+# A guest that waits for storage is not treated as hung. The only replica of its disk does not respond for over a
+# minute, and the guest sends no heartbeats meanwhile.
 #
-# To be seen: its host tells that it is silent, and not that it hangs: a request of it is under way. Nobody restarts it,
-# for its disk would be as slow on any other host; it goes on when the disk answers.
+# Expected: its host reports it as silent, not hung, because a request is in flight. It is not restarted, since the disk
+# would be as slow on any other host, and it continues when the disk responds.
 name: A silent guest that waits for its storage is no guest that hangs
 duration: 110s
 cluster: { hosts: 3 }

@@ -1,6 +1,7 @@
-# The storage network is down for everybody, and comes back. Both VMs stand at the end of their leases. `patient` goes on
-# where it was; `hasty` has the isolation response `kill`, so its guest is ended, and it is started again when
-# its objects can be reached.
+# The two isolation responses. The storage network goes down for all hosts and returns, so both VMs lose their leases.
+#
+# Expected: `patient` is paused and resumes in place. `hasty` has the isolation response `kill`, so it is killed, and
+# restarted when its objects are reachable.
 name: What becomes of guests whose leases lapse
 duration: 70s
 cluster: { hosts: 3 }

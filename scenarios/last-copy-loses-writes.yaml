@@ -1,7 +1,9 @@
-# h3 is off, so h2 has the only copy of web. It loses its power, and with it writes that it had acknowledged to a
-# guest on h1 and that were not flushed. The guest has seen them, so it is ended before it is told anything
-# more (a flush that is answered now would vouch for what is lost) and the VM is started anew; each time again.
-name: The last copy loses writes that were not flushed
+# The last replica loses acknowledged but unflushed writes. h3 is off, so h2 has the only replica of `web`, whose guest
+# runs on h1. h2 loses power repeatedly.
+#
+# Expected: each time the guest is killed before any further request completes, and the VM is restarted. The guest has
+# seen the lost writes, and an acknowledged flush would claim that they are durable.
+name: The last replica loses writes that were not flushed
 seed: 5
 duration: 100s
 cluster: { hosts: 4 }

@@ -1,9 +1,9 @@
-# The daemon of the master stands still for 20 s and wakes up, as if no time had passed. Its guest is not
-# frozen: the guard pauses it at its deadline. h3 dies while the old master sleeps.
+# The master's daemon stalls for 20 s and then continues. Its guest is not frozen with it, so the guard pauses the guest
+# at its deadline. h3 dies during the stall.
 #
-# To be seen: a new master takes over and restarts the VMs of both hosts. The old one notices that it stood
-# still, before it does anything, and follows; the old guest is ended, because its lock was taken.
-name: The master stands still and wakes up
+# Expected: a new master takes over and restarts the VMs of both hosts. The old master notices its stall before it acts,
+# and steps down. Its old guest is killed, because the lock was taken over.
+name: The master stalls and continues
 duration: 90s
 cluster: { hosts: 4 }
 vms:
@@ -21,6 +21,6 @@ expect:
   - { at: 60s, vm: "*", state: running, on: [h2, h4] }
   - { at: 60s, protected: "*" }
   - { vm: web, restartedWithin: 8s }
-  - { vm: own, restartedWithin: 10s } # a frozen host still takes connections, and is waited for
+  - { vm: own, restartedWithin: 10s } # a frozen host still accepts connections, so the master waits for it
   - { counter: restartAttempts, min: 2, max: 2 }
   - { counter: restartAttemptsFailed, max: 0 }

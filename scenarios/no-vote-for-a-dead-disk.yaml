@@ -1,6 +1,7 @@
-# The disk of h5 takes nothing any more, and nobody asks it for anything. Then h3 is gone for good.
+# Repair does not choose a dead disk as a voter. The disk of h5 fails while it is idle, so nobody notices. Then h3 is
+# lost permanently.
 #
-# To be seen: the vote of h3 goes to a host that can vote, so the VMs stand the loss of h2 as well.
+# Expected: h3's vote goes to a host that can vote, so the VMs survive the loss of h2 as well.
 name: A vote does not go to a dead disk
 duration: 200s
 cluster: { hosts: 5, options: { repairDelay: 20s } }

@@ -1,7 +1,9 @@
-# h5's daemon is killed, and h3 takes web over with h1, h3 and h4 as voters. Then h4 is gone for good, and h5
-# and h7 come back, which have only seen h5's lock. h5 finds its old guest and seeks its lease. For
-# as long as h7 heard that it would protect h5's lock from the newer record, which h1 and h3 alone can not
-# confirm; so h7 learns that record from the directory. Found by exploration, and once stood like this for ever.
+# A former lock holder returns together with a voter that missed the takeover. h5's daemon is killed, and h3 takes over
+# `web` with the voters h1, h3 and h4. Then h4 is lost permanently, and h5 and h7 return, knowing only h5's lock. h5
+# finds its old guest and tries to renew its lease. If h7 kept protecting that lock, h1 and h3 alone could never confirm
+# the newer record.
+#
+# Expected: h7 learns the newer record from the directory, which ends the deadlock.
 name: An old holder comes back beside voters that missed its end
 seed: 3349
 duration: 100s

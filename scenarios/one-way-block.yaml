@@ -1,8 +1,7 @@
-# A link of the HA network that works in one direction only: h2 does not hear the master any more, the
-# master hears h2.
+# An HA link fails in one direction: h2 receives nothing from the master, but the master still receives from h2.
 #
-# To be seen: a link in one direction is no link. h2 is a partition of its own, its guest runs on and is
-# left alone, because its lock is live; after the heal one master is left.
+# Expected: a one-way link counts as down. h2 forms its own partition. Its guest keeps running and is left alone,
+# because its lock is held. After the link heals, one master is left.
 name: The HA network carries nothing from the master to one host
 duration: 60s
 cluster: { hosts: 3 }

@@ -1,8 +1,8 @@
-# Five hosts vote on web, and the disks of two of them fail: that is what its policy survives. Then its user asks for less. Three
-# voters are enough now, and three work.
+# A policy is lowered while disks are dead. `web` has five voters, and the disks of two fail, which its policy
+# tolerates. Then a user lowers the policy to one that needs three voters.
 #
-# To be seen: those that can vote stay. Were it the first three, the record would wait for two dead disks for ever, and web
-# could not be switched on any more.
+# Expected: the three working voters stay. Keeping the first three instead would make the record wait forever for two
+# dead disks, and `web` could never be powered on again.
 name: A policy is lowered while disks are dead
 duration: 150s
 cluster: { hosts: 5 }

@@ -1,7 +1,9 @@
-# A disk gets another policy while its guest writes: first one more copy, and two more voters for all that the
-# VM is made of, which then stand what they are there for. Then other stripes: the host that fills
-# the new tree dies in the middle of it, so the disk has the old tree when it is opened elsewhere, and the
-# new one is begun anew. The guest holds what it reads against what was acknowledged, all along.
+# A disk's policy changes while its guest writes. First the disk gets one more replica, and all objects of the VM two
+# more voters, and they survive the extra failure. Then the number of stripes changes, and the host that fills the
+# target layout dies halfway.
+#
+# Expected: the disk is reopened elsewhere with its old layout, and the restriping starts over. Throughout, the guest
+# reads what was acknowledged.
 name: A disk gets another policy while its guest writes, and hosts die meanwhile
 cluster: { hosts: 5 }
 vms:

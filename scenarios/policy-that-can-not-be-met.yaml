@@ -1,7 +1,8 @@
-# web is to have one more copy, and before it is made all hosts that could take it are full. Meanwhile h3 is gone
-# for good. That the one can not be done must not keep back the other: h3's vote goes to another host, so web
-# survives h1's loss as well.
-name: A policy that can not be met does not keep back the repair of what is gone
+# An unmet policy does not block a repair. `web` should get one more replica, but all candidate hosts fill up first.
+# Meanwhile h3 is lost permanently.
+#
+# Expected: h3's vote still goes to another host, so `web` survives the loss of h1 as well.
+name: A policy that cannot be met does not keep back the repair of what is gone
 duration: 120s
 cluster: { hosts: 5, options: { repairDelay: 20s } }
 vms:

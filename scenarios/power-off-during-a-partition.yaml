@@ -1,10 +1,10 @@
-# Power-off by the user while the networks are split: the record of `web` can be changed on its side of the
-# split, and is nowhere else to be seen.
+# A user powers off a VM during a partition. The record of `web` can be changed on its own side and is invisible to the
+# other.
 #
-# To be seen: the change that gives the lock back also says that `web` is protected no more. Neither the
-# master of this side nor that of the other one, nor the one that is left after the heal, starts it again.
-# `idle` is switched off by the side that does not run it, while the HA network alone is split.
-name: A user switches a VM off during a partition
+# Expected: the change that releases the lock also ends the protection. No master restarts `web`, on either side or
+# after the partition heals. `idle` is powered off from the side that does not run it, while only the HA network is
+# split.
+name: A user powers a VM off during a partition
 duration: 90s
 cluster: { hosts: 5 }
 vms:

@@ -1,8 +1,8 @@
-# Power-off while the storage network is down for everybody: no object can be changed.
+# A user powers off a VM while the whole storage network is down, so no record can be changed.
 #
-# To be seen: the guest ends all the same. That it is switched off stays with its host until it can be
-# written; the master does not start `web` again, neither before nor after.
-name: A user switches a VM off, and nobody can record it
+# Expected: the guest stops anyway. Its host remembers the power-off until it can be recorded, and the master does not
+# restart `web` before or after that.
+name: A user powers a VM off, and nobody can record it
 duration: 80s
 cluster: { hosts: 3 }
 vms: [{ name: web, count: 2, on: h2 }]

@@ -1,7 +1,7 @@
-# The host of the guests dies. What they had written and not flushed is in the memory of the hosts with their disks: the guests
-# that are started elsewhere read it, and go by it. Then these hosts lose their power, too.
+# Data that a guest has read after a failover is durable. The guests' host dies. Their unflushed writes are in the
+# memory of the storage hosts, and the restarted guests read them. Then those hosts lose power too.
 #
-# To be seen: what the second guest has read is what the third one reads, with one copy and with two. Seed 1152358 of `explore`.
+# Expected: the third boot reads what the second one read, with one replica and with two.
 name: What a guest has read after a take-over stays
 duration: 60s
 seed: 2

@@ -1,6 +1,8 @@
-# h3 is gone for good, and after repairDelay it is replaced: as a voter of web, and as the place of a copy. So web
-# survives h2's loss as well, which without the repair would have left it without a majority and
-# without its data. h3 comes back in the end and finds that it has nothing to say any more.
+# Rebuild after the permanent loss of a host. After `repairDelay`, h3 is replaced both as a voter of `web` and as the
+# holder of a replica.
+#
+# Expected: `web` then survives the loss of h2, which would otherwise have cost it its quorum and its data. When h3
+# finally returns, it learns that it is no longer part of the VM's objects.
 name: A host that does not come back is replaced
 duration: 180s
 cluster: { hosts: 6, options: { repairDelay: 20s } }

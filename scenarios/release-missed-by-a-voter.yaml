@@ -1,7 +1,7 @@
-# web is switched off while h3 is cut off, so h2 releases its lock with the voter h1 alone. Then h1 is gone for good.
-# h3's older record is a committed one: it has nothing to finish. It hears of the release from the directory
-# alone, and must not go on protecting h2's lock, from whoever wants it, for as long as h2 lives.
-# Found by exploration (seed 3340), and once waited for ever.
+# A voter misses the release of a lock. `web` is powered off while h3 is isolated, so h2 releases the lock with only the
+# voter h1. Then h1 is lost permanently. h3's older record is committed, so h3 has no pending change to finish.
+#
+# Expected: h3 learns of the release from the directory, and does not keep protecting h2's lock for as long as h2 is up.
 name: A release that one voter missed, and the other voter is gone
 duration: 60s
 cluster: { hosts: 4 }

@@ -1,8 +1,9 @@
-# A VM is removed while a host with a copy of its disk is away, and one of the same name is made. The host comes back with
-# the old one in its directory and on its disk.
+# A VM is removed while a host with one of its replicas is down, and a new VM gets the same name. The host returns with
+# the old VM in its directory and on its disk.
 #
-# To be seen: it hears that the old VM is gone, and removes what it has of it. Nobody starts that, and the new one runs.
-name: A VM is removed and made anew while a host is away
+# Expected: the host learns of the removal and deletes its components. The old VM is never started, and the new one
+# runs.
+name: A VM is removed and recreated while a host is down
 duration: 60s
 cluster: { hosts: 4 }
 vms:

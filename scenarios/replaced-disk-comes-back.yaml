@@ -1,7 +1,7 @@
-# The disk of h4 fails and is replaced by an empty one. Later an image of the failed disk is put in its place. The image
-# is the last state of that disk, so nobody remembers a later one: it is taken as another new store, and gets new copies.
-# The simulator took all files on such a disk for lost, also those made since, and reported a write as not durable.
-# Found, and replayed in full, by: holdfast sim explore --seed 38092887
+# A replaced disk comes back. The disk of h4 fails and is replaced by an empty one. Later an image of the failed disk is
+# put in its place. The image is that disk's last state, so no host knows a later generation of it.
+#
+# Expected: it is treated as another new store and gets new replicas, and writes to them are durable.
 name: "The image of a disk that was replaced comes back"
 seed: 38092887
 duration: 18144ms
@@ -14,7 +14,7 @@ cluster:
         repairInterval: 500ms,
         guestSilentAfter: 10s,
         guestHungAfter: 3s,
-        agingInterval: 700ms,
+        generationInterval: 700ms,
       },
     drift: { h1: 5%, h2: -3.025%, h3: 1.869%, h4: -4.528% },
     loss: { ha: 1% },

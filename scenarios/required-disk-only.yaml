@@ -1,8 +1,8 @@
-# A VM that requires only one of its two disks: its host and all that hold the other disk are lost. It is
-# accessible by what it requires, so it is not left waiting.
+# A VM starts without an optional disk. `db` requires only one of its two disks. Its host is lost, and so are all hosts
+# with the other disk.
 #
-# To be seen: `db` starts without disk1, and its guest goes on; a like VM that requires both disks waits
-# until disk1 is back. Then the guest of `db` gets its disk1 while it runs.
+# Expected: `db` restarts without disk1, while a similar VM that requires both disks waits. When disk1 is back, it is
+# hot-plugged into `db`.
 name: A VM starts without a disk that it does not require
 duration: 80s
 cluster: { hosts: 6 }

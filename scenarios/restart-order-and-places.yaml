@@ -1,10 +1,12 @@
-# What a VM's restart has to do with other VMs. h1 dies with all of them: `app` starts after `db`, and only when the
-# guest of `db` has reported; the two `web` start after `app`, and on different hosts, though one of them has their data;
-# `lab` is to be on h4 if it can; `tied` runs on h1 and h2 only, and h2 has no room for it; `free` starts after a VM
-# that its user has switched off, and after one that is not protected: for these it does not wait.
+# Restart order and placement rules. h1, the master, dies with all VMs, so its successor must learn the rules from one
+# metadata read.
 #
-# To be seen: who waits for whom, and that all of it comes back from one GET: h1 is the master, so it is its successor
-# that keeps to the rules.
+# Expected:
+# - `app` starts after `db` has sent a heartbeat.
+# - The two `web` VMs start after `app` and on different hosts, although one host has the data of both.
+# - `lab` prefers h4.
+# - `tied` may run only on h1 and h2, and h2 has no capacity for it.
+# - `free` does not wait for its dependencies: one is powered off and the other is not protected.
 name: VMs that start after others, apart from others, and where they belong
 duration: 90s
 cluster:
@@ -14,7 +16,7 @@ cluster:
     - { name: h3, memoryMiB: 8192 }
     - { name: h4, memoryMiB: 8192 }
 vms:
-  - { name: db, on: h1, components: [h1, h3, h2], readyWhen: heard, priority: lowest }
+  - { name: db, on: h1, components: [h1, h3, h2], readyWhen: heartbeat, priority: lowest }
   - { name: app, on: h1, components: [h1, h3, h2], after: [db], priority: highest }
   - { name: web, count: 2, on: h1, components: [h1, h3, h2], after: [app], separate: web }
   - { name: lab, on: h1, components: [h1, h3, h2], affinity: { hosts: [h4] } }

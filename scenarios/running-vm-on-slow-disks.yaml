@@ -1,7 +1,8 @@
-# All disks take 250 ms longer for each operation, and users go on working: the policy of one VM is changed again and again
-# while others of the same host are switched off, after each of which the host asks anew whether its locks are carried.
+# Slow disks and a busy record do not cost a VM its lease. All disks take 250 ms longer per operation. One VM's policy
+# is changed repeatedly while other VMs on its host are powered off, and after each power-off the host reconfirms its
+# locks.
 #
-# To be seen: nobody is paused or restarted. That the record of web-1 is just being written is no reason to doubt its lock.
+# Expected: no VM is paused or restarted. A write in progress on the record of web-1 is no reason to doubt its lock.
 name: A VM runs on while all disks are slow and its record is written all the time
 duration: 60s
 cluster: { hosts: 3 }

@@ -1,9 +1,8 @@
-# A user has the disk of a VM served that is off, and writes to it; the host that serves it loses its power, and later
-# another one, that serves it then, is cut off from the others.
+# The host that exports a disk fails. A user serves the disk of a powered-off VM and writes to it. The serving host
+# loses power; later a second serving host is isolated.
 #
-# To be seen: the VM can not be switched on while its disk is served, and can soon after that host has died, with all that
-# was flushed to the served disk. Who still uses the disk on the host that is cut off gets no answer any more: not
-# before, and not after the VM's guest has written.
+# Expected: the VM cannot start while its disk is served, but can soon after that host has died, with all flushed data.
+# A client on the isolated host gets no more replies, before or after the VM's guest has written.
 name: The host that serves a disk dies, and another one is cut off
 duration: 90s
 cluster: { hosts: 4 }

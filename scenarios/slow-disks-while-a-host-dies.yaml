@@ -1,7 +1,7 @@
-# A host dies while the disks of all others take 300 ms longer for each operation.
+# A host dies while the disks of all others take 300 ms longer per operation. A voter then needs 600 ms to make a reply
+# durable, or twice that if another reply is in progress.
 #
-# To be seen: every VM is started at the first attempt and protected again, only later than usual. A voter makes an answer
-# durable in 600 ms then, and in twice that where it comes during another one.
+# Expected: every VM starts at the first attempt and is protected again, only later than usual.
 name: A host dies while the disks of all others are slow
 duration: 60s
 cluster: { hosts: 3 }

@@ -1,7 +1,7 @@
-# The whole storage network is down for 30 s: every host reaches its own disk alone.
+# The whole storage network is down for 30 s, so each host reaches only its own disk.
 #
-# To be seen: all guests pause when their leases end, and all go on in the same place when the network is
-# back. None is restarted: nobody could have taken a lock meanwhile.
+# Expected: all guests pause when their leases expire, and resume in place when the network is back. None is restarted,
+# because no host could take over a lock meanwhile.
 name: The whole storage network is down for 30 s
 duration: 80s
 cluster: { hosts: 4 }

@@ -1,5 +1,6 @@
-# All guests stand while no host reaches any other, and nobody can have taken a lock meanwhile. Whoever is back first must not
-# take those of the others, who are back a moment later.
+# The network switch restarts. No host reaches any other, so all guests pause, and no lock can be taken over.
+#
+# Expected: the hosts that reconnect first do not take the locks of those that reconnect a moment later.
 name: The switch restarts
 seed: 2
 duration: 60s

@@ -1,10 +1,9 @@
-# A disk gets other stripes. While the components of its new tree are being made, h2, which shall have some of them,
-# stands still, and then h1, which fills the tree, is cut off from the storage network: the new tree is given
-# up, and the record can not be told. The VM is not protected, so nobody takes it over, and it is the same opening of the
-# disk that goes on.
+# A restriping is aborted while the disk's record is unreachable. While the target layout's components are being
+# created, h2, which should hold some of them, stalls. Then h1, which fills the layout, loses the storage network, so it
+# aborts the layout but cannot record that. The VM is not protected, so the disk stays open on h1.
 #
-# To be seen: once the record can be reached, it is told, and another new tree is begun.
-name: A tree that is given up while its record is out of reach
+# Expected: once the record is reachable, the abort is recorded and a new target layout is started.
+name: A restriping is aborted while its record is unreachable
 duration: 90s
 cluster: { hosts: 4 }
 vms: [{ name: web, on: h1, disks: [16MiB], components: [h1, h2, h3], protected: false }]

@@ -1,8 +1,8 @@
-# The smallest cluster: two hosts with data and one that only votes. h1 dies, comes back with outdated
-# copies, and when these are brought up to date h2 dies.
+# The smallest cluster: two hosts with data and a witness that only votes. h1 dies and returns with stale replicas.
+# After their resync, h2 dies.
 #
-# To be seen: the witness's vote makes the majority; it is never master and runs nothing. h1 serves its
-# copies only after they are in sync again.
+# Expected: the witness's vote makes the majority; it never becomes master or runs a VM. h1 serves its replicas only
+# after they are in sync.
 name: Two hosts and a witness
 duration: 110s
 cluster:

@@ -1,8 +1,8 @@
-# Two masters send the two voters that are left for the same lock, in the same moment. One has taken it, and it
-# is not confirmed yet when the other asks the voters, or when its change finds the new record.
+# Two masters race for the same lock through the two remaining voters. One host has taken the lock, but that is not yet
+# confirmed when the other asks the voters, or when its change finds the new record.
 #
-# To be seen: the slower one gives way. If it reached for that lock, each voter would keep another record, and the VM
-# would wait until both hosts have given up.
+# Expected: the slower host backs off. Otherwise each voter would keep a different record, and the VM would wait until
+# both hosts have given up.
 name: Two masters reach for one lock
 duration: 30s
 cluster: { hosts: 3 }

@@ -1,6 +1,6 @@
-# The main device of h3, which votes on web, takes no write any more; its daemon goes on.
+# The main device of h3, a voter of `web`, fails all writes while its daemon keeps running.
 #
-# To be seen: after `repairDelay` its vote and its copy are elsewhere, so web survives the loss of another host.
+# Expected: after `repairDelay` its vote and its replica have moved, so `web` survives the loss of another host.
 name: A voter whose disk takes nothing any more is replaced
 duration: 200s
 cluster: { hosts: 5, options: { repairDelay: 20s } }

@@ -1,6 +1,7 @@
-# The main device of h3, which votes on web, neither answers nor fails any more.
+# The main device of h3, a voter of `web`, hangs: requests neither complete nor fail.
 #
-# To be seen: after five minutes, and `repairDelay`, its vote and its copy are elsewhere, so web survives the loss of another host.
+# Expected: after five minutes plus `repairDelay` its vote and its replica have moved, so `web` survives the loss of
+# another host.
 name: A voter whose disk hangs is replaced
 duration: 800s
 cluster: { hosts: 5, options: { repairDelay: 20s } }

@@ -1,6 +1,8 @@
-# h3 is gone, and no host is there that could take its vote. That this fails must not keep back the policy that a
-# user gives the disk instead: none to tolerate. Then the disk needs h1 alone; VM and namespace object stay as they were.
-name: A vote that can not be replaced does not keep back another policy
+# A failing repair does not block a policy change. h3 is lost, and no host can take over its vote. A user then sets the
+# disk's policy to tolerate no failures.
+#
+# Expected: the disk then needs only h1. The VM and its namespace object keep their policy.
+name: A vote that cannot be replaced does not keep back another policy
 duration: 150s
 cluster: { hosts: 3, options: { repairDelay: 20s } }
 vms:

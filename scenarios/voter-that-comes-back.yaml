@@ -1,7 +1,8 @@
-# The objects of web get two more voters, and lose them again: the numbers of these joinings go with them. Then h1 is gone for
-# good and h5, which was such a voter, takes its place as one. When h2 dies, too, h5 and h3 are a majority of the voters.
+# A former voter becomes a voter again. The objects of `web` gain two voters and lose them, along with their join
+# numbers. Then h1 is lost permanently, and h5, one of those former voters, replaces it. When h2 dies too, h5 and h3 are
+# a majority.
 #
-# To be seen: h5 votes, though it has voted under another number before, and web is restarted.
+# Expected: h5 votes although it has voted under another join number before, and `web` is restarted.
 name: A voter that comes back
 duration: 120s
 cluster: { hosts: 5, options: { repairDelay: 16s } }

@@ -1,9 +1,9 @@
-# h2 is gone, and h4 takes its place: as the place of the copy, then as a voter of the disk. When it becomes a voter it
-# is cut off from everybody, so nobody has asked it anything yet in that name, and the others become the
-# voters without it. In that moment all lose their power, and h3 stays without.
+# A voter is needed before it has received any request. h2 is lost, and h4 replaces it, first for the replica and then
+# as a voter of the disk. h4 is isolated at that moment, so the new voter set is committed without it. Then all hosts
+# lose power, and h3 stays down.
 #
-# To be seen: h1 and h4 are a majority of the voters, though h4 has no state of the disk's register: it makes one when
-# it is asked. The guest runs again.
+# Expected: h1 and h4 are a majority. h4 creates its state of the disk's register on the first request, and the guest
+# runs again.
 name: A voter that became one while it was cut off, and is needed then
 duration: 90s
 cluster: { hosts: 4, options: { repairDelay: 16s } }

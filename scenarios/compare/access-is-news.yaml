@@ -1,8 +1,9 @@
-# Section 4.2, issue B, solution 2: hosts publish from time to time what they can reach. The disk of `db`
-# becomes accessible at once for all hosts, when h5 is back; the master's own host has no room for `db`.
+# Asking hosts what they can reach, against having them publish it periodically (patent, section 4.2, issue B, solution
+# 2). When h5 is back, the disk of `db` becomes accessible to all hosts at once. The master's own host has no capacity
+# for `db`.
 #
-# To be seen: the product asks in that moment, and starts `db`. With published sets the hosts' last answer is of
-# before, nobody seems to reach `db`, and it waits for the next one.
+# Expected: Holdfast asks at that moment and starts `db`. With publishing, the last reports are stale, so `db` waits for
+# the next ones.
 name: The disk of a VM comes back, and the master's host has no room
 duration: 70s
 cluster:

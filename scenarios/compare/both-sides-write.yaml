@@ -1,9 +1,8 @@
-# Section 2, a file with one segment per master, and the remark that merging what was written on both sides of a
-# partition "can be complicated or may not be possible at all". `web` is restarted on one side; on the other
-# side its user switches the instance off that is paused there.
+# Both sides of a partition write about the same VM (patent, section 2, a file with one segment per master). `web` is
+# restarted on one side, while on the other a user powers off its paused instance.
 #
-# To be seen: the product has one truth, in the object, and only the side that reaches it can change it. The
-# segments of the two masters contradict each other at the heal.
+# Expected: Holdfast has one state, in the VM's object, and only the side that reaches it can change it. With a
+# segmented file, the two masters' segments conflict when the partition heals.
 name: Both sides of a partition write about the same VM
 duration: 80s
 cluster: { hosts: 5 }

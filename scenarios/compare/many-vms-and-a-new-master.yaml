@@ -1,8 +1,8 @@
-# Section 2, why the protection state is metadata and not a file per VM: the master dies together with the host
-# of some VMs, and the new one must first know which are protected.
+# Protection state as metadata, against one file per VM (patent, section 2). The master dies together with the host of
+# some VMs, and the new master must first learn which VMs are protected.
 #
-# To be seen: the product's GET is answered from memory. Where each VM has a file of its own, the new master must
-# find, open, read and close one after the other, and knows late.
+# Expected: Holdfast's metadata read is served from memory. With a file per VM, the new master must find, open, read and
+# close each in turn, and finishes late.
 name: A new master and sixty VMs
 duration: 40s
 cluster: { hosts: 4 }

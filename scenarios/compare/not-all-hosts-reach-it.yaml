@@ -1,8 +1,8 @@
-# Section 4.2, issue B, on the master's own side: h2 can not reach the hosts with the objects of `web`, and
-# would be chosen for its free memory; the master reaches them all.
+# Not every host can reach a VM (patent, section 4.2, issue B). h2 has the most free memory, but cannot reach the hosts
+# with the objects of `web`. The master reaches them all.
 #
-# To be seen: the product asks the targets first and places `web` on a host that can reach it. By trial and
-# error the start on h2 is tried, and fails.
+# Expected: Holdfast asks the candidates first and places `web` on a host that can reach it. By trial and error, a start
+# on h2 is attempted and fails.
 name: The emptiest host can not reach the VM
 duration: 60s
 cluster:
