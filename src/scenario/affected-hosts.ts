@@ -1,4 +1,4 @@
-// Which hosts a step befalls: VMs that stop there afterwards count as failed at the time of the step.
+// Which hosts a step affects. A VM that stops on one of them afterwards counts as failed at the time of the step.
 
 import type { StepKind } from './scenario.ts';
 

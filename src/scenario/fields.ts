@@ -1,6 +1,5 @@
-// Readers of single values, and ways to combine them into readers of larger ones. A field takes a place and returns the
-// value there, or reports a problem and returns undefined. Nothing that was read of a file with problems is ever used,
-// so it is enough to pass undefined on.
+// Parser combinators for scenario files. A field takes a place in the file and returns its value, or reports a problem
+// and returns undefined. Nothing from a file with problems is ever used, so passing undefined on is enough.
 
 import { limits } from '../model/limits.ts';
 import { durationSyntax, parseDuration, parseSize, sizeSyntax } from '../model/quantities.ts';
@@ -131,7 +130,7 @@ export function distinct(field: Field<string>, seen: Set<string>): Field<string>
       if (value !== undefined) seen.add(value);
       return value;
     }
-    return place.report(`${value} stands here twice`);
+    return place.report(`${value} is listed twice`);
   };
 }
 
@@ -208,7 +207,7 @@ export function table<T>(
 }
 
 export function unknownKey(key: string, known: readonly string[]): string {
-  return `unknown key${hint(key, known) || `; known here: ${known.join(', ')}`}`;
+  return `unknown key${hint(key, known) || `; expected one of ${known.join(', ')}`}`;
 }
 
 // --- maps of several forms -----------------------------------------------------------------------
@@ -238,7 +237,8 @@ export function oneForm<T>(what: string, forms: Readonly<Record<string, Form<T>>
     const keys = [...place.keys()];
     const [key, second] = keys.filter((one) => Object.hasOwn(forms, one));
     if (key !== undefined && second === undefined) return forms[key]?.(place, key);
-    if (key !== undefined) return place.report(`${what} has one of these keys: ${key}, ${second}`);
+    if (key !== undefined)
+      return place.report(`${what} takes only one of the keys ${key} and ${second}`);
     const mistyped = keys.find((one) => nearest(one, known) !== null);
     if (mistyped !== undefined) return place.child(mistyped).report(unknownKey(mistyped, known));
     return place.report(`${what} needs one of the keys ${alternatives(known)}`);

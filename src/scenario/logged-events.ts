@@ -1,5 +1,5 @@
-// The events that are told in the story of a run. The story consists of the hosts' logs, where the room that takes a
-// decision tells it once. Most events tell users the same again, so only those are added that no room logs.
+// The events that appear in the trace of a run. The trace consists of the hosts' logs, in which each module logs its
+// own decisions. Most events repeat those, so only the events that no module logs are added.
 
 import type { EventType } from '../model/events.ts';
 

@@ -37,7 +37,7 @@ export function createHostNames(known: readonly ScenarioHost[] | null): HostName
   const fullHost: Field<string> = (place) => {
     const name = host(place);
     const isWitness = name !== undefined && hosts?.get(name)?.kind === 'witness';
-    return isWitness ? place.report(`${name} is a witness, and these run no VMs`) : name;
+    return isWitness ? place.report(`${name} is a witness, which cannot run VMs`) : name;
   };
 
   const groups: Field<string[][]> = (place) => list(list(distinct(host, new Set()), 1), 1)(place);

@@ -1,4 +1,4 @@
-// Guesses which name was meant by one that was mistyped.
+// "Did you mean": finds the known name closest to a mistyped one.
 
 /** Comparing with more names than this takes longer than a guess is worth. */
 const maxCandidates = 1000;

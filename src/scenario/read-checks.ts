@@ -1,4 +1,4 @@
-// Reads the checks of a scenario. Each form has one row, with its keys and what is made of them.
+// Parses the checks of a scenario. Each form is one table row, with its keys and how they become a check.
 
 import { checkText } from './check-text.ts';
 import {
@@ -53,7 +53,7 @@ function checkField(
           return place.child('on').report(`a VM that is ${state} is on no host`);
         }
         if (reason !== null && state !== 'waiting') {
-          return place.child('for').report(`only a VM that is waiting waits for ${reason}`);
+          return place.child('for').report(`only a VM in the state waiting can wait for ${reason}`);
         }
         return withText({ kind: 'state', atMs, vms: vm.vms, state, on, for: reason }, vm.pattern);
       },

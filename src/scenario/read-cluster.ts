@@ -1,4 +1,4 @@
-// Reads the cluster of a scenario: its hosts, what connects them, and the product's options.
+// Parses the cluster of a scenario: its hosts, its networks, and Holdfast's timing options.
 
 import { deviceClasses, mainDeviceName } from '../model/device.ts';
 import { limits, type Timings, timings, timingsProblem } from '../model/limits.ts';
@@ -24,6 +24,7 @@ import {
   unknownKey,
 } from './fields.ts';
 import { createHostNames, type HostNames } from './names.ts';
+import { optionKey, optionName, optionNames } from './option-keys.ts';
 import type { ScenarioCluster, ScenarioDevice, ScenarioHost } from './scenario.ts';
 import type { Place } from './source.ts';
 
@@ -62,7 +63,7 @@ const hostEntry: Field<ScenarioHost> = (place) => {
   const names = (devices ?? []).map(({ name }) => name);
   const twice = names.find((name, index) => name === mainDeviceName || names.indexOf(name) < index);
   if (twice !== undefined) {
-    return place.child('devices').report(`there is another device ${twice} already`);
+    return place.child('devices').report(`duplicate device name ${twice}`);
   }
   return {
     ...host,
@@ -92,7 +93,7 @@ const hostList: Field<readonly ScenarioHost[]> = (place) => {
   const names = new Set<string>();
   for (const [index, host] of hosts.entries()) {
     if (host !== undefined && names.has(host.name)) {
-      items[index]?.child('name').report(`there are two hosts ${host.name}`);
+      items[index]?.child('name').report(`duplicate host name ${host.name}`);
     }
     if (host !== undefined) names.add(host.name);
   }
@@ -103,12 +104,16 @@ const hostList: Field<readonly ScenarioHost[]> = (place) => {
   return good.length === hosts.length && names.size === hosts.length ? good : undefined;
 };
 
-const optionNames = Object.keys(timings).map((key) => key.replace(/Ms$/, ''));
-
 const options: Field<Readonly<Record<string, number>>> = (place) => {
-  const known = (key: string) => (optionNames.includes(key) ? null : unknownKey(key, optionNames));
-  const read = table(known, duration(1))(place);
-  if (read === undefined) return undefined;
+  const known = (key: string) =>
+    optionNames.includes(optionName(key)) ? null : unknownKey(key, optionNames.map(optionKey));
+  const byKey = table(known, duration(1))(place);
+  if (byKey === undefined) return undefined;
+  const twice = optionNames.find(
+    (name) => optionKey(name) !== name && name in byKey && optionKey(name) in byKey,
+  );
+  if (twice !== undefined) return place.child(twice).report(`duplicate of ${optionKey(twice)}`);
+  const read = Object.fromEntries(Object.entries(byKey).map(([key, ms]) => [optionName(key), ms]));
   const changed = Object.entries(read).map(([name, ms]) => [`${name}Ms`, ms]);
   const result: Timings = { ...timings, ...Object.fromEntries(changed) };
   const problem = timingsProblem(result);

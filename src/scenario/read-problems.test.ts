@@ -28,9 +28,9 @@ describe('no scenario at all', () => {
     ['# nothing\n', 'line 1: the file is empty'],
     ['- a\n', /^line 1: expected a map with the keys name, .*, found a list$/],
     ['text', /^line 1: expected a map .*, found "text"$/],
-    ['name: a\ncluster: {hosts: 3\nvms: []', /^line 3: no valid YAML: /],
-    ['name: *a\n', 'line 1: no valid YAML: *a repeats nothing: no &a is above'],
-    ['name: !foo a\n', /^line 1: no valid YAML: Unresolved tag: !foo/],
+    ['name: a\ncluster: {hosts: 3\nvms: []', /^line 3: invalid YAML: /],
+    ['name: *a\n', 'line 1: invalid YAML: the alias *a has no anchor &a above it'],
+    ['name: !foo a\n', /^line 1: invalid YAML: Unresolved tag: !foo/],
     ['name: a\n---\nname: b\n', /^line 2: a second YAML document begins here/],
   ])('%j', (text, problem) => {
     expect(problemsOf(text)[0]).toMatch(problem);
@@ -38,7 +38,7 @@ describe('no scenario at all', () => {
 
   it('a list in a list, and so on without end', () => {
     expect(problemsOf(`a: ${'['.repeat(100_000)}`)[0]).toBe(
-      'line 1: no valid YAML: nested too deeply',
+      'line 1: invalid YAML: nested too deeply',
     );
   });
 
@@ -64,14 +64,14 @@ describe('no scenario at all', () => {
 describe('keys', () => {
   it.each([
     ['nme: x', 'line 6: nme: unknown key, did you mean name?'],
-    ['frobnicate: x', /^line 6: frobnicate: unknown key; known here: name, seed, /],
-    ['seed: 1\nseed: 2', 'line 7: seed: this key stands here twice'],
-    ['5: x', 'line 6: keys are text, found 5'],
-    ['? [a]\n: x', 'line 6: keys are text, found something else'],
+    ['frobnicate: x', /^line 6: frobnicate: unknown key; expected one of name, seed, /],
+    ['seed: 1\nseed: 2', 'line 7: seed: duplicate key'],
+    ['5: x', 'line 6: expected a text key, found 5'],
+    ['? [a]\n: x', 'line 6: expected a text key, found something else'],
     ['steps: [{at: 1s, crsh: h1}]', 'line 6: steps[0].crsh: unknown key, did you mean crash?'],
     [
       'steps: [{at: 1s, crash: h1, on: h2}]',
-      /^line 6: steps\[0\]\.on: unknown key; known here: crash, at$/,
+      /^line 6: steps\[0\]\.on: unknown key; expected one of crash, at$/,
     ],
     [
       'steps: [{at: 1s}]',
@@ -79,7 +79,7 @@ describe('keys', () => {
     ],
     [
       'steps: [{at: 1s, crash: h1, boot: h1}]',
-      'line 6: steps[0]: a step has one of these keys: crash, boot',
+      'line 6: steps[0]: a step takes only one of the keys crash and boot',
     ],
     ['steps: [crash]', 'line 6: steps[0]: expected a step: a map, found "crash"'],
     ['steps:', 'line 6: steps: expected a list, found nothing'],
@@ -113,7 +113,7 @@ describe('clusters', () => {
     ],
     ['{hosts: {}}', 'cluster.hosts: expected a number of hosts or a list of hosts, found a map'],
     ['{hosts: []}', 'cluster.hosts: expected 1 to 64 hosts, found 0'],
-    ['{hosts: [{name: a}, {name: a}]}', 'cluster.hosts[1].name: there are two hosts a'],
+    ['{hosts: [{name: a}, {name: a}]}', 'cluster.hosts[1].name: duplicate host name a'],
     [
       '{hosts: [{name: a, kind: witness}]}',
       'cluster.hosts: at least one host must be of the kind full',
@@ -168,7 +168,7 @@ describe('VMs', () => {
       '{name: Web}',
       'name: expected 1 to 63 lower-case letters, digits and inner hyphens, found "Web"',
     ],
-    ['{name: web-2}', 'name: there are two VMs web-2'],
+    ['{name: web-2}', 'name: duplicate VM name web-2'],
     ['{name: v, count: 0}', 'count: expected a whole number from 1 to 100000, found 0'],
     ['{name: v, count: 99999}', null],
     ['{name: v, cpus: 1.5}', 'cpus: expected a whole number from 1 to 512, found 1.5'],
@@ -199,7 +199,7 @@ describe('VMs', () => {
       '{name: v, components: [h1, h2]}',
       'components: expected the 3 hosts of failuresToTolerate 1 (2 with data, then 1 that only vote), found 2',
     ],
-    ['{name: v, components: [h1, h2, h1]}', 'components[2]: h1 stands here twice'],
+    ['{name: v, components: [h1, h2, h1]}', 'components[2]: h1 is listed twice'],
     [
       '{name: v, objects: {disk1: [h1, h2, h3]}}',
       'objects.disk1: the VM has no object "disk1", did you mean disk0?',
@@ -232,7 +232,7 @@ describe('VMs', () => {
   ])('%s', (vm, problem) => {
     const expected =
       problem === null
-        ? 'line 6: vms[2]: with this there are more than 100000 VMs, the limit'
+        ? 'line 6: vms[2]: this exceeds the limit of 100000 VMs'
         : `line 6: vms[2].${problem}`;
     expect(problemsOf(withVms(`  - ${vm}`))).toEqual([expected]);
   });
@@ -252,8 +252,8 @@ describe('VMs', () => {
   });
 
   it.each([
-    ['{name: v, on: w}', 'on: w is a witness, and these run no VMs'],
-    ['{name: v, components: [a, w, b]}', 'components: w is a witness, and these hold no data'],
+    ['{name: v, on: w}', 'on: w is a witness, which cannot run VMs'],
+    ['{name: v, components: [a, w, b]}', 'components: w is a witness, which cannot hold data'],
     [
       '{name: v, policy: {failuresToTolerate: 2}}',
       'policy: failuresToTolerate 2 needs 5 hosts, 3 of them full; the cluster has 4, 3 of them full',
@@ -279,7 +279,7 @@ describe('steps', () => {
       'partition: expected ha, storage or both, found "foo"',
     ],
     ['partition: ha', 'groups: is missing'],
-    ['partition: ha, groups: [[h1, h2], [h2]]', 'groups[1][0]: h2 stands here twice'],
+    ['partition: ha, groups: [[h1, h2], [h2]]', 'groups[1][0]: h2 is listed twice'],
     ['partition: ha, groups: [[h1], []]', 'groups[1]: expected a list of at least 1, found 0'],
     [
       'partition: ha, groups: [h1, h2]',
@@ -326,7 +326,10 @@ describe('checks', () => {
       'at: 1s, vm: db',
       ': a check needs one of the keys state, never, masters, protected, restartedWithin or counter',
     ],
-    ['at: 1s, vm: db, state: running, never: off', ': a check has one of these keys: state, never'],
+    [
+      'at: 1s, vm: db, state: running, never: off',
+      ': a check takes only one of the keys state and never',
+    ],
     ['vm: db, state: running', '.at: is missing'],
     [
       'at: 1s, vm: db, state: gone',
@@ -334,7 +337,10 @@ describe('checks', () => {
     ],
     ['at: 1s, vm: db, state: running, on: h1', '.on: expected a list, found "h1"'],
     ['at: 1s, vm: db, state: off, on: [h1]', '.on: a VM that is off is on no host'],
-    ['at: 1s, vm: db, state: running, for: lock', '.for: only a VM that is waiting waits for lock'],
+    [
+      'at: 1s, vm: db, state: running, for: lock',
+      '.for: only a VM in the state waiting can wait for lock',
+    ],
     [
       'at: 1s, vm: db, state: waiting, for: luck',
       '.for: expected storage, capacity, lock, dependency or retry, found "luck"',
@@ -350,7 +356,7 @@ describe('checks', () => {
     ],
     ['at: 2m, protected: db', '.at: 2m is after the end of the run (duration: 1m)'],
     ['from: 5s, to: 5s, vm: db, never: running', '.to: must be later than `from`'],
-    ['at: 1s, masters: [[h1], [h1]]', '.masters[1][0]: h1 stands here twice'],
+    ['at: 1s, masters: [[h1], [h1]]', '.masters[1][0]: h1 is listed twice'],
     ['vm: db, restartedWithin: 0s', '.restartedWithin: expected at least 1ms, found "0s"'],
     [
       'counter: restarts, max: 1',
@@ -382,9 +388,9 @@ name: ""
     expect(problemsOf(text)).toEqual([
       'line 2: expect[0].vm: there is no VM "nobody"',
       'line 4: steps[0].crash: there is no host "h7", did you mean h1?',
-      'line 6: vms[0].prio: unknown key; known here: name, count, on, cpus, memoryMiB, disks, policy, components, objects, required, storage, protected, priority, after, separate, readyWhen, affinity, isolationResponse, whenHung, powered',
+      'line 6: vms[0].prio: unknown key; expected one of name, count, on, cpus, memoryMiB, disks, policy, components, objects, required, storage, protected, priority, after, separate, readyWhen, affinity, isolationResponse, whenHung, powered',
       'line 6: vms[0].cpus: expected a whole number from 1 to 512, found "many"',
-      'line 7: cluster.colour: unknown key; known here: hosts, networks, options, drift, loss, backend, guest',
+      'line 7: cluster.colour: unknown key; expected one of hosts, networks, options, drift, loss, backend, guest',
       'line 7: cluster.drift.h4: there is no host "h4", did you mean h1?',
       'line 8: name: expected a line of text, found ""',
     ]);

@@ -1,4 +1,4 @@
-// Reads the steps of a scenario. Each kind has one row, with its keys and what is made of them.
+// Parses the steps of a scenario. Each kind is one table row, with its keys and how they become a step.
 
 import {
   boolean,

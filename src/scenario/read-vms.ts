@@ -1,4 +1,4 @@
-// Reads the VMs of a scenario. An entry with a count stands for that many VMs; they share its values, so that large
+// Parses the VMs of a scenario. An entry with a count expands to that many VMs; they share its values, so that large
 // clusters take little memory.
 
 import { type DeviceClass, deviceClasses } from '../model/device.ts';
@@ -67,6 +67,13 @@ function affinityOf(hosts: Field<readonly string[]>): Field<HostAffinity> {
   };
 }
 
+/** `heard` is the stored value, and a hidden alias of `heartbeat`. */
+const readyWhen: Field<'started' | 'heard'> = (place) => {
+  if (place.scalar() === 'heard') return 'heard';
+  const value = oneOf('started', 'heartbeat')(place);
+  return value === 'heartbeat' ? 'heard' : value;
+};
+
 function vmShape({ host, fullHost }: HostNames) {
   const pinned = distinctList(host, 1);
   return {
@@ -92,7 +99,7 @@ function vmShape({ host, fullHost }: HostNames) {
     // Read later, when the names of all VMs are known.
     after: orNull(raw),
     separate: orNull(line),
-    readyWhen: orNull(oneOf('started', 'heard')),
+    readyWhen: orNull(readyWhen),
     affinity: orNull(affinityOf(pinned)),
     isolationResponse: orNull(oneOf('pause', 'kill')),
     whenHung: orNull(oneOf('restart', 'leave')),
@@ -148,10 +155,10 @@ function allNames(entries: readonly VmEntry[]): readonly string[] | null {
   const seen = new Set<string>();
   for (const { place, names } of entries) {
     if (seen.size + (names?.length ?? 0) > maxVms) {
-      return place.report(`with this there are more than ${maxVms} VMs, the limit`) ?? null;
+      return place.report(`this exceeds the limit of ${maxVms} VMs`) ?? null;
     }
     const twice = names?.find((name) => seen.has(name));
-    if (twice !== undefined) place.child('name').report(`there are two VMs ${twice}`);
+    if (twice !== undefined) place.child('name').report(`duplicate VM name ${twice}`);
     for (const name of names ?? []) seen.add(name);
   }
   return entries.every((entry) => entry.names !== null) ? [...seen] : null;
@@ -205,7 +212,7 @@ function checkStorage(place: Place, read: VmEntry['read'], { hosts }: HostNames)
       );
     }
     const witness = names.slice(0, copies).find((name) => hosts?.get(name)?.kind === 'witness');
-    if (witness !== undefined) at.report(`${witness} is a witness, and these hold no data`);
+    if (witness !== undefined) at.report(`${witness} is a witness, which cannot hold data`);
   }
 
   function checkObjectName(at: Place | undefined, name: string): void {

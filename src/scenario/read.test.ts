@@ -297,3 +297,23 @@ vms:
     expect(loss).toEqual({ storage: 0, ha: 1 });
   });
 });
+
+describe('former spellings', () => {
+  const read = (options: string, readyWhen: string) =>
+    readScenario(
+      `name: a\ncluster: {hosts: 3, options: {${options}}}\nvms: [{name: v, readyWhen: ${readyWhen}}]`,
+    );
+
+  it('mean the same as the current ones', () => {
+    const current = read('generationInterval: 2s', 'heartbeat');
+    expect(current.cluster.options).toEqual({ agingInterval: 2000 });
+    expect(current.vms[0]?.readyWhen).toBe('heard');
+    expect(read('agingInterval: 2s', 'heard')).toEqual(current);
+  });
+
+  it('cannot be given together with them', () => {
+    expect(() => read('generationInterval: 2s, agingInterval: 3s', 'started')).toThrow(
+      'agingInterval: duplicate of generationInterval',
+    );
+  });
+});

@@ -1,6 +1,5 @@
-// Turns the text of a scenario file into a scenario. Whatever can be known to be wrong without running it is an error
-// here: unknown keys, hosts and VMs that do not exist, times after the end. Otherwise a misspelt scenario would run,
-// and look like one that holds.
+// Parses and validates a scenario file. Everything that can be found wrong without running it is an error here: unknown
+// keys, unknown hosts and VMs, times after the end. Otherwise a misspelt scenario would run, and pass falsely.
 
 import { defaultDurationMs, defaultSeed } from './defaults.ts';
 import {

@@ -1,4 +1,4 @@
-// Which points and events are counted in a run, and which ones give the times of the steps of a restart.
+// Maps probe points and events to the counters of a run, and to the stages of a restart.
 
 import type { EventType } from '../model/events.ts';
 import type { CounterName } from './scenario.ts';

@@ -1,6 +1,5 @@
-// A scenario: a cluster, its VMs, steps in time, and what must hold. This is the file after reading,
-// with every default filled in and every unit resolved: milliseconds, bytes, fractions. The same
-// scenario runs on virtual time and on real daemons.
+// The type of a parsed scenario: a cluster, its VMs, timed steps, and checks. All defaults are filled in and all units
+// resolved to milliseconds, bytes and fractions. The same scenario runs in the simulator and in the lab.
 
 import type { DeviceClass } from '../model/device.ts';
 import type { HostKind } from '../model/host.ts';

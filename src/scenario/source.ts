@@ -1,6 +1,5 @@
-// A scenario file as a tree of places. A place is a value of the file together with what an error must say about it:
-// the line, and the key as people write it (`steps[3].partition`). Reading continues after a problem, because whoever
-// corrects a file wants to see all problems at once.
+// A scenario file as a tree of places. A place is a YAML value with its position for error messages: the line, and the
+// key path (`steps[3].partition`). Parsing continues after a problem, so that all problems are reported at once.
 
 import {
   type Alias,
@@ -72,15 +71,14 @@ export function parseSource(text: string): Place {
   } catch (error) {
     // The YAML package descends recursively, so deep nesting overflows the stack.
     if (!(error instanceof RangeError)) throw error;
-    throw new ScenarioError([{ line: 1, key: '', message: 'no valid YAML: nested too deeply' }]);
+    throw new ScenarioError([{ line: 1, key: '', message: 'invalid YAML: nested too deeply' }]);
   }
 }
 
 function yamlProblem({ code, message }: YAMLError): string {
-  if (code === 'MULTIPLE_DOCS')
-    return 'a second YAML document begins here, and one is all there may be';
+  if (code === 'MULTIPLE_DOCS') return 'a second YAML document begins here; only one is allowed';
   // The package's message is that of the error that it ran into itself.
-  return `no valid YAML: ${code === 'RESOURCE_EXHAUSTION' ? 'nested too deeply' : message}`;
+  return `invalid YAML: ${code === 'RESOURCE_EXHAUSTION' ? 'nested too deeply' : message}`;
 }
 
 /** Refuses aliases without an anchor, and aliases that expand to far more than was written ("billion laughs"). */
@@ -105,7 +103,7 @@ function findTargets(document: Document, lines: LineCounter): SourceFile['target
   const lost = aliases.filter((alias) => !targets.has(alias));
   if (lost.length > 0) {
     const text = ({ source }: Alias) =>
-      `no valid YAML: *${source} repeats nothing: no &${source} is above`;
+      `invalid YAML: the alias *${source} has no anchor &${source} above it`;
     throw new ScenarioError(lost.map((alias) => problemAt(alias, text(alias))));
   }
   const [first] = aliases;
@@ -187,7 +185,7 @@ export class Place {
     const found = new Map<string, Place>();
     for (const [key, place] of this.#pairs()) {
       if (typeof key !== 'string') this.#keyProblem(place, key);
-      else if (found.has(key)) place.report('this key stands here twice');
+      else if (found.has(key)) place.report('duplicate key');
       else found.set(key, place);
     }
     return found;
@@ -210,7 +208,7 @@ export class Place {
 
   #keyProblem(place: Place, key: unknown): void {
     const found = typeof key === 'number' || typeof key === 'boolean' ? `${key}` : 'something else';
-    place.report(`keys are text, found ${found}`);
+    place.report(`expected a text key, found ${found}`);
   }
 
   #path(key: string): string {

@@ -1,4 +1,4 @@
-// The text of a step, as people read it in the story of a run.
+// The description of a step in the trace of a run.
 
 import { policyText } from '../model/policy.ts';
 import type { Network, NetworkChoice, Step, StepKind } from './scenario.ts';
@@ -15,7 +15,7 @@ export function stepText(step: StepKind | Step): string {
     case 'isolate':
       return `${step.host} is cut off from ${on(step.network)}`;
     case 'heal':
-      return `${on(step.network)} ${step.network === 'both' ? 'are' : 'is'} whole again`;
+      return `${on(step.network)} ${step.network === 'both' ? 'are' : 'is'} healed`;
     case 'crash':
       return `${step.host} loses its power`;
     case 'boot':
@@ -25,55 +25,55 @@ export function stepText(step: StepKind | Step): string {
     case 'startDaemon':
       return `the daemon of ${step.host} is started`;
     case 'restartDaemon':
-      return `the daemon of ${step.host} is told to end, and started anew`;
+      return `the daemon of ${step.host} is restarted`;
     case 'removeHost':
       return `an administrator removes ${step.host} from the cluster${at(step)}`;
     case 'freeze':
-      return `the daemon of ${step.host} stands still for ${step.forMs / 1000} s`;
+      return `the daemon of ${step.host} stalls for ${step.forMs / 1000} s`;
     case 'killGuest':
       return `the guest of ${step.vm} is killed`;
     case 'hangGuest':
       return `the guest of ${step.vm} hangs`;
     case 'powerOff':
-      return `a user switches ${step.vm} off${at(step)}`;
+      return `a user powers ${step.vm} off${at(step)}`;
     case 'powerOn':
-      return `a user switches ${step.vm} on${at(step)}`;
+      return `a user powers ${step.vm} on${at(step)}`;
     case 'removeVm':
       return `a user removes ${step.vm}${at(step)}`;
     case 'createVm':
-      return `a user makes ${step.vm} anew${at(step)}`;
+      return `a user recreates ${step.vm}${at(step)}`;
     case 'setPolicy':
       return `a user gives ${step.vm}/${step.disk} the policy ${policyText(step.policy)}`;
     case 'serveDisk':
-      return `a user has ${step.vm}/${step.disk} served for ${step.forMs / 1000} s${at(step)}`;
+      return `a user serves ${step.vm}/${step.disk} for ${step.forMs / 1000} s${at(step)}`;
     case 'failDisk':
       return `${disk(step)} fails`;
     case 'repairDisk':
       return step.device === undefined
         ? `${step.host} gets an empty disk`
-        : `an empty disk is put in the place of ${disk(step)}`;
+        : `an empty disk replaces ${disk(step)}`;
     case 'slowDisk':
       return step.byMs === 0
         ? `${disk(step)} is fast again`
         : `${disk(step)} is slower by ${step.byMs} ms`;
     case 'flakyDisk':
       return step.errorShare === 0
-        ? `${disk(step)} makes no errors any more`
-        : `${disk(step)} fails ${step.errorShare * 100}% of what it is asked for`;
+        ? `${disk(step)} stops returning errors`
+        : `${disk(step)} fails ${step.errorShare * 100}% of its requests`;
     case 'corruptDisk':
-      return `${disk(step)} rots`;
+      return `${disk(step)} gets corrupt blocks`;
     case 'fillDisk':
       return `${disk(step)} is full`;
     case 'freeDisk':
-      return `${disk(step)} has room again`;
+      return `${disk(step)} has free space again`;
     case 'imageDisk':
       return `an image of ${disk(step)} is taken`;
     case 'restoreDisk':
-      return `${disk(step)} is what the image of ${disk({ ...step, host: step.of })} holds`;
+      return `${disk(step)} is restored from the image of ${disk({ ...step, host: step.of })}`;
     case 'pullDisk':
-      return `${disk(step)} is taken out`;
+      return `${disk(step)} is unplugged`;
     case 'plugDisk':
-      return `${disk(step)} is put back`;
+      return `${disk(step)} is plugged back in`;
     case 'migrate':
       return `a user moves ${step.vm} to ${step.to}`;
     case 'maintenance':

@@ -1,5 +1,4 @@
-// Whether what was seen is what a check expects, and the text that says so. Every executor of scenarios uses the same
-// words.
+// Compares observations with a check's expectation, and words the result. The simulator and the lab share these texts.
 
 import type { Check, CounterName, RecoveryResult, VmStateName } from './scenario.ts';
 
@@ -69,7 +68,7 @@ export function restartVerdict(
   if (wrong.length > 0) return { ok: false, saw: few(wrong) };
   const most = Math.max(0, ...took);
   const over =
-    most > check.withinMs ? `, beyond the bound, and less than ${tolerance} times as much` : '';
+    most > check.withinMs ? `, over the limit but within the tolerance of ${tolerance} times` : '';
   return { ok: true, saw: `at most ${(most / 1000).toFixed(3)}s${over}` };
 }
 

@@ -1,5 +1,5 @@
-// Writes a scenario as the text of a file, so that people can read, keep and repeat a run that a machine has found.
-// Each VM entry, step and check takes one line, and defaults are left out.
+// Serialises a scenario to YAML, so that a failure found by `sim explore` can be read, kept and replayed. Each VM
+// entry, step and check takes one line, and defaults are omitted.
 
 import { Document, isCollection, isMap, isSeq } from 'yaml';
 import { formatSize } from '../model/quantities.ts';
@@ -14,6 +14,7 @@ import {
   mebibyte,
   numberedHosts,
 } from './defaults.ts';
+import { optionKey } from './option-keys.ts';
 import {
   type Check,
   productStrategies,
@@ -69,7 +70,11 @@ function writeCluster(cluster: ScenarioCluster): Plain {
   return without({
     hosts: same(hosts, numberedHosts(hosts.length)) ? hosts.length : hosts.map(writeHost),
     ...changes(rest, defaultCluster),
-    options: unlessEmpty(mapped(options, timeText)),
+    options: unlessEmpty(
+      Object.fromEntries(
+        Object.entries(options).map(([name, ms]) => [optionKey(name), timeText(ms)]),
+      ),
+    ),
     drift: unlessEmpty(mapped(drift, percentText)),
     loss: unlessEmpty(mapped(changes(loss, defaultCluster.loss), percentText)),
   });
@@ -143,7 +148,7 @@ function writeVm(vm: ScenarioVm, name: string, count: number): Plain {
     priority: changed(vm.priority, defaultVm.priority),
     after: unlessEmpty(after),
     separate: vm.separate ?? undefined,
-    readyWhen: vm.readyWhen ?? undefined,
+    readyWhen: vm.readyWhen === 'heard' ? 'heartbeat' : (vm.readyWhen ?? undefined),
     affinity: vm.affinity ?? undefined,
     isolationResponse: vm.isolationResponse ?? undefined,
     whenHung: vm.whenHung ?? undefined,
