@@ -1,5 +1,5 @@
-// Compares what a scenario expects with what was seen: guests as the kernel shows them, and hosts as they answer a
-// user. Timing is noisy on real machines, so a restart only fails if it takes more than three times its bound.
+// Evaluates a scenario's checks against a lab: guests as the kernel shows them, and hosts through their API. Timing is
+// noisy on real machines, so a restart fails its check only if it takes more than three times its limit.
 
 import type { ClusterReply, VmReply } from '../api/schema/vm.ts';
 import type { CheckResult } from '../scenario/scenario.ts';

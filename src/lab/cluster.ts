@@ -1,5 +1,5 @@
-// A scenario's cluster on this machine: namespaces, hosts and daemons, set up with the same commands that a user has.
-// The first full host makes the cluster, the others join it with tokens.
+// A scenario's cluster on this machine: namespaces, hosts and daemons, set up with the same commands as in production.
+// The first full host creates the cluster, and the others join with tokens.
 
 import { type ApiClient, createClient } from '../api/client/client.ts';
 import { defaultHost } from '../scenario/defaults.ts';
@@ -89,7 +89,7 @@ export class LabCluster {
     const specOf = (host: LabHost) =>
       scenario.cluster.hosts.find(({ name }) => name === host.name) as ScenarioHost;
     const first = this.hosts.find((host) => specOf(host).kind === 'full');
-    if (first === undefined) throw new Error('a cluster needs a host that is no witness');
+    if (first === undefined) throw new Error('a cluster needs a host that is not a witness');
     const given = this.#options.accelerator ?? null;
     await this.#make(first, settingsOf(scenario, specOf(first), given), null);
     await this.#devices(first);
@@ -110,7 +110,7 @@ export class LabCluster {
       timeoutMs: upWithinMs,
       signal,
     });
-    say(`the cluster is complete; guests run with ${accelerator}`);
+    say(`the cluster is up; guests run with ${accelerator}`);
   }
 
   async #make(host: LabHost, settings: HostSettings, token: string | null): Promise<void> {
@@ -126,7 +126,7 @@ export class LabCluster {
     if (own.length > 0) {
       await host.ownMainDevice(isSlowed(own)).catch((error: Error) => {
         if (own.some(({ kind }) => kind !== 'crash')) throw error;
-        this.#options.say(`what is not synced survives crashes of ${host.name}: ${error.message}`);
+        this.#options.say(`crashes of ${host.name} will not lose unsynced data: ${error.message}`);
       });
     }
     const spec = cluster.hosts.find(({ name }) => name === host.name);
@@ -166,7 +166,7 @@ export class LabCluster {
         return `${name} sees ${up.length} of ${this.hosts.length} hosts`;
       }
     }
-    return masters.size === 1 && !masters.has(null) ? null : 'there is no common master';
+    return masters.size === 1 && !masters.has(null) ? null : 'the hosts do not agree on a master';
   }
 }
 

@@ -1,5 +1,5 @@
-// Checks whether all is well when no fault is left. That the process of a guest or a daemon exists says little: it may
-// wait for ever for something that nobody answers.
+// The final health check of `lab run --expect-healthy`. A live process proves little, since it may be blocked forever,
+// so guests must write and daemons must reach each other.
 
 import { setTimeout as delay } from 'node:timers/promises';
 import { askAll } from './checks.ts';
@@ -23,7 +23,7 @@ export async function whatIsWrong(
     const silent = vms.filter((vm) => watch.numbers(vm).wrote <= (before.get(vm) ?? 0));
     const problems = [
       ...(await troubles(hosts)),
-      ...silent.map((vm) => `the guest of ${vm} writes nothing`),
+      ...silent.map((vm) => `the guest of ${vm} is not writing`),
     ];
     if (problems.length === 0 || Date.now() > endMs) return problems;
     await delay(lookEachMs);
@@ -34,12 +34,13 @@ async function troubles(hosts: readonly LabHost[]): Promise<string[]> {
   const answers = await askAll(hosts);
   const mute = hosts.filter(({ name }) => !answers.some(({ host }) => host === name));
   return [
-    ...mute.map(({ name }) => `the daemon of ${name} does not answer`),
+    ...mute.map(({ name }) => `the daemon of ${name} is not responding`),
     ...answers.flatMap(({ host, status }) =>
       status.hosts
         .filter(({ state, storage }) => !isInTouch(state) || storage !== 'reachable')
         .map(
-          ({ name, state, storage }) => `for ${host}, ${name} is ${state}, its store ${storage}`,
+          ({ name, state, storage }) =>
+            `${host} sees ${name} as ${state} and its store as ${storage}`,
         ),
     ),
   ];

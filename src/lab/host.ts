@@ -1,8 +1,8 @@
-// One host of a lab: a folder, a network namespace, and a daemon that can be killed, frozen and started again.
+// One host of a lab: a folder, a network namespace, and a daemon that can be killed, frozen and restarted.
 //
-// A crash here differs from a real power cut. The kernel goes on, so its clocks do not start anew, and un-synced data
-// is lost only if the host has a device of its own (devices.ts). The host's cables are pulled first, so that it falls
-// silent: otherwise the kernel would tell the other hosts when it ends the killed processes' connections.
+// A crash here differs from a real power cut. The kernel keeps running, so its clocks do not restart, and unsynced data
+// is lost only if the host has its own device (infra/devices.ts). The host's links are taken down first, so that it
+// falls silent: otherwise the kernel would close the killed processes' connections, and the other hosts would notice.
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs';
@@ -240,7 +240,10 @@ export class LabHost {
     // Repeat until nothing is found any more: a process may just have been forked.
     for (let left = this.processes(); left.length > 0; left = this.processes()) {
       if (Date.now() > giveUpAtMs) {
-        throw new HoldfastError('timeout', `Processes ${left.join(', ')} of ${this.name} live on`);
+        throw new HoldfastError(
+          'timeout',
+          `Processes ${left.join(', ')} of ${this.name} do not exit`,
+        );
       }
       for (const pid of left) signal(pid, 'SIGKILL');
       await delay(2);
@@ -268,7 +271,7 @@ export class LabHost {
 
   /** The last line of the log; there is none if the lab is being removed. */
   #lastWords(): string {
-    return readOrNull(this.log)?.trim().split('\n').at(-1) || 'it said nothing';
+    return readOrNull(this.log)?.trim().split('\n').at(-1) || 'no output';
   }
 }
 

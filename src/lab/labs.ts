@@ -1,5 +1,5 @@
-// Keeps a record of the labs on this machine. A lab's record is written before anything of it is made, and removed
-// last. So whatever a killed lab left behind can be found and removed.
+// The registry of labs on this machine. A lab's record is written before anything else is created, and removed last, so
+// whatever a killed lab left behind can be found and removed.
 
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
@@ -70,7 +70,7 @@ export async function remove({ id, folder }: LabRecord, patienceMs = 10_000): Pr
     const left = processesOfLab(id);
     if (left.length === 0) break;
     if (Date.now() > giveUpAtMs) {
-      throw new HoldfastError('timeout', `Processes ${left.join(', ')} of the lab do not end`);
+      throw new HoldfastError('timeout', `Processes ${left.join(', ')} of the lab do not exit`);
     }
     for (const pid of left) signal(pid, 'SIGKILL');
     await delay(10);

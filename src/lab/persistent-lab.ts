@@ -1,5 +1,5 @@
-// A lab that is left standing, to play with. It is brought up as for a run, but without the scenario's steps and
-// checks, and stays when the command that made it ends. Other commands find all they need to know of it in its record.
+// A persistent lab, for experiments. It is set up as for a run, but without the scenario's steps and checks, and
+// outlives the command that created it. Other commands find it through its record.
 
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -38,7 +38,7 @@ export async function bringUp(options: StandOptions): Promise<void> {
     signal: ended,
     say,
     onDaemonExit: (host, why) => {
-      died.abort(new HoldfastError('unreachable', `The daemon of ${host} ended: ${why}`));
+      died.abort(new HoldfastError('unreachable', `The daemon of ${host} exited: ${why}`));
     },
   });
   const vms = await makeVms(cluster);

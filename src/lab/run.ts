@@ -1,5 +1,5 @@
-// Runs a scenario on real daemons and guests: brings the lab to time 0, applies the steps at their times, and checks
-// what must hold. The caller removes the lab afterwards, however the run ends.
+// Runs a scenario on real daemons and guests: sets the lab up for time 0, applies the steps at their times, and
+// evaluates the checks. The caller removes the lab afterwards, however the run ends.
 
 import { setTimeout as delay } from 'node:timers/promises';
 import { HoldfastError } from '../model/errors.ts';
@@ -101,7 +101,7 @@ class Run {
     });
     const watch = await this.#ready(cluster, AbortSignal.any([signal, died.signal]));
     this.#zero = Date.now();
-    say('all VMs run, are protected and have written some numbers: this is time 0');
+    say('all VMs are running, protected and writing: this is time 0');
     await this.#steps(cluster, watch);
     if (this.#options.endsWell) {
       const powered = scenario.vms.filter((vm) => vm.powered).map(({ name }) => name);
@@ -173,7 +173,7 @@ class Run {
     const late = this.#storyMs() - before;
     if (late <= lateMs) return;
     this.#behindMs += late;
-    this.#tell(`(all that follows comes ${(this.#behindMs / 1000).toFixed(1)} s later)`);
+    this.#tell(`(later steps and checks are delayed by ${(this.#behindMs / 1000).toFixed(1)} s)`);
   }
 
   /** Runs the checks of this time, before its steps: they see what was before the steps. */
@@ -190,7 +190,7 @@ class Run {
     const steps = this.#scenario.steps.filter((step) => step.atMs === atMs);
     if (steps.length === 0) return;
     const late = this.#storyMs() - atMs;
-    if (late > lateMs) this.#tell(`(${(late / 1000).toFixed(1)} s later than it should be)`);
+    if (late > lateMs) this.#tell(`(${(late / 1000).toFixed(1)} s behind schedule)`);
     const hostsOfGuest = (vm: string) => guestsOf(vm, world).map(({ host }) => host.name);
     for (const step of steps) {
       this.#story.push({ what: 'fault', at: Date.now(), hosts: befallen(step, hostsOfGuest) });
@@ -262,7 +262,7 @@ class Run {
       return checkRecord(check, record);
     }
     if (check.kind !== 'never') {
-      const none = { check: check.text, ok: false, saw: 'the run ended before' };
+      const none = { check: check.text, ok: false, saw: 'the run ended before the check' };
       return this.#results.get(check) ?? none;
     }
     const { state } = check;
@@ -286,14 +286,18 @@ class Run {
     const troubles: CheckResult[] = [];
     if (this.#deaths.length > 0) {
       const saw = this.#deaths.join('; ');
-      troubles.push({ check: 'daemons end only where they are told to', ok: false, saw });
+      troubles.push({ check: 'no daemon exits unexpectedly', ok: false, saw });
     }
     if (this.#wrong.length > 0) {
-      troubles.push({ check: 'all is well in the end', ok: false, saw: this.#wrong.join('; ') });
+      troubles.push({
+        check: 'the cluster is healthy at the end',
+        ok: false,
+        saw: this.#wrong.join('; '),
+      });
     }
     if (observer.rateHz < leastRateHz) {
-      const saw = `${observer.rateHz.toFixed(1)}, and ${observer.longestGapMs} ms without a look`;
-      const check = `processes are looked at ${leastRateHz} times a second`;
+      const saw = `${observer.rateHz.toFixed(1)}, with a longest gap of ${observer.longestGapMs} ms`;
+      const check = `processes are sampled ${leastRateHz} times a second`;
       troubles.push({ check, ok: false, saw });
     }
     return troubles;
@@ -315,7 +319,7 @@ class Run {
   }
 
   #zeroAt(): number {
-    if (this.#zero === null) throw new Error('time 0 has not come');
+    if (this.#zero === null) throw new Error('the run has not reached time 0');
     return this.#zero;
   }
 

@@ -1,5 +1,5 @@
-// Applies the steps of a scenario to the lab: `apply` resolves when its step has been done. Requests of users are not
-// waited for, because no scenario would wait for them.
+// Applies a scenario's steps to the lab. `apply` resolves when the step is done, except for user requests, which run in
+// the background as they do in the simulator.
 
 import { setTimeout as delay } from 'node:timers/promises';
 import type { StoragePolicy } from '../model/policy.ts';
@@ -78,7 +78,7 @@ export async function apply(step: StepKind, world: World): Promise<void> {
 }
 
 function start(host: LabHost, { cluster, tell }: World): void {
-  if (host.daemon !== null) tell(`the daemon of ${host.name} runs already`);
+  if (host.daemon !== null) tell(`the daemon of ${host.name} is already running`);
   else cluster.startDaemon(host);
 }
 
@@ -95,7 +95,7 @@ function freeze(host: LabHost, forMs: number, { signal, tell }: World): void {
   host.freeze();
   const thaw = (): void => {
     if (host.daemon !== frozen || !host.isFrozen) return;
-    tell(`the daemon of ${host.name} goes on`);
+    tell(`the daemon of ${host.name} resumes`);
     host.thaw();
   };
   delay(forMs, undefined, { signal }).then(thaw, () => undefined);
@@ -128,7 +128,7 @@ function asUser(step: UserStep, world: World): void {
     (seen) => tell(`the user of ${step.vm} sees: ${seen}`),
     (error: unknown) =>
       tell(
-        `the user of ${step.vm} is told: ${error instanceof Error ? error.message : String(error)}`,
+        `the user of ${step.vm} gets an error: ${error instanceof Error ? error.message : String(error)}`,
       ),
   );
 }

@@ -1,5 +1,5 @@
-// Finds what a scenario asks for that can not be done with real daemons on this machine, each as a sentence that names
-// the key. A scenario that runs without what it asks for would look like one that holds.
+// Lists what a scenario asks for that the lab does not support, one sentence per key. Running it without those parts
+// would make it pass falsely.
 
 import { parseDocument } from 'yaml';
 import type { Scenario, ScenarioVm, Step } from '../scenario/scenario.ts';
@@ -18,11 +18,11 @@ export function refusals(text: string, scenario: Scenario): string[] {
   };
   if (named.seed !== undefined) problems.push('seed: a run on real daemons cannot be seeded');
   if (named.strategies !== undefined)
-    problems.push('strategies: real daemons have the one way only');
+    problems.push('strategies: only the simulator has alternative strategies');
   if (named.cluster?.drift !== undefined) {
     problems.push('cluster.drift: all lab hosts share one clock');
   }
-  if (cluster.backend === 'ceph') problems.push('cluster.backend: ceph is not built yet');
+  if (cluster.backend === 'ceph') problems.push('cluster.backend: ceph is not implemented');
   for (const vm of vms) problems.push(...ofVm(vm, cluster.guest));
   for (const step of steps) {
     const why = ofStep(step, cluster.guest);
@@ -34,19 +34,21 @@ export function refusals(text: string, scenario: Scenario): string[] {
 function ofVm(vm: ScenarioVm, guest: Scenario['cluster']['guest']): string[] {
   const problems: string[] = [];
   if (guest === 'qemu' && vm.memoryBytes < leastQemuMiB * 2 ** 20) {
-    problems.push(`memoryMiB: the guest boots in ${leastQemuMiB} and more, or with guest: process`);
+    problems.push(
+      `memoryMiB: a QEMU guest needs at least ${leastQemuMiB}; use more, or guest: process`,
+    );
   }
   return problems.map((problem) => `vms: ${vm.name}: ${problem}`);
 }
 
-const onlyWhole = 'the devices of the lab fail as a whole, by failDisk or pullDisk';
+const onlyWhole = 'lab devices fail only as a whole; use failDisk or pullDisk';
 
 /** Why the step can not be done; null if it can. */
 function ofStep(step: Step, guest: Scenario['cluster']['guest']): string | null {
   switch (step.kind) {
     case 'migrate':
     case 'maintenance':
-      return 'it is not built yet';
+      return 'not implemented';
     case 'flakyDisk':
     case 'corruptDisk':
       return onlyWhole;
@@ -56,9 +58,9 @@ function ofStep(step: Step, guest: Scenario['cluster']['guest']): string | null 
     case 'removeHost':
     case 'imageDisk':
     case 'restoreDisk':
-      return 'it is for the simulator only';
+      return 'only the simulator supports this step';
     case 'hangGuest':
-      return guest === 'qemu' ? 'a part of QEMU can not be stopped; guest: process can' : null;
+      return guest === 'qemu' ? 'needs guest: process' : null;
     default:
       return null;
   }

@@ -1,5 +1,5 @@
-// Makes and starts the VMs of a scenario, as a user would. Time 0 comes when all that should run do, are protected if
-// they should be, and have acknowledged some numbers: a lost write can only be noticed if there was one.
+// Creates and starts a scenario's VMs through the API. Time 0 is when all powered-on VMs run, are protected if they
+// should be, and have acknowledged some writes: without a write, none could be found lost.
 
 import type { ApiClient } from '../api/client/client.ts';
 import type { VmReply } from '../api/schema/vm.ts';
@@ -84,7 +84,7 @@ export async function waitForVms(
 function lacking(vm: ScenarioVm, info: VmReply | undefined, wrote: number): string | null {
   if (info === undefined) return 'no host knows it';
   if (info.power !== 'running') return `it is ${info.power}`;
-  if (!info.ready) return 'its guest was not heard yet';
+  if (!info.ready) return 'its guest has sent no heartbeat yet';
   const { protection } = info;
   if (vm.protected && protection.status !== 'protected') return `it is ${protection.status}`;
   return wrote >= enoughNumbers ? null : `its guest wrote ${wrote}`;

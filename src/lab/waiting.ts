@@ -1,4 +1,4 @@
-// Waits for something to become true, with a time limit. What was still missing then is part of the error.
+// Polls a condition with a timeout. The timeout error says what was still missing.
 
 import { setTimeout as delay } from 'node:timers/promises';
 import { ApiError } from '../api/client/client.ts';

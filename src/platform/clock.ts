@@ -1,10 +1,9 @@
-// The host's clock: CLOCK_BOOTTIME in milliseconds, which also counts the time that the machine slept. Node has no call
-// for it, and the leases allow no other clock: a voter whose clock has not yet noticed a sleep would promise less than
-// the holder counts on.
+// The `Clock` port on CLOCK_BOOTTIME, which also counts time in suspend. Node lacks it, and leases allow no other
+// clock: a holder whose clock missed a suspend would rely on a lease that its voters consider expired.
 //
-// The event loop's timers count CLOCK_MONOTONIC, which stands still while the machine sleeps. A timer that is due when
-// the machine wakes must not wait for the rest of its delay. So a sleep is detected by the difference of the two
-// clocks, and all timers are set anew.
+// The event loop's timers use CLOCK_MONOTONIC, which stops during suspend. A timer that is due when the machine wakes
+// must not wait for the rest of its delay. So a suspend is detected from the difference between the two clocks, and all
+// timers are re-armed.
 
 import { performance } from 'node:perf_hooks';
 import koffi from 'koffi';

@@ -1,7 +1,6 @@
-// Writes log lines as JSON, one per line, to a file or to standard output. A log that can not be written never stops
-// the host: not a device that hangs, not a terminal whose connection stalls, not a reader that does not read. What is
-// not taken at once waits in memory, up to a limit. Lines beyond it are dropped, as are lines that a file refuses. The
-// next line that is written says how many.
+// The `Log` port: JSON lines, to a file or to standard output. Logging never blocks the host, whether a device hangs, a
+// terminal stalls or a reader stops reading. Lines are buffered in memory up to a limit. Lines beyond it are dropped,
+// as are lines that fail to write, and the next line written carries their count.
 
 import { fstatSync, mkdirSync, openSync, write, writeSync } from 'node:fs';
 import { dirname } from 'node:path';
@@ -38,10 +37,9 @@ export function createLog(options: {
   return room(root, null);
 }
 
-/** Ends the process of a daemon that has stopped, after a second at most. Nothing may keep the process longer: neither
- * a reader that does not read the last lines, nor a program that the kernel does not let go, nor a thread that waits
- * for storage, for which `process.exit` would wait. Until it is gone the next daemon is not started, and the guests
- * have no disks. */
+/** Exits the process of a stopped daemon within a second. Nothing may delay it further: not a reader that leaves the
+ * last lines unread, not an unkillable child, and not a thread blocked on storage, which `process.exit` would wait for.
+ * Until this process is gone the next daemon cannot start, and the guests have no disks. */
 export function leaveProcess(): void {
   setTimeout(() => endNow(Number(process.exitCode ?? 0)), lastLinesMs).unref();
 }

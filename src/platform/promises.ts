@@ -1,7 +1,7 @@
-// Runs all promise reactions that are due, from ordinary code. JavaScript has no call for that: they run when the stack
-// is empty. Waiting for that after each of a million events of virtual time costs more than the events. So this uses
-// V8's own function, as the tests of V8 do (docs/decisions/0007). The function does nothing while a promise reaction is
-// already running: call whatever uses it from a turn of the event loop of its own (`inOwnTurn`).
+// Drains the microtask queue synchronously, for the simulator. JavaScript has no call for that, and yielding to the
+// event loop after each of a million simulated events costs more than the events. So this uses V8's own intrinsic, as
+// V8's tests do (docs/decisions/0007). It does nothing from within a promise reaction: call whatever uses it from its
+// own turn of the event loop (`inOwnTurn`).
 
 import { setFlagsFromString } from 'node:v8';
 import { runInThisContext } from 'node:vm';

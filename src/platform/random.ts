@@ -1,5 +1,5 @@
-// Randomness from the kernel. It has no seed, so the named streams, which exist for the simulator's
-// sake, are all the same source here.
+// The `Random` port on the kernel's generator. There is no seed, so the named streams, which exist for the simulator,
+// all share one source.
 
 import { randomBytes, randomFillSync } from 'node:crypto';
 import type { Random } from '../ports/random.ts';

@@ -1,5 +1,5 @@
-// Time as one host sees it. Only `now` counts for decisions; it never steps, and it goes on while
-// the machine sleeps, so that a lease cannot outlive a suspended host.
+// The clock port: time and timers as one host sees them. Decisions use only `now`, which never steps and keeps counting
+// while the machine is suspended, so that a lease cannot outlive a suspend.
 
 export interface Timer {
   cancel(): void;
@@ -8,7 +8,7 @@ export interface Timer {
 export interface Clock {
   /** Milliseconds (with fractions) of this host's monotonic clock that includes suspended time. */
   now(): number;
-  /** Milliseconds since 1970: for people and for events, never for decisions. */
+  /** Milliseconds since 1970, for display and events, never for decisions. */
   wallTime(): number;
   /** Calls back once, not before `delayMs` have passed. */
   after(delayMs: number, callback: () => void): Timer;

@@ -1,5 +1,5 @@
-// An additional device of the host, besides the one that holds its registers. While the host runs, the device may go
-// missing, come back, or turn out to be a different one.
+// The port for a data device: a device of the host besides the main one, which holds the registers. While the host
+// runs, the device may disappear, come back, or be replaced by a different one.
 
 import type { DeviceClass } from '../model/device.ts';
 import type { StoreId } from '../model/ids.ts';
@@ -12,7 +12,7 @@ export interface OpenedDevice {
 }
 
 export interface DevicePort {
-  /** Where the machine has the device, such as a folder. For people only. */
+  /** Where the device is, such as a folder. For display only. */
   readonly name: string;
   readonly class: DeviceClass;
   /** The identity that the host's configuration gives the device; null: unknown. It is believed only if the device

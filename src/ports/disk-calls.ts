@@ -1,4 +1,5 @@
-// Promises for the callback functions of a file, for paths that need not be fast (open, checkpoint, superblock, heads).
+// Promise wrappers for the callback methods of `DiskFile`, for code off the hot path (open, checkpoint, superblock,
+// component headers).
 
 import type { DiskError, DiskFile, LocalDisk } from './disk.ts';
 

@@ -1,5 +1,5 @@
-// The store of one host: a folder of files on its devices. A write is visible at once to later reads. It survives a
-// power loss only after a `sync` that began after the write had called back.
+// The disk port: the files on one of a host's devices. A write is visible at once to later reads. It survives a power
+// loss only after a `sync` that began after the write had completed.
 
 import { DiskError } from '../model/errors.ts';
 

@@ -1,5 +1,5 @@
-// The guests of one machine, each a process under its own guard. The guard outlives the daemon. It pauses the guest
-// when the deadline that the daemon set last has passed; only `resume` undoes that.
+// The hypervisor port: the guests of one machine, each a process under its own guard. The guard outlives the daemon. It
+// pauses the guest when the latest deadline set by the daemon has passed; only `resume` undoes that.
 
 import type { Epoch, VmId } from '../model/ids.ts';
 import type { HostCapabilities } from '../model/vm/capabilities.ts';
@@ -45,13 +45,12 @@ export interface GuestLaunch {
 }
 
 export type GuestEvent =
-  /** The process ended; `clean` if the guest switched itself off. */
+  /** The process exited; `clean` if the guest powered itself off. */
   | { readonly type: 'exited'; readonly clean: boolean; readonly detail: string }
   | { readonly type: 'panicked' }
   /** The guest has reset itself. */
   | { readonly type: 'reset' }
-  /** The program that reports from inside the guest has ended, or was ended, in an orderly way. The guest's silence
-   * means nothing from now on. */
+  /** The guest's agent has closed its port, so missing heartbeats no longer indicate a hang. */
   | { readonly type: 'mute' }
   /** A line on the heartbeat port, or an answer of the guest agent. */
   | { readonly type: 'heartbeat'; readonly line: string }
@@ -77,20 +76,20 @@ export interface Guest {
   /** Names of the disks that the guest has or may have. They are known even to a daemon that found the guest at its
    * start; a disk that was being attached when the previous daemon died is included. Null if unknown. */
   readonly disks: readonly string[] | null;
-  /** The guest has reported since its start, or since it last reset itself, to this daemon or an earlier one. */
+  /** The guest has sent a heartbeat since its start or last reset, to this daemon or an earlier one. */
   readonly wasHeard: boolean;
-  /** What reported in the guest has ended since, so its silence says nothing. */
+  /** The guest's agent has since closed its port, so missing heartbeats do not indicate a hang. */
   readonly isMute: boolean;
-  /** Activity of the guest on its disks at paths, which nobody else sees; null if it can not be told now. A request in
-   * flight there may not be counted until it is done. */
+  /** I/O on the guest's disks at paths, which bypasses the daemon; null if unknown at the moment. A request in flight
+   * may not be counted until it completes. */
   pathActivity(): Promise<DiskActivity | null>;
   /** Sets a later deadline; never resumes a paused guest. */
   extend(deadlineMs: number): void;
   /** Stops the guest's processors at once (SIGSTOP); resolves when they have stopped. */
   pause(): Promise<void>;
-  /** Lets a paused guest go on until the deadline. */
+  /** Resumes a paused guest until the deadline. */
   resume(deadlineMs: number): Promise<void>;
-  /** Asks the guest to switch itself off (ACPI). */
+  /** Asks the guest to power off (ACPI). */
   powerDown(): Promise<void>;
   /** Records, also for a later daemon, whether the guest shuts down to be started again. If so, its exit is not reported
    * as clean, so that HA restarts the VM if this daemon cannot. */
@@ -104,11 +103,11 @@ export interface Guest {
   /** Plugs a disk in while the guest runs; does nothing if the guest has the disk already. Rejects with `guest-failed`
    * if this guest can not get the disk; after any other error it may be tried again. */
   attachDisk(disk: ServedDisk): Promise<void>;
-  /** Ends the guest, paused or not, because its user wants it off, and records that: a daemon that finds the remains
-   * gets the event `exited`, clean. Resolves when no process of the guest is left; `kill` clears the rest away. */
+  /** Kills the guest, paused or not, because a user powers it off, and records that: a later daemon that finds it gets
+   * a clean `exited` event. Resolves when no process of the guest is left; `kill` removes its files. */
   switchOff(): Promise<void>;
-  /** Ends the guest, paused or not, unless it has ended already, and clears away what is left. Resolves when no process
-   * of the guest is left. */
+  /** Kills the guest, paused or not, unless it has exited, and removes its files. Resolves when no process of the guest
+   * is left. */
   kill(): Promise<void>;
   handle(onEvent: (event: GuestEvent) => void): void;
   /** Releases the guest without touching it: the daemon stops, the guard continues. */
@@ -116,7 +115,7 @@ export interface Guest {
 }
 
 export interface GuestDriver {
-  /** `kvm` or `tcg`; for people. */
+  /** `kvm` or `tcg`, for display. */
   readonly accelerator: string;
   /** Returns why no guest can use what is at this path on this machine now, or null if no reason is known. Never waits
    * long, even if the storage does not answer. */

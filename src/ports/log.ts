@@ -1,4 +1,4 @@
-// A log line is one decision or one fault: a sentence, and the fields to search by.
+// The log port. A line records one decision or one fault: a sentence, plus fields to search by.
 
 export type LogFields = Readonly<Record<string, string | number | boolean | null | undefined>>;
 
@@ -7,6 +7,6 @@ export interface Log {
   info(message: string, fields?: LogFields): void;
   warn(message: string, fields?: LogFields): void;
   error(message: string, fields?: LogFields): void;
-  /** A log that adds the name of a room to each line. */
+  /** A log that adds the name of a module to each line, in the field `room`. */
   child(room: string): Log;
 }

@@ -1,4 +1,4 @@
-// Everything that a host needs from outside, in one place.
+// All the ports of a host: everything that the pure core needs from outside.
 
 import type { Clock } from './clock.ts';
 import type { GuestConsoles } from './consoles.ts';
@@ -25,7 +25,7 @@ export interface HostPorts {
   readonly guests: GuestDriver;
   /** Absent if guests have no consoles. */
   readonly consoles?: GuestConsoles;
-  /** Watches the points of the protocols; in production nobody does. */
+  /** Observes the protocols' probe points; a no-op in production. */
   readonly probe: Probe;
   /** Ends this host and starts it again, as if its daemon had been restarted. Returns at once. */
   readonly restart: (reason: string) => void;

@@ -1,10 +1,9 @@
-// Named points of the protocols at which outside code can watch the host or make it fail. Each is placed where a crash
-// is most instructive: between a decision and what follows from it. In production nobody listens.
+// Probe points: named places in the protocols where tests can observe a host or inject a fault. Each lies where a crash
+// is most revealing, between a decision and its consequences. In production there is no listener.
 //
-// A listener is called synchronously. It may read what it is given, and it may end this whole host at that very line
-// (power loss, a freeze). The code after the call must therefore survive a crash there, as all code here must anyway. A
-// listener must not throw, change what it is given, or call back into the host. It is given only what the host has at
-// hand, nothing made for it.
+// A listener is called synchronously. It may read its argument, and it may stop the whole host at that line (power
+// loss, a freeze), so the code after the call must survive a crash there, as all code must anyway. A listener must not
+// throw, modify its argument, or call back into the host. It receives only values that the host already has.
 
 import type { Ballot } from '../model/ballot.ts';
 import type { ErrorCode } from '../model/errors.ts';
@@ -54,7 +53,7 @@ export type Point =
       readonly ballot: Ballot;
       readonly record: ObjectRecord;
     }
-  /** All voters of a disk are gone for good, and this host buries the disk without them. */
+  /** All voters of a disk are permanently gone, and this host deletes the disk without them. */
   | {
       readonly at: 'register.abandoned';
       readonly object: ObjectId;
@@ -98,7 +97,7 @@ export type Point =
       readonly epoch: Epoch;
       readonly open: number;
     }
-  /** All copies that count have been taken; from the next line on there can be I/O. */
+  /** All in-sync replicas are open and fenced; I/O can start from the next line. */
   | { readonly at: 'disk.opened'; readonly object: ObjectId; readonly epoch: Epoch }
   /** A new in-sync set is committed. Nothing has been acknowledged without the removed components yet, and nothing has
    * been read from the added ones. */
@@ -128,14 +127,13 @@ export type Point =
       readonly object: ObjectId;
       readonly components: readonly ComponentId[];
     }
-  /** The record names a new tree that is to be filled; nothing of it exists yet. */
+  /** The record names a target layout that is to be filled; none of its components exists yet. */
   | { readonly at: 'next.begun'; readonly object: ObjectId }
-  /** Every change goes to both trees, the old and the new, from now on. */
+  /** From now on every write goes to both the current and the target layout. */
   | { readonly at: 'next.filling'; readonly object: ObjectId }
-  /** The new tree has everything, durably, and nothing is in flight. The host is about to ask the register to count
-   * it. */
+  /** The target layout has all data, durably, and nothing is in flight. The host is about to commit the swap. */
   | { readonly at: 'next.swapping'; readonly object: ObjectId }
-  /** The record names the new tree as the disk's tree; no request has continued yet. */
+  /** The record names the target layout as the disk's layout; no request has resumed yet. */
   | { readonly at: 'next.swapped'; readonly object: ObjectId }
   // --- guests and protection ---
   /** The disks are open and served; the host is about to start the guest's process. */
@@ -143,11 +141,12 @@ export type Point =
   /** The start has succeeded: the guest runs, or is paused because its lease has lapsed meanwhile. Nobody has been told
    * yet, not even HA. */
   | { readonly at: 'guest.started'; readonly vm: VmId; readonly epoch: Epoch }
-  /** The guest hangs, also at one last check, and the master wants it ended; nothing has been done yet. */
+  /** The guest is hung, a final check included, and the master wants it killed; nothing has been done yet. */
   | { readonly at: 'guest.hung'; readonly vm: VmId; readonly epoch: Epoch }
-  /** A change of the protection state is committed, and is acknowledged next. A SET is acknowledged to the master that
-   * made it. An end, which comes with the release of the lock after a power-off, is acknowledged to the runner, or to
-   * nobody any more if it was made late. An end whose outcome stays unknown does not reach this point. */
+  /** A change of the protection state is committed, and is acknowledged next. A metadata write is acknowledged to the
+   * master that made it. The end of protection, which comes with the release of the lock after a power-off, is
+   * acknowledged to the runner, or to nobody if it was made late. An end with an unknown outcome does not reach this
+   * point. */
   | {
       readonly at: 'protection.set';
       readonly vm: VmId;
@@ -159,9 +158,9 @@ export type Point =
   | { readonly at: 'ha.elected'; readonly term: Term }
   /** This host is no longer master; its lists are dropped. */
   | { readonly at: 'ha.abdicated' }
-  /** The master has done the generic GET, over this many VMs. */
+  /** The master has read the metadata of all VMs, this many. */
   | { readonly at: 'ha.metadataGet'; readonly values: number }
-  /** The master has put the VM on its wait list. Reached again after each check that was in vain. */
+  /** The master has put the VM on its wait list. Reached again after each failed check. */
   | { readonly at: 'ha.waiting'; readonly vm: VmId; readonly reason: WaitReason }
   /** The master is about to order `on` to start the VM. */
   | { readonly at: 'ha.restarting'; readonly vm: VmId; readonly on: HostId }

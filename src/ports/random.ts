@@ -1,5 +1,5 @@
-// Randomness for back-off and for identities. It comes in named streams, so that a new draw in one place does not shift
-// what another place sees.
+// The randomness port, for backoff and IDs. It has named streams, so that a new draw in one module does not shift the
+// sequence that another one sees.
 
 export interface Random {
   /** Uniform in [0, 1). */

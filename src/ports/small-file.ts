@@ -1,5 +1,5 @@
-// A small file of the host's own that is replaced as a whole: after a crash at any moment it has either the old content
-// or the new one.
+// The port for a small local file that is replaced atomically: after a crash at any moment it has either its old or its
+// new content.
 
 export interface SmallFile {
   /** Null if there is no file yet. */

@@ -1,4 +1,4 @@
-// Local byte streams: what the host serves to programs on the same machine (NBD to QEMU).
+// The port for local byte streams, which the host serves to programs on the same machine (NBD to QEMU).
 
 export interface Stream {
   /** Queues the chunks, which must not change afterwards. Returns false while the peer is slow to read: then wait for

@@ -1,6 +1,6 @@
-// One network between the hosts. A session to a peer delivers frames in order or breaks; a frame
-// given to a broken session is lost. When a new session with a peer begins, nothing that was sent
-// on an older one is delivered any more. The peer's name is authenticated, never claimed.
+// The transport port: one network between the hosts. A session with a peer delivers frames in order or breaks; a frame
+// sent on a broken session is lost. Once a new session with a peer begins, nothing sent on an older one is delivered.
+// The peer's name is authenticated.
 
 import type { HostId } from '../model/ids.ts';
 

@@ -1,6 +1,6 @@
-// The guest driver for labs. Everything works as with QEMU (guard, QMP, heartbeat port, what a restarted daemon finds),
-// but in place of QEMU runs a small program that does what the built-in guest does (guest.c). That way hundreds of VMs
-// fit on a small machine. The program is no virtual machine: it can boot nothing else, and nothing confines it.
+// The guest driver for labs. It works like the QEMU driver (guard, QMP, heartbeat port, adoption after a daemon
+// restart), but runs a small program that behaves like the built-in guest (guest.c) instead of QEMU. That way hundreds
+// of VMs fit on a small machine. The program is not a virtual machine: it boots nothing, and nothing confines it.
 
 import type { GuestDisk, GuestDriver, GuestLaunch } from '../ports/guests.ts';
 import { type BootImage, qmpChardev } from '../qemu/command-line.ts';
@@ -23,7 +23,8 @@ export function createProcessDriver(options: ProcessDriverOptions): Promise<Gues
 }
 
 function commandLine(launch: GuestLaunch, files: RunFiles, image: BootImage | null): string[] {
-  if (image === null) throw guestFailed(`VM ${launch.name}: a process-guest boots no disk`);
+  if (image === null)
+    throw guestFailed(`VM ${launch.name}: a process-guest cannot boot from a disk`);
   const lacking = unsupportedDevice(launch);
   if (lacking !== null) throw guestFailed(`VM ${launch.name}: a process-guest has no ${lacking}`);
   return [
@@ -44,5 +45,7 @@ function unsupportedDevice({ nics = [], cdrom, cloudInit }: GuestLaunch): string
 function diskArguments(launch: GuestLaunch, disk: GuestDisk): string[] {
   if ('socket' in disk) return ['--disk', disk.name, disk.socket];
   if (disk.format === 'raw') return ['--file', disk.name, disk.path];
-  throw guestFailed(`VM ${launch.name}: a process-guest reads no ${disk.format} of ${disk.name}`);
+  throw guestFailed(
+    `VM ${launch.name}: a process-guest cannot read the ${disk.format} format of ${disk.name}`,
+  );
 }

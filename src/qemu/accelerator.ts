@@ -1,7 +1,7 @@
-// Finds out which accelerator works on this machine. That /dev/kvm exists and answers says little: under some
-// hypervisors and sandboxes the guest dies or hangs inside it. So the probe boots something with the command line
-// that guests get. That is the kernel of a boot image, which panics without a root file system and so proves 64-bit
-// code, timers and the serial port. If there is no boot image, it is the firmware with a boot sector of nine bytes.
+// Probes which accelerator works on this machine. A usable /dev/kvm proves little: under some hypervisors and sandboxes
+// the guest dies or hangs in KVM. So the probe boots a test guest with the same command line as real guests. It uses
+// the kernel of a boot image, whose panic for lack of a root file system proves 64-bit code, timers and the serial
+// port. Without a boot image it uses the firmware and a nine-byte boot sector.
 
 import { spawn } from 'node:child_process';
 import { constants } from 'node:fs';
@@ -114,7 +114,7 @@ function tryBoot(
         resolve(`a test guest did not boot within ${seconds} s of CPU time`);
       else {
         const problem =
-          complaint.trim().split('\n').at(-1) || `QEMU ended with ${signal ?? status}`;
+          complaint.trim().split('\n').at(-1) || `QEMU exited with ${signal ?? status}`;
         void serialOutput().then((text) => resolve(boot.succeeded(status, text) ? null : problem));
       }
     });
@@ -136,7 +136,7 @@ export async function bootProblem(
     const boot = kernel === null ? firmwareBoot(image) : kernelBoot(kernel);
     return await tryBoot(qemu, accelerator, boot, { clock, folder });
   } catch (error) {
-    return `there is nothing to boot: ${(error as Error).message}`; // no space for the image
+    return `cannot prepare a test guest: ${(error as Error).message}`; // no space for the image
   } finally {
     if (folder !== null) await rm(folder, { recursive: true, force: true });
   }
@@ -169,7 +169,7 @@ export async function probeAccelerator(options: {
     ? probe()
     : probedOnce(file, `${qemu} ${kernel}`, probe, options.guestsRun));
   return problem === null
-    ? { accelerator: 'kvm', reason: 'a guest was booted in it' }
+    ? { accelerator: 'kvm', reason: 'a test guest booted' }
     : { accelerator: 'tcg', reason: `KVM is not usable: ${problem}` };
 }
 
@@ -191,7 +191,7 @@ export async function probedOnce(
   if (known?.boot === boot && known.subject === subject) {
     if (known.problem === null) return null;
     if (Date.now() - known.foundAtMs < failureKeptMs) {
-      return `${known.problem} (found earlier; without ${file} it is tried again)`;
+      return `${known.problem} (cached result; delete ${file} to probe again)`;
     }
   }
   const probed = probe().then(async (problem) => {

@@ -1,9 +1,8 @@
-// The command line of QEMU for one guest: a pure function, so that a test can read all of it.
+// Builds QEMU's command line for one guest. It is a pure function, so tests can check all of it.
 //
-// What is chosen here and why:
-// - The machine type, the CPU model and every PCI address are fixed, so a guest finds the same hardware on every host.
-// - No configuration of the user or the distribution is read: what runs is what stands here.
-// - The guest can start no process (`spawn=deny`), so SIGSTOP to QEMU stops all of the guest.
+// - The machine type, the CPU model and every PCI address are fixed, so a guest sees the same hardware on every host.
+// - No user or distribution configuration is read, so this command line is complete.
+// - QEMU cannot spawn processes (`spawn=deny`), so SIGSTOP to QEMU stops all of the guest.
 // - The process can be recognised from outside: `-name guest=NAME`, `-uuid`, the run directory.
 
 import { basename, dirname } from 'node:path';

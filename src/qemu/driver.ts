@@ -1,6 +1,6 @@
-// The guest driver for QEMU. It starts guests under their guards, and recovers those that an earlier daemon left
-// running. Everything it knows about a guest is stored in the guest's folder of the run directory and in the guard
-// itself, so a daemon can be replaced while its guests run.
+// The guest driver for QEMU. It starts guests under their guards, and adopts those that an earlier daemon left running.
+// All state of a guest is kept in its folder of the run directory and in its guard, so the daemon can be replaced while
+// guests run.
 
 import { existsSync } from 'node:fs';
 import { mkdir, readdir } from 'node:fs/promises';
@@ -9,6 +9,7 @@ import { resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { asHoldfastError, HoldfastError } from '../model/errors.ts';
 import { epoch, type VmId, vmId } from '../model/ids.ts';
+import { roundSize } from '../model/quantities.ts';
 import type { HostCapabilities } from '../model/vm/capabilities.ts';
 import { type PathDisk, unusableText } from '../model/vm/path-disk.ts';
 import { bootId } from '../platform/linux/boot-id.ts';
@@ -83,7 +84,7 @@ export async function createGuestDriver(
 }
 
 function refusal(launch: GuestLaunch, reason: string): HoldfastError {
-  return guestFailed(`VM ${launch.name} can not be started: ${reason}`);
+  return guestFailed(`VM ${launch.name} cannot be started: ${reason}`);
 }
 
 /** QEMU's reason for refusing this disk, or null. QEMU prints it in its last line, after the whole `-blockdev`
@@ -197,7 +198,7 @@ class QemuDriver implements GuestDriver {
   #check(launch: GuestLaunch, files: RunFiles): void {
     const refuse = (reason: string): HoldfastError => refusal(launch, reason);
     if (!isPlainWord(launch.vm) || !isPlainWord(launch.name))
-      throw refuse('its name is not a word');
+      throw refuse('its name or ID contains invalid characters');
     const { guardSocket, qmpSocket, heartbeatSocket, agentSocket } = files;
     const sockets = [guardSocket, qmpSocket, heartbeatSocket, agentSocket];
     const served = launch.disks.flatMap((disk) => ('socket' in disk ? [disk.socket] : []));
@@ -219,11 +220,10 @@ class QemuDriver implements GuestDriver {
     const used = others.reduce((sum, guest) => sum + guest.memoryBytes, 0);
     const free = this.capacity().memoryBytes - used;
     if (launch.memoryBytes <= free) return;
-    const mebibytes = (bytes: number): string => `${Math.floor(bytes / 2 ** 20)} MiB`;
     throw new HoldfastError(
       'no-capacity',
-      `VM ${launch.name} needs ${mebibytes(launch.memoryBytes)} of memory, this host has ` +
-        `${mebibytes(Math.max(0, free))} free`,
+      `VM ${launch.name} needs ${roundSize(launch.memoryBytes)} of memory, this host has ` +
+        `${roundSize(Math.max(0, free))} free`,
     );
   }
 
@@ -294,7 +294,7 @@ class QemuDriver implements GuestDriver {
     } catch (error) {
       if (!nobodyListens(error)) throw error;
       if (!(await endProcessesOf(files, this.#clock))) {
-        throw guestFailed(`VM ${launch.name}: processes of an earlier start do not end`);
+        throw guestFailed(`VM ${launch.name}: processes of an earlier start do not exit`);
       }
       await removeRunFiles(files);
       return;
@@ -324,7 +324,7 @@ class QemuDriver implements GuestDriver {
     const guest = this.#guestOf(launch, files, record);
     let tooLong: HoldfastError | null = null;
     const timer = this.#clock.after(startTimeoutMs, () => {
-      tooLong = guestFailed(`VM ${launch.name}: QEMU did not answer within ${startTimeoutMs} ms`);
+      tooLong = guestFailed(`VM ${launch.name}: QEMU did not respond within ${startTimeoutMs} ms`);
       void guest.kill().catch(() => {});
     });
     try {
@@ -364,7 +364,7 @@ class QemuDriver implements GuestDriver {
         return;
       } catch (error) {
         const told = { vm: guest.vm, error: String(error) };
-        this.#log.error('a guest whose start failed can not be ended yet', told);
+        this.#log.error('cannot kill a guest whose start failed; will retry', told);
         await pause(this.#clock, endAgainMs);
       }
     }
@@ -426,7 +426,7 @@ class QemuDriver implements GuestDriver {
       // A guard that does not answer does not guard, whatever the reason. Its guest must not go on, and nobody may
       // consider the VM stopped until the guest is certainly gone.
       if (record !== null) {
-        this.#log.warn('a guest without its guard is cleared away', { vm, error: String(error) });
+        this.#log.warn('killing a guest that has no working guard', { vm, error: String(error) });
       }
       return this.#clearAway(vm, files, record, hasProcesses);
     } finally {
@@ -447,18 +447,18 @@ class QemuDriver implements GuestDriver {
     const ended = isOfEarlierBoot
       ? Promise.resolve(true)
       : endProcessesOf(files, this.#clock, hasProcesses, patienceMs);
-    const problem = await ended.then((isOver) => (isOver ? null : 'they do not end'), String);
+    const problem = await ended.then((isOver) => (isOver ? null : 'they do not exit'), String);
     if (record === null) {
       if (problem === null) return null;
       // The launch record is lost, so nobody can tell which lock must be kept until these processes have ended.
-      const text = `The processes of VM ${vm} have lost ${files.dir} and can not be cleared away (${problem})`;
-      throw new HoldfastError('guest-failed', `${text}; end them, and start again`);
+      const text = `The processes of VM ${vm} have lost ${files.dir} and cannot be killed (${problem})`;
+      throw new HoldfastError('guest-failed', `${text}; kill them, then start the daemon again`);
     }
     if (problem === null) {
       // Leftover files do no harm: the guest has ended, and whoever finds the files will notice that.
       const cleared = removeRunFiles(files).catch((error: unknown) => {
         const told = { vm, error: String(error) };
-        this.#log.warn('the run files of a guest that has ended stay', told);
+        this.#log.warn('cannot remove the run files of a stopped guest', told);
       });
       if (!(await endsInTime(cleared, this.#clock, endsAtStartMs))) this.#clearLate(vm, cleared);
       return null;

@@ -1,5 +1,5 @@
-// A connection to a Unix socket that carries lines of text: the common part of the clients of the guard, QMP and the
-// heartbeat port. It ends once, with one call of `closed`.
+// A line-oriented connection to a Unix socket, shared by the clients of the guard, QMP and the heartbeat port. `closed`
+// is called exactly once.
 
 import { connect, type Socket } from 'node:net';
 import { HoldfastError } from '../model/errors.ts';
@@ -41,7 +41,7 @@ export class LineSocket {
       const giveUp = () => {
         if (!socket.connecting) return;
         socket.destroy();
-        reject(new HoldfastError('timeout', `nobody accepts at ${path}`));
+        reject(new HoldfastError('timeout', `timed out connecting to ${path}`));
       };
       // If this process itself was stopped, the connection may have been made without being noticed yet.
       const timer = options.clock.after(options.timeoutMs, () => options.clock.defer(giveUp));
@@ -77,7 +77,7 @@ export class LineSocket {
     if (!this.#socket.destroyed) this.#socket.write(`${line}\n`);
   }
 
-  /** Stops reading, so that the other side has to wait; `proceed` goes on. */
+  /** Stops reading, which blocks the sender, until `resume`. */
   hold(): void {
     this.#socket.pause();
   }

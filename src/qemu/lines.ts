@@ -1,6 +1,5 @@
-// Splits a byte stream into lines. The stream is written by somebody else: the guard, QEMU, or a malicious guest. A
-// line without end must not fill the memory, so a line above the limit is dropped as a whole, up to its newline, and
-// counted.
+// Splits an untrusted byte stream into lines. An endless line must not fill the memory, so a line above the limit is
+// dropped whole, up to its newline, and counted.
 
 const newline = 0x0a;
 

@@ -1,11 +1,11 @@
-// Finds out what lies at a path, in a separate process: if a network file system's server is away the look-up may wait
-// for ever, and would occupy one of this process's few file threads.
+// Finds out whether a path is a file or a block device, in a child process. If an NFS server is down the `stat` may
+// block forever, and would occupy one of this process's few file threads.
 
 import { execFile } from 'node:child_process';
 
 export type PathKind = 'file' | 'device';
 
-export const unanswered = 'its storage has not answered';
+export const unanswered = 'its storage is not responding';
 /** After this time the look-up is killed. The path may have been mounted anew since, and is then looked up again. */
 const killedAfterMs = 10_000;
 
@@ -25,7 +25,7 @@ export function pathKind(path: string): Promise<PathKind | { readonly problem: s
         const [mode = '', ...type] = out.trim().split(' ');
         const kind = kindOfType[Number.parseInt(mode, 16) & typeMask];
         resolve(
-          kind ?? { problem: `it is a ${type.join(' ')}, and no regular file or block device` },
+          kind ?? { problem: `it is a ${type.join(' ')}, not a regular file or block device` },
         );
       },
     );

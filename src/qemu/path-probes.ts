@@ -1,5 +1,5 @@
-// What lies at a path, for callers that can not wait. If a network file system's server is away a look-up may never
-// end, and keeps a process until then. So there is one look-up at a time for each path, and always an answer in time.
+// `pathKind` with a timeout. If an NFS server is down a probe may never finish, and it holds a process until it does.
+// So there is at most one probe per path, and the caller always gets a result in time.
 
 import type { Clock } from '../ports/clock.ts';
 import { type PathKind, pathKind, unanswered } from './path-kind.ts';

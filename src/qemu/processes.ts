@@ -1,6 +1,5 @@
-// The last resort: finds and kills the processes of a guest through /proc, for when its guard is gone or does not
-// answer. A guest dies with its guard, but that takes a moment, and `kill` and `recover` promise that no process of it
-// is left.
+// The last resort when a guard is dead or unresponsive: finds and kills a guest's processes through /proc. A guest dies
+// with its guard, but not instantly, and `kill` and `recover` promise that none of its processes is left.
 
 import { existsSync } from 'node:fs';
 import { open, readdir, readFile, readlink } from 'node:fs/promises';
@@ -148,9 +147,9 @@ function signal(pid: number, name: 'SIGSTOP' | 'SIGKILL'): void {
   }
 }
 
-/** Kills the guest and its guard, whatever state they are in. Resolves to false if some process is left after
- * `patienceMs`. `mayHaveSome` is false if the caller has already searched all processes and found none of this guest:
- * with many guests each search counts. */
+/** Kills the guest and its guard, whatever state they are in. Resolves to false if a process is left after `timeoutMs`.
+ * `mayHaveSome` is false if the caller has already searched all processes and found none of this guest: with many
+ * guests each search counts. */
 export async function endProcessesOf(
   files: RunFiles,
   clock: Clock,

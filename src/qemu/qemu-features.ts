@@ -48,7 +48,7 @@ async function query(qemu: string, accelerator: Accelerator): Promise<unknown[]>
     child.kill();
   }
   await closed;
-  throw new Error(complaint || 'QEMU did not answer');
+  throw new Error(complaint || 'QEMU did not respond');
 }
 
 const byVersion = (a: string, b: string): number => a.localeCompare(b, 'en', { numeric: true });

@@ -1,5 +1,5 @@
-// QEMU as the program that runs guests: its accelerator, what it can offer on this host, and what a start needs besides
-// the command line.
+// The `GuestMachine` for QEMU: chooses the accelerator, reports this host's capabilities, and prepares what a start
+// needs besides the command line.
 
 import { join, resolve } from 'node:path';
 import { HoldfastError } from '../model/errors.ts';
@@ -134,7 +134,7 @@ export class QemuMachine implements GuestMachine {
     clock.after(failureKeptMs, () => {
       this.#chooseAccelerator()
         .then(() => this.#readFeatures())
-        .catch((error: unknown) => log.warn(`KVM is not tried again: ${String(error)}`));
+        .catch((error: unknown) => log.warn(`cannot probe KVM again: ${String(error)}`));
     });
   }
 

@@ -1,6 +1,6 @@
-// Spare room for the files of guests on a full device. Guests' thin disks may fill the device of the run directory to
-// the last byte. Then no guest could be started any more, not even to delete something in it. So the run directory
-// holds a file of zeros, which is shortened when there is no room for something, and filled up again when there is.
+// Reserved space for the run files of guests. Thin disks may fill the run directory's device to the last byte, and then
+// no guest could start, not even to free some space. So the run directory holds a ballast file, which is shrunk when a
+// write fails with ENOSPC, and refilled when there is space again.
 
 import { appendFile, stat, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -12,20 +12,20 @@ const pieceBytes = 32 * 1024;
 
 const spareIn = (runDir: string) => join(runDir, '.spare');
 
-/** Does the work, and on a full device repeats it after each piece of spare room that is given up. Work that fails
- * must leave nothing behind. Rejects with `disk-full` if all of the spare room is not enough. */
+/** Runs `work`; on ENOSPC releases a piece of the reserve and retries. Failed work must leave nothing behind. Rejects
+ * with `disk-full` when the reserve is used up. */
 export async function withSpareRoom<T>(runDir: string, work: () => Promise<T>): Promise<T> {
   try {
     return await work();
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'ENOSPC') throw error;
     if (await givePiece(runDir)) return withSpareRoom(runDir, work);
-    const text = `${runDir} has no room for the files of one more guest`;
+    const text = `${runDir} has no space for the files of another guest`;
     throw new HoldfastError('disk-full', text, { cause: error });
   }
 }
 
-/** Gives up one piece only, because guests that wait for room take whatever is free. */
+/** Releases only one piece, because guests that wait for space take whatever is free. */
 async function givePiece(runDir: string): Promise<boolean> {
   const bytes = await spareBytes(runDir);
   if (bytes === 0) return false;
@@ -33,7 +33,7 @@ async function givePiece(runDir: string): Promise<boolean> {
   return true;
 }
 
-/** Fills the spare room up again, as far as the device has room. */
+/** Refills the reserve, as far as the device has space. */
 export async function keepSpareRoom(runDir: string): Promise<void> {
   const missing = wholeBytes - (await spareBytes(runDir));
   if (missing > 0) await appendFile(spareIn(runDir), Buffer.alloc(missing), { mode: 0o600 });

@@ -1,5 +1,5 @@
 // The files of one guest in the run directory. The sockets and `launch.json` live as long as the guest's guard. The two
-// logs stay, because people look there when the guest is gone.
+// logs are kept, for diagnosis after the guest has exited.
 
 import { mkdir, open, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -58,7 +58,7 @@ const maxSocketPathBytes = 107;
 export function socketPathProblem(path: string): string | null {
   const bytes = Buffer.byteLength(path);
   if (bytes <= maxSocketPathBytes) return null;
-  return `the path of the socket ${path} has ${bytes} bytes, and at most ${maxSocketPathBytes} work`;
+  return `the socket path ${path} is ${bytes} bytes long; the limit is ${maxSocketPathBytes}`;
 }
 
 /** Whether the text can be a folder's name and a word of the guard's protocol, as a VM's id must be. */
@@ -93,17 +93,17 @@ export interface LaunchRecord {
   readonly taps?: readonly Tap[];
   /** The state that the CD-ROM drive should have; absent if there is no drive. */
   readonly cdrom?: GuestLaunch['cdrom'];
-  /** The guest has been heard since its start, or since it last reset itself; absent if not. */
+  /** The guest has sent a heartbeat since its start or last reset; absent if not. */
   readonly heard?: boolean;
-  /** What reported in it has ended since. */
+  /** The guest's agent has since closed its port. */
   readonly mute?: boolean;
-  /** The guest was ended because its user wanted it off. */
+  /** A user powered the guest off. */
   readonly off?: boolean;
   /** The guest shuts down to be started again. */
   readonly restarts?: boolean;
-  /** QEMU has not answered yet. */
+  /** QEMU has not responded yet. */
   readonly comesUp?: boolean;
-  /** QEMU has said that it ends, and why. */
+  /** QEMU has announced its shutdown, with this reason. */
   readonly ends?: string;
   /** Where in guest.log this start begins. */
   readonly logOffset: number;
@@ -170,9 +170,9 @@ export async function removeRunFiles(files: RunFiles): Promise<void> {
     await rm(path, { force: true });
 }
 
-/** The error for a device that hangs and has the guest's files on it. */
+/** The error for a run directory whose device hangs. */
 export function unanswered(name: string, files: RunFiles): HoldfastError {
-  return guestFailed(`VM ${name}: the device with ${files.dir} does not answer`);
+  return guestFailed(`VM ${name}: the device that holds ${files.dir} is not responding`);
 }
 
 /** Whether the work on files settles in time, successfully or not. On a device that hangs it may never do so. */
@@ -204,7 +204,7 @@ const tailBytes = 2048;
 export async function tailOf(path: string, clock: Clock, offset = 0): Promise<string> {
   const tail = readTail(path, offset);
   if (await endsInTime(tail, clock, readMs)) return tail;
-  throw new Error(`${path}: its device does not answer`);
+  throw new Error(`${path}: its device is not responding`);
 }
 
 async function readTail(path: string, offset: number): Promise<string> {

@@ -58,7 +58,7 @@ describe.runIf(canMount)('a device of the lab', () => {
 
   it('is not filled while it is away', async () => {
     await device.pull();
-    await expect(device.fill()).rejects.toThrow('it is not there');
+    await expect(device.fill()).rejects.toThrow('it is not mounted');
     await device.plug();
     await device.fill();
     expect(() => closeSync(write('more', true))).toThrow('ENOSPC');

@@ -42,7 +42,9 @@ describe('numbers that guests report', () => {
   });
 
   it('are worth nothing where blocks behind them are missing', () => {
-    expect(faultsOf(['h2', 'read 9'], ['h2', 'verify bad 4'])).toEqual(['h2: says "verify bad 4"']);
+    expect(faultsOf(['h2', 'read 9'], ['h2', 'verify bad 4'])).toEqual([
+      'h2: reports "verify bad 4"',
+    ]);
   });
 });
 

@@ -41,9 +41,9 @@ it('is bound once, whatever went wrong meanwhile', async () => {
   });
   cleanUp(() => transport.stop());
   expect(await transport.listen({ mayBeAway: true })).toBe(null);
-  await until(() => logged.some((line) => line.endsWith('is there')));
+  await until(() => logged.some((line) => line.endsWith('is available now')));
   expect(logged).toEqual([
-    expect.stringContaining('is not there, and is waited for'),
+    expect.stringContaining('is not available; waiting for it'),
     'The HA address host-b.example:0 is there',
   ]);
 });

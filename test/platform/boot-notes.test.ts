@@ -38,7 +38,7 @@ async function promising(): Promise<string> {
 function writeInVain(store: string): void {
   const fd = openSync(join(store, 'data'), 'w');
   for (let mebibyte = 0; mebibyte < 40; mebibyte += 1) writeSync(fd, randomBytes(2 ** 20));
-  expect(() => fdatasyncSync(fd)).toThrow();
+  expect(() => fdatasyncSync(fd)).toThrow(/EIO|ENOSPC/);
   closeSync(fd);
   run('mount', '-o', 'remount,size=100m', join(store, '../../small'));
 }
@@ -73,7 +73,7 @@ it.runIf(canMount)('are not told of a failure that a daemon has heard of', async
   cleanUp(() => first.doubts.delete('.syncing'));
   const file = await first.open('data', { create: true });
   await writeTo(file, 0, randomBytes(40 * 2 ** 20));
-  await expect(syncFile(file)).rejects.toThrow();
+  await expect(syncFile(file)).rejects.toThrow(/^syncing data: (EIO|ENOSPC)/);
   run('mount', '-o', 'remount,size=100m', join(store, '../../small')); // at once: what fails from here on is news
   await file.close();
   await until(() => !first.doubts.has('.asked')); // it asks for the word that nobody else is to hear

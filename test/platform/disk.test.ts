@@ -21,6 +21,7 @@ import { crc32 } from '../../src/model/crc32.ts';
 import { openLocalDisk } from '../../src/platform/disk/disk.ts';
 import { openDiskFile } from '../../src/platform/disk/disk-file.ts';
 import { writeFileDurably } from '../../src/platform/disk/durable-file.ts';
+import { punchHole } from '../../src/platform/linux/fallocate.ts';
 import { DiskError, type DiskFile } from '../../src/ports/disk.ts';
 import { canMount } from '../support/can-mount.ts';
 import { cleanUp, compiled, temporaryFolder, unmount } from './fixture.ts';
@@ -34,6 +35,16 @@ vi.mock('../../src/platform/linux/flock.ts', async (original) => {
     return hasIt;
   };
   return { ...real, flock };
+});
+
+const holes = vi.hoisted(() => ({ areSupported: true }));
+vi.mock('../../src/platform/linux/fallocate.ts', async (original) => {
+  const real = await original<typeof import('../../src/platform/linux/fallocate.ts')>();
+  const punchHole: typeof real.punchHole = (fd, offset, length, done) => {
+    if (holes.areSupported) real.punchHole(fd, offset, length, done);
+    else setImmediate(done, 'unsupported');
+  };
+  return { punchHole };
 });
 
 type Done = (error: DiskError | null) => void;
@@ -380,11 +391,24 @@ describe('a file of the store', () => {
     await readOnly.close();
   });
 
-  it('does without holes where the file system has none', async () => {
-    // A character device knows no fallocate (ENODEV), and takes writes.
-    const file = await openDiskFile(await open('/dev/null', 'r+'), 'device');
-    await write(file, 0, Buffer.alloc(3 * 1024 * 1024, 1));
-    await discard(file, 5, 2 * 1024 * 1024);
+  it('recognises a file that cannot have holes', async () => {
+    const handle = await open('/dev/null', 'r+'); // fallocate fails with ENODEV
+    cleanUp(() => handle.close());
+    expect(await new Promise((done) => punchHole(handle.fd, 0, 4096, done))).toBe('unsupported');
+  });
+
+  it('discards by writing zeros if the file system has no holes', async () => {
+    holes.areSupported = false;
+    cleanUp(() => void (holes.areSupported = true));
+    const file = await (await makeDisk()).open('dense', { create: true });
+    const size = 3 * 2 ** 20;
+    await write(file, 0, Buffer.alloc(size, 1));
+    // Unaligned, and longer than two of the pieces in which zeros are written.
+    const [offset, length] = [5, 2 * 2 ** 20 + 7];
+    await discard(file, offset, length);
+    const expected = Buffer.alloc(size, 1).fill(0, offset, offset + length);
+    expect((await readBack(file, 0, size)).equals(expected)).toBe(true);
+    expect(file.sizeBytes).toBe(size);
     await file.close();
   });
 
@@ -435,10 +459,12 @@ describe('a file of the store', () => {
     await expect(write(device, 0, Buffer.from('x'))).rejects.toMatchObject({ kind: 'full' });
     expect(device.sizeBytes).toBe(0);
     await device.close();
+  });
 
+  it('says that the file system is full, and keeps what was written', async ({ skip }) => {
     const folder = join(await temporaryFolder(), 'store');
     mkdirSync(folder);
-    if (!mountTmpfs(folder, '1m')) return; // for root only; the device above has shown the error
+    skip(!mountTmpfs(folder, '1m'), 'cannot mount a tmpfs');
     const disk = await makeDisk(folder);
     const file = await disk.open('big', { create: true });
     const block = Buffer.alloc(300_000, 1);
@@ -455,18 +481,21 @@ describe('a file of the store', () => {
     await file.close();
   });
 
-  it.each([10, 11])('says that there is no room for a folder: %i inodes', async (inodes) => {
-    const folder = join(await temporaryFolder(), 'store');
-    mkdirSync(folder);
-    if (!mountTmpfs(folder, `1m,nr_inodes=${inodes}`)) return; // for root only
-    const disk = await makeDisk(folder);
-    const fill = async () => {
-      for (let count = 0; count < inodes; count += 1) {
-        await (await disk.open(`${count}/file`, { create: true })).close();
-      }
-    };
-    await expect(fill()).rejects.toMatchObject({ kind: 'full' });
-  });
+  it.for([10, 11])(
+    'says that there is no space for a folder: %i inodes',
+    async (inodes, { skip }) => {
+      const folder = join(await temporaryFolder(), 'store');
+      mkdirSync(folder);
+      skip(!mountTmpfs(folder, `1m,nr_inodes=${inodes}`), 'cannot mount a tmpfs');
+      const disk = await makeDisk(folder);
+      const fill = async () => {
+        for (let count = 0; count < inodes; count += 1) {
+          await (await disk.open(`${count}/file`, { create: true })).close();
+        }
+      };
+      await expect(fill()).rejects.toMatchObject({ kind: 'full' });
+    },
+  );
 });
 
 describe('the names of the store', () => {

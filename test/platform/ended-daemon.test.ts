@@ -27,17 +27,17 @@ it('a look at storage that hangs does not keep the process of a daemon that has 
   cleanUp(() => process.kill(Number(readFileSync(join(bin, 'pid'), 'utf8'))));
   const looks = dirname(await compiled('qemu/path-probes.ts'));
   const child = await daemonThat(
-    `import { PathLooks } from '${looks}/path-looks.js';
+    `import { PathProbes } from '${looks}/path-probes.js';
     const after = (ms, callback) => {
       const timer = setTimeout(callback, ms / 10);
       return { cancel: () => clearTimeout(timer) };
     };
-    console.error(JSON.stringify(await new PathLooks({ after }).at('/')));
+    console.error(JSON.stringify(await new PathProbes({ after }).probe('/')));
     leaveProcess();`,
     { PATH: `${bin}:${process.env['PATH']}` },
   );
   const [said] = await once(child.stderr, 'data');
-  expect(String(said)).toContain('has not answered');
+  expect(String(said)).toContain('is not responding');
   expect(await once(child, 'exit')).toEqual([0, null]);
 }, 60_000);
 

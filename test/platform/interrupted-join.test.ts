@@ -196,7 +196,9 @@ it('who may have been taken in keeps its key, whatever it is answered when it as
   const joined = joinCluster({ ...parked, name: 'host-2', dir: join(folder, 'one'), token });
   await expect(joined).rejects.toMatchObject({
     code: 'outcome-unknown',
-    message: expect.stringMatching(/broke off.*The token has expired/),
+    message: expect.stringMatching(
+      /closed the connection before it replied.*The token has expired/,
+    ),
   });
   expect(existsSync(join(folder, '.one.join'))).toBe(true);
 });

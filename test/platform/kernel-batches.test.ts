@@ -11,7 +11,9 @@ const batch = (kind: 'read' | 'write', fd: number, calls: readonly FileCall[]) =
     if (!runBatch(kind, fd, calls, resolve)) resolve('not now');
   });
 
-it('a batch does what it reports to be done, and reports no less than that', async () => {
+const noAio = 'this machine has no io_submit';
+
+it('a batch reports exactly the calls that it has completed', async ({ skip }) => {
   const file = await open(join(await temporaryFolder(), 'file'), 'w+');
   cleanUp(() => file.close());
   const far = 5 * 2 ** 32;
@@ -21,7 +23,7 @@ it('a batch does what it reports to be done, and reports no less than that', asy
     bytes: new Uint8Array(300).fill(index + 1).subarray(50, 150),
   }));
   const wrote = await batch('write', file.fd, written);
-  if (wrote === 'not now') return; // this machine has no such calls: all goes the usual way
+  skip(wrote === 'not now', noAio);
   expect(wrote).toEqual(written.map(() => true));
   const size = far + maxBatch * 100;
   expect((await file.stat()).size).toBe(size);
@@ -37,12 +39,14 @@ it('a batch does what it reports to be done, and reports no less than that', asy
   }
 });
 
-it('a file that does not take them is told apart from calls that failed', async () => {
+it('a file that does not take them is told apart from calls that failed', async ({ skip }) => {
   const calls = [{ offset: 0, bytes: new Uint8Array(1) }];
-  expect(['not now', null]).toContainEqual(await batch('read', -1, calls));
+  const outcome = await batch('read', -1, calls);
+  skip(outcome === 'not now', noAio);
+  expect(outcome).toBe(null);
 });
 
-it('more batches than the kernel shall hold at once are not taken', async () => {
+it('more batches than the kernel shall hold at once are not taken', async ({ skip }) => {
   const file = await open(join(await temporaryFolder(), 'file'), 'w+');
   cleanUp(() => file.close());
   const outcomes = await Promise.all(
@@ -50,6 +54,7 @@ it('more batches than the kernel shall hold at once are not taken', async () => 
       batch('write', file.fd, [{ offset: index, bytes: new Uint8Array([index]) }]),
     ),
   );
+  skip(outcomes[0] === 'not now', noAio);
   const bytes = await file.readFile();
   for (const [index, outcome] of outcomes.entries()) {
     if (outcome !== 'not now') expect([outcome, bytes[index]]).toEqual([[true], index]);

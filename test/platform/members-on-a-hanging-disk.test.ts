@@ -15,15 +15,27 @@ vi.mock('../../src/platform/disk/durable-file.ts', async (original) => {
   return { ...real, writeFileDurably };
 });
 
+// The wait for the device takes a hundredth of its time.
+const waits = vi.hoisted((): number[] => []);
+vi.mock('node:timers/promises', async (original) => {
+  const real = await original<typeof import('node:timers/promises')>();
+  const setTimeout: typeof real.setTimeout = (ms = 0, ...rest) => {
+    waits.push(ms);
+    return real.setTimeout(ms / 100, ...rest);
+  };
+  return { ...real, setTimeout };
+});
+
 afterEach(() => {
   hangs.isSo = false;
 });
 
-it('the removal counts all the same, and soon', async () => {
+it('the removal takes effect after 10 s, although it is not saved', async () => {
   const members = await openMembers(join(await temporaryFolder(), 'members.json'));
   const address = { storageAddress: '127.0.0.1:1', haAddress: '127.0.0.1:2' };
   await members.merge([{ name: hostId('a'), kind: 'full', ...address, issuer: false }]);
   hangs.isSo = true;
   await members.remove(hostId('a'));
   expect(members.list()).toEqual([]);
-}, 20_000);
+  expect(waits).toEqual([10_000]);
+});

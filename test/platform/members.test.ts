@@ -76,9 +76,11 @@ it('a member in a message is checked', () => {
     { issuer: 'no' },
   ];
   for (const change of bad) {
-    expect(() => readMembers([{ ...member('a'), ...change }])).toThrow(/does not describe a host/);
+    expect(() => readMembers([{ ...member('a'), ...change }])).toThrow(
+      /is not a valid member entry/,
+    );
   }
-  expect(() => readMembers([null])).toThrow(/does not describe a host/);
+  expect(() => readMembers([null])).toThrow(/is not a valid member entry/);
   expect(() => readMembers({})).toThrow(/no list/);
 });
 

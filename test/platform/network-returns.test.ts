@@ -40,7 +40,7 @@ it('gets one session, which stays', async () => {
     isBack = true;
   });
   a.transport.setPeers(new Map([[b.name, toB.address]]));
-  await new Promise((resolve) => setTimeout(resolve, 6000)); // it has been dialled in vain more than ten times
+  await until(() => a.logged.filter((line) => line.startsWith('cannot reach host-b')).length > 10);
   b.transport.setPeers(new Map([[a.name, toA.address]]));
   await until(() => a.events.length > 0 && b.events.length > 0);
   await new Promise((resolve) => setTimeout(resolve, 1500));

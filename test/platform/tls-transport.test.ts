@@ -192,7 +192,7 @@ describe('a stranger', () => {
   it('with the name of a host that is to be dialled, or of this host, gets nothing', async () => {
     await getsNothing(await credentialsOf('host-z'));
     const host = await getsNothing(await credentialsOf('host-m'));
-    expect(host.logged.join()).toContain('is to be dialled');
+    expect(host.logged.join()).toContain('dialled out of turn');
   });
 
   it('that speaks no TLS, or nothing at all, is let go', async () => {
@@ -239,7 +239,7 @@ describe('sessions of one host', () => {
     client.socket.write(hello);
     await client.closed;
     expect(host.events).toEqual(['up host-a', 'down host-a silent']);
-    expect(host.logged.join()).toContain('nothing was heard');
+    expect(host.logged.join()).toContain('nothing received');
   });
 
   it('carry what may not wait ahead of what may', async () => {

@@ -41,7 +41,9 @@ test('a start there fails, also when it is tried again, until it answers', async
   const driver = await driverOf(monitor('reply({})'), { runDir, clock: quick });
   hang(runDir);
   for (let attempt = 0; attempt < 2; attempt += 1) {
-    await expect(driver.start(launch)).rejects.toThrow(/the device with .* does not answer/);
+    await expect(driver.start(launch)).rejects.toThrow(
+      /the device that holds .* is not responding/,
+    );
   }
   expect(processesWith(`${runDir}/`)).toEqual([]);
   letGo();

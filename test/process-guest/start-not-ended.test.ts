@@ -5,8 +5,9 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, afterEach, expect, test } from 'vitest';
 import { cleanUp, processesWith, removeFolders, tempFolder, until } from '../qemu/support.ts';
-import { launchOf } from '../support/guests.ts';
-import { driverOf, freezeGuards, quick, shell } from '../support/stand-in.ts';
+import { launchOf, logged } from '../support/guests.ts';
+import { driverOf, freezeGuards, shell } from '../support/stand-in.ts';
+import { fastClock } from './fast-clock.ts';
 
 afterEach(cleanUp);
 afterAll(removeFolders);
@@ -16,7 +17,8 @@ test('a start that took too long fails as soon as its processes have ended', asy
   const pidFile = join(tempFolder(), 'held');
   // Never speaks QMP; a part of it outlives its guard, as a process does that waits for its storage.
   const script = `setsid sleep 1000 & echo $! > ${pidFile}; while :; do sleep 1; done`;
-  const driver = await driverOf(shell(script), { runDir, clock: quick });
+  const clock = fastClock();
+  const driver = await driverOf(shell(script), { runDir, clock });
   let outcome: unknown = null;
   const start = driver.start(launchOf(null)).catch((error: unknown) => {
     outcome = error;
@@ -25,13 +27,14 @@ test('a start that took too long fails as soon as its processes have ended', asy
   const held = Number(readFileSync(pidFile, 'latin1'));
   await sleep(500); // the driver has spoken with the guard
   freezeGuards(runDir);
-  // The start is given up after 3 s; its guard does not answer for 1 s, the processes do not end for 10 s.
-  await sleep(17_000);
-  expect(outcome).toBe(null); // something of it is there still
+  clock.speedUp();
+  // The start times out, and so do two attempts to kill the guest.
+  await until(() => logged.filter((line) => line.includes('whose start failed')).length >= 2);
+  expect(outcome).toBe(null); // one of its processes is still there
   process.kill(held, 'SIGKILL');
   await Promise.race([start, sleep(15_000)]);
   expect(outcome).toMatchObject({ code: 'guest-failed' });
-  expect(String(outcome)).toContain('did not answer within');
+  expect(String(outcome)).toContain('did not respond within');
   // And it may be tried again.
   expect(processesWith(`${runDir}/`)).toEqual([]);
 }, 60_000);

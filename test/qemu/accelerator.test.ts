@@ -54,6 +54,6 @@ test('an answer that can not be kept, as on a full device, keeps no daemon from 
 test('nor does a full device that has no space for what is tried out', async () => {
   vi.stubEnv('TMPDIR', join(tempFolder(), 'missing'));
   const options = { qemu: '/nonexistent/qemu', kernel: null, clock: createClock() };
-  expect(await bootProblem('kvm', options)).toMatch(/^there is nothing to boot/);
+  expect(await bootProblem('kvm', options)).toMatch(/^cannot prepare a test guest/);
   vi.unstubAllEnvs();
 });

@@ -48,7 +48,7 @@ test('a boot image whose storage does not answer is a problem, until something e
   );
   const problems = await Promise.all([driver.bootProblem('linux'), driver.bootProblem('linux')]);
   for (const problem of [...problems, await driver.bootProblem('linux')]) {
-    expect(problem).toContain('has not answered');
+    expect(problem).toContain('is not responding');
   }
   storage.hangs = false;
   rmSync(hangs as string);

@@ -182,6 +182,6 @@ test('an id of 128 bits is a UUID, others are not', () => {
 
 test('a socket path may have 107 bytes', () => {
   expect(socketPathProblem(`/${'x'.repeat(106)}`)).toBeNull();
-  expect(socketPathProblem(`/${'x'.repeat(107)}`)).toMatch(/108 bytes, and at most 107/);
+  expect(socketPathProblem(`/${'x'.repeat(107)}`)).toMatch(/108 bytes long; the limit is 107/);
   expect(socketPathProblem(`/${'é'.repeat(54)}`)).toMatch(/109 bytes/);
 });

@@ -28,7 +28,7 @@ it('is told of a guest whose log can not be read, as of one that HA is to start 
   for (const exit of [{ code: 0 }, { code: 1 }, { signal: 9 }] as const) {
     const ended = await exitEvent(exit, null, filesWith(folder), 0, clock);
     expect(ended.clean).toBe(false);
-    expect(ended.detail).toContain('can not be read');
+    expect(ended.detail).toContain('cannot be read');
   }
 });
 

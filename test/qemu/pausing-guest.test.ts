@@ -40,7 +40,7 @@ test('a guest that has not confirmed its pause is not taken for paused', async (
         readFileSync(`/proc/${one}/stat`, 'latin1').includes('(stuck)') && stateOf(one) === 'D',
     ),
   );
-  await expect(guest.pause()).rejects.toThrow('did not answer'); // after its time-out, a tenth of 10 s
+  await expect(guest.pause()).rejects.toThrow('did not respond'); // after its time-out, a tenth of 10 s
   await sleep(1500); // the guard is sought again
   expect(stateOf(pid)).toBe('D');
   expect([guest.state, told]).toEqual(['running', []]);

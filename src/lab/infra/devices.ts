@@ -1,12 +1,11 @@
-// The devices of a lab's hosts that steps can break. Each is a file system of its own (ext4 in a file, through a loop
-// device), mounted where its host uses it.
+// Lab devices that steps can break. Each is its own file system (ext4 on a loop device), mounted where its host uses
+// it.
 //
-// To fill a device, a large file takes all that was free: everybody who writes then gets the same ENOSPC as on a full
-// disk. When a device fails, is taken out or loses power, the kernel shuts the file system down in the middle of what
-// it does: every call on it fails from then on, and un-synced data is lost, as on a real disk. What comes back is a
-// copy of what was on the disk at that moment, so that nothing that the kernel still does with the old one can reach
-// it. The copy is on another loop device, because a daemon takes un-synced writes for lost only if the machine or the
-// device is not the same as before.
+// To fill a device, a large file takes all free space, so writers get a real ENOSPC. When a device fails, is unplugged
+// or loses power, its file system is shut down abruptly: every later call fails and unsynced data is lost, as on a real
+// disk. What comes back is a copy of the disk at that moment, so that the kernel's remaining work on the old one cannot
+// affect it. The copy is on another loop device, because a daemon assumes lost writes only if the boot or the device
+// has changed.
 
 import { rmdirSync, statfsSync } from 'node:fs';
 import { mkdir, rm } from 'node:fs/promises';
@@ -56,8 +55,7 @@ export class LabDevice {
 
   async fill(): Promise<void> {
     // Otherwise this would fill the machine's own file system.
-    if (this.#state !== 'works')
-      throw new Error(`${this.place} can not be filled: it is not there`);
+    if (this.#state !== 'works') throw new Error(`Cannot fill ${this.place}: it is not mounted`);
     const { bavail, bsize } = statfsSync(this.place);
     const all = ['fallocate', '--length', String(bavail * bsize), this.#ballast];
     await this.#atOnce(() =>

@@ -1,9 +1,9 @@
-// Which directions between two hosts of a lab are cut, and what share of packets is lost. This class is pure; `rules`
-// returns the state of one host as input for nft.
+// Network faults of a lab: which directions between two hosts are cut, and what share of packets is lost. This class is
+// pure; `rules` returns one host's nftables rules.
 //
-// A host drops incoming packets that it must not hear. So one direction alone can be cut. But hosts talk by TCP, and a
-// sender whose data is never acknowledged soon stops sending: after some segments a link that is cut in one direction
-// is silent in both, as on real networks.
+// The receiver drops the packets, so a single direction can be cut. But hosts use TCP, and a sender without
+// acknowledgements soon stops sending: after a few segments a one-way cut is silent in both directions, as on a real
+// network.
 
 import type { Network, NetworkChoice } from '../../scenario/scenario.ts';
 import { addressOf, interfaceOf, networkNames } from './namespaces.ts';

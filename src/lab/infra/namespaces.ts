@@ -1,8 +1,7 @@
-// The machines of a lab, as far as a kernel can be divided. Each host is a network namespace with one interface per
-// network; the two switches are bridges in a namespace of their own. So labs do not meet each other or the machine's
-// networks, all can use the same addresses, and removing the namespaces removes all interfaces. A process and all that
-// it starts stay in their namespace, daemons, guards and guests alike: that tells for certain which host a process
-// belongs to.
+// The network namespaces of a lab. Each host is a namespace with one interface per network; the two switches are
+// bridges in a further namespace. So labs are isolated from each other and from the machine's networks, all can use the
+// same addresses, and removing the namespaces removes all interfaces. Daemons, guards and guests inherit their
+// namespace, which tells reliably which host a process belongs to.
 
 import { readdirSync, statSync } from 'node:fs';
 import type { Network } from '../../scenario/scenario.ts';

@@ -1,6 +1,5 @@
-// The storage that all hosts of a lab see: a folder of the lab. It is on none of the lab's networks, as in the
-// simulator. A host that is cut off from the others still reaches it. So nothing but stopping a guest keeps its writes
-// away from the next one.
+// A lab's shared storage: a folder that all hosts see. As in the simulator, it is on none of the lab's networks, so an
+// isolated host still reaches it. Only stopping a guest keeps its writes away from the next one.
 
 import { closeSync, ftruncateSync, mkdirSync, openSync } from 'node:fs';
 import { join } from 'node:path';

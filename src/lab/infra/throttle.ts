@@ -1,6 +1,5 @@
-// A disk that can be slow. QEMU's storage daemon shows an image as a file (by FUSE), and limits the rate of requests to
-// it as it is told (by QMP). So the kernel meets what it would meet on a slow disk: each request waits for the one
-// before it.
+// A disk that can be slowed down. qemu-storage-daemon exports an image as a file (FUSE) and throttles its requests as
+// set by QMP. The kernel sees what it would on a slow disk: each request waits for the previous one.
 
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
@@ -54,7 +53,10 @@ export class Throttle {
         if (error !== undefined) throw new HoldfastError('internal', error.desc);
         if (id === 'pace') return;
       }
-      throw new HoldfastError('internal', `${this.#control} was closed before it answered`);
+      throw new HoldfastError(
+        'internal',
+        `${this.#control} closed the connection before it replied`,
+      );
     } finally {
       socket.destroy();
     }

@@ -1,5 +1,5 @@
-// What the hosts of a lab say about themselves: their logs, which survive the hosts' deaths, read as they grow. Each
-// event of a host is also in its log, so the story of a run and the times of its failovers come from here.
+// Follows the JSON logs of a lab's hosts, which survive their crashes. Every event is also logged, so the trace of a
+// run and the times of its failovers come from here. Only the structured fields are interpreted, never the message.
 
 import type { EventType } from '../../model/events.ts';
 import { toldEvents } from '../../scenario/logged-events.ts';

@@ -1,5 +1,5 @@
-// The guests of a lab over time, as the kernel shows them: each process that runs a VM, on which host, and when it ran
-// and stood still. Nothing here relies on what Holdfast says. This module is pure; `sampler.ts` does the looking.
+// The history of a lab's guest processes as the kernel shows it: which VM, on which host, and when each ran or was
+// paused. Nothing here relies on what Holdfast reports. This module is pure; `sampler.ts` reads /proc.
 
 export type InstanceState = 'running' | 'paused' | 'gone';
 

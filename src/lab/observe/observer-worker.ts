@@ -1,5 +1,5 @@
-// The observer's thread: looks until it is told to stop. It sleeps in `Atomics.wait` and not in a timer,
-// because nothing else ever runs here.
+// The observer's thread: samples until it is stopped. It sleeps in `Atomics.wait` rather than on a timer, because
+// nothing else runs here.
 
 import { parentPort, workerData } from 'node:worker_threads';
 import { Sampler, type Watched } from './sampler.ts';

@@ -1,6 +1,6 @@
-// The record of a run: counters, and the times of the steps of each restart of a VM. When a guest stopped or began is
-// known from its process; what the hosts decided meanwhile, from their logs. One counter is for the simulator's
-// strategies only, because no SET of the product itself is ever refused.
+// The statistics of a lab run: counters, and the time of each stage of each VM restart. Guest starts and stops come
+// from the processes, the hosts' decisions from their logs. `metadataSetsRefused` stays 0: only the simulator's
+// alternative strategies refuse metadata writes.
 
 import {
   counterOf,

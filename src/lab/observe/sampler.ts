@@ -1,6 +1,6 @@
-// Observes from outside which processes run which VM, and whether they are stopped. It trusts nothing that Holdfast
-// says: what the kernel lists is what runs. A stopped guest (SIGSTOP) can not write and does not count, nor does one
-// that the kernel is ending. Two guests of a VM that count at the same moment are what must never be.
+// Samples /proc for which processes run which VM, and whether they are stopped. It trusts only the kernel, not
+// Holdfast. A stopped guest (SIGSTOP) cannot write and does not count as running, nor does one that is being killed.
+// Two running guests of one VM violate the single-instance invariant.
 
 import { guestIn } from '../host.ts';
 import {

@@ -1,5 +1,5 @@
-// Reads files that others append to, by whole lines, and nothing twice. A large lab has thousands of such files, and
-// most do not exist or have not grown: those cost no more than a look at their size.
+// `tail -f` by whole lines. A large lab follows thousands of files, and most do not exist or have not grown: those cost
+// only a `stat`.
 
 import { closeSync, openSync, readSync, statSync } from 'node:fs';
 

@@ -1,5 +1,5 @@
-// Watches a lab while it runs: the processes of its guests, what the guests report, and what the hosts log. It looks
-// ten times a second, and judges nothing but what must never be.
+// Watches a running lab: its guest processes, the guests' reports, and the hosts' logs. It polls ten times a second,
+// and checks only the invariants.
 
 import type { LabHost } from '../host.ts';
 import { type Diary, type Entry, isTold } from './host-logs.ts';

@@ -1,6 +1,6 @@
-// Checks what the guests of a VM report about their disk: the proof that no acknowledged and flushed write is lost.
-// `wrote N` comes after N was flushed, `read N` after each boot. A number that is not found again was lost. A number
-// that is reported twice was written by a guest that did not know of the first one. This class is pure.
+// Checks what a VM's guests report about their disk, to prove that no flushed write is lost. `wrote N` comes after N
+// was flushed, `read N` after each boot. A number that is not read back was lost. A number that is written twice comes
+// from a guest that did not see the first write. This class is pure.
 
 export interface Fault {
   readonly vm: string;
@@ -35,16 +35,16 @@ export class Numbers {
     if (word === undefined) return false;
     const number = /^\d+$/.test(rest) ? Number(rest) : null;
     this.#host = host;
-    if (word === 'verify' && rest.startsWith('bad')) this.#fault(host, `says "verify ${rest}"`);
+    if (word === 'verify' && rest.startsWith('bad')) this.#fault(host, `reports "verify ${rest}"`);
     if (word === 'read' && number !== null) {
       this.boots += 1;
       if (number < this.#wrote) {
-        this.#fault(host, `read ${number}, and ${this.#wrote} had been acknowledged`);
+        this.#fault(host, `read ${number}, but ${this.#wrote} had been acknowledged`);
       }
     }
     if (word === 'wrote' && number !== null) {
       if (number <= this.#wrote) {
-        this.#fault(host, `wrote ${number}, and ${this.#wrote} had been acknowledged`);
+        this.#fault(host, `wrote ${number}, but ${this.#wrote} had been acknowledged`);
       }
       this.#wrote = Math.max(this.#wrote, number);
     }

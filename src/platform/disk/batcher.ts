@@ -1,9 +1,9 @@
-// Batches small reads, or small writes, of one file: those of one turn of the event loop are handed to a thread
-// together. That pays off because callers have many requests under way, which come in groups: a client's requests
-// arrive by one read of its socket, and what was done together is answered together.
+// Batches the small reads, or small writes, that one file receives in one turn of the event loop, and hands them to a
+// thread together. This pays off because requests come in groups: a client's requests arrive in one read of its socket,
+// and those that complete together are answered together.
 //
-// Reads and writes are kept apart, and so are files: a read does not wait for a write that waits for its device, nor
-// does one device wait for another.
+// Reads and writes are batched separately, and so are files: a read does not wait behind a blocked write, nor one
+// device behind another.
 
 import type { FileHandle } from 'node:fs/promises';
 import { type FileCall, maxBatch, runBatch } from '../linux/aio.ts';

@@ -1,12 +1,11 @@
-// One file of the store, read and written at offsets. This class adds what the port promises and the system does not:
-// short reads and writes are continued, the size is known without asking, and a failed sync stays failed. Linux reports
-// a lost write only once, to one fdatasync, and takes the pages for clean afterwards. So only one sync runs at a time,
-// all who ask meanwhile share the next one, and after an error the file takes no more writes and syncs until it is
-// opened again.
+// One file of the store, read and written at offsets. Adds what the port promises and the system calls do not: short
+// reads and writes are continued, the size is cached, and a failed sync stays failed. Linux reports a writeback error
+// only once, to one fdatasync, and then marks the pages clean. So only one sync runs at a time, callers that arrive
+// meanwhile share the next one, and after an error the file refuses writes and syncs until it is reopened.
 //
-// Calls name the file by its descriptor, a number that goes to the next opened file once this one is closed. A call
-// that still waits for a device would then be done on the other file. So this file is closed only when all its calls
-// have ended. Nobody waits for its reads, though: a device may take minutes to refuse one.
+// A descriptor number is reused once its file is closed, so a call that is still queued would hit another file. The
+// descriptor is therefore closed only when all its calls have completed. `close` does not wait for reads, though: a
+// failing device may take minutes to reject one.
 
 import { fdatasync, read, writev } from 'node:fs';
 import type { FileHandle } from 'node:fs/promises';
@@ -160,7 +159,7 @@ class NodeDiskFile implements DiskFile {
         this.#reaches(end);
         if (bytesWritten === length) return done(null);
         if (bytesWritten > 0) return this.#write(end, skip(chunks, bytesWritten), done);
-        done(new DiskError('failed', `writing ${this.#name}: the device takes no bytes`));
+        done(new DiskError('failed', `writing ${this.#name}: the device accepted no bytes`));
       }),
     );
   }
@@ -170,7 +169,7 @@ class NodeDiskFile implements DiskFile {
   }
 
   discard(offset: number, length: number, done: Done): void {
-    const ended = this.#asked('discarding of', done);
+    const ended = this.#asked('discarding in', done);
     if (ended !== null) this.#discard(offset, length, ended);
   }
 
@@ -190,7 +189,7 @@ class NodeDiskFile implements DiskFile {
           over();
           if (outcome === 'punched') done(null);
           else if (outcome === 'unsupported') this.#writeZeros(offset, length, done);
-          else done(toDiskError(outcome, `discarding of ${this.#name}`));
+          else done(toDiskError(outcome, `discarding in ${this.#name}`));
         }),
       ),
     );
@@ -241,7 +240,7 @@ class NodeDiskFile implements DiskFile {
     try {
       await this.#lines.calls.take(() => dropCached(this.#handle.fd));
     } catch (error) {
-      throw toDiskError(error, `reading ${this.#name} anew`);
+      throw toDiskError(error, `dropping the cached pages of ${this.#name}`);
     }
   }
 

@@ -1,5 +1,5 @@
-// The host's store as a folder of the file system. Names are checked here, so that no name, wherever it comes from,
-// leads out of the folder. When a file appears in a folder, moves or vanishes, the folder is synced too: a sync of the
+// The `LocalDisk` port on a directory of the file system. Names are validated here, so that no name, wherever it comes
+// from, escapes the directory. When a file is created, renamed or removed, its directory is synced too: syncing the
 // file alone does not make its name durable.
 
 import { closeSync, constants, open as openDescriptor, statfsSync } from 'node:fs';
@@ -27,14 +27,12 @@ export interface NodeDisk extends LocalDisk {
   close(): void;
 }
 
-/**
- * Opens (and makes) the store in this folder for this process alone; rejects with `conflict` while another process has
- * it.
+/** Opens the store in this folder exclusively, creating it if needed; rejects with `conflict` while another process has
+ * it open.
  *
- * All names are looked up in the folder as it is now. If its device is unmounted later (`umount --lazy`), a new file
- * still goes to the device, and not to the folder below it, where no later daemon would find it. Further devices are
- * looked up by their paths each time, to notice when one is taken out.
- */
+ * Names are resolved relative to a descriptor of the folder. If its device is unmounted later (`umount --lazy`), a new
+ * file still goes to the device, and not to the bare mount point, where no later daemon would find it. Data devices are
+ * resolved by path each time instead, to notice when one is unplugged. */
 export async function openLocalDisk(folder: string): Promise<NodeDisk> {
   try {
     const outermost = await makeFolder(resolve(folder));
@@ -53,9 +51,8 @@ export async function openLocalDisk(folder: string): Promise<NodeDisk> {
   return locked(folder, () => promisify(openDescriptor)(folder, constants.O_DIRECTORY));
 }
 
-/** Opens a further device: a folder that was set up as one. If it was not, nothing is made, not even a lock, so that
- * an empty mount point stays empty, and the promise rejects with `missing`. Otherwise it rejects like
- * `openLocalDisk`. */
+/** Opens a data device: a folder that was initialised as one. If it was not, rejects with `missing` and creates
+ * nothing, not even a lock, so that an empty mount point stays empty. Otherwise rejects like `openLocalDisk`. */
 export async function openDeviceFolder(folder: string): Promise<NodeDisk> {
   try {
     await stat(join(folder, identityFile));
@@ -109,8 +106,7 @@ function makeDisk(
   device: DeviceBelow | null,
   release: () => void,
 ): NodeDisk {
-  /** One set of lines per folder: votes are small and everybody waits for them, while components have gigabytes to
-   * write. */
+  /** One set of limiters per folder: register writes are small and urgent, while components have gigabytes to write. */
   const lines = new Map<string, DeviceLines>();
   const root = held === null ? folder : `/proc/self/fd/${held}`;
   let incarnation = boot;
@@ -206,7 +202,7 @@ function makeDisk(
         const names = await namesBelow(root, folder === '' ? '' : checked(folder));
         return names.sort();
       }),
-    // Removing a file takes as long as discarding all of its data, so it waits in the same line.
+    // Removing a file takes as long as discarding all of its data, so it shares the limiter of discards.
     remove: (name) =>
       linesOf(name).discards.take(() =>
         attempt(`removing ${name}`, name, async () => {
@@ -244,7 +240,7 @@ function makeDisk(
           freeBytes: hasInodes ? bsize * bavail : 0,
         };
       } catch (error) {
-        throw explained(error, 'asking for free space');
+        throw explained(error, 'reading the free space');
       }
     },
     endedWrites: () => device?.endedWrites() ?? null,
@@ -272,7 +268,7 @@ async function namesBelow(root: string, folder: string): Promise<string[]> {
 function checked(name: string): string {
   const parts = name.split('/');
   if (parts.some((part) => !/^[A-Za-z0-9_@+=:,-][A-Za-z0-9_@+=:,.-]*$/.test(part))) {
-    throw new DiskError('failed', `"${name}" is not a name in the store`);
+    throw new DiskError('failed', `"${name}" is not a valid file name in the store`);
   }
   return name;
 }

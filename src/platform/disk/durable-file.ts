@@ -1,5 +1,5 @@
-// Small files that must be whole: written beside the target, made durable, then renamed over it.
-// After a crash at any moment there is the old content or the new one, never a part.
+// Atomic replacement of a small file: write a temporary file, sync it, and rename it over the target. After a crash at
+// any moment the file has either its old or its new content.
 
 import { open, readFile, rename, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';

@@ -1,5 +1,5 @@
-// Makes a folder and its missing parents. Node's own call for this (mkdir, `recursive`, with promises) reports a
-// missing folder whatever the reason is, even on a device that is full or fails.
+// `mkdir -p`. Node's own promise-based recursive mkdir reports ENOENT whatever the real error is, even on a full or
+// failing device.
 
 import { mkdir } from 'node:fs/promises';
 import { dirname } from 'node:path';

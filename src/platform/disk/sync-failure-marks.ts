@@ -1,11 +1,10 @@
-// Notes for the next daemon about a device, which it may not learn from the device itself. They live exactly as long as
-// data that was written but not synced: in the memory of the machine, until it is switched off.
+// Marks that tell the next daemon about failed syncs, which it might not learn of from the device. They are kept on
+// tmpfs, so they live exactly as long as unsynced data does: until the machine reboots.
 //
-// A device that fails may be unable to store a note of a failed sync. And if a daemon is killed while it waits for a
-// sync that fails in the end, the kernel reports that to the dead process alone: whoever opens the file later reads
-// data that is not on the device, and syncs it without an error. syncfs(2) does report it for the whole file system,
-// once (Linux 5.8), but takes as long as writing everything. So a note is made of each sync that takes long, and a
-// daemon that finds one calls syncfs.
+// A failing device may be unable to store such a mark itself. And if a daemon is killed during a sync that later fails,
+// the kernel reports the error only to the dead process: whoever opens the file later reads data that is not on the
+// device, and syncs it without an error. syncfs(2) does report it, once per file system (Linux 5.8), but takes as long
+// as writing everything. So each slow sync leaves a mark, and a daemon that finds one calls syncfs.
 
 import { existsSync, mkdirSync, readFileSync, rmdirSync, rmSync, writeFileSync } from 'node:fs';
 import { open } from 'node:fs/promises';
@@ -13,13 +12,13 @@ import { join } from 'node:path';
 import koffi from 'koffi';
 import type { Doubts } from '../../ports/disk.ts';
 
-/** Syncs get a note after this time. If the daemon is killed during a shorter one, it is taken for successful: the
- * kill and the failure would have to coincide. */
+/** A sync is marked after this time. If the daemon is killed during a shorter one, that sync is assumed to have
+ * succeeded: the kill and the failure would have to coincide. */
 const longSyncMs = 1000;
 
-/** Note: a sync is taking long. */
+/** Mark: a slow sync is in progress. */
 const syncing = '.syncing';
-/** Note: syncfs was called meanwhile, and may have got the one error that was meant for that sync as well. */
+/** Mark: syncfs was called meanwhile, and may have consumed the error meant for that sync. */
 const asked = '.asked';
 const losses = '.losses';
 
@@ -57,7 +56,7 @@ export class BootNotes implements Doubts {
       rmSync(this.#at(name), { force: true });
       rmdirSync(this.#folder);
     } catch {
-      // There was no such note, or the folder holds others.
+      // There was no such mark, or the folder holds others.
     }
   }
 
@@ -83,7 +82,7 @@ export class BootNotes implements Doubts {
     };
   }
 
-  /** How often in this boot writes were lost without the daemon of that time living to hear of it. */
+  /** How often in this boot writes were lost after the daemon that synced them had died. */
   async losses(): Promise<number> {
     const before = this.has(losses) ? Number(readFileSync(this.#at(losses), 'latin1')) : 0;
     if (!this.has(syncing)) {
@@ -97,15 +96,15 @@ export class BootNotes implements Doubts {
     return before + Number(isLost);
   }
 
-  /** Deletes the notes, but not while a loss may still go unnoticed. */
+  /** Deletes the marks, unless a loss may still go unnoticed. */
   #clear(): void {
     if (this.#isAsking || this.#longSyncs > 0) return;
     this.delete(asked);
     this.delete(syncing);
   }
 
-  /** Calls syncfs. False if something of the file system could not be written, and nobody has asked since. If several
-   * stores share the file system, as in tests, only one of them hears of that. */
+  /** Calls syncfs. False if the file system has had a writeback error since the last call. If several stores share the
+   * file system, as in tests, only one of them sees the error. */
   async #isAllWritten(): Promise<boolean> {
     if (this.#isAsking) return true; // the call under way gets the answer
     this.#isAsking = true;

@@ -1,11 +1,10 @@
-// Makes several reads or writes by one system call, io_submit(2), on one of libuv's threads. Nearly all the cost of a
-// small read or write is its hand-over to such a thread and back (8 of 10 us), so many share one. Despite the call's
-// name this is no asynchronous I/O: for a file that is not opened for direct I/O the kernel does one after the other
-// before the call returns.
+// Batched file I/O: several reads or writes in one io_submit(2), on one of libuv's threads. Nearly all the cost of a
+// small read or write is the hand-over to such a thread and back (8 of 10 us), so a batch shares one. The I/O is not
+// asynchronous: without O_DIRECT the kernel performs the requests in turn before the call returns.
 //
-// This is a short cut, and takes only what it can do whole. What is not reported as done must be done in the usual way,
-// which also reports errors. Reads do not wait for the device (`RWF_NOWAIT`), so that one of them does not hold up the
-// others. docs/decisions/0011 says why the event loop does not make the call itself.
+// This is only a fast path. A request that is not reported as complete must be repeated with an ordinary call, which
+// also reports errors. Reads use `RWF_NOWAIT`, so that one cache miss does not delay the others. docs/decisions/0011
+// explains why the event loop does not make the call itself.
 
 import { endianness } from 'node:os';
 import koffi from 'koffi';

@@ -1,4 +1,4 @@
-// The block device below a folder, by what the kernel tells of it in /sys.
+// Finds the block device under a folder, and reads its mount identity and write counter from /sys.
 
 import { readFileSync } from 'node:fs';
 import { lstat, open, readdir, readFile, realpath, stat } from 'node:fs/promises';
@@ -30,8 +30,8 @@ export async function deviceBelow(folder: string, sys = '/sys'): Promise<DeviceB
   return null;
 }
 
-/** An NVMe drive that can be reached by several ways shows itself as one disk, `nvme0n1`, and its writes are counted on
- * hidden devices only, one for each way: `nvme0c0n1`. */
+/** With NVMe multipath a drive appears as one disk, `nvme0n1`, but its writes are counted only on hidden devices, one
+ * per path: `nvme0c0n1`. */
 async function hiddenBelow(path: string, sys: string): Promise<string[]> {
   const [, subsystem, namespace] = /\/nvme(\d+)n(\d+)(?:\/|$)/.exec(path) ?? [];
   if (subsystem === undefined) return [];

@@ -1,4 +1,4 @@
-// Identifies this boot of the machine. What was in memory during an earlier one is gone, processes included.
+// The kernel's boot ID. If it has changed, everything that was in memory is gone, including processes.
 
 import { readFileSync } from 'node:fs';
 

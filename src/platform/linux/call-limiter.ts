@@ -1,9 +1,9 @@
-// Limits how many calls run at once. File calls run on a small pool of threads, and a call to a device that hangs never
-// ends and keeps its thread. So each device has a line of its own, which uses only a part of the threads, and the other
-// devices go on with the rest.
+// Concurrency limits for blocking calls. File calls run on a small thread pool, and a call to a hung device keeps its
+// thread forever. So each device has its own limiter, which uses only part of the pool and leaves the rest to other
+// devices.
 //
-// System calls that Node does not have are made through koffi, on the same threads. It runs 256 at a time, of all kinds
-// together, and throws on one more. So each kind of call has a line, too.
+// System calls that Node lacks go through koffi, on the same threads. koffi allows 256 calls in flight in total and
+// throws on one more, so each kind of call has a limiter too.
 
 /** Threads in libuv's pool: four, unless the environment says otherwise (bin/holdfast does). */
 const threads = Number(process.env['UV_THREADPOOL_SIZE']) || 4;
@@ -52,13 +52,13 @@ export class CallLine {
   }
 }
 
-/** The lines of one device. */
+/** The limiters of one device. */
 export class DeviceLines {
   readonly calls = new CallLine(threadsOfDevice);
   /** Discards wait here first, and then in `calls`: a guest that trims a whole disk must not keep reads and writes
    * waiting. */
   readonly discards = new CallLine(Math.ceil(threadsOfDevice / 2));
-  /** Syncs have a line of their own: one may have gigabytes to write, while others read what is there, or in memory. */
+  /** Syncs have their own limiter: one may have gigabytes to write, and must not block reads from the cache. */
   readonly syncs = new CallLine(threadsOfDevice);
   /** Called when a sync begins. Returns a function to call when the sync has ended and its callers know how. */
   readonly syncBegan: () => (hasFailed: boolean) => void;

@@ -1,5 +1,5 @@
-// posix_fadvise(2) with POSIX_FADV_DONTNEED: drops the cached pages of a file that the system takes for clean. After a
-// failed sync some of them differ from what is on the device. Node has no call for this.
+// posix_fadvise(2) with POSIX_FADV_DONTNEED, which Node lacks: drops a file's clean pages from the page cache. After a
+// failed sync some of them differ from what is on the device.
 
 import koffi from 'koffi';
 import { CallLine } from './call-limiter.ts';

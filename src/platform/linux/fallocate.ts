@@ -1,5 +1,5 @@
-// fallocate(2) with FALLOC_FL_PUNCH_HOLE: the only way to give the space inside of a file back, and
-// Node has no call for it. It runs on libuv's threads like Node's own file calls.
+// fallocate(2) with FALLOC_FL_PUNCH_HOLE, which Node lacks: the only way to free space inside a file. It runs on
+// libuv's threads, like Node's own file calls.
 
 import { getSystemErrorName } from 'node:util';
 import koffi from 'koffi';

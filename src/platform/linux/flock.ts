@@ -1,7 +1,6 @@
-// Locks files with flock(2), for which Node has no call. The lock belongs to the open file, not to the process that
-// asked for it. Node opens files close-on-exec, so no child of the daemon inherits it, not even a guard, which outlives
-// the daemon. No program is started for it: a host that can make no more processes must still find out that a guest has
-// ended.
+// flock(2), which Node lacks. The lock belongs to the open file, not to the process. Node opens files close-on-exec, so
+// no child of the daemon inherits it, not even a guard, which outlives the daemon. It is called directly rather than
+// through flock(1): a host that cannot fork any more must still be able to detect that a guest has exited.
 
 import { getSystemErrorName } from 'node:util';
 import koffi from 'koffi';
@@ -18,7 +17,7 @@ export function flock(descriptor: number, path: string): boolean {
   const number = koffi.errno();
   if (number === koffi.os.errno.EWOULDBLOCK || number === koffi.os.errno.EAGAIN) return false;
   const why = getSystemErrorName(-number);
-  throw new HoldfastError('disk-error', `${path} can not be locked: ${why}`);
+  throw new HoldfastError('disk-error', `Cannot lock ${path}: ${why}`);
 }
 
 /** Gives the lock back while the file is still open. This waits for no device. */

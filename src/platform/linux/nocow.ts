@@ -1,7 +1,6 @@
-// Makes Btrfs write files in place. By default it writes each block to a new place. That makes disk images slow, and
-// needs space even when nothing is added: a full device takes no write at all. Files that are made in a folder with the
-// attribute `C` (chattr(1)) are written in place, as on other file systems, which do not know the attribute. Holdfast's
-// own checksums find what is torn then, or rots.
+// Disables copy-on-write on Btrfs. Copy-on-write makes disk images slow, and needs free space even for an overwrite, so
+// a full device accepts no write at all. Files created in a folder with the attribute `C` (chattr(1)) are written in
+// place; other file systems ignore the attribute. Holdfast's own checksums then detect torn writes and bit rot.
 
 import { constants } from 'node:fs';
 import { open } from 'node:fs/promises';

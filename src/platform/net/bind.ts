@@ -33,18 +33,18 @@ export function bindServer(server: Server, options: BindOptions): Promise<string
     const onError = (cause: NodeJS.ErrnoException) => {
       server.off('listening', onBound); // each attempt adds it again
       if (isWaiting || (waitForAddress && unavailableCodes.includes(cause.code ?? ''))) {
-        if (!isWaiting) log.error(`${what} is not there, and is waited for: ${cause.message}`);
+        if (!isWaiting) log.error(`${what} is not available; waiting for it: ${cause.message}`);
         isWaiting = true;
         clock.after(retryMs, bind);
         return resolve(null);
       }
       const code = cause.code === 'EADDRINUSE' ? 'conflict' : 'bad-request';
-      reject(new HoldfastError(code, `${what} can not be served: ${cause.message}`, { cause }));
+      reject(new HoldfastError(code, `${what} cannot be bound: ${cause.message}`, { cause }));
     };
     const onBound = () => {
       server.off('error', onError);
       server.on('error', (error) => log.error(`listener: ${error.message}`, { network }));
-      if (isWaiting) log.info(`${what} is there`);
+      if (isWaiting) log.info(`${what} is available now`);
       const bound = server.address();
       const port = bound !== null && typeof bound === 'object' ? bound.port : target.port;
       resolve(formatAddress({ host: target.host, port }));

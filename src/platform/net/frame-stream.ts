@@ -1,5 +1,5 @@
-// Frames on a byte stream. Each is preceded by its length, u32 big-endian. A frame that lies within one piece of the
-// stream is passed on as a view of that piece; only a longer one is copied together.
+// Length-prefixed frames (u32, big-endian) on a byte stream. A frame that arrives within one chunk is passed on without
+// copying; only one that spans chunks is assembled in a new buffer.
 
 import type { Writable } from 'node:stream';
 

@@ -1,6 +1,5 @@
-// Tells who is at the other end of a TLS connection, by its certificate, which was already verified against the
-// cluster's authority. A role keeps the two kinds of certificates apart: `host` may hold sessions; `join` may ask once
-// to become a host, and nothing else.
+// Reads the identity of a TLS peer from its certificate, which has already been verified against the cluster's CA.
+// There are two roles: `host` may open sessions, and `join` may only make one request to become a host.
 
 import type { DetailedPeerCertificate, PeerCertificate } from 'node:tls';
 import { type HostId, hostId } from '../../model/ids.ts';

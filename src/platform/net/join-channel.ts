@@ -1,7 +1,7 @@
-// How a machine that is not yet a host asks to become one. It connects to the hosts' own TLS listener with the
-// certificate of a join token, sends one line of JSON and gets its answer. The host speaks first, because only then
-// does the other side know that its token was accepted (see TLS 1.3 in tls-transport.ts). If it was not, the other side
-// gets the reason rather than a reset connection.
+// The join protocol. A machine that is not yet a host connects to a host's TLS listener with the certificate from a
+// join token, sends one line of JSON and reads one in reply. The host speaks first, because only then does the client
+// know that its token was accepted (see the note on TLS 1.3 in tls-transport.ts). If it was not, the client gets the
+// reason rather than a connection reset.
 
 import { connect, type TLSSocket } from 'node:tls';
 import { parseAddress } from '../../model/address.ts';
@@ -89,7 +89,7 @@ export function requestJoin(
     });
     let sent = false;
     let failure: NodeJS.ErrnoException = new Error('it closed the connection');
-    const timer = setTimeout(() => socket.destroy(new Error('no answer in time')), timeoutMs);
+    const timer = setTimeout(() => socket.destroy(new Error('timed out')), timeoutMs);
     socket.on('secureConnect', () => {
       // A host that does not like the token ends the connection without its greeting.
       failure = Object.assign(new Error('it does not accept the token'), { code: 'ERR_SSL_TOKEN' });
@@ -142,14 +142,14 @@ function brokenOff(
   expiresAt: Date,
 ): HoldfastError {
   if (sent) {
-    const message = `${address} broke off before it answered: ${cause.message}`;
+    const message = `${address} closed the connection before it replied: ${cause.message}`;
     return new HoldfastError('outcome-unknown', message, { cause });
   }
   if (/^ERR_SSL|CERT|SIGNATURE/.test(cause.code ?? '')) {
-    const message = `${address} does not go with this token, or the token has expired (it is good until ${expiresAt.toISOString()})`;
+    const message = `${address} rejected the token: it belongs to another host or cluster, or has expired (valid until ${expiresAt.toISOString()})`;
     return new HoldfastError('unauthorized', `${message}: ${cause.message}`, { cause });
   }
-  const message = `${address} can not be reached: ${cause.message}`;
+  const message = `Cannot reach ${address}: ${cause.message}`;
   return new HoldfastError('unreachable', message, { cause });
 }
 

@@ -1,5 +1,5 @@
-// Two hosts find the highest feature level that both support in the TLS handshake, through ALPN (RFC 7301). The first
-// release offers no protocol name and ignores those that it is offered, which yields level 0.
+// Feature-level negotiation: two hosts agree on the highest level that both support through ALPN (RFC 7301) in the TLS
+// handshake. The first release offers no protocol name and ignores those it is offered, which yields level 0.
 
 import type { TLSSocket } from 'node:tls';
 

@@ -1,8 +1,7 @@
-// The hosts of the cluster that this host knows of, durable in one JSON file. Hosts tell each other about them. The
-// list only grows, so hearing old news does no harm: a removed host stays in it, marked as removed, and its name is not
-// given again. Each host knows best about itself: the entry that it tells about itself replaces what others have,
-// except for its removal. A host that was away at that time takes the latest entry from anybody. Fields
-// and kinds of hosts that a newer build has added are kept as they are.
+// The cluster's member list, stored in one JSON file and spread by gossip. The list only grows, so stale gossip does no
+// harm: a removed host stays in it as a tombstone, and its name is never reused. Each host is the authority on its own
+// entry, except for its removal; a host that missed a change takes the latest entry from any other. Fields and host
+// kinds added by a newer build are preserved.
 
 import { readFile } from 'node:fs/promises';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -23,7 +22,7 @@ export type Member = {
   readonly haAddress: string;
   /** Whether the host has the key of the cluster's authority, and so can make join tokens. */
   readonly issuer: boolean;
-  /** A place whose hosts may fail together: a building, a room. */
+  /** The failure domain, such as a building or a server room. */
   readonly site?: string;
   /** Identifies the request with which the host joined: another machine that asks for the same name has another one. */
   readonly joinedWith?: string;
@@ -42,11 +41,11 @@ export interface Members {
   remove(name: HostId): Promise<void>;
   /** The member with this name, even if it was removed. */
   get(name: HostId): Member | undefined;
-  /** Takes over new members, later entries of known ones, and the `teller`'s entry about itself. Resolves when that is
-   * durable, to whether the list has changed. */
+  /** Imports new members, later entries of known ones, and the `sender`'s own entry. Resolves when that is durable,
+   * with whether the list has changed. */
   merge(told: readonly Member[], teller?: HostId): Promise<boolean>;
-  /** Like `merge`, for news that other hosts know, too: it counts at once, and is written when the device takes it. If
-   * this host's device is full or dead, its guests need the new hosts more than anybody's. */
+  /** Like `merge`, for entries that other hosts have too: they take effect at once and are written in the background.
+   * If this host's device is full or dead, its guests need the new hosts all the more. */
   hear(told: readonly Member[], teller: HostId): boolean;
 }
 
@@ -134,7 +133,7 @@ function merged(
   return next;
 }
 
-/** The changed entry, with a time that makes it replace the earlier one even when other hosts tell of it. */
+/** The changed entry, with a timestamp that makes it win over the earlier one even when other hosts relay it. */
 export function changed(before: Member, entry: Member): Member {
   const { changedAtMs = 0 } = before;
   const isSame = isDeepStrictEqual({ ...entry, changedAtMs }, { ...before, changedAtMs });
@@ -146,7 +145,8 @@ const isLater = (one: Member, other: Member): boolean =>
 
 /** The members in a message or file; throws `bad-request` naming what is wrong. */
 export function readMembers(value: JsonValue | undefined): Member[] {
-  if (!Array.isArray(value)) throw new HoldfastError('bad-request', 'The member list is no list');
+  if (!Array.isArray(value))
+    throw new HoldfastError('bad-request', 'The member list is not an array');
   return value.map((entry: JsonValue) => {
     const member = entry as Record<string, JsonValue> | null;
     const {
@@ -175,7 +175,10 @@ export function readMembers(value: JsonValue | undefined): Member[] {
       (changedAtMs === undefined || typeof changedAtMs === 'number') &&
       (removed === undefined || removed === true);
     if (!valid) {
-      throw new HoldfastError('bad-request', `${JSON.stringify(entry)} does not describe a host`);
+      throw new HoldfastError(
+        'bad-request',
+        `${JSON.stringify(entry)} is not a valid member entry`,
+      );
     }
     return {
       name: name as HostId,
@@ -206,7 +209,7 @@ async function load(path: string): Promise<MembersFile> {
     if ((cause as NodeJS.ErrnoException).code === 'ENOENT')
       return { members: new Map(), otherFields: {} };
     const why = cause instanceof Error ? cause.message : String(cause);
-    throw new HoldfastError('bad-request', `${path} can not be read: ${why}`, { cause });
+    throw new HoldfastError('bad-request', `Cannot read ${path}: ${why}`, { cause });
   }
 }
 

@@ -1,7 +1,7 @@
-// Looks up the names of hosts. If a name server is away, the system asks the next one only after some seconds, and no
-// dial waits that long. So a look-up goes on after its dial was given up, one at a time for each name, and the next
-// dial has its answer. The last answer counts until there is another one: if names fail, hosts that were found once are
-// still found.
+// A caching DNS lookup for host addresses. If a name server is down, the resolver tries the next one only after several
+// seconds, longer than any dial waits. So a lookup continues after its dial has timed out, one per name, and the next
+// dial uses its result. The last result stays valid until there is a new one, so known hosts remain reachable while DNS
+// is down.
 
 import { type LookupAddress, lookup } from 'node:dns';
 import type { LookupFunction } from 'node:net';

@@ -1,10 +1,10 @@
-// The cluster's own certificate authority. It signs two kinds of certificates. Those of hosts allow sessions between
-// hosts. Those of join tokens entitle their bearer to ask once, within the hour, to become a host. Private keys of
-// hosts never travel: a joining host makes its own and sends a signing request.
+// The cluster's certificate authority. It signs two kinds of certificate. A host certificate allows sessions between
+// hosts. A join token's certificate lets its bearer ask once, within an hour, to become a host. A host's private key
+// never leaves it: a joining host generates its own and sends a signing request.
 //
-// Keys are ECDSA on P-256, which every TLS library supports. Certificates of hosts are valid at all times: a host stays
-// one until it is removed, and must not lose the others because a certificate expired, or because a clock starts at
-// 1970. Tokens are valid from a day before they are made, in case their issuer's clock is set back.
+// Keys are ECDSA on P-256, which every TLS library supports. Host certificates never expire: a host is a member until
+// it is removed, and must not lose its peers because a certificate expired or a clock starts at 1970. Tokens are
+// backdated by a day, in case their issuer's clock is set back.
 
 import 'reflect-metadata';
 import { createHash, webcrypto } from 'node:crypto';
@@ -102,7 +102,7 @@ export async function signHost(
     csr = new x509.Pkcs10CertificateRequest(request);
     const { name: algorithm, namedCurve } = csr.publicKey.algorithm as webcrypto.EcKeyAlgorithm;
     if (algorithm !== keyAlgorithm.name || namedCurve !== keyAlgorithm.namedCurve) {
-      throw new Error('its key is not one of P-256');
+      throw new Error('its key is not a P-256 key');
     }
     if (!(await csr.verify())) throw new Error('it is not signed by its own key');
   } catch (cause) {
@@ -276,6 +276,6 @@ function checkName(name: string, kind: string): void {
   if (isName(name)) return;
   throw new HoldfastError(
     'bad-request',
-    `"${name}" can not be a ${kind}'s name: use ${nameSyntax}`,
+    `"${name}" is not a valid ${kind} name: use ${nameSyntax}`,
   );
 }

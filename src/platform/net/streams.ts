@@ -1,6 +1,5 @@
-// Local byte streams over Unix sockets. A socket file is never accessible to others than its owner, not even for the
-// moment between its creation and the change of its mode. What is written in one turn of the event loop goes out in one
-// system call.
+// The `Streams` port on Unix sockets. A socket file is accessible only to its owner, even between its creation and the
+// chmod. Writes made in one turn of the event loop go out in one system call.
 
 import { chmodSync, lstatSync, unlinkSync } from 'node:fs';
 import { createConnection, createServer, type Server, type Socket } from 'node:net';
@@ -38,7 +37,7 @@ function bindPrivately(server: Server, path: string): Promise<void> {
   return new Promise((resolve, reject) => {
     const failed = (cause: Error) =>
       reject(
-        new HoldfastError('disk-error', `${path} can not be served: ${cause.message}`, { cause }),
+        new HoldfastError('disk-error', `Cannot listen on ${path}: ${cause.message}`, { cause }),
       );
     server.once('error', failed);
     // Node binds within this call. The mask is the process's, but 077 harms no file that another

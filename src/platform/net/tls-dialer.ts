@@ -103,7 +103,7 @@ export class TlsDialer {
     const route = this.#routes.get(host);
     if (route === undefined) return;
     if (route.failures < failuresBeforeReversal || route.failuresAtCall !== null) return;
-    route.session?.close('it is dialled anew');
+    route.session?.close('redialling');
     route.redial?.cancel();
     route.failuresAtCall = route.failures;
     this.#dial(route);
@@ -125,7 +125,7 @@ export class TlsDialer {
     route.session = null;
     if (isStopped()) return;
     if (!wasUp) {
-      const message = `${host} at ${route.address} can not be reached: ${reason}`;
+      const message = `cannot reach ${host} at ${route.address}: ${reason}`;
       if (route.failures === 0) log.warn(message, { network, host });
       else log.debug(message, { network, host });
     }
@@ -141,7 +141,7 @@ export class TlsDialer {
     if (target === null) return log.error(`${route.address} is not an address`, { network });
     const socket = this.#connect(route, target);
     const session = openSession(route.host, socket);
-    const timeout = clock.after(connectTimeoutMs, () => session.close('it does not answer'));
+    const timeout = clock.after(connectTimeoutMs, () => session.close('the connection timed out'));
     socket.once('connect', () => timeout.cancel());
     socket.once('close', () => timeout.cancel());
     route.session = session;

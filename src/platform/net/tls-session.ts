@@ -53,7 +53,7 @@ export class TlsSession {
     this.#writer = new FrameWriter(socket);
     this.#lastReceivedAt = options.clock.now();
     this.#timer = options.clock.after(handshakeTimeoutMs, () =>
-      this.close('the handshake takes too long'),
+      this.close('the handshake timed out'),
     );
     this.#watchSocket();
   }
@@ -143,7 +143,7 @@ export class TlsSession {
     clock.defer(() => {
       if (!this.isUp) return;
       if (clock.now() - this.#lastReceivedAt < idleTimeoutMs) return this.#checkIdle();
-      this.close(`nothing was heard for ${Math.round(idleMs)} ms`);
+      this.close(`nothing received for ${Math.round(idleMs)} ms`);
     });
   }
 

@@ -42,11 +42,15 @@ export interface TlsTransportOptions {
   readonly supportedLevel?: number;
 }
 
+interface ListenOptions {
+  /** If this machine does not have the address yet, resolve to null and bind it as soon as it appears. */
+  readonly mayBeAway: boolean;
+}
+
 export interface TlsTransport extends Transport {
   /** Binds the address and resolves to it, with the actual port. Call it before `start`; until then connections are
-   * dropped. Rejects with `conflict` if the address is in use. With `mayBeAway`, an address that this machine does not
-   * have yet is bound as soon as it appears, and the promise resolves to null. */
-  listen(options?: { readonly mayBeAway: boolean }): Promise<string | null>;
+   * dropped. Rejects with `conflict` if the address is in use. */
+  listen(options?: ListenOptions): Promise<string | null>;
 }
 
 const hello = Buffer.from('holdfast transport 2');
@@ -135,14 +139,14 @@ class MutualTlsTransport implements TlsTransport {
     this.#server.on('secureConnection', (socket) => this.#accept(socket));
   }
 
-  listen({ mayBeAway } = { mayBeAway: false }): Promise<string | null> {
+  listen(how?: ListenOptions): Promise<string | null> {
     const { network, address, clock } = this.#options;
     return bindServer(this.#server, {
       network,
       address,
       clock,
       log: this.#log,
-      waitForAddress: mayBeAway,
+      waitForAddress: how?.mayBeAway ?? false,
       isStopped: () => this.#isStopped,
     });
   }
@@ -175,7 +179,7 @@ class MutualTlsTransport implements TlsTransport {
   async stop(): Promise<void> {
     this.#isStopped = true;
     for (const host of [...this.#dialer.hosts(), ...this.#sessions.keys()]) {
-      this.#disconnect(host, 'this host stops');
+      this.#disconnect(host, 'this host is shutting down');
     }
     for (const socket of this.#sockets) socket.destroy();
     if (this.#server.listening) await new Promise((resolve) => this.#server.close(resolve));
@@ -200,7 +204,7 @@ class MutualTlsTransport implements TlsTransport {
 
   #disconnectChanged(before: Addresses, after: Addresses): void {
     for (const [host, address] of before) {
-      if (after.get(host) !== address) this.#disconnect(host, 'the cluster has other members now');
+      if (after.get(host) !== address) this.#disconnect(host, 'the member list has changed');
     }
   }
 
@@ -218,10 +222,10 @@ class MutualTlsTransport implements TlsTransport {
     if (!this.#isRunning()) return void socket.destroy();
     socket.on('error', () => {}); // `close` follows
     const identity = socket.authorized ? readIdentity(socket.getPeerCertificate()) : null;
-    if (identity === null) return this.#refuse(socket, 'its certificate is not one of a host');
+    if (identity === null) return this.#refuse(socket, 'it has no host certificate');
     if (identity.role !== 'join') return this.#acceptHost(identity.name, socket);
     const { onJoin } = this.#options;
-    if (onJoin === undefined) return this.#refuse(socket, 'nobody can join here');
+    if (onJoin === undefined) return this.#refuse(socket, 'this listener does not accept joins');
     serveJoin(socket, identity, onJoin, this.#log);
   }
 
@@ -236,17 +240,17 @@ class MutualTlsTransport implements TlsTransport {
     const isOutOfTurn = host > self && this.#peers.has(host);
     if ((isOutOfTurn && !this.#dialer.hasFailedSinceCall(host)) || host === self) {
       this.#dialer.onCall(host);
-      return this.#refuse(socket, `${host} is to be dialled, not to dial`);
+      return this.#refuse(socket, `${host} dialled out of turn; this host dials it`);
     }
     if (isOutOfTurn) {
-      const where = `${host} has found this host, which has not found it at ${this.#peers.get(host)}`;
-      this.#log.warn(`${where}: other hosts may not either. Is there a firewall?`, { network });
+      const where = `${host} reached this host, but cannot be reached at ${this.#peers.get(host)}`;
+      this.#log.warn(`${where}; check its address and firewall`, { network });
     }
     this.#openSession(host, socket).greet(hello);
   }
 
   #refuse(socket: TLSSocket, why: string): void {
-    this.#logRefusal(socket.remoteAddress ?? 'a stranger', why);
+    this.#logRefusal(socket.remoteAddress ?? 'an unknown address', why);
     socket.destroy();
   }
 
@@ -271,7 +275,8 @@ class MutualTlsTransport implements TlsTransport {
 
   #onHello(session: TlsSession, frame: Uint8Array): void {
     const { host } = session;
-    if (upgradeRequired.equals(frame)) return session.close('it requires a newer build here');
+    if (upgradeRequired.equals(frame))
+      return session.close('it requires a newer build on this host');
     if (!hello.equals(frame)) return session.close('the peer speaks another protocol');
     if (this.#isTooOld(host, session.socket)) {
       this.#logRefusal(host, tooOld);

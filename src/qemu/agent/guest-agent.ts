@@ -1,12 +1,11 @@
-// Asks a guest's QEMU guest agent, if it has one, whether it is alive: each answer counts as a heartbeat. The protocol
-// is JSON, one object a line (docs/interop/qemu-ga.rst and qga/qapi-schema.json of QEMU). `guest-sync` comes first,
-// because answers to an earlier connection's questions may arrive on this one; then `guest-ping`, or in its
-// place the question for the guest's addresses.
+// Polls the QEMU guest agent, if the guest has one; each reply counts as a heartbeat. The protocol is one JSON object
+// per line (QEMU's docs/interop/qemu-ga.rst and qga/qapi-schema.json). `guest-sync` comes first, because replies to an
+// earlier connection may arrive on this one. Then comes `guest-ping`, or the query for the guest's addresses in its
+// place.
 //
-// Nobody says whether a guest has an agent. If nothing reads the port, what is written to it would pile up. So there is
-// one question at a time, and one without an answer ends the connection; the next connection asks anew. A guest may
-// also send more than it was asked for, without end. So the port is read only while a question is open, and only up to
-// a limit.
+// It is not known whether a guest has an agent, and requests would pile up in a port that nobody reads. So only one
+// request is outstanding, and a timeout closes the connection; the next connection starts over. A guest may also flood
+// the port, so it is read only while a request is outstanding, and only up to a limit.
 
 import type { Clock, Timer } from '../../ports/clock.ts';
 import { LineSocket } from '../line-socket.ts';

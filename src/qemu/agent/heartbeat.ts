@@ -1,6 +1,6 @@
 // Reads the lines that a guest writes to its heartbeat port, and reconnects when the connection breaks. The guest is
-// not trusted and may send without end. So the bytes and lines per second are limited, empty lines and unfinished ones
-// included. Beyond the limit the port is not read for a second, which the guest notices.
+// untrusted and may flood the port, so bytes and lines per second are rate-limited, counting empty and unfinished lines
+// too. Over the limit the port is not read for a second, which blocks the guest's writes.
 
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
@@ -91,7 +91,7 @@ export class HeartbeatReader {
     if (this.#isHeld) return;
     this.#isHeld = true;
     const { clock, log, path } = this.#options;
-    log.warn('the guest reports too much, some of it is dropped', { path });
+    log.warn('the guest is flooding its heartbeat port; dropping lines', { path });
     clock.after(1000, () => {
       this.#isHeld = false;
       this.#socket?.proceed();

@@ -33,7 +33,7 @@ export function createGuestConsoles(options: {
   const screenshots = new TaskQueue(clock, screenshotTimeoutMs);
 
   function filesOf(vm: VmId): RunFiles {
-    if (!isPlainWord(vm)) throw new HoldfastError('bad-request', `"${vm}" is not the id of a VM`);
+    if (!isPlainWord(vm)) throw new HoldfastError('bad-request', `"${vm}" is not a VM ID`);
     return runFiles(runDir, vm);
   }
 
@@ -42,7 +42,8 @@ export function createGuestConsoles(options: {
   }
 
   function onDevice<T>(task: () => Promise<T>): Promise<T> {
-    const hung = () => new HoldfastError('disk-error', `The device with ${runDir} does not answer`);
+    const hung = () =>
+      new HoldfastError('disk-error', `The device that holds ${runDir} is not responding`);
     return fileTasks.run(runDir, task, hung);
   }
 
@@ -84,7 +85,7 @@ function inputNotRead(): HoldfastError {
     'timeout',
     'The guest does not read its serial port; input was dropped',
     {
-      todo: 'Look at its display with `holdfast vm screenshot` or `holdfast vm vnc`.',
+      todo: 'Check its display with `holdfast vm screenshot` or `holdfast vm vnc`.',
     },
   );
 }

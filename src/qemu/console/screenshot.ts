@@ -1,4 +1,4 @@
-// Captures a guest's display through a QMP monitor of its own, so that the driver's monitor never waits for it.
+// Captures a guest's display through a separate QMP monitor, so that a screenshot never blocks the driver's monitor.
 
 import { open, rm } from 'node:fs/promises';
 import { join } from 'node:path';

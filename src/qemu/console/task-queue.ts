@@ -1,5 +1,5 @@
 // Runs tasks one at a time, with a deadline that includes the wait. A task that outlives its deadline keeps its turn,
-// so a hung device blocks one thread of the pool and not one for each request.
+// so a hung device blocks one pool thread rather than one per request.
 
 import type { HoldfastError } from '../../model/errors.ts';
 import type { Clock } from '../../ports/clock.ts';

@@ -1,14 +1,16 @@
 // The guest's virtio disks.
 //
-// - I/O waits instead of failing. While the host's NBD server is away (the daemon restarts, the lease lapsed, no
-//   majority) QEMU holds the guest's requests back for up to `reconnect-delay`. That is a year: a guest that sees an
-//   I/O error turns its file system read-only, and whether the VM goes on elsewhere is HA's decision, not a timer's.
-// - A disk at a path is opened with O_DIRECT, so that no page cache holds back a write that another host should see.
-//   Its I/O is done by threads, which stop together with the process. QEMU's own locks are off: on NFS they outlive
-//   their host, and a stopped guest keeps them, so they would prevent exactly the restart that the VM's lock allows
-//   (docs/decisions/0012-disks-on-shared-storage.md). The disk's format is given, never guessed.
-// - Linux names disks in the order in which it finds them. So an absent disk is represented by a placeholder of size
-//   zero, which keeps its name from the next disk. The last disk needs none, and gets an empty root port.
+// I/O waits instead of failing. While the host's NBD server is unavailable (daemon restart, lapsed lease, no quorum),
+// QEMU holds the guest's requests for up to `reconnect-delay`, which is set to a year. A guest that sees an I/O error
+// remounts its file system read-only, and whether the VM restarts elsewhere is for HA to decide, not for a timer.
+//
+// A disk at a path is opened with O_DIRECT, so that no page cache holds back a write that another host should see. Its
+// I/O runs on threads, which stop with the process. QEMU's image locking is off: on NFS the locks outlive their host,
+// and a paused guest keeps them, so they would prevent exactly the restart that the VM's lock allows
+// (docs/decisions/0012-disks-on-shared-storage.md). The format is always given, never probed.
+//
+// Linux names disks in the order in which it finds them. So an absent disk gets a zero-size placeholder, which keeps
+// the next disk from taking its name. The last disk needs none, and gets an empty root port.
 
 import type { PathDisk } from '../../model/vm/path-disk.ts';
 import type { GuestDisk, GuestLaunch, ServedDisk } from '../../ports/guests.ts';

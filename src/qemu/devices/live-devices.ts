@@ -1,5 +1,5 @@
-// The devices of a running guest that the daemon changes: late disks, the CD-ROM drive and the taps. What is wanted
-// goes into the launch record first, and is applied again whenever the monitor connects. So a daemon completes what an
+// Changes to the devices of a running guest: hot-plugged disks, the CD-ROM drive and the taps. The desired state is
+// written to the launch record first, and reconciled whenever the monitor connects. So a new daemon completes what an
 // earlier one was doing when it died.
 
 import { isError } from '../../model/errors.ts';
@@ -56,7 +56,7 @@ export class LiveDevices {
     Promise.all([announced, this.#serially(() => this.#updateDrive())]).catch((error: unknown) => {
       if (!isRunning()) return;
       const level = isError(error, 'unreachable') ? 'debug' : 'warn';
-      log[level]('the devices of a guest are not set up yet', { vm, error: String(error) });
+      log[level]("cannot set up the guest's devices; will retry", { vm, error: String(error) });
       this.#retry?.cancel();
       this.#retry = clock.after(retryMs, () => this.reconcile());
     });

@@ -1,5 +1,5 @@
-// Why a host cannot give a guest its network cards. Such a start is rejected with `path-unusable`, so that HA tries
-// another host.
+// Checks that this host can provide a guest's NICs. If not, the start is rejected with `path-unusable`, so that HA
+// tries another host.
 
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';

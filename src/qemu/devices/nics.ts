@@ -1,5 +1,5 @@
-// The guest's network cards. All their traffic passes through QEMU's own process (no vhost), so a guest that its guard
-// has stopped neither sends nor answers anything.
+// The guest's NICs. All their traffic passes through QEMU's own process (no vhost), so a guest that its guard has
+// paused sends nothing.
 
 import { isBridged, type Nic, type PortForward, type UserNic } from '../../model/vm/nic.ts';
 import type { GuestLaunch } from '../../ports/guests.ts';

@@ -1,5 +1,5 @@
-// The daemon's side of the guard: starts guards and speaks their line protocol (docs/protocols/guard.md). Answers
-// arrive in the order of the commands. What the guard says unasked begins with a word that no answer begins with.
+// The daemon's client for the guard: starts guards and speaks their line protocol (docs/protocols/guard.md). Replies
+// arrive in the order of the commands. Unsolicited events begin with a word that no reply begins with.
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { HoldfastError } from '../../model/errors.ts';
@@ -60,7 +60,7 @@ function fieldsOf(words: readonly string[]): ReadonlyMap<string, string> {
 
 function stateOf(fields: ReadonlyMap<string, string>): GuardState {
   const state = fields.get('state') ?? '';
-  if (!states.includes(state)) throw guestFailed(`the guard says the state "${state}"`);
+  if (!states.includes(state)) throw guestFailed(`the guard reported the unknown state "${state}"`);
   return state as GuardState;
 }
 
@@ -82,7 +82,7 @@ export class GuardClient {
         for (const pending of this.#pending.splice(0)) {
           pending.timer.cancel();
           pending.reject(
-            new HoldfastError('unreachable', `the guard went away: ${pending.command}`),
+            new HoldfastError('unreachable', `the guard disconnected during ${pending.command}`),
           );
         }
         events.closed();
@@ -147,12 +147,12 @@ export class GuardClient {
 
   #ask(command: string): Promise<ReadonlyMap<string, string>> {
     if (!this.#open) {
-      return Promise.reject(new HoldfastError('unreachable', `the guard is gone: ${command}`));
+      return Promise.reject(new HoldfastError('unreachable', `the guard is disconnected; cannot send ${command}`));
     }
     return new Promise((resolve, reject) => {
       const giveUp = () => {
         if (!this.#pending.includes(pending)) return;
-        reject(new HoldfastError('timeout', `the guard did not answer: ${command}`));
+        reject(new HoldfastError('timeout', `the guard did not respond to ${command}`));
         // Answers are matched by their order, which is lost now, so the connection is of no more use.
         this.#socket.close();
       };
@@ -228,12 +228,12 @@ export function startGuard(start: GuardStart): StartedGuard {
     });
     child.on('error', (error) =>
       reject(
-        guestFailed(`the guard ${start.guardPath} can not be started: ${error.message}`, error),
+        guestFailed(`cannot start the guard ${start.guardPath}: ${error.message}`, error),
       ),
     );
     child.on('close', (code, signal) => {
-      const reason = complaint.trim() || `it ended with ${signal ?? `status ${code}`}`;
-      reject(guestFailed(`the guard of VM ${start.name} did not start it: ${reason}`));
+      const reason = complaint.trim() || `it exited with ${signal ?? \`status ${code}`}`;
+      reject(guestFailed(`the guard could not start VM ${start.name}: ${reason}`));
     });
   });
   return { pid: child.pid ?? 0, ready };

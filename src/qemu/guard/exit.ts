@@ -1,5 +1,5 @@
-// Describes how a guest ended: whether it switched itself off, QEMU broke, or somebody ended it. HA restarts what did
-// not end cleanly, so "clean" needs evidence: QEMU also exits with status 0 on SIGTERM, as when the machine shuts down.
+// Classifies a guest's exit: it powered itself off, QEMU crashed, or somebody killed it. HA restarts a VM after an
+// unclean exit, so "clean" needs evidence: QEMU also exits with status 0 on SIGTERM, as when the host shuts down.
 
 import type { Clock } from '../../ports/clock.ts';
 import type { GuestEvent } from '../../ports/guests.ts';
@@ -17,7 +17,7 @@ export async function exitEvent(
   clock: Clock,
 ): Promise<Exited> {
   const unclean = (detail: string): Exited => ({ type: 'exited', clean: false, detail });
-  if (exit === null) return unclean('its guard is gone, and it with it');
+  if (exit === null) return unclean('its guard died, which killed the guest');
   let said = '';
   let unreadable: string | null = null;
   try {
@@ -25,19 +25,19 @@ export async function exitEvent(
   } catch (error) {
     unreadable = String(error);
   }
-  const log = `(log: ${files.guestLog}${unreadable === null ? '' : `, which can not be read: ${unreadable}`})`;
+  const log = `(log: ${files.guestLog}${unreadable === null ? '' : `, which cannot be read: ${unreadable}`})`;
   // If no daemon was there to hear the reason by QMP, the log still tells of a signal.
   const asked = shutdownReason ?? (said.includes('terminating on signal') ? said : null);
   // A QEMU that was killed because it hung while it ended had been asked to end before. Then the signal says nothing.
   if ('signal' in exit && asked === null) {
-    return unclean(`QEMU was ended by signal ${exit.signal} ${log}`);
+    return unclean(`QEMU was killed by signal ${exit.signal} ${log}`);
   }
   if ('code' in exit && exit.code !== 0) {
-    return unclean(`QEMU ended with status ${exit.code}: ${said || 'it said nothing'} ${log}`);
+    return unclean(`QEMU exited with status ${exit.code}: ${said || 'no output'} ${log}`);
   }
   if (asked !== null && asked !== 'guest-shutdown') {
-    return unclean(`QEMU was asked to end: ${asked} ${log}`);
+    return unclean(`QEMU was told to quit: ${asked} ${log}`);
   }
-  if (asked === null && unreadable !== null) return unclean(`QEMU ended ${log}`);
-  return { type: 'exited', clean: true, detail: 'the guest switched itself off' };
+  if (asked === null && unreadable !== null) return unclean(`QEMU exited ${log}`);
+  return { type: 'exited', clean: true, detail: 'the guest powered itself off' };
 }

@@ -214,7 +214,7 @@ export class QemuGuest implements Guest {
       this.#process.markKilled();
       await this.#saveOrThrow({ off: true });
     } catch (error) {
-      log.warn('that a guest was switched off is known to this daemon only', {
+      log.warn('cannot record the power-off for a later daemon', {
         vm: this.name,
         error: String(error),
       });
@@ -252,19 +252,19 @@ export class QemuGuest implements Guest {
       await guard.kill();
       await guard.release();
     } catch (error) {
-      log.info('the processes of the guest are ended without its guard', {
+      log.info("killing the guest's processes without its guard", {
         vm: this.name,
         error: String(error),
       });
       if (!(await this.#process.killDirectly())) {
-        throw new HoldfastError('timeout', `processes of VM ${this.name} do not end`);
+        throw new HoldfastError('timeout', `the processes of VM ${this.name} do not exit`);
       }
     }
     this.#process.markKilled();
     this.#disconnect();
     // Leftover files do no harm: a daemon that finds them will see that the guest is gone.
     const warn = (error: unknown) =>
-      log.warn('the run files of a guest that has ended stay', {
+      log.warn('cannot remove the run files of a stopped guest', {
         vm: this.name,
         error: String(error),
       });
@@ -306,7 +306,7 @@ export class QemuGuest implements Guest {
       throw new HoldfastError('not-running', `VM ${this.name} is ${this.state}`);
     }
     if (this.#monitor.client !== null) return this.#monitor.client;
-    throw new HoldfastError('unreachable', `QEMU of VM ${this.name} does not answer`);
+    throw new HoldfastError('unreachable', `QEMU of VM ${this.name} is not responding`);
   }
 
   /** Updates the launch record; rejects if the write fails or hangs. */
@@ -321,7 +321,9 @@ export class QemuGuest implements Guest {
   #save(change: LaunchChange): void {
     if (this.#isReleased) return;
     this.#launch.update(change).catch((error: unknown) => {
-      this.#context.log.warn('what was heard of a guest is not kept', { error: String(error) });
+      this.#context.log.warn('cannot update the launch record of a guest', {
+        error: String(error),
+      });
     });
   }
 
@@ -339,7 +341,7 @@ export class QemuGuest implements Guest {
     const endReason = this.#monitor.endReason ?? launch.record?.ends ?? null;
     const event: Exited =
       launch.record?.off === true
-        ? { type: 'exited', clean: true, detail: 'its user wanted it off' }
+        ? { type: 'exited', clean: true, detail: 'a user powered it off' }
         : await exitEvent(exit, endReason, files, launch.record?.logOffset ?? 0, clock);
     this.#up.reject(guestFailed(`VM ${this.name}: ${event.detail}`));
     const isReboot = event.clean && launch.record?.restarts === true && launch.record.off !== true;

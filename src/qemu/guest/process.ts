@@ -178,18 +178,18 @@ export class GuestProcess {
     const { name, files, log, isReleased } = this.#options;
     // A detached guest may belong to another daemon by now.
     if (this.#pid === null || isReleased() || this.#hasExited()) return;
-    log.warn('the guard of a guest does not answer: it is stopped without it', { vm: name });
+    log.warn('the guard is not responding; pausing the guest directly', { vm: name });
     await stopProcess(files, this.#pid, isWanted);
   }
 
   async #tryKill(): Promise<boolean> {
     const problem = await this.killDirectly().then(
-      (isGone) => (isGone ? null : 'its processes do not end'),
+      (isGone) => (isGone ? null : 'its processes do not exit'),
       String,
     );
     if (problem === null) return true;
     const { name, log } = this.#options;
-    log.error('the guard of a guest is gone, and the guest not for certain', { vm: name, problem });
+    log.error('the guard is gone, but the guest may still be running', { vm: name, problem });
     return false;
   }
 
@@ -224,7 +224,7 @@ export class GuestProcess {
         return;
       } catch (error) {
         if (nobodyListens(error)) break;
-        log.error('the guard does not answer', { vm: name, error: String(error) });
+        log.error('the guard is not responding', { vm: name, error: String(error) });
       }
       await sleep(clock, retryMs);
     }

@@ -34,7 +34,7 @@ export class QemuWatchdog {
     const { clock, process } = this.#options;
     this.cancelStart();
     this.#startTimer = clock.after(startTimeoutMs, () => {
-      if (this.isStarting && process.state === 'running') this.#kill('while it comes up');
+      if (this.isStarting && process.state === 'running') this.#kill('during startup');
     });
   }
 
@@ -44,15 +44,15 @@ export class QemuWatchdog {
 
   /** QEMU has announced its shutdown. The guest is down and its disks are flushed, so a kill loses nothing. */
   watchExit(): void {
-    this.#options.clock.after(exitTimeoutMs, () => this.#kill('while it ends'));
+    this.#options.clock.after(exitTimeoutMs, () => this.#kill('during shutdown'));
   }
 
   #kill(when: string): void {
     const { name, log, process, isReleased } = this.#options;
     if (isReleased() || process.state === 'exited') return;
-    log.warn(`QEMU hangs ${when}, and is killed`, { vm: name });
+    log.warn(`QEMU hangs ${when}; killing it`, { vm: name });
     process.guard?.kill().catch((error: unknown) => {
-      log.error(`QEMU hangs ${when}`, { vm: name, error: String(error) });
+      log.error(`cannot kill QEMU, which hangs ${when}`, { vm: name, error: String(error) });
     });
   }
 }

@@ -1,5 +1,5 @@
-// The requests that a guest has made to its disks, as QEMU counts them. A request only counts once it is done, so one
-// that waits for its storage does not show.
+// Reads QEMU's counters of a guest's disk requests. A request is counted only on completion, so one that is blocked on
+// storage does not show.
 
 import type { DiskActivity } from '../../ports/guests.ts';
 import type { QmpClient, QmpObject } from './qmp.ts';

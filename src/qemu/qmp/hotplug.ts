@@ -1,6 +1,5 @@
-// Gives a running guest a disk that it was started without. The disk either replaces the empty node below its
-// placeholder, or is hot-plugged into its root port. Each step can be repeated, so a caller that does not know how an
-// earlier attempt ended can simply try again.
+// Hot-plugs a disk that the guest was started without. The disk either replaces the empty node under its placeholder,
+// or is plugged into its root port. Each step is idempotent, so a caller can retry after an unknown outcome.
 
 import type { ServedDisk } from '../../ports/guests.ts';
 import {

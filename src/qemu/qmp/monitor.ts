@@ -1,6 +1,5 @@
-// What QEMU itself reports about its guest: that it panicked, was reset, stopped after an error, or ends. The QMP
-// connection may break, and is made again for as long as the guest is to run. While the guest is paused, QEMU is
-// stopped too, and silent.
+// Follows QEMU's events about its guest: panic, reset, stop on error, shutdown. The QMP connection is re-established
+// for as long as the guest should run. While the guest is paused, QEMU is stopped too and sends nothing.
 
 import { isError } from '../../model/errors.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
@@ -21,21 +20,21 @@ export interface MonitorOptions {
   readonly isWanted: () => boolean;
   readonly on: {
     connected(): void;
-    /** The guest has none of its reporting ports open, so nothing in it can be heard. */
+    /** The guest has neither its heartbeat port nor its agent port open. */
     mute(): void;
     panicked(): void;
     reset(): void;
     /** The guest's processors have stopped after an error of this block node. */
     ioError(node: string, reason: string): void;
-    /** QEMU has said that it ends. */
+    /** QEMU has announced its shutdown. */
     ending(reason: string): void;
   };
 }
 
 const retryMs = 250;
-/** How long news about a port may take: QEMU reports changes of the same port once a second. */
+/** How late a port event may be: QEMU throttles the events of one port to one per second. */
 const portNewsMs = 2000;
-/** How long its last words may take to arrive after the guard has said that QEMU is gone. */
+/** How long QEMU's last events may take to arrive after the guard has reported its exit. */
 const lastWordsMs = 1000;
 
 export class Monitor {
@@ -60,7 +59,7 @@ export class Monitor {
     return this.#client;
   }
 
-  /** Why QEMU ends, in its own word; null if it has not said that it does. */
+  /** QEMU's shutdown reason; null if it has not announced a shutdown. */
   get endReason(): string | null {
     return this.#endReason;
   }
@@ -74,8 +73,8 @@ export class Monitor {
     if (this.#isStoppedByError) await this.#client?.execute('cont');
   }
 
-  /** To be called whenever the guest has been heard. What is known of its ports may be older than what was heard, so
-   * they are looked at again a little later. */
+  /** Call this on each heartbeat. The known state of the ports may be older than the heartbeat, so it is checked again
+   * a little later. */
   heard(): void {
     if (this.#client === null || !this.#isMute) return;
     this.#look ??= this.#options.clock.after(portNewsMs, () => {
@@ -109,7 +108,8 @@ export class Monitor {
       try {
         await this.#connect();
       } catch (error) {
-        if (!nobodyListens(error)) log.debug('QEMU does not answer', { vm, error: String(error) });
+        if (!nobodyListens(error))
+          log.debug('QEMU is not responding', { vm, error: String(error) });
         // A new QEMU takes a tenth of a second to listen.
         await this.#wait(isError(error, 'unreachable') ? retryMs / 5 : retryMs);
       }
@@ -163,13 +163,13 @@ export class Monitor {
     if (status === 'guest-panicked') this.#panicked();
     if (status === 'io-error') this.#stoppedByError({});
     if (status === 'suspended') {
-      log.info('the guest has put itself to sleep, and is woken: nobody else would do that', {
+      log.info('the guest suspended itself; waking it up', {
         vm,
       });
       await client.execute('system_wakeup');
     }
     if (status !== 'internal-error') return;
-    log.error('the guest stands after an error of its hypervisor', { vm });
+    log.error('the guest stopped on an internal error of the hypervisor', { vm });
     this.#panicked();
   }
 
@@ -213,7 +213,7 @@ export class Monitor {
     // ending.
     if (client === null || this.#endReason !== null) return;
     this.#ask(client, () => this.#lookAtState(client)).catch((error: unknown) => {
-      this.#options.log.debug('why a guest has stopped is not known', { error: String(error) });
+      this.#options.log.debug('cannot query why the guest stopped', { error: String(error) });
     });
   }
 

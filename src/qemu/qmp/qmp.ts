@@ -1,9 +1,9 @@
-// A client of QMP, the machine protocol of QEMU: JSON objects, one a line, over a Unix socket
-// (docs/interop/qmp-spec.rst of QEMU). QEMU serves one client at a time. While it has another one, the kernel accepts a
-// new connection, but QEMU says nothing on it. So connecting has a time limit, too.
+// A client for QMP, the QEMU Machine Protocol: one JSON object per line over a Unix socket (QEMU's
+// docs/interop/qmp-spec.rst). QEMU serves one client at a time. While it has another, the kernel accepts a new
+// connection but QEMU sends no greeting, so connecting has a timeout too.
 //
-// A request that gets no answer in time is given up; its late answer is recognised by its number and dropped. What can
-// not be understood is logged and skipped: QEMU's output holds text of the guest.
+// After a request times out, its late reply is recognised by its ID and dropped. Unparsable lines are logged and
+// skipped, because QEMU's output contains text from the guest.
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
@@ -73,7 +73,7 @@ export class QmpClient {
     await new Promise<void>((resolve, reject) => {
       const timer = clock.after(timeoutMs, () => {
         socket.close();
-        reject(new HoldfastError('timeout', `QEMU does not answer at ${path}`));
+        reject(new HoldfastError('timeout', `QEMU is not responding at ${path}`));
       });
       client.#greeted = () => {
         timer.cancel();
@@ -101,14 +101,16 @@ export class QmpClient {
   /** Executes one command and resolves with its result; rejects with `guest-failed` if QEMU refuses. */
   execute(command: string, args: QmpObject = {}, timeoutMs = defaultTimeoutMs): Promise<unknown> {
     if (!this.#open) {
-      return Promise.reject(new HoldfastError('unreachable', `QEMU is gone, no ${command}`));
+      return Promise.reject(
+        new HoldfastError('unreachable', `QEMU is disconnected; cannot send ${command}`),
+      );
     }
     const id = (this.#lastId += 1);
     return new Promise((resolve, reject) => {
       const timer = this.#clock.after(timeoutMs, () => {
         this.#pending.delete(id);
         reject(
-          new HoldfastError('timeout', `QEMU did not answer ${command} within ${timeoutMs} ms`),
+          new HoldfastError('timeout', `QEMU did not respond to ${command} within ${timeoutMs} ms`),
         );
       });
       this.#pending.set(id, { command, timer, resolve, reject });
@@ -126,7 +128,7 @@ export class QmpClient {
       this.#pending.delete(id);
       pending.timer.cancel();
       pending.reject(
-        new HoldfastError('outcome-unknown', `QEMU went away during ${pending.command}`),
+        new HoldfastError('outcome-unknown', `QEMU disconnected during ${pending.command}`),
       );
     }
     if (tell) this.#events.closed();
@@ -140,7 +142,7 @@ export class QmpClient {
       message = undefined;
     }
     if (!isObject(message)) {
-      this.#log.warn('QEMU said what is no QMP message', { text: text.slice(0, 200) });
+      this.#log.warn('QEMU sent a line that is not a QMP message', { text: text.slice(0, 200) });
     } else if ('QMP' in message) {
       this.#greeted?.();
     } else if (typeof message['event'] === 'string') {
@@ -154,7 +156,9 @@ export class QmpClient {
   #onAnswer(message: QmpObject): void {
     const pending = this.#pending.get(message['id'] as number);
     if (pending === undefined) {
-      this.#log.debug('QEMU answered what nobody waits for', { id: JSON.stringify(message['id']) });
+      this.#log.debug('QEMU replied to a request that has timed out', {
+        id: JSON.stringify(message['id']),
+      });
       return;
     }
     this.#pending.delete(message['id'] as number);
@@ -166,7 +170,7 @@ export class QmpClient {
     const error = message['error'];
     const reason = isObject(error) ? error['desc'] : undefined;
     pending.reject(
-      guestFailed(`QEMU refused ${pending.command}: ${textOf(reason, 'it says no reason')}`),
+      guestFailed(`QEMU refused ${pending.command}: ${textOf(reason, 'no reason given')}`),
     );
   }
 }

@@ -1,4 +1,4 @@
-// What a running QEMU has: its block nodes and its devices.
+// QMP queries for a running QEMU's block nodes and devices.
 
 import { type QmpClient, type QmpObject, textOf } from './qmp.ts';
 

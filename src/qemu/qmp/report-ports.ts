@@ -1,6 +1,5 @@
-// Tracks which of its reporting ports a guest has open. A program that ends closes its port, and so does a guest that
-// reboots; one that hangs keeps it open. That distinguishes a guest that hangs from one whose agent was stopped by its
-// user.
+// Tracks whether the guest has its heartbeat port or agent port open. An agent that exits closes its port, and so does
+// a reboot; a hung guest keeps it open. That distinguishes a hung guest from one whose agent was stopped on purpose.
 
 import { portId, reportPorts } from '../command-line.ts';
 import type { QmpClient, QmpObject } from './qmp.ts';

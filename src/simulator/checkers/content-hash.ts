@@ -1,5 +1,5 @@
-// A hash of the content of a record. Hosts send each other patches of records, so a key that is in the middle on one
-// host may be at the end on another: the order of keys is not part of the content.
+// A hash of a record's content that ignores the order of keys. Hosts exchange patches of records, so the same record
+// may have its keys in a different order on each host.
 
 import type { ObjectRecord } from '../../model/record.ts';
 

@@ -157,7 +157,7 @@ describe('in-sync-before-acknowledge', () => {
   it('tells of a copy that counts and has not been given it', () => {
     stage.writes(on1, stamp(1)).acknowledges(stamp(1));
     expect(stage.said).toHaveLength(1);
-    expect(stage.said[0]).toContain('the copy on h2, which counts, has not been given it');
+    expect(stage.said[0]).toContain('the in-sync replica on h2 has not received it');
   });
 
   it('tells of a disk that no record names', () => {
@@ -166,7 +166,7 @@ describe('in-sync-before-acknowledge', () => {
   });
 
   it('tells of a stripe without a copy', () => {
-    expect(stage.commits({ inSync: [] }).said[0]).toContain('no copy of stripe 0');
+    expect(stage.commits({ inSync: [] }).said[0]).toContain('stripe 0 has no in-sync replica');
   });
 
   const changed = (inSync: ComponentId[]) => ({
@@ -210,19 +210,19 @@ describe('flushed-is-durable', () => {
     stage.acknowledges(stamp(1), true);
     expect(stage.said).toEqual([]);
     stage.writes(on1, stamp(2), true).replaces(h1).acknowledges(stamp(2), true);
-    expect(stage.said[0]).toContain('the copy on h2, which counts, has not been given it');
+    expect(stage.said[0]).toContain('the in-sync replica on h2 has not received it');
   });
 
   it('tells of a copy that was never durable, though its device was taken away', () => {
     stage.writes(on1, stamp(1), true).writes(on2, stamp(1)).replaces(h2);
     stage.acknowledges(stamp(1), true);
-    expect(stage.said[0]).toContain('the copy on h2, which counts, may lose it');
+    expect(stage.said[0]).toContain('the in-sync replica on h2 may lose it');
   });
 
   it('tells of a copy that may lose it', () => {
     stage.writes(on1, stamp(1), true).writes(on2, stamp(1)).acknowledges(stamp(1), true);
     expect(stage.said).toHaveLength(1);
     expect(stage.said[0]).toContain('flushed-is-durable');
-    expect(stage.said[0]).toContain('the copy on h2, which counts, may lose it');
+    expect(stage.said[0]).toContain('the in-sync replica on h2 may lose it');
   });
 });

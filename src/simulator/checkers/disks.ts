@@ -1,5 +1,5 @@
-// Checks writes and copies of disks: what may be written where, and what must be where when a guest is told that its
-// write is done. Only the newest committed record says which copies count.
+// Checks the invariants of disk writes: which replicas may be written, and which must hold a write when it is
+// acknowledged to the guest. The newest committed record alone says which replicas are in sync.
 
 import type { ComponentId, Epoch, HostId, ObjectId, VmId } from '../../model/ids.ts';
 import { type Component, compareFences, type DiskRecord } from '../../model/record.ts';
@@ -83,7 +83,7 @@ export class Disks {
     if (others.some((one) => this.#copies.holds(one, stamp))) return;
     this.#report(
       'no-stale-write',
-      `${record.vm} ${record.name} block ${stamp.block}: write ${stamp.serial} of epoch ${stamp.epoch} came to the copy on ${host}, which counts, after a guest of epoch ${readEpoch} had read`,
+      `${record.vm} ${record.name} block ${stamp.block}: write ${stamp.serial} of epoch ${stamp.epoch} reached the in-sync replica on ${host} after a guest of epoch ${readEpoch} had read`,
     );
   }
 
@@ -98,7 +98,7 @@ export class Disks {
     if (record === null) {
       this.#report(
         'in-sync-before-acknowledge',
-        `${what()}, and no record of the disk is committed`,
+        `${what()}, but no record of the disk is committed`,
       );
       return;
     }
@@ -108,12 +108,12 @@ export class Disks {
       if (given === null || given.highestSerial < stamp.serial) {
         this.#report(
           'in-sync-before-acknowledge',
-          `${what()}, and the copy on ${copy.host}, which counts, has not been given it`,
+          `${what()}, but the in-sync replica on ${copy.host} has not received it`,
         );
       } else if (isDurable && !this.#copies.isDurable(copy, stamp)) {
         this.#report(
           'flushed-is-durable',
-          `${what()} as durable, and the copy on ${copy.host}, which counts, may lose it`,
+          `${what()} as durable, but the in-sync replica on ${copy.host} may lose it`,
         );
       }
     }
@@ -132,19 +132,22 @@ export class Disks {
     const answered = this.#answered.get(object);
     const told = answered?.host === host ? answered.record : newest;
     if (newest === null || told === null) {
-      this.#sayInSync(object, `${host} goes by ${inSync.join(', ')}, and nothing is committed`);
+      this.#sayInSync(
+        object,
+        `${host} uses the in-sync set ${inSync.join(', ')}, but nothing is committed`,
+      );
       return;
     }
     const order = compareFences(told.fence, newest.fence);
     if (!isSame(inSync, told.inSync)) {
       this.#sayInSync(
         object,
-        `${host} goes by ${inSync.join(', ')}; it wrote ${told.inSync.join(', ')}`,
+        `${host} uses the in-sync set ${inSync.join(', ')}; it wrote ${told.inSync.join(', ')}`,
       );
     } else if (order > 0 || (order === 0 && !isSame(inSync, newest.inSync))) {
       this.#sayInSync(
         object,
-        `${host} goes by ${inSync.join(', ')}; committed is ${newest.inSync.join(', ')}`,
+        `${host} uses the in-sync set ${inSync.join(', ')}; committed is ${newest.inSync.join(', ')}`,
       );
     }
   }
@@ -158,7 +161,7 @@ export class Disks {
     const stripes = record.blueprint.mirrors[0]?.stripes.length ?? 0;
     for (let stripe = 0; stripe < stripes; stripe += 1) {
       if (copiesOf(record, stripe).some((one) => record.inSync.includes(one.id))) continue;
-      this.#sayInSync(record.id, `no copy of stripe ${stripe} counts any more`);
+      this.#sayInSync(record.id, `stripe ${stripe} has no in-sync replica left`);
     }
   }
 

@@ -127,6 +127,8 @@ describe('ends-only-hung', () => {
     expect(stage.said).toEqual([]);
     guest.doesNothing = false;
     stage.guests.takenForHung(vm, epoch(1));
-    expect(stage.said).toEqual(['ends-only-hung: web works on h1 (epoch 1), and is ended']);
+    expect(stage.said).toEqual([
+      'ends-only-hung: web was killed on h1 (epoch 1) although it was working',
+    ]);
   });
 });

@@ -1,6 +1,5 @@
-// Which guests exist, on all machines at once and by true time, which no host can know. This decides the two invariants
-// that the whole system is for: two instances of a VM never run at the same instant, and no instance is started without
-// the VM's lock.
+// Tracks the guests on all machines by true time, which no host knows. Checks the two central invariants: two instances
+// of a VM never run at the same instant, and no instance starts without the VM's lock.
 
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import { diskName } from '../../model/vm/vm.ts';
@@ -81,7 +80,7 @@ export class Guests {
       if (guest.epoch !== epoch || guest.doesNothing || this.#missesOptional(guest)) continue;
       this.#report(
         'ends-only-hung',
-        `${guest.name} works on ${host} (epoch ${epoch}), and is ended`,
+        `${guest.name} was killed on ${host} (epoch ${epoch}) although it was working`,
       );
     }
   }

@@ -1,8 +1,7 @@
-// All invariants of a run, watched from its beginning. Everything that the machines report comes in here and goes to
-// the checkers that it concerns; what they find is kept with its time.
+// Watches all invariants from the start of a run. Routes everything that the machines report to the checkers concerned,
+// and records their violations with the time.
 //
-// The checkers know what the terms of the system mean, but nothing of how it works: they share types with it, and no
-// protocol.
+// The checkers are independent of the implementation: they share its types, but none of its protocol code.
 
 import type { ClusterEvent } from '../../model/events.ts';
 import type { ObjectId, VmId } from '../../model/ids.ts';

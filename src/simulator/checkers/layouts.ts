@@ -1,5 +1,5 @@
-// Checks that in the end each object is as its policy says: with as many copies, stripes and voters, on as many hosts.
-// It looks at what was committed, and returns what each object lacks as a sentence.
+// Checks at the end of a run that each object complies with its policy: the right numbers of replicas, stripes and
+// voters, on enough hosts. It reads the committed records, and returns one sentence per deviation.
 
 import type { DiskRecord, NamespaceRecord } from '../../model/record.ts';
 import type { Ledger } from './ledger.ts';
@@ -31,11 +31,10 @@ function diskProblems(vm: NamespaceRecord, disk: DiskRecord): string[] {
   const problems = voterProblems(name, disk);
   const stripes = blueprint.mirrors.map((mirror) => mirror.stripes.length);
   const wanted = Array.from({ length: policy.failuresToTolerate + 1 }, () => policy.stripes);
-  if (disk.next !== undefined) problems.push(`${name} has a tree that is still being filled`);
+  if (disk.next !== undefined)
+    problems.push(`${name} has a target layout that is still being filled`);
   if (stripes.join() !== wanted.join()) {
-    problems.push(
-      `${name} has mirrors of ${stripes.join()} stripes; it shall have ${wanted.join()}`,
-    );
+    problems.push(`${name} has mirrors of ${stripes.join()} stripes; expected ${wanted.join()}`);
   }
   if (policy.thick === true && blueprint.thick !== true) problems.push(`${name} is thin`);
   if (policy.deviceClass !== undefined && policy.deviceClass !== blueprint.deviceClass) {
@@ -61,5 +60,5 @@ function voterProblems(
   const count = new Set(voters.map(({ host }) => host)).size;
   const wanted = 2 * policy.failuresToTolerate + 1;
   if (nextVoters !== undefined) return [`${name} is between two groups of voters`];
-  return count === wanted ? [] : [`${name} has ${count} voters; it shall have ${wanted}`];
+  return count === wanted ? [] : [`${name} has ${count} voters; expected ${wanted}`];
 }

@@ -1,5 +1,5 @@
-// The newest committed record of every object. A proposer reports a record at the very moment at which a majority has
-// accepted it. But a proposer that stood still may report it late, so the ballot decides which one is the newest.
+// The newest committed record of every object. A proposer reports a record as soon as a majority has accepted it, but a
+// stalled proposer may report late, so the ballot decides which record is the newest.
 
 import { type Ballot, compareBallots } from '../../model/ballot.ts';
 import type { ComponentId, ObjectId, VmId } from '../../model/ids.ts';

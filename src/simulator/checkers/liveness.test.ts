@@ -125,7 +125,7 @@ describe('liveness', () => {
   it('tells of daemons that do not work', () => {
     const fake = new Fake();
     fake.frozen.add('h3');
-    expect(fake.problems()).toEqual(['h3 is on, and its daemon does not work']);
+    expect(fake.problems()).toEqual(['h3 is on, but its daemon is not running']);
     fake.off.add('h3');
     expect(fake.problems()).toEqual([]);
   });
@@ -166,7 +166,7 @@ describe('liveness', () => {
   it('tells of a VM that does nothing', () => {
     const silent = new Fake();
     silent.ready = false;
-    expect(silent.problems()[0]).toContain('does not hear it');
+    expect(silent.problems()[0]).toContain('gets no heartbeats from it');
     const idle = new Fake();
     idle.lastMs = 10_000;
     expect(idle.problems()[0]).toContain('runs on h1, and nothing of it');
@@ -176,7 +176,7 @@ describe('liveness', () => {
     const fake = new Fake();
     for (const host of Object.values(fake.hosts)) host.states = { h1: 'active', h2: 'stale' };
     expect(fake.problems()).toHaveLength(3);
-    expect(fake.problems()[0]).toBe('web disk0: the copy on h2 is stale, says h1');
+    expect(fake.problems()[0]).toBe('web disk0: the replica on h2 is stale, says h1');
     fake.emptied.add('h2');
     expect(fake.problems()).toEqual([]);
   });
@@ -185,7 +185,7 @@ describe('liveness', () => {
     const fake = new Fake();
     fake.host('h3').protection = 'pending';
     fake.host('h2').accessible = false;
-    expect(fake.problems()).toEqual(['h2 takes web for inaccessible', 'web is pending, says h3']);
+    expect(fake.problems()).toEqual(['h2 considers web inaccessible', 'web is pending, says h3']);
   });
 });
 
@@ -237,7 +237,7 @@ describe('wait lists', () => {
 
   it('holds a lock against the guests that exist', () => {
     expect(reasons(waiting('lock'))).toEqual([
-      'web waits for lock on h1: no guest of it is anywhere',
+      'web waits for lock on h1: it has no guest on any host',
     ]);
     const paused = waiting('lock');
     paused.guests['h3'] = { state: 'paused' };

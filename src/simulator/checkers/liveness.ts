@@ -1,6 +1,6 @@
-// What must hold again some time after all faults have ended: a system that never did anything would keep all
-// invariants. It is checked from outside, at one moment. What can not be otherwise (a machine that is off, a copy that
-// was lost with its device) is no problem.
+// The liveness check: what must hold again some time after all faults have ended. A system that did nothing would keep
+// every invariant. It is checked from outside, at one moment, and excuses the unavoidable (a machine that is off, a
+// replica lost with its device).
 
 import type { VmDetail } from '../../manager/api.ts';
 import type { HostId, ObjectId } from '../../model/ids.ts';
@@ -41,7 +41,7 @@ export function liveness(
     (machine) => machine.isPowered && !up.some((one) => one.machine === machine),
   );
   return [
-    ...down.map(({ name }) => `${name} is on, and its daemon does not work`),
+    ...down.map(({ name }) => `${name} is on, but its daemon is not running`),
     ...up.flatMap(({ machine: { name } }) => {
       const problem = reach.storeProblem(name);
       return problem === null ? [] : [`the store of ${name} has failed: ${problem}`];
@@ -99,7 +99,7 @@ function runProblems(
   const host = up.find((one) => one.machine.name === only.on)?.host;
   const view = host === undefined ? null : viewOf(host, name);
   if (view === null) return [`${only.on} runs ${name} and does not know it`];
-  if (!view.ready) return [`${name} runs on ${only.on}, which does not hear it`];
+  if (!view.ready) return [`${name} runs on ${only.on}, which gets no heartbeats from it`];
   return isWriting(world, view, seen) ? [] : [`${name} runs on ${only.on}, and nothing of it`];
 }
 
@@ -127,7 +127,7 @@ function viewProblems(
     const problems = copyProblems(world, reach, machine.name, view);
     const { status } = view.protection;
     if (view.spec.protected && reach.canUse(machine.name, view.id, view.objects)) {
-      if (!view.accessible) problems.push(`${machine.name} takes ${name} for inaccessible`);
+      if (!view.accessible) problems.push(`${machine.name} considers ${name} inaccessible`);
       else if (status !== 'protected') problems.push(`${name} is ${status}, says ${machine.name}`);
     }
     return problems;
@@ -139,7 +139,7 @@ function copyProblems(world: LiveWorld, reach: Reach, from: HostId, view: VmDeta
     object.components.flatMap(({ component, host, state }) => {
       if (state === 'active' || !world.areLinked('storage', from, host)) return [];
       if (!reach.hasComponent(host, component)) return [];
-      return [`${view.name} ${object.name}: the copy on ${host} is ${state}, says ${from}`];
+      return [`${view.name} ${object.name}: the replica on ${host} is ${state}, says ${from}`];
     }),
   );
 }

@@ -1,6 +1,6 @@
-// Checks that protection, once acknowledged, stays until the user ends it. Each record that becomes the newest of a VM
-// is compared with the newest acknowledgement: it must carry that state or a later one. A state may only end as it does
-// at a power-off: in the change that gives the lock back, when the guest is gone.
+// Checks that acknowledged protection lasts until a user ends it. Each new record of a VM is compared with the latest
+// acknowledgement, and must carry that state or a later one. Protection may end only as in a power-off: in the change
+// that releases the lock, after the guest is gone.
 
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import { haService, protectionKey, readProtection } from '../../model/protection.ts';
@@ -99,7 +99,7 @@ export class Protection {
       this.#say(
         vm,
         name,
-        `it was switched off at epoch ${state.epoch}, and is protected again at it`,
+        `it was powered off at epoch ${state.epoch}, but is protected again at that epoch`,
       );
     } else if (lock.epoch === state.epoch && lock.holder !== null) {
       // If a later epoch has the lock, the change that ended this state was not reported.

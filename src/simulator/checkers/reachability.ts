@@ -1,5 +1,5 @@
-// What the machines can truly reach, judged by the links and not by what hosts believe. The reasons that hosts give are
-// compared with this.
+// The ground truth of which machines can reach what, from the state of the links rather than from what hosts believe.
+// The reasons that hosts report are compared with it.
 
 import type { Host } from '../../host/create-host.ts';
 import type { HostInfo } from '../../manager/api.ts';

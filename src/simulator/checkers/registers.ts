@@ -1,22 +1,21 @@
-// Checks that every record's history is linearizable: that of a single copy, changed and read by one host after the
-// other.
+// Checks that the history of every record is linearizable.
 //
-// To search for an order of the operations (Wing and Gong) takes exponential time. These records give their order away:
-// every write adds 1 to the revision, and names the record that it was made from. So the history is linearizable if,
-// and as far as contents are known only if,
-// 1. each revision has one content, and the write of n+1 was made from the content of n: a chain. Only one write is
+// Searching for a valid order of the operations (Wing and Gong) takes exponential time. But these records reveal their
+// order: every write increments the revision and names the record that it was made from. So the history is linearizable
+// if, and as far as contents are known only if:
+// 1. each revision has one content, and revision n+1 was made from the content of n, forming a chain. Only one write is
 // made from nothing, and it begins the chain, at 0 or 1;
 // 2. each step of the chain was made by one call, which had proposed it before anybody saw it;
-// 3. a call sees no revision older than what had been committed or answered when it was invoked.
+// 3. a call sees no revision older than what had been committed or returned when it was invoked.
 //
-// Proof: put the calls in the order of the revisions that they saw, the writer of a revision before its readers, and
-// its readers in the order of their invocation. By 1 and 2 each call finds what its answer says. Let `a` have returned
-// before `b` was invoked. By 3 `b` read at least what `a` saw, and a writer has read less than it wrote; so `b` stands
-// after `a`, and the order respects time. A call that failed has no place in the order, so no step may be its own. A
-// call whose outcome is unknown, or whose host died, stands at its step if it has one.
+// Proof: order the calls by the revisions that they saw, the writer of a revision before its readers, and its readers
+// by invocation. By 1 and 2 each call finds what its result says. Let `a` return before `b` is invoked. By 3 `b` read
+// at least what `a` saw, and a writer has read less than it wrote; so `b` comes after `a`, and the order respects real
+// time. A failed call has no place in the order, so no step may be its own. A call whose outcome is unknown, or whose
+// host died, is placed at its step if it has one.
 //
-// Rule 3 takes the time of the commit where it is earlier than the answer. That is more than linearizability asks: it
-// says that a committed record survives even if its writer dies.
+// Rule 3 uses the time of the commit if that is earlier than the return. That is stronger than linearizability: it says
+// that a committed record survives even if its writer dies.
 
 import type { Ballot } from '../../model/ballot.ts';
 import { compareBallots, formatBallot } from '../../model/ballot.ts';

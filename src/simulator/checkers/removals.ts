@@ -1,5 +1,5 @@
-// Checks that a VM that was made goes only when its user wants that. Hosts also remove what others have left half-made
-// or half-removed; that must never be a VM that somebody uses.
+// Checks that a fully created VM is removed only when a user asks for it. Hosts also clean up half-created and
+// half-removed VMs, and that must never hit a VM in use.
 
 import type { VmId } from '../../model/ids.ts';
 import type { DiskRecord, NamespaceRecord } from '../../model/record.ts';
@@ -37,6 +37,6 @@ export class Removals {
     const { vm, name, kind } = record;
     if (!this.#made.has(vm) || this.#unwanted.has(vm)) return;
     const what = kind === 'disk' ? `${name} of VM ${vm}` : `VM ${name}`;
-    this.#report('removed-by-user', `${what} is removed, and nobody has asked for that`);
+    this.#report('removed-by-user', `${what} was removed, but no user asked for that`);
   }
 }

@@ -1,6 +1,6 @@
-// What each component of each disk was given, as the stamps in the bytes say: which write of which epoch is on which
-// copy of which block. This class is told of every write to a component's file, whoever made it (a guest's write, a
-// resync, a reconciliation). Where a copy may no longer have what it was given, it asks the devices themselves.
+// Tracks which write, of which epoch, each replica of each block has received, from the stamps in the data. It sees
+// every write to a component's file, whether from a guest, a resync or a reconciliation. Where a replica may have lost
+// a write, it reads the device itself.
 
 import type { ComponentId, HostId } from '../../model/ids.ts';
 import { type Component, components, type DiskRecord } from '../../model/record.ts';

@@ -1,5 +1,5 @@
-// The invariants, and how a violation is reported. A checker looks at the cluster from outside and says what it saw;
-// when that was, and what becomes of it, is not its business.
+// The names of the invariants, and the type of a violation. A checker only reports what it saw; the caller adds the
+// time and decides what follows.
 
 export const invariantNames = [
   /** At most one guest of a VM runs, at any instant, anywhere. */

@@ -93,7 +93,7 @@ describe('commit-has-majority', () => {
     seen.accepted(h1, object, ballot(2), namespace(2, { voters: others }));
     expect(said).toEqual([]);
     seen.accepted(h1, object, ballot(5), namespace(2, { voters: voters.slice(1) }));
-    expect(said[0]).toContain('no voter');
+    expect(said[0]).toContain('not a voter');
   });
 
   it('wants voters to change by way of a record that has both groups', () => {

@@ -1,6 +1,6 @@
-// Checks that what counts as committed is durably accepted by a majority of the record's voters, and that no voter goes
-// back behind a ballot that it has accepted. A voter is host, store and joining number. A host with another store is
-// another voter, so what went with a replaced disk is a lost voter, and no broken word.
+// Checks that a committed record is durably accepted by a majority of its voters, and that no voter accepts a ballot
+// below one that it has accepted. A voter is a host, a store and a join number. A host with a new store is a new voter,
+// so a replaced disk is a lost voter, not a broken promise.
 
 import { type Ballot, compareBallots, formatBallot } from '../../model/ballot.ts';
 import type { HostId, ObjectId } from '../../model/ids.ts';
@@ -46,7 +46,7 @@ export class Votes {
     if (!votersOf(record).some((one) => sameVoter(one, voter))) {
       // A voter that leaves accepts the record by which it is no voter any more.
       if (ballots.former.has(host)) return;
-      this.#say(object, `${host} accepted ballot ${text} and is no voter of that record`);
+      this.#say(object, `${host} accepted ballot ${text} but is not a voter of that record`);
       return;
     }
     const name = nameOf(voter);

@@ -1,5 +1,5 @@
-// Checks that each VM on a master's wait list waits for something that is really missing. A VM that waits for a reason
-// that is not true waits for ever.
+// Checks that each VM on a master's wait list waits for something that is really missing. A VM that waits for a false
+// reason would wait forever.
 
 import type { VmId } from '../../model/ids.ts';
 import { objectDisks } from '../../model/vm/vm.ts';
@@ -44,11 +44,11 @@ function problemOf(
         const guest = machine.guests.get(vm);
         return guest !== undefined && guest.state !== 'exited';
       });
-      return isThere ? null : 'no guest of it is anywhere';
+      return isThere ? null : 'it has no guest on any host';
     }
     case 'capacity': {
       const roomy = targets.find((one) => hasRoom(world, one, vm) && canUse(reach, one, vm));
-      return roomy === undefined ? null : `${roomy.machine.name} has room`;
+      return roomy === undefined ? null : `${roomy.machine.name} has capacity for it`;
     }
     default:
       return null; // a pause between two attempts: `runProblems` reports that the VM does not run

@@ -1,5 +1,5 @@
-// Turns a plan and what was really done in its run into a scenario that needs no plan: the budget has decided, strikes
-// are steps at the time at which they struck, and the end of the faults is written out.
+// Turns a plan and the faults that actually happened into a self-contained scenario: the budget's decisions are
+// applied, fault points become steps at the times when they fired, and the final healing is written out.
 
 import type { Scenario, ScenarioVm, Step, StepKind } from '../../scenario/scenario.ts';
 import type { Exploration } from './explore-run.ts';
@@ -29,7 +29,7 @@ export function asScenario(
   const running = scenario.vms.filter((vm) => isDue(plan, vm)).map((vm) => vm.name);
   return {
     ...scenario,
-    name: nameOf(plan, 'not as it should be after the faults'),
+    name: nameOf(plan, 'not recovered after the faults'),
     steps,
     durationMs,
     expect: running.map((vm) => ({

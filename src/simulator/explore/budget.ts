@@ -1,10 +1,10 @@
-// Decides what may befall the cluster now. A fault is admitted, made milder or refused at the moment when it would
-// happen, because what it takes away depends on what the cluster has made of the faults before it: a host counts as
-// failed until its copies are in sync again.
+// The fault budget: decides which faults the cluster must survive right now. A fault is admitted, weakened or refused
+// at the moment when it would happen, because its effect depends on how far earlier faults are repaired: a host counts
+// as failed until its replicas are in sync again.
 //
-// Where the *safety of data* is at stake, only as much may fail as the policy tolerates: a flushed write that lay on
-// two disks is lost with both, whatever the protocol. A loss of power loses no disk, so by default (`data`) it has no
-// budget: what was flushed has to survive any number of power cuts. Networks, daemons and guests never have a budget.
+// Where data is at stake, only as much may fail as the policy tolerates: no protocol saves a write whose two disks are
+// both lost. A power cut loses no disk, so by default (`data`) power cuts are unlimited: flushed data must survive any
+// number of them. Faults of networks, daemons and guests are always unlimited.
 
 import { haLimits } from '../../ha/limits.ts';
 import { type Ballot, compareBallots } from '../../model/ballot.ts';

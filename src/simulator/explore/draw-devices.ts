@@ -1,5 +1,5 @@
-// Hosts with several devices, in some of the seeds: which VMs lie on them, and what befalls single devices. This is
-// drawn from streams of its own, so that seeds without devices are what they would be without this file.
+// Draws hosts with several devices, in some seeds: which VMs they store, and the faults of single devices. It uses its
+// own random streams, so it does not affect seeds without devices.
 
 import type { ScenarioDevice, ScenarioHost, ScenarioVm, Step } from '../../scenario/scenario.ts';
 import type { SeededRandom } from '../world/random.ts';

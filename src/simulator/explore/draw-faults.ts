@@ -1,6 +1,5 @@
-// Draws the faults of a plan, as steps of a scenario: what breaks, and when it is whole again. How often each kind
-// happens, and how long it lasts, is drawn once per seed. So one seed is a flapping network, and another one is hosts
-// that crash again and again.
+// Draws the faults of a plan as scenario steps: what breaks, and when it heals. The frequency and duration of each kind
+// are drawn once per seed, so one seed is a flapping network and another is hosts that keep crashing.
 
 import type {
   NetworkChoice,

@@ -1,5 +1,5 @@
-// Draws changes of policy for existing disks, as steps of a plan. Meanwhile guests write and hosts fail, and the
-// previous change may not be complete.
+// Draws policy changes for existing disks, as steps of a plan. Meanwhile guests write and hosts fail, and the previous
+// change may still be in progress.
 
 import { hostsNeeded } from '../../model/policy.ts';
 import type { ScenarioHost, ScenarioVm, Step } from '../../scenario/scenario.ts';

@@ -1,5 +1,5 @@
-// Draws removals, as steps of a plan: of VMs, which are then made anew under the same name, and of hosts. The people
-// who ask for them try again, amid faults.
+// Draws removals as steps of a plan: of hosts, and of VMs, which are then recreated under the same name. The simulated
+// users retry, amid faults.
 
 import type { ScenarioHost, ScenarioVm, Step } from '../../scenario/scenario.ts';
 import type { SeededRandom } from '../world/random.ts';

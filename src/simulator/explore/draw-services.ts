@@ -1,5 +1,5 @@
-// Draws disks that are served and used for a while after their VM was switched off, as steps of a plan. Backups do
-// this.
+// Draws disk exports as steps of a plan: a VM is powered off, and its disk is served and used for a while, as for a
+// backup.
 
 import type { ScenarioHost, ScenarioVm, Step } from '../../scenario/scenario.ts';
 import type { SeededRandom } from '../world/random.ts';

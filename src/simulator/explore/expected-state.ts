@@ -1,6 +1,6 @@
-// What must hold once everything is healed that will be: which VMs run (those that are protected by their newest
-// committed record, and whose objects are reachable), and that nothing is left half-made. This is derived from what was
-// committed, not asked of hosts.
+// The expected state after all healing: which VMs must run (those whose newest committed record is protected and whose
+// objects are reachable), and that no orphans are left. It is derived from the committed records, not from what hosts
+// report.
 
 import { protectionOf } from '../../model/protection.ts';
 import {
@@ -80,7 +80,7 @@ export function leftovers(
     .filter((disk) => ledger.namespace(disk.vm) === null && isReachable(disk));
   return [
     ...halfMade.map(({ name, lifecycle }) => `${name} is left half-way: ${lifecycle}`),
-    ...orphans.map(({ name, vm }) => `${name} of VM ${vm} is there, and its VM is not`),
+    ...orphans.map(({ name, vm }) => `${name} of VM ${vm} exists, but the VM does not`),
   ];
 }
 

@@ -1,6 +1,7 @@
-// Runs one seed, from its plan to its verdict. First comes the story, with every fault that the budget admits, while
-// the invariants are watched. Then all faults stop, what is not abandoned is healed, and within a bounded time
-// everything must be as it should be. Without that second part, a protocol that never does anything would pass.
+// Runs one seed, from its plan to its verdict. In the fault phase every fault that the budget admits happens, while the
+// invariants are checked. In the recovery phase all faults stop, everything not permanently lost is healed, and the
+// cluster must reach its expected state within a time limit. Without that phase, a protocol that did nothing would
+// pass.
 
 import { Invariants, type Violation } from '../checkers/invariants.ts';
 import { layoutProblems } from '../checkers/layouts.ts';

@@ -1,6 +1,6 @@
-// Faults planted at the interesting line. When some host reaches a named point of a protocol for the n-th time, that
-// very host loses its power, its daemon, its time or its network before the next line runs. A fault at a random time
-// hits these lines only by rare luck.
+// Faults injected at probe points. When a host reaches a named point of a protocol for the n-th time, it loses power,
+// its daemon or its network, or stalls, before the next line runs. A fault at a random time would rarely hit these
+// lines.
 
 import type { Point } from '../../ports/probe.ts';
 import type { NetworkChoice, Step, StepKind } from '../../scenario/scenario.ts';

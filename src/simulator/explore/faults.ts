@@ -1,5 +1,5 @@
-// Carries out the faults of a plan: the steps at their times, and the strikes when a host reaches their points, all as
-// far as the budget admits. It records what was really done, and when.
+// Executes the faults of a plan, as far as the budget admits: steps at their times, and fault points when a host
+// reaches them. Records what actually happened, and when.
 
 import type { Point } from '../../ports/probe.ts';
 import type { ScenarioVm, StepKind } from '../../scenario/scenario.ts';
@@ -82,7 +82,7 @@ export class Faults implements Observer {
 
   #strike(machine: Machine, strike: Strike, at: Point['at']): void {
     const world = this.#world;
-    world.tell(`${machine.name} is struck at ${at}`);
+    world.tell(`fault point: ${machine.name} reaches ${at}`);
     const others = world.machines.filter((one) => one !== machine && !one.isFrozen);
     const { begin, end, endAfterMs } = stepsOf(
       strike,

@@ -1,9 +1,9 @@
-// Makes a run out of a seed: a scenario with its faults as plain steps, and faults planted at points of the protocols,
-// which a scenario file can not express. This is swarm testing (Groce et al., 2012): each seed leaves most kinds of
-// faults out and mixes the others in its own proportions, because a run in which everything happens all the time never
-// reaches the states in which one thing happens for long.
+// Turns a seed into a plan: a scenario with faults as plain steps, plus fault points, which a scenario file cannot
+// express. This is swarm testing (Groce et al., 2012): each seed omits most kinds of faults and mixes the rest in its
+// own proportions, because a run in which everything happens all the time never reaches the states that need one thing
+// to last.
 //
-// A plan says what is tried. What the cluster must survive is decided when it happens (`Budget`).
+// A plan says what is attempted. `Budget` decides at run time what the cluster must survive.
 
 import { timings, timingsProblem } from '../../model/limits.ts';
 import { defaultPolicy } from '../../model/policy.ts';
@@ -161,7 +161,7 @@ function drawOptions(random: SeededRandom): Record<string, number> {
   };
   const named = Object.entries(drawn).map(([name, ms]) => [`${name}Ms`, ms]);
   const problem = timingsProblem({ ...timings, ...Object.fromEntries(named) });
-  if (problem !== null) throw new Error(`drew timings that can not be: ${problem}`);
+  if (problem !== null) throw new Error(`drew invalid timings: ${problem}`);
   // Without these options a run is usually over before any host counts as gone for good.
   const repair = random.stream('repair');
   const repairs = repair.chance(0.4)

@@ -1,8 +1,7 @@
-// Reduces a plan that fails to a small one that fails in the same way. First everything after the failure is dropped,
-// then as many faults as possible (delta debugging: Zeller and Hildebrandt, 2002), then what makes the cluster large or
-// strange. What is left is what the failure needs.
+// Shrinks a failing plan to a small one that fails in the same way. It drops everything after the failure, then as many
+// faults as possible (delta debugging: Zeller and Hildebrandt, 2002), then whatever makes the cluster large or unusual.
 //
-// Each smaller plan is a run of its own, with other random delays. So each one is tried, and nothing is concluded.
+// Each smaller plan has different random delays, so every candidate is run and nothing is inferred.
 
 import type { Scenario, ScenarioHost, ScenarioVm, Step } from '../../scenario/scenario.ts';
 import { usualWorkload } from '../run/set-up.ts';

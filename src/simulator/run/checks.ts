@@ -1,4 +1,5 @@
-// Compares what a scenario expects with the world: with guests as they are, and with hosts as they would answer a user.
+// Evaluates a scenario's checks against the simulated world: the true state of the guests, and what the hosts would
+// report to a user.
 
 import type { Check, CheckResult } from '../../scenario/scenario.ts';
 import {
@@ -83,7 +84,7 @@ export class Checks implements Observer {
       const result = this.#results.get(check) ?? {
         check: check.text,
         ok: false,
-        saw: 'the run ended before',
+        saw: 'the run ended before the check',
       };
       return result.ok || pending === null ? result : { ...result, pending };
     });
@@ -118,7 +119,7 @@ export class Checks implements Observer {
       case 'counter':
         return counterVerdict(check, this.#record.counters);
       case 'never':
-        throw new Error('a check of a span is no check of a moment');
+        throw new Error('a check over a time span cannot be evaluated at one moment');
     }
   }
 

@@ -1,5 +1,5 @@
-// Runs one scenario with the product's strategies and with those of others, in the same world with the same seed, and
-// puts the differences side by side.
+// Runs one scenario with Holdfast's strategies and with the alternatives, in the same world and with the same seed, and
+// tabulates the results.
 
 import { productStrategies, type Scenario, type Strategies } from '../../scenario/scenario.ts';
 import type { StrategyCounters } from '../strategies/shared.ts';

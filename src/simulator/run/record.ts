@@ -1,4 +1,4 @@
-// The record of a run: counters, and for each restart of a VM the true times of its steps. It only listens.
+// The statistics of a simulated run: counters, and the true time of each stage of each VM restart. It only observes.
 
 import type { ClusterEvent } from '../../model/events.ts';
 import type { HostId } from '../../model/ids.ts';

@@ -1,6 +1,5 @@
-// Runs a scenario on virtual time: brings the world to time 0, does the steps at their times, and checks what must
-// hold. Everything runs in one call, which must be made outside of all promises (in a turn of the event loop of its
-// own).
+// Runs a scenario on virtual time: sets the world up for time 0, applies the steps at their times, and evaluates the
+// checks. It all happens in one synchronous call, which must be made outside any promise (`inOwnTurn`).
 
 import { befallen } from '../../scenario/affected-hosts.ts';
 import type { CheckResult, Scenario, ScenarioResult } from '../../scenario/scenario.ts';
@@ -96,7 +95,7 @@ export function runScenario(scenario: Scenario, options: RunOptions): ScenarioRu
 function setUpResult(problems: readonly string[], { pending }: Scenario): CheckResult[] {
   if (problems.length === 0) return [];
   const failed = {
-    check: 'everything is as it shall be at 0s',
+    check: 'the cluster is set up at 0s',
     ok: false,
     saw: problems.join('; '),
   };

@@ -1,5 +1,5 @@
-// Brings the world of a scenario to its time 0: all hosts are up, all VMs are made, and those that should be powered on
-// run where they should and are protected.
+// Sets a scenario's world up for time 0: all hosts are up, all VMs are created, and the powered-on ones run on their
+// hosts and are protected.
 
 import type { HostParts } from '../../host/create-host.ts';
 import type { VmRequest } from '../../manager/api.ts';

@@ -1,4 +1,4 @@
-// Makes things happen in the world: each step of a scenario, and each fault of a plan, is one call of `apply`.
+// Applies steps to the simulated world. Each step of a scenario, and each fault of a plan, is one call of `apply`.
 
 import type { ScenarioVm, StepKind } from '../../scenario/scenario.ts';
 import { stepText } from '../../scenario/step-text.ts';
@@ -61,7 +61,7 @@ function toMachine(world: World, machine: Machine, step: MachineStep): void {
     case 'freeze':
       machine.freezeDaemon();
       world.time.after(step.forMs, () => {
-        if (machine.isFrozen) world.tell(`the daemon of ${machine.name} goes on`);
+        if (machine.isFrozen) world.tell(`the daemon of ${machine.name} resumes`);
         machine.thawDaemon();
       });
       return;
@@ -119,7 +119,7 @@ function asUser(world: World, step: UserStep, vms: readonly ScenarioVm[]): void 
   const { vm } = step;
   const machine = world.answering(step.via);
   const manager = machine?.host?.manager;
-  if (manager === undefined) return world.tell(`nobody answers the user of ${vm}`);
+  if (manager === undefined) return world.tell(`no host responds to the user of ${vm}`);
   const call = async (): Promise<string> => {
     switch (step.kind) {
       case 'setPolicy': {
@@ -147,7 +147,7 @@ function asUser(world: World, step: UserStep, vms: readonly ScenarioVm[]): void 
 function removeHost(world: World, host: string, via: string | null): void {
   const manager = world.manager(via);
   const who = 'the administrator';
-  if (manager === null) return world.tell(`nobody answers ${who}`);
+  if (manager === null) return world.tell(`no host responds to ${who}`);
   answer(
     world,
     who,
@@ -159,6 +159,6 @@ function answer(world: World, who: string, call: Promise<string>): void {
   call.then(
     (seen) => world.tell(`${who} sees: ${seen}`),
     (error: unknown) =>
-      world.tell(`${who} is told: ${error instanceof Error ? error.message : String(error)}`),
+      world.tell(`${who} gets an error: ${error instanceof Error ? error.message : String(error)}`),
   );
 }

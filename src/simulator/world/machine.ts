@@ -1,5 +1,5 @@
-// One machine: its clock since its boot, its disks, its guests under their guards, and a daemon. The daemon can be
-// killed, frozen and started again alone, or ends with everything else when the power fails.
+// A simulated machine: its clock, its disks, its guests under their guards, and a daemon. The daemon can be killed,
+// frozen and restarted on its own, and dies with everything else on a power loss.
 
 import { createHost, type Host, type HostParts } from '../../host/create-host.ts';
 import type { Member } from '../../host/members.ts';

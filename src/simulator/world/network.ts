@@ -1,7 +1,6 @@
-// One network between the hosts. It behaves like TCP, because that is what the port promises: a session delivers its
-// frames in order, or breaks. A lost packet is therefore a frame that comes late, and delays all frames behind it. A
-// cut link is silent until both ends give the session up, and what was sent on it is lost then. Links are cut and
-// healed per direction.
+// A simulated network between the hosts. It behaves like TCP, as the port promises: a session delivers its frames in
+// order, or breaks. So a lost packet is a late frame that delays all frames behind it. A cut link is silent until both
+// ends time out, and what was sent on it is then lost. Links are cut and healed per direction.
 
 import { supportedLevel } from '../../model/feature-level.ts';
 import type { HostId } from '../../model/ids.ts';

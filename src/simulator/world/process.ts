@@ -1,6 +1,6 @@
-// One run of a program on a machine, such as the daemon from its start to its end. Timers, frames and answers of the
-// disk reach the program through it. It can be frozen (SIGSTOP: what comes in waits) or dead (what comes in is lost,
-// and what the program still tries to do has no effect).
+// A simulated process, such as one run of the daemon. Timers, frames and disk completions reach the program through it.
+// It can be frozen (SIGSTOP: input is queued) or dead (input is dropped, and the program's remaining actions have no
+// effect).
 
 import type { Clock } from '../../ports/clock.ts';
 import type { Receiver, VirtualTime } from './time.ts';

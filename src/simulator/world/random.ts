@@ -1,5 +1,5 @@
-// Randomness that can be replayed: the same seed gives the same run. Each named stream has a sequence of its own, so a
-// new draw in one place leaves the others as they were.
+// Seeded randomness: the same seed gives the same run. Each named stream has its own sequence, so a new draw in one
+// place leaves the others unchanged.
 
 import type { Random } from '../../ports/random.ts';
 

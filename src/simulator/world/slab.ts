@@ -1,6 +1,6 @@
-// Short-lived buffers, for frames and requests under way. They are cut from larger slabs, because a buffer of its own
-// takes longer to allocate and free than to fill. No part of a slab is given out twice, so keeping such a buffer is
-// safe: it only keeps its neighbours in memory, too.
+// A slab allocator for short-lived buffers, such as frames and requests in flight: allocating a separate buffer takes
+// longer than filling it. No part of a slab is handed out twice, so keeping a buffer is safe; it only keeps its whole
+// slab in memory.
 
 const slabBytes = 64 * 1024;
 /** Longer buffers are allocated on their own. */

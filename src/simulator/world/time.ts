@@ -1,6 +1,5 @@
-// True time, and the queue of events that are due in it. Everything that happens is an event. Events run one after the
-// other, ordered by time and, where times are equal, by when they were scheduled. After each event all promises that
-// can settle have settled before the next one begins, as on a real event loop.
+// Virtual time: the event queue of the discrete-event simulation. Events run one at a time, ordered by time and then by
+// when they were scheduled. All microtasks run between two events, as on a real event loop.
 
 import type { Timer } from '../../ports/clock.ts';
 

@@ -1,4 +1,4 @@
-// The story of a run: the log of the hosts, with names in place of ids.
+// The trace of a run: the hosts' logs, with names in place of IDs.
 
 import type { Manager } from '../../manager/api.ts';
 import type { LogFields } from '../../ports/log.ts';

@@ -1,6 +1,6 @@
-// The virtual world: machines that run the production hosts, two networks between them, and true time. The options and
-// the seed determine everything that happens in it. Observers see all of it at once and may cause faults; the hosts do
-// not know of them.
+// The simulated world: machines that run the production code, two networks between them, and virtual time. The options
+// and the seed determine everything that happens. Observers see all of it and may inject faults; the hosts do not know
+// of them.
 
 import type { HostParts } from '../../host/create-host.ts';
 import type { Member } from '../../host/members.ts';

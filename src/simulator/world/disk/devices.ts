@@ -1,5 +1,5 @@
-// The further devices of one machine. A device outlives its daemons, and a daemon outlives its devices. A new device
-// belongs to this host at once, as if an operator had made it so.
+// The simulated data devices of one machine. A device outlives daemons, and a daemon outlives devices. A new device
+// belongs to its host at once, as if an operator had added it.
 
 import type { DeviceClass } from '../../../model/device.ts';
 import { type HostId, storeId } from '../../../model/ids.ts';

@@ -1,10 +1,8 @@
-// The storage device of one machine, with everything that a real one does to its users. Writes that were not synced are
-// lost, kept or torn when the power fails, in any mixture. The device may be slow, full or gone. A sync may fail, and
-// after a failed sync the kernel believes that the pages are clean: they read well, and are gone after the next loss of
-// power ("fsyncgate").
+// A simulated storage device, with the faults of a real one. On a power loss, unsynced writes are lost, kept or torn,
+// in any mixture. The device may be slow, full or missing. A sync may fail, after which the kernel considers the pages
+// clean: they read back correctly, but are gone after the next power loss ("fsyncgate").
 //
-// `VirtualDisk` is the device, which outlives daemons; `attach()` returns the view of one run of the daemon, which ends
-// with it.
+// `VirtualDisk` is the device, which outlives daemons; `attach()` returns the view of one daemon process.
 
 import { crc32 } from '../../../model/crc32.ts';
 import { DiskError, type LocalDisk } from '../../../ports/disk.ts';

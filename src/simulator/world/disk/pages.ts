@@ -1,6 +1,5 @@
-// The bytes of a sparse file in pages. Two images of a file share the pages that are alike. A page is copied when one
-// of the images writes to it, so making everything durable costs only what changed. A write of a whole page copies
-// nothing: the page stays a part of the buffer that was handed over.
+// The pages of a sparse file, copy-on-write. Two images of a file share their equal pages, so a sync costs only what
+// changed. A write of a whole page copies nothing: the page stays part of the caller's buffer.
 
 const pageBytes = 4096;
 

@@ -1,7 +1,6 @@
-// A disk on storage that every host sees, like a file on a file server: it knows neither locks nor epochs. A write that
-// was sent arrives even if its sender stands still or has lost its power since, and is durable then. Nothing keeps the
-// writes of an older guest from the next one, except that the older guest stopped in time. This class watches whether
-// it did.
+// A simulated disk on shared storage, like a file on an NFS server: it knows neither locks nor epochs. A write that was
+// sent arrives, durably, even if its sender has since stalled or lost power. Only stopping an older guest in time keeps
+// its writes away from the next one, and this class checks that it did stop.
 
 import type { Epoch, VmId } from '../../../model/ids.ts';
 import type { DiskActivity } from '../../../ports/guests.ts';

@@ -1,5 +1,5 @@
-// What a device holds of one file: what is durable, what reads return, and the changes in between, which a loss of
-// power or a failed sync may take away.
+// One file on a simulated device: its durable content, its visible content, and the pending changes between them, which
+// a power loss or a failed sync may discard.
 
 import { Pages } from './pages.ts';
 

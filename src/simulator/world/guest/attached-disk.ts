@@ -1,5 +1,5 @@
-// A device as one run of a daemon sees it: its files, and operations that end after their latency, unless the run has
-// ended by then.
+// A simulated device as one daemon process sees it: its files, and operations that complete after their latency unless
+// the process has died by then.
 
 import { DiskError, type DiskFile, type Doubts, type LocalDisk } from '../../../ports/disk.ts';
 import { apply, type Change, emptyFile, type StoredFile, supersede } from '../disk/stored-file.ts';

@@ -1,8 +1,8 @@
-// What a read of one VM's disks may return, judged by what the guest was told. An acknowledged write must be read until
-// the guest ends, a flushed one for ever. A write that was never flushed may be there, whole or in some of its sectors,
-// until the next boot has read the block. What that boot finds of earlier ones must stay for ever, too.
+// The oracle for reads of one VM's disks, based on what was acknowledged to the guest. An acknowledged write must be
+// readable until the guest exits, and a flushed one forever. An unflushed write may be present, whole or in some
+// sectors, until the next boot has read the block. Whatever that boot reads must then stay forever too.
 //
-// Each sector of a block carries the serial number of its write, which tells whose data a read returned.
+// Each sector carries the serial number of its write, which tells whose data a read returned.
 
 import { bytesForAMoment } from '../slab.ts';
 

@@ -1,5 +1,5 @@
-// A user who has a disk served whose VM is switched off (`holdfast disk serve`), and uses it as a guest would, but
-// without a guard that stops them. What they ask under a lock that is lost must never be answered.
+// A simulated client of `holdfast disk serve`. It uses the disk of a powered-off VM as a guest would, but no guard
+// pauses it. Its requests under a lost lock must never be answered.
 
 import type { Epoch, VmId } from '../../../model/ids.ts';
 import type { ServedDisk } from '../../../ports/guests.ts';

@@ -1,5 +1,5 @@
-// A guest as one run of the daemon holds it. The guest outlives the daemon; what a dead daemon still asks of it on its
-// way out has no effect.
+// One daemon process's handle on a simulated guest. The guest outlives the daemon, and calls from a dead daemon have no
+// effect.
 
 import type { DiskActivity, Guest, GuestEvent, ServedDisk } from '../../../ports/guests.ts';
 import type { Process } from '../process.ts';

@@ -1,5 +1,5 @@
-// A guest under its guard. The program in it uses its disks (`Program`). The guard is a process of its own: it stops
-// the guest at the deadline, with or without a daemon.
+// A simulated guest with its guard. `Program` does its disk I/O. The guard is independent of the daemon: it pauses the
+// guest at the deadline even if no daemon runs.
 
 import { HoldfastError } from '../../../model/errors.ts';
 import type { Epoch, VmId } from '../../../model/ids.ts';
@@ -123,14 +123,14 @@ export class VirtualGuest implements DiskWriter {
     if (this.isHung) return;
     this.#with.time.after(
       300,
-      () => this.exit(!this.restarts, 'the guest switched itself off'),
+      () => this.exit(!this.restarts, 'the guest powered itself off'),
       this.#process,
     );
   }
 
   /** Ends the guest. Only the next daemon is told of that, because this one asked for it. */
   switchOff(): void {
-    this.#end({ type: 'exited', clean: true, detail: 'its user wanted it off' });
+    this.#end({ type: 'exited', clean: true, detail: 'a user powered it off' });
   }
 
   kill(): void {

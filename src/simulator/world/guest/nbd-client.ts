@@ -1,6 +1,5 @@
-// A guest's connection to one of its disks. Like QEMU, it connects again when the server goes away, and repeats the
-// requests that were not answered. It is written from the NBD protocol document, independently of the server's code, so
-// that a misread constant shows.
+// A simulated guest's NBD client. Like QEMU, it reconnects when the server goes away and resends unanswered requests.
+// It is written from the NBD specification, independently of the server's code, so that a misread constant shows.
 
 import { bytesForAMoment } from '../slab.ts';
 import type { ClientStream, LocalStreams } from '../streams.ts';
@@ -148,10 +147,11 @@ export class NbdClient {
   /** Handles one whole reply; false if there is none yet. */
   #answer(): boolean {
     const view = new DataView(this.#input.buffer, this.#input.byteOffset, this.#input.byteLength);
-    if (view.getUint32(0) !== 0x67446698) throw new Error('the NBD server sent no simple reply');
+    if (view.getUint32(0) !== 0x67446698)
+      throw new Error('the NBD server sent something other than a simple reply');
     const error = view.getUint32(4);
     const request = this.#requests.get(view.getUint32(12));
-    if (request === undefined) throw new Error('the NBD server answered what was not asked');
+    if (request === undefined) throw new Error('the NBD server replied to an unknown request');
     const length = request.command === command.read && error === 0 ? request.length : 0;
     if (this.#input.length < replyBytes + length) return false;
     const data = this.#input.subarray(replyBytes, replyBytes + length);

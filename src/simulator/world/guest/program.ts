@@ -1,5 +1,5 @@
-// The program that uses the disks of a VM, from one boot of its guest to the next. It reads them all, then for ever
-// writes, flushes and reads back, and compares what it reads with what it was told before (`DiskTruth`).
+// The workload of a simulated guest, for one boot. It reads all disks, then keeps writing, flushing and reading back,
+// and checks each read against `DiskTruth`.
 
 import type { Epoch, VmId } from '../../../model/ids.ts';
 import type { DiskActivity, GuestDisk, GuestLaunch } from '../../../ports/guests.ts';
