@@ -7,7 +7,7 @@ import type { Scenario, ScenarioHost, Step } from '../scenario/scenario.ts';
 import { LabHost } from './host.ts';
 import type { HostSettings } from './infra/config-file.ts';
 import { makeGuestNetwork } from './infra/guest-network.ts';
-import { Cuts } from './infra/link-faults.ts';
+import { LinkFaults } from './infra/link-faults.ts';
 import { inHost, makeNamespaces } from './infra/namespaces.ts';
 import type { LabRecord } from './labs.ts';
 import { run } from './program.ts';
@@ -34,17 +34,17 @@ export class LabCluster {
   readonly lab: LabRecord;
   readonly scenario: Scenario;
   readonly hosts: readonly LabHost[];
-  readonly cuts: Cuts;
+  readonly linkFaults: LinkFaults;
   /** A client that asks whichever host answers. */
   readonly client: ApiClient;
   readonly #options: ClusterOptions;
 
-  private constructor(options: ClusterOptions, hosts: readonly LabHost[], cuts: Cuts) {
+  private constructor(options: ClusterOptions, hosts: readonly LabHost[], cuts: LinkFaults) {
     this.#options = options;
     this.lab = options.lab;
     this.scenario = options.scenario;
     this.hosts = hosts;
-    this.cuts = cuts;
+    this.linkFaults = cuts;
     this.client = createClient(hosts.map((host) => host.socket));
   }
 
@@ -52,7 +52,7 @@ export class LabCluster {
     const { lab, scenario, say } = options;
     const { cluster } = scenario;
     const names = cluster.hosts.map(({ name }) => name);
-    const cuts = new Cuts(names, cluster.networks, cluster.loss);
+    const cuts = new LinkFaults(names, cluster.networks, cluster.loss);
     const { networks } = cuts;
     await makeNamespaces({ lab: lab.id, hosts: names, networks });
     if (options.guestNetwork === true) await makeGuestNetwork(lab.id, names);
@@ -80,7 +80,7 @@ export class LabCluster {
   async filter(): Promise<void> {
     const { id } = this.lab;
     const apply = (host: LabHost) =>
-      run([...inHost(id, host.name), 'nft', '-f', '-'], this.cuts.rules(host.name));
+      run([...inHost(id, host.name), 'nft', '-f', '-'], this.linkFaults.rules(host.name));
     await Promise.all(this.hosts.map(apply));
   }
 
@@ -116,7 +116,7 @@ export class LabCluster {
   async #make(host: LabHost, settings: HostSettings, token: string | null): Promise<void> {
     await host.make(settings, token);
     const { guestIntervalMs } = this.#options;
-    if (guestIntervalMs !== null) host.paceGuests(guestIntervalMs);
+    if (guestIntervalMs !== null) host.setGuestInterval(guestIntervalMs);
   }
 
   /** Makes the host's further devices, and a file system of its own for the main device if a step needs that. */

@@ -12,15 +12,15 @@ const lookEachMs = 500;
 
 /** Waits until all is well, and returns what is still wrong after a time limit. `vms` are those whose guests must
  * write. */
-export async function whatIsWrong(
+export async function healthProblems(
   hosts: readonly LabHost[],
   vms: readonly string[],
   watch: Pick<Watch, 'numbers'>,
 ): Promise<string[]> {
-  const before = new Map(vms.map((vm) => [vm, watch.numbers(vm).wrote]));
+  const before = new Map(vms.map((vm) => [vm, watch.ledger(vm).wrote]));
   const endMs = Date.now() + patienceMs;
   for (;;) {
-    const silent = vms.filter((vm) => watch.numbers(vm).wrote <= (before.get(vm) ?? 0));
+    const silent = vms.filter((vm) => watch.ledger(vm).wrote <= (before.get(vm) ?? 0));
     const problems = [
       ...(await troubles(hosts)),
       ...silent.map((vm) => `the guest of ${vm} is not writing`),

@@ -112,7 +112,7 @@ export class LabHost {
 
   /** Sets how long the host's built-in guests pause between two numbers. Call it before its daemon runs for the first
    * time. */
-  paceGuests(intervalMs: number): void {
+  setGuestInterval(intervalMs: number): void {
     const config = parse(readFileSync(this.configFile, 'utf8')) as BuiltInGuest;
     config.hypervisor.images.counter.append += ` holdfast.interval_ms=${intervalMs}`;
     writeFileSync(this.configFile, stringify(config));

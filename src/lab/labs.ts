@@ -53,7 +53,7 @@ export function labs(): LabRecord[] {
 }
 
 /** Whether the command that made the lab still runs; that may be to bring it up. */
-export function isAtWork({ maker }: LabRecord): boolean {
+export function isCreatorRunning({ maker }: LabRecord): boolean {
   return readStat(maker.pid)?.startTime === maker.startTime;
 }
 

@@ -8,11 +8,11 @@ import { HoldfastError } from '../model/errors.ts';
 import type { Scenario } from '../scenario/scenario.ts';
 import { LabCluster } from './cluster.ts';
 import type { LabRecord } from './labs.ts';
-import { Diary } from './observe/host-logs.ts';
+import { HostLogs } from './observe/host-logs.ts';
 import { Watch } from './observe/watch.ts';
 import { makeVms, startVms, waitForVms } from './vms.ts';
 
-export interface StandOptions {
+export interface PersistentLabOptions {
   readonly lab: LabRecord;
   readonly scenario: Scenario;
   /** See `ClusterOptions`. */
@@ -27,7 +27,7 @@ export const socketOf = (lab: Pick<LabRecord, 'folder'>, host: string): string =
   join(lab.folder, host, 'run', 'api.sock');
 
 /** Brings the lab up; resolves when all its VMs run and are protected. */
-export async function bringUp(options: StandOptions): Promise<void> {
+export async function bringUp(options: PersistentLabOptions): Promise<void> {
   const { lab, scenario, guestIntervalMs, signal, say } = options;
   const died = new AbortController();
   const ended = AbortSignal.any([signal, died.signal]);
@@ -45,7 +45,7 @@ export async function bringUp(options: StandOptions): Promise<void> {
   const watch = new Watch({
     hosts: cluster.hosts,
     vms,
-    diary: new Diary(cluster.hosts),
+    hostLogs: new HostLogs(cluster.hosts),
     onViolation: ({ text }) => say(text),
     onEntry: () => undefined,
     onChange: () => undefined,

@@ -20,7 +20,7 @@ export function run(command: readonly string[], input = ''): Promise<string> {
     child.once('error', (cause) => reject(failed(cause.message, cause)));
     child.once('close', (code, signal) => {
       if (code === 0) return resolve(out);
-      reject(failed(complaint.trim() || `it exited with ${signal ?? \`status ${code}`}`));
+      reject(failed(complaint.trim() || `it exited with ${signal ?? `status ${code}`}`));
     });
     child.stdin.end(input);
   });

@@ -3,14 +3,14 @@
 
 import { setTimeout as delay } from 'node:timers/promises';
 import { HoldfastError } from '../model/errors.ts';
-import { befallen } from '../scenario/affected-hosts.ts';
+import { affectedHosts } from '../scenario/affected-hosts.ts';
 import type { Check, CheckResult, Scenario, ScenarioResult } from '../scenario/scenario.ts';
 import { askAll, checkNow, checkRecord, vmState } from './checks.ts';
 import { LabCluster } from './cluster.ts';
-import { whatIsWrong } from './health.ts';
+import { healthProblems } from './health.ts';
 import type { LabRecord } from './labs.ts';
-import { Diary, type Entry, isTold } from './observe/host-logs.ts';
-import { type Happened, type RunRecord, recordOf } from './observe/record.ts';
+import { type Entry, HostLogs, isTraced } from './observe/host-logs.ts';
+import { type RunEvent, type RunRecord, recordOf } from './observe/record.ts';
 import { type Violation, Watch } from './observe/watch.ts';
 import { apply, guestsOf, type World } from './steps.ts';
 import { makeVms, startVms, waitForVms } from './vms.ts';
@@ -24,19 +24,19 @@ export interface LabOptions {
   /** See `ClusterOptions`. */
   readonly guestIntervalMs: number | null;
   /** The scenario heals all faults, so all must be well when it is over. */
-  readonly endsWell: boolean;
+  readonly expectHealthy: boolean;
   readonly signal: AbortSignal;
   /** Reports a step of the preparation. */
   readonly say: (text: string) => void;
   /** Reports a line of the story. */
-  readonly tell: (line: string) => void;
+  readonly trace: (line: string) => void;
 }
 
 export interface LabRun {
   readonly result: ScenarioResult;
   readonly violations: readonly Violation[];
   /** How often the guests' processes were looked at, and the longest time between two looks. */
-  readonly looked: { readonly rateHz: number; readonly longestGapMs: number };
+  readonly sampling: { readonly rateHz: number; readonly longestGapMs: number };
 }
 
 /** Time between two checks of what must never be. States of guests are sampled much more often. */
@@ -61,7 +61,7 @@ class Run {
   readonly #options: LabOptions;
   readonly #scenario: Scenario;
   readonly #startedAt = Date.now();
-  readonly #story: Happened[] = [];
+  readonly #story: RunEvent[] = [];
   readonly #violations: Violation[] = [];
   readonly #results = new Map<Check, CheckResult>();
   readonly #broken = new Map<Check, string>();
@@ -103,16 +103,16 @@ class Run {
     this.#zero = Date.now();
     say('all VMs are running, protected and writing: this is time 0');
     await this.#steps(cluster, watch);
-    if (this.#options.endsWell) {
+    if (this.#options.expectHealthy) {
       const powered = scenario.vms.filter((vm) => vm.powered).map(({ name }) => name);
-      this.#wrong.push(...(await whatIsWrong(cluster.hosts, powered, watch)));
+      this.#wrong.push(...(await healthProblems(cluster.hosts, powered, watch)));
     }
     await watch.finish();
     const { rateHz, longestGapMs } = watch.observer;
     return {
       result: this.#result(watch),
       violations: this.#violations,
-      looked: { rateHz, longestGapMs },
+      sampling: { rateHz, longestGapMs },
     };
   }
 
@@ -126,7 +126,7 @@ class Run {
     this.#watch = new Watch({
       hosts: cluster.hosts,
       vms,
-      diary: new Diary(cluster.hosts),
+      hostLogs: new HostLogs(cluster.hosts),
       onViolation: (violation) => {
         this.#violations.push(violation);
         this.#tell(`BROKEN: ${violation.invariant}: ${violation.text}`);
@@ -148,7 +148,7 @@ class Run {
       cluster,
       signal,
       idOf: (vm) => this.#idOf.get(vm) ?? vm,
-      tell: (text) => this.#tell(text),
+      trace: (text) => this.#tell(text),
     };
     const sampler = setInterval(() => void this.#sample(cluster, watch), sampleMs);
     try {
@@ -193,7 +193,7 @@ class Run {
     if (late > lateMs) this.#tell(`(${(late / 1000).toFixed(1)} s behind schedule)`);
     const hostsOfGuest = (vm: string) => guestsOf(vm, world).map(({ host }) => host.name);
     for (const step of steps) {
-      this.#story.push({ what: 'fault', at: Date.now(), hosts: befallen(step, hostsOfGuest) });
+      this.#story.push({ what: 'fault', at: Date.now(), hosts: affectedHosts(step, hostsOfGuest) });
       if (step.kind === 'powerOff') {
         this.#story.push({ what: 'switchedOff', at: Date.now(), vm: step.vm });
       }
@@ -305,13 +305,13 @@ class Run {
 
   #entry(entry: Entry): void {
     this.#story.push({ what: 'entry', at: entry.at, entry });
-    if (this.#zero === null || entry.at < this.#zero || !isTold(entry)) return;
-    const { at, host, room, message } = entry;
-    this.#options.tell(`${this.#time(at)} ${host}/${room}: ${message}`);
+    if (this.#zero === null || entry.at < this.#zero || !isTraced(entry)) return;
+    const { at, host, module: room, message } = entry;
+    this.#options.trace(`${this.#time(at)} ${host}/${room}: ${message}`);
   }
 
   #tell(text: string): void {
-    this.#options.tell(`${this.#time(Date.now())} world: ${text}`);
+    this.#options.trace(`${this.#time(Date.now())} world: ${text}`);
   }
 
   #time(at: number): string {

@@ -14,24 +14,24 @@ export interface World {
   readonly signal: AbortSignal;
   /** The id of a VM. */
   idOf(vm: string): string;
-  tell(text: string): void;
+  trace(text: string): void;
 }
 
 export async function apply(step: StepKind, world: World): Promise<void> {
   const { cluster } = world;
-  world.tell(stepText(step));
+  world.trace(stepText(step));
   switch (step.kind) {
     case 'partition':
-      cluster.cuts.partition(step.network, step.groups);
+      cluster.linkFaults.partition(step.network, step.groups);
       return cluster.filter();
     case 'block':
-      cluster.cuts.block(step.network, step.from, step.to);
+      cluster.linkFaults.block(step.network, step.from, step.to);
       return cluster.filter();
     case 'isolate':
-      cluster.cuts.isolate(step.network, step.host);
+      cluster.linkFaults.isolate(step.network, step.host);
       return cluster.filter();
     case 'heal':
-      cluster.cuts.heal(step.network);
+      cluster.linkFaults.heal(step.network);
       return cluster.filter();
     case 'crash':
       return cluster.host(step.host).crash();
@@ -77,7 +77,7 @@ export async function apply(step: StepKind, world: World): Promise<void> {
   }
 }
 
-function start(host: LabHost, { cluster, tell }: World): void {
+function start(host: LabHost, { cluster, trace: tell }: World): void {
   if (host.daemon !== null) tell(`the daemon of ${host.name} is already running`);
   else cluster.startDaemon(host);
 }
@@ -90,7 +90,7 @@ async function repair(host: LabHost, device: string | undefined, world: World): 
   if (host.isPowered) start(host, world);
 }
 
-function freeze(host: LabHost, forMs: number, { signal, tell }: World): void {
+function freeze(host: LabHost, forMs: number, { signal, trace: tell }: World): void {
   const frozen = host.daemon;
   host.freeze();
   const thaw = (): void => {
@@ -111,7 +111,7 @@ export function guestsOf(vm: string, { cluster, idOf }: World): { pid: number; h
 type UserStep = Extract<StepKind, { readonly kind: 'powerOff' | 'powerOn' | 'setPolicy' }>;
 
 function asUser(step: UserStep, world: World): void {
-  const { cluster, tell } = world;
+  const { cluster, trace: tell } = world;
   const client = step.via === null ? cluster.client : cluster.host(step.via).client;
   const ask = async (): Promise<string> => {
     if (step.kind === 'powerOn') return (await client.startVm(step.vm)).power;

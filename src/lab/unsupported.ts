@@ -8,7 +8,7 @@ import type { Scenario, ScenarioVm, Step } from '../scenario/scenario.ts';
 const leastQemuMiB = 96;
 
 /** `text` is the scenario's file, because the parsed scenario does not show whether a key was given. */
-export function refusals(text: string, scenario: Scenario): string[] {
+export function unsupportedFeatures(text: string, scenario: Scenario): string[] {
   const { cluster, vms, steps } = scenario;
   const problems: string[] = [];
   const named = parseDocument(text).toJS() as {
@@ -43,7 +43,7 @@ function ofVm(vm: ScenarioVm, guest: Scenario['cluster']['guest']): string[] {
 
 const onlyWhole = 'lab devices fail only as a whole; use failDisk or pullDisk';
 
-/** Why the step can not be done; null if it can. */
+/** Why the step cannot be done; null if it can. */
 function ofStep(step: Step, guest: Scenario['cluster']['guest']): string | null {
   switch (step.kind) {
     case 'migrate':

@@ -72,7 +72,7 @@ export async function waitForVms(
   const missing = async (): Promise<string | null> => {
     const infos = new Map((await cluster.client.vms()).map((info) => [info.name, info]));
     for (const vm of vms) {
-      const lacks = lacking(vm, infos.get(vm.name), watch.numbers(vm.name).wrote);
+      const lacks = lacking(vm, infos.get(vm.name), watch.ledger(vm.name).wrote);
       if (lacks !== null) return `${vm.name}: ${lacks}`;
     }
     return null;

@@ -16,7 +16,7 @@ export interface DevicePort {
   readonly name: string;
   readonly class: DeviceClass;
   /** The identity that the host's configuration gives the device; null: unknown. It is believed only if the device
-   * itself can not be asked. */
+   * itself cannot be asked. */
   readonly id: StoreId | null;
   /** Maximum number of bytes that components may use on the device; null: all. */
   readonly capacityBytes: number | null;

@@ -101,7 +101,7 @@ export interface Guest {
    * paused guest the change is recorded, and applied when it resumes. */
   setCdromEjected(ejected: boolean): Promise<void>;
   /** Plugs a disk in while the guest runs; does nothing if the guest has the disk already. Rejects with `guest-failed`
-   * if this guest can not get the disk; after any other error it may be tried again. */
+   * if this guest cannot get the disk; after any other error it may be tried again. */
   attachDisk(disk: ServedDisk): Promise<void>;
   /** Kills the guest, paused or not, because a user powers it off, and records that: a later daemon that finds it gets
    * a clean `exited` event. Resolves when no process of the guest is left; `kill` removes its files. */

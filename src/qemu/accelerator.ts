@@ -167,20 +167,20 @@ export async function probeAccelerator(options: {
   };
   const problem = await (file === undefined
     ? probe()
-    : probedOnce(file, `${qemu} ${kernel}`, probe, options.guestsRun));
+    : cachedProbe(file, `${qemu} ${kernel}`, probe, options.guestsRun));
   return problem === null
     ? { accelerator: 'kvm', reason: 'a test guest booted' }
     : { accelerator: 'tcg', reason: `KVM is not usable: ${problem}` };
 }
 
 /** How long KVM counts as unusable before it is tried again: it may have failed by chance. */
-export const failureKeptMs = 3_600_000;
+export const failureCacheMs = 3_600_000;
 
 /** Returns the answer that an earlier daemon kept in `file`. If there is none, runs the probe and keeps its answer
  * until the machine is booted again. `subject` says what is probed. Running guests wait for the daemon, and would be
  * started elsewhere before a probe of a broken KVM is over. So if guests run, any answer from this boot will do, and
  * the new one is for the next daemon. */
-export async function probedOnce(
+export async function cachedProbe(
   file: string,
   subject: string,
   probe: () => Promise<string | null>,
@@ -190,7 +190,7 @@ export async function probedOnce(
   const known = await readKept(file);
   if (known?.boot === boot && known.subject === subject) {
     if (known.problem === null) return null;
-    if (Date.now() - known.foundAtMs < failureKeptMs) {
+    if (Date.now() - known.foundAtMs < failureCacheMs) {
       return `${known.problem} (cached result; delete ${file} to probe again)`;
     }
   }

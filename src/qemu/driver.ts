@@ -23,13 +23,13 @@ import { GuardClient, startGuard } from './guard/client.ts';
 import { QemuGuest } from './guest/guest.ts';
 import { startTimeoutMs } from './guest/watchdog.ts';
 import type { GuestMachine } from './guest-machine.ts';
-import { nobodyListens } from './line-socket.ts';
+import { hasNoListener } from './line-socket.ts';
 import type { PathKind } from './path-kind.ts';
-import { PathLooks } from './path-probes.ts';
-import { endProcessesOf, vmsWithProcesses } from './processes.ts';
+import { PathProbes } from './path-probes.ts';
+import { killProcessesOf, vmsWithProcesses } from './processes.ts';
 import { QemuMachine, type QemuMachineOptions } from './qemu-machine.ts';
 import {
-  endsInTime,
+  deviceTimeout,
   guestFailed,
   isPlainWord,
   type LaunchRecord,
@@ -37,9 +37,9 @@ import {
   readLaunch,
   removeRunFiles,
   runFiles,
+  settlesWithin,
   socketPathProblem,
   tailOf,
-  unanswered,
   writeLaunch,
 } from './run-files.ts';
 
@@ -105,7 +105,7 @@ class QemuDriver implements GuestDriver {
   readonly #starting = new Map<VmId, GuestLaunch>();
   /** Work on the files of ended guests that has not finished yet. */
   readonly #clearing = new Map<VmId, Promise<unknown>>();
-  readonly #paths: PathLooks;
+  readonly #paths: PathProbes;
   #capabilities: HostCapabilities | null = null;
 
   constructor(options: GuestDriverOptions, machine: GuestMachine) {
@@ -113,7 +113,7 @@ class QemuDriver implements GuestDriver {
     this.#machine = machine;
     this.#clock = options.clock;
     this.#log = options.log;
-    this.#paths = new PathLooks(options.clock);
+    this.#paths = new PathProbes(options.clock);
   }
 
   get accelerator(): string {
@@ -139,7 +139,7 @@ class QemuDriver implements GuestDriver {
   }
 
   async pathProblem(path: string): Promise<string | null> {
-    const kind = await this.#paths.at(path);
+    const kind = await this.#paths.probe(path);
     return typeof kind === 'string' ? null : kind.problem;
   }
 
@@ -194,7 +194,7 @@ class QemuDriver implements GuestDriver {
     return this.#starting.has(vm) || this.#guests.has(vm);
   }
 
-  /** Throws if the guest can not be started, before anything is created. */
+  /** Throws if the guest cannot be started, before anything is created. */
   #check(launch: GuestLaunch, files: RunFiles): void {
     const refuse = (reason: string): HoldfastError => refusal(launch, reason);
     if (!isPlainWord(launch.vm) || !isPlainWord(launch.name))
@@ -242,7 +242,7 @@ class QemuDriver implements GuestDriver {
     const kinds = new Map<string, PathKind>();
     for (const disk of launch.disks) {
       if ('socket' in disk) continue;
-      const kind = await this.#paths.at(disk.path);
+      const kind = await this.#paths.probe(disk.path);
       if (typeof kind !== 'string') throw this.#unusable(launch, disk, kind.problem);
       kinds.set(disk.path, kind);
     }
@@ -253,14 +253,14 @@ class QemuDriver implements GuestDriver {
    * hangs, because another host may be able to start the VM. */
   async #prepare(launch: GuestLaunch, files: RunFiles): Promise<LaunchRecord> {
     const { vm } = launch;
-    if (this.#clearing.has(vm)) throw unanswered(launch.name, files);
+    if (this.#clearing.has(vm)) throw deviceTimeout(launch.name, files);
     const prepared = this.#clear(launch, files).then(() => this.#writeFiles(launch, files));
-    if (await endsInTime(prepared, this.#clock, startTimeoutMs)) return prepared;
+    if (await settlesWithin(prepared, this.#clock, startTimeoutMs)) return prepared;
     this.#clearLate(
       vm,
       prepared.then(() => removeRunFiles(files)),
     );
-    throw unanswered(launch.name, files);
+    throw deviceTimeout(launch.name, files);
   }
 
   async #writeFiles(launch: GuestLaunch, files: RunFiles): Promise<LaunchRecord> {
@@ -292,8 +292,8 @@ class QemuDriver implements GuestDriver {
     try {
       guard = await this.#connectGuard(files);
     } catch (error) {
-      if (!nobodyListens(error)) throw error;
-      if (!(await endProcessesOf(files, this.#clock))) {
+      if (!hasNoListener(error)) throw error;
+      if (!(await killProcessesOf(files, this.#clock))) {
         throw guestFailed(`VM ${launch.name}: processes of an earlier start do not exit`);
       }
       await removeRunFiles(files);
@@ -446,7 +446,7 @@ class QemuDriver implements GuestDriver {
     const isOfEarlierBoot = record?.boot !== undefined && record.boot !== bootId();
     const ended = isOfEarlierBoot
       ? Promise.resolve(true)
-      : endProcessesOf(files, this.#clock, hasProcesses, patienceMs);
+      : killProcessesOf(files, this.#clock, hasProcesses, patienceMs);
     const problem = await ended.then((isOver) => (isOver ? null : 'they do not exit'), String);
     if (record === null) {
       if (problem === null) return null;
@@ -460,7 +460,7 @@ class QemuDriver implements GuestDriver {
         const told = { vm, error: String(error) };
         this.#log.warn('cannot remove the run files of a stopped guest', told);
       });
-      if (!(await endsInTime(cleared, this.#clock, endsAtStartMs))) this.#clearLate(vm, cleared);
+      if (!(await settlesWithin(cleared, this.#clock, endsAtStartMs))) this.#clearLate(vm, cleared);
       return null;
     }
     const guest = this.#guestOf({ vm, name: record.name, epoch: record.epoch }, files, record);

@@ -16,7 +16,7 @@ export interface LineEvents {
 }
 
 /** Whether the error says that no process serves the socket: not busy, but gone. */
-export function nobodyListens(error: unknown): boolean {
+export function hasNoListener(error: unknown): boolean {
   if (!(error instanceof HoldfastError) || !(error.cause instanceof Error)) return false;
   const { code } = error.cause as NodeJS.ErrnoException;
   return code === 'ECONNREFUSED' || code === 'ENOENT';
@@ -78,11 +78,11 @@ export class LineSocket {
   }
 
   /** Stops reading, which blocks the sender, until `resume`. */
-  hold(): void {
+  pause(): void {
     this.#socket.pause();
   }
 
-  proceed(): void {
+  resume(): void {
     this.#socket.resume();
   }
 

@@ -5,14 +5,14 @@ import { execFile } from 'node:child_process';
 
 export type PathKind = 'file' | 'device';
 
-export const unanswered = 'its storage is not responding';
+export const notResponding = 'its storage is not responding';
 /** After this time the look-up is killed. The path may have been mounted anew since, and is then looked up again. */
 const killedAfterMs = 10_000;
 
 const typeMask = 0o170_000;
 const kindOfType: Readonly<Record<number, PathKind>> = { 0o100_000: 'file', 0o060_000: 'device' };
 
-/** The kind of disk that lies at the path, or why a guest can not have it as a disk. Symbolic links are followed. */
+/** The kind of disk that lies at the path, or why a guest cannot have it as a disk. Symbolic links are followed. */
 export function pathKind(path: string): Promise<PathKind | { readonly problem: string }> {
   const kind = new Promise<PathKind | { readonly problem: string }>((resolve) => {
     execFile(
@@ -20,7 +20,7 @@ export function pathKind(path: string): Promise<PathKind | { readonly problem: s
       ['--dereference', '--format=%f %F', '--', path],
       { env: { ...process.env, LC_ALL: 'C' }, timeout: killedAfterMs, killSignal: 'SIGKILL' },
       (error, out, said) => {
-        if (error?.killed === true) return resolve({ problem: unanswered });
+        if (error?.killed === true) return resolve({ problem: notResponding });
         if (error !== null) return resolve({ problem: reasonOf(said) ?? error.message });
         const [mode = '', ...type] = out.trim().split(' ');
         const kind = kindOfType[Number.parseInt(mode, 16) & typeMask];

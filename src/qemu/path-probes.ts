@@ -2,8 +2,8 @@
 // So there is at most one probe per path, and the caller always gets a result in time.
 
 import type { Clock } from '../ports/clock.ts';
-import { type PathKind, pathKind, unanswered } from './path-kind.ts';
-import { endsInTime } from './run-files.ts';
+import { notResponding, type PathKind, pathKind } from './path-kind.ts';
+import { settlesWithin } from './run-files.ts';
 
 /** A working file system answers within milliseconds. */
 const timeoutMs = 3000;
@@ -12,7 +12,7 @@ const freshMs = 1000;
 
 type Answer = PathKind | { readonly problem: string };
 
-export class PathLooks {
+export class PathProbes {
   readonly #clock: Clock;
   readonly #looks = new Map<string, Promise<Answer>>();
 
@@ -20,9 +20,9 @@ export class PathLooks {
     this.#clock = clock;
   }
 
-  async at(path: string): Promise<Answer> {
+  async probe(path: string): Promise<Answer> {
     const look = this.#looks.get(path) ?? this.#begin(path);
-    return (await endsInTime(look, this.#clock, timeoutMs)) ? look : { problem: unanswered };
+    return (await settlesWithin(look, this.#clock, timeoutMs)) ? look : { problem: notResponding };
   }
 
   #begin(path: string): Promise<Answer> {

@@ -20,7 +20,7 @@ const askedAtOnce = 64;
  * repeated. */
 const asked = new Map<string, Promise<string | null>>();
 
-/** The text of the file, empty if it can not be read; null if there is no answer in time. */
+/** The text of the file, empty if it cannot be read; null if there is no answer in time. */
 function read(path: string): Promise<string | null> {
   const before = asked.get(path);
   if (before !== undefined) return before;
@@ -40,7 +40,7 @@ function read(path: string): Promise<string | null> {
   return inTime;
 }
 
-/** The arguments of a process; empty if it is gone, only waits to be reaped, or can not be read in time. */
+/** The arguments of a process; empty if it is gone, only waits to be reaped, or cannot be read in time. */
 async function argumentsOf(pid: string): Promise<string[]> {
   let argv = await read(`/proc/${pid}/cmdline`);
   if (argv !== '') return argv?.split('\0') ?? [];
@@ -150,7 +150,7 @@ function signal(pid: number, name: 'SIGSTOP' | 'SIGKILL'): void {
 /** Kills the guest and its guard, whatever state they are in. Resolves to false if a process is left after `timeoutMs`.
  * `mayHaveSome` is false if the caller has already searched all processes and found none of this guest: with many
  * guests each search counts. */
-export async function endProcessesOf(
+export async function killProcessesOf(
   files: RunFiles,
   clock: Clock,
   mayHaveSome = true,

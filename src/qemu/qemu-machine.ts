@@ -7,7 +7,7 @@ import type { HostCapabilities } from '../model/vm/capabilities.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { GuestLaunch } from '../ports/guests.ts';
 import type { Log } from '../ports/log.ts';
-import { failureKeptMs, probeAccelerator } from './accelerator.ts';
+import { failureCacheMs, probeAccelerator } from './accelerator.ts';
 import { type BootImage, commandLine } from './command-line.ts';
 import { BridgeWatch } from './devices/bridge-watch.ts';
 import type { Accelerator } from './devices/cpu.ts';
@@ -18,7 +18,7 @@ import type { GuestMachine } from './guest-machine.ts';
 import type { PathKind } from './path-kind.ts';
 import { vmsWithProcesses } from './processes.ts';
 import { type QemuFeatures, qemuFeatures } from './qemu-features.ts';
-import { endsInTime, type RunFiles } from './run-files.ts';
+import { type RunFiles, settlesWithin } from './run-files.ts';
 
 export interface QemuMachineOptions {
   readonly host: string;
@@ -63,7 +63,8 @@ export class QemuMachine implements GuestMachine {
       (await vmsWithProcesses(resolve(runDir))).size > 0;
     if (options.accelerator === undefined) await machine.#chooseAccelerator(guestsRun);
     const known = machine.#watchFeatures();
-    if (!(await endsInTime(known, clock, featuresAtRestartMs)) && !(await guestsRun())) await known;
+    if (!(await settlesWithin(known, clock, featuresAtRestartMs)) && !(await guestsRun()))
+      await known;
     return machine;
   }
 
@@ -131,7 +132,7 @@ export class QemuMachine implements GuestMachine {
     log.info(`guests run with ${accelerator}: ${reason}`, { accelerator });
     if (accelerator === 'kvm') return;
     // KVM may have failed by chance, such as on a machine that was busy just then.
-    clock.after(failureKeptMs, () => {
+    clock.after(failureCacheMs, () => {
       this.#chooseAccelerator()
         .then(() => this.#readFeatures())
         .catch((error: unknown) => log.warn(`cannot probe KVM again: ${String(error)}`));

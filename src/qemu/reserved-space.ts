@@ -14,12 +14,12 @@ const spareIn = (runDir: string) => join(runDir, '.spare');
 
 /** Runs `work`; on ENOSPC releases a piece of the reserve and retries. Failed work must leave nothing behind. Rejects
  * with `disk-full` when the reserve is used up. */
-export async function withSpareRoom<T>(runDir: string, work: () => Promise<T>): Promise<T> {
+export async function withReservedSpace<T>(runDir: string, work: () => Promise<T>): Promise<T> {
   try {
     return await work();
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'ENOSPC') throw error;
-    if (await givePiece(runDir)) return withSpareRoom(runDir, work);
+    if (await givePiece(runDir)) return withReservedSpace(runDir, work);
     const text = `${runDir} has no space for the files of another guest`;
     throw new HoldfastError('disk-full', text, { cause: error });
   }

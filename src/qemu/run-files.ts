@@ -8,7 +8,7 @@ import type { Epoch, VmId } from '../model/ids.ts';
 import { bootId } from '../platform/linux/boot-id.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { GuestLaunch } from '../ports/guests.ts';
-import { withSpareRoom } from './reserved-space.ts';
+import { withReservedSpace } from './reserved-space.ts';
 
 export interface RunFiles {
   readonly dir: string;
@@ -54,7 +54,7 @@ export function runFiles(runDir: string, vm: VmId): RunFiles {
 /** `sun_path` has 108 bytes, the last of which is zero (unix(7)). */
 const maxSocketPathBytes = 107;
 
-/** Why the path can not be that of a Unix socket, or null. */
+/** Why the path cannot be that of a Unix socket, or null. */
 export function socketPathProblem(path: string): string | null {
   const bytes = Buffer.byteLength(path);
   if (bytes <= maxSocketPathBytes) return null;
@@ -133,7 +133,7 @@ export async function writeLaunch(
     mkdir(files.dir, { mode: 0o700 }).catch((error: NodeJS.ErrnoException) => {
       if (error.code !== 'EEXIST') throw error;
     });
-  await withSpareRoom(dirname(files.dir), make);
+  await withReservedSpace(dirname(files.dir), make);
   await writeRecord(files, record);
   return record;
 }
@@ -142,11 +142,11 @@ export async function writeLaunch(
 export async function writeRecord(files: RunFiles, record: LaunchRecord): Promise<void> {
   const text = `${JSON.stringify(record)}\n`;
   const write = () => writeFile(`${files.launch}.new`, text, { mode: 0o600 });
-  await withSpareRoom(dirname(files.dir), write);
+  await withReservedSpace(dirname(files.dir), write);
   await rename(`${files.launch}.new`, files.launch);
 }
 
-/** The launch record, or null if it is missing or can not be understood. */
+/** The launch record, or null if it is missing or cannot be understood. */
 export async function readLaunch(files: RunFiles): Promise<LaunchRecord | null> {
   try {
     const record: unknown = JSON.parse(await readFile(files.launch, 'utf8'));
@@ -171,12 +171,12 @@ export async function removeRunFiles(files: RunFiles): Promise<void> {
 }
 
 /** The error for a run directory whose device hangs. */
-export function unanswered(name: string, files: RunFiles): HoldfastError {
+export function deviceTimeout(name: string, files: RunFiles): HoldfastError {
   return guestFailed(`VM ${name}: the device that holds ${files.dir} is not responding`);
 }
 
 /** Whether the work on files settles in time, successfully or not. On a device that hangs it may never do so. */
-export function endsInTime(
+export function settlesWithin(
   work: Promise<unknown>,
   clock: Clock,
   timeoutMs: number,
@@ -203,7 +203,7 @@ const tailBytes = 2048;
  * device does not answer. */
 export async function tailOf(path: string, clock: Clock, offset = 0): Promise<string> {
   const tail = readTail(path, offset);
-  if (await endsInTime(tail, clock, readMs)) return tail;
+  if (await settlesWithin(tail, clock, readMs)) return tail;
   throw new Error(`${path}: its device is not responding`);
 }
 

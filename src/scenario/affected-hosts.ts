@@ -3,7 +3,7 @@
 import type { StepKind } from './scenario.ts';
 
 /** `hostsOfGuest`: the hosts that have a guest of the VM. */
-export function befallen(
+export function affectedHosts(
   step: StepKind,
   hostsOfGuest: (vm: string) => readonly string[],
 ): readonly string[] {

@@ -3,7 +3,7 @@
 
 import type { EventType } from '../model/events.ts';
 
-export const toldEvents: ReadonlySet<unknown> = new Set<EventType>([
+export const tracedEvents: ReadonlySet<unknown> = new Set<EventType>([
   'vm.ready',
   'vm.silent',
   'vm.hung',

@@ -2,7 +2,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, test, vi } from 'vitest';
 import { createClock } from '../../src/platform/clock.ts';
-import { bootProblem, probedOnce } from '../../src/qemu/accelerator.ts';
+import { bootProblem, cachedProbe } from '../../src/qemu/accelerator.ts';
 import { removeFolders, tempFolder } from './support.ts';
 
 afterAll(removeFolders);
@@ -11,7 +11,7 @@ test('the accelerator is tried out once for each boot of the machine', async () 
   const file = join(tempFolder(), 'accelerator.json');
   let probes = 0;
   const ask = async (subject = 'qemu') => {
-    const found = await probedOnce(file, subject, async () => {
+    const found = await cachedProbe(file, subject, async () => {
       probes += 1;
       return 'it stands still';
     });
@@ -32,23 +32,23 @@ test('the accelerator is tried out once for each boot of the machine', async () 
 
 test('guests that run do not wait for another try', async () => {
   const file = join(tempFolder(), 'accelerator.json');
-  await probedOnce(file, 'qemu', async () => 'it stands still');
+  await cachedProbe(file, 'qemu', async () => 'it stands still');
   const kept = JSON.parse(readFileSync(file, 'utf8')) as object;
   writeFileSync(file, JSON.stringify({ ...kept, foundAtMs: Date.now() - 2 * 3_600_000 }));
   let found: (problem: string | null) => void = () => {};
   const probe = () => new Promise<string | null>((resolve) => (found = resolve));
-  expect(await probedOnce(file, 'qemu', probe, async () => true)).toBe('it stands still');
+  expect(await cachedProbe(file, 'qemu', probe, async () => true)).toBe('it stands still');
   found(null);
   await vi.waitFor(() =>
     expect(JSON.parse(readFileSync(file, 'utf8'))).toMatchObject({ problem: null }),
   );
-  expect(await probedOnce(file, 'qemu', async () => 'asked again')).toBe(null);
+  expect(await cachedProbe(file, 'qemu', async () => 'asked again')).toBe(null);
 });
 
 test('an answer that can not be kept, as on a full device, keeps no daemon from its start', async () => {
   const file = join(tempFolder(), 'missing', 'accelerator.json');
-  expect(await probedOnce(file, 'qemu', async () => null)).toBe(null);
-  expect(await probedOnce(file, 'qemu', async () => 'it stands still')).toBe('it stands still');
+  expect(await cachedProbe(file, 'qemu', async () => null)).toBe(null);
+  expect(await cachedProbe(file, 'qemu', async () => 'it stands still')).toBe('it stands still');
 });
 
 test('nor does a full device that has no space for what is tried out', async () => {

@@ -3,7 +3,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { afterAll, afterEach, expect, test } from 'vitest';
 import { vmId } from '../../src/model/ids.ts';
-import { endProcessesOf } from '../../src/qemu/processes.ts';
+import { killProcessesOf } from '../../src/qemu/processes.ts';
 import { type RunFiles, runFiles } from '../../src/qemu/run-files.ts';
 import { clock } from '../support/guests.ts';
 import {
@@ -34,7 +34,7 @@ async function dying(): Promise<{ files: RunFiles; end(): void }> {
 test('a guest that still has its log open is waited for', async () => {
   const { files, end } = await dying();
   let gone = false;
-  const ended = endProcessesOf(files, clock).then((all) => {
+  const ended = killProcessesOf(files, clock).then((all) => {
     gone = all;
   });
   await new Promise((resolve) => clock.after(300, () => resolve(null)));
@@ -48,7 +48,7 @@ test('a guest that never closes its log is told as one that does not end', async
   const { files, end } = await dying();
   let nowMs = 0;
   const hasty = { ...clock, now: () => (nowMs += 4000), after: clock.after.bind(clock) };
-  expect(await endProcessesOf(files, hasty)).toBe(false);
+  expect(await killProcessesOf(files, hasty)).toBe(false);
   end();
 });
 
@@ -56,6 +56,6 @@ test('the log of a guest that was cleared away may be in use by anybody', async 
   const { files, end } = await dying();
   const other = runFiles(tempFolder(), vmId('vm2'));
   mkdirSync(other.dir);
-  expect(await endProcessesOf({ ...files, launch: other.launch }, clock)).toBe(true);
+  expect(await killProcessesOf({ ...files, launch: other.launch }, clock)).toBe(true);
   end();
 });

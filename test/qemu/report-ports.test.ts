@@ -13,18 +13,18 @@ const qemuWith = (open: readonly string[]) =>
 
 test('a guest is mute when it has neither port open, by what is asked and by what is told', async () => {
   const ports = new ReportPorts();
-  expect(ports.isMute).toBe(true);
-  await ports.look(qemuWith(['agent']));
-  expect(ports.isMute).toBe(false);
+  expect(ports.areAllClosed).toBe(true);
+  await ports.refresh(qemuWith(['agent']));
+  expect(ports.areAllClosed).toBe(false);
   ports.changed({ id: 'port-heartbeat', open: true });
   ports.changed({ id: 'port-agent', open: false });
-  expect(ports.isMute).toBe(false);
+  expect(ports.areAllClosed).toBe(false);
   ports.changed({ id: 'port-heartbeat', open: false });
-  expect(ports.isMute).toBe(true);
+  expect(ports.areAllClosed).toBe(true);
   ports.changed({ id: 'somebody-elses', open: true });
-  expect(ports.isMute).toBe(true);
-  await ports.look(qemuWith(['heartbeat']));
-  expect(ports.isMute).toBe(false);
-  await ports.look(qemuWith([]));
-  expect(ports.isMute).toBe(true);
+  expect(ports.areAllClosed).toBe(true);
+  await ports.refresh(qemuWith(['heartbeat']));
+  expect(ports.areAllClosed).toBe(false);
+  await ports.refresh(qemuWith([]));
+  expect(ports.areAllClosed).toBe(true);
 });

@@ -50,7 +50,7 @@ export function processesBelow(folder: string, root: number | null): number[] {
   return [...found];
 }
 
-/** Ends all processes of the demo; rejects if some can not be ended. */
+/** Ends all processes of the demo; rejects if some cannot be ended. */
 export async function endDemoProcesses(folder: string, patienceMs = 10_000): Promise<void> {
   const until = Date.now() + patienceMs;
   const told = new Set<number>();

@@ -1,7 +1,7 @@
 // `holdfast lab down`: removes persistent labs, and whatever a killed `lab run` left behind.
 
 import type { Command } from '@commander-js/extra-typings';
-import { isAtWork, type LabRecord, labs, remove } from '../../lab/labs.ts';
+import { isCreatorRunning, type LabRecord, labs, remove } from '../../lab/labs.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { UsageError } from '../shell/failure.ts';
 import { examples } from '../shell/help.ts';
@@ -29,7 +29,7 @@ export function addDown(lab: Command, open: OpenSession): void {
 /** The lab with this id, or all labs whose command is not at work any more: the others are only taken down by name. */
 function chosen(id: string | undefined): LabRecord[] {
   const all = labs();
-  if (id === undefined) return all.filter((lab) => !isAtWork(lab));
+  if (id === undefined) return all.filter((lab) => !isCreatorRunning(lab));
   const found = all.filter((lab) => lab.id === id);
   if (found.length === 0)
     throw new UsageError(`Lab ${id} does not exist.`, 'See `holdfast lab status`.');

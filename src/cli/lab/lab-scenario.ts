@@ -3,7 +3,7 @@
 import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { holdfast } from '../../lab/program.ts';
-import { refusals } from '../../lab/unsupported.ts';
+import { unsupportedFeatures } from '../../lab/unsupported.ts';
 import type { Scenario } from '../../scenario/scenario.ts';
 import { UsageError } from '../shell/failure.ts';
 import type { Io } from '../shell/io.ts';
@@ -13,7 +13,7 @@ import { parseScenario, readText } from '../sim/scenario-file.ts';
 export async function readLabScenario(io: Io, file: string): Promise<Scenario> {
   const text = await readText(file);
   const scenario = parseScenario(io, file, text);
-  const problems = refusals(text, scenario);
+  const problems = unsupportedFeatures(text, scenario);
   if (problems.length > 0) {
     for (const problem of problems) io.err(`${file}: ${problem}\n`);
     throw new UsageError(

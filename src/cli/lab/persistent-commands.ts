@@ -4,7 +4,7 @@ import { spawnSync } from 'node:child_process';
 import type { Command } from '@commander-js/extra-typings';
 import { createClient } from '../../api/client/client.ts';
 import { inHost } from '../../lab/infra/namespaces.ts';
-import { enter, isAtWork, type LabRecord, labs, remove } from '../../lab/labs.ts';
+import { enter, isCreatorRunning, type LabRecord, labs, remove } from '../../lab/labs.ts';
 import { bringUp, contextOf, socketOf } from '../../lab/persistent-lab.ts';
 import { holdfast } from '../../lab/program.ts';
 import { wholeNumber } from '../shell/arguments.ts';
@@ -87,7 +87,7 @@ interface Look {
 }
 
 async function look(lab: LabRecord): Promise<Look> {
-  const state = lab.kind === 'up' ? 'standing' : isAtWork(lab) ? 'running' : 'left';
+  const state = lab.kind === 'up' ? 'standing' : isCreatorRunning(lab) ? 'running' : 'left';
   const asked = lab.hosts.map(async (host) => {
     const client = createClient([socketOf(lab, host)], { questionTimeoutMs: 1000 });
     return { host, vms: await client.vms() };

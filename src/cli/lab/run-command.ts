@@ -50,9 +50,9 @@ export function addRun(lab: Command, open: OpenSession): void {
         io.out(json ? `${JSON.stringify(run.result)}\n` : report(io, run));
       const { result } = await runAndRemove(scenario, {
         guestIntervalMs: options.guestInterval ?? null,
-        endsWell: options.expectHealthy === true || options.endsWell === true,
+        expectHealthy: options.expectHealthy === true || options.endsWell === true,
         say: (text) => (json ? io.err(`${text}\n`) : io.out(`${text}\n`)),
-        tell: (line) => {
+        trace: (line) => {
           if (wantsTrace(options) && !json) io.out(`${line}\n`);
         },
         logs: options.logs ?? null,
@@ -62,30 +62,30 @@ export function addRun(lab: Command, open: OpenSession): void {
     });
 }
 
-interface Running {
+interface RunOptions {
   readonly guestIntervalMs: number | null;
-  readonly endsWell: boolean;
+  readonly expectHealthy: boolean;
   readonly say: (text: string) => void;
-  readonly tell: (line: string) => void;
+  readonly trace: (line: string) => void;
   readonly logs: string | null;
   /** Called before the lab is removed, because the removal may fail. */
   readonly show: (run: LabRun) => void;
 }
 
-async function runAndRemove(scenario: Scenario, running: Running): Promise<LabRun> {
-  const { logs, show, ...rest } = running;
+async function runAndRemove(scenario: Scenario, options: RunOptions): Promise<LabRun> {
+  const { logs, show, ...rest } = options;
   const hosts = scenario.cluster.hosts.map(({ name }) => name);
   const lab = enter({ kind: 'run', scenario: scenario.name, hosts });
   const reaper = startReaper(holdfast, ['lab', 'down', lab.id]);
   const stop = interruption('The lab');
-  const story = runLab({ lab, scenario, signal: stop.signal, ...rest });
+  const running = runLab({ lab, scenario, signal: stop.signal, ...rest });
   try {
-    const run = await Promise.race([story, stop.promise]);
+    const run = await Promise.race([running, stop.promise]);
     show(run);
     return run;
   } finally {
     stop.abort(new Error('the lab is shutting down'));
-    await story.catch(() => undefined);
+    await running.catch(() => undefined);
     if (logs !== null) saveLogs(lab.folder, logs);
     await remove(lab);
     stop.release();
@@ -93,7 +93,7 @@ async function runAndRemove(scenario: Scenario, running: Running): Promise<LabRu
   }
 }
 
-function report(io: Io, { result, violations, looked }: LabRun): string {
+function report(io: Io, { result, violations, sampling: looked }: LabRun): string {
   const lines = ['', ...resultLines(result, (format, text) => io.style(format, text))];
   for (const { text } of violations) lines.push(`broken: ${text}`);
   lines.push(

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import type { Command } from '@commander-js/extra-typings';
 import { inOwnTurn, settlePromises } from '../../platform/promises.ts';
 import { stepText } from '../../scenario/step-text.ts';
-import { strikeText } from '../../simulator/explore/fault-points.ts';
+import { faultPointText } from '../../simulator/explore/fault-points.ts';
 import { planOf } from '../../simulator/explore/plan.ts';
 import { wholeNumber } from '../shell/arguments.ts';
 import type { OpenSession } from '../shell/command.ts';
@@ -68,7 +68,7 @@ export function addExplore(sim: Command, open: OpenSession): void {
         jobs: Math.min(options.jobs ?? availableParallelism(), seeds),
         minutes: options.minutes ?? Number.POSITIVE_INFINITY,
         stopAfter: options.stopAfter,
-        isStoryOnly: !options.recovery,
+        skipsRecovery: !options.recovery,
         out: options.shrink ? options.out : null,
       });
       if (result.found > 0) throw new AlreadySaid();
@@ -82,7 +82,7 @@ async function replay(io: Io, seed: number, json: boolean): Promise<boolean> {
     const { cluster, vms } = plan.scenario;
     const places = vms.map((vm) => `${vm.name} on ${vm.components?.join(' ')}`).join(', ');
     say(`seed ${seed}: ${cluster.hosts.length} hosts, ${cluster.networks} networks; ${places}`);
-    for (const strike of plan.strikes) say(`fault point: ${strikeText(strike)}`);
+    for (const strike of plan.strikes) say(`fault point: ${faultPointText(strike)}`);
   }
   const settle = settlePromises();
   const result = await inOwnTurn(() => runSeed(plan, settle, json ? null : say));
@@ -116,7 +116,7 @@ interface RunOptions {
   readonly jobs: number;
   readonly minutes: number;
   readonly stopAfter: number;
-  readonly isStoryOnly: boolean;
+  readonly skipsRecovery: boolean;
   /** Folder for the shrunk findings; null if they are not to be shrunk. */
   readonly out: string | null;
   readonly json: boolean;
@@ -143,7 +143,7 @@ async function run(io: Io, options: RunOptions): Promise<PoolResult> {
     untilMs: startMs + options.minutes * 60_000,
     stopAfter: options.stopAfter,
     closed: io.closed,
-    isStoryOnly: options.isStoryOnly,
+    skipsRecovery: options.skipsRecovery,
     shrinkRuns: options.out === null ? 0 : shrinkRuns,
     onProgress,
     onFound,

@@ -14,7 +14,7 @@ export interface PoolOptions {
   readonly stopAfter: number;
   readonly closed: AbortSignal;
   /** Look for violated invariants only. */
-  readonly isStoryOnly: boolean;
+  readonly skipsRecovery: boolean;
   /** How many runs shrinking one finding may take; 0 if findings are not to be shrunk. */
   readonly shrinkRuns: number;
   readonly onProgress: (progress: Progress) => void;
@@ -53,7 +53,8 @@ export async function explorePool(options: PoolOptions): Promise<PoolResult> {
   function nextTask(): WorkerTask | null {
     if (!isOver()) {
       const { done, value } = seeds.next();
-      if (done !== true) return { task: 'explore', seed: value, isStoryOnly: options.isStoryOnly };
+      if (done !== true)
+        return { task: 'explore', seed: value, skipsRecovery: options.skipsRecovery };
     }
     const finding = toShrink.shift();
     if (finding === undefined || options.shrinkRuns === 0 || options.closed.aborted) return null;

@@ -6,7 +6,7 @@ import type { Scenario } from '../../scenario/scenario.ts';
 import { writeScenario } from '../../scenario/write.ts';
 import { asScenario } from '../../simulator/explore/as-scenario.ts';
 import { type Exploration, explore } from '../../simulator/explore/explore-run.ts';
-import { strikeText } from '../../simulator/explore/fault-points.ts';
+import { faultPointText } from '../../simulator/explore/fault-points.ts';
 import type { Plan } from '../../simulator/explore/plan.ts';
 import { shrink } from '../../simulator/explore/shrink.ts';
 import { runScenario } from '../../simulator/run/run.ts';
@@ -24,9 +24,9 @@ export function runSeed(
   plan: Plan,
   settle: () => void,
   log: ((line: string) => void) | null = null,
-  isStoryOnly = false,
+  skipsRecovery = false,
 ): Exploration {
-  return explore(plan, { settle, crc32, log, isStoryOnly });
+  return explore(plan, { settle, crc32, log, skipsRecovery });
 }
 
 /** The first finding of a run, or null. */
@@ -83,7 +83,7 @@ function commentOf(plan: Plan, small: Plan, replays: boolean): string[] {
     'This file alone does NOT reproduce the failure. It also needs what a scenario file cannot express:',
     `Guests wrote to ${blocks} blocks, every ${intervalMs} ms.`,
     ...late,
-    ...small.strikes.map((strike) => `Fault point: ${strikeText(strike)}.`),
+    ...small.strikes.map((strike) => `Fault point: ${faultPointText(strike)}.`),
   ];
 }
 

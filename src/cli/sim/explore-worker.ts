@@ -7,7 +7,7 @@ import { planOf } from '../../simulator/explore/plan.ts';
 import { type Finding, findingOf, runSeed, shrinkFound } from './explore-seed.ts';
 
 export type WorkerTask =
-  | { readonly task: 'explore'; readonly seed: number; readonly isStoryOnly: boolean }
+  | { readonly task: 'explore'; readonly seed: number; readonly skipsRecovery: boolean }
   | { readonly task: 'shrink'; readonly seed: number; readonly maxRuns: number };
 
 /** Messages from a thread; the first one says that it is ready. */
@@ -49,9 +49,9 @@ parentPort?.on('message', (message: WorkerTask) => {
   });
 });
 
-async function explored(asked: { seed: number; isStoryOnly: boolean }): Promise<WorkerReply> {
-  const { seed, isStoryOnly } = asked;
-  const run = await inOwnTurn(() => runSeed(planOf(seed), settle, null, isStoryOnly));
+async function explored(asked: { seed: number; skipsRecovery: boolean }): Promise<WorkerReply> {
+  const { seed, skipsRecovery } = asked;
+  const run = await inOwnTurn(() => runSeed(planOf(seed), settle, null, skipsRecovery));
   const { simulatedMs, events, done } = run;
   return { task: 'explore', seed, simulatedMs, events, faults: done.length, found: findingOf(run) };
 }

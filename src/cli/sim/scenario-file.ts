@@ -22,7 +22,7 @@ export async function readScenarioFile(io: Io, file: string): Promise<Scenario> 
   return scenario;
 }
 
-/** Throws UsageError if the file can not be read. */
+/** Throws UsageError if the file cannot be read. */
 export async function readText(file: string): Promise<string> {
   try {
     return await readFile(file, 'utf8');

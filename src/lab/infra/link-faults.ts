@@ -10,7 +10,7 @@ import { addressOf, interfaceOf, networkNames } from './namespaces.ts';
 
 const perMillion = 1_000_000;
 
-export class Cuts {
+export class LinkFaults {
   readonly #hosts: readonly string[];
   readonly #shared: boolean;
   readonly #loss: Readonly<Record<Network, number>>;

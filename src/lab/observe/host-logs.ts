@@ -2,7 +2,7 @@
 // run and the times of its failovers come from here. Only the structured fields are interpreted, never the message.
 
 import type { EventType } from '../../model/events.ts';
-import { toldEvents } from '../../scenario/logged-events.ts';
+import { tracedEvents } from '../../scenario/logged-events.ts';
 import { Tail } from './tail.ts';
 
 export interface Entry {
@@ -10,7 +10,7 @@ export interface Entry {
   readonly at: number;
   readonly host: string;
   readonly level: string;
-  readonly room: string;
+  readonly module: string;
   readonly message: string;
   /** The event's type, if the line is about an event. */
   readonly event: EventType | null;
@@ -19,7 +19,7 @@ export interface Entry {
   readonly vm: string | null;
 }
 
-export class Diary {
+export class HostLogs {
   readonly #tails: readonly { readonly host: string; readonly tail: Tail }[];
 
   constructor(logs: readonly { readonly name: string; readonly log: string }[]) {
@@ -27,7 +27,7 @@ export class Diary {
   }
 
   /** New entries since the last call, sorted by time. */
-  news(): Entry[] {
+  readNew(): Entry[] {
     const entries = this.#tails.flatMap(({ host, tail }) =>
       tail.lines().flatMap((line) => entryOf(host, line) ?? []),
     );
@@ -47,7 +47,7 @@ function entryOf(host: string, line: string): Entry | null {
           at: Date.now(),
           host,
           level: 'error',
-          room: 'node',
+          module: 'node',
           message: line,
           event: null,
           point: null,
@@ -61,7 +61,7 @@ function entryOf(host: string, line: string): Entry | null {
     at: Date.parse(text('time')),
     host,
     level: text('level'),
-    room: (room.startsWith(`${host}/`) ? room.slice(host.length + 1) : room) || 'daemon',
+    module: (room.startsWith(`${host}/`) ? room.slice(host.length + 1) : room) || 'daemon',
     message: text('message'),
     event: event === '' ? null : (event as EventType),
     point: text('point') || null,
@@ -70,7 +70,7 @@ function entryOf(host: string, line: string): Entry | null {
 }
 
 /** Whether the entry belongs in the story of a run. */
-export function isTold({ room, event, level }: Entry): boolean {
+export function isTraced({ module: room, event, level }: Entry): boolean {
   if (level === 'debug') return false;
-  return room !== 'events' || toldEvents.has(event);
+  return room !== 'events' || tracedEvents.has(event);
 }

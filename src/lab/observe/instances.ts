@@ -70,7 +70,7 @@ export class Instances {
 export const stateOf = ({ states }: Instance): InstanceState => states.at(-1)?.state ?? 'gone';
 
 /** Since when the instance has not been running; null if it is running. */
-export function stoodSince({ states }: Instance): number | null {
+export function stoppedSince({ states }: Instance): number | null {
   const last = states.findLastIndex(({ state }) => state === 'running');
   return states[last + 1]?.at ?? null;
 }

@@ -4,12 +4,12 @@ import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import type { Change } from './instances.ts';
 import type { ObserverData } from './observer-worker.ts';
-import type { Doubled, Watched } from './sampler.ts';
+import type { DoubleRun, Watched } from './sampler.ts';
 
 interface Message {
   readonly at: number;
   readonly changes: readonly Change[];
-  readonly doubled: readonly Doubled[];
+  readonly doubled: readonly DoubleRun[];
 }
 
 export class Observer {
@@ -23,7 +23,7 @@ export class Observer {
 
   constructor(
     watched: Watched,
-    events: { change(change: Change): void; doubled(doubled: Doubled): void },
+    events: { change(change: Change): void; doubled(doubled: DoubleRun): void },
   ) {
     const data: ObserverData = { watched, stop: this.#stop };
     const ending = import.meta.url.endsWith('.ts') ? '.ts' : '.js';

@@ -11,10 +11,10 @@ import {
 } from '../../scenario/run-counts.ts';
 import type { CounterName, RecoveryResult } from '../../scenario/scenario.ts';
 import type { Entry } from './host-logs.ts';
-import { type Change, type Instance, Instances, stoodSince } from './instances.ts';
+import { type Change, type Instance, Instances, stoppedSince } from './instances.ts';
 
 /** What happened, in milliseconds since 1970. */
-export type Happened =
+export type RunEvent =
   | { readonly what: 'change'; readonly at: number; readonly change: Change }
   | { readonly what: 'entry'; readonly at: number; readonly entry: Entry }
   /** A fault struck these hosts: VMs that stop there from now on failed at this time. */
@@ -28,7 +28,7 @@ export interface RunRecord {
 }
 
 /** Replays all that happened, in order of time. Counting begins at `zero`. */
-export function recordOf(story: readonly Happened[], zero: number): RunRecord {
+export function recordOf(story: readonly RunEvent[], zero: number): RunRecord {
   const replay = new Replay(zero);
   for (const one of story.toSorted((a, b) => a.at - b.at)) replay.take(one);
   return replay;
@@ -50,7 +50,7 @@ class Replay implements RunRecord {
     this.#zero = zero;
   }
 
-  take(one: Happened): void {
+  take(one: RunEvent): void {
     if (one.what === 'change') this.#changed(one.change);
     else if (one.what === 'entry') this.#told(one.entry);
     else if (one.what === 'switchedOff') this.#switchedOff.add(one.vm);
@@ -100,7 +100,7 @@ class Replay implements RunRecord {
       vm,
       from: before.host,
       to: instance.host,
-      failedAtMs: this.#failedAtMs(before.host, stoodSince(before) ?? at),
+      failedAtMs: this.#failedAtMs(before.host, stoppedSince(before) ?? at),
       ...moments,
       startedAtMs: Math.min(Math.round(at - this.#zero), heardAtMs ?? Number.POSITIVE_INFINITY),
       guestReadyAtMs: heardAtMs,

@@ -24,7 +24,7 @@ export interface Watched {
 }
 
 /** Several guests of one VM ran at the same time. */
-export interface Doubled {
+export interface DoubleRun {
   readonly at: number;
   readonly vm: string;
   readonly hosts: readonly string[];
@@ -32,7 +32,7 @@ export interface Doubled {
 
 export interface Sample {
   readonly changes: readonly Change[];
-  readonly doubled: readonly Doubled[];
+  readonly doubled: readonly DoubleRun[];
 }
 
 interface Known {
@@ -82,8 +82,8 @@ export class Sampler {
     return { changes, doubled: this.#doubles(running, now) };
   }
 
-  #doubles(running: ReadonlyMap<string, readonly number[]>, now: number): Doubled[] {
-    const found: Doubled[] = [];
+  #doubles(running: ReadonlyMap<string, readonly number[]>, now: number): DoubleRun[] {
+    const found: DoubleRun[] = [];
     for (const vm of this.#watched.vms) {
       // The processes were looked at one after the other. Only those that still run after the last one was seen ran
       // together.

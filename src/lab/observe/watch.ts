@@ -2,11 +2,11 @@
 // and checks only the invariants.
 
 import type { LabHost } from '../host.ts';
-import { type Diary, type Entry, isTold } from './host-logs.ts';
+import { type Entry, type HostLogs, isTraced } from './host-logs.ts';
 import { type Change, Instances } from './instances.ts';
 import { Observer } from './observer.ts';
 import { Tail } from './tail.ts';
-import { Numbers } from './write-ledger.ts';
+import { WriteLedger } from './write-ledger.ts';
 
 export interface WatchedVm {
   readonly id: string;
@@ -23,7 +23,7 @@ export interface Violation {
 export interface WatchOptions {
   readonly hosts: readonly LabHost[];
   readonly vms: readonly WatchedVm[];
-  readonly diary: Diary;
+  readonly hostLogs: HostLogs;
   readonly onViolation: (violation: Violation) => void;
   readonly onEntry: (entry: Entry) => void;
   /** `vm` of the change is the VM's name, not its id. */
@@ -37,7 +37,7 @@ export class Watch {
   readonly observer: Observer;
   readonly #options: WatchOptions;
   readonly #nameOf: ReadonlyMap<string, string>;
-  readonly #numbers = new Map<string, Numbers>();
+  readonly #numbers = new Map<string, WriteLedger>();
   readonly #consoles: { readonly vm: string; readonly host: string; readonly tail: Tail }[] = [];
   readonly #timer: NodeJS.Timeout;
 
@@ -46,7 +46,7 @@ export class Watch {
     const { hosts, vms } = options;
     this.#nameOf = new Map(vms.map(({ id, name }) => [id, name]));
     for (const { id, name } of vms) {
-      this.#numbers.set(name, new Numbers(name));
+      this.#numbers.set(name, new WriteLedger(name));
       for (const host of hosts) {
         const tail = new Tail(`${host.runDir}/${id}/serial.log`);
         this.#consoles.push({ vm: name, host: host.name, tail });
@@ -68,8 +68,8 @@ export class Watch {
     this.#timer = setInterval(() => this.#look(), lookEveryMs);
   }
 
-  numbers(vm: string): Numbers {
-    return this.#numbers.get(vm) as Numbers;
+  ledger(vm: string): WriteLedger {
+    return this.#numbers.get(vm) as WriteLedger;
   }
 
   /** Stops watching, after a last look. */
@@ -96,9 +96,9 @@ export class Watch {
   }
 
   #look(): void {
-    for (const entry of this.#options.diary.news()) {
+    for (const entry of this.#options.hostLogs.readNew()) {
       // Ids are replaced only in entries that are told, because a fault's text may contain the ids of VMs.
-      const message = isTold(entry)
+      const message = isTraced(entry)
         ? entry.message.replace(/[0-9a-f]{32}/g, (id) => this.#name(id))
         : entry.message;
       this.#options.onEntry({ ...entry, message });
@@ -113,11 +113,11 @@ export class Watch {
   }
 
   #turn(vm: string, host: string): number {
-    return this.numbers(vm).speaker === host ? 0 : 1;
+    return this.ledger(vm).lastHost === host ? 0 : 1;
   }
 
   #report(vm: string, host: string, line: string): void {
-    const numbers = this.numbers(vm);
+    const numbers = this.ledger(vm);
     const before = numbers.faults.length;
     numbers.take(host, line);
     for (const { text } of numbers.faults.slice(before)) {

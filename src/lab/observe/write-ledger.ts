@@ -8,7 +8,7 @@ export interface Fault {
   readonly text: string;
 }
 
-export class Numbers {
+export class WriteLedger {
   readonly #vm: string;
   /** The last number that was acknowledged, and on which host a guest reported last. */
   #wrote = 0;
@@ -25,7 +25,7 @@ export class Numbers {
   }
 
   /** The host whose lines come first if several hosts have new ones: the one that reported last. */
-  get speaker(): string {
+  get lastHost(): string {
     return this.#host;
   }
 

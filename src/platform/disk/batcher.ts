@@ -7,21 +7,21 @@
 
 import type { FileHandle } from 'node:fs/promises';
 import { type FileCall, maxBatch, runBatch } from '../linux/aio.ts';
-import type { CallLine } from '../linux/call-limiter.ts';
+import type { CallLimiter } from '../linux/call-limiter.ts';
 
 interface Gathered extends FileCall {
   readonly done: (isWhole: boolean) => void;
 }
 
-export class SmallCalls {
+export class CallBatcher {
   readonly #kind: 'read' | 'write';
   readonly #handle: FileHandle;
-  readonly #line: CallLine;
+  readonly #line: CallLimiter;
   #gathered: Gathered[] = [];
   /** The kernel does not support batches for this file. */
   #isRefused = false;
 
-  constructor(kind: 'read' | 'write', handle: FileHandle, line: CallLine) {
+  constructor(kind: 'read' | 'write', handle: FileHandle, line: CallLimiter) {
     this.#kind = kind;
     this.#handle = handle;
     this.#line = line;

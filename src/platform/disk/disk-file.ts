@@ -11,11 +11,11 @@ import { fdatasync, read, writev } from 'node:fs';
 import type { FileHandle } from 'node:fs/promises';
 import { InFlight } from '../../model/in-flight.ts';
 import { DiskError, type DiskFile } from '../../ports/disk.ts';
-import { DeviceLines } from '../linux/call-limiter.ts';
+import { DeviceLimiters } from '../linux/call-limiter.ts';
 import { dropCached } from '../linux/fadvise.ts';
 import { punchHole } from '../linux/fallocate.ts';
 import { isHole } from '../linux/seek-data.ts';
-import { SmallCalls } from './batcher.ts';
+import { CallBatcher } from './batcher.ts';
 
 type Done = (error: DiskError | null) => void;
 
@@ -46,7 +46,7 @@ export function toDiskError(error: unknown, what: string): DiskError {
 export async function openDiskFile(
   handle: FileHandle,
   name: string,
-  lines = new DeviceLines(),
+  lines = new DeviceLimiters(),
 ): Promise<DiskFile> {
   return new NodeDiskFile(handle, name, (await handle.stat()).size, lines);
 }
@@ -55,22 +55,22 @@ class NodeDiskFile implements DiskFile {
   sizeBytes: number;
   readonly #handle: FileHandle;
   readonly #name: string;
-  readonly #lines: DeviceLines;
-  readonly #reads: SmallCalls;
-  readonly #writes: SmallCalls;
+  readonly #lines: DeviceLimiters;
+  readonly #reads: CallBatcher;
+  readonly #writes: CallBatcher;
   #failure: DiskError | null = null;
   #syncing = false;
   #waiting: Done[] = [];
   readonly #underWay = { reads: new InFlight(), changes: new InFlight() };
   #closed: Promise<void> | null = null;
 
-  constructor(handle: FileHandle, name: string, sizeBytes: number, lines: DeviceLines) {
+  constructor(handle: FileHandle, name: string, sizeBytes: number, lines: DeviceLimiters) {
     this.#handle = handle;
     this.#name = name;
     this.#lines = lines;
     this.sizeBytes = sizeBytes;
-    this.#reads = new SmallCalls('read', handle, lines.calls);
-    this.#writes = new SmallCalls('write', handle, lines.calls);
+    this.#reads = new CallBatcher('read', handle, lines.calls);
+    this.#writes = new CallBatcher('write', handle, lines.calls);
     forgotten.register(this, handle);
   }
 
@@ -238,7 +238,7 @@ class NodeDiskFile implements DiskFile {
 
   async dropCached(): Promise<void> {
     try {
-      await this.#lines.calls.take(() => dropCached(this.#handle.fd));
+      await this.#lines.calls.runAsync(() => dropCached(this.#handle.fd));
     } catch (error) {
       throw toDiskError(error, `dropping the cached pages of ${this.#name}`);
     }
@@ -247,7 +247,7 @@ class NodeDiskFile implements DiskFile {
   async resize(sizeBytes: number): Promise<void> {
     if (this.#failure !== null) throw this.#failure;
     try {
-      await this.#lines.calls.take(() => this.#handle.truncate(sizeBytes));
+      await this.#lines.calls.runAsync(() => this.#handle.truncate(sizeBytes));
     } catch (error) {
       throw toDiskError(error, `resizing ${this.#name}`);
     }

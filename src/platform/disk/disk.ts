@@ -10,15 +10,15 @@ import { crc32 } from 'node:zlib';
 import { HoldfastError } from '../../model/errors.ts';
 import { identityFile } from '../../ports/device.ts';
 import { DiskError, type LocalDisk } from '../../ports/disk.ts';
-import { type DeviceBelow, deviceBelow } from '../linux/block-device-info.ts';
+import { type BlockDeviceInfo, blockDeviceOf } from '../linux/block-device-info.ts';
 import { bootId } from '../linux/boot-id.ts';
-import { DeviceLines } from '../linux/call-limiter.ts';
-import { haveWrittenInPlace } from '../linux/nocow.ts';
+import { DeviceLimiters } from '../linux/call-limiter.ts';
+import { disableCopyOnWrite } from '../linux/nocow.ts';
 import { openDiskFile, toDiskError } from './disk-file.ts';
 import { syncFolder } from './durable-file.ts';
 import { makeFolder } from './mkdir.ts';
 import { lockStore } from './store-lock.ts';
-import { BootNotes } from './sync-failure-marks.ts';
+import { SyncFailureMarks } from './sync-failure-marks.ts';
 
 const lockName = '.lock';
 
@@ -76,11 +76,11 @@ export async function openExistingFolder(folder: string): Promise<NodeDisk> {
 async function locked(folder: string, hold?: () => Promise<number>): Promise<NodeDisk> {
   const lock = await lockStore(join(folder, lockName));
   try {
-    await haveWrittenInPlace(folder);
-    const device = await deviceBelow(folder);
+    await disableCopyOnWrite(folder);
+    const device = await blockDeviceOf(folder);
     const boot = await incarnationOf(folder, device);
     const place = await stat(folder); // a device may have several stores
-    const notes = new BootNotes(`${boot}/${place.ino}`, folder);
+    const notes = new SyncFailureMarks(`${boot}/${place.ino}`, folder);
     const held = (await hold?.()) ?? null;
     return makeDisk(folder, held, place, boot, notes, device, () => lock.release());
   } catch (error) {
@@ -91,9 +91,9 @@ async function locked(folder: string, hold?: () => Promise<number>): Promise<Nod
 
 /** Identifies how long un-synced writes live: in the page cache of this boot, and for this mount of their file system.
  * A file system that gave up, or whose device was taken out, has lost them when it is mounted again. */
-async function incarnationOf(folder: string, device: DeviceBelow | null): Promise<string> {
+async function incarnationOf(folder: string, device: BlockDeviceInfo | null): Promise<string> {
   const { dev } = await stat(folder);
-  const mounting = device?.mounting ?? '';
+  const mounting = device?.mountId ?? '';
   return `${bootId()}/${dev.toString(16)}${mounting === '' ? '' : `/${mounting}`}`;
 }
 
@@ -102,12 +102,12 @@ function makeDisk(
   held: number | null,
   place: { readonly dev: number; readonly ino: number },
   boot: string,
-  notes: BootNotes,
-  device: DeviceBelow | null,
+  notes: SyncFailureMarks,
+  device: BlockDeviceInfo | null,
   release: () => void,
 ): NodeDisk {
   /** One set of limiters per folder: register writes are small and urgent, while components have gigabytes to write. */
-  const lines = new Map<string, DeviceLines>();
+  const lines = new Map<string, DeviceLimiters>();
   const root = held === null ? folder : `/proc/self/fd/${held}`;
   let incarnation = boot;
   const settled = notes.losses().then((losses) => {
@@ -145,9 +145,9 @@ function makeDisk(
     await syncFolder(root);
   }
 
-  function linesOf(name: string): DeviceLines {
+  function linesOf(name: string): DeviceLimiters {
     const of = dirname(name);
-    const known = lines.get(of) ?? new DeviceLines(() => notes.syncBegan());
+    const known = lines.get(of) ?? new DeviceLimiters(() => notes.syncBegan());
     lines.set(of, known);
     return known;
   }
@@ -156,7 +156,7 @@ function makeDisk(
     if (isClosed) throw new DiskError('failed', `${what}: ${folder} is closed`);
     calls += 1;
     try {
-      return await linesOf(name).calls.take(action);
+      return await linesOf(name).calls.runAsync(action);
     } catch (error) {
       throw explained(error, what);
     } finally {
@@ -204,7 +204,7 @@ function makeDisk(
       }),
     // Removing a file takes as long as discarding all of its data, so it shares the limiter of discards.
     remove: (name) =>
-      linesOf(name).discards.take(() =>
+      linesOf(name).discards.runAsync(() =>
         attempt(`removing ${name}`, name, async () => {
           const path = join(root, checked(name));
           try {
@@ -234,7 +234,7 @@ function makeDisk(
         const { bsize, blocks, bfree, bavail, files, ffree } = statfsSync(root);
         // Without a free inode there is no room for one more file; some file systems do not count them.
         const hasInodes = files === 0 || ffree > 0;
-        // Counted like `df` does: space that is reserved for root or by a quota can not be used.
+        // Counted like `df` does: space that is reserved for root or by a quota cannot be used.
         return {
           totalBytes: bsize * (blocks - bfree + bavail),
           freeBytes: hasInodes ? bsize * bavail : 0,

@@ -24,7 +24,7 @@ const losses = '.losses';
 
 const syncfs = koffi.load('libc.so.6').func('int syncfs(int fd)');
 
-export class BootNotes implements Doubts {
+export class SyncFailureMarks implements Doubts {
   readonly #folder: string;
   readonly #storeFolder: string;
   #longSyncs = 0;
@@ -47,7 +47,7 @@ export class BootNotes implements Doubts {
       mkdirSync(this.#folder, { recursive: true, mode: 0o700 });
       writeFileSync(this.#at(name), text);
     } catch {
-      // If even this memory can not be written, there is no way to tell the next daemon.
+      // If even this memory cannot be written, there is no way to tell the next daemon.
     }
   }
 

@@ -4,16 +4,16 @@ import { readFileSync } from 'node:fs';
 import { lstat, open, readdir, readFile, realpath, stat } from 'node:fs/promises';
 import { basename } from 'node:path';
 
-export interface DeviceBelow {
+export interface BlockDeviceInfo {
   /** Identifies this mount of the device's file system; empty if the file system does not show itself in /sys/fs. */
-  readonly mounting: string;
+  readonly mountId: string;
   /** Number of writes that the device has completed, whoever asked for them; null if it is gone. */
   endedWrites(): number | null;
 }
 
 /** The block device below the folder. Null if there is none, or the file system does not say which (ZFS, NFS, FUSE).
  * `sys`: where the kernel's `sysfs` is mounted. */
-export async function deviceBelow(folder: string, sys = '/sys'): Promise<DeviceBelow | null> {
+export async function blockDeviceOf(folder: string, sys = '/sys'): Promise<BlockDeviceInfo | null> {
   const { dev } = await stat(folder);
   for (const device of [dev, await mountedFrom(folder)]) {
     const path = `${sys}/dev/block/${numbersOf(device)}`;
@@ -25,7 +25,7 @@ export async function deviceBelow(folder: string, sys = '/sys'): Promise<DeviceB
       if (ended === null) return null;
       return hidden.reduce((sum, one) => sum + (endedWritesIn(`${one}/stat`) ?? 0), ended);
     };
-    return { mounting: await mountingOf(basename(place)), endedWrites };
+    return { mountId: await mountingOf(basename(place)), endedWrites };
   }
   return null;
 }

@@ -9,7 +9,7 @@
 const threads = Number(process.env['UV_THREADPOOL_SIZE']) || 4;
 const threadsOfDevice = Math.max(1, Math.min(4, Math.floor(threads / 2)));
 
-export class CallLine {
+export class CallLimiter {
   readonly #atOnce: number;
   readonly #waiting: ((ended: () => void) => void)[] = [];
   #running = 0;
@@ -45,7 +45,7 @@ export class CallLine {
   }
 
   /** Like `run`, for work that ends when its promise settles. */
-  take<T>(work: () => Promise<T>): Promise<T> {
+  runAsync<T>(work: () => Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       this.run((ended) => void work().finally(ended).then(resolve, reject));
     });
@@ -53,17 +53,17 @@ export class CallLine {
 }
 
 /** The limiters of one device. */
-export class DeviceLines {
-  readonly calls = new CallLine(threadsOfDevice);
+export class DeviceLimiters {
+  readonly calls = new CallLimiter(threadsOfDevice);
   /** Discards wait here first, and then in `calls`: a guest that trims a whole disk must not keep reads and writes
    * waiting. */
-  readonly discards = new CallLine(Math.ceil(threadsOfDevice / 2));
+  readonly discards = new CallLimiter(Math.ceil(threadsOfDevice / 2));
   /** Syncs have their own limiter: one may have gigabytes to write, and must not block reads from the cache. */
-  readonly syncs = new CallLine(threadsOfDevice);
+  readonly syncs = new CallLimiter(threadsOfDevice);
   /** Called when a sync begins. Returns a function to call when the sync has ended and its callers know how. */
   readonly syncBegan: () => (hasFailed: boolean) => void;
 
-  constructor(syncBegan: DeviceLines['syncBegan'] = () => () => {}) {
+  constructor(syncBegan: DeviceLimiters['syncBegan'] = () => () => {}) {
     this.syncBegan = syncBegan;
   }
 }

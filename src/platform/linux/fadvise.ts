@@ -2,11 +2,11 @@
 // failed sync some of them differ from what is on the device.
 
 import koffi from 'koffi';
-import { CallLine } from './call-limiter.ts';
+import { CallLimiter } from './call-limiter.ts';
 
 const dontNeed = 4;
 /** Limited, because after a reboot all components of a host are opened at once. */
-const line = new CallLine(16);
+const line = new CallLimiter(16);
 
 const fadvise = koffi
   .load('libc.so.6')

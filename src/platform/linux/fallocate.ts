@@ -3,11 +3,11 @@
 
 import { getSystemErrorName } from 'node:util';
 import koffi from 'koffi';
-import { CallLine } from './call-limiter.ts';
+import { CallLimiter } from './call-limiter.ts';
 
 /** FALLOC_FL_KEEP_SIZE | FALLOC_FL_PUNCH_HOLE */
 const mode = 1 | 2;
-const line = new CallLine(64);
+const line = new CallLimiter(64);
 
 const fallocate = koffi
   .load('libc.so.6')

@@ -16,7 +16,7 @@ const ioctl = koffi
   .func('int ioctl(int fd, unsigned long request, _Inout_ uint32_t *flags)');
 
 /** Applies to files and folders that are made in this folder from now on. */
-export async function haveWrittenInPlace(folder: string): Promise<void> {
+export async function disableCopyOnWrite(folder: string): Promise<void> {
   const handle = await open(folder, constants.O_DIRECTORY);
   const call = (request: number, flags: Uint32Array) =>
     new Promise<boolean>((resolve) => {

@@ -2,15 +2,15 @@
 // replaces other pages in memory with pages of zeros. Copying a thin disk would read little else.
 
 import koffi from 'koffi';
-import { CallLine } from './call-limiter.ts';
+import { CallLimiter } from './call-limiter.ts';
 
 const seekData = 3;
 /** Enough for four calls to each of the sixteen devices that may hang (bin/holdfast). */
-const line = new CallLine(64);
+const line = new CallLimiter(64);
 
 const lseek = koffi.load('libc.so.6').func('int64_t lseek(int fd, int64_t offset, int whence)');
 
-/** Runs on libuv's threads, like Node's own file calls. Also false if the file system can not tell. */
+/** Runs on libuv's threads, like Node's own file calls. Also false if the file system cannot tell. */
 export function isHole(
   fd: number,
   offset: number,

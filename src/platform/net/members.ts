@@ -53,7 +53,7 @@ const writeAgainMs = 10_000;
 /** Whoever removes a host waits no longer than this for the device. */
 const savedWithinMs = 10_000;
 
-/** Throws `bad-request` for a file that can not be understood; a missing one is an empty list. */
+/** Throws `bad-request` for a file that cannot be understood; a missing one is an empty list. */
 export async function openMembers(path: string): Promise<Members> {
   const { members: loaded, otherFields } = await load(path);
   const format = (members: ReadonlyMap<HostId, Member>): string =>

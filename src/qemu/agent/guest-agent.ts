@@ -94,7 +94,7 @@ export class GuestAgent {
     socket.handle({
       bytes: (count) => {
         this.#heardBytes += count;
-        if (this.#heardBytes > maxHeardBytes) socket.hold();
+        if (this.#heardBytes > maxHeardBytes) socket.pause();
         if (this.#asksAddresses && this.#heardBytes > maxLineBytes) this.#answerTooLong();
       },
       line: (text) => {
@@ -120,7 +120,7 @@ export class GuestAgent {
     this.#asksAddresses = command === addressesCommand;
     this.#heardBytes = 0;
     this.#socket?.write(JSON.stringify(question));
-    this.#socket?.proceed();
+    this.#socket?.resume();
     this.#await();
   }
 
@@ -159,7 +159,7 @@ export class GuestAgent {
   /** Stops reading until the next question, or until the connection ends for want of an answer. */
   #listenNoMore(): void {
     this.#isAsking = false;
-    this.#socket?.hold();
+    this.#socket?.pause();
   }
 
   #ping(): void {

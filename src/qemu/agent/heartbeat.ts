@@ -87,14 +87,14 @@ export class HeartbeatReader {
   }
 
   #hold(socket: LineSocket): void {
-    socket.hold();
+    socket.pause();
     if (this.#isHeld) return;
     this.#isHeld = true;
     const { clock, log, path } = this.#options;
     log.warn('the guest is flooding its heartbeat port; dropping lines', { path });
     clock.after(1000, () => {
       this.#isHeld = false;
-      this.#socket?.proceed();
+      this.#socket?.resume();
     });
   }
 }

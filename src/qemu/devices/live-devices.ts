@@ -23,7 +23,7 @@ export interface LiveDevicesOptions {
   qmp(): QmpClient;
   isRunning(): boolean;
   record(): LaunchRecord | null;
-  remember(change: Partial<LaunchRecord>): Promise<void>;
+  save(change: Partial<LaunchRecord>): Promise<void>;
 }
 
 const retryMs = 5000;
@@ -64,7 +64,7 @@ export class LiveDevices {
 
   attachDisk(disk: ServedDisk): Promise<void> {
     return this.#serially(async () => {
-      const { record, remember } = this.#options;
+      const { record, save: remember } = this.#options;
       const qmp = this.#options.qmp();
       const before = record()?.disks ?? [];
       await remember({ disks: [...new Set([...before, disk.name])] });
@@ -82,7 +82,7 @@ export class LiveDevices {
   /** For a guest that is paused or not connected yet, the change is recorded and applied as soon as possible. */
   setCdromEjected(ejected: boolean): Promise<void> {
     return this.#serially(async () => {
-      const { vm, record, remember } = this.#options;
+      const { vm, record, save: remember } = this.#options;
       const cdrom = record()?.cdrom;
       if (cdrom === undefined && ejected) return;
       if (cdrom === undefined) throw guestFailed(`VM ${vm} was started without a CD-ROM drive`);

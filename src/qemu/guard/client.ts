@@ -147,7 +147,9 @@ export class GuardClient {
 
   #ask(command: string): Promise<ReadonlyMap<string, string>> {
     if (!this.#open) {
-      return Promise.reject(new HoldfastError('unreachable', `the guard is disconnected; cannot send ${command}`));
+      return Promise.reject(
+        new HoldfastError('unreachable', `the guard is disconnected; cannot send ${command}`),
+      );
     }
     return new Promise((resolve, reject) => {
       const giveUp = () => {
@@ -227,12 +229,10 @@ export function startGuard(start: GuardStart): StartedGuard {
       if (complaint.length < 4096) complaint += bytes.toString('utf8');
     });
     child.on('error', (error) =>
-      reject(
-        guestFailed(`cannot start the guard ${start.guardPath}: ${error.message}`, error),
-      ),
+      reject(guestFailed(`cannot start the guard ${start.guardPath}: ${error.message}`, error)),
     );
     child.on('close', (code, signal) => {
-      const reason = complaint.trim() || `it exited with ${signal ?? \`status ${code}`}`;
+      const reason = complaint.trim() || `it exited with ${signal ?? `status ${code}`}`;
       reject(guestFailed(`the guard could not start VM ${start.name}: ${reason}`));
     });
   });

@@ -16,12 +16,12 @@ import { blockActivity } from '../qmp/block-activity.ts';
 import { Monitor } from '../qmp/monitor.ts';
 import type { QmpClient } from '../qmp/qmp.ts';
 import {
-  endsInTime,
+  deviceTimeout,
   guestFailed,
   type LaunchRecord,
   type RunFiles,
   removeRunFiles,
-  unanswered,
+  settlesWithin,
 } from '../run-files.ts';
 import { GuestEventQueue } from './event-queue.ts';
 import { type LaunchChange, LaunchFile } from './launch-file.ts';
@@ -171,7 +171,7 @@ export class QemuGuest implements Guest {
   async resume(deadlineMs: number): Promise<void> {
     await this.#process.requireGuard().resume(deadlineMs);
     this.#process.markResumed();
-    this.#monitor.seek();
+    this.#monitor.ensureConnected();
     // If the lease lapsed while QEMU was starting, `start` no longer waits for its first response, so a timer has to.
     this.#watchdog.watchStart();
     if (this.#monitor.client !== null) this.#devices.reconcile();
@@ -223,7 +223,7 @@ export class QemuGuest implements Guest {
       } catch (problem) {
         // Every process of the guest has received SIGKILL. They exit when their storage unblocks, perhaps under a later
         // daemon.
-        await endsInTime(this.#launch.update({ off: true }), clock, filesTimeoutMs);
+        await settlesWithin(this.#launch.update({ off: true }), clock, filesTimeoutMs);
         throw problem;
       }
     }
@@ -269,8 +269,8 @@ export class QemuGuest implements Guest {
         error: String(error),
       });
     const cleanup = this.#launch.idle.then(() => removeRunFiles(files)).catch(warn);
-    const isClean = await endsInTime(cleanup, clock, filesTimeoutMs);
-    if (!isClean) warn(unanswered(this.name, files));
+    const isClean = await settlesWithin(cleanup, clock, filesTimeoutMs);
+    if (!isClean) warn(deviceTimeout(this.name, files));
     this.#context.gone(this, isClean ? null : cleanup);
   }
 
@@ -313,7 +313,7 @@ export class QemuGuest implements Guest {
   async #saveOrThrow(change: LaunchChange): Promise<void> {
     const { files, clock } = this.#context;
     const saved = this.#launch.update(change);
-    if (!(await endsInTime(saved, clock, filesTimeoutMs))) throw unanswered(this.name, files);
+    if (!(await settlesWithin(saved, clock, filesTimeoutMs))) throw deviceTimeout(this.name, files);
     await saved;
   }
 
@@ -330,12 +330,12 @@ export class QemuGuest implements Guest {
   #onHeartbeat(line: string): void {
     if (!this.wasHeard || this.isMute) this.#save({ heard: true, mute: false });
     this.#events.emit({ type: 'heartbeat', line });
-    this.#monitor.heard();
+    this.#monitor.onHeartbeat();
   }
 
   /** Waits for QEMU's last events before it reports the exit: SHUTDOWN and its reason may still be in the socket. */
   async #reportExit(exit: GuestExit | null): Promise<void> {
-    await this.#monitor.lastWords();
+    await this.#monitor.drainEvents();
     const { files, clock } = this.#context;
     const launch = this.#launch;
     const endReason = this.#monitor.endReason ?? launch.record?.ends ?? null;
@@ -356,7 +356,7 @@ export class QemuGuest implements Guest {
       isReleased: () => this.#isReleased,
       isObserved: () => this.#events.hasHandler,
       on: {
-        connected: () => this.#monitor.seek(),
+        connected: () => this.#monitor.ensureConnected(),
         paused: () => {
           this.#up.resolve();
           this.#events.emit({ type: 'paused' });
@@ -380,7 +380,7 @@ export class QemuGuest implements Guest {
           this.#devices.reconcile();
           this.#up.resolve();
         },
-        mute: () => {
+        portsClosed: () => {
           if (!this.wasHeard || this.isMute) return;
           this.#save({ mute: true });
           this.#events.emit({ type: 'mute' });
@@ -395,7 +395,7 @@ export class QemuGuest implements Guest {
           const disk = this.disks?.includes(node) ? node : 'unknown';
           this.#events.emit({ type: 'ioError', disk, detail });
         },
-        ending: (ends) => {
+        shutdown: (ends) => {
           this.#save({ ends });
           this.#watchdog.watchExit();
         },
@@ -418,7 +418,7 @@ export class QemuGuest implements Guest {
       qmp: () => this.#requireQmp(),
       isRunning: () => !this.#isReleased && this.state === 'running',
       record: () => this.#launch.record,
-      remember: (change) => (this.#isReleased ? Promise.resolve() : this.#launch.update(change)),
+      save: (change) => (this.#isReleased ? Promise.resolve() : this.#launch.update(change)),
     });
   }
 }

@@ -7,8 +7,8 @@ import { type Clock, pause as sleep } from '../../ports/clock.ts';
 import type { Guest } from '../../ports/guests.ts';
 import type { Log } from '../../ports/log.ts';
 import { GuardClient, type GuardStatus, type GuestExit } from '../guard/client.ts';
-import { nobodyListens } from '../line-socket.ts';
-import { endProcessesOf, stopProcess } from '../processes.ts';
+import { hasNoListener } from '../line-socket.ts';
+import { killProcessesOf, stopProcess } from '../processes.ts';
 import type { RunFiles } from '../run-files.ts';
 
 /** A guard responds in microseconds; one that takes this long is stopped or starved. */
@@ -132,7 +132,7 @@ export class GuestProcess {
   /** Kills the guest's processes without the guard; resolves with whether they are gone. Only one search runs at a
    * time: a second one could still be killing processes when the VM's next guest starts. */
   killDirectly(): Promise<boolean> {
-    this.#killing ??= endProcessesOf(this.#options.files, this.#options.clock).finally(() => {
+    this.#killing ??= killProcessesOf(this.#options.files, this.#options.clock).finally(() => {
       this.#killing = null;
     });
     return this.#killing;
@@ -223,7 +223,7 @@ export class GuestProcess {
         await this.connect();
         return;
       } catch (error) {
-        if (nobodyListens(error)) break;
+        if (hasNoListener(error)) break;
         log.error('the guard is not responding', { vm: name, error: String(error) });
       }
       await sleep(clock, retryMs);

@@ -4,7 +4,7 @@
 import { isError } from '../../model/errors.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
-import { nobodyListens } from '../line-socket.ts';
+import { hasNoListener } from '../line-socket.ts';
 import { QmpClient, type QmpObject, textOf } from './qmp.ts';
 import { ReportPorts } from './report-ports.ts';
 
@@ -21,13 +21,13 @@ export interface MonitorOptions {
   readonly on: {
     connected(): void;
     /** The guest has neither its heartbeat port nor its agent port open. */
-    mute(): void;
+    portsClosed(): void;
     panicked(): void;
     reset(): void;
     /** The guest's processors have stopped after an error of this block node. */
     ioError(node: string, reason: string): void;
     /** QEMU has announced its shutdown. */
-    ending(reason: string): void;
+    shutdown(reason: string): void;
   };
 }
 
@@ -64,7 +64,7 @@ export class Monitor {
     return this.#endReason;
   }
 
-  seek(): void {
+  ensureConnected(): void {
     if (!this.#isSought) void this.#seek();
   }
 
@@ -75,7 +75,7 @@ export class Monitor {
 
   /** Call this on each heartbeat. The known state of the ports may be older than the heartbeat, so it is checked again
    * a little later. */
-  heard(): void {
+  onHeartbeat(): void {
     if (this.#client === null || !this.#isMute) return;
     this.#look ??= this.#options.clock.after(portNewsMs, () => {
       this.#look = null;
@@ -84,7 +84,7 @@ export class Monitor {
   }
 
   /** Resolves once no more events will come from a QEMU that has ended, or after a time limit. */
-  async lastWords(): Promise<void> {
+  async drainEvents(): Promise<void> {
     if (this.#client === null) return;
     await new Promise<void>((resolve) => {
       const timer = this.#options.clock.after(lastWordsMs, resolve);
@@ -108,7 +108,7 @@ export class Monitor {
       try {
         await this.#connect();
       } catch (error) {
-        if (!nobodyListens(error))
+        if (!hasNoListener(error))
           log.debug('QEMU is not responding', { vm, error: String(error) });
         // A new QEMU takes a tenth of a second to listen.
         await this.#wait(isError(error, 'unreachable') ? retryMs / 5 : retryMs);
@@ -127,7 +127,7 @@ export class Monitor {
         closed: () => {
           this.#client = null;
           this.#onDisconnected?.();
-          void this.#wait(retryMs).then(() => this.seek());
+          void this.#wait(retryMs).then(() => this.ensureConnected());
         },
       },
     );
@@ -151,7 +151,7 @@ export class Monitor {
   async #catchUp(client: QmpClient): Promise<void> {
     await this.#lookAtState(client);
     if (!this.#options.hasAgentPort) return;
-    await this.#ports.look(client);
+    await this.#ports.refresh(client);
     this.#tellIfMute();
   }
 
@@ -177,7 +177,7 @@ export class Monitor {
     const { on } = this.#options;
     if (name === 'SHUTDOWN') {
       this.#endReason = textOf(data['reason'], 'unknown');
-      on.ending(this.#endReason);
+      on.shutdown(this.#endReason);
     } else if (name === 'RESET') {
       this.#hasPanicked = false;
       on.reset();
@@ -218,11 +218,11 @@ export class Monitor {
   }
 
   get #isMute(): boolean {
-    return this.#options.hasAgentPort && this.#ports.isMute;
+    return this.#options.hasAgentPort && this.#ports.areAllClosed;
   }
 
   #tellIfMute(): void {
-    if (this.#isMute) this.#options.on.mute();
+    if (this.#isMute) this.#options.on.portsClosed();
   }
 
   #wait(delayMs: number): Promise<void> {

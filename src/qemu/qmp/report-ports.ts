@@ -7,12 +7,12 @@ import type { QmpClient, QmpObject } from './qmp.ts';
 export class ReportPorts {
   readonly #open = new Set<string>();
 
-  get isMute(): boolean {
+  get areAllClosed(): boolean {
     return this.#open.size === 0;
   }
 
   /** Asks QEMU which ports are open, because events may have been missed. */
-  async look(qmp: QmpClient): Promise<void> {
+  async refresh(qmp: QmpClient): Promise<void> {
     const devices = (await qmp.execute('query-chardev')) as readonly QmpObject[];
     for (const port of reportPorts) {
       const device = devices.find(({ label }) => label === port);

@@ -8,7 +8,7 @@ import { SeededRandom } from '../world/random.ts';
 import { VirtualTime } from '../world/time.ts';
 import { Disks } from './disks.ts';
 import { Ledger } from './ledger.ts';
-import { Copies, fileOf } from './replicas.ts';
+import { fileOf, Replicas } from './replicas.ts';
 
 const [on1, on2] = [componentId('on-h1'), componentId('on-h2')];
 
@@ -27,7 +27,7 @@ class Stage {
     this.#time = new VirtualTime(() => {});
     this.disks = new Disks(
       this.ledger,
-      new Copies((host) => this.#devices.get(host) ?? null),
+      new Replicas((host) => this.#devices.get(host) ?? null),
       () => this.readEpoch,
       (name, text) => this.said.push(`${name}: ${text}`),
     );

@@ -6,7 +6,7 @@ import { type Component, compareFences, type DiskRecord } from '../../model/reco
 import type { Point } from '../../ports/probe.ts';
 import { blockBytes, type Stamp } from '../world/guest/disk-truth.ts';
 import type { Ledger } from './ledger.ts';
-import { Copies } from './replicas.ts';
+import { Replicas } from './replicas.ts';
 import type { Report } from './violation.ts';
 
 type InSyncChanged = Extract<Point, { at: 'disk.inSyncChanged' }>;
@@ -19,7 +19,7 @@ interface Writer {
 
 export class Disks {
   readonly #ledger: Ledger;
-  readonly #copies: Copies;
+  readonly #copies: Replicas;
   readonly #readEpoch: (vm: VmId) => number;
   readonly #report: Report;
   /** The number of each VM in the stamps of its guests. */
@@ -31,7 +31,7 @@ export class Disks {
   readonly #openedAt = new Map<ObjectId, Epoch>();
 
   /** `readEpoch`: the newest epoch of which a guest has read anything. */
-  constructor(ledger: Ledger, copies: Copies, readEpoch: (vm: VmId) => number, report: Report) {
+  constructor(ledger: Ledger, copies: Replicas, readEpoch: (vm: VmId) => number, report: Report) {
     this.#ledger = ledger;
     this.#copies = copies;
     this.#readEpoch = readEpoch;
@@ -39,7 +39,7 @@ export class Disks {
   }
 
   wrote(host: HostId, file: string, offset: number, bytes: Uint8Array): void {
-    const component = Copies.componentOf(file);
+    const component = Replicas.componentOf(file);
     if (component === null) return;
     this.#copies.wrote(
       component,

@@ -18,7 +18,7 @@ import { Ledger } from './ledger.ts';
 import { Protection } from './protection.ts';
 import { Registers } from './registers.ts';
 import { Removals } from './removals.ts';
-import { Copies } from './replicas.ts';
+import { Replicas } from './replicas.ts';
 import { type InvariantName, invariantNames, type Violation } from './violation.ts';
 
 export type { Violation };
@@ -49,7 +49,7 @@ export class Invariants implements Observer {
     const report = (name: InvariantName, text: string) => this.#violated(name, text);
     const { ledger } = this;
     const machines = new Map(world.machines.map((machine) => [machine.name, machine]));
-    const copies = new Copies((host, file) => machines.get(host)?.diskThatHad(file) ?? null);
+    const copies = new Replicas((host, file) => machines.get(host)?.diskThatHad(file) ?? null);
     this.#registers = new Registers(report);
     this.#votes = new Votes(report);
     this.#guests = new Guests(ledger, report);

@@ -7,7 +7,7 @@ import type { HostId, ObjectId } from '../../model/ids.ts';
 import type { Voting } from '../../model/record.ts';
 import type { VirtualGuest } from '../world/guest/guest.ts';
 import type { World } from '../world/world.ts';
-import { parts, Reach, type Working, working } from './reachability.ts';
+import { parts, Reachability, type Working, working } from './reachability.ts';
 import { waitingProblems } from './waiting.ts';
 
 export interface Expected {
@@ -36,7 +36,7 @@ export function liveness(
   seen: Seen | null = null,
 ): string[] {
   const up = working(world);
-  const reach = new Reach(world, up, (object) => seen?.voting(object) ?? null);
+  const reach = new Reachability(world, up, (object) => seen?.voting(object) ?? null);
   const down = world.machines.filter(
     (machine) => machine.isPowered && !up.some((one) => one.machine === machine),
   );
@@ -115,7 +115,7 @@ function isWriting(world: LiveWorld, { name, spec }: VmDetail, seen: Seen | null
 function viewProblems(
   world: LiveWorld,
   up: readonly Working[],
-  reach: Reach,
+  reach: Reachability,
   name: string,
 ): string[] {
   const on = guestsOf(world, name).find(({ guest }) => guest.state === 'running')?.on;
@@ -134,7 +134,12 @@ function viewProblems(
   });
 }
 
-function copyProblems(world: LiveWorld, reach: Reach, from: HostId, view: VmDetail): string[] {
+function copyProblems(
+  world: LiveWorld,
+  reach: Reachability,
+  from: HostId,
+  view: VmDetail,
+): string[] {
   return view.objects.flatMap((object) =>
     object.components.flatMap(({ component, host, state }) => {
       if (state === 'active' || !world.areLinked('storage', from, host)) return [];

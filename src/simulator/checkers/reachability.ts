@@ -49,7 +49,7 @@ export function parts(
   return found;
 }
 
-export class Reach {
+export class Reachability {
   readonly #world: Pick<World, 'areLinked'>;
   readonly #working: ReadonlyMap<HostId, Working>;
   readonly #voting: (object: ObjectId) => Voting | null;

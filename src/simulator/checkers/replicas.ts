@@ -25,7 +25,7 @@ const lastSector = blockBytes - sectorBytes;
 /** By component, and by the number of the block in the guest's disk. */
 type Given = Map<ComponentId, Map<number, GivenBlock>>;
 
-export class Copies {
+export class Replicas {
   /** The disk of the host that has this file, or that replaced the one which had it. */
   readonly #device: (host: HostId, file: string) => VirtualDisk | null;
   readonly #given: Given = new Map();

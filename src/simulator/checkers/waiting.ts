@@ -4,12 +4,16 @@
 import type { VmId } from '../../model/ids.ts';
 import { objectDisks } from '../../model/vm/vm.ts';
 import type { World } from '../world/world.ts';
-import type { Reach, Working } from './reachability.ts';
+import type { Reachability, Working } from './reachability.ts';
 
 type Seen = Pick<World, 'machines' | 'areLinked' | 'options'>;
 
 /** Returns what is wrong with the entries of all masters' wait lists. */
-export function waitingProblems(world: Seen, up: readonly Working[], reach: Reach): string[] {
+export function waitingProblems(
+  world: Seen,
+  up: readonly Working[],
+  reach: Reachability,
+): string[] {
   return up.flatMap(({ machine: { name: master }, host }) =>
     host.manager.status().waiting.flatMap((entry) => {
       // The hosts that the master can order to start a VM, itself included.
@@ -27,7 +31,7 @@ export function waitingProblems(world: Seen, up: readonly Working[], reach: Reac
 
 function problemOf(
   world: Seen,
-  reach: Reach,
+  reach: Reachability,
   targets: readonly Working[],
   vm: VmId,
   reason: string,
@@ -55,7 +59,7 @@ function problemOf(
   }
 }
 
-function canUse(reach: Reach, { machine, host }: Working, vm: VmId): boolean {
+function canUse(reach: Reachability, { machine, host }: Working, vm: VmId): boolean {
   const spec = host.manager.vms().find((one) => one.id === vm)?.spec;
   if (spec === undefined) return false;
   const objects = reach.objects(machine.name, vm);

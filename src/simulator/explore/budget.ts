@@ -26,7 +26,7 @@ import type { Observer, World } from '../world/world.ts';
 
 /** `policy`: no more hosts lose power at a time than each object tolerates; `data`: only the loss of disks is bounded;
  * `none`: nothing is bounded, and data may be lost. */
-export type Mercy = 'policy' | 'data' | 'none';
+export type FaultBound = 'policy' | 'data' | 'none';
 
 interface Known {
   readonly ballot: Ballot;
@@ -44,7 +44,7 @@ const quietMs = 12_000;
 
 export class Budget implements Observer {
   readonly #world: World;
-  readonly #mercy: Mercy;
+  readonly #mercy: FaultBound;
   readonly #objects = new Map<ObjectId, Knowledge>();
   /** Hosts whose main disks have lost their contents, or that no longer belong to the cluster; and further devices (as
    * stores) that have lost theirs, once or for ever. */
@@ -54,7 +54,7 @@ export class Budget implements Observer {
   #quietUntilMs = 0;
   #disturbedMs = 0;
 
-  constructor(world: World, mercy: Mercy) {
+  constructor(world: World, mercy: FaultBound) {
     this.#world = world;
     this.#mercy = mercy;
     world.observe(this);
@@ -124,7 +124,7 @@ export class Budget implements Observer {
         return this.#standsRot(step.host) ? step : null;
       case 'repairDisk':
         // An empty disk in place of a good one would be a loss as well.
-        return isUseless(this.#disk(step.host, step.device)) ? step : null;
+        return hasLostData(this.#disk(step.host, step.device)) ? step : null;
       case 'hangGuest':
         return this.#standsHang(step.vm) ? step : null;
       default:
@@ -282,7 +282,7 @@ function isChanging(record: ObjectRecord): boolean {
 }
 
 /** Whether the disk has lost everything that was on it. */
-export function isUseless({ isFailed, isRestored }: VirtualDisk): boolean {
+export function hasLostData({ isFailed, isRestored }: VirtualDisk): boolean {
   return isFailed || isRestored;
 }
 

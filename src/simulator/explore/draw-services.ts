@@ -5,7 +5,7 @@ import type { ScenarioHost, ScenarioVm, Step } from '../../scenario/scenario.ts'
 import type { SeededRandom } from '../world/random.ts';
 import { drawVia } from './draw-policies.ts';
 
-export function drawServices(
+export function drawExports(
   random: SeededRandom,
   hosts: readonly ScenarioHost[],
   vms: readonly ScenarioVm[],

@@ -38,7 +38,10 @@ export function reachable(
   };
 }
 
-export function dueVms(ledger: Ledger, isReachable: (record: ObjectRecord) => boolean): Expected[] {
+export function expectedVms(
+  ledger: Ledger,
+  isReachable: (record: ObjectRecord) => boolean,
+): Expected[] {
   const wanted = ledger.namespaces().flatMap((record) => {
     const state = protectionOf(record);
     return state?.protected === true ? [{ record, state }] : [];
@@ -47,13 +50,13 @@ export function dueVms(ledger: Ledger, isReachable: (record: ObjectRecord) => bo
     objectsOf(ledger, record).every((one) => one !== null && isReachable(one)),
   );
   const names = new Set(able.map(({ record }) => record.name));
-  // VMs that start after one that can not run wait for it, for longer than a run lasts. That one may also have been
+  // VMs that start after one that cannot run wait for it, for longer than a run lasts. That one may also have been
   // switched off by a host that nobody has heard since.
   for (const record of ledger.namespaces()) {
     const isOff = protectionOf(record)?.protected !== true && isReachable(record);
     if (!isOff && !names.has(record.name)) dropFollowers(record.name);
   }
-  // A VM that was made twice, by hosts that did not know of each other's, can not be asked for by name.
+  // A VM that was made twice, by hosts that did not know of each other's, cannot be asked for by name.
   const all = ledger.namespaces().map(({ name }) => name);
   for (const name of all) if (all.indexOf(name) !== all.lastIndexOf(name)) names.delete(name);
   return [...names].map((name) => ({ name, shouldRun: true }));
@@ -67,7 +70,7 @@ export function dueVms(ledger: Ledger, isReachable: (record: ObjectRecord) => bo
 }
 
 /** What is left of creations and removals that were broken off, although it could have been cleared away by now. */
-export function leftovers(
+export function orphanProblems(
   ledger: Ledger,
   isReachable: (record: ObjectRecord) => boolean,
 ): string[] {

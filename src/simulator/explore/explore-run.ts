@@ -9,14 +9,14 @@ import { liveness } from '../checkers/liveness.ts';
 import { createWorld, setUp } from '../run/set-up.ts';
 import type { Machine } from '../world/machine.ts';
 import type { World } from '../world/world.ts';
-import { isUseless } from './budget.ts';
-import { dueVms, leftovers, reachable } from './expected-state.ts';
+import { hasLostData } from './budget.ts';
+import { expectedVms, orphanProblems, reachable } from './expected-state.ts';
 import { type Done, Faults } from './faults.ts';
 import type { Plan } from './plan.ts';
 
 export interface ExploreOptions {
   /** Runs only the story, and does not check what becomes of the cluster afterwards. */
-  readonly isStoryOnly?: boolean;
+  readonly skipsRecovery?: boolean;
   readonly settle: () => void;
   readonly crc32?: (bytes: Uint8Array) => number;
   readonly log: ((line: string) => void) | null;
@@ -55,7 +55,7 @@ export function explore(plan: Plan, options: ExploreOptions): Exploration {
   let livenessProblems = setUp(world, scenario);
   if (livenessProblems.length === 0 && !isBroken()) {
     tellStory(world, plan, faults, isBroken);
-    if (options.isStoryOnly !== true)
+    if (options.skipsRecovery !== true)
       livenessProblems = recover(world, plan, invariants, faults.lostDisks, isBroken);
   }
   invariants.finish();
@@ -114,11 +114,11 @@ function recover(
   const problems = () => {
     const { ledger } = invariants;
     const isReachable = reachable(world, ledger, lost);
-    const due = dueVms(ledger, isReachable);
+    const due = expectedVms(ledger, isReachable);
     const isWhole = abandoned.length === 0 && lost.size === 0;
     return [
       ...liveness(world, due, invariants),
-      ...leftovers(ledger, isReachable),
+      ...orphanProblems(ledger, isReachable),
       ...(isWhole ? layoutProblems(ledger, due) : []),
     ];
   };
@@ -165,10 +165,10 @@ function healAll(world: World, { scenario }: Plan, abandoned: readonly string[])
       continue;
     }
     for (const device of devices) {
-      if (isUseless(device.disk)) device.install();
+      if (hasLostData(device.disk)) device.install();
       device.disk.isPulled = false;
     }
-    if (isUseless(disk)) machine.replaceDisk();
+    if (hasLostData(disk)) machine.replaceDisk();
     machine.powerOn();
     machine.startDaemon();
     for (const { name } of scenario.vms) {

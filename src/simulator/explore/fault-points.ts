@@ -7,7 +7,7 @@ import type { NetworkChoice, Step, StepKind } from '../../scenario/scenario.ts';
 import type { SeededRandom } from '../world/random.ts';
 
 /** `overtaken`: the host stands still, and the daemons of all others are restarted meanwhile. */
-export type StrikeAction =
+export type FaultPointAction =
   | 'crash'
   | 'stopDaemon'
   | 'restartDaemon'
@@ -16,12 +16,12 @@ export type StrikeAction =
   | 'blackout'
   | 'overtaken';
 
-export interface Strike {
+export interface FaultPoint {
   readonly point: Point['at'];
   /** Which time the point is reached, counted over all hosts from time `fromMs` of the story; the first is 1. */
   readonly occurrence: number;
   readonly fromMs: number;
-  readonly action: StrikeAction;
+  readonly action: FaultPointAction;
   /** The network of an isolation. */
   readonly network: NetworkChoice;
   /** Time until the power, the daemon, or the network is back. */
@@ -90,7 +90,7 @@ const servicePoints: readonly (readonly [Point['at'], number])[] = [
   ['lock.released', 1],
 ];
 
-const actions: readonly StrikeAction[] = [
+const actions: readonly FaultPointAction[] = [
   'crash',
   'crash',
   'crash',
@@ -101,7 +101,7 @@ const actions: readonly StrikeAction[] = [
   'overtaken',
 ];
 
-export function drawStrikes(random: SeededRandom, durationMs: number): Strike[] {
+export function drawFaultPoints(random: SeededRandom, durationMs: number): FaultPoint[] {
   const count = random.pick([0, 0, 1, 1, 2, 3, 5]);
   const strikes = Array.from({ length: count }, (_, index) =>
     drawStrike(random.stream(`strike ${index}`), points, durationMs),
@@ -116,7 +116,7 @@ export function drawStrikes(random: SeededRandom, durationMs: number): Strike[] 
 }
 
 /** Strikes at the points at which these changes of policy are made. */
-export function drawStrikesAt(random: SeededRandom, changes: readonly Step[]): Strike[] {
+export function drawFaultPointsAt(random: SeededRandom, changes: readonly Step[]): FaultPoint[] {
   const [first] = changes;
   if (first === undefined) return [];
   const count = random.pick([0, 1, 1, 2, 3]);
@@ -127,13 +127,19 @@ export function drawStrikesAt(random: SeededRandom, changes: readonly Step[]): S
 }
 
 /** Strikes while one of these VMs is made or removed. */
-export function drawStrikesDuring(random: SeededRandom, removals: readonly Step[]): Strike[] {
+export function drawFaultPointsDuring(
+  random: SeededRandom,
+  removals: readonly Step[],
+): FaultPoint[] {
   const steps = removals.filter(({ kind }) => kind === 'removeVm' || kind === 'createVm');
   return drawStrikesFrom(random, steps, lifecyclePoints);
 }
 
 /** Strikes when one of these disks is about to be served, or has just been. */
-export function drawStrikesAtServices(random: SeededRandom, services: readonly Step[]): Strike[] {
+export function drawFaultPointsAtExports(
+  random: SeededRandom,
+  services: readonly Step[],
+): FaultPoint[] {
   const steps = services.filter(({ kind }) => kind === 'serveDisk');
   return drawStrikesFrom(random, steps, servicePoints);
 }
@@ -142,7 +148,7 @@ function drawStrikesFrom(
   random: SeededRandom,
   steps: readonly Step[],
   from: typeof points,
-): Strike[] {
+): FaultPoint[] {
   if (steps.length === 0) return [];
   const count = random.pick([0, 1, 1, 2, 3]);
   return Array.from({ length: count }, (_, index) => {
@@ -151,7 +157,7 @@ function drawStrikesFrom(
   });
 }
 
-function drawStrike(random: SeededRandom, from: typeof points, durationMs: number): Strike {
+function drawStrike(random: SeededRandom, from: typeof points, durationMs: number): FaultPoint {
   const [point, often] = random.pick(from);
   const [least, most] = random.pick([
     [50, 800],
@@ -173,7 +179,7 @@ function drawStrike(random: SeededRandom, from: typeof points, durationMs: numbe
   };
 }
 
-export interface StrikeSteps {
+export interface FaultPointSteps {
   readonly begin: readonly StepKind[];
   /** The steps that end the strike, `endAfterMs` after it began. */
   readonly end: readonly StepKind[];
@@ -183,7 +189,11 @@ export interface StrikeSteps {
 const restartMs = 40;
 
 /** What a strike does to the host that reached its point. `others`: the other hosts that do not stand still. */
-export function stepsOf(strike: Strike, host: string, others: readonly string[]): StrikeSteps {
+export function stepsOf(
+  strike: FaultPoint,
+  host: string,
+  others: readonly string[],
+): FaultPointSteps {
   const { action, network, lastsMs } = strike;
   const endAfterMs = lastsMs;
   switch (action) {
@@ -222,7 +232,7 @@ export function stepsOf(strike: Strike, host: string, others: readonly string[])
   }
 }
 
-export function strikeText(strike: Strike): string {
+export function faultPointText(strike: FaultPoint): string {
   const { action, point, occurrence, fromMs, lastsMs } = strike;
   return `${action} at ${point}, occurrence ${occurrence} after ${fromMs} ms, for ${lastsMs} ms`;
 }

@@ -7,7 +7,7 @@ import { apply } from '../run/steps.ts';
 import type { Machine } from '../world/machine.ts';
 import type { Observer, World } from '../world/world.ts';
 import { Budget } from './budget.ts';
-import { type Strike, stepsOf } from './fault-points.ts';
+import { type FaultPoint, stepsOf } from './fault-points.ts';
 import type { Plan } from './plan.ts';
 
 export interface Done {
@@ -19,7 +19,7 @@ export interface Done {
 }
 
 interface Armed {
-  readonly strike: Strike;
+  readonly strike: FaultPoint;
   seen: number;
   isSpent: boolean;
 }
@@ -80,7 +80,7 @@ export class Faults implements Observer {
     }
   }
 
-  #strike(machine: Machine, strike: Strike, at: Point['at']): void {
+  #strike(machine: Machine, strike: FaultPoint, at: Point['at']): void {
     const world = this.#world;
     world.tell(`fault point: ${machine.name} reaches ${at}`);
     const others = world.machines.filter((one) => one !== machine && !one.isFrozen);

@@ -16,24 +16,24 @@ import {
 } from '../../scenario/scenario.ts';
 import type { Workload } from '../world/guest/program.ts';
 import { SeededRandom } from '../world/random.ts';
-import type { Mercy } from './budget.ts';
+import type { FaultBound } from './budget.ts';
 import { drawClasses, drawDeviceFaults, drawDevices } from './draw-devices.ts';
 import { drawErrors, drawFaults, drawHangs, drawImages, drawRot } from './draw-faults.ts';
 import { drawPolicyChanges, possibleFailures } from './draw-policies.ts';
 import { drawHostRemovals, drawRemovals } from './draw-removals.ts';
-import { drawServices } from './draw-services.ts';
+import { drawExports } from './draw-services.ts';
 import {
-  drawStrikes,
-  drawStrikesAt,
-  drawStrikesAtServices,
-  drawStrikesDuring,
-  type Strike,
+  drawFaultPoints,
+  drawFaultPointsAt,
+  drawFaultPointsAtExports,
+  drawFaultPointsDuring,
+  type FaultPoint,
 } from './fault-points.ts';
 
 export interface Plan {
   readonly scenario: Scenario;
-  readonly strikes: readonly Strike[];
-  readonly mercy: Mercy;
+  readonly strikes: readonly FaultPoint[];
+  readonly mercy: FaultBound;
   readonly workload: Workload;
   /** How late the timers of daemons may be. */
   readonly turnMs: number;
@@ -68,7 +68,7 @@ export function planOf(seed: number): Plan {
     durationMs,
   );
   const removals = drawRemovals(random.stream('removals'), cluster.hosts, vmsOnObjects, durationMs);
-  const services = drawServices(random.stream('services'), cluster.hosts, vmsOnObjects, durationMs);
+  const services = drawExports(random.stream('services'), cluster.hosts, vmsOnObjects, durationMs);
   const faults = [
     ...drawFaults(random.stream('faults'), stage),
     ...rot,
@@ -98,10 +98,10 @@ export function planOf(seed: number): Plan {
       expect: [],
     },
     strikes: [
-      ...drawStrikes(random.stream('strikes'), durationMs),
-      ...drawStrikesAt(random.stream('policy strikes'), policies),
-      ...drawStrikesDuring(random.stream('removal strikes'), removals),
-      ...drawStrikesAtServices(random.stream('service strikes'), services),
+      ...drawFaultPoints(random.stream('strikes'), durationMs),
+      ...drawFaultPointsAt(random.stream('policy strikes'), policies),
+      ...drawFaultPointsDuring(random.stream('removal strikes'), removals),
+      ...drawFaultPointsAtExports(random.stream('service strikes'), services),
     ],
     mercy: drawMercy(random.stream('mercy')),
     workload: drawWorkload(random.stream('workload')),
@@ -255,7 +255,7 @@ function drawShared(random: SeededRandom, vms: readonly ScenarioVm[]): ScenarioV
   });
 }
 
-function drawMercy(random: SeededRandom): Mercy {
+function drawMercy(random: SeededRandom): FaultBound {
   const draw = random.next();
   if (draw < 0.3) return 'policy';
   return draw < 0.96 ? 'data' : 'none';

@@ -4,8 +4,8 @@
 // Each smaller plan has different random delays, so every candidate is run and nothing is inferred.
 
 import type { Scenario, ScenarioHost, ScenarioVm, Step } from '../../scenario/scenario.ts';
-import { usualWorkload } from '../run/set-up.ts';
-import type { Strike } from './fault-points.ts';
+import { defaultWorkload } from '../run/set-up.ts';
+import type { FaultPoint } from './fault-points.ts';
 import type { Plan } from './plan.ts';
 
 /** Runs a plan. Returns when it failed in the way that is looked for, in the time of its story; null: it did not. */
@@ -68,7 +68,7 @@ export function reduce<T>(items: readonly T[], attempt: (left: readonly T[]) => 
   return list;
 }
 
-type Fault = { readonly step: Step } | { readonly strike: Strike };
+type Fault = { readonly step: Step } | { readonly strike: FaultPoint };
 
 function faultsOf({ scenario, strikes }: Plan): Fault[] {
   return [...strikes.map((strike) => ({ strike })), ...scenario.steps.map((step) => ({ step }))];
@@ -96,14 +96,14 @@ function size({ scenario, strikes, abandoned, workload, turnMs }: Plan): number 
     abandoned.length +
     oddities.length +
     cluster.hosts.filter(({ devices }) => devices !== undefined).length +
-    (workload === usualWorkload ? 0 : 1) +
+    (workload === defaultWorkload ? 0 : 1) +
     (turnMs > 0 ? 1 : 0) +
     (cluster.loss.storage > 0 ? 1 : 0) +
     (cluster.loss.ha > 0 ? 1 : 0)
   );
 }
 
-/** Drops what comes after the failure, because it can not have caused it. */
+/** Drops what comes after the failure, because it cannot have caused it. */
 function until(plan: Plan, atMs: number): Plan {
   const { scenario } = plan;
   const durationMs = Math.min(scenario.durationMs, Math.ceil(Math.max(atMs, 0)) + 1);
@@ -137,7 +137,7 @@ function withoutDevices(plan: Plan): Plan | null {
 /** Each returns a simpler plan, or null if the plan is as simple as that already. */
 const simplifications: readonly ((plan: Plan) => Plan | null)[] = [
   withoutDevices,
-  (plan) => (plan.workload === usualWorkload ? null : { ...plan, workload: usualWorkload }),
+  (plan) => (plan.workload === defaultWorkload ? null : { ...plan, workload: defaultWorkload }),
   (plan) => (plan.turnMs === 0 ? null : { ...plan, turnMs: 0 }),
   (plan) => (plan.abandoned.length === 0 ? null : { ...plan, abandoned: [] }),
   (plan) => {

@@ -1,7 +1,7 @@
 // Runs a scenario on virtual time: sets the world up for time 0, applies the steps at their times, and evaluates the
 // checks. It all happens in one synchronous call, which must be made outside any promise (`inOwnTurn`).
 
-import { befallen } from '../../scenario/affected-hosts.ts';
+import { affectedHosts } from '../../scenario/affected-hosts.ts';
 import type { CheckResult, Scenario, ScenarioResult } from '../../scenario/scenario.ts';
 import { Invariants, type Violation } from '../checkers/invariants.ts';
 import { createShared, type StrategyCounters } from '../strategies/shared.ts';
@@ -56,7 +56,7 @@ export function runScenario(scenario: Scenario, options: RunOptions): ScenarioRu
       if ('atMs' in check && check.atMs === atMs) checks.now(check);
     for (const step of scenario.steps) {
       if (step.atMs !== atMs) continue;
-      record.fault(befallen(step, hostsOfGuest));
+      record.fault(affectedHosts(step, hostsOfGuest));
       if (step.kind === 'powerOff') record.switchedOff(step.vm);
       apply(world, step, scenario.vms);
     }

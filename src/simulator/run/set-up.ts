@@ -26,14 +26,14 @@ export interface SetUpOptions {
 }
 
 /** Like the guest of the demo: one write a second, to a few blocks. */
-export const usualWorkload: Workload = { intervalMs: 1000, blocks: 8 };
+export const defaultWorkload: Workload = { intervalMs: 1000, blocks: 8 };
 
 /** Number of VMs that are made, or started, at the same time. */
 const atOnce = 100;
 const upWithinMs = 60_000;
 const callWithinMs = 60_000;
 
-/** What a scenario asks for that the product can not do yet, as sentences. */
+/** What a scenario asks for that the product cannot do yet, as sentences. */
 export function notYetPossible(scenario: Scenario): string[] {
   const problems: string[] = [];
   for (const step of scenario.steps) {
@@ -58,7 +58,7 @@ export function createWorld(scenario: Scenario, options: SetUpOptions): World {
     networks: cluster.networks,
     loss: cluster.loss,
     timings: timingsOf(scenario),
-    workload: options.workload ?? usualWorkload,
+    workload: options.workload ?? defaultWorkload,
     turnMs: options.turnMs ?? 0,
     settle: options.settle,
     log: options.log,
@@ -67,7 +67,7 @@ export function createWorld(scenario: Scenario, options: SetUpOptions): World {
   });
 }
 
-/** Brings the world to time 0. What can not be done is told in the story, and returned. */
+/** Brings the world to time 0. What cannot be done is told in the story, and returned. */
 export function setUp(world: World, scenario: Scenario): string[] {
   const problems: string[] = [];
   const { time } = world;

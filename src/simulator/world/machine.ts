@@ -34,7 +34,7 @@ import { MachineClock, Process } from './process.ts';
 import type { SeededRandom } from './random.ts';
 import { LocalStreams } from './streams.ts';
 import type { VirtualTime } from './time.ts';
-import { isTold } from './trace.ts';
+import { isTraced } from './trace.ts';
 
 /** What a machine needs of the world around it. */
 export interface Surroundings {
@@ -116,7 +116,7 @@ export class Machine {
     machineTypes: ['pc-q35-7.2'],
     cpuModels,
   };
-  /** Why the machine can not use the storage that all hosts see; null: it can. */
+  /** Why the machine cannot use the storage that all hosts see; null: it can. */
   sharedStorageProblem: string | null = null;
   /** How long it takes to check a path on that storage. */
   pathLookMs = 0;
@@ -540,7 +540,7 @@ export class Machine {
   #log(process: Process, room: string): Log {
     const world = this.#world;
     const write = (message: string, fields?: LogFields) => {
-      if (process.isAlive && isTold(room, fields)) world.logged(this, room, message);
+      if (process.isAlive && isTraced(room, fields)) world.logged(this, room, message);
     };
     const silent = () => {};
     const line = world.options.log === null ? silent : write;

@@ -6,10 +6,10 @@ import { supportedLevel } from '../../model/feature-level.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { SessionEnd, Transport, TransportEvents } from '../../ports/transport.ts';
 import type { SeededRandom } from './random.ts';
-import { bytesForAMoment } from './slab.ts';
+import { allocateFromSlab } from './slab.ts';
 import type { Receiver, VirtualTime } from './time.ts';
 
-export interface NetworkManners {
+export interface NetworkProfile {
   readonly minDelayMs: number;
   readonly maxDelayMs: number;
   /** Probability that a frame must be sent again. */
@@ -21,7 +21,7 @@ export interface NetworkManners {
   redialMs: number;
 }
 
-const manners: NetworkManners = {
+const manners: NetworkProfile = {
   ...{ minDelayMs: 0.2, maxDelayMs: 0.5, loss: 0 },
   ...{ giveUpMs: 2000, redialMs: 0 },
 };
@@ -96,7 +96,7 @@ function admitEachOther(a: Endpoint, b: Endpoint): boolean {
 }
 
 export class VirtualNetwork {
-  readonly manners: NetworkManners;
+  readonly manners: NetworkProfile;
   /** Frames that reached their receiver. */
   delivered = 0;
   readonly #time: VirtualTime;
@@ -107,7 +107,7 @@ export class VirtualNetwork {
   /** From -> to, for links that carry nothing. */
   readonly #cut = new Map<HostId, Set<HostId>>();
 
-  constructor(time: VirtualTime, random: SeededRandom, changed: Partial<NetworkManners> = {}) {
+  constructor(time: VirtualTime, random: SeededRandom, changed: Partial<NetworkProfile> = {}) {
     this.#time = time;
     this.#random = random;
     this.manners = { ...manners, ...changed };
@@ -360,7 +360,7 @@ function isTold(session: Session, endpoint: Endpoint): boolean {
 }
 
 function concatenate(chunks: readonly Uint8Array[]): Uint8Array {
-  const whole = bytesForAMoment(chunks.reduce((sum, chunk) => sum + chunk.length, 0));
+  const whole = allocateFromSlab(chunks.reduce((sum, chunk) => sum + chunk.length, 0));
   let offset = 0;
   for (const chunk of chunks) {
     whole.set(chunk, offset);

@@ -10,7 +10,7 @@ let slab = new ArrayBuffer(0);
 let used = 0;
 
 /** Returns a buffer of zeros. */
-export function bytesForAMoment(length: number): Uint8Array {
+export function allocateFromSlab(length: number): Uint8Array {
   if (length > maxSharedBytes) return new Uint8Array(length);
   if (used + length > slab.byteLength) {
     slab = new ArrayBuffer(slabBytes);

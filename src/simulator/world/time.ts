@@ -5,7 +5,7 @@ import type { Timer } from '../../ports/clock.ts';
 
 /** Receives events. It is a process that may be frozen or dead by the time an event is due. */
 export interface Receiver {
-  /** `event`: what is due; absent: it can not be cancelled. */
+  /** `event`: what is due; absent: it cannot be cancelled. */
   receive(callback: () => void, event?: DueEvent): void;
 }
 

@@ -2,10 +2,10 @@
 
 import type { Manager } from '../../manager/api.ts';
 import type { LogFields } from '../../ports/log.ts';
-import { toldEvents } from '../../scenario/logged-events.ts';
+import { tracedEvents } from '../../scenario/logged-events.ts';
 
-export function isTold(room: string, fields: LogFields | undefined): boolean {
-  return room !== 'events' || toldEvents.has(fields?.['event']);
+export function isTraced(room: string, fields: LogFields | undefined): boolean {
+  return room !== 'events' || tracedEvents.has(fields?.['event']);
 }
 
 /** Replaces the ids of VMs and objects in a line by names such as `web-1` and `web-1/disk0`; also in the text of a

@@ -4,7 +4,7 @@
 //
 // Each sector carries the serial number of its write, which tells whose data a read returned.
 
-import { bytesForAMoment } from '../slab.ts';
+import { allocateFromSlab } from '../slab.ts';
 
 export const blockBytes = 4096;
 export const sectorBytes = 512;
@@ -22,7 +22,7 @@ const magic = 0x48465354;
 const stampBytes = 24;
 
 export function stampBlock(stamp: Stamp): Uint8Array {
-  const block = bytesForAMoment(blockBytes);
+  const block = allocateFromSlab(blockBytes);
   const view = new DataView(block.buffer, block.byteOffset);
   for (let at = 0; at < blockBytes; at += sectorBytes) {
     view.setUint32(at, magic);

@@ -1,7 +1,7 @@
 // A simulated guest's NBD client. Like QEMU, it reconnects when the server goes away and resends unanswered requests.
 // It is written from the NBD specification, independently of the server's code, so that a misread constant shows.
 
-import { bytesForAMoment } from '../slab.ts';
+import { allocateFromSlab } from '../slab.ts';
 import type { ClientStream, LocalStreams } from '../streams.ts';
 import type { Receiver, VirtualTime } from '../time.ts';
 
@@ -86,7 +86,7 @@ export class NbdClient {
 
   #send(request: Request): void {
     const { data, offset, length } = request;
-    const bytes = bytesForAMoment(28 + (data?.length ?? 0));
+    const bytes = allocateFromSlab(28 + (data?.length ?? 0));
     const view = new DataView(bytes.buffer, bytes.byteOffset);
     view.setUint32(0, 0x25609513);
     view.setUint16(4, request.flags);

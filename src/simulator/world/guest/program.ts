@@ -49,7 +49,7 @@ export interface ProgramSurroundings {
   readonly diskBytes: readonly number[];
   /** The disk at this path, on storage that all hosts see. */
   sharedDisk(path: string): SharedDisk;
-  /** The reader was given data that it can not have been given if the disk is correct. */
+  /** The reader was given data that it cannot have been given if the disk is correct. */
   misread(reader: DiskWriter, problem: string): void;
   /** One of the writer's writes was acknowledged, as durable or not. */
   acknowledged(writer: DiskWriter, stamp: Stamp, isDurable: boolean): void;

@@ -1,7 +1,7 @@
 // Where the kernel has no memory for another process, Node does not report that as other errors: it throws.
 
 import { expect, test, vi } from 'vitest';
-import { PathLooks } from '../../src/qemu/path-probes.ts';
+import { PathProbes } from '../../src/qemu/path-probes.ts';
 import { clock } from '../support/guests.ts';
 
 vi.mock('node:child_process', async (original) => ({
@@ -12,6 +12,6 @@ vi.mock('node:child_process', async (original) => ({
 }));
 
 test('a path that can not be looked at is a problem of who asks, and not the end of the daemon', async () => {
-  const looks = new PathLooks(clock);
-  expect(await looks.at('/')).toEqual({ problem: 'Error: spawn ENOMEM' });
+  const looks = new PathProbes(clock);
+  expect(await looks.probe('/')).toEqual({ problem: 'Error: spawn ENOMEM' });
 });

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
-import { CallLine } from '../../src/platform/linux/call-limiter.ts';
+import { CallLimiter } from '../../src/platform/linux/call-limiter.ts';
 
 it('begins as many calls as may run at once, in their order', () => {
-  const line = new CallLine(2);
+  const line = new CallLimiter(2);
   const begun: number[] = [];
   const ends: (() => void)[] = [];
   for (const call of [1, 2, 3, 4])
@@ -16,7 +16,7 @@ it('begins as many calls as may run at once, in their order', () => {
 });
 
 it('begins any number of calls that end at once', () => {
-  const line = new CallLine(1);
+  const line = new CallLimiter(1);
   let release = () => {};
   line.run((ended) => (release = ended));
   let begun = 0;

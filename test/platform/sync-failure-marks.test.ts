@@ -7,7 +7,7 @@ import { closeSync, fdatasyncSync, mkdirSync, openSync, truncateSync, writeSync 
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { openLocalDisk } from '../../src/platform/disk/disk.ts';
-import { BootNotes } from '../../src/platform/disk/sync-failure-marks.ts';
+import { SyncFailureMarks } from '../../src/platform/disk/sync-failure-marks.ts';
 import { syncFile, writeTo } from '../../src/ports/disk-calls.ts';
 import { canMount } from '../support/can-mount.ts';
 import { cleanUp, temporaryFolder, unmount, until } from './fixture.ts';
@@ -87,7 +87,7 @@ it.runIf(canMount)('are not told of a failure that a daemon has heard of', async
 
 it('are asked for where a sync took long, and not where it has ended', async () => {
   const folder = await temporaryFolder();
-  const notes = new BootNotes(folder, folder);
+  const notes = new SyncFailureMarks(folder, folder);
   const ended = notes.syncBegan();
   expect(notes.has('.syncing')).toBe(false);
   await expect.poll(() => notes.has('.syncing'), { timeout: 10_000 }).toBe(true);
@@ -101,9 +101,9 @@ it.runIf(canMount)(
     const store = await promising();
     mkdirSync(store);
     const name = randomBytes(8).toString('hex');
-    const notes = new BootNotes(name, store);
+    const notes = new SyncFailureMarks(name, store);
     cleanUp(() => {
-      const later = new BootNotes(name, store);
+      const later = new SyncFailureMarks(name, store);
       for (const one of ['.syncing', '.asked', '.losses']) later.delete(one);
     });
     expect(await notes.losses()).toBe(0);
@@ -115,6 +115,6 @@ it.runIf(canMount)(
     // Killed here: the system call goes on to its end, and nobody has its answer.
     notes.add = notes.delete = () => {};
     await new Promise((resolve) => setTimeout(resolve, 500));
-    expect(await new BootNotes(name, store).losses()).toBe(1);
+    expect(await new SyncFailureMarks(name, store).losses()).toBe(1);
   },
 );

@@ -3,7 +3,7 @@
 import { mkdir, stat, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { deviceBelow } from '../../src/platform/linux/block-device-info.ts';
+import { blockDeviceOf } from '../../src/platform/linux/block-device-info.ts';
 import { temporaryFolder } from './fixture.ts';
 
 const statOf = (writes: number) => `  10  0  80  1  ${writes}  0  800  2  0  3  3\n`;
@@ -23,7 +23,7 @@ it('the writes of a drive with several ways are those of all of them', async () 
   for (const [name, writes] of Object.entries({ nvme1c0n1: 5, nvme1c1n1: 7, nvme1c0n2: 100 })) {
     await device(`class/block/${name}`, writes);
   }
-  const found = await deviceBelow(sys, sys);
+  const found = await blockDeviceOf(sys, sys);
   expect(found?.endedWrites()).toBe(12);
   await device('class/block/nvme1c0n1', 25);
   expect(found?.endedWrites()).toBe(32);

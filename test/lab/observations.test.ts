@@ -2,17 +2,17 @@
 // processes, and what follows from both.
 
 import { describe, expect, it } from 'vitest';
-import { Cuts } from '../../src/lab/infra/link-faults.ts';
+import { LinkFaults } from '../../src/lab/infra/link-faults.ts';
 import type { Entry } from '../../src/lab/observe/host-logs.ts';
 import { type InstanceState, Instances } from '../../src/lab/observe/instances.ts';
-import { type Happened, recordOf } from '../../src/lab/observe/record.ts';
-import { Numbers } from '../../src/lab/observe/write-ledger.ts';
-import { refusals } from '../../src/lab/unsupported.ts';
+import { type RunEvent, recordOf } from '../../src/lab/observe/record.ts';
+import { WriteLedger } from '../../src/lab/observe/write-ledger.ts';
+import { unsupportedFeatures } from '../../src/lab/unsupported.ts';
 import { readScenario } from '../../src/scenario/read.ts';
 
 describe('numbers that guests report', () => {
   function faultsOf(...said: [host: string, line: string][]): string[] {
-    const numbers = new Numbers('web');
+    const numbers = new WriteLedger('web');
     for (const [host, line] of said) numbers.take(host, `holdfast: ${line}\r`);
     return numbers.faults.map(({ host, text }) => `${host}: ${text}`);
   }
@@ -67,18 +67,18 @@ describe('instances of a VM', () => {
 
 describe('the record of a run', () => {
   const zero = 1_000_000;
-  const change = (atMs: number, pid: number, host: string, state: InstanceState): Happened => {
+  const change = (atMs: number, pid: number, host: string, state: InstanceState): RunEvent => {
     const at = zero + atMs;
     return { what: 'change', at, change: { at, pid, vm: 'web', host, state } };
   };
-  const entry = (atMs: number, other: Partial<Entry>): Happened => {
+  const entry = (atMs: number, other: Partial<Entry>): RunEvent => {
     const at = zero + atMs;
     const rest = { host: 'h2', level: 'info', room: 'x', message: '', event: null, point: null };
     return { what: 'entry', at, entry: { at, ...rest, vm: null, ...other } };
   };
 
   it('has the restart of a VM from the failure of its host on, whatever was read last', () => {
-    const story: Happened[] = [
+    const story: RunEvent[] = [
       change(-500, 1, 'h1', 'running'),
       { what: 'fault', at: zero + 5000, hosts: ['h1'] },
       change(5020, 1, 'h1', 'gone'),
@@ -108,7 +108,7 @@ describe('the record of a run', () => {
   });
 
   it('knows a guest that reports before its process is seen', () => {
-    const story: Happened[] = [
+    const story: RunEvent[] = [
       change(-500, 1, 'h1', 'running'),
       change(5020, 1, 'h1', 'gone'),
       entry(7500, { event: 'failover.detected', vm: 'web' }),
@@ -121,7 +121,7 @@ describe('the record of a run', () => {
   });
 
   it('counts pauses and resumes, and no start that a user wanted', () => {
-    const story: Happened[] = [
+    const story: RunEvent[] = [
       change(-500, 1, 'h1', 'running'),
       change(1000, 1, 'h1', 'paused'),
       change(2000, 1, 'h1', 'running'),
@@ -140,7 +140,7 @@ describe('the filter of a host', () => {
   const whole = { storage: 0, ha: 0 };
 
   it('drops what a host must not hear, in one direction', () => {
-    const cuts = new Cuts(['h1', 'h2', 'h3'], 'separate', whole);
+    const cuts = new LinkFaults(['h1', 'h2', 'h3'], 'separate', whole);
     cuts.block('ha', 'h1', 'h2');
     expect(cuts.rules('h2')).toContain('iifname "ha0" ip saddr { 10.77.2.1 } drop');
     expect(cuts.rules('h1')).not.toContain('drop');
@@ -151,7 +151,7 @@ describe('the filter of a host', () => {
   });
 
   it('knows one network only where both are one, and hosts in no group as a group', () => {
-    const cuts = new Cuts(['h1', 'h2', 'h3'], 'shared', { ...whole, ha: 0.001 });
+    const cuts = new LinkFaults(['h1', 'h2', 'h3'], 'shared', { ...whole, ha: 0.001 });
     cuts.partition('ha', [['h1']]);
     expect(cuts.rules('h1')).toContain('iifname "storage0" ip saddr { 10.77.1.2, 10.77.1.3 } drop');
     expect(cuts.rules('h2')).toContain('ip saddr { 10.77.1.1 } drop');
@@ -161,7 +161,7 @@ describe('the filter of a host', () => {
 });
 
 describe('what the lab refuses', () => {
-  const of = (text: string): string[] => refusals(text, readScenario(text));
+  const of = (text: string): string[] => unsupportedFeatures(text, readScenario(text));
   const basic = 'name: x\nvms: [{name: web}]\n';
 
   it('names each key that is for the simulator only, also where it says what is usual', () => {
