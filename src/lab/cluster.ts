@@ -26,7 +26,7 @@ export interface ClusterOptions {
   readonly accelerator?: string;
   readonly signal: AbortSignal;
   readonly say: (text: string) => void;
-  /** Called when a daemon ended that nobody had told to. */
+  /** Called when a daemon exits unexpectedly. */
   readonly onDaemonExit: (host: string, why: string) => void;
 }
 
@@ -122,7 +122,7 @@ export class LabCluster {
   /** Makes the host's further devices, and a file system of its own for the main device if a step needs that. */
   async #devices(host: LabHost): Promise<void> {
     const { cluster, steps } = this.scenario;
-    const own = steps.filter((step) => befallsMainDevice(step, host.name));
+    const own = steps.filter((step) => affectsMainDevice(step, host.name));
     if (own.length > 0) {
       await host.ownMainDevice(isSlowed(own)).catch((error: Error) => {
         if (own.some(({ kind }) => kind !== 'crash')) throw error;
@@ -172,7 +172,7 @@ export class LabCluster {
 
 const isSlowed = (steps: readonly Step[]): boolean => steps.some(({ kind }) => kind === 'slowDisk');
 
-function befallsMainDevice(step: Step, host: string): boolean {
+function affectsMainDevice(step: Step, host: string): boolean {
   switch (step.kind) {
     case 'crash':
       return step.host === host;

@@ -7,34 +7,34 @@ import type { LabHost } from './host.ts';
 import type { Watch } from './observe/watch.ts';
 
 /** Generous: a guest writes each second, but may be busy. */
-const patienceMs = 15_000;
-const lookEachMs = 500;
+const timeoutMs = 15_000;
+const pollMs = 500;
 
-/** Waits until all is well, and returns what is still wrong after a time limit. `vms` are those whose guests must
- * write. */
+/** Waits until the cluster is healthy, and returns the problems that remain after a timeout. `vms` are those whose
+ * guests must write. */
 export async function healthProblems(
   hosts: readonly LabHost[],
   vms: readonly string[],
-  watch: Pick<Watch, 'numbers'>,
+  watch: Pick<Watch, 'ledger'>,
 ): Promise<string[]> {
   const before = new Map(vms.map((vm) => [vm, watch.ledger(vm).wrote]));
-  const endMs = Date.now() + patienceMs;
+  const endMs = Date.now() + timeoutMs;
   for (;;) {
     const silent = vms.filter((vm) => watch.ledger(vm).wrote <= (before.get(vm) ?? 0));
     const problems = [
-      ...(await troubles(hosts)),
+      ...(await hostProblems(hosts)),
       ...silent.map((vm) => `the guest of ${vm} is not writing`),
     ];
     if (problems.length === 0 || Date.now() > endMs) return problems;
-    await delay(lookEachMs);
+    await delay(pollMs);
   }
 }
 
-async function troubles(hosts: readonly LabHost[]): Promise<string[]> {
+async function hostProblems(hosts: readonly LabHost[]): Promise<string[]> {
   const answers = await askAll(hosts);
-  const mute = hosts.filter(({ name }) => !answers.some(({ host }) => host === name));
+  const unresponsive = hosts.filter(({ name }) => !answers.some(({ host }) => host === name));
   return [
-    ...mute.map(({ name }) => `the daemon of ${name} is not responding`),
+    ...unresponsive.map(({ name }) => `the daemon of ${name} is not responding`),
     ...answers.flatMap(({ host, status }) =>
       status.hosts
         .filter(({ state, storage }) => !isInTouch(state) || storage !== 'reachable')

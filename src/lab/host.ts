@@ -123,7 +123,7 @@ export class LabHost {
     await this.#install(mainDevice, join(this.folder, 'data', 'store'), mainDevice, canBeSlow);
   }
 
-  /** Adds a further device, as an operator does. */
+  /** Adds a data device, as an operator does. */
   async addDevice(wanted: ScenarioDevice, canBeSlow: boolean): Promise<void> {
     const { name } = wanted;
     await this.#install(name, join(this.folder, 'devices', name), `device-${name}`, canBeSlow);
@@ -168,7 +168,7 @@ export class LabHost {
     return this.#daemon;
   }
 
-  /** Starts the host's daemon; `onExit` is called if it ends without being told to. */
+  /** Starts the host's daemon; `onExit` is called if it exits unexpectedly. */
   startDaemon(onExit: (why: string) => void): void {
     const { lab, host } = this.#options;
     const log = openSync(this.log, 'a', 0o600);
@@ -187,7 +187,7 @@ export class LabHost {
     this.isFrozen = false;
     watch(child, (why) => {
       if (this.#daemon === child.pid) this.#daemon = null;
-      if (!this.#ended.has(child.pid ?? 0)) onExit(`${why}; ${this.#lastWords()}`);
+      if (!this.#ended.has(child.pid ?? 0)) onExit(`${why}; ${this.#lastLogLine()}`);
     });
     child.unref();
   }
@@ -270,7 +270,7 @@ export class LabHost {
   }
 
   /** The last line of the log; there is none if the lab is being removed. */
-  #lastWords(): string {
+  #lastLogLine(): string {
     return readOrNull(this.log)?.trim().split('\n').at(-1) || 'no output';
   }
 }

@@ -18,7 +18,7 @@ const parent = '/tmp';
 export interface LabRecord {
   readonly id: string;
   readonly folder: string;
-  /** `run`: the lab ends with the command that made it. `up`: it stands until it is taken down. */
+  /** `run`: the lab ends with the command that created it. `up`: it persists until `lab down`. */
   readonly kind: 'run' | 'up';
   /** The process that made the lab. */
   readonly maker: { readonly pid: number; readonly startTime: string };
@@ -64,8 +64,8 @@ function processesOfLab(id: string): number[] {
 }
 
 /** Ends and removes all of a lab. May be called again if it was interrupted. */
-export async function remove({ id, folder }: LabRecord, patienceMs = 10_000): Promise<void> {
-  const giveUpAtMs = Date.now() + patienceMs;
+export async function remove({ id, folder }: LabRecord, timeoutMs = 10_000): Promise<void> {
+  const giveUpAtMs = Date.now() + timeoutMs;
   for (;;) {
     const left = processesOfLab(id);
     if (left.length === 0) break;

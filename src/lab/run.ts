@@ -15,7 +15,7 @@ import { type Violation, Watch } from './observe/watch.ts';
 import { apply, guestsOf, type World } from './steps.ts';
 import { makeVms, startVms, waitForVms } from './vms.ts';
 
-/** Below this rate, too much can happen between two looks at the processes. */
+/** Below this rate, too much can happen between two samples of the processes. */
 const leastRateHz = 20;
 
 export interface LabOptions {
@@ -28,14 +28,14 @@ export interface LabOptions {
   readonly signal: AbortSignal;
   /** Reports a step of the preparation. */
   readonly say: (text: string) => void;
-  /** Reports a line of the story. */
+  /** Prints a line of the trace. */
   readonly trace: (line: string) => void;
 }
 
 export interface LabRun {
   readonly result: ScenarioResult;
   readonly violations: readonly Violation[];
-  /** How often the guests' processes were looked at, and the longest time between two looks. */
+  /** How often the guests' processes were sampled, and the longest gap between two samples. */
   readonly sampling: { readonly rateHz: number; readonly longestGapMs: number };
 }
 
@@ -43,7 +43,7 @@ export interface LabRun {
 const sampleMs = 250;
 /** A step that is later than this is reported as late. */
 const lateMs = 300;
-/** Time without steps or checks from which on a story counts as calm. */
+/** A gap between steps or checks of at least this length counts as a calm period. */
 const calmMs = 5000;
 /** The last seen state of a guest's process may be as old as this. */
 const sightMs = 100;
@@ -61,19 +61,19 @@ class Run {
   readonly #options: LabOptions;
   readonly #scenario: Scenario;
   readonly #startedAt = Date.now();
-  readonly #story: RunEvent[] = [];
+  readonly #history: RunEvent[] = [];
   readonly #violations: Violation[] = [];
   readonly #results = new Map<Check, CheckResult>();
   readonly #broken = new Map<Check, string>();
-  /** For each time of the story: when it came, and when all its steps had been done. */
+  /** For each scheduled time: when it was reached, and when all its steps were done. */
   readonly #moments = new Map<number, { readonly cameAt: number; readonly doneAt: number }>();
-  /** Daemons that ended without being told to. */
+  /** Daemons that exited unexpectedly. */
   readonly #deaths: string[] = [];
   /** What is still wrong in the end. */
   readonly #wrong: string[] = [];
   #watch: Watch | null = null;
   #zero: number | null = null;
-  /** How much later than written all times of the story come. */
+  /** How far the schedule has been postponed. */
   #behindMs = 0;
   #sampling = false;
 
@@ -95,7 +95,7 @@ class Run {
         if (signal.aborted) return; // the lab ends
         const text = `the daemon of ${host} exited unexpectedly: ${why}`;
         this.#deaths.push(text);
-        this.#tell(text);
+        this.#trace(text);
         died.abort(new HoldfastError('unreachable', text));
       },
     });
@@ -129,10 +129,10 @@ class Run {
       hostLogs: new HostLogs(cluster.hosts),
       onViolation: (violation) => {
         this.#violations.push(violation);
-        this.#tell(`BROKEN: ${violation.invariant}: ${violation.text}`);
+        this.#trace(`BROKEN: ${violation.invariant}: ${violation.text}`);
       },
       onEntry: (entry) => this.#entry(entry),
-      onChange: (change) => this.#story.push({ what: 'change', at: change.at, change }),
+      onChange: (change) => this.#history.push({ what: 'change', at: change.at, change }),
     });
     this.#idOf = new Map(vms.map(({ id, name }) => [name, id]));
     await startVms(cluster);
@@ -148,14 +148,14 @@ class Run {
       cluster,
       signal,
       idOf: (vm) => this.#idOf.get(vm) ?? vm,
-      trace: (text) => this.#tell(text),
+      trace: (text) => this.#trace(text),
     };
     const sampler = setInterval(() => void this.#sample(cluster, watch), sampleMs);
     try {
       let before = 0;
       for (const atMs of moments(this.#scenario)) {
         if (atMs - before >= calmMs) this.#keepCalm(before);
-        await delay(Math.max(0, atMs - this.#storyMs()), undefined, { signal });
+        await delay(Math.max(0, atMs - this.#scheduleMs()), undefined, { signal });
         const cameAt = Date.now();
         await this.#checksOf(atMs, cluster, watch);
         await this.#stepsOf(atMs, world);
@@ -167,13 +167,13 @@ class Run {
     }
   }
 
-  /** Postpones the rest of the story if its steps took long, as the end of many hosts with slow devices does. So the
-   * calm that follows keeps its length: a check behind it may expect that all is well again. */
+  /** Postpones the rest of the schedule if its steps took long, as crashing many hosts with slow devices does. So the
+   * calm period that follows keeps its length: a check after it may expect a healthy cluster. */
   #keepCalm(before: number): void {
-    const late = this.#storyMs() - before;
+    const late = this.#scheduleMs() - before;
     if (late <= lateMs) return;
     this.#behindMs += late;
-    this.#tell(`(later steps and checks are delayed by ${(this.#behindMs / 1000).toFixed(1)} s)`);
+    this.#trace(`(later steps and checks are delayed by ${(this.#behindMs / 1000).toFixed(1)} s)`);
   }
 
   /** Runs the checks of this time, before its steps: they see what was before the steps. */
@@ -189,13 +189,13 @@ class Run {
   async #stepsOf(atMs: number, world: World): Promise<void> {
     const steps = this.#scenario.steps.filter((step) => step.atMs === atMs);
     if (steps.length === 0) return;
-    const late = this.#storyMs() - atMs;
-    if (late > lateMs) this.#tell(`(${(late / 1000).toFixed(1)} s behind schedule)`);
+    const late = this.#scheduleMs() - atMs;
+    if (late > lateMs) this.#trace(`(${(late / 1000).toFixed(1)} s behind schedule)`);
     const hostsOfGuest = (vm: string) => guestsOf(vm, world).map(({ host }) => host.name);
     for (const step of steps) {
-      this.#story.push({ what: 'fault', at: Date.now(), hosts: affectedHosts(step, hostsOfGuest) });
+      this.#history.push({ what: 'fault', at: Date.now(), hosts: affectedHosts(step, hostsOfGuest) });
       if (step.kind === 'powerOff') {
-        this.#story.push({ what: 'switchedOff', at: Date.now(), vm: step.vm });
+        this.#history.push({ what: 'switchedOff', at: Date.now(), vm: step.vm });
       }
       await apply(step, world);
     }
@@ -205,7 +205,7 @@ class Run {
    * processes. */
   async #sample(cluster: LabCluster, { instances }: Watch): Promise<void> {
     const lookedAt = Date.now();
-    const nowMs = this.#storyMs();
+    const nowMs = this.#scheduleMs();
     const due = this.#scenario.expect.filter(
       (check) =>
         check.kind === 'never' &&
@@ -219,7 +219,7 @@ class Run {
     const answers = await askAll(cluster.hosts);
     this.#sampling = false;
     // The state of the processes is that of now, and a step may have ended them meanwhile.
-    const overMs = this.#storyMs();
+    const overMs = this.#scheduleMs();
     for (const check of due) {
       if (check.kind !== 'never' || check.toMs < overMs) continue;
       for (const vm of check.vms) {
@@ -232,9 +232,9 @@ class Run {
   #result(watch: Watch): LabRun['result'] {
     const { scenario } = this.#options;
     const { pending } = scenario;
-    const record = recordOf(this.#story, this.#zeroAt());
+    const record = recordOf(this.#history, this.#zeroAt());
     const results = [
-      ...this.#troubles(watch),
+      ...this.#runProblems(watch),
       ...scenario.expect.map((check) => this.#resultOf(check, watch, record)),
     ].map((one) => (one.ok || pending === null ? one : { ...one, pending }));
     const invariants = (['single-instance', 'no-lost-write'] as const).map((name) => ({
@@ -242,10 +242,10 @@ class Run {
       violations: this.#violations.filter(({ invariant }) => invariant === name).length,
     }));
     const failed = results.some((one) => !one.ok && !('pending' in one));
-    const isPendingInVain = pending !== null && results.every((one) => one.ok);
+    const isNeedlesslyPending = pending !== null && results.every((one) => one.ok);
     return {
       name: scenario.name,
-      ok: !failed && !isPendingInVain && invariants.every((one) => one.violations === 0),
+      ok: !failed && !isNeedlesslyPending && invariants.every((one) => one.violations === 0),
       executor: 'lab',
       seed: scenario.seed,
       simulatedMs: scenario.durationMs,
@@ -282,14 +282,14 @@ class Run {
   }
 
   /** Problems that make the whole run worthless. They are only listed if there are any. */
-  #troubles({ observer }: Watch): CheckResult[] {
-    const troubles: CheckResult[] = [];
+  #runProblems({ observer }: Watch): CheckResult[] {
+    const problems: CheckResult[] = [];
     if (this.#deaths.length > 0) {
       const saw = this.#deaths.join('; ');
-      troubles.push({ check: 'no daemon exits unexpectedly', ok: false, saw });
+      problems.push({ check: 'no daemon exits unexpectedly', ok: false, saw });
     }
     if (this.#wrong.length > 0) {
-      troubles.push({
+      problems.push({
         check: 'the cluster is healthy at the end',
         ok: false,
         saw: this.#wrong.join('; '),
@@ -298,19 +298,19 @@ class Run {
     if (observer.rateHz < leastRateHz) {
       const saw = `${observer.rateHz.toFixed(1)}, with a longest gap of ${observer.longestGapMs} ms`;
       const check = `processes are sampled ${leastRateHz} times a second`;
-      troubles.push({ check, ok: false, saw });
+      problems.push({ check, ok: false, saw });
     }
-    return troubles;
+    return problems;
   }
 
   #entry(entry: Entry): void {
-    this.#story.push({ what: 'entry', at: entry.at, entry });
+    this.#history.push({ what: 'entry', at: entry.at, entry });
     if (this.#zero === null || entry.at < this.#zero || !isTraced(entry)) return;
-    const { at, host, module: room, message } = entry;
-    this.#options.trace(`${this.#time(at)} ${host}/${room}: ${message}`);
+    const { at, host, module, message } = entry;
+    this.#options.trace(`${this.#time(at)} ${host}/${module}: ${message}`);
   }
 
-  #tell(text: string): void {
+  #trace(text: string): void {
     this.#options.trace(`${this.#time(Date.now())} world: ${text}`);
   }
 
@@ -323,7 +323,7 @@ class Run {
     return this.#zero;
   }
 
-  #storyMs(): number {
+  #scheduleMs(): number {
     return Date.now() - this.#zeroAt() - this.#behindMs;
   }
 }

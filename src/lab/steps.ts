@@ -77,8 +77,8 @@ export async function apply(step: StepKind, world: World): Promise<void> {
   }
 }
 
-function start(host: LabHost, { cluster, trace: tell }: World): void {
-  if (host.daemon !== null) tell(`the daemon of ${host.name} is already running`);
+function start(host: LabHost, { cluster, trace }: World): void {
+  if (host.daemon !== null) trace(`the daemon of ${host.name} is already running`);
   else cluster.startDaemon(host);
 }
 
@@ -90,12 +90,12 @@ async function repair(host: LabHost, device: string | undefined, world: World): 
   if (host.isPowered) start(host, world);
 }
 
-function freeze(host: LabHost, forMs: number, { signal, trace: tell }: World): void {
+function freeze(host: LabHost, forMs: number, { signal, trace }: World): void {
   const frozen = host.daemon;
   host.freeze();
   const thaw = (): void => {
     if (host.daemon !== frozen || !host.isFrozen) return;
-    tell(`the daemon of ${host.name} resumes`);
+    trace(`the daemon of ${host.name} resumes`);
     host.thaw();
   };
   delay(forMs, undefined, { signal }).then(thaw, () => undefined);
@@ -111,7 +111,7 @@ export function guestsOf(vm: string, { cluster, idOf }: World): { pid: number; h
 type UserStep = Extract<StepKind, { readonly kind: 'powerOff' | 'powerOn' | 'setPolicy' }>;
 
 function asUser(step: UserStep, world: World): void {
-  const { cluster, trace: tell } = world;
+  const { cluster, trace } = world;
   const client = step.via === null ? cluster.client : cluster.host(step.via).client;
   const ask = async (): Promise<string> => {
     if (step.kind === 'powerOn') return (await client.startVm(step.vm)).power;
@@ -125,9 +125,9 @@ function asUser(step: UserStep, world: World): void {
     return problems.length === 0 ? 'it complies' : problems.join('; ');
   };
   ask().then(
-    (seen) => tell(`the user of ${step.vm} sees: ${seen}`),
+    (seen) => trace(`the user of ${step.vm} sees: ${seen}`),
     (error: unknown) =>
-      tell(
+      trace(
         `the user of ${step.vm} gets an error: ${error instanceof Error ? error.message : String(error)}`,
       ),
   );

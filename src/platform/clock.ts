@@ -72,7 +72,7 @@ export function createClock(sources: TimeSources = systemSources): RunClock {
       let handle: NodeJS.Timeout | undefined;
       const fire = () => {
         if (now() < due) return timer.rearm();
-        // Reading the time may have set this timer anew.
+        // Reading the time may have re-armed this timer.
         timer.cancel();
         callback();
       };

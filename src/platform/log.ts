@@ -55,7 +55,7 @@ function outputTo(file: string | null): FileOutput | PipedOutput {
 
 interface Line {
   readonly bytes: Buffer;
-  /** How many dropped lines it tells of. */
+  /** How many dropped lines it reports. */
   readonly dropped: number;
 }
 
@@ -65,13 +65,13 @@ const newline = Buffer.from('\n');
 /** A file or a terminal. `process.stdout` would write to these on the thread of the event loop, and wait for them. Here
  * one thread of the pool does. */
 class FileOutput implements DestinationStream {
-  /** Lines dropped that no line tells of yet. */
+  /** Dropped lines that no line reports yet. */
   dropped = 0;
   readonly #file: number;
   #waiting: Line[] = [];
   /** Of the lines that wait or are being written. */
   #heldBytes = 0;
-  /** The last line was cut off, because there was no more room. */
+  /** The last line was cut off, because the device was full. */
   #isTorn = false;
 
   constructor(file: number) {
@@ -125,7 +125,7 @@ class FileOutput implements DestinationStream {
     try {
       writeSync(this.#file, joined(this.#waiting));
     } catch {
-      // There is nobody left to tell.
+      // There is nowhere left to report this.
     }
   };
 }

@@ -26,7 +26,7 @@ export interface LogChunk {
 export interface ConsoleChannel {
   /** Waits for data and returns at most `maxBytes` of it; null at the end. Rejects if the stream broke. */
   read(maxBytes: number): Promise<Uint8Array | null>;
-  /** Resolves when the other end has room for more. */
+  /** Resolves when the other end can take more. */
   write(bytes: Uint8Array): Promise<void>;
   /** Also settles a pending `read` or `write`. */
   close(): void;

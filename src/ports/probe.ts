@@ -82,9 +82,9 @@ export type Point =
     }
   /** This host's release of the lock is committed, and nobody has been answered. */
   | { readonly at: 'lock.released'; readonly vm: VmId; readonly epoch: Epoch }
-  /** The lease's deadline has passed. Nobody has been told, so this has not paused the guest yet. */
+  /** The lease's deadline has passed. No listener has been notified, so this has not paused the guest yet. */
   | { readonly at: 'lease.lapsed'; readonly vm: VmId; readonly epoch: Epoch }
-  /** A lapsed lease is valid again. Nobody has been told, so the guest is still paused. */
+  /** A lapsed lease is valid again. No listener has been notified, so the guest is still paused. */
   | { readonly at: 'lease.regained'; readonly vm: VmId; readonly epoch: Epoch }
   /** This voter admits a record that ends the lock of `holder` without the holder's doing. That is decided, but the
    * record is not accepted yet. */
@@ -138,8 +138,8 @@ export type Point =
   // --- guests and protection ---
   /** The disks are open and served; the host is about to start the guest's process. */
   | { readonly at: 'guest.starting'; readonly vm: VmId; readonly epoch: Epoch }
-  /** The start has succeeded: the guest runs, or is paused because its lease has lapsed meanwhile. Nobody has been told
-   * yet, not even HA. */
+  /** The start has succeeded: the guest runs, or is paused because its lease has lapsed meanwhile. Nobody has been
+   * notified yet, not even HA. */
   | { readonly at: 'guest.started'; readonly vm: VmId; readonly epoch: Epoch }
   /** The guest is hung, a final check included, and the master wants it killed; nothing has been done yet. */
   | { readonly at: 'guest.hung'; readonly vm: VmId; readonly epoch: Epoch }
@@ -154,7 +154,7 @@ export type Point =
       readonly epoch: Epoch;
     }
   // --- HA ---
-  /** This host is the master of this term; no other host has been told. */
+  /** This host is the master of this term; it has not announced that yet. */
   | { readonly at: 'ha.elected'; readonly term: Term }
   /** This host is no longer master; its lists are dropped. */
   | { readonly at: 'ha.abdicated' }

@@ -19,7 +19,8 @@ export interface Transport {
   /** Starts to accept and to seek sessions. Must be called once. */
   start(events: TransportEvents): void;
   /** Sets the hosts to keep a session with, and their addresses; may be called again when members change. `former`:
-   * hosts that were removed. They are called now and then to be told so, also by hosts that they do not know. */
+   * hosts that were removed. They are dialled occasionally so that they learn of it, even by hosts that they do not
+   * know. */
   setPeers(peers: ReadonlyMap<HostId, string>, former?: ReadonlyMap<HostId, string>): void;
   /** Restricts sessions to hosts that `isAdmitted` accepts, and ends the others. `level` is the highest feature level
    * that both builds support. Until this is called, all hosts are admitted. */

@@ -99,7 +99,7 @@ function tryBoot(
       tooLong = true;
       child.kill('SIGKILL');
     });
-    // First of all: without free descriptors there are no streams, and this tells.
+    // Registered first: without free descriptors the child has no streams, and only this event reports that.
     child.once('error', (error) => {
       timer.cancel();
       resolve(error.message);

@@ -363,8 +363,8 @@ class QemuDriver implements GuestDriver {
         await guest.kill();
         return;
       } catch (error) {
-        const told = { vm: guest.vm, error: String(error) };
-        this.#log.error('cannot kill a guest whose start failed; will retry', told);
+        const fields = { vm: guest.vm, error: String(error) };
+        this.#log.error('cannot kill a guest whose start failed; will retry', fields);
         await pause(this.#clock, endAgainMs);
       }
     }
@@ -423,8 +423,8 @@ class QemuDriver implements GuestDriver {
       this.#guests.set(vm, guest);
       return guest;
     } catch (error) {
-      // A guard that does not answer does not guard, whatever the reason. Its guest must not go on, and nobody may
-      // consider the VM stopped until the guest is certainly gone.
+      // A guard that does not respond cannot be trusted to fence, whatever the reason. Its guest must not keep running,
+      // and the VM must not count as stopped until the guest is certainly gone.
       if (record !== null) {
         this.#log.warn('killing a guest that has no working guard', { vm, error: String(error) });
       }
@@ -442,11 +442,11 @@ class QemuDriver implements GuestDriver {
     record: LaunchRecord | null,
     hasProcesses: boolean,
   ): Promise<Guest | null> {
-    const patienceMs = record === null ? undefined : endsAtStartMs;
+    const timeoutMs = record === null ? undefined : endsAtStartMs;
     const isOfEarlierBoot = record?.boot !== undefined && record.boot !== bootId();
     const ended = isOfEarlierBoot
       ? Promise.resolve(true)
-      : killProcessesOf(files, this.#clock, hasProcesses, patienceMs);
+      : killProcessesOf(files, this.#clock, hasProcesses, timeoutMs);
     const problem = await ended.then((isOver) => (isOver ? null : 'they do not exit'), String);
     if (record === null) {
       if (problem === null) return null;
@@ -457,8 +457,8 @@ class QemuDriver implements GuestDriver {
     if (problem === null) {
       // Leftover files do no harm: the guest has ended, and whoever finds the files will notice that.
       const cleared = removeRunFiles(files).catch((error: unknown) => {
-        const told = { vm, error: String(error) };
-        this.#log.warn('cannot remove the run files of a stopped guest', told);
+        const fields = { vm, error: String(error) };
+        this.#log.warn('cannot remove the run files of a stopped guest', fields);
       });
       if (!(await settlesWithin(cleared, this.#clock, endsAtStartMs))) this.#clearLate(vm, cleared);
       return null;

@@ -6,7 +6,7 @@ import { execFile } from 'node:child_process';
 export type PathKind = 'file' | 'device';
 
 export const notResponding = 'its storage is not responding';
-/** After this time the look-up is killed. The path may have been mounted anew since, and is then looked up again. */
+/** After this time the `stat` is killed, so that a path that has since been remounted can be probed again. */
 const killedAfterMs = 10_000;
 
 const typeMask = 0o170_000;

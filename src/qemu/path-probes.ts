@@ -14,25 +14,25 @@ type Answer = PathKind | { readonly problem: string };
 
 export class PathProbes {
   readonly #clock: Clock;
-  readonly #looks = new Map<string, Promise<Answer>>();
+  readonly #probes = new Map<string, Promise<Answer>>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
   async probe(path: string): Promise<Answer> {
-    const look = this.#looks.get(path) ?? this.#begin(path);
-    return (await settlesWithin(look, this.#clock, timeoutMs)) ? look : { problem: notResponding };
+    const probe = this.#probes.get(path) ?? this.#begin(path);
+    return (await settlesWithin(probe, this.#clock, timeoutMs)) ? probe : { problem: notResponding };
   }
 
   #begin(path: string): Promise<Answer> {
-    const look = pathKind(path);
-    this.#looks.set(path, look);
-    void look.then((answer) => {
-      const forget = () => void this.#looks.delete(path);
+    const probe = pathKind(path);
+    this.#probes.set(path, probe);
+    void probe.then((answer) => {
+      const forget = () => void this.#probes.delete(path);
       if (typeof answer === 'string') this.#clock.after(freshMs, forget);
       else forget();
     });
-    return look;
+    return probe;
   }
 }

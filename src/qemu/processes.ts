@@ -14,7 +14,7 @@ import type { RunFiles } from './run-files.ts';
 const answerMs = 1000;
 /** Added to that limit: if this process itself was stopped, the answer has arrived but has not been read yet. */
 const readMs = 100;
-/** Number of processes that are looked at in parallel, so that many that block cost no more time than one. */
+/** How many processes are read in parallel, so that many that block cost no more time than one. */
 const askedAtOnce = 64;
 /** Reads that have not been answered yet, by path. Each occupies one of this process's file threads, so none is
  * repeated. */
@@ -154,9 +154,9 @@ export async function killProcessesOf(
   files: RunFiles,
   clock: Clock,
   mayHaveSome = true,
-  patienceMs = 10_000,
+  timeoutMs = 10_000,
 ): Promise<boolean> {
-  const giveUpAtMs = clock.now() + patienceMs;
+  const giveUpAtMs = clock.now() + timeoutMs;
   for (let pids = mayHaveSome ? await processesOf(files) : []; ; pids = await processesOf(files)) {
     if (pids.length === 0 && !(await isLogInUse(files))) return true;
     if (clock.now() > giveUpAtMs) return false;

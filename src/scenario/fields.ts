@@ -134,7 +134,7 @@ export function distinct(field: Field<string>, seen: Set<string>): Field<string>
   };
 }
 
-/** A list in which no value stands twice. */
+/** A list without duplicates. */
 export function distinctList(field: Field<string>, min = 0): Field<string[]> {
   return (place) => list(distinct(field, new Set()), min)(place);
 }

@@ -13,7 +13,7 @@ export interface HostNames {
   readonly host: Field<string>;
   /** A host that can run VMs. */
   readonly fullHost: Field<string>;
-  /** Lists of hosts; no host stands twice in them. */
+  /** Lists of hosts, without duplicates across them. */
   readonly groups: Field<string[][]>;
   /** Says why there is no such host; null: there is one. */
   problemOf(name: string): string | null;

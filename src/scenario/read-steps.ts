@@ -60,7 +60,7 @@ function stepField(
     form(host, { at }, (host, { at: atMs }): Step => ({ atMs, kind, host }));
   /** Name of a device; null: the main one. */
   const device = orNull(label);
-  /** Makes a step that befalls a device of a host, after checking that the host has it. */
+  /** Makes a step that affects a device of a host, after checking that the host has it. */
   function onDevice<Kind extends object>(
     place: Place,
     host: string,

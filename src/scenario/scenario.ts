@@ -132,7 +132,7 @@ export type StepKind =
   | { readonly kind: 'stopDaemon'; readonly host: string }
   | { readonly kind: 'startDaemon'; readonly host: string }
   | { readonly kind: 'restartDaemon'; readonly host: string }
-  /** Removes the host from the cluster for good; `via`: the host that is asked. */
+  /** Removes the host from the cluster permanently; `via`: the host that is asked. */
   | { readonly kind: 'removeHost'; readonly host: string; readonly via: string | null }
   | { readonly kind: 'freeze'; readonly host: string; readonly forMs: number }
   | { readonly kind: 'killGuest'; readonly vm: string }
@@ -171,7 +171,7 @@ export type StepKind =
   | { readonly kind: 'migrate'; readonly vm: string; readonly to: string }
   | { readonly kind: 'maintenance'; readonly host: string; readonly on: boolean };
 
-/** Without the name of a device, the step befalls the main one. */
+/** Without the name of a device, the step affects the main one. */
 interface OnDevice {
   readonly host: string;
   readonly device?: string;

@@ -180,7 +180,7 @@ export class Place {
     return this.#pairs().flatMap(([key]) => (typeof key === 'string' ? [key] : []));
   }
 
-  /** The values of a map in the order of the file. Reports keys that are not text or stand twice. */
+  /** The values of a map in the order of the file. Reports duplicate keys and keys that are not text. */
   values(): ReadonlyMap<string, Place> {
     const found = new Map<string, Place>();
     for (const [key, place] of this.#pairs()) {

@@ -73,7 +73,7 @@ describe('the record of a run', () => {
   };
   const entry = (atMs: number, other: Partial<Entry>): RunEvent => {
     const at = zero + atMs;
-    const rest = { host: 'h2', level: 'info', room: 'x', message: '', event: null, point: null };
+    const rest = { host: 'h2', level: 'info', module: 'x', message: '', event: null, point: null };
     return { what: 'entry', at, entry: { at, ...rest, vm: null, ...other } };
   };
 

@@ -38,7 +38,7 @@ export interface DemoOptions {
   readonly dir?: string;
 }
 
-/** Runs the demo and reports on it; resolves with whether all is well. Rejects if the demo did not come to its end. */
+/** Runs the demo and prints its result; resolves with whether it passed. Rejects if the demo did not finish. */
 export async function runDemo(session: Session, options: DemoOptions): Promise<boolean> {
   const { io } = session;
   if (options.debian) assertDebianImage();
@@ -53,11 +53,11 @@ export async function runDemo(session: Session, options: DemoOptions): Promise<b
   const lastResort = (): void => killAtExit(processesOfDemo(folder));
   process.on('exit', lastResort);
 
-  const story = perform({ session, folder, options, reporter, stop, killed: new Set() });
+  const running = perform({ session, folder, options, reporter, stop, killed: new Set() });
   let outcome: Outcome | null = null;
   let failure: unknown = null;
   try {
-    outcome = await Promise.race([story, stop.promise]);
+    outcome = await Promise.race([running, stop.promise]);
   } catch (error) {
     failure = stop.signal.aborted ? stop.signal.reason : error;
   }
@@ -65,7 +65,7 @@ export async function runDemo(session: Session, options: DemoOptions): Promise<b
   try {
     if (!keep) {
       stop.abort(new Error('the demo is shutting down'));
-      await cleanUp(folder, story, failure !== null && !(failure instanceof Interrupted), reporter);
+      await cleanUp(folder, running, failure !== null && !(failure instanceof Interrupted), reporter);
     }
   } catch (error) {
     failure ??= error;
@@ -233,13 +233,13 @@ function summarise(
 
 async function cleanUp(
   folder: string,
-  story: Promise<unknown>,
+  running: Promise<unknown>,
   wantLogs: boolean,
   reporter: Reporter,
 ): Promise<void> {
   await endDemoProcesses(folder);
-  // The story notices the interruption at its next step; until then it might still start something.
-  await Promise.race([story.catch(() => undefined), delay(3000)]);
+  // The demo notices the interruption at its next step; until then it might still start something.
+  await Promise.race([running.catch(() => undefined), delay(3000)]);
   await endDemoProcesses(folder);
   const logs = wantLogs ? await saveLogs(folder) : null;
   await removeNetwork(folder);

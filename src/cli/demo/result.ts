@@ -6,7 +6,7 @@ import type { Observation } from './observer.ts';
 
 /** Limit for the time from the kill to the start of the guest's process on the other host, with default timings. */
 export const startBoundMs = 6000;
-/** Below this rate, too much can happen between two looks at the processes. */
+/** Below this rate, too much can happen between two samples of the processes. */
 export const leastRateHz = 50;
 
 export interface VmResult {

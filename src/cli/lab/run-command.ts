@@ -93,12 +93,12 @@ async function runAndRemove(scenario: Scenario, options: RunOptions): Promise<La
   }
 }
 
-function report(io: Io, { result, violations, sampling: looked }: LabRun): string {
+function report(io: Io, { result, violations, sampling }: LabRun): string {
   const lines = ['', ...resultLines(result, (format, text) => io.style(format, text))];
   for (const { text } of violations) lines.push(`broken: ${text}`);
   lines.push(
-    `${(result.wallMs / 1000).toFixed(1)} s in total; guests were sampled ${looked.rateHz.toFixed(0)} ` +
-      `times a second, longest gap ${looked.longestGapMs} ms`,
+    `${(result.wallMs / 1000).toFixed(1)} s in total; guests were sampled ${sampling.rateHz.toFixed(0)} ` +
+      `times a second, longest gap ${sampling.longestGapMs} ms`,
   );
   return `${lines.join('\n')}\n`;
 }

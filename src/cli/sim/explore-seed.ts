@@ -15,7 +15,7 @@ export interface Finding {
   readonly seed: number;
   /** The broken invariant, or `liveness` if all was not well after the faults. */
   readonly invariant: string;
-  /** When it was found, in milliseconds of the story; null if at its end. */
+  /** When it was found, in milliseconds from time 0; null if at the end of the run. */
   readonly atMs: number | null;
   readonly text: string;
 }

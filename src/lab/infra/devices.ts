@@ -70,8 +70,8 @@ export class LabDevice {
     await this.#atOnce(() => rm(this.#ballast, { force: true }));
   }
 
-  /** Does the lab's own work without the throttle, so that it takes no time of the story. On a slow device the kernel
-   * would read for minutes to free 32 GiB. */
+  /** Does the lab's own work without the throttle, so that it does not delay the run. On a slow device the kernel would
+   * read for minutes to free 32 GiB. */
   async #atOnce(work: () => Promise<unknown>): Promise<void> {
     await this.#throttle?.slow(0);
     await work();

@@ -9,7 +9,7 @@ export interface ProcessStat {
   readonly state: string;
   /** The kernel is ending the process: it executes no instruction of its own any more. */
   readonly exiting: boolean;
-  /** When the process started, in clock ticks since boot; together with the pid it identifies a process for good. */
+  /** When the process started, in clock ticks since boot; together with the pid it identifies a process uniquely. */
   readonly startTime: string;
 }
 

@@ -69,7 +69,7 @@ function entryOf(host: string, line: string): Entry | null {
   };
 }
 
-/** Whether the entry belongs in the story of a run. */
+/** Whether the entry belongs in the trace of a run. */
 export function isTraced({ module: room, event, level }: Entry): boolean {
   if (level === 'debug') return false;
   return room !== 'events' || tracedEvents.has(event);

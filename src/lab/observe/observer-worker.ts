@@ -5,8 +5,8 @@ import { parentPort, workerData } from 'node:worker_threads';
 import { Sampler, type Watched } from './sampler.ts';
 
 const sampleEveryMs = 10;
-/** Time to rest after each look, as a multiple of the time that it took. With hundreds of processes a look takes long,
- * and the processors are needed by the processes that are watched. */
+/** The pause after each sample, as a multiple of the time that it took. With hundreds of processes a sample takes long,
+ * and the watched processes need the CPUs. */
 const restPerLook = 4;
 
 export interface ObserverData {

@@ -40,7 +40,7 @@ export class Observer {
       for (const doubled of message.doubled) events.doubled(doubled);
     });
     this.#exited = once(this.#worker, 'exit');
-    this.#exited.catch(() => undefined); // whoever asks for the end hears of it
+    this.#exited.catch(() => undefined); // `finish` reports it
     this.#worker.unref();
   }
 

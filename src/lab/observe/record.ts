@@ -17,9 +17,9 @@ import { type Change, type Instance, Instances, stoppedSince } from './instances
 export type RunEvent =
   | { readonly what: 'change'; readonly at: number; readonly change: Change }
   | { readonly what: 'entry'; readonly at: number; readonly entry: Entry }
-  /** A fault struck these hosts: VMs that stop there from now on failed at this time. */
+  /** A fault hit these hosts: VMs that stop there from now on count as failed at this time. */
   | { readonly what: 'fault'; readonly at: number; readonly hosts: readonly string[] }
-  /** A VM was switched off by its user, so its next start is no recovery. */
+  /** A user powered the VM off, so its next start is not a recovery. */
   | { readonly what: 'switchedOff'; readonly at: number; readonly vm: string };
 
 export interface RunRecord {
@@ -28,9 +28,9 @@ export interface RunRecord {
 }
 
 /** Replays all that happened, in order of time. Counting begins at `zero`. */
-export function recordOf(story: readonly RunEvent[], zero: number): RunRecord {
+export function recordOf(history: readonly RunEvent[], zero: number): RunRecord {
   const replay = new Replay(zero);
-  for (const one of story.toSorted((a, b) => a.at - b.at)) replay.take(one);
+  for (const one of history.toSorted((a, b) => a.at - b.at)) replay.take(one);
   return replay;
 }
 
@@ -44,7 +44,7 @@ class Replay implements RunRecord {
   readonly #faults: { readonly at: number; readonly hosts: ReadonlySet<string> }[] = [];
   readonly #switchedOff = new Set<string>();
   /** VMs whose guest was placed and reported before its process was seen, with the time of that report. */
-  readonly #heardEarly = new Map<string, number>();
+  readonly #readyEarly = new Map<string, number>();
 
   constructor(zero: number) {
     this.#zero = zero;
@@ -52,12 +52,12 @@ class Replay implements RunRecord {
 
   take(one: RunEvent): void {
     if (one.what === 'change') this.#changed(one.change);
-    else if (one.what === 'entry') this.#told(one.entry);
+    else if (one.what === 'entry') this.#onLogEntry(one.entry);
     else if (one.what === 'switchedOff') this.#switchedOff.add(one.vm);
     else if (one.hosts.length > 0) this.#faults.push({ at: one.at, hosts: new Set(one.hosts) });
   }
 
-  #told({ event, point, vm, at }: Entry): void {
+  #onLogEntry({ event, point, vm, at }: Entry): void {
     if (at < this.#zero) return;
     const counter = counterOf[point ?? ''];
     if (counter !== undefined) this.counters[counter] += 1;
@@ -65,7 +65,7 @@ class Replay implements RunRecord {
     const atMs = Math.round(at - this.#zero);
     if (event === 'failover.detected') {
       this.#moments.set(vm, { ...noMoments });
-      this.#heardEarly.delete(vm);
+      this.#readyEarly.delete(vm);
     }
     const moment = momentOf[event];
     const moments = this.#moments.get(vm);
@@ -93,8 +93,8 @@ class Replay implements RunRecord {
     const isByUser = this.#switchedOff.delete(vm);
     const moments = this.#moments.get(vm) ?? noMoments;
     this.#moments.delete(vm);
-    const heardAtMs = this.#heardEarly.get(vm) ?? null;
-    this.#heardEarly.delete(vm);
+    const readyAtMs = this.#readyEarly.get(vm) ?? null;
+    this.#readyEarly.delete(vm);
     if (at < this.#zero || before === undefined || isByUser) return;
     this.recoveries.push({
       vm,
@@ -102,8 +102,8 @@ class Replay implements RunRecord {
       to: instance.host,
       failedAtMs: this.#failedAtMs(before.host, stoppedSince(before) ?? at),
       ...moments,
-      startedAtMs: Math.min(Math.round(at - this.#zero), heardAtMs ?? Number.POSITIVE_INFINITY),
-      guestReadyAtMs: heardAtMs,
+      startedAtMs: Math.min(Math.round(at - this.#zero), readyAtMs ?? Number.POSITIVE_INFINITY),
+      guestReadyAtMs: readyAtMs,
     });
   }
 
@@ -115,7 +115,7 @@ class Replay implements RunRecord {
   #ready(vm: string, atMs: number): void {
     const index = this.recoveries.findLastIndex((one) => one.vm === vm);
     const found = this.recoveries[index];
-    if (typeof this.#moments.get(vm)?.placedAtMs === 'number') this.#heardEarly.set(vm, atMs);
+    if (typeof this.#moments.get(vm)?.placedAtMs === 'number') this.#readyEarly.set(vm, atMs);
     else if (found !== undefined && found.guestReadyAtMs === null)
       this.recoveries[index] = { ...found, guestReadyAtMs: atMs };
   }

@@ -13,7 +13,7 @@ import {
 } from '../infra/processes.ts';
 import type { Change, InstanceState } from './instances.ts';
 
-/** How long a new process is looked at anew: just after a fork it shows its parent's command line. */
+/** How long a new process is re-examined: just after a fork it shows its parent's command line. */
 const settledAfterMs = 2000;
 
 export interface Watched {
@@ -85,7 +85,7 @@ export class Sampler {
   #doubles(running: ReadonlyMap<string, readonly number[]>, now: number): DoubleRun[] {
     const found: DoubleRun[] = [];
     for (const vm of this.#watched.vms) {
-      // The processes were looked at one after the other. Only those that still run after the last one was seen ran
+      // The processes were read one after the other. Only those that still run after the last one was read ran
       // together.
       const seen = running.get(vm) ?? [];
       const pids =

@@ -30,7 +30,7 @@ export interface WatchOptions {
   readonly onChange: (change: Change) => void;
 }
 
-const lookEveryMs = 100;
+const pollMs = 100;
 
 export class Watch {
   readonly instances = new Instances();
@@ -65,18 +65,18 @@ export class Watch {
         },
       },
     );
-    this.#timer = setInterval(() => this.#look(), lookEveryMs);
+    this.#timer = setInterval(() => this.#poll(), pollMs);
   }
 
   ledger(vm: string): WriteLedger {
     return this.#numbers.get(vm) as WriteLedger;
   }
 
-  /** Stops watching, after a last look. */
+  /** Stops watching, after a last poll. */
   async finish(): Promise<void> {
     clearInterval(this.#timer);
     await this.observer.finish();
-    this.#look();
+    this.#poll();
   }
 
   /** Stops watching a run that did not come to its end. */
@@ -95,9 +95,9 @@ export class Watch {
     this.#options.onChange(named);
   }
 
-  #look(): void {
+  #poll(): void {
     for (const entry of this.#options.hostLogs.readNew()) {
-      // Ids are replaced only in entries that are told, because a fault's text may contain the ids of VMs.
+      // An error's text may contain the IDs of VMs. Replacing them is only worthwhile in entries that are traced.
       const message = isTraced(entry)
         ? entry.message.replace(/[0-9a-f]{32}/g, (id) => this.#name(id))
         : entry.message;
@@ -106,7 +106,7 @@ export class Watch {
     const spoken = this.#consoles
       .map(({ vm, host, tail }) => ({ vm, host, lines: tail.lines() }))
       .filter(({ lines }) => lines.length > 0);
-    // If a guest has moved since the last look, what it said on the earlier host comes first.
+    // If a guest has moved since the last poll, its output on the earlier host comes first.
     spoken.sort((a, b) => this.#turn(a.vm, a.host) - this.#turn(b.vm, b.host));
     for (const { vm, host, lines } of spoken)
       for (const line of lines) this.#report(vm, host, line);

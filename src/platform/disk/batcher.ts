@@ -16,15 +16,15 @@ interface Gathered extends FileCall {
 export class CallBatcher {
   readonly #kind: 'read' | 'write';
   readonly #handle: FileHandle;
-  readonly #line: CallLimiter;
+  readonly #limiter: CallLimiter;
   #gathered: Gathered[] = [];
   /** The kernel does not support batches for this file. */
   #isRefused = false;
 
-  constructor(kind: 'read' | 'write', handle: FileHandle, line: CallLimiter) {
+  constructor(kind: 'read' | 'write', handle: FileHandle, limiter: CallLimiter) {
     this.#kind = kind;
     this.#handle = handle;
-    this.#line = line;
+    this.#limiter = limiter;
   }
 
   /** Adds one call. If it was not done whole, nothing is known of its outcome, and it must be done in the usual way.
@@ -46,7 +46,7 @@ export class CallBatcher {
   }
 
   #run(batch: readonly Gathered[]): void {
-    this.#line.run((ended) => {
+    this.#limiter.run((ended) => {
       const isTaken = runBatch(this.#kind, this.#handle.fd, batch, (whole) => {
         ended();
         if (whole === null) this.#isRefused = true;

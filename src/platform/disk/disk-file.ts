@@ -46,16 +46,16 @@ export function toDiskError(error: unknown, what: string): DiskError {
 export async function openDiskFile(
   handle: FileHandle,
   name: string,
-  lines = new DeviceLimiters(),
+  limiters = new DeviceLimiters(),
 ): Promise<DiskFile> {
-  return new NodeDiskFile(handle, name, (await handle.stat()).size, lines);
+  return new NodeDiskFile(handle, name, (await handle.stat()).size, limiters);
 }
 
 class NodeDiskFile implements DiskFile {
   sizeBytes: number;
   readonly #handle: FileHandle;
   readonly #name: string;
-  readonly #lines: DeviceLimiters;
+  readonly #limiters: DeviceLimiters;
   readonly #reads: CallBatcher;
   readonly #writes: CallBatcher;
   #failure: DiskError | null = null;
@@ -64,13 +64,13 @@ class NodeDiskFile implements DiskFile {
   readonly #underWay = { reads: new InFlight(), changes: new InFlight() };
   #closed: Promise<void> | null = null;
 
-  constructor(handle: FileHandle, name: string, sizeBytes: number, lines: DeviceLimiters) {
+  constructor(handle: FileHandle, name: string, sizeBytes: number, limiters: DeviceLimiters) {
     this.#handle = handle;
     this.#name = name;
-    this.#lines = lines;
+    this.#limiters = limiters;
     this.sizeBytes = sizeBytes;
-    this.#reads = new CallBatcher('read', handle, lines.calls);
-    this.#writes = new CallBatcher('write', handle, lines.calls);
+    this.#reads = new CallBatcher('read', handle, limiters.calls);
+    this.#writes = new CallBatcher('write', handle, limiters.calls);
     forgotten.register(this, handle);
   }
 
@@ -104,7 +104,7 @@ class NodeDiskFile implements DiskFile {
   }
 
   #readUnlessHole(offset: number, target: Uint8Array, done: Done): void {
-    this.#lines.calls.run((ended) =>
+    this.#limiters.calls.run((ended) =>
       isHole(this.#handle.fd, offset, target.length, (isEmpty) => {
         ended();
         if (!isEmpty) return this.#readSingly(offset, target, done);
@@ -115,7 +115,7 @@ class NodeDiskFile implements DiskFile {
   }
 
   #readSingly(offset: number, target: Uint8Array, done: Done): void {
-    this.#lines.calls.run((ended) =>
+    this.#limiters.calls.run((ended) =>
       read(this.#handle.fd, target, 0, target.length, offset, (error, bytesRead) => {
         ended();
         if (error !== null) return done(toDiskError(error, `reading ${this.#name}`));
@@ -151,7 +151,7 @@ class NodeDiskFile implements DiskFile {
   }
 
   #writeSingly(offset: number, chunks: readonly Uint8Array[], length: number, done: Done): void {
-    this.#lines.calls.run((ended) =>
+    this.#limiters.calls.run((ended) =>
       writev(this.#handle.fd, chunks, offset, (error, bytesWritten) => {
         ended();
         if (error !== null) return done(toDiskError(error, `writing ${this.#name}`));
@@ -181,7 +181,7 @@ class NodeDiskFile implements DiskFile {
       return void setImmediate(done, error);
     }
     if (length === 0) return void setImmediate(done, null);
-    const { calls, discards } = this.#lines;
+    const { calls, discards } = this.#limiters;
     discards.run((over) =>
       calls.run((ended) =>
         punchHole(this.#handle.fd, offset, length, (outcome) => {
@@ -222,8 +222,8 @@ class NodeDiskFile implements DiskFile {
       if (this.#waiting.length > 0 && !this.#syncing) this.#syncNext();
     };
     if (this.#failure !== null) return void setImmediate(finish, null);
-    this.#lines.syncs.run((ended) => {
-      const isKnown = this.#lines.syncBegan();
+    this.#limiters.syncs.run((ended) => {
+      const isKnown = this.#limiters.syncBegan();
       fdatasync(this.#handle.fd, (error) => {
         ended();
         finish(error === null ? null : toDiskError(error, `syncing ${this.#name}`));
@@ -238,7 +238,7 @@ class NodeDiskFile implements DiskFile {
 
   async dropCached(): Promise<void> {
     try {
-      await this.#lines.calls.runAsync(() => dropCached(this.#handle.fd));
+      await this.#limiters.calls.runAsync(() => dropCached(this.#handle.fd));
     } catch (error) {
       throw toDiskError(error, `dropping the cached pages of ${this.#name}`);
     }
@@ -247,7 +247,7 @@ class NodeDiskFile implements DiskFile {
   async resize(sizeBytes: number): Promise<void> {
     if (this.#failure !== null) throw this.#failure;
     try {
-      await this.#lines.calls.runAsync(() => this.#handle.truncate(sizeBytes));
+      await this.#limiters.calls.runAsync(() => this.#handle.truncate(sizeBytes));
     } catch (error) {
       throw toDiskError(error, `resizing ${this.#name}`);
     }

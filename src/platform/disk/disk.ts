@@ -80,9 +80,9 @@ async function locked(folder: string, hold?: () => Promise<number>): Promise<Nod
     const device = await blockDeviceOf(folder);
     const boot = await incarnationOf(folder, device);
     const place = await stat(folder); // a device may have several stores
-    const notes = new SyncFailureMarks(`${boot}/${place.ino}`, folder);
+    const marks = new SyncFailureMarks(`${boot}/${place.ino}`, folder);
     const held = (await hold?.()) ?? null;
-    return makeDisk(folder, held, place, boot, notes, device, () => lock.release());
+    return makeDisk(folder, held, place, boot, marks, device, () => lock.release());
   } catch (error) {
     lock.release();
     throw toDiskError(error, `opening ${folder}`);
@@ -102,15 +102,15 @@ function makeDisk(
   held: number | null,
   place: { readonly dev: number; readonly ino: number },
   boot: string,
-  notes: SyncFailureMarks,
+  marks: SyncFailureMarks,
   device: BlockDeviceInfo | null,
   release: () => void,
 ): NodeDisk {
   /** One set of limiters per folder: register writes are small and urgent, while components have gigabytes to write. */
-  const lines = new Map<string, DeviceLimiters>();
+  const limiters = new Map<string, DeviceLimiters>();
   const root = held === null ? folder : `/proc/self/fd/${held}`;
   let incarnation = boot;
-  const settled = notes.losses().then((losses) => {
+  const settled = marks.losses().then((losses) => {
     if (losses > 0) incarnation = `${boot}/lost ${losses}`;
   });
   let calls = 0;
@@ -118,7 +118,7 @@ function makeDisk(
 
   /** Closes the folder's descriptor after the last call. If it was closed earlier, a call that still waits for the
    * device would go to whatever folder gets the same number next. */
-  function letGoAfterCalls(): void {
+  function closeAfterCalls(): void {
     if (isClosed && calls === 0 && held !== null) closeSync(held);
   }
 
@@ -145,10 +145,10 @@ function makeDisk(
     await syncFolder(root);
   }
 
-  function linesOf(name: string): DeviceLimiters {
+  function limitersOf(name: string): DeviceLimiters {
     const of = dirname(name);
-    const known = lines.get(of) ?? new DeviceLimiters(() => notes.syncBegan());
-    lines.set(of, known);
+    const known = limiters.get(of) ?? new DeviceLimiters(() => marks.syncBegan());
+    limiters.set(of, known);
     return known;
   }
 
@@ -156,12 +156,12 @@ function makeDisk(
     if (isClosed) throw new DiskError('failed', `${what}: ${folder} is closed`);
     calls += 1;
     try {
-      return await linesOf(name).calls.runAsync(action);
+      return await limitersOf(name).calls.runAsync(action);
     } catch (error) {
       throw explained(error, what);
     } finally {
       calls -= 1;
-      letGoAfterCalls();
+      closeAfterCalls();
     }
   }
 
@@ -170,13 +170,13 @@ function makeDisk(
     get incarnation() {
       return incarnation;
     },
-    doubts: notes,
+    doubts: marks,
     settled,
     close() {
       if (isClosed) return;
       isClosed = true;
       release();
-      letGoAfterCalls();
+      closeAfterCalls();
     },
     open: (name, options) =>
       attempt(`opening ${name}`, name, async () => {
@@ -191,7 +191,7 @@ function makeDisk(
         try {
           // Also if the file exists: whoever made it may have been killed before this point.
           if (options.create) await syncPath(name);
-          return await openDiskFile(handle, name, linesOf(name));
+          return await openDiskFile(handle, name, limitersOf(name));
         } catch (error) {
           await handle.close();
           throw error;
@@ -204,7 +204,7 @@ function makeDisk(
       }),
     // Removing a file takes as long as discarding all of its data, so it shares the limiter of discards.
     remove: (name) =>
-      linesOf(name).discards.runAsync(() =>
+      limitersOf(name).discards.runAsync(() =>
         attempt(`removing ${name}`, name, async () => {
           const path = join(root, checked(name));
           try {
@@ -232,7 +232,7 @@ function makeDisk(
       try {
         if (isClosed) throw new Error(`${folder} is closed`);
         const { bsize, blocks, bfree, bavail, files, ffree } = statfsSync(root);
-        // Without a free inode there is no room for one more file; some file systems do not count them.
+        // Without a free inode no file can be created; some file systems do not count inodes.
         const hasInodes = files === 0 || ffree > 0;
         // Counted like `df` does: space that is reserved for root or by a quota cannot be used.
         return {

@@ -6,7 +6,7 @@ import { CallLimiter } from './call-limiter.ts';
 
 const dontNeed = 4;
 /** Limited, because after a reboot all components of a host are opened at once. */
-const line = new CallLimiter(16);
+const limiter = new CallLimiter(16);
 
 const fadvise = koffi
   .load('libc.so.6')
@@ -15,7 +15,7 @@ const fadvise = koffi
 /** Runs on libuv's threads, like Node's own file calls. Rejects with the error's number. */
 export function dropCached(fd: number): Promise<void> {
   return new Promise((resolve, reject) => {
-    line.run((ended) =>
+    limiter.run((ended) =>
       fadvise.async(fd, 0, 0, dontNeed, (error: Error | null, result: number) => {
         ended();
         if (error === null && result === 0) resolve();

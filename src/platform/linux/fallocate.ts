@@ -7,7 +7,7 @@ import { CallLimiter } from './call-limiter.ts';
 
 /** FALLOC_FL_KEEP_SIZE | FALLOC_FL_PUNCH_HOLE */
 const mode = 1 | 2;
-const line = new CallLimiter(64);
+const limiter = new CallLimiter(64);
 
 const fallocate = koffi
   .load('libc.so.6')
@@ -21,7 +21,7 @@ export function punchHole(
   length: number,
   done: (outcome: 'punched' | 'unsupported' | NodeJS.ErrnoException) => void,
 ): void {
-  line.run((ended) =>
+  limiter.run((ended) =>
     fallocate.async(fd, mode, offset, length, (error: Error | null, result: number) => {
       const outcome = error ?? (result === 0 ? 'punched' : failure());
       ended();

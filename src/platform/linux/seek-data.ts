@@ -6,7 +6,7 @@ import { CallLimiter } from './call-limiter.ts';
 
 const seekData = 3;
 /** Enough for four calls to each of the sixteen devices that may hang (bin/holdfast). */
-const line = new CallLimiter(64);
+const limiter = new CallLimiter(64);
 
 const lseek = koffi.load('libc.so.6').func('int64_t lseek(int fd, int64_t offset, int whence)');
 
@@ -17,7 +17,7 @@ export function isHole(
   length: number,
   done: (isHole: boolean) => void,
 ): void {
-  line.run((ended) =>
+  limiter.run((ended) =>
     lseek.async(fd, offset, seekData, (error: Error | null, next: number) => {
       // Within the callback `errno` is the call's: beyond the last data there is nothing but holes.
       const isRestHole = next < 0 && koffi.errno() === koffi.os.errno.ENXIO;

@@ -43,10 +43,10 @@ export interface Members {
   get(name: HostId): Member | undefined;
   /** Imports new members, later entries of known ones, and the `sender`'s own entry. Resolves when that is durable,
    * with whether the list has changed. */
-  merge(told: readonly Member[], teller?: HostId): Promise<boolean>;
+  merge(entries: readonly Member[], sender?: HostId): Promise<boolean>;
   /** Like `merge`, for entries that other hosts have too: they take effect at once and are written in the background.
    * If this host's device is full or dead, its guests need the new hosts all the more. */
-  hear(told: readonly Member[], teller: HostId): boolean;
+  hear(entries: readonly Member[], sender: HostId): boolean;
 }
 
 const writeAgainMs = 10_000;
@@ -80,16 +80,16 @@ export async function openMembers(path: string): Promise<Members> {
     next(() => write(known)).catch(() => void setTimeout(writeSoon, writeAgainMs).unref());
   }
 
-  function hear(told: readonly Member[], teller?: HostId): boolean {
+  function hear(entries: readonly Member[], sender?: HostId): boolean {
     const before = format(known);
-    known = merged(known, told, teller);
+    known = merged(known, entries, sender);
     return format(known) !== before;
   }
 
-  function merge(told: readonly Member[], teller?: HostId): Promise<boolean> {
+  function merge(entries: readonly Member[], sender?: HostId): Promise<boolean> {
     return next(async () => {
-      await write(merged(known, told, teller));
-      return hear(told, teller); // others may have been heard of meanwhile
+      await write(merged(known, entries, sender));
+      return hear(entries, sender); // other entries may have arrived meanwhile
     });
   }
 
@@ -99,35 +99,35 @@ export async function openMembers(path: string): Promise<Members> {
     async remove(name) {
       const member = known.get(name);
       if (member === undefined) return;
-      const told = [{ ...member, removed: true as const }];
-      const saved = merge(told);
+      const entries = [{ ...member, removed: true as const }];
+      const saved = merge(entries);
       if ((await Promise.race([saved, pause(savedWithinMs, null, { ref: false })])) !== null)
         return;
       // The device hangs. The other hosts save it, too.
-      hear(told);
+      hear(entries);
       saved.catch(writeSoon);
     },
     get: (name) => known.get(name),
     merge,
-    hear(told, teller) {
-      const isNews = hear(told, teller);
-      if (isNews) writeSoon();
-      return isNews;
+    hear(entries, sender) {
+      const hasChanged = hear(entries, sender);
+      if (hasChanged) writeSoon();
+      return hasChanged;
     },
   };
 }
 
 function merged(
   known: ReadonlyMap<HostId, Member>,
-  told: readonly Member[],
-  teller: HostId | undefined,
+  entries: readonly Member[],
+  sender: HostId | undefined,
 ): ReadonlyMap<HostId, Member> {
   const next = new Map(known);
-  for (const member of told) {
+  for (const member of entries) {
     const before = next.get(member.name);
     if (before?.removed) continue;
     if (member.removed) next.set(member.name, { ...(before ?? member), removed: true });
-    else if (before === undefined || member.name === teller || isLater(member, before))
+    else if (before === undefined || member.name === sender || isLater(member, before))
       next.set(member.name, member);
   }
   return next;

@@ -64,15 +64,15 @@ export class LiveDevices {
 
   attachDisk(disk: ServedDisk): Promise<void> {
     return this.#serially(async () => {
-      const { record, save: remember } = this.#options;
+      const { record, save } = this.#options;
       const qmp = this.#options.qmp();
       const before = record()?.disks ?? [];
-      await remember({ disks: [...new Set([...before, disk.name])] });
+      await save({ disks: [...new Set([...before, disk.name])] });
       try {
         if (disk.name === record()?.cdrom?.disk) await addImage(qmp, disk);
         else await plugIn(qmp, disk, record()?.physicalBlockBytes ?? 512);
       } catch (error) {
-        if (isError(error, 'guest-failed')) await remember({ disks: before });
+        if (isError(error, 'guest-failed')) await save({ disks: before });
         throw error;
       }
       if (disk.name === record()?.cdrom?.disk) await this.#updateDrive();
@@ -82,11 +82,11 @@ export class LiveDevices {
   /** For a guest that is paused or not connected yet, the change is recorded and applied as soon as possible. */
   setCdromEjected(ejected: boolean): Promise<void> {
     return this.#serially(async () => {
-      const { vm, record, save: remember } = this.#options;
+      const { vm, record, save } = this.#options;
       const cdrom = record()?.cdrom;
       if (cdrom === undefined && ejected) return;
       if (cdrom === undefined) throw guestFailed(`VM ${vm} was started without a CD-ROM drive`);
-      if (cdrom.ejected !== ejected) await remember({ cdrom: { ...cdrom, ejected } });
+      if (cdrom.ejected !== ejected) await save({ cdrom: { ...cdrom, ejected } });
       await this.#updateDrive().catch((error: unknown) => {
         if (!isError(error, 'not-running') && !isError(error, 'unreachable')) throw error;
       });

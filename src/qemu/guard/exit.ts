@@ -26,7 +26,7 @@ export async function exitEvent(
     unreadable = String(error);
   }
   const log = `(log: ${files.guestLog}${unreadable === null ? '' : `, which cannot be read: ${unreadable}`})`;
-  // If no daemon was there to hear the reason by QMP, the log still tells of a signal.
+  // If no daemon was connected to receive the reason over QMP, the log still shows a signal.
   const asked = shutdownReason ?? (said.includes('terminating on signal') ? said : null);
   // A QEMU that was killed because it hung while it ended had been asked to end before. Then the signal says nothing.
   if ('signal' in exit && asked === null) {

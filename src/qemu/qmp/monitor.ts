@@ -33,17 +33,17 @@ export interface MonitorOptions {
 
 const retryMs = 250;
 /** How late a port event may be: QEMU throttles the events of one port to one per second. */
-const portNewsMs = 2000;
+const portEventDelayMs = 2000;
 /** How long QEMU's last events may take to arrive after the guard has reported its exit. */
-const lastWordsMs = 1000;
+const drainTimeoutMs = 1000;
 
 export class Monitor {
   readonly #options: MonitorOptions;
   readonly #ports = new ReportPorts();
   #client: QmpClient | null = null;
-  #isSought = false;
+  #isConnecting = false;
   #isClosed = false;
-  #look: Timer | null = null;
+  #portCheck: Timer | null = null;
   #onDisconnected: (() => void) | null = null;
   /** Whether this was reported already: QEMU repeats it for each request, and this class after each reconnect. */
   #hasPanicked = false;
@@ -65,7 +65,7 @@ export class Monitor {
   }
 
   ensureConnected(): void {
-    if (!this.#isSought) void this.#seek();
+    if (!this.#isConnecting) void this.#connectUntilUp();
   }
 
   /** Continues a guest that has stopped after an error of its disks. */
@@ -76,10 +76,10 @@ export class Monitor {
   /** Call this on each heartbeat. The known state of the ports may be older than the heartbeat, so it is checked again
    * a little later. */
   onHeartbeat(): void {
-    if (this.#client === null || !this.#isMute) return;
-    this.#look ??= this.#options.clock.after(portNewsMs, () => {
-      this.#look = null;
-      this.#tellIfMute();
+    if (this.#client === null || !this.#arePortsClosed) return;
+    this.#portCheck ??= this.#options.clock.after(portEventDelayMs, () => {
+      this.#portCheck = null;
+      this.#reportClosedPorts();
     });
   }
 
@@ -87,7 +87,7 @@ export class Monitor {
   async drainEvents(): Promise<void> {
     if (this.#client === null) return;
     await new Promise<void>((resolve) => {
-      const timer = this.#options.clock.after(lastWordsMs, resolve);
+      const timer = this.#options.clock.after(drainTimeoutMs, resolve);
       this.#onDisconnected = () => {
         timer.cancel();
         resolve();
@@ -98,12 +98,12 @@ export class Monitor {
   close(): void {
     this.#isClosed = true;
     this.#client?.close();
-    this.#look?.cancel();
+    this.#portCheck?.cancel();
   }
 
-  async #seek(): Promise<void> {
+  async #connectUntilUp(): Promise<void> {
     const { vm, log, isWanted } = this.#options;
-    this.#isSought = true;
+    this.#isConnecting = true;
     while (!this.#isClosed && isWanted() && this.#client === null) {
       try {
         await this.#connect();
@@ -114,7 +114,7 @@ export class Monitor {
         await this.#wait(isError(error, 'unreachable') ? retryMs / 5 : retryMs);
       }
     }
-    this.#isSought = false;
+    this.#isConnecting = false;
   }
 
   async #connect(): Promise<void> {
@@ -123,7 +123,7 @@ export class Monitor {
       path,
       { clock, log },
       {
-        event: (name, data) => this.#heard(name, data),
+        event: (name, data) => this.#onEvent(name, data),
         closed: () => {
           this.#client = null;
           this.#onDisconnected?.();
@@ -149,15 +149,15 @@ export class Monitor {
 
   /** Catches up with what happened while there was no connection. */
   async #catchUp(client: QmpClient): Promise<void> {
-    await this.#lookAtState(client);
+    await this.#queryState(client);
     if (!this.#options.hasAgentPort) return;
     await this.#ports.refresh(client);
-    this.#tellIfMute();
+    this.#reportClosedPorts();
   }
 
   /** Finds out why the guest's processors have stopped, if they have. After an error of KVM they never run again, and
    * no event tells of that. */
-  async #lookAtState(client: QmpClient): Promise<void> {
+  async #queryState(client: QmpClient): Promise<void> {
     const { vm, log } = this.#options;
     const { status } = (await client.execute('query-status')) as QmpObject;
     if (status === 'guest-panicked') this.#panicked();
@@ -173,7 +173,7 @@ export class Monitor {
     this.#panicked();
   }
 
-  #heard(name: string, data: QmpObject): void {
+  #onEvent(name: string, data: QmpObject): void {
     const { on } = this.#options;
     if (name === 'SHUTDOWN') {
       this.#endReason = textOf(data['reason'], 'unknown');
@@ -183,7 +183,7 @@ export class Monitor {
       on.reset();
     } else if (name === 'VSERPORT_CHANGE') {
       this.#ports.changed(data);
-      this.#tellIfMute();
+      this.#reportClosedPorts();
     } else if (name === 'STOP' || name === 'SUSPEND') {
       this.#stopped();
     } else if (name === 'RESUME') {
@@ -212,17 +212,17 @@ export class Monitor {
     // While there is no connection nothing is asked: each new connection asks anyway. Nor is a QEMU asked that is
     // ending.
     if (client === null || this.#endReason !== null) return;
-    this.#ask(client, () => this.#lookAtState(client)).catch((error: unknown) => {
+    this.#ask(client, () => this.#queryState(client)).catch((error: unknown) => {
       this.#options.log.debug('cannot query why the guest stopped', { error: String(error) });
     });
   }
 
-  get #isMute(): boolean {
+  get #arePortsClosed(): boolean {
     return this.#options.hasAgentPort && this.#ports.areAllClosed;
   }
 
-  #tellIfMute(): void {
-    if (this.#isMute) this.#options.on.portsClosed();
+  #reportClosedPorts(): void {
+    if (this.#arePortsClosed) this.#options.on.portsClosed();
   }
 
   #wait(delayMs: number): Promise<void> {

@@ -50,9 +50,9 @@ export class Disks {
     );
   }
 
-  /** Whether a guest has written this stamp to this place. A flipped bit can make a stamp of another place: what has
-   * rotted on all copies may be taken as it is after a crash (docs/protocols/disk.md, "Checksums"), and is nobody's
-   * write. */
+  /** Whether a guest has written this stamp to this place. A flipped bit can produce a stamp of another place: a block
+   * that is corrupt on all replicas may be accepted as it is after a crash (docs/protocols/disk.md, "Checksums"), and
+   * is nobody's write. */
   #isAtHome(component: ComponentId, stamp: Stamp, offset: number): boolean {
     const record = this.#ledger.diskOf(component);
     if (record === null) return true;
@@ -65,11 +65,9 @@ export class Disks {
     );
   }
 
-  /**
-   * Bytes of an older epoch may still come to a copy that counts. A reconciliation goes on, region by region, after the
-   * guest has read other regions, and a copy may be given what it already has. In either case another copy of the
-   * stripe has these very bytes. If they come from an older writer, no other copy has them.
-   */
+  /** Bytes of an older epoch may still reach an in-sync replica. A reconciliation continues, region by region, after
+   * the guest has read other regions, and a replica may receive what it already has. In either case another replica of
+   * the stripe has these very bytes. If they come from an older writer, no other replica has them. */
   #checkStale(host: HostId, component: ComponentId, stamp: Stamp, before: Stamp | null): void {
     const record = this.#ledger.diskOf(component);
     if (record === null) return;
@@ -87,7 +85,7 @@ export class Disks {
     );
   }
 
-  /** A guest was told that its write is done. */
+  /** A guest's write was acknowledged. */
   acknowledged(guest: Writer, stamp: Stamp, isDurable: boolean): void {
     this.#numbers.set(guest.vm, stamp.vm);
     const namespace = this.#ledger.namespace(guest.vm);

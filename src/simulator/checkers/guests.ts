@@ -7,7 +7,7 @@ import type { Guest } from '../../ports/guests.ts';
 import type { Ledger } from './ledger.ts';
 import type { Report } from './violation.ts';
 
-/** What the checker looks at of a guest. */
+/** The part of a guest that the checker reads. */
 export interface SeenGuest {
   readonly vm: VmId;
   readonly name: string;
@@ -24,7 +24,7 @@ export interface SeenGuest {
 const leastMissedMs = 10_000;
 
 interface Instances {
-  /** All guests that have not exited. A paused one does no harm, but may go on. */
+  /** All guests that have not exited. A paused one does no harm, but may resume. */
   readonly alive: Map<SeenGuest, HostId>;
   /** The newest epoch at which any disk of the VM was read. */
   readEpoch: number;

@@ -72,7 +72,7 @@ export class Invariants implements Observer {
     for (const record of this.ledger.namespaces()) this.#protection.committed(record, null);
   }
 
-  /** When a write of the VM was last acknowledged, in the time of the story; null: never. */
+  /** When a write of the VM was last acknowledged, from time 0; null: never. */
   lastAcknowledgedMs(name: string): number | null {
     return this.#lastAcknowledgedMs.get(name) ?? null;
   }
@@ -131,7 +131,7 @@ export class Invariants implements Observer {
   }
 
   acknowledged(_machine: Machine, writer: DiskWriter, stamp: Stamp, isDurable: boolean): void {
-    // A host that stood still may hear only now of a write that was done before the removal.
+    // A host that was stalled may only now learn of a write that completed before the removal.
     if (this.#removedVms.has(writer.vm)) return;
     this.#lastAcknowledgedMs.set(writer.name, this.#world.nowMs());
     this.#removals.used(writer.vm);

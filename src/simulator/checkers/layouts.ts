@@ -4,7 +4,7 @@
 import type { DiskRecord, NamespaceRecord } from '../../model/record.ts';
 import type { Ledger } from './ledger.ts';
 
-/** The problems of the named VMs. All hosts must be there, because what is on missing ones is not made anew soon. */
+/** The problems of the named VMs. All hosts must be up, because the components of missing ones are not rebuilt soon. */
 export function layoutProblems(
   ledger: Ledger,
   vms: readonly { readonly name: string }[],

@@ -19,7 +19,7 @@ export type LiveWorld = Pick<World, 'machines' | 'areLinked' | 'nowMs' | 'option
 
 /** What the checkers have seen of a run. */
 export interface Seen {
-  /** When a write of the VM was last acknowledged, in the time of the story; null: never. */
+  /** When a write of the VM was last acknowledged, from time 0; null: never. */
   lastAcknowledgedMs(name: string): number | null;
   /** See `Ledger.voting`. */
   voting(object: ObjectId): Voting | null;
@@ -28,8 +28,8 @@ export interface Seen {
 /** A guest makes no progress if none of its writes was answered for this many rounds of its workload. */
 const idleRounds = 20;
 
-/** Returns the problems as sentences; none if all is well. Without `seen`, a guest makes progress if its host hears
- * it. */
+/** Returns the problems as sentences; none if the cluster is healthy. Without `seen`, a guest counts as making progress
+ * if its host gets its heartbeats. */
 export function liveness(
   world: LiveWorld,
   expected: readonly Expected[],
@@ -53,8 +53,8 @@ export function liveness(
   ];
 }
 
-/** Each part of the HA network must have one master, which all hosts in it follow. A host that hears none of the others
- * may instead say that it is isolated. */
+/** Each partition of the HA network must have one master, which all its hosts follow. A host that reaches no other may
+ * instead report that it is isolated. */
 function masterProblems(part: readonly Working[]): string[] {
   if (part.length === 1 && part.every((one) => ownState(one) === 'networkIsolated')) return [];
   const masters = part.filter((one) => ownState(one) === 'master').map((one) => one.machine.name);

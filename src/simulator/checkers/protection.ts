@@ -35,7 +35,7 @@ export class Protection {
   set(vm: VmId, isProtected: boolean, epoch: Epoch): void {
     if (this.#removed.has(vm)) return; // reported late: the VM has been removed since
     const before = this.#acknowledged.get(vm);
-    // Within one epoch the end of protection is final: the SET that began it may be reported late.
+    // Within one epoch the end of protection is final: the metadata write that began it may be reported late.
     const isNews =
       before === undefined ||
       epoch > before.epoch ||
@@ -113,7 +113,7 @@ export class Protection {
     }
   }
 
-  /** The user switched the VM off, so its guest must be gone. */
+  /** The user powered the VM off, so its guest must be gone. */
   #checkEnd(record: NamespaceRecord, before: NamespaceRecord): void {
     const state = stateOf(record);
     if (state === null || state.protected) return;

@@ -25,7 +25,7 @@ export function working(world: Pick<World, 'machines'>): Working[] {
 
 type Network = 'storage' | 'ha';
 
-/** The parts of a network: machines that hear each other, directly or through others. */
+/** The partitions of a network: machines that reach each other, directly or through others. */
 export function parts(
   world: Pick<World, 'areLinked'>,
   network: Network,
@@ -78,7 +78,7 @@ export class Reachability {
     return most;
   }
 
-  /** Whether the machine can use the VM: for each object it must reach a majority of the voters and a copy of every
+  /** Whether the machine can use the VM: for each object it must reach a majority of the voters and a replica of every
    * stripe. */
   canUse(from: HostId, vm: VmId, objects: readonly ObjectView[]): boolean {
     return objects.every((object) => this.#canUseObject(from, vm, object));

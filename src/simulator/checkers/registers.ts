@@ -25,7 +25,7 @@ import type { Point } from '../../ports/probe.ts';
 import { contentHash } from './content-hash.ts';
 import type { Report } from './violation.ts';
 
-/** Number of steps of a chain that are kept. A call that ends can look back further only if its host stood still for
+/** How many steps of a chain are kept. A returning call can refer to an older one only if its host was stalled for
  * longer than all these changes took; then only its time is checked. */
 const keptSteps = 32;
 

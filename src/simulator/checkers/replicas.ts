@@ -7,7 +7,7 @@ import { type Component, components, type DiskRecord } from '../../model/record.
 import type { VirtualDisk } from '../world/disk/disk.ts';
 import { blockBytes, type Stamp, sectorBytes, stampAt } from '../world/guest/disk-truth.ts';
 
-/** What a copy was given of one block. */
+/** The latest write of one block that a replica has received. */
 export interface GivenBlock {
   /** Offset in the component's file. */
   readonly offset: number;
@@ -41,7 +41,7 @@ export class Replicas {
     return file.slice(prefix.length, -suffix.length) as ComponentId;
   }
 
-  /** Calls `each` for every whole stamped block, with the stamp that the copy was given before. `isAtHome`: whether a
+  /** Calls `each` for every whole stamped block, with the stamp that the replica had before. `isAtHome`: whether a
    * guest has written this stamp to this place. */
   wrote(
     component: ComponentId,
@@ -64,7 +64,8 @@ export class Replicas {
     return this.#given.get(component)?.get(block) ?? null;
   }
 
-  /** Whether the copy has this write of the block now, judged by what it was given or by what is there. */
+  /** Whether the replica has this write of the block now, judged by what it has received or by what is on its
+   * device. */
   holds(component: Component, stamp: Stamp): boolean {
     const given = this.given(component.id, stamp.block);
     if (given === null) return false;

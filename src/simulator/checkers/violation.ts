@@ -24,9 +24,9 @@ export const invariantNames = [
   'protection-kept',
   /** A VM, or a disk of it, is removed only when its user wants that. */
   'removed-by-user',
-  /** The record says which copies count before a write is acknowledged without the others. */
+  /** The record names the new in-sync set before a write is acknowledged without the other replicas. */
   'in-sync-before-acknowledge',
-  /** When a write through (FUA) is acknowledged, it is durable on each copy that counts. */
+  /** When a write-through (FUA) is acknowledged, it is durable on each in-sync replica. */
   'flushed-is-durable',
   /** Daemons fail only in ways that they know of. An error that nobody catches ends a daemon, and leaves all of its VMs
    * alone; one that is caught far from its cause leaves something half done. */
@@ -36,7 +36,7 @@ export const invariantNames = [
 export type InvariantName = (typeof invariantNames)[number];
 
 export interface Violation {
-  /** Milliseconds of the story. */
+  /** Milliseconds from time 0. */
   readonly atMs: number;
   readonly invariant: InvariantName;
   readonly text: string;

@@ -18,8 +18,8 @@ import {
 import type { Report } from './violation.ts';
 
 interface Ballots {
-  /** The highest ballot that each voter says it has accepted. This includes voters that have left: a proposer that
-   * stood still may report late what they have chosen. */
+  /** The highest ballot that each voter says it has accepted. This includes voters that have left: a stalled proposer
+   * may report late what they have chosen. */
   readonly highest: Map<string, Ballot>;
   /** Which voters accepted which record, for ballots above the newest that is committed. */
   readonly open: Map<

@@ -8,7 +8,7 @@ import type { Plan } from './plan.ts';
 const recoverMs = 120_000;
 const afterViolationMs = 1000;
 
-/** `rounded` makes a whole number of the time of a strike, which has fractions of a millisecond. */
+/** `rounded` makes a whole number of the time of a fault point, which has fractions of a millisecond. */
 export function asScenario(
   plan: Plan,
   run: Exploration,

@@ -39,15 +39,15 @@ interface Knowledge {
   proposed: Known | null;
 }
 
-/** For this long after the loss of a disk nothing else may fail: by then its copies are out of the in-sync set. */
+/** For this long after the loss of a disk nothing else may fail: by then its replicas are out of the in-sync set. */
 const quietMs = 12_000;
 
 export class Budget implements Observer {
   readonly #world: World;
   readonly #mercy: FaultBound;
   readonly #objects = new Map<ObjectId, Knowledge>();
-  /** Hosts whose main disks have lost their contents, or that no longer belong to the cluster; and further devices (as
-   * stores) that have lost theirs, once or for ever. */
+  /** Hosts whose main disks have lost their contents, or that no longer belong to the cluster; and data devices (as
+   * stores) that have lost theirs, once or permanently. */
   readonly #lost = new Set<string>();
   /** How often the guest of each VM has hung. */
   readonly #hangs = new Map<string, number>();
@@ -100,8 +100,8 @@ export class Budget implements Observer {
 
   #admitted(step: StepKind): StepKind | null {
     if (isDisturbance(step) && this.#world.nowMs() < this.#quietUntilMs) return null;
-    // A copy that rots is a failure until it is repaired, and the cluster need not survive a second one. (A guest that
-    // ends fails no copy: the next guest reads everything.)
+    // A corrupt replica is a failure until it is repaired, and the cluster need not survive a second one. (A guest's
+    // exit fails no replica: the next guest reads everything.)
     const isSecond = isDisturbance(step) && step.kind !== 'killGuest';
     if (isSecond && this.#disks().some((disk) => disk.isRotten)) return null;
     switch (step.kind) {
@@ -184,7 +184,7 @@ export class Budget implements Observer {
     });
   }
 
-  /** Hosts of the object without power, with a disk that is lost, pulled or flaky, or with a copy out of sync. */
+  /** Hosts of the object without power, with a disk that is lost, pulled or flaky, or with a replica out of sync. */
   #failedHosts(record: ObjectRecord): string[] {
     const isDown = ({ host }: { readonly host: string }) => {
       const machine = this.#world.machine(host);
@@ -221,8 +221,8 @@ export class Budget implements Observer {
     });
   }
 
-  /** Whether the object survives the loss of everything on this host, or on this device: each stripe must keep a copy,
-   * and no copy may be out of sync that can come back. */
+  /** Whether the object survives the loss of everything on this host, or on this device: each stripe must keep a
+   * replica, and no replica that can come back may be out of sync. */
   #standsLossOf(record: ObjectRecord, hostOrStore: string): boolean {
     if (record.kind !== 'disk') return true;
     const isOn = ({ host, store }: Component) => host === hostOrStore || store === hostOrStore;
@@ -249,7 +249,7 @@ export class Budget implements Observer {
   }
 }
 
-/** The copies of each stripe. */
+/** The replicas of each stripe. */
 function stripesOf({ blueprint: { mirrors } }: DiskRecord): Component[][] {
   const stripes = mirrors[0]?.stripes ?? [];
   return stripes.map((_, index) => mirrors.flatMap((mirror) => mirror.stripes[index] ?? []));
@@ -267,7 +267,7 @@ function tolerated(record: ObjectRecord): number {
   return record.kind === 'disk' ? Math.min(least, record.blueprint.mirrors.length - 1) : least;
 }
 
-/** Whether the object does not match its policy yet: a copy that is to be removed may be the only one left after a
+/** Whether the object does not match its policy yet: a replica that is to be removed may be the only one left after a
  * failure. */
 function isChanging(record: ObjectRecord): boolean {
   const { policy, voters, nextVoters } = record;

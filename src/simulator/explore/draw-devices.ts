@@ -20,7 +20,7 @@ export function drawDevices(random: SeededRandom, hosts: readonly ScenarioHost[]
   });
 }
 
-/** Puts most of the VMs on fast devices whose copies may all lie there. */
+/** Puts most VMs on fast devices, if all their replicas can be placed there. */
 export function drawClasses(
   random: SeededRandom,
   vms: readonly ScenarioVm[],
@@ -49,7 +49,7 @@ export function drawDeviceFaults(
   for (let fault = 0; fault < count; fault += 1) {
     const own = random.stream(`fault ${fault}`);
     const on = own.pick(devices);
-    // The failure of a device is admitted only while all is well, which is early in the story.
+    // The failure of a device is admitted only while the cluster is healthy, which is early in the run.
     const kind = own.pick(['fail', 'pull', 'pull', 'pull', 'full', 'slow'] as const);
     const atMs = 300 + own.below(kind === 'fail' ? durationMs / 3 : durationMs);
     const endMs = atMs + 100 + own.below(own.pick([800, 3000, 9000, 30_000]));

@@ -95,8 +95,8 @@ export function drawFaults(random: SeededRandom, stage: Stage): Step[] {
   return steps.sort((a, b) => a.atMs - b.atMs);
 }
 
-/** Guests that hang until somebody ends them. The clusters get timings by which they find that out within a story: by
- * the usual ones a single time takes as long as half of it. */
+/** Guests that hang until they are killed. These clusters get shorter timings: with the default ones, detecting a
+ * single hang takes half of the fault phase. */
 export function drawHangs(
   random: SeededRandom,
   vms: readonly ScenarioVm[],
@@ -116,10 +116,8 @@ export function drawHangs(
   };
 }
 
-/**
- * Rot comes early, if it comes: later there is hardly a time at which nothing else is broken. It comes to the copy that
- * is read, and soon afterwards somebody reads it: the next guest of the VM, because this one is killed.
- */
+/** Corruption comes early, if at all: later there is hardly a time at which nothing else is broken. It hits the replica
+ * that is read, and the guest is killed, so that the VM's next guest soon reads it. */
 export function drawRot(
   random: SeededRandom,
   vms: readonly ScenarioVm[],
@@ -162,7 +160,7 @@ export function drawImages(
     { atMs: restoreMs, kind: 'restoreDisk', ...on, of },
     { atMs: repairMs, kind: 'repairDisk', ...on },
   ];
-  // What has not been repaired by the end of the story is repaired when the faults stop.
+  // Whatever is still broken at the end of the fault phase is repaired when the faults stop.
   const inTime = steps.filter(({ atMs }) => atMs < durationMs);
   return { steps: inTime, options: { agingInterval: random.pick([200, 700]) } };
 }
@@ -268,7 +266,8 @@ function drawFault(random: SeededRandom, swarm: Swarm, stage: Stage): Act[] {
       return until({ kind: 'fillDisk', host }, { kind: 'freeDisk', host });
     case 'dead': {
       const fail: StepKind = { kind: 'failDisk', host };
-      // The disk stays dead to the end of the story: its host goes on without it, and others must do what it did.
+      // The disk stays dead to the end of the fault phase: its host keeps running without it, and others must take
+      // over.
       if (random.stream('stays dead').chance(0.4)) return [{ afterMs: 0, step: fail }];
       return until(fail, { kind: 'repairDisk', host });
     }

@@ -42,7 +42,7 @@ export function drawPolicyChanges(
       disk: `disk${own.below(vm.disksBytes.length)}`,
       policy: {
         failuresToTolerate: own.pick(possible),
-        // With another number of stripes the whole disk is made anew; otherwise only copies are added and removed.
+        // With another number of stripes the whole disk is rebuilt; otherwise only replicas are added and removed.
         stripes: own.pick([...Array<number>(4).fill(vm.policy.stripes), 1, 2, 3]),
         ...(own.chance(0.15) ? { thick: true } : {}),
         ...(hasFast && own.chance(0.3) ? { deviceClass: 'fast' as const } : {}),

@@ -51,7 +51,7 @@ export function expectedVms(
   );
   const names = new Set(able.map(({ record }) => record.name));
   // VMs that start after one that cannot run wait for it, for longer than a run lasts. That one may also have been
-  // switched off by a host that nobody has heard since.
+  // powered off by a host that has been unreachable since.
   for (const record of ledger.namespaces()) {
     const isOff = protectionOf(record)?.protected !== true && isReachable(record);
     if (!isOff && !names.has(record.name)) dropFollowers(record.name);

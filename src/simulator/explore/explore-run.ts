@@ -15,7 +15,7 @@ import { type Done, Faults } from './faults.ts';
 import type { Plan } from './plan.ts';
 
 export interface ExploreOptions {
-  /** Runs only the story, and does not check what becomes of the cluster afterwards. */
+  /** Runs only the fault phase, and does not check that the cluster recovers. */
   readonly skipsRecovery?: boolean;
   readonly settle: () => void;
   readonly crc32?: (bytes: Uint8Array) => number;
@@ -35,7 +35,7 @@ export interface Exploration {
   readonly done: readonly Done[];
 }
 
-/** See `NetworkManners`. */
+/** See `NetworkProfile`. */
 const redialMs = 400;
 /** Time to recover after the faults have stopped. */
 const recoverWithinMs = 120_000;
@@ -107,7 +107,7 @@ function recover(
 ): string[] {
   if (isBroken() || plan.mercy === 'none') return [];
   world.tell('the faults stop');
-  // A copy that rots is a failure until it is repaired, and the cluster need not survive a second one.
+  // A corrupt replica is a failure until it is repaired, and the cluster need not survive a second one.
   const isRotten = world.machines.some((one) => one.disks.some((disk) => disk.isRotten));
   const abandoned = isRotten ? [] : plan.abandoned;
   healAll(world, plan, abandoned);
@@ -128,7 +128,7 @@ function recover(
     advance(world, world.nowMs() + lookEachMs, isBroken);
     switchOffRemoved(world);
     if (isBroken() || problems().length === 0) return [];
-    // The time to recover begins anew at the end of the pause.
+    // The time limit for the recovery restarts at the end of the pause.
     if (hasPause(world)) endMs = Math.min(latestMs, world.nowMs() + recoverWithinMs);
   }
   return problems();
@@ -173,7 +173,8 @@ function healAll(world: World, { scenario }: Plan, abandoned: readonly string[])
     machine.startDaemon();
     for (const { name } of scenario.vms) {
       const guest = machine.guest(name);
-      // No daemon has ever heard this guest, so none can know whether it reports at all, and none takes it for hung.
+      // No daemon has received a heartbeat from this guest, so none knows that it sends any, and none considers it
+      // hung.
       if (guest?.doesNothing === true && !guest.wasHeard) guest.exit(false, 'it hung');
     }
   }

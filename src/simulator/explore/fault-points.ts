@@ -6,7 +6,7 @@ import type { Point } from '../../ports/probe.ts';
 import type { NetworkChoice, Step, StepKind } from '../../scenario/scenario.ts';
 import type { SeededRandom } from '../world/random.ts';
 
-/** `overtaken`: the host stands still, and the daemons of all others are restarted meanwhile. */
+/** `overtaken`: the host stalls, and the daemons of all others are restarted meanwhile. */
 export type FaultPointAction =
   | 'crash'
   | 'stopDaemon'
@@ -18,7 +18,7 @@ export type FaultPointAction =
 
 export interface FaultPoint {
   readonly point: Point['at'];
-  /** Which time the point is reached, counted over all hosts from time `fromMs` of the story; the first is 1. */
+  /** Which occurrence of the point fires, counted over all hosts from time `fromMs`; the first is 1. */
   readonly occurrence: number;
   readonly fromMs: number;
   readonly action: FaultPointAction;
@@ -28,8 +28,7 @@ export interface FaultPoint {
   readonly lastsMs: number;
 }
 
-/** Each point with the highest occurrence that is drawn: a frequent one should not always be struck at its first
- * time. */
+/** Each point with the highest occurrence that is drawn: a frequent one should not always fire at its first. */
 const points: readonly (readonly [Point['at'], number])[] = [
   ['register.accepting', 12],
   ['register.accepting', 30],
@@ -57,7 +56,7 @@ const points: readonly (readonly [Point['at'], number])[] = [
   ['ha.restarting', 3],
 ];
 
-/** The points of a change of policy; struck only in plans that have one. */
+/** The points of a policy change; used only in plans that have one. */
 const layoutPoints: readonly (readonly [Point['at'], number])[] = [
   ['mirror.added', 2],
   ['mirror.removed', 2],
@@ -107,7 +106,7 @@ export function drawFaultPoints(random: SeededRandom, durationMs: number): Fault
     drawStrike(random.stream(`strike ${index}`), points, durationMs),
   );
   const again = random.stream('again');
-  // The next host that comes to the same line may be struck, too, so that two hosts get in each other's way.
+  // The next host that reaches the same line may be hit too, so that two hosts get in each other's way.
   return strikes.flatMap((strike) =>
     again.chance(0.3)
       ? [strike, { ...strike, occurrence: strike.occurrence + 1 + again.below(4) }]
@@ -181,14 +180,14 @@ function drawStrike(random: SeededRandom, from: typeof points, durationMs: numbe
 
 export interface FaultPointSteps {
   readonly begin: readonly StepKind[];
-  /** The steps that end the strike, `endAfterMs` after it began. */
+  /** The steps that end the fault, `endAfterMs` after it began. */
   readonly end: readonly StepKind[];
   readonly endAfterMs: number;
 }
 
 const restartMs = 40;
 
-/** What a strike does to the host that reached its point. `others`: the other hosts that do not stand still. */
+/** What a fault point does to the host that reached it. `others`: the other hosts that are not stalled. */
 export function stepsOf(
   strike: FaultPoint,
   host: string,
@@ -200,7 +199,7 @@ export function stepsOf(
     case 'crash':
       return { begin: [{ kind: 'crash', host }], end: [{ kind: 'boot', host }], endAfterMs };
     case 'blackout': {
-      // The struck host comes last, because it stands in the middle of its line.
+      // The host that was hit comes last, because it is stopped in the middle of its line.
       const hosts = [...others, host];
       return {
         begin: hosts.map((one) => ({ kind: 'crash', host: one })),

@@ -11,10 +11,10 @@ import { type FaultPoint, stepsOf } from './fault-points.ts';
 import type { Plan } from './plan.ts';
 
 export interface Done {
-  /** Milliseconds of the story; not a whole number for a strike. */
+  /** Milliseconds from time 0; not a whole number for a fault point. */
   readonly atMs: number;
   readonly step: StepKind;
-  /** The point of the strike; null: it was a step of the plan. */
+  /** The probe point that triggered the fault; null: it was a step of the plan. */
   readonly struckAt: Point['at'] | null;
 }
 
@@ -49,7 +49,7 @@ export class Faults implements Observer {
     return this.#budget.lostDisks;
   }
 
-  /** From now on strikes may happen. */
+  /** From now on fault points may fire. */
   begin(): void {
     this.#isOn = true;
   }

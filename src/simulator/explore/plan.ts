@@ -162,7 +162,7 @@ function drawOptions(random: SeededRandom): Record<string, number> {
   const named = Object.entries(drawn).map(([name, ms]) => [`${name}Ms`, ms]);
   const problem = timingsProblem({ ...timings, ...Object.fromEntries(named) });
   if (problem !== null) throw new Error(`drew invalid timings: ${problem}`);
-  // Without these options a run is usually over before any host counts as gone for good.
+  // Without these options a run is usually over before any host counts as permanently lost.
   const repair = random.stream('repair');
   const repairs = repair.chance(0.4)
     ? {

@@ -8,7 +8,7 @@ import { defaultWorkload } from '../run/set-up.ts';
 import type { FaultPoint } from './fault-points.ts';
 import type { Plan } from './plan.ts';
 
-/** Runs a plan. Returns when it failed in the way that is looked for, in the time of its story; null: it did not. */
+/** Runs a plan. Returns when, from time 0, it failed in the wanted way; null: it did not. */
 export type Fails = (plan: Plan) => { readonly atMs: number } | null;
 
 export interface Shrunk {

@@ -29,7 +29,7 @@ export class RunRecord implements Observer {
   readonly #instances = new Map<string, Instance>();
   readonly #moments = new Map<string, Moments>();
   readonly #faults: { readonly atMs: number; readonly hosts: ReadonlySet<string> }[] = [];
-  /** VMs that their users have switched off: their next start is no recovery. */
+  /** VMs that users have powered off: their next start is not a recovery. */
   readonly #switchedOff = new Set<string>();
   #isOn = false;
 

@@ -28,7 +28,7 @@ export interface ScenarioRun {
   readonly world: World;
 }
 
-/** Interval at which the checks of `never` look at the world. */
+/** How often the `never` checks sample the world. */
 const sampleMs = 100;
 
 export function runScenario(scenario: Scenario, options: RunOptions): ScenarioRun {

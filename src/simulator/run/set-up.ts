@@ -43,8 +43,8 @@ export function notYetPossible(scenario: Scenario): string[] {
   return problems;
 }
 
-/** The product's timings with the scenario's options. Guests get less time to switch off, because a story is too short
- * for the usual time. */
+/** Holdfast's timings with the scenario's options. Guests get less time to shut down, because a run is too short for
+ * the default. */
 function timingsOf(scenario: Scenario): Timings {
   const changed = Object.entries(scenario.cluster.options).map(([name, ms]) => [`${name}Ms`, ms]);
   return { ...timings, powerOffGraceMs: 20_000, ...Object.fromEntries(changed) };
@@ -67,7 +67,7 @@ export function createWorld(scenario: Scenario, options: SetUpOptions): World {
   });
 }
 
-/** Brings the world to time 0. What cannot be done is told in the story, and returned. */
+/** Brings the world to time 0. Failures are written to the trace, and returned. */
 export function setUp(world: World, scenario: Scenario): string[] {
   const problems: string[] = [];
   const { time } = world;
@@ -75,7 +75,7 @@ export function setUp(world: World, scenario: Scenario): string[] {
   const isUp = () =>
     world.machines.every((one) => (one.host?.manager.status().master ?? null) !== null);
   if (!time.advanceUntil(isUp, upWithinMs)) problems.push('the cluster does not come up');
-  time.advance(2 * world.options.timings.heartbeatIntervalMs); // everybody has heard everybody
+  time.advance(2 * world.options.timings.heartbeatIntervalMs); // all hosts have exchanged heartbeats
   if (!time.advanceUntil(() => reachEachOther(world), upWithinMs, 100)) {
     problems.push('not all hosts reach each other');
   }

@@ -7,7 +7,7 @@ import type { Machine } from '../world/machine.ts';
 import type { World } from '../world/world.ts';
 import { requestOf } from './set-up.ts';
 
-/** Does the step and tells it in the story, including what a user is refused. `vms`: the VMs of the scenario. */
+/** Applies the step and writes it to the trace, with any error that its user gets. `vms`: the VMs of the scenario. */
 export function apply(world: World, step: StepKind, vms: readonly ScenarioVm[]): void {
   world.tell(stepText(step));
   switch (step.kind) {

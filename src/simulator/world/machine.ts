@@ -84,7 +84,7 @@ export interface MachineSize {
 const spawnMs = 100;
 /** A daemon that could not start is started again after this time, as by a service manager. */
 const restartMs = 5000;
-/** A daemon that was told to end is killed if it has not ended by then. */
+/** A daemon that was asked to stop is killed after this time. */
 const endTimeoutMs = 10_000;
 
 /** In a log, an error that is not one of the product's own classes. */
@@ -124,9 +124,9 @@ export class Machine {
   recoverMs = 0;
   /** How long it takes to write the list of members. */
   memberWriteMs = 0;
-  /** Hosts that, as this machine has heard, no longer belong to the cluster. */
+  /** Hosts whose removal from the cluster this machine knows of. */
   readonly removed = new Set<HostId>();
-  /** Members that joined at another host, and that this machine has not heard of yet. */
+  /** Members that joined through another host, and that this machine does not know of yet. */
   readonly unheardOf = new Set<HostId>();
   /** The release that the next daemon runs. */
   build: Build = thisBuild;
@@ -241,7 +241,7 @@ export class Machine {
     );
   }
 
-  /** The daemon ends by itself, and is started anew, as by systemd. */
+  /** The daemon exits by itself and is restarted, as by systemd. */
   #failed(how: string): void {
     this.#world.tell(`the daemon of ${this.name} ${how}`);
     this.#endDaemon(false);
@@ -452,7 +452,7 @@ export class Machine {
   }
 
   #reached(process: Process, point: Point): void {
-    // What a dead daemon still does on its way out has no effect, so observers are not told.
+    // What a dead daemon still does has no effect, so observers are not notified.
     if (process.isAlive) this.#world.reached(this, point);
   }
 

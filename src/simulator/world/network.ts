@@ -33,7 +33,7 @@ const retransmitMs = 200;
  * real network. */
 const formerCallMs = 1400;
 
-/** A program that may stand still. */
+/** A program that may be frozen. */
 export interface Listener extends Receiver {
   readonly isFrozen: boolean;
 }
@@ -100,7 +100,7 @@ export class VirtualNetwork {
   /** Frames that reached their receiver. */
   delivered = 0;
   readonly #time: VirtualTime;
-  /** Sessions with an end that stands still, and may be given up for that. */
+  /** Sessions with a frozen end, which may time out. */
   readonly #watched = new Set<Session>();
   readonly #random: SeededRandom;
   readonly #endpoints = new Map<HostId, Endpoint>();
@@ -150,7 +150,7 @@ export class VirtualNetwork {
         const session = endpoint.sessions.get(to);
         if (session === undefined || !isTold(session, endpoint)) return false;
         let isSent = true;
-        // A daemon that is frozen while it sends does so when it goes on, on the same session.
+        // A daemon that is frozen while it sends does so when it resumes, on the same session.
         receiver.receive(() => {
           isSent = !session.isBroken && this.#send(session, endpoint, to, chunks);
         });
@@ -313,7 +313,7 @@ export class VirtualNetwork {
     const proceed = (): void => {
       if (hasArrived) {
         // A frame that waited while its receiver was frozen can still be read if the session has broken since. But a
-        // new session ends the old one for good.
+        // new session discards it.
         if (session.isBroken && receiver.sessions.has(from)) return;
         this.delivered += 1;
         receiver.events?.frame(from, frame);
@@ -331,8 +331,8 @@ export class VirtualNetwork {
     return proceed;
   }
 
-  /** Breaks the session if the endpoint stands still for too long; frames that have arrived there are read all the
-   * same. */
+  /** Breaks the session if the endpoint stays frozen for too long; frames that have already arrived there are still
+   * read. */
   #giveUpIfStill(session: Session, endpoint: Endpoint): void {
     if (this.#watched.has(session)) return;
     this.#watched.add(session);
@@ -354,7 +354,7 @@ export class VirtualNetwork {
   }
 }
 
-/** Whether the endpoint's process has been told of the session. */
+/** Whether the endpoint's process has been notified of the session. */
 function isTold(session: Session, endpoint: Endpoint): boolean {
   return endpoint === session.a ? session.toldA : session.toldB;
 }

@@ -44,7 +44,7 @@ export class Process implements Receiver, Clock {
   #heldTimers: (() => void)[] = [];
   readonly #timers: Receiver = {
     receive: (callback, timer) => {
-      // One of them may cancel another when the program goes on.
+      // One of them may cancel another when the program resumes.
       if (this.#state === 'frozen') this.#heldTimers.push(() => timer?.callback?.());
       else this.receive(callback);
     },

@@ -32,7 +32,7 @@ export interface WorldHost extends MachineSize {
 export interface WorldOptions {
   readonly seed: number;
   readonly hosts: readonly WorldHost[];
-  /** `shared`: what befalls one network befalls the other. */
+  /** `shared`: a fault of one network also affects the other. */
   readonly networks: 'separate' | 'shared';
   readonly loss: { readonly storage: number; readonly ha: number };
   readonly timings: Timings;
@@ -43,7 +43,7 @@ export interface WorldOptions {
   readonly settle: () => void;
   /** The fast CRC-32 of the machine that this runs on; absent: the model's, which takes longer. */
   readonly crc32?: (bytes: Uint8Array) => number;
-  /** Takes a line of the story; null: nobody reads the story, and it is not written. */
+  /** Receives each line of the trace; null: no trace is produced. */
   readonly log: ((line: string) => void) | null;
   readonly parts?: (machine: Machine, process: Process) => HostParts;
 }
@@ -53,7 +53,7 @@ export interface Observer {
   reached?(machine: Machine, point: Point): void;
   guestChanged?(machine: Machine, guest: VirtualGuest): void;
   misread?(machine: Machine, reader: DiskWriter, problem: string): void;
-  /** The writer has been told that its write is done; `isDurable`: it was a write through (FUA). */
+  /** The write has been acknowledged to its writer; `isDurable`: it was a write-through (FUA). */
   acknowledged?(machine: Machine, writer: DiskWriter, stamp: Stamp, isDurable: boolean): void;
   /** A write came too late on storage that all hosts see: a newer guest had already used the disk. */
   staleWrite?(path: string, problem: string): void;
@@ -79,7 +79,7 @@ export class World implements Surroundings {
   readonly haNetwork: VirtualNetwork;
   members: readonly Member[];
   readonly machines: readonly Machine[];
-  /** True time at which the story begins; null until then. */
+  /** The true time of time 0; null until then. */
   #zeroMs: number | null = null;
   readonly #observers: Observer[] = [];
   readonly #vms = new Map<string, WorldVm>();
@@ -170,17 +170,17 @@ export class World implements Surroundings {
     return disk;
   }
 
-  /** Starts the story: everything is as it should be. */
+  /** Marks time 0: the set-up is complete. */
   begin(): void {
     this.#zeroMs = this.time.now();
   }
 
-  /** Milliseconds since the story began; before that, milliseconds of true time. */
+  /** Milliseconds since time 0; before that, milliseconds of true time. */
   nowMs(): number {
     return this.time.now() - (this.#zeroMs ?? 0);
   }
 
-  /** Runs everything that is due up to a time of the story. */
+  /** Runs everything that is due up to a time counted from time 0. */
   advanceTo(atMs: number): void {
     this.time.advanceTo(atMs + (this.#zeroMs ?? 0));
   }
@@ -224,7 +224,7 @@ export class World implements Surroundings {
     for (const network of this.networks(choice)) network.healAll();
   }
 
-  /** Whether the two hosts hear each other on the network. */
+  /** Whether the two hosts reach each other on the network. */
   areLinked(choice: 'storage' | 'ha', a: HostId, b: HostId): boolean {
     const [network] = this.networks(choice);
     return a === b || (network?.isCut(a, b) === false && network.isCut(b, a) === false);
@@ -268,7 +268,7 @@ export class World implements Surroundings {
     this.#line(room === '' ? machine.name : `${machine.name}/${room}`, message);
   }
 
-  /** Adds a line to the story that no host logs. */
+  /** Adds a line to the trace that no host logs. */
   tell(message: string): void {
     this.#line('world', message);
   }

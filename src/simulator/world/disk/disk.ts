@@ -111,7 +111,7 @@ export class VirtualDisk implements Device {
     this.#loseUnsynced();
   }
 
-  /** The daemon ends and the machine goes on: what was written stays, what was in flight may be torn. */
+  /** The daemon dies and the machine stays up: completed writes stay, and those in flight may be torn. */
   kill(): void {
     this.#run += 1;
     for (const [name, file] of this.files) {
@@ -330,7 +330,7 @@ export class VirtualDisk implements Device {
     return run === this.#run && this.#bytesToPowerCut > 0;
   }
 
-  /** Writes as many of the bytes as there is room for, and returns those. The bytes must not change any more. */
+  /** Writes as many of the bytes as fit, and returns those. The bytes must not change afterwards. */
   admitWrite(file: StoredFile, name: string, offset: number, bytes: Uint8Array): Uint8Array {
     const room = this.isFull ? 0 : Math.max(0, this.capacityBytes - this.#usedBytes);
     const fitting = file.content.fitting(offset, bytes.length, room);

@@ -44,7 +44,7 @@ export class SharedDisk {
     this.#vm = vm;
   }
 
-  /** Opens the disk for the guest of one epoch; answers wait while that guest stands still. */
+  /** Opens the disk for the guest of one epoch; replies wait while that guest is paused. */
   open(epoch: Epoch, guest: Receiver): DiskClient & { readonly activity: DiskActivity } {
     const activity = { requests: 0, inFlight: 0 };
     const send = (arrived: () => void) => {

@@ -131,7 +131,7 @@ export class DiskTruth {
         return `disk${disk} block ${block} sector ${at / sectorBytes}: ${problem}`;
       seen.add(serial);
     }
-    // What was read once must stay. Newer writes of earlier boots, which this read does not show, are gone for good.
+    // What was read once must stay. Newer writes of earlier boots, which this read does not show, must never reappear.
     const [serial] = seen;
     const read = versions.find((version) => version.serial === serial);
     if (seen.size === 1 && read !== undefined) {

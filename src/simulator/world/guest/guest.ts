@@ -43,11 +43,11 @@ export class VirtualGuest implements DiskWriter {
   isClearedAway = false;
   /** The guest hangs: it is still there, but sends no heartbeats and begins nothing new on its disks. */
   isHung = false;
-  /** One of its disks failed, and the guest does not know how to go on. */
+  /** One of its disks failed, and the guest cannot continue. */
   #hasGivenUp = false;
   /** The guest has completed its first read since it was started. */
   hasRead = false;
-  /** A daemon has heard a heartbeat since the guest was started. */
+  /** A daemon has received a heartbeat since the guest was started. */
   wasHeard = false;
 
   constructor(surroundings: GuestSurroundings, launch: GuestLaunch) {
@@ -128,7 +128,7 @@ export class VirtualGuest implements DiskWriter {
     );
   }
 
-  /** Ends the guest. Only the next daemon is told of that, because this one asked for it. */
+  /** Kills the guest. Only the next daemon gets an event for that, because this one asked for it. */
   switchOff(): void {
     this.#end({ type: 'exited', clean: true, detail: 'a user powered it off' });
   }
@@ -160,7 +160,7 @@ export class VirtualGuest implements DiskWriter {
     this.#tell({ type: 'panicked' });
   }
 
-  /** A daemon has found the guest, and is told of its events from now on. */
+  /** A daemon has adopted the guest, and receives its events from now on. */
   attach(receiver: Receiver, tell: (event: GuestEvent) => void): void {
     this.#daemon = { receiver, tell };
     if (this.#last !== null) this.#tell(this.#last);
