@@ -39,12 +39,12 @@ export class LabCluster {
   readonly client: ApiClient;
   readonly #options: ClusterOptions;
 
-  private constructor(options: ClusterOptions, hosts: readonly LabHost[], cuts: LinkFaults) {
+  private constructor(options: ClusterOptions, hosts: readonly LabHost[], linkFaults: LinkFaults) {
     this.#options = options;
     this.lab = options.lab;
     this.scenario = options.scenario;
     this.hosts = hosts;
-    this.linkFaults = cuts;
+    this.linkFaults = linkFaults;
     this.client = createClient(hosts.map((host) => host.socket));
   }
 
@@ -52,14 +52,14 @@ export class LabCluster {
     const { lab, scenario, say } = options;
     const { cluster } = scenario;
     const names = cluster.hosts.map(({ name }) => name);
-    const cuts = new LinkFaults(names, cluster.networks, cluster.loss);
-    const { networks } = cuts;
+    const linkFaults = new LinkFaults(names, cluster.networks, cluster.loss);
+    const { networks } = linkFaults;
     await makeNamespaces({ lab: lab.id, hosts: names, networks });
     if (options.guestNetwork === true) await makeGuestNetwork(lab.id, names);
     const hosts = cluster.hosts.map(
       (host, index) => new LabHost({ lab: lab.id, labFolder: lab.folder, index, host, networks }),
     );
-    const made = new LabCluster(options, hosts, cuts);
+    const made = new LabCluster(options, hosts, linkFaults);
     await made.filter();
     say(`${names.length} hosts in ${lab.folder}, each with ${networks.join(' and ')} network`);
     await made.#bringUp();
@@ -76,7 +76,7 @@ export class LabCluster {
     host.startDaemon((why) => this.#options.onDaemonExit(host.name, why));
   }
 
-  /** Applies `cuts` to the networks. */
+  /** Applies `linkFaults` to the networks. */
   async filter(): Promise<void> {
     const { id } = this.lab;
     const apply = (host: LabHost) =>

@@ -193,7 +193,11 @@ class Run {
     if (late > lateMs) this.#trace(`(${(late / 1000).toFixed(1)} s behind schedule)`);
     const hostsOfGuest = (vm: string) => guestsOf(vm, world).map(({ host }) => host.name);
     for (const step of steps) {
-      this.#history.push({ what: 'fault', at: Date.now(), hosts: affectedHosts(step, hostsOfGuest) });
+      this.#history.push({
+        what: 'fault',
+        at: Date.now(),
+        hosts: affectedHosts(step, hostsOfGuest),
+      });
       if (step.kind === 'powerOff') {
         this.#history.push({ what: 'switchedOff', at: Date.now(), vm: step.vm });
       }

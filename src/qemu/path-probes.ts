@@ -22,7 +22,9 @@ export class PathProbes {
 
   async probe(path: string): Promise<Answer> {
     const probe = this.#probes.get(path) ?? this.#begin(path);
-    return (await settlesWithin(probe, this.#clock, timeoutMs)) ? probe : { problem: notResponding };
+    return (await settlesWithin(probe, this.#clock, timeoutMs))
+      ? probe
+      : { problem: notResponding };
   }
 
   #begin(path: string): Promise<Answer> {

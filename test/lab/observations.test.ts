@@ -31,14 +31,14 @@ describe('numbers that guests report', () => {
 
   it('are lost where a boot finds less', () => {
     expect(faultsOf(['h1', 'wrote 7'], ['h2', 'read 6'])).toEqual([
-      'h2: read 6, and 7 had been acknowledged',
+      'h2: read 6, but 7 had been acknowledged',
     ]);
   });
 
   it('never go back, whoever writes them', () => {
     expect(
       faultsOf(['h1', 'wrote 7'], ['h2', 'read 7'], ['h1', 'wrote 8'], ['h2', 'wrote 8']),
-    ).toEqual(['h2: wrote 8, and 8 had been acknowledged']);
+    ).toEqual(['h2: wrote 8, but 8 had been acknowledged']);
   });
 
   it('are worth nothing where blocks behind them are missing', () => {

@@ -44,6 +44,6 @@ it('is bound once, whatever went wrong meanwhile', async () => {
   await until(() => logged.some((line) => line.endsWith('is available now')));
   expect(logged).toEqual([
     expect.stringContaining('is not available; waiting for it'),
-    'The HA address host-b.example:0 is there',
+    'The HA address host-b.example:0 is available now',
   ]);
 });

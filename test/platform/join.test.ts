@@ -378,7 +378,7 @@ describe('joining', () => {
     const expired = await createJoinToken(authority, described, -60_000);
     await expect(joinCluster(joining(folder, 'host-2', expired))).rejects.toMatchObject({
       code: 'unauthorized',
-      message: expect.stringMatching(/expired \(it is good until 20/),
+      message: expect.stringMatching(/expired \(valid until 20/),
     });
     expect(existsSync(join(folder, 'host-2'))).toBe(false);
   });

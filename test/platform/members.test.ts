@@ -81,7 +81,7 @@ it('a member in a message is checked', () => {
     );
   }
   expect(() => readMembers([null])).toThrow(/is not a valid member entry/);
-  expect(() => readMembers({})).toThrow(/no list/);
+  expect(() => readMembers({})).toThrow(/not an array/);
 });
 
 it('a member that was removed stays so, whoever tells what, and its name is not free', async () => {

@@ -37,7 +37,7 @@ describe('a run', () => {
   });
 
   it('begins when all hosts reach each other, also where first words are lost', async () => {
-    const plan = { ...planOf(996103), strikes: [] };
+    const plan = { ...planOf(996103), faultPoints: [] };
     const { cluster } = plan.scenario;
     const lossy = { ...cluster, loss: { storage: 0.05, ha: 0 } };
     const scenario = { ...plan.scenario, cluster: lossy, steps: [], durationMs: 1 };
@@ -52,7 +52,7 @@ describe('a plan', () => {
   it('asks for nothing that can not be', () => {
     fc.assert(
       fc.property(seeds, (seed) => {
-        const { scenario, strikes, abandoned } = planOf(seed);
+        const { scenario, faultPoints, abandoned } = planOf(seed);
         const { cluster, vms, steps, durationMs } = scenario;
         const named = Object.entries(cluster.options).map(([name, ms]) => [`${name}Ms`, ms]);
         expect(timingsProblem({ ...timings, ...Object.fromEntries(named) })).toBeNull();
@@ -73,7 +73,7 @@ describe('a plan', () => {
           steps.map((step) => step.atMs).toSorted((a, b) => a - b),
         );
         expect(steps.every((step) => step.atMs < durationMs)).toBe(true);
-        expect(strikes.every((strike) => strike.occurrence >= 1)).toBe(true);
+        expect(faultPoints.every((faultPoint) => faultPoint.occurrence >= 1)).toBe(true);
         expect(abandoned.length).toBeLessThan(cluster.hosts.length / 2);
       }),
       { numRuns: 200, examples: [[306_671_253_826]] },
@@ -123,7 +123,7 @@ describe('a budget', () => {
     site: null,
   });
 
-  function planWith(mercy: Plan['mercy'], steps: Plan['scenario']['steps']): Plan {
+  function planWith(faultBound: Plan['faultBound'], steps: Plan['scenario']['steps']): Plan {
     const [vm] = base.scenario.vms;
     if (vm === undefined) throw new Error('the plan has no VM');
     const policy = { failuresToTolerate: 1, stripes: 1 };
@@ -132,7 +132,7 @@ describe('a budget', () => {
     const loss = { storage: 0, ha: 0 };
     const cluster = { ...base.scenario.cluster, hosts, options: {}, drift: {}, loss };
     const scenario = { ...base.scenario, cluster, vms, steps, durationMs: 40_000 };
-    return { ...base, mercy, strikes: [], abandoned: [], scenario };
+    return { ...base, faultBound, faultPoints: [], abandoned: [], scenario };
   }
 
   const doneBy = async (plan: Plan) => (await story(plan)).run.done.map(({ step }) => step.kind);
@@ -194,7 +194,7 @@ describe('shrinking', () => {
         : null;
     const small = shrink(plan, fails, 1000);
     expect(small.plan.scenario.steps).toEqual([step]);
-    expect(small.plan.strikes).toEqual([]);
+    expect(small.plan.faultPoints).toEqual([]);
     expect(small.plan.scenario.vms).toEqual([]);
     expect(small.plan.scenario.cluster.options).toEqual({});
     expect(small.plan.scenario.durationMs).toBe(step.atMs + 1);

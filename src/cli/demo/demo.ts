@@ -65,7 +65,12 @@ export async function runDemo(session: Session, options: DemoOptions): Promise<b
   try {
     if (!keep) {
       stop.abort(new Error('the demo is shutting down'));
-      await cleanUp(folder, running, failure !== null && !(failure instanceof Interrupted), reporter);
+      await cleanUp(
+        folder,
+        running,
+        failure !== null && !(failure instanceof Interrupted),
+        reporter,
+      );
     }
   } catch (error) {
     failure ??= error;

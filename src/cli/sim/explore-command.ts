@@ -82,7 +82,7 @@ async function replay(io: Io, seed: number, json: boolean): Promise<boolean> {
     const { cluster, vms } = plan.scenario;
     const places = vms.map((vm) => `${vm.name} on ${vm.components?.join(' ')}`).join(', ');
     say(`seed ${seed}: ${cluster.hosts.length} hosts, ${cluster.networks} networks; ${places}`);
-    for (const strike of plan.strikes) say(`fault point: ${faultPointText(strike)}`);
+    for (const faultPoint of plan.faultPoints) say(`fault point: ${faultPointText(faultPoint)}`);
   }
   const settle = settlePromises();
   const result = await inOwnTurn(() => runSeed(plan, settle, json ? null : say));

@@ -83,7 +83,7 @@ function commentOf(plan: Plan, small: Plan, replays: boolean): string[] {
     'This file alone does NOT reproduce the failure. It also needs what a scenario file cannot express:',
     `Guests wrote to ${blocks} blocks, every ${intervalMs} ms.`,
     ...late,
-    ...small.strikes.map((strike) => `Fault point: ${faultPointText(strike)}.`),
+    ...small.faultPoints.map((faultPoint) => `Fault point: ${faultPointText(faultPoint)}.`),
   ];
 }
 

@@ -70,7 +70,7 @@ function entryOf(host: string, line: string): Entry | null {
 }
 
 /** Whether the entry belongs in the trace of a run. */
-export function isTraced({ module: room, event, level }: Entry): boolean {
+export function isTraced({ module, event, level }: Entry): boolean {
   if (level === 'debug') return false;
-  return room !== 'events' || tracedEvents.has(event);
+  return module !== 'events' || tracedEvents.has(event);
 }

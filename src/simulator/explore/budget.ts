@@ -44,7 +44,7 @@ const quietMs = 12_000;
 
 export class Budget implements Observer {
   readonly #world: World;
-  readonly #mercy: FaultBound;
+  readonly #faultBound: FaultBound;
   readonly #objects = new Map<ObjectId, Knowledge>();
   /** Hosts whose main disks have lost their contents, or that no longer belong to the cluster; and data devices (as
    * stores) that have lost theirs, once or permanently. */
@@ -54,9 +54,9 @@ export class Budget implements Observer {
   #quietUntilMs = 0;
   #disturbedMs = 0;
 
-  constructor(world: World, mercy: FaultBound) {
+  constructor(world: World, faultBound: FaultBound) {
     this.#world = world;
-    this.#mercy = mercy;
+    this.#faultBound = faultBound;
     world.observe(this);
   }
 
@@ -85,7 +85,7 @@ export class Budget implements Observer {
 
   /** Returns what to do instead: the step itself, a milder one, or nothing (null). */
   admit(step: StepKind): StepKind | null {
-    if (this.#mercy === 'none') return step;
+    if (this.#faultBound === 'none') return step;
     const admitted = this.#admitted(step);
     const now = this.#world.nowMs();
     if (admitted === null) return null;
@@ -106,11 +106,11 @@ export class Budget implements Observer {
     if (isSecond && this.#disks().some((disk) => disk.isRotten)) return null;
     switch (step.kind) {
       case 'crash':
-        if (this.#mercy === 'data' || this.#standsPowerLoss(step.host)) return step;
+        if (this.#faultBound === 'data' || this.#standsPowerLoss(step.host)) return step;
         return { kind: 'stopDaemon', host: step.host };
       case 'boot':
         // The end of a loss of power that was made milder.
-        return this.#mercy === 'policy' && this.#world.machine(step.host).isPowered
+        return this.#faultBound === 'policy' && this.#world.machine(step.host).isPowered
           ? { kind: 'startDaemon', host: step.host }
           : step;
       case 'failDisk':
@@ -119,7 +119,7 @@ export class Budget implements Observer {
       case 'pullDisk':
       case 'flakyDisk':
         // Writes that were not synced may be lost there, as if the host had lost its power.
-        return this.#mercy === 'data' || this.#standsPowerLoss(step.host) ? step : null;
+        return this.#faultBound === 'data' || this.#standsPowerLoss(step.host) ? step : null;
       case 'corruptDisk':
         return this.#standsRot(step.host) ? step : null;
       case 'repairDisk':

@@ -92,7 +92,7 @@ function advance(world: World, untilMs: number, isOver: () => boolean): void {
 
 /** Where the loss of disks is not bounded, data may be lost, and only the invariants that do not depend on it count. */
 function relevant(plan: Plan, violations: readonly Violation[]): readonly Violation[] {
-  if (plan.mercy !== 'none') return violations;
+  if (plan.faultBound !== 'none') return violations;
   const unconditional = ['single-instance', 'started-with-lock', 'no-stale-write'];
   return violations.filter((one) => unconditional.includes(one.invariant));
 }
@@ -105,7 +105,7 @@ function recover(
   lost: ReadonlySet<string>,
   isBroken: () => boolean,
 ): string[] {
-  if (isBroken() || plan.mercy === 'none') return [];
+  if (isBroken() || plan.faultBound === 'none') return [];
   world.tell('the faults stop');
   // A corrupt replica is a failure until it is repaired, and the cluster need not survive a second one.
   const isRotten = world.machines.some((one) => one.disks.some((disk) => disk.isRotten));

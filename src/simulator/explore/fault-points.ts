@@ -102,48 +102,48 @@ const actions: readonly FaultPointAction[] = [
 
 export function drawFaultPoints(random: SeededRandom, durationMs: number): FaultPoint[] {
   const count = random.pick([0, 0, 1, 1, 2, 3, 5]);
-  const strikes = Array.from({ length: count }, (_, index) =>
-    drawStrike(random.stream(`strike ${index}`), points, durationMs),
+  const faultPoints = Array.from({ length: count }, (_, index) =>
+    drawFaultPoint(random.stream(`strike ${index}`), points, durationMs),
   );
   const again = random.stream('again');
   // The next host that reaches the same line may be hit too, so that two hosts get in each other's way.
-  return strikes.flatMap((strike) =>
+  return faultPoints.flatMap((faultPoint) =>
     again.chance(0.3)
-      ? [strike, { ...strike, occurrence: strike.occurrence + 1 + again.below(4) }]
-      : [strike],
+      ? [faultPoint, { ...faultPoint, occurrence: faultPoint.occurrence + 1 + again.below(4) }]
+      : [faultPoint],
   );
 }
 
-/** Strikes at the points at which these changes of policy are made. */
+/** Fault points at the points at which these changes of policy are made. */
 export function drawFaultPointsAt(random: SeededRandom, changes: readonly Step[]): FaultPoint[] {
   const [first] = changes;
   if (first === undefined) return [];
   const count = random.pick([0, 1, 1, 2, 3]);
   return Array.from({ length: count }, (_, index) => ({
-    ...drawStrike(random.stream(`strike ${index}`), layoutPoints, 1),
+    ...drawFaultPoint(random.stream(`strike ${index}`), layoutPoints, 1),
     fromMs: 0,
   }));
 }
 
-/** Strikes while one of these VMs is made or removed. */
+/** Fault points while one of these VMs is made or removed. */
 export function drawFaultPointsDuring(
   random: SeededRandom,
   removals: readonly Step[],
 ): FaultPoint[] {
   const steps = removals.filter(({ kind }) => kind === 'removeVm' || kind === 'createVm');
-  return drawStrikesFrom(random, steps, lifecyclePoints);
+  return drawFaultPointsFrom(random, steps, lifecyclePoints);
 }
 
-/** Strikes when one of these disks is about to be served, or has just been. */
+/** Fault points when one of these disks is about to be served, or has just been. */
 export function drawFaultPointsAtExports(
   random: SeededRandom,
   services: readonly Step[],
 ): FaultPoint[] {
   const steps = services.filter(({ kind }) => kind === 'serveDisk');
-  return drawStrikesFrom(random, steps, servicePoints);
+  return drawFaultPointsFrom(random, steps, servicePoints);
 }
 
-function drawStrikesFrom(
+function drawFaultPointsFrom(
   random: SeededRandom,
   steps: readonly Step[],
   from: typeof points,
@@ -152,11 +152,11 @@ function drawStrikesFrom(
   const count = random.pick([0, 1, 1, 2, 3]);
   return Array.from({ length: count }, (_, index) => {
     const own = random.stream(`strike ${index}`);
-    return { ...drawStrike(own, from, 1), fromMs: own.pick(steps).atMs };
+    return { ...drawFaultPoint(own, from, 1), fromMs: own.pick(steps).atMs };
   });
 }
 
-function drawStrike(random: SeededRandom, from: typeof points, durationMs: number): FaultPoint {
+function drawFaultPoint(random: SeededRandom, from: typeof points, durationMs: number): FaultPoint {
   const [point, often] = random.pick(from);
   const [least, most] = random.pick([
     [50, 800],
@@ -189,11 +189,11 @@ const restartMs = 40;
 
 /** What a fault point does to the host that reached it. `others`: the other hosts that are not stalled. */
 export function stepsOf(
-  strike: FaultPoint,
+  faultPoint: FaultPoint,
   host: string,
   others: readonly string[],
 ): FaultPointSteps {
-  const { action, network, lastsMs } = strike;
+  const { action, network, lastsMs } = faultPoint;
   const endAfterMs = lastsMs;
   switch (action) {
     case 'crash':
@@ -231,7 +231,7 @@ export function stepsOf(
   }
 }
 
-export function faultPointText(strike: FaultPoint): string {
-  const { action, point, occurrence, fromMs, lastsMs } = strike;
+export function faultPointText(faultPoint: FaultPoint): string {
+  const { action, point, occurrence, fromMs, lastsMs } = faultPoint;
   return `${action} at ${point}, occurrence ${occurrence} after ${fromMs} ms, for ${lastsMs} ms`;
 }

@@ -19,7 +19,7 @@ export interface Done {
 }
 
 interface Armed {
-  readonly strike: FaultPoint;
+  readonly faultPoint: FaultPoint;
   seen: number;
   isSpent: boolean;
 }
@@ -35,11 +35,11 @@ export class Faults implements Observer {
   constructor(world: World, plan: Plan) {
     this.#world = world;
     this.#vms = plan.scenario.vms;
-    this.#budget = new Budget(world, plan.mercy);
-    for (const strike of plan.strikes) {
-      const armed = this.#armed.get(strike.point) ?? [];
-      armed.push({ strike, seen: 0, isSpent: false });
-      this.#armed.set(strike.point, armed);
+    this.#budget = new Budget(world, plan.faultBound);
+    for (const faultPoint of plan.faultPoints) {
+      const armed = this.#armed.get(faultPoint.point) ?? [];
+      armed.push({ faultPoint, seen: 0, isSpent: false });
+      this.#armed.set(faultPoint.point, armed);
     }
     world.observe(this);
   }
@@ -72,20 +72,20 @@ export class Faults implements Observer {
     if (armed === undefined) return;
     const now = this.#world.nowMs();
     for (const one of armed) {
-      if (one.isSpent || now < one.strike.fromMs) continue;
+      if (one.isSpent || now < one.faultPoint.fromMs) continue;
       one.seen += 1;
-      if (one.seen < one.strike.occurrence) continue;
+      if (one.seen < one.faultPoint.occurrence) continue;
       one.isSpent = true;
-      this.#strike(machine, one.strike, point.at);
+      this.#fire(machine, one.faultPoint, point.at);
     }
   }
 
-  #strike(machine: Machine, strike: FaultPoint, at: Point['at']): void {
+  #fire(machine: Machine, faultPoint: FaultPoint, at: Point['at']): void {
     const world = this.#world;
     world.tell(`fault point: ${machine.name} reaches ${at}`);
     const others = world.machines.filter((one) => one !== machine && !one.isFrozen);
     const { begin, end, endAfterMs } = stepsOf(
-      strike,
+      faultPoint,
       machine.name,
       others.map((one) => one.name),
     );

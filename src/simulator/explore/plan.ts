@@ -32,8 +32,8 @@ import {
 
 export interface Plan {
   readonly scenario: Scenario;
-  readonly strikes: readonly FaultPoint[];
-  readonly mercy: FaultBound;
+  readonly faultPoints: readonly FaultPoint[];
+  readonly faultBound: FaultBound;
   readonly workload: Workload;
   /** How late the timers of daemons may be. */
   readonly turnMs: number;
@@ -97,13 +97,13 @@ export function planOf(seed: number): Plan {
       steps: faults.sort((a, b) => a.atMs - b.atMs),
       expect: [],
     },
-    strikes: [
+    faultPoints: [
       ...drawFaultPoints(random.stream('strikes'), durationMs),
       ...drawFaultPointsAt(random.stream('policy strikes'), policies),
       ...drawFaultPointsDuring(random.stream('removal strikes'), removals),
       ...drawFaultPointsAtExports(random.stream('service strikes'), services),
     ],
-    mercy: drawMercy(random.stream('mercy')),
+    faultBound: drawFaultBound(random.stream('mercy')),
     workload: drawWorkload(random.stream('workload')),
     turnMs: random.stream('turns').pick([0, 0, 2, 10, 40]),
     abandoned: drawAbandoned(random.stream('core'), cluster.hosts),
@@ -255,7 +255,7 @@ function drawShared(random: SeededRandom, vms: readonly ScenarioVm[]): ScenarioV
   });
 }
 
-function drawMercy(random: SeededRandom): FaultBound {
+function drawFaultBound(random: SeededRandom): FaultBound {
   const draw = random.next();
   if (draw < 0.3) return 'policy';
   return draw < 0.96 ? 'data' : 'none';

@@ -68,16 +68,19 @@ export function reduce<T>(items: readonly T[], attempt: (left: readonly T[]) => 
   return list;
 }
 
-type Fault = { readonly step: Step } | { readonly strike: FaultPoint };
+type Fault = { readonly step: Step } | { readonly faultPoint: FaultPoint };
 
-function faultsOf({ scenario, strikes }: Plan): Fault[] {
-  return [...strikes.map((strike) => ({ strike })), ...scenario.steps.map((step) => ({ step }))];
+function faultsOf({ scenario, faultPoints }: Plan): Fault[] {
+  return [
+    ...faultPoints.map((faultPoint) => ({ faultPoint })),
+    ...scenario.steps.map((step) => ({ step })),
+  ];
 }
 
 function withFaults(plan: Plan, faults: readonly Fault[]): Plan {
   return {
     ...plan,
-    strikes: faults.flatMap((fault) => ('strike' in fault ? [fault.strike] : [])),
+    faultPoints: faults.flatMap((fault) => ('faultPoint' in fault ? [fault.faultPoint] : [])),
     scenario: {
       ...plan.scenario,
       steps: faults.flatMap((fault) => ('step' in fault ? [fault.step] : [])),
@@ -85,12 +88,12 @@ function withFaults(plan: Plan, faults: readonly Fault[]): Plan {
   };
 }
 
-function size({ scenario, strikes, abandoned, workload, turnMs }: Plan): number {
+function size({ scenario, faultPoints, abandoned, workload, turnMs }: Plan): number {
   const { cluster, vms, steps } = scenario;
   const oddities = [cluster.options, cluster.drift].filter((map) => Object.keys(map).length > 0);
   return (
     steps.length +
-    strikes.length +
+    faultPoints.length +
     vms.length +
     cluster.hosts.length +
     abandoned.length +
