@@ -50,7 +50,7 @@ it('does not start with an address that it never had', { timeout: 60_000 }, asyn
   await writeFile(file, (await readFile(file, 'utf8')).replace('10.0.1.1', '10.0.1.9'));
   const { child, said } = run();
   expect(await once(child, 'exit')).toEqual([1, null]);
-  expect(said()).toContain('The HA address 10.0.1.9:7441 can not be served');
+  expect(said()).toContain('The HA address 10.0.1.9:7441 cannot be bound');
 });
 
 it('does not start where it has neither, as a copy of it on another machine', {

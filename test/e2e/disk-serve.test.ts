@@ -180,7 +180,7 @@ describe('holdfast disk serve', () => {
       [['db', '--socket', path], /Expected VM\/DISK/],
       [['db/disk7', '--socket', path], /no disk "disk7"; it has disk0/],
       [['nope/disk0', '--socket', path], /There is no VM nope/],
-      [['db/disk0', '--socket', path], /can not be served/],
+      [['db/disk0', '--socket', path], /Cannot listen on/],
     ];
     for (const [args, message] of cases) {
       const { status, err } = await ask(...args);

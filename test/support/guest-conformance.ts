@@ -514,13 +514,19 @@ export function guestConformance(open: OpenDriver): void {
         'no-capacity',
         /96 MiB/,
       ],
-      ['a name that is no word', () => launchOf(null, { name: 'a b' }), {}, 'guest-failed', /word/],
+      [
+        'a name that is no word',
+        () => launchOf(null, { name: 'a b' }),
+        {},
+        'guest-failed',
+        /invalid characters/,
+      ],
       [
         'an id that leaves the folder',
         () => launchOf(null, { vm: vmId('../x') }),
         {},
         'guest-failed',
-        /word/,
+        /invalid characters/,
       ],
     ];
     test.each(cases)('%s', async (_, launch, other, code, message) => {
@@ -532,7 +538,7 @@ export function guestConformance(open: OpenDriver): void {
       const runDir = join(tempFolder(), 'x'.repeat(100));
       expect(await failure(launchOf(null), { runDir })).toMatchObject({
         code: 'guest-failed',
-        message: expect.stringMatching(/at most 107/),
+        message: expect.stringMatching(/the limit is 107/),
       });
     });
 

@@ -138,7 +138,9 @@ describe('no-stale-write', () => {
     stage.disks.opened(disk(1, {}).id, epoch(2));
     stage.writes(on1, stamp(3, 1));
     expect(stage.said).toHaveLength(1);
-    expect(stage.said[0]).toContain('no-stale-write: vm-a disk0 block 3: write 3 of epoch 1 reached');
+    expect(stage.said[0]).toContain(
+      'no-stale-write: vm-a disk0 block 3: write 3 of epoch 1 reached',
+    );
   });
 });
 

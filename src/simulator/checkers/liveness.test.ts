@@ -245,7 +245,9 @@ describe('wait lists', () => {
   });
 
   it('holds capacity against the room there is', () => {
-    expect(reasons(waiting('capacity'))).toEqual(['web waits for capacity on h1: h1 has capacity for it']);
+    expect(reasons(waiting('capacity'))).toEqual([
+      'web waits for capacity on h1: h1 has capacity for it',
+    ]);
     const full = waiting('capacity');
     full.memoryBytes = 50;
     expect(reasons(full)).toEqual([]);
