@@ -137,8 +137,9 @@ function run({ kind, command, isLive, isLowPriority }) {
   const env = { ...process.env, ...(process.stdout.isTTY ? {} : { NO_COLOR: '1' }) };
   const child = spawn(program, args, { detached, env, stdio: ['ignore', 'pipe', 'pipe'] });
   const stop = () => {
+    const { pid } = child;
     try {
-      process.kill(detached ? -child.pid : child.pid, 'SIGTERM');
+      if (pid !== undefined) process.kill(detached ? -pid : pid, 'SIGTERM');
     } catch {
       // It has exited meanwhile.
     }
