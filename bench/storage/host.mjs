@@ -207,12 +207,14 @@ function cloned(template, copy) {
   return JSON.parse(changed);
 }
 
-process.on('message', async ({ id, command, options }) => {
+async function answer({ id, command, options }) {
   try {
     process.send({ id, answer: (await commands[command](options ?? {})) ?? null });
   } catch (error) {
     process.send({ id, error: error.stack ?? String(error) });
   }
-});
+}
+
+process.on('message', (message) => void answer(message));
 // The benchmark is gone, and nobody else wants this process.
 process.once('disconnect', () => process.exit());
