@@ -77,7 +77,7 @@ describe('why a VM might be restarted stands in the VM', () => {
   test('its guest ended', async () => {
     const proof = await proofAfter((it, vm) => it.host('h2').runner.guestExits(vm));
     expect(proof).toMatchObject({ finding: 'guestEnded', host: 'h2', epoch: 1, master: 'h1' });
-    expect(proof?.evidence[0]).toBe('its guest ended by itself on h2');
+    expect(proof?.evidence[0]).toBe('its guest exited on h2');
   });
 
   test('its guest hung', async () => {
@@ -87,9 +87,9 @@ describe('why a VM might be restarted stands in the VM', () => {
       it.host(host).runner.hangs(vm, true);
       await it.run(3000);
       expect(it.vm(vm).proof).toMatchObject({ finding: 'guestHung', host });
-      expect(it.vm(vm).proof?.evidence[0]).toBe(`its guest hung on ${host}, and was ended`);
+      expect(it.vm(vm).proof?.evidence[0]).toBe(`its guest hung on ${host} and was killed`);
       const told = it.host('h1').events.find(({ type }) => type === 'failover.detected');
-      expect(told?.text).toBe(`The guest of ${host}-v0 hung on ${host}, and was ended.`);
+      expect(told?.text).toBe(`The guest of VM ${host}-v0 hung on ${host} and was killed`);
     }
   });
 
@@ -323,7 +323,7 @@ test('an HA-only partition: what runs in the other part is held, and nothing is 
   for (const wait of it.host('h1').ha.waiting()) {
     expect(wait).toMatchObject({
       reason: 'lock',
-      text: 'held by h4 in another partition, which runs it',
+      text: 'it is running on h4, in another partition',
     });
   }
   for (const host of it.hosts.values()) {

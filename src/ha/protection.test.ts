@@ -49,7 +49,7 @@ test('a VM is unprotected for a reason', async () => {
   it.hide(lost, ['h1', 'h2', 'h3']);
   await it.run(3000);
   expect(status(it, 'off')).toEqual({ status: 'unprotected', reason: 'it is powered off' });
-  expect(status(it, 'plain')).toMatchObject({ reason: 'its specification says so' });
+  expect(status(it, 'plain')).toMatchObject({ reason: 'HA is disabled for it' });
   expect(status(it, 'lost')).toMatchObject({ reason: 'lost lacks a majority' });
   expect(it.sets.filter((set) => set.startsWith('plain'))).toEqual([]);
 });

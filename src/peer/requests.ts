@@ -99,7 +99,7 @@ export class Requests {
   }
 
   #failUnreachable({ requestId, to }: Request): void {
-    const text = `${to} can not be reached on the ${this.#network} network`;
+    const text = `${to} cannot be reached on the ${this.#network} network`;
     this.#settle(requestId, new HoldfastError('unreachable', text), null, noPayload);
   }
 

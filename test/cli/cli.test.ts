@@ -334,7 +334,7 @@ describe('exit status 1', () => {
       /^Created policy gold: tolerates 2 failures on 5 hosts, 1 stripe, thick/,
     );
     expect((await cli('policy', 'create', 'gold', '--failures-to-tolerate', '1')).err).toMatch(
-      /There is a storage policy "gold" already/,
+      /Storage policy "gold" already exists/,
     );
     expect((await cli('policy', 'default', 'gold')).status).toBe(0);
     const { out } = await cli('policy', 'list');
@@ -342,7 +342,7 @@ describe('exit status 1', () => {
     expect(out).toMatch(/^gold +2 failures +1 +thick +any +5 +default$/m);
     expect((await cli('policy', 'show', 'default')).out).toMatch(/^Policy gold: /);
     expect((await cli('policy', 'remove', 'gold')).err).toMatch(/"gold" is the default/);
-    expect((await cli('policy', 'remove', 'mirror')).err).toMatch(/"mirror" is built in/);
+    expect((await cli('policy', 'remove', 'mirror')).err).toMatch(/"mirror" is a built-in policy/);
     expect((await cli('policy', 'default', 'single')).status).toBe(0);
     expect((await cli('policy', 'remove', 'gold')).out).toBe('Removed policy gold.\n');
     expect((await cli('policy', 'show', 'gold')).err).toMatch(/no storage policy "gold"/);

@@ -30,10 +30,9 @@ export interface Candidate extends Need, HaRules {
 /** The text of the `failover.detected` event. */
 export function failureText(candidate: Candidate): string {
   const { name, from, prefer, isCutOff, hasHung, hasLeaseLapsed } = candidate;
-  if (hasHung) return `The guest of ${name} hung on ${from}, and was ended.`;
-  if (hasLeaseLapsed)
-    return `The lease of ${name} lapsed on ${from}, and its guest was ended for that.`;
-  if (prefer !== null) return `The guest of ${name} ended by itself on ${prefer}.`;
-  if (isCutOff) return `${name} stands: its host ${from} can not use its objects any more.`;
-  return `${name} is protected, and ${from ?? 'its host'} does not run it any more.`;
+  if (hasHung) return `The guest of VM ${name} hung on ${from} and was killed`;
+  if (hasLeaseLapsed) return `The lease of VM ${name} lapsed on ${from}, and its guest was killed`;
+  if (prefer !== null) return `The guest of VM ${name} exited on ${prefer}`;
+  if (isCutOff) return `VM ${name} is paused: its host ${from} can no longer access its objects`;
+  return `Protected VM ${name} is no longer running on ${from ?? 'its host'}`;
 }

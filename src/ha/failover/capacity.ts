@@ -2,6 +2,7 @@
 // there and that are not reported yet, and how many starts each target is working on.
 
 import type { HostId } from '../../model/ids.ts';
+import { formatSize } from '../../model/quantities.ts';
 import { unmetRequirement, unmetText } from '../../model/vm/capabilities.ts';
 import { choose, fits, type Preferences, type Target } from '../placement/placement.ts';
 import type { Candidate } from './candidate.ts';
@@ -108,9 +109,8 @@ export function recordNoCapacity(entry: Entry, capacities: readonly HostCapacity
   const allowed = capacities.filter(({ host }) => only?.includes(host) ?? true);
   const unmet = unmetText(requires, allowed);
   if (unmet !== null && !allowed.some(isSuited)) return unmet;
-  const processors = cpus === 1 ? '1 processor' : `${cpus} processors`;
-  const need = `${Math.ceil(memoryBytes / 2 ** 20)} MiB of memory and ${processors}`;
-  const nobody = unmet === null ? 'no host' : `${unmet}, and no other host`;
-  const where = only === null || unmet !== null ? nobody : `none of ${only.join(', ')}`;
-  return `${where} that can reach it has ${need} for it`;
+  const need = `${formatSize(memoryBytes)} of free memory and ${cpus} ${cpus === 1 ? 'CPU' : 'CPUs'}`;
+  if (unmet !== null) return `${unmet}, and no other host that reaches its objects has ${need}`;
+  if (only === null) return `no host that reaches its objects has ${need}`;
+  return `its affinity allows only ${only.join(', ')}, and none that reaches its objects has ${need}`;
 }

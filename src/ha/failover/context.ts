@@ -19,7 +19,7 @@ const unknownVm: Accessibility = {
   accessible: false,
   object: null,
   hosts: [],
-  text: 'this host does not know it',
+  text: 'this host does not know the VM',
 };
 
 export function accessibilityOf(world: World, vm: VmId): Accessibility {

@@ -182,7 +182,7 @@ describe('locks', () => {
     const it = new Bench();
     it.locks.set(v, { holder: h1, epoch: epoch(1), holderIs: 'silent' });
     it.want(candidate('v')).lockAnswer(1500);
-    expect(it.waits()).toEqual(['v lock: the lease of h1 has not ended yet']);
+    expect(it.waits()).toEqual(['v lock: the lease of h1 has not expired yet']);
     expect(it.said('detected')).toBe(1);
     expect(it.go(1499).take('askLock')).toEqual([]);
     expect(it.go(1).take('askLock')).toHaveLength(1);
@@ -192,7 +192,7 @@ describe('locks', () => {
     const it = new Bench();
     it.locks.set(v, { holder: h1, epoch: epoch(1), holderIs: 'elsewhere' });
     it.want(candidate('v')).lockAnswer(4000).go(4000).lockAnswer(3900);
-    expect(it.waits()[0]).toContain('held by h1 in another partition');
+    expect(it.waits()[0]).toContain('running on h1, in another partition');
     expect(it.said('detected') + it.said('failed')).toBe(0);
     expect(it.said('waiting')).toBe(1);
     expect(it.go(haLimits.heldLockPollMs).take('askLock')).toEqual([]); // the directory is enough: no voters are asked
@@ -244,7 +244,7 @@ describe('locks', () => {
     it.machine.lockAnswered(v, { ok: false, code: 'inaccessible', text: 'no' }, 0);
     it.locks.set(v, { holder: h1, epoch: epoch(1), holderIs: 'elsewhere' });
     it.go(haLimits.retryMinMs).lockAnswer(4000);
-    expect(it.waits()).toEqual(['v lock: the lease of h1 has not ended yet']);
+    expect(it.waits()).toEqual(['v lock: the lease of h1 has not expired yet']);
   });
 
   test('the object is gone -> dropped', () => {
@@ -328,7 +328,7 @@ describe('placement', () => {
     const it = new Bench();
     it.rooms = [room('h1', 512)];
     it.want(candidate('v')).lockAnswer(0);
-    expect(it.waits()[0]).toContain('v capacity: no host that can reach it has 1024 MiB');
+    expect(it.waits()[0]).toContain('v capacity: no host that reaches its objects has 1GiB');
     expect(it.go(1000).todo).toEqual([]);
     it.rooms = [room('h1', 512), room('h2', 2048)];
     it.go().reachAnswer();
@@ -347,7 +347,7 @@ describe('placement', () => {
     const it = new Bench();
     it.rooms = [room('h1', 512), room('h2', 9000)];
     it.want(candidate('v')).lockAnswer(0).reachAnswer([h1], [h2]);
-    expect(it.waits()[0]).toContain('v retry: h2 did not say in time');
+    expect(it.waits()[0]).toContain('v retry: h2 did not confirm in time');
     expect(it.go(haLimits.retryMinMs).reachAnswer().take('start')).toMatchObject([{ host: 'h2' }]);
   });
 

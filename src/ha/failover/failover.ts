@@ -170,13 +170,13 @@ export class Failover {
       ? this.#attempts.missing(vm, 'guest', candidate.failedAtMs, prefer)
       : this.#attempts.missing(vm, from === null ? 'unknown' : 'host', nowMs);
     entry.attempts = this.#attempts.failed(vm);
-    const where = from === null ? '' : `; it was on ${from}`;
+    const where = from === null ? '' : `; it last ran on ${from}`;
     const why = isCutOff
-      ? `it stands on ${from}, which can not use its objects`
-      : `nobody reports it${where}`;
+      ? `it is paused on ${from}, which cannot access its objects`
+      : `no host reports it${where}`;
     this.#log.info(`${name}: missing (protected, and ${why})`, { vm });
     if (pauseMs === 0) return;
-    const text = `its guest keeps ending soon after its start; the next attempt is in ${pauseMs / 1000} s`;
+    const text = `its guest keeps exiting soon after it starts; next attempt in ${pauseMs / 1000} s`;
     const notBeforeMs = nowMs + pauseMs;
     this.#waitList.add(entry, { reason: 'retry', text, freeLock: null, notBeforeMs }, nowMs);
   }
@@ -202,7 +202,7 @@ export class Failover {
     }
     this.#entries.remove(
       entry,
-      host === null ? 'it needs no protection' : `${host} runs it`,
+      host === null ? 'it is no longer protected' : `it is running on ${host}`,
       nowMs,
     );
   }

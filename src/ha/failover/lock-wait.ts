@@ -43,8 +43,7 @@ export class LockWait {
     const entry = entries.get(vm);
     if (entry?.stage.name !== 'asking') return; // the answer is no longer needed
     if (!answer.ok) this.#queryFailed(entry, answer, nowMs);
-    else if (!answer.status.isProtected)
-      entries.dismiss(entry, 'it has been switched off meanwhile', nowMs);
+    else if (!answer.status.isProtected) entries.dismiss(entry, 'it was powered off', nowMs);
     else if (answer.status.remainingMs > 0) this.#leaseIsLive(entry, answer.status, nowMs);
     else this.#lockIsFree(entry, answer.status, nowMs);
   }
@@ -52,13 +51,13 @@ export class LockWait {
   #queryFailed(entry: Entry, answer: Extract<LockAnswer, { ok: false }>, nowMs: number): void {
     const { world, entries } = this.#context;
     if (answer.code === 'unknown-vm') {
-      return entries.dismiss(entry, 'its namespace object is gone', nowMs);
+      return entries.dismiss(entry, 'it was removed', nowMs);
     }
     if (!entry.candidate.isLastKnown) this.#reportFailure(entry, nowMs);
     const access = accessibilityOf(world, entry.vm);
     const cause = access.accessible ? answer.text : access.text;
     if (answer.code !== 'inaccessible') {
-      const text = `its lock could not be asked for: ${cause}`;
+      const text = `the query of its lock failed: ${cause}`;
       return this.#waitList.retryLater(entry, { text, freeLock: null }, nowMs);
     }
     const notBeforeMs = access.accessible ? nowMs + this.#waitList.backOffMs(1) : nowMs;
@@ -78,10 +77,10 @@ export class LockWait {
     if (lock?.holderIs === 'silent') this.#reportFailure(entry, nowMs);
     const holder = status.holder ?? 'its last holder';
     const text = isHeld
-      ? `held by ${holder} in another partition, which runs it`
+      ? `it is running on ${holder}, in another partition`
       : lock?.holderIs === 'here'
         ? `${holder} still holds its lock`
-        : `the lease of ${holder} has not ended yet`;
+        : `the lease of ${holder} has not expired yet`;
     // A holder that is still reachable on the storage network may lose its voters, and no event would report that. So
     // the voters are queried again, after one lease duration at the earliest.
     const roundMs = (entries.size / haLimits.heldLockQueriesPerSecond) * 1000;
@@ -98,7 +97,7 @@ export class LockWait {
     const { world, outbox } = this.#context;
     entry.lock.isHeldElsewhere = false;
     this.#reportFailure(entry, nowMs);
-    outbox.note(entry, 'lockFree', nowMs, `The lock of ${entry.name} is free.`);
+    outbox.note(entry, 'lockFree', nowMs, `The lock of VM ${entry.name} is free`);
     const access = accessibilityOf(world, entry.vm);
     if (access.accessible) this.#restartList.add(entry, freeLock, nowMs);
     else this.#waitList.add(entry, { reason: 'storage', text: access.text }, nowMs);

@@ -1,4 +1,4 @@
-// The record of failovers does not wait for good for guests that never report, nor for VMs that are removed.
+// The record of failovers does not wait forever for guests that never report, nor for VMs that are removed.
 
 import { expect, it } from 'vitest';
 import { hostId, vmId } from '../../model/ids.ts';

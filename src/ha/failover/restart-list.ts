@@ -49,7 +49,7 @@ export class RestartList {
       return this.#waitList.add(entry, { reason: 'dependency', text: unmet, freeLock }, nowMs);
     }
     if (returnReason === undefined) {
-      outbox.note(entry, 'accessible', nowMs, `All objects of ${entry.name} are accessible.`);
+      outbox.note(entry, 'accessible', nowMs, `All objects of VM ${entry.name} are accessible`);
     }
     entry.enter({ name: 'restart', freeLock }, returnReason ?? 'storage accessible');
   }
@@ -150,7 +150,7 @@ export class RestartList {
       return this.#waitList.add(entry, { reason: 'storage', text, notBeforeMs }, nowMs);
     }
     if (silent.length === 0) return this.#noCapacity(listed, capacities, nowMs);
-    const text = `${silent.join(', ')} did not say in time whether it can reach it`;
+    const text = `${silent.join(', ')} did not confirm in time that its objects are reachable`;
     entry.placement.tried.clear(); // try the others again: a silent host may never answer
     this.#waitList.add(entry, { reason: 'retry', text, freeLock, notBeforeMs }, nowMs);
   }
@@ -164,11 +164,8 @@ export class RestartList {
       antiAffinityCounts: this.#antiAffinityCounts(entry),
     });
     if (target === null) return; // all of them are busy; the VM keeps its turn
-    entry.enter(
-      { name: 'starting', freeLock, target, orderedAtMs: nowMs },
-      `${target} is told to start it`,
-    );
-    outbox.note(entry, 'placed', nowMs, `${name} is placed on ${target}.`);
+    entry.enter({ name: 'starting', freeLock, target, orderedAtMs: nowMs }, `ordered on ${target}`);
+    outbox.note(entry, 'placed', nowMs, `VM ${name} is placed on ${target}`);
     outbox.push({ kind: 'start', vm, host: target, candidate, lock: freeLock });
   }
 

@@ -48,29 +48,29 @@ function findingOf(
 }
 
 function guestText({ from, prefer, isCutOff, hasHung, hasLeaseLapsed }: Candidate): string {
-  if (hasLeaseLapsed) return `its lease lapsed on ${from}, and its guest was ended for that`;
-  if (hasHung) return `its guest hung on ${from}, and was ended`;
-  if (isCutOff) return `its guest stands on ${from}, which can not use its objects`;
-  if (prefer !== null) return `its guest ended by itself on ${from}`;
-  return from === null ? 'nobody knows where it ran' : `it ran on ${from}`;
+  if (hasLeaseLapsed) return `its lease lapsed on ${from}, and its guest was killed`;
+  if (hasHung) return `its guest hung on ${from} and was killed`;
+  if (isCutOff) return `its guest is paused on ${from}, which cannot access its objects`;
+  if (prefer !== null) return `its guest exited on ${from}`;
+  return from === null ? 'its last host is unknown' : `it ran on ${from}`;
 }
 
 function haText(host: HostId, { isAlive, silentForMs, hasClosed }: HostEvidence): string {
-  if (isAlive) return `${host} is heard on the HA network`;
-  if (silentForMs === null) return `${host} was never heard on the HA network`;
+  if (isAlive) return `${host} is up on the HA network`;
+  if (silentForMs === null) return `${host} was never seen on the HA network`;
   const seconds = (silentForMs / 1000).toFixed(1);
-  const closed = hasClosed ? ', and its kernel has closed its sessions' : '';
+  const closed = hasClosed ? ', and its kernel has closed its connections' : '';
   return `${host} has been silent on the HA network for ${seconds} s${closed}`;
 }
 
 function storageText(host: HostId, { isReached }: HostEvidence): string {
   return isReached
-    ? `${host} is reached over the storage network`
-    : `${host} is not reached over the storage network`;
+    ? `${host} is reachable on the storage network`
+    : `${host} is unreachable on the storage network`;
 }
 
 function lockText({ holder, epoch }: LockStatus): string {
   return holder === null
-    ? `its lock was given back after epoch ${epoch}`
-    : `the lease of ${holder}, epoch ${epoch}, has ended by the word of its voters`;
+    ? `its lock was released after epoch ${epoch}`
+    : `the lease of ${holder}, epoch ${epoch}, has expired according to its voters`;
 }

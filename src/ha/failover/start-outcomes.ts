@@ -68,11 +68,12 @@ export class StartOutcomes {
 
   #acknowledged(entry: Entry, target: HostId, nowMs: number): void {
     this.#reportStarted(entry, target, nowMs);
-    if (!entry.presence.isMissing) return this.#context.entries.remove(entry, 'it runs', nowMs);
-    const failureReason = `${target} does not report it`;
+    if (!entry.presence.isMissing)
+      return this.#context.entries.remove(entry, 'it is running', nowMs);
+    const failureReason = `${target} does not list it as running`;
     entry.enter(
       { name: 'unsettled', target, isAcknowledged: true, failureReason, sinceMs: nowMs },
-      `${target} runs it`,
+      `it is running on ${target}`,
     );
   }
 
@@ -93,11 +94,10 @@ export class StartOutcomes {
       entry.enter(
         { name: 'unsettled', target, isAcknowledged: false, failureReason: text, sinceMs: nowMs },
         code === 'already-running'
-          ? `${target} runs it`
-          : `nobody knows whether ${target} started it: ${text}`,
+          ? `it is running on ${target}`
+          : `its start on ${target} has an unknown outcome: ${text}`,
       );
-    } else if (code === 'not-protected')
-      entries.dismiss(entry, 'it has been switched off meanwhile', nowMs);
+    } else if (code === 'not-protected') entries.dismiss(entry, 'it was powered off', nowMs);
     else this.#refused(entry, stage, failure, nowMs);
   }
 
@@ -147,11 +147,11 @@ export class StartOutcomes {
   #reportStarted(entry: Entry, target: HostId, nowMs: number): void {
     const { attempts, outbox } = this.#context;
     attempts.started(entry.vm, nowMs);
-    outbox.note(entry, 'started', nowMs, `${entry.name} has been started on ${target}.`);
+    outbox.note(entry, 'started', nowMs, `VM ${entry.name} was restarted on ${target}`);
   }
 
   #reportFailed(entry: Entry, target: HostId, reason: string, nowMs: number): void {
-    const text = `${entry.name} could not be started on ${target}: ${reason}.`;
+    const text = `VM ${entry.name} could not be started on ${target}: ${reason}`;
     this.#context.outbox.note(entry, 'failed', nowMs, text);
   }
 }

@@ -2,6 +2,7 @@
 // that ends it, and a time at which the VM is polled even if no event came.
 
 import type { HostId } from '../../model/ids.ts';
+import type { WaitReason } from '../../model/recovery.ts';
 import type { Probe } from '../../ports/probe.ts';
 import type { Random } from '../../ports/random.ts';
 import type { LockStatus } from '../../storage/api/storage.ts';
@@ -47,12 +48,7 @@ export class WaitList {
     this.#probe.reached({ at: 'ha.waiting', vm: entry.vm, reason });
     if (isSilent || entry.reported.waitText === text) return;
     entry.reported.waitText = text;
-    this.#context.outbox.note(
-      entry,
-      'waiting',
-      nowMs,
-      `${entry.name} waits for ${reason}: ${text}.`,
-    );
+    this.#context.outbox.note(entry, 'waiting', nowMs, waitingText(entry.name, wait));
   }
 
   /** Makes the VM wait for its next attempt, with a back-off that grows with each one. */
@@ -101,21 +97,41 @@ export class WaitList {
       }
       case 'capacity':
         if (isDue) entry.placement.tried.clear();
-        return capacities.some((host) => isWorthTrying(entry, host)) ? 'there is more room' : null;
+        return capacities.some((host) => isWorthTrying(entry, host))
+          ? 'capacity is available'
+          : null;
       case 'lock':
         if (!isDue && !hasStorageChanged) return null;
         if (lockFingerprint(world.lock(entry.vm)) !== entry.lock.fingerprint)
           return 'its lock changed';
-        return nowMs >= wait.queryAtMs ? 'the time is over' : null;
+        return nowMs >= wait.queryAtMs ? 'its lease may have expired' : null;
       case 'retry':
-        return 'the pause is over';
+        return 'the back-off is over';
       case 'dependency': {
         const blockedMs = nowMs - (entry.placement.blockedSinceMs ?? nowMs);
-        if (blockedMs >= haLimits.dependencyMs) return 'it has waited long enough';
-        return world.unmetDependency(entry.candidate) === null ? 'what it starts after runs' : null;
+        if (blockedMs >= haLimits.dependencyMs) return 'the wait for its dependencies timed out';
+        return world.unmetDependency(entry.candidate) === null
+          ? 'its dependencies are running'
+          : null;
       }
     }
   }
+}
+
+const awaited: Readonly<Record<WaitReason, string>> = {
+  lock: 'its lock',
+  storage: 'storage',
+  capacity: 'capacity',
+  dependency: 'another VM',
+  retry: 'a retry',
+};
+
+/** The text of the `failover.waiting` event. */
+export function waitingText(
+  name: string,
+  { reason, text }: Pick<Waiting, 'reason' | 'text'>,
+): string {
+  return `VM ${name} is waiting for ${awaited[reason]}: ${text}`;
 }
 
 function nextPollMs(entry: Entry, wait: Wait, nowMs: number): number {

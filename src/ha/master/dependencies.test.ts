@@ -48,12 +48,12 @@ describe('what a VM starts after', () => {
     const it = relations();
     know(it, 'db');
     know(it, 'dns', { readyWhen: 'heard' });
-    expect(unmet(it, 'db', 'dns')).toBe('db, which it starts after, does not run yet');
+    expect(unmet(it, 'db', 'dns')).toBe('it starts after db, which is not running yet');
     run('db', 'h1', 'starting');
     expect(unmet(it, 'db')).not.toBeNull();
     run('db');
     run('dns');
-    expect(unmet(it, 'db', 'dns')).toContain('the guest of dns');
+    expect(unmet(it, 'db', 'dns')).toContain('dns, whose guest has not reported ready');
     run('dns', 'h1', 'running', true);
     expect(unmet(it, 'db', 'dns')).toBeNull();
   });

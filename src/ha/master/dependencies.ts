@@ -55,9 +55,9 @@ export class Dependencies {
       if (vm === undefined || state?.protected !== true || this.#waitsFor(state, name)) continue;
       const row = this.#report(vm)?.row;
       if (row === undefined && this.#runsElsewhere(vm)) continue;
-      if (row?.state !== 'running') return `${other}, which it starts after, does not run yet`;
+      if (row?.state !== 'running') return `it starts after ${other}, which is not running yet`;
       if (state.readyWhen === 'heard' && !row.wasHeard) {
-        return `the guest of ${other}, which it starts after, has not been heard yet`;
+        return `it starts after ${other}, whose guest has not reported ready yet`;
       }
     }
     return null;

@@ -105,7 +105,7 @@ describe('a guest that hangs', () => {
     expect(it.again(600_000)).toBe(0);
     expect(it.after(1000)).toBe(0);
     expect(it.left).toEqual([
-      'v hangs, and is left alone: it was restarted for that 3 times within an hour.',
+      'VM v is hung and will not be restarted: it was restarted after 3 hangs within an hour',
     ]);
     const firstMs = 600_000;
     expect(it.machine.nextWakeMs()).toBe(firstMs + hour);

@@ -81,8 +81,11 @@ export class HungGuests {
       this.#wakeAt(first + haLimits.hungWindowMs);
       if (history.reportedEpoch === epoch) return null;
       history.reportedEpoch = epoch;
-      const often = `it was restarted for that ${history.killedAtMs.length} times within an hour`;
-      this.#onGivenUp({ vm, name, host, epoch }, `${name} hangs, and is left alone: ${often}.`);
+      const often = `it was restarted after ${history.killedAtMs.length} hangs within an hour`;
+      this.#onGivenUp(
+        { vm, name, host, epoch },
+        `VM ${name} is hung and will not be restarted: ${often}`,
+      );
       return null;
     }
     // An inaccessible VM could not be restarted. When its objects change, it is checked again.

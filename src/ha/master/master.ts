@@ -302,7 +302,8 @@ export class Master {
       await this.vmAccess.saveAttempts(save.vm, save.attempts);
     } catch (error) {
       isDone = isError(error, 'unknown-vm');
-      this.#options.log.debug(`attempts of ${save.vm} are recorded later: ${String(error)}`);
+      const name = this.vmAccess.vm(save.vm)?.name ?? save.vm;
+      this.#options.log.debug(`${name}: saving the restart attempts failed: ${String(error)}`);
     }
     this.#answered((nowMs) => this.#failover.attemptsSaved(save, isDone, nowMs));
   }
@@ -353,7 +354,7 @@ export class Master {
 
   #endHung({ vm, name, host, epoch }: HungGuest): void {
     const { log } = this.#options;
-    log.info(`${name}: hangs on ${host}, which is told to end it`, { vm });
+    log.info(`${name}: hung on ${host}; ordering the host to kill the guest`, { vm });
     this.#peer.request(
       host,
       'ha.endHung',
@@ -361,7 +362,8 @@ export class Master {
       noPayload,
       haLimits.hungTimeoutMs,
       (error) => {
-        if (error !== null) log.info(`${name}: is not ended: ${error.message}`, { vm });
+        if (error !== null)
+          log.info(`${name}: the hung guest was not killed: ${error.message}`, { vm });
         this.#answered((nowMs) => this.#hung.answered(vm, error === null, nowMs));
       },
     );

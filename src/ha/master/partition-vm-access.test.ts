@@ -36,21 +36,21 @@ test('where the storage network is whole nobody is asked', async () => {
   await running(it, 3, 'h3');
   it.host('h5').kill();
   await it.run(20_000);
-  expect(said(it, 'is lookout')).toEqual([]);
+  expect(said(it, 'is the proxy agent')).toEqual([]);
 });
 
-test('one agent of the other side is lookout, another one after it, and nobody after the heal', async () => {
+test('one agent of the other side is the proxy, another one after it, and nobody after the heal', async () => {
   const it = await cluster();
   const vms = await running(it, 2, 'h3');
   split(it, vms);
   await it.run(3000);
-  expect(said(it, 'is lookout').map((line) => line.split(' ')[3])).toEqual(['h3']);
+  expect(said(it, 'is the proxy agent').map((line) => line.split(' ')[3])).toEqual(['h3']);
   it.host('h3').kill();
   await it.run(5000);
-  expect(said(it, 'is lookout').map((line) => line.split(' ')[3])).toEqual(['h3', 'h4']);
+  expect(said(it, 'is the proxy agent').map((line) => line.split(' ')[3])).toEqual(['h3', 'h4']);
   it.storageGroups = [];
   await it.run(3000);
-  expect(said(it, 'h4 is no lookout any more')).toHaveLength(1);
+  expect(said(it, 'h4 is no longer a proxy agent')).toHaveLength(1);
   for (const vm of vms) expect(it.runsOn(vm)).toHaveLength(1);
   expect([it.violations, it.errors()]).toEqual([[], []]);
 });

@@ -52,7 +52,7 @@ export class Protector {
   report(from: HostId, report: ProtectReport): void {
     const known = this.#pending.get(report.vm);
     if (known !== undefined && !isNewer(report, known.report)) return;
-    this.#log.debug(`${report.name}: to be protected at epoch ${report.epoch}, says ${from}`, {
+    this.#log.debug(`${report.name}: ${from} requests protection at epoch ${report.epoch}`, {
       vm: report.vm,
     });
     this.#pending.set(report.vm, {

@@ -72,7 +72,7 @@ export class ProtectionView {
   status(vm: VmId, here: 'committed' | 'pending' | null): ProtectionStatus {
     const view = this.#storage.vm(vm);
     if (view === null) return unprotected('this host does not know the VM');
-    if (!view.spec.protected) return unprotected('its specification says so');
+    if (!view.spec.protected) return unprotected('HA is disabled for it');
     if (this.of([vm]).current.get(vm)?.protected === true) return { status: 'protected' };
     if (!view.accessible.accessible) {
       if (here === 'committed') return { status: 'protected' };
@@ -80,7 +80,7 @@ export class ProtectionView {
       return here === 'pending' ? { status: 'pending', reason } : unprotected(reason);
     }
     if (view.lock.holder === null) return unprotected('it is powered off');
-    return { status: 'pending', reason: 'no master has recorded it yet' };
+    return { status: 'pending', reason: 'the HA master has not recorded it yet' };
   }
 }
 

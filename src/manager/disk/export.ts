@@ -1,7 +1,7 @@
-// Serves one disk of a VM that is switched off to any NBD client, for as long as somebody wants it (`holdfast disk
-// serve`). The service holds the VM's lock as a guest would. So nothing else runs the VM or writes to it meanwhile, and
-// a power-on is refused. The VM's metadata says who serves the disk, together with the epoch of the lock, so that every
-// host can name the server. That entry is void if the lock has another epoch.
+// Exports one disk of a powered-off VM over NBD, for as long as the client wants it (`holdfast disk serve`). The export
+// holds the VM's lock as a guest would, so nothing else runs the VM or writes to it meanwhile, and a power-on is
+// refused. The VM's metadata names the exporting host, together with the epoch of the lock, so that every host can
+// report it. That entry is void if the lock has another epoch.
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
@@ -15,7 +15,7 @@ import type {
   VmView,
 } from '../../storage/api/storage.ts';
 
-/** Service of the metadata that names who serves a disk. */
+/** The metadata service that names the host which exports a disk. */
 export const serveService = 'serve';
 const key = 'disk';
 
@@ -24,7 +24,7 @@ export interface DiskServiceRequest {
   /** Where to listen, on the machine of the host that is asked. */
   readonly socket: string;
   readonly readOnly: boolean;
-  /** Called when the service has ended by itself: the lock or writes were lost, or the daemon stops. `close` is done
+  /** Called when the export has ended by itself: the lock or writes were lost, or the daemon is stopping. It is closed
    * already. */
   readonly onEnded: (reason: HoldfastError) => void;
 }
@@ -35,37 +35,37 @@ export interface DiskService {
   readonly socket: string;
   readonly sizeBytes: number;
   readonly readOnly: boolean;
-  /** Disconnects the clients and gives the lock back. May also be called while `finish` is in progress. */
+  /** Disconnects the clients and releases the lock. May also be called while `finish` is in progress. */
   close(): Promise<void>;
-  /** Does the same once all that the clients have written is durable. Rejects with the reason if the service ended
+  /** Like `close`, once all that the clients have written is durable. Rejects with the reason if the export ended
    * before. */
   finish(): Promise<void>;
 }
 
 export interface DiskServices {
-  /** Serves a disk of a VM that is switched off as far as is known; the lock decides. */
+  /** Exports a disk of a VM that is powered off as far as is known; the lock decides. */
   serve(view: VmView, request: DiskServiceRequest): Promise<DiskService>;
-  /** Returns a sentence that names who serves a disk of the VM; null if nobody does. */
+  /** Describes who exports a disk of the VM; null if nobody does. */
   servedBy(view: VmView): string | null;
-  /** To be called when this host was removed from the cluster. Ends the services that need the others, as soon as their
-   * lease lapses. */
+  /** To be called when this host was removed from the cluster. Ends the exports that need other hosts, as soon as their
+   * leases lapse. */
   leave(): void;
   stop(): Promise<void>;
 }
 
-interface Running {
+interface Export {
   readonly view: VmView;
   readonly request: DiskServiceRequest;
   readonly epoch: Epoch;
   disks: OpenDisks | null;
-  /** The caller has got the service, and must be told when it ends. */
+  /** The caller has received the export, and must be notified when it ends. */
   isServed: boolean;
   closing: Promise<void> | null;
-  /** Why the service ended before it was finished; null: it did not. */
+  /** Why the export ended before it was finished; null if it did not. */
   reason: HoldfastError | null;
   /** Resolves when there is a `reason`. */
   readonly ended: Promise<void>;
-  readonly tellEnded: () => void;
+  readonly signalEnded: () => void;
 }
 
 export function createDiskServices(options: {
@@ -74,51 +74,51 @@ export function createDiskServices(options: {
   readonly log: Log;
 }): DiskServices {
   const { storage, self, log } = options;
-  const running = new Map<VmId, Running>();
+  const exports = new Map<VmId, Export>();
   let isStopped = false;
   /** Set once this host was removed from the cluster. */
-  let left: HoldfastError | null = null;
+  let removal: HoldfastError | null = null;
 
   storage.onLease({
     extended() {},
     // Requests wait in the disk until the lease is valid again, so nothing has to be stopped.
-    lapsed(vm, stoodStill) {
-      const one = running.get(vm);
+    lapsed(vm, quiesced) {
+      const one = exports.get(vm);
       if (one === undefined) return;
-      stoodStill();
-      if (left !== null) end(one, left);
+      quiesced();
+      if (removal !== null) end(one, removal);
     },
     regained() {},
     lost(vm) {
-      const one = running.get(vm);
+      const one = exports.get(vm);
       if (one === undefined) return;
       end(one, new HoldfastError('fenced', `VM ${one.view.name}: another host has taken its lock`));
     },
   });
 
-  function giveUp(one: Running, reason: HoldfastError): void {
+  function abort(one: Export, reason: HoldfastError): void {
     one.reason ??= reason;
-    one.tellEnded();
+    one.signalEnded();
   }
 
-  function end(one: Running, reason: HoldfastError): void {
-    giveUp(one, reason);
+  function end(one: Export, reason: HoldfastError): void {
+    abort(one, reason);
     if (one.closing !== null) return;
-    log.warn(`${one.view.name}/${one.request.disk} is served no longer: ${reason.message}`);
+    log.warn(`${one.view.name}/${one.request.disk} is no longer served: ${reason.message}`);
     void close(one).then(() => {
       if (one.isServed) one.request.onEnded(reason);
     });
   }
 
   /** `unless` is that of `OpenDisks.close`. */
-  function close(one: Running, unless?: Promise<unknown>): Promise<void> {
+  function close(one: Export, unless?: Promise<unknown>): Promise<void> {
     one.closing ??= (async () => {
       await one.disks?.close(unless);
       await storage.unlock(one.view.vm, one.epoch).catch((error: unknown) => {
         const { message } = asHoldfastError(error);
-        log.warn(`the lock of ${one.view.name} is given back later: ${message}`);
+        log.warn(`the lock of ${one.view.name} will be released later: ${message}`);
       });
-      if (running.get(one.view.vm) === one) running.delete(one.view.vm);
+      if (exports.get(one.view.vm) === one) exports.delete(one.view.vm);
     })();
     return one.closing;
   }
@@ -133,19 +133,20 @@ export function createDiskServices(options: {
       throw new HoldfastError(
         'unknown-object',
         `VM ${name} has no disk "${disk}"; it has ${names}`,
+        { todo: '' },
       );
     }
     if (isStopped) throw new HoldfastError('stopped', 'The daemon is stopping');
     const epoch = await storage.lock(vm, { use: 'serve' });
-    let tellEnded = (): void => {};
+    let signalEnded = (): void => {};
     const ended = new Promise<void>((resolve) => {
-      tellEnded = resolve;
+      signalEnded = resolve;
     });
-    const one: Running = {
+    const one: Export = {
       ...{ view, request, epoch, disks: null, isServed: false },
-      ...{ closing: null, reason: null, ended, tellEnded },
+      ...{ closing: null, reason: null, ended, signalEnded },
     };
-    running.set(vm, one);
+    exports.set(vm, one);
     try {
       // The lock guards the disk; this entry only explains it. So it must not wait for the disk to be opened.
       await storage.setMetadata(
@@ -168,7 +169,10 @@ export function createDiskServices(options: {
         only: { disk, socket, readOnly },
       });
       if (one.closing !== null || isStopped) {
-        throw new HoldfastError('stopped', `${name}/${disk}: its service ended while it began`);
+        throw new HoldfastError(
+          'stopped',
+          `${name}/${disk}: the export was stopped while it was starting`,
+        );
       }
     } catch (error) {
       await one.disks?.close();
@@ -184,7 +188,7 @@ export function createDiskServices(options: {
       sizeBytes: spec.sizeBytes,
       readOnly,
       close() {
-        giveUp(one, new HoldfastError('stopped', `${name}/${disk}: nobody wants it any more`));
+        abort(one, new HoldfastError('stopped', `${name}/${disk}: the export was closed`));
         return close(one);
       },
       async finish() {
@@ -197,9 +201,9 @@ export function createDiskServices(options: {
   return {
     serve,
     leave() {
-      left = new HoldfastError('stopped', `${self} was removed from the cluster`);
-      for (const one of running.values()) {
-        if (storage.leaseDeadline(one.view.vm) === null) end(one, left);
+      removal = new HoldfastError('stopped', `${self} was removed from the cluster`);
+      for (const one of exports.values()) {
+        if (storage.leaseDeadline(one.view.vm) === null) end(one, removal);
       }
     },
     servedBy(view) {
@@ -213,8 +217,8 @@ export function createDiskServices(options: {
       isStopped = true;
       const reason = new HoldfastError('stopped', `The daemon of ${self} is stopping`);
       await Promise.all(
-        [...running.values()].map(async (one) => {
-          giveUp(one, reason);
+        [...exports.values()].map(async (one) => {
+          abort(one, reason);
           await close(one);
           if (one.isServed) one.request.onEnded(reason);
         }),

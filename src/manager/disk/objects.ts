@@ -31,7 +31,9 @@ export function createObjectViews(options: {
     if (slash < 0) {
       const view = storage.object(objectId(name));
       if (view !== null) return objectInfo(view, storage.vm(view.vm)?.name ?? view.vm);
-      throw new HoldfastError('unknown-object', `There is no object ${name} known on ${self}`);
+      throw new HoldfastError('unknown-object', `There is no object ${name} known to ${self}`, {
+        todo: 'Name an object as VM/DISK or by its id. `holdfast object list` shows them.',
+      });
     }
     const vm = find(name.slice(0, slash));
     const all = objectsOf(vm.vm, vm.name);
@@ -40,7 +42,8 @@ export function createObjectViews(options: {
     if (found !== undefined) return found;
     throw new HoldfastError(
       'unknown-object',
-      `VM ${vm.name} has no object "${label}" known on ${self}; it has ${all.map((one) => one.label).join(', ')}`,
+      `VM ${vm.name} has no object "${label}" known to ${self}; it has ${all.map((one) => one.label).join(', ')}`,
+      { todo: '' },
     );
   }
 

@@ -57,7 +57,7 @@ class HostRemoval {
         const other = this.#current;
         const isFree = other === null || options.clock.now() > other.untilMs;
         if (isFree || other.host === host) return reply.ok(null);
-        const text = `${other.host} is being removed just now, by ${this.#self}; try again in some seconds`;
+        const text = `${this.#self} is removing ${other.host}; try again in a few seconds`;
         reply.fail(new HoldfastError('conflict', text));
       }, failing(reply));
     });
@@ -105,7 +105,8 @@ class HostRemoval {
   }
 
   #stillOnline(host: HostId): HoldfastError {
-    const text = `${host} answers ${this.#self}: stop its VMs and its daemon first, then remove it`;
+    // The advice is part of the message, because this error may come from another host, and hints are not sent.
+    const text = `${host} is still online, as seen from ${this.#self}. Stop its VMs and its daemon first, then remove it`;
     return new HoldfastError('conflict', text);
   }
 
@@ -116,12 +117,14 @@ class HostRemoval {
     const reasons = minority === null ? [] : [minority];
     if (isLastIssuer(host)) {
       reasons.push(
-        `Without ${host} no host can ever join again: no other one has the cluster's key, ca.key`,
+        `Without ${host} no host can ever join again: no other host has the key of the cluster CA (ca.key)`,
       );
     }
     if (reasons.length > 0) {
       const text = [...reasons, ...this.#lossTexts(host)].join('. ');
-      throw new HoldfastError(minority === null ? 'last-copy' : 'conflict', text);
+      if (minority === null) throw new HoldfastError('last-copy', text);
+      const todo = 'Run the command on a host that reaches most of the others, or use `--force`.';
+      throw new HoldfastError('conflict', text, { todo });
     }
     await this.#agreeToRemove(host);
     await storage.caughtUp(); // a host that has just started knows few objects
@@ -129,7 +132,7 @@ class HostRemoval {
     if (lost.length > 0) throw new HoldfastError('last-copy', lostText(host, lost));
     const atRisk = possiblyOnlyOn(host, storage.reachableHosts(), objects());
     if (atRisk.length === 0) return;
-    const text = `${host} may have the only good copy of these, as most of their voters are silent: ${atRisk.join(', ')}`;
+    const text = `${host} may have the only in-sync replica of these objects, because most of their voters are unreachable: ${atRisk.join(', ')}`;
     throw new HoldfastError('last-copy', text);
   }
 
@@ -144,7 +147,7 @@ class HostRemoval {
     // force: what only one of them holds is protected by the check for losses.
     if (2 * unreached.length < all.length || all.length === 2) return null;
     const names = unreached.filter((host) => host !== removed).join(', ');
-    return `${self} does not reach ${names} either: it may be ${self} that is cut off. Ask a host that reaches most of them, or use --force`;
+    return `${self} cannot reach ${names} either, so ${self} itself may be cut off`;
   }
 
   /** Sentences that say what is lost without the host: permanently, and while other hosts stay offline. */
@@ -154,7 +157,7 @@ class HostRemoval {
     const blocked = dependentOn(host, storage.reachableHosts(), objects()).filter(
       (name) => !lost.includes(name),
     );
-    const blockedText = `While others stay away nobody can use these without ${host}: ${blocked.join(', ')}`;
+    const blockedText = `Without ${host} these objects are inaccessible while other hosts are offline: ${blocked.join(', ')}`;
     return [
       ...(lost.length > 0 ? [lostText(host, lost)] : []),
       ...(blocked.length > 0 ? [blockedText] : []),
@@ -185,5 +188,5 @@ class HostRemoval {
 }
 
 function lostText(host: HostId, objects: readonly string[]): string {
-  return `Without ${host} nobody can ever use these again: ${objects.join(', ')}`;
+  return `Without ${host} these objects are lost permanently: ${objects.join(', ')}`;
 }

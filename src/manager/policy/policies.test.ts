@@ -1,5 +1,4 @@
-// Named policies on hosts that meet, part and restart: every part goes on making them, and all agree
-// once they meet.
+// Named policies on hosts that partition, merge and restart: every partition can create them, and all hosts converge.
 
 import { beforeEach, describe, expect, it } from 'vitest';
 import { MemoryNetwork } from '../../../test/support/memory-network.ts';

@@ -57,11 +57,13 @@ class NamedPolicies implements Policies {
     assertValid(policy);
     await this.#replica.change((map) => {
       if (policyNamed(map, name) !== null || isUnsupported(map, name)) {
-        throw new HoldfastError('name-in-use', `There is a storage policy "${name}" already`);
+        throw new HoldfastError('name-in-use', `Storage policy "${name}" already exists`, {
+          todo: `Choose another name, or remove it first: \`holdfast policy remove ${name}\`.`,
+        });
       }
       return withPolicy(map, name, policy, this.#replica.self);
     });
-    this.#log.info(`policy ${name} was made: ${policyText(policy)}`);
+    this.#log.info(`created policy ${name}: ${policyText(policy)}`);
     return this.#info(name);
   }
 
@@ -79,7 +81,8 @@ class NamedPolicies implements Policies {
       if (this.#info(name).isDefault) {
         throw new HoldfastError(
           'conflict',
-          `Policy "${name}" is the default; make another one the default first`,
+          `Storage policy "${name}" is the default and cannot be removed`,
+          { todo: 'Set another default first: `holdfast policy default NAME`.' },
         );
       }
       return withPolicy(map, name, null, this.#replica.self);
@@ -95,7 +98,7 @@ class NamedPolicies implements Policies {
     const found = this.#supported(policy === defaultPolicyName ? this.#defaultName() : policy);
     if (found !== null) return found;
     const names = [defaultPolicyName, ...this.#names()].join(', ');
-    const text = `\`${key}\` is ${JSON.stringify(policy)}: expected one of the policies ${names}.`;
+    const text = `\`${key}\` is ${JSON.stringify(policy)}: expected one of the policies ${names}`;
     throw new HoldfastError('bad-request', text);
   }
 
@@ -132,8 +135,9 @@ class NamedPolicies implements Policies {
   #info(name: string): PolicyInfo {
     const policy = this.#supported(name);
     if (policy === null) {
-      const text = `There is no storage policy "${name}" known on ${this.#replica.self}; there are ${this.#names().join(', ')}`;
-      throw new HoldfastError('unknown-object', text);
+      const text = `There is no storage policy "${name}" on ${this.#replica.self}`;
+      const todo = `The policies are: ${this.#names().join(', ')}.`;
+      throw new HoldfastError('unknown-object', text, { todo });
     }
     return {
       name,
@@ -156,7 +160,7 @@ function assertNotBuiltIn(name: string): void {
   if (name !== defaultPolicyName && !isBuiltIn(name)) return;
   throw new HoldfastError(
     'bad-request',
-    `name: "${name}" is built in and stays what it is; choose another name`,
+    `name: "${name}" is a built-in policy, which cannot be replaced or removed`,
   );
 }
 

@@ -1,4 +1,4 @@
-// Hosts that write and tell at random end with the same map, whatever the order.
+// Hosts that write and gossip at random converge on the same map, in whatever order.
 
 import { describe, expect, it } from 'vitest';
 import { SeededRandom } from '../../../test/support/seeded-random.ts';
@@ -82,7 +82,7 @@ describe('maps of policies', () => {
     expect(entriesOf(map)).toEqual([entry]);
   });
 
-  it('that grew beyond the bound when two parts of a cluster met can still be changed', () => {
+  it('that grew beyond the limit when two partitions merged can still be changed', () => {
     const half = (host: string) =>
       Array.from({ length: 0.6 * limits.maxPolicies }, (_, index) => `${host}-${index}`).reduce(
         (map, name) => withPolicy(map, name, { failuresToTolerate: 1, stripes: 1 }, host),
@@ -93,7 +93,7 @@ describe('maps of policies', () => {
     expect(policyNamed(withPolicy(both, 'a-1', null, 'a'), 'a-1')).toBe(null);
     expect(chosenDefault(withDefault(both, 'a-2', 'a'))).toBe('a-2');
     expect(() => withPolicy(both, 'c', { failuresToTolerate: 1, stripes: 1 }, 'a')).toThrow(
-      'bound',
+      'limit',
     );
   });
 });

@@ -72,7 +72,8 @@ function written(map: PolicyMap, name: string, value: Value, host: string): Poli
   if (next.size > limits.maxPolicies && next.size > map.size && name !== defaultKey) {
     throw new HoldfastError(
       'no-capacity',
-      `the cluster knows ${limits.maxPolicies} names of policies, those that were removed included, and that is the bound`,
+      `The cluster has reached its limit of ${limits.maxPolicies} policy names, removed ones included`,
+      { todo: 'Reuse the name of a removed policy.' },
     );
   }
   return next;
@@ -128,12 +129,16 @@ export function digestOf(map: PolicyMap): number {
 
 /** Reads a map from a file or another host; throws `bad-request` if it is malformed. */
 export function readPolicyMap(entries: JsonValue): PolicyMap {
-  if (!Array.isArray(entries)) throw new HoldfastError('bad-request', 'no list of policies');
+  if (!Array.isArray(entries))
+    throw new HoldfastError('bad-request', 'The policy list is malformed');
   return new Map(
     entries.map((item: JsonValue) => {
       const entry = readEntry(item);
       if (entry === null) {
-        throw new HoldfastError('bad-request', `${JSON.stringify(item)} describes no policy`);
+        throw new HoldfastError(
+          'bad-request',
+          `The policy entry ${JSON.stringify(item)} is malformed`,
+        );
       }
       return [entry.name, entry];
     }),

@@ -110,7 +110,7 @@ export class PolicyReplica {
     } catch (error) {
       // The other hosts have the same policies, and will send them.
       this.#options.log.error(
-        `the policies of ${this.self} can not be read and are asked for anew: ${String(error)}`,
+        `the policy file of ${this.self} is unreadable; restoring it from the other hosts: ${String(error)}`,
       );
       return new Map();
     }
@@ -162,7 +162,7 @@ export class PolicyReplica {
       const now = policyNamed(this.#map, name);
       if (now === null || policyText(now) === policyText(policy)) continue;
       this.#options.log.warn(
-        `policy ${name} is now ${policyText(now)}, as ${from} has it, not ${policyText(policy)}; objects keep what they have`,
+        `policy ${name} changed from ${policyText(policy)} to ${policyText(now)}, the version of ${from}; existing objects are not affected`,
       );
     }
   }

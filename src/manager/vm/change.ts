@@ -20,7 +20,7 @@ import {
 import { changedNics, macOwners, type NicChanges } from './nics.ts';
 import { refused } from './refused.ts';
 import { assertBootOrder, assertNotMedium, assertRules } from './rules.ts';
-import { assertName, within } from './spec.ts';
+import { assertName, within, withinSize } from './spec.ts';
 
 export interface VmChanges {
   change(view: VmView, change: VmChange): Promise<void>;
@@ -37,7 +37,7 @@ export function createVmChanges(options: {
 }): VmChanges {
   const { storage, ha, runner, upgrade, emit } = options;
 
-  /** Otherwise a typing error would be noticed only when the VM is to be restarted. */
+  /** Otherwise a typo would be noticed only at the VM's next start. */
   async function assertBootable(boot: string): Promise<void> {
     await assertNotMedium(boot, runner);
     const problem = await runner.bootProblem(boot);
@@ -46,7 +46,7 @@ export function createVmChanges(options: {
 
   function assertValues(vm: VmId, { name, memoryBytes, cpus }: VmChange): void {
     if (memoryBytes !== undefined) {
-      within('memoryBytes', memoryBytes, limits.minMemoryBytes, limits.maxMemoryBytes);
+      withinSize('memoryBytes', memoryBytes, limits.minMemoryBytes, limits.maxMemoryBytes);
     }
     if (cpus !== undefined) within('cpus', cpus, 1, limits.maxCpus);
     if (name === undefined) return;
@@ -92,9 +92,13 @@ export function createVmChanges(options: {
       });
     }
     if (failures.length === 0) return;
-    throw new HoldfastError('conflict', `VM ${from} is ${to} now, but ${failures.join('; ')}`, {
-      todo: `Correct that with \`holdfast vm set NAME --after ${to}\`.`,
-    });
+    throw new HoldfastError(
+      'conflict',
+      `VM ${from} was renamed to ${to}, but ${failures.join('; ')}`,
+      {
+        todo: `Correct that with \`holdfast vm set NAME --after ${to}\`.`,
+      },
+    );
   }
 
   async function change({ vm, name }: VmView, wanted: VmChange): Promise<void> {

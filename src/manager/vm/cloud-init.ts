@@ -1,4 +1,4 @@
-// Checks what cloud-init is to be told. A mistake here would otherwise show only as a guest that nobody can log in to.
+// Checks a VM's cloud-init configuration. A mistake here would otherwise show only as a guest that nobody can log in to.
 
 import { formatSize } from '../../model/quantities.ts';
 import {
@@ -57,8 +57,8 @@ function assertUserData(userData: string): void {
 }
 
 /** Measured as stored: JSON makes up to six bytes of a control character. */
-function assertSize(key: string, text: string, mostBytes: number, todo?: string): void {
+function assertSize(key: string, text: string, maxBytes: number, todo?: string): void {
   const bytes = new TextEncoder().encode(JSON.stringify(text)).length;
-  if (bytes <= mostBytes) return;
-  throw refused(key, `it takes ${bytes} bytes, and the limit is ${formatSize(mostBytes)}`, todo);
+  if (bytes <= maxBytes) return;
+  throw refused(key, `it is ${bytes} bytes long, and the limit is ${formatSize(maxBytes)}`, todo);
 }

@@ -1,4 +1,4 @@
-// Carries reboot, reset and CD-ROM requests to the host that runs the VM.
+// Forwards reboot, reset and CD-ROM requests to the host that runs the VM.
 
 import type { Ha } from '../../ha/api.ts';
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
@@ -34,7 +34,7 @@ export function createVmControl(options: {
     peer.on(`manager.${action}`, (_from, { vm, knowledge }, _payload, reply) => {
       // After a stall, drop queued requests: the caller may have given up long ago.
       if (ha.stoodStillSince(clock.now())) {
-        throw new HoldfastError('unreachable', `${peer.self} was stalled; try again`);
+        throw new HoldfastError('unreachable', `The daemon of ${peer.self} was stalled; try again`);
       }
       storage.learn(knowledge);
       runner[action](vm).then(() => reply.ok(null), failing(reply));
@@ -49,14 +49,14 @@ export function createVmControl(options: {
       throw new HoldfastError('not-running', `VM ${name} is not running`, { todo });
     }
     if (at === null) {
-      throw new HoldfastError('unreachable', `The host that ran VM ${name} last is not online`);
+      throw new HoldfastError('unreachable', `The host that last ran VM ${name} is offline`);
     }
     const request = { vm, knowledge: storage.knowledge(vm) };
     const timeoutMs = answerTimeoutMs + timings.powerOffGraceMs;
     await peer.ask(at.host, `manager.${action}`, request, timeoutMs).catch((error: unknown) => {
       if (!asHoldfastError(error).message.includes('knows no message')) throw error;
-      const text = `${at.host}, which runs VM ${name}, has a release that cannot do this`;
-      throw new HoldfastError('upgrade-required', text);
+      const text = `VM ${name} is running on ${at.host}, whose release of Holdfast does not support this`;
+      throw new HoldfastError('upgrade-required', text, { todo: `Upgrade ${at.host}.` });
     });
   };
 }

@@ -70,7 +70,7 @@ export function createVmCreation(options: {
       ...(id === undefined ? {} : { vm: id }),
       ...(fill === undefined ? {} : { fill }),
     });
-    emit('vm.created', `VM ${spec.name} was made`, { vm, name: spec.name });
+    emit('vm.created', `Created VM ${spec.name}`, { vm, name: spec.name });
     return vm;
   };
 }

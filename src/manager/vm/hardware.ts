@@ -81,10 +81,11 @@ export function withChangedHardware(spec: VmSpec, wanted: HardwareRequest, hosts
 export function assertSomeHostCanRun(spec: VmSpec, hosts: Hosts): void {
   const requires = requirementsOf(spec);
   if (hosts.some(({ offer }) => unmetRequirement(requires, offer) === null)) return;
-  const heard = hosts.filter(({ offer }) => offer !== undefined);
-  const why = unmetText(requires, heard) ?? 'none that runs VMs is online';
-  const bridges = [...new Set(heard.flatMap(({ offer }) => offer?.bridges ?? []))].sort();
-  const existing = bridges.length === 0 ? 'No host has any' : `There are: ${bridges.join(', ')}`;
+  const online = hosts.filter(({ offer }) => offer !== undefined);
+  const why = unmetText(requires, online) ?? 'no host that runs VMs is online';
+  const bridges = [...new Set(online.flatMap(({ offer }) => offer?.bridges ?? []))].sort();
+  const existing =
+    bridges.length === 0 ? 'No host has a bridge' : `Existing bridges: ${bridges.join(', ')}`;
   const todo = why.includes('VLAN')
     ? 'Turn it on, on each host: `ip link set BRIDGE type bridge vlan_filtering 1`.'
     : why.includes('no bridge')

@@ -1,7 +1,7 @@
 // Creates a VM whose disks get their content from a client. The VM stays in the lifecycle `creating`, under this host's
 // lock, while the client writes through NBD. It becomes `ready` only when the client says that it is done and all writes
 // are durable. So an interrupted import leaves nothing: this host removes the VM, or, if this host has died, the host
-// that finds the VM unfinished and its lease over.
+// that finds the VM unfinished and its lease expired.
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
@@ -81,7 +81,7 @@ export function createVmImports(options: {
       regained() {},
       lost: (vm) => fillings.get(vm)?.abort(cutOff()),
     });
-    // A guest's writes wait for free space, or go on with fewer replicas. Neither is what an import is for.
+    // A guest's writes wait for free space, or continue with fewer replicas. Neither is what an import is for.
     options.events.onEvent(({ type, vm, vmName }) => {
       if (type !== 'storage.full' || vm === undefined) return;
       const todo =
@@ -117,7 +117,11 @@ export function createVmImports(options: {
     onOpen: (disks: OpenDisks['disks']) => void,
   ): Promise<void> {
     const onWritesLost = (): void =>
-      filling.abort(new HoldfastError('disk-error', 'A host failed and lost imported data'));
+      filling.abort(
+        new HoldfastError('disk-error', `A host failed and lost imported data; ${notCreated}`, {
+          todo: 'Run the command again.',
+        }),
+      );
     fillings.set(vm, filling);
     try {
       const opened = await storage.openDisks(vm, { epoch, guestRuns: false, onWritesLost });

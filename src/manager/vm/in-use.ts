@@ -32,7 +32,9 @@ export function createInUseChecks(options: {
       // A host that cannot reach the VM's voters cannot release the lock either, but its lease expires.
       const { accessible } = view.accessible;
       if (accessible && (await storage.lockStatus(view.vm)).remainingMs === 0) return;
-      throw new HoldfastError('lock-held', `VM ${view.name}: ${served}; end that command first`);
+      throw new HoldfastError('lock-held', `VM ${view.name}: ${served}`, {
+        todo: 'Stop that command first.',
+      });
     },
     assertNotProtected({ vm, name }) {
       if (ha.protectionStatus(vm).status === 'protected') throw shallRun(name);

@@ -1,4 +1,4 @@
-// What users are told of one VM.
+// The state of one VM as users see it.
 
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { ProtectionStatus } from '../../model/protection.ts';
@@ -15,7 +15,7 @@ export interface VmInfo {
   readonly accessible: boolean;
   readonly spec: VmSpec;
   readonly epoch: number;
-  /** Why the VM does not run although it should, or what its objects lack; null if all is well. */
+  /** Why the VM does not run although it should, or what its objects lack; null if it is healthy. */
   readonly note: string | null;
   /** Disks that the guest runs without; it gets them when they can be reached. */
   readonly detached: readonly string[];

@@ -1,5 +1,5 @@
-// Metadata of VMs as users see it: VMs go by their names, each change has its own result, and the keys of Holdfast's
-// own services can not be changed by mistake.
+// VM metadata as users see it: VMs are named, each change has its own result, and the keys of Holdfast's own services
+// cannot be changed by mistake.
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
@@ -74,7 +74,7 @@ function changeOf(vm: VmId, request: MetadataRequest): MetadataChange {
   if (ownServices.includes(service)) {
     throw new HoldfastError(
       'bad-request',
-      `service: ${service} is Holdfast's own, and is written by its hosts only`,
+      `service: ${service} is reserved for Holdfast and is read-only`,
     );
   }
   const condition: SetCondition = {

@@ -1,4 +1,4 @@
-// Makes the network cards of a VM's definition from a request, and checks them against the other VMs.
+// Builds the network cards of a VM's definition from a request, and checks them against the other VMs.
 
 import { crc32 } from '../../model/crc32.ts';
 import { HoldfastError } from '../../model/errors.ts';

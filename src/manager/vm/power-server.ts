@@ -28,7 +28,7 @@ export function servePowerRequests(options: {
   peer.on('manager.start', (from, { vm, knowledge }, _payload, reply) => {
     // After a stall, drop queued requests: the caller may have retried elsewhere.
     if (ha.stoodStillSince(clock.now())) {
-      reply.fail(new HoldfastError('unreachable', `${self} stood still just now; ask again`));
+      reply.fail(new HoldfastError('unreachable', `The daemon of ${self} was stalled; try again`));
       return;
     }
     storage.learn(knowledge);

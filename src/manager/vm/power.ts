@@ -48,16 +48,19 @@ export class VmPower {
     const view = views.find(nameOrId);
     const at = views.running(view);
     if (at !== null && !(await inUse.isOffUnrecorded(view, at))) {
-      const text = `VM ${view.name} is ${at.guest.state} on ${at.host}`;
+      const already = at.guest.state === 'running' ? 'already ' : '';
+      const text = `VM ${view.name} is ${already}${at.guest.state} on ${at.host}`;
       throw new HoldfastError('already-running', text);
     }
     await inUse.assertNotExported(view);
     assertAccessible(view);
     if (on !== undefined && !ha.hosts().some((host) => host.host === on)) {
-      throw new HoldfastError('bad-request', `on: there is no host ${on}`);
+      throw new HoldfastError('bad-request', `on: there is no host ${on}`, {
+        todo: 'Run `holdfast host list` to see the hosts.',
+      });
     }
     const target = on ?? ha.place(view.vm);
-    if (target === null) throw new HoldfastError('no-capacity', noHostText(view, ha));
+    if (target === null) throw noHost(view, ha);
     const request = { vm: view.vm, knowledge: storage.knowledge(view.vm) };
     await this.#peer
       .ask(target, 'manager.start', request, responseTimeoutMs)
@@ -151,37 +154,44 @@ export class VmPower {
   #notRunning(view: VmView): HoldfastError {
     const { holder } = view.lock;
     if (view.spec.protected && !view.accessible.accessible) {
-      const text = `VM ${view.name} can not be switched off for good now, and HA may start it again`;
+      const text = `VM ${view.name} cannot be marked as powered off now, so HA may restart it`;
       return new HoldfastError('inaccessible', `${text}: ${view.accessible.text}`);
     }
     if (this.#options.views.powerWhenNotRunning(view) === 'off') {
-      return new HoldfastError('not-running', `VM ${view.name} does not run`);
+      return new HoldfastError('not-running', `VM ${view.name} is not running`);
     }
     const text =
-      holder === null ? 'may run elsewhere' : `was last run by ${holder}, which is not heard`;
+      holder === null
+        ? 'may be running on an unreachable host'
+        : `last ran on ${holder}, which is unreachable`;
     return new HoldfastError('unreachable', `VM ${view.name} ${text}`);
   }
 }
 
 function holderUnreachable({ name, lock }: VmView): HoldfastError {
-  const text = `VM ${name} is held by ${lock.holder}, which is not heard here: ask a host that hears it`;
-  return new HoldfastError('unreachable', text);
+  const text = `VM ${name} is locked by ${lock.holder}, which is unreachable from this host`;
+  const todo = `Run the command on ${lock.holder}, or on a host that reaches it.`;
+  return new HoldfastError('unreachable', text, { todo });
 }
 
 /** Explains why placement has found no host for the VM. */
-function noHostText({ name, spec, needs }: VmView, ha: Ha): string {
+function noHost({ name, spec, needs }: VmView, ha: Ha): HoldfastError {
   const online = ha.hosts().filter((host) => isHeard(host) && host.memoryBytes > 0);
   const requires = requirementsOf(spec, needs);
   const unmet = unmetText(requires, online);
   if (unmet !== null && online.every(({ offer }) => unmetRequirement(requires, offer) !== null)) {
-    return `VM ${name}: ${unmet}`;
+    const todo = '`holdfast host show NAME` lists what a host offers.';
+    return new HoldfastError('no-capacity', `VM ${name}: ${unmet}`, { todo });
   }
   const but = unmet === null ? '' : `${unmet}, and otherwise `;
   const known = new Set<string>(ha.hosts().map(({ host }) => host));
   const { affinity } = placeable(spec, (host) => known.has(host));
-  const cpus = spec.cpus > 1 ? `${spec.cpus} processors, and ` : '';
-  const free = `that reaches all its objects has ${cpus}${formatSize(spec.memoryBytes)} of memory free`;
-  if (affinity?.required !== true) return `VM ${name}: ${but}no host ${free}`;
-  const only = `its affinity lets it run only on ${affinity.hosts.join(', ')}`;
-  return `VM ${name}: ${but}${only}, and none of these ${free}; to start it elsewhere all the same, name the host`;
+  const cpus = spec.cpus > 1 ? ` and ${spec.cpus} CPUs` : '';
+  const fits = `that reaches its objects has ${formatSize(spec.memoryBytes)} of free memory${cpus}`;
+  if (affinity?.required !== true) {
+    return new HoldfastError('no-capacity', `VM ${name}: ${but}no host ${fits}`);
+  }
+  const only = `its affinity allows only ${affinity.hosts.join(', ')}`;
+  const todo = `To start it elsewhere, name the host: \`holdfast vm start ${name} --on HOST\`.`;
+  return new HoldfastError('no-capacity', `VM ${name}: ${but}${only}, and none ${fits}`, { todo });
 }

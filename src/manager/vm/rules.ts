@@ -12,7 +12,10 @@ export function assertRules(
   const known = hosts.map(({ host }) => host as string);
   const unknown = affinity?.hosts.find((host) => !known.includes(host));
   if (unknown !== undefined) {
-    throw refused('affinity.hosts', `there is no host ${unknown}; there are ${known.join(', ')}`);
+    throw refused(
+      'affinity.hosts',
+      `there is no host ${unknown}; the hosts are ${known.join(', ')}`,
+    );
   }
   if (after.includes(name)) throw refused('after', `${name} cannot start after itself`);
 }

@@ -1,9 +1,10 @@
-// Makes the specification of a VM from what a user asks for. What is left out is filled in; what is impossible is
-// refused with `bad-request`, naming the key.
+// Builds a VM's definition from a user's request. Omitted values get their defaults; an invalid one is refused with
+// `bad-request`, naming its key.
 
 import { HoldfastError } from '../../model/errors.ts';
 import { limits } from '../../model/limits.ts';
 import type { StoragePolicy } from '../../model/policy.ts';
+import { formatSize } from '../../model/quantities.ts';
 import { formatOf, isPlainPath } from '../../model/vm/path-disk.ts';
 import {
   canBoot,
@@ -21,7 +22,7 @@ import { refused } from './refused.ts';
 
 export async function toSpec(request: VmRequest, policies: Policies): Promise<VmSpec> {
   assertName(request.name);
-  within('memoryBytes', request.memoryBytes, limits.minMemoryBytes, limits.maxMemoryBytes);
+  withinSize('memoryBytes', request.memoryBytes, limits.minMemoryBytes, limits.maxMemoryBytes);
   within('cpus', request.cpus ?? 1, 1, limits.maxCpus);
   within('number of disks', request.disks.length, 1, limits.maxDisks);
   const common = await policies.resolve('policy', request.policy);
@@ -30,10 +31,13 @@ export async function toSpec(request: VmRequest, policies: Policies): Promise<Vm
   );
   if (request.cdrom !== undefined) disks.push(toCdrom(request.cdrom.sizeBytes, common));
   if (request.policy !== undefined && objectDisks(disks).length === 0) {
-    throw refused('policy', 'the VM has no disk object that it could be for');
+    throw refused(
+      'policy',
+      'the VM has only disks at paths, and a storage policy does not apply to those',
+    );
   }
   if (!canBoot({ boot: request.boot, disks })) {
-    throw refused('disks[0].required', 'the VM boots from this disk, and can not do without');
+    throw refused('disks[0].required', 'the VM boots from this disk, so it must be required');
   }
   return {
     name: request.name,
@@ -56,7 +60,7 @@ export function assertName(name: string): void {
 
 /** The guest does not wait for its CD-ROM: a VM must restart even if its installer is lost. */
 function toCdrom(imageBytes: number, policy: StoragePolicy): DiskSpec {
-  within('cdrom.sizeBytes', imageBytes, 1, limits.maxDiskBytes);
+  withinSize('cdrom.sizeBytes', imageBytes, 1, limits.maxDiskBytes);
   const blocks = Math.ceil(Math.max(imageBytes, limits.minDiskBytes) / limits.blockBytes);
   const sizeBytes = blocks * limits.blockBytes;
   return { name: cdromName, sizeBytes, policy, required: false, media: 'cdrom' };
@@ -73,22 +77,25 @@ async function toDisk(
   if (path !== undefined) {
     for (const [other, value] of Object.entries({ sizeBytes, policy, required })) {
       if (value !== undefined) {
-        throw refused(`${key}.${other}`, 'a disk with a `path` is what lies there, and no object');
+        throw refused(
+          `${key}.${other}`,
+          'not allowed for a disk with a `path`, which Holdfast does not store',
+        );
       }
     }
     if (!isPlainPath(path)) {
       throw refused(
         `${key}.path`,
-        `expected an absolute path of at most ${limits.maxPathLength} characters without \`.\`, \`..\`, empty steps and control characters, found ${JSON.stringify(path)}`,
+        `expected an absolute path of at most ${limits.maxPathLength} characters without \`.\`, \`..\`, empty segments or control characters, found ${JSON.stringify(path)}`,
       );
     }
     return { name, path, format: format ?? formatOf(path) };
   }
   if (format !== undefined) throw refused(`${key}.format`, 'only a disk with a `path` has one');
   if (sizeBytes === undefined) {
-    throw refused(key, 'expected sizeBytes, for a new disk, or the path of one that is there');
+    throw refused(key, 'expected sizeBytes for a new disk, or the path of an existing one');
   }
-  within(`${key}.sizeBytes`, sizeBytes, limits.minDiskBytes, limits.maxDiskBytes);
+  withinSize(`${key}.sizeBytes`, sizeBytes, limits.minDiskBytes, limits.maxDiskBytes);
   return {
     name,
     sizeBytes: Math.ceil(sizeBytes / limits.blockBytes) * limits.blockBytes,
@@ -97,8 +104,8 @@ async function toDisk(
   };
 }
 
-/** Throws if two VMs, or two disks of one VM, would write to the same path: nothing would keep them apart. This is a
- * help, not a guard: the directory may lag, and one file may have two paths. */
+/** Throws if two VMs, or two disks of one VM, would write to the same path: nothing would keep them apart. This
+ * catches mistakes and guarantees nothing: the directory may lag, and one file may have two paths. */
 export function assertPathsFree(spec: VmSpec, others: () => readonly VmView[]): void {
   const disks = pathDisks(spec.disks);
   if (disks.length === 0) return; // the usual case, and there may be thousands of other VMs
@@ -108,7 +115,10 @@ export function assertPathsFree(spec: VmSpec, others: () => readonly VmView[]): 
   for (const { name, path } of disks) {
     const user = users.get(path);
     if (user !== undefined) {
-      throw new HoldfastError('name-in-use', `${name} of VM ${spec.name}: ${user} has ${path}`);
+      throw new HoldfastError(
+        'name-in-use',
+        `${name} of VM ${spec.name}: ${path} is already used by ${user}`,
+      );
     }
     users.set(path, `its ${name}`);
   }
@@ -122,6 +132,12 @@ export function assertObjectDisk({ name, spec }: VmView, disk: string): void {
     'bad-request',
     `disk: ${disk} of VM ${name} is ${found.path}, which Holdfast neither stores nor serves`,
   );
+}
+
+export function withinSize(key: string, bytes: number, min: number, max: number): void {
+  if (Number.isInteger(bytes) && bytes >= min && bytes <= max) return;
+  const range = `from ${formatSize(min)} to ${formatSize(max)}`;
+  throw refused(key, `expected a size ${range}, found ${formatSize(bytes)}`);
 }
 
 export function within(key: string, value: number, min: number, max: number): void {

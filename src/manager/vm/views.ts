@@ -1,5 +1,5 @@
-// What users are told of VMs. Each view is put together when it is asked for: from the VM's objects, from what the
-// hosts report of their guests, and from what HA waits for.
+// VMs as users see them. Each view is built on demand from the VM's objects, the hosts' reports of their guests, and
+// HA's wait list.
 
 import type { Ha, HaHostView, RunningVm } from '../../ha/api.ts';
 import { HoldfastError } from '../../model/errors.ts';
@@ -22,7 +22,7 @@ export interface Place {
   readonly guest: RunningVm;
 }
 
-/** What HA says at the moment, by host and by VM. Putting it together takes longer than looking at one VM. */
+/** HA's current state, indexed by host and by VM. Building it takes longer than the view of one VM. */
 interface HaSnapshot {
   readonly hosts: ReadonlyMap<HostId, HaHostView>;
   /** Why VMs on the wait list wait. */
@@ -35,12 +35,12 @@ export interface VmViews {
   /** Returns where the VM runs, according to the reports of the hosts. */
   running(view: VmView): Place | null;
   info(view: VmView): VmInfo;
-  /** Returns the VM as it is by now. Throws `unknown-vm`. */
+  /** Returns the VM's current state. Throws `unknown-vm`. */
   again(vm: VmId): VmInfo;
   infos(): VmInfo[];
   /** Returns the power state of a VM that runs nowhere, as far as is known. */
   powerWhenNotRunning(view: VmView): PowerState;
-  /** Returns a sentence that says who serves a disk of the VM; null: nobody does. */
+  /** Describes who exports a disk of the VM; null if nobody does. */
   servedBy(view: VmView): string | null;
 }
 
@@ -52,7 +52,7 @@ export function createVmViews(options: {
 }): VmViews {
   const { storage, ha, diskServices } = options;
 
-  function outlook(): HaSnapshot {
+  function haSnapshot(): HaSnapshot {
     return {
       hosts: new Map(ha.hosts().map((host) => [host.host, host])),
       waiting: new Map(ha.waiting().map(({ vm, text }) => [vm, text])),
@@ -70,7 +70,7 @@ export function createVmViews(options: {
   /** Returns `info` of all VMs. It goes through the hosts' reports once, not once for each VM. */
   function infos(): VmInfo[] {
     const reports = new Map<VmId, Place[]>();
-    const now = outlook();
+    const now = haSnapshot();
     for (const { host, running } of now.hosts.values()) {
       for (const guest of running) {
         const known = reports.get(guest.vm);
@@ -81,15 +81,15 @@ export function createVmViews(options: {
     return storage.vms().map((view) => info(view, placeOf(view, reports.get(view.vm) ?? []), now));
   }
 
-  function powerOf(view: VmView, at: Place | null, now = outlook()): PowerState {
+  function powerOf(view: VmView, at: Place | null, now = haSnapshot()): PowerState {
     if (at !== null) return at.guest.state;
     const holder = holderOf(view, now);
     const isKnown = holder === null ? isLockKnown(view) : isOnHaNetwork(holder, options.timings);
     return isKnown ? 'off' : 'unknown';
   }
 
-  /** Whether the state of a VM's lock is known. If most of the voters are out of reach, somebody may have taken the
-   * lock since. */
+  /** Whether the state of a VM's lock is known. If a majority of the voters is unreachable, another host may have taken
+   * the lock since. */
   function isLockKnown({ vm, accessible }: VmView): boolean {
     if (accessible.accessible) return true;
     return storage.accessibility([vm], 'namespace').get(vm)?.accessible === true;
@@ -101,7 +101,7 @@ export function createVmViews(options: {
     return lock.holder === null ? null : (now.hosts.get(lock.holder) ?? null);
   }
 
-  function info(view: VmView, at: Place | null = running(view), now = outlook()): VmInfo {
+  function info(view: VmView, at: Place | null = running(view), now = haSnapshot()): VmInfo {
     const served = servedBy(view, now);
     return {
       id: view.vm,
@@ -126,10 +126,10 @@ export function createVmViews(options: {
     return reason === null ? ha.protectionStatus(view.vm) : { status: 'pending', reason };
   }
 
-  /** Returns a sentence about the VM's power-off if that can not be recorded at present, and null otherwise. */
+  /** Describes a power-off that cannot be recorded at present; null if there is none. */
   function unrecorded({ accessible }: VmView, at: Place | null): string | null {
     if (at?.guest.state !== 'stopping' || accessible.accessible) return null;
-    return `its power-off is recorded when its objects are accessible again: ${accessible.text}`;
+    return `its power-off will be recorded when its objects are accessible again: ${accessible.text}`;
   }
 
   function noteOf(
@@ -139,20 +139,19 @@ export function createVmViews(options: {
     served: string | null,
   ): string | null {
     if (view.lifecycle !== 'ready')
-      return view.lifecycle === 'creating' ? 'it is being made' : 'it is being removed';
+      return view.lifecycle === 'creating' ? 'it is being created' : 'it is being removed';
     const late = unrecorded(view, at);
     if (late !== null) return late;
     if (served !== null) return served;
     if (view.repairedBy !== null && at === null) {
-      return `${view.repairedBy} brings its disks up to date; it can be started at any time`;
+      return `${view.repairedBy} is resyncing its disks; it can be started at any time`;
     }
     const waiting = now.waiting.get(view.vm);
     if (waiting !== undefined) return waiting;
-    if (at?.guest.hung === true)
-      return 'its guest hangs: it is silent, and asks nothing of its disks';
+    if (at?.guest.hung === true) return 'its guest is hung: no heartbeat and no disk I/O';
     const accessible: Accessibility = view.accessible;
     if (at !== null && view.detached.length > 0 && accessible.accessible) {
-      return `its guest runs without ${view.detached.join(', ')}, and gets it when it can be reached`;
+      return `it is running without ${view.detached.join(', ')}, which will be attached when accessible`;
     }
     return accessible.accessible ? null : accessible.text;
   }
@@ -161,8 +160,8 @@ export function createVmViews(options: {
     const named = storage.vmsNamed(nameOrId);
     if (named.length > 1) {
       const ids = named.map(({ vm }) => vm).sort();
-      const text = `There are ${ids.length} VMs named ${nameOrId}: say which by its id, ${ids.join(' or ')}`;
-      throw new HoldfastError('conflict', text);
+      const text = `There are ${ids.length} VMs named ${nameOrId}: ${ids.join(', ')}`;
+      throw new HoldfastError('conflict', text, { todo: 'Use the id instead of the name.' });
     }
     const view = named[0] ?? storage.vm(nameOrId as VmId);
     if (view === null) throw new HoldfastError('unknown-vm', `There is no VM ${nameOrId}`);
@@ -171,12 +170,13 @@ export function createVmViews(options: {
 
   function again(vm: VmId): VmInfo {
     const view = storage.vm(vm);
-    if (view === null) throw new HoldfastError('unknown-vm', `VM ${vm} is gone`);
+    if (view === null)
+      throw new HoldfastError('unknown-vm', 'The VM has just been removed', { todo: '' });
     return info(view);
   }
 
-  /** A host that is gone serves nothing: only its lock is left, and that ends with its lease. */
-  function servedBy(view: VmView, now = outlook()): string | null {
+  /** A failed host exports nothing: only its lock is left, until its lease expires. */
+  function servedBy(view: VmView, now = haSnapshot()): string | null {
     const holder = holderOf(view, now);
     return holder !== null && isHeard(holder) ? diskServices.servedBy(view) : null;
   }
@@ -199,7 +199,7 @@ function pendingOf({ spec, activeSpec }: VmView): PendingChange[] {
     .map((field) => ({ field, active: activeSpec[field] ?? null }));
 }
 
-/** Returns where the VM runs. A host that is cut off goes on listing a guest whose lock another host has taken since;
+/** Returns where the VM runs. A host that is cut off keeps listing a guest whose lock another host has taken since;
  * that guest is not the VM. A host that is just starting the VM has no epoch yet (0). */
 function placeOf({ lock }: VmView, reports: readonly Place[]): Place | null {
   let place: Place | null = null;
@@ -211,12 +211,13 @@ function placeOf({ lock }: VmView, reports: readonly Place[]): Place | null {
   return place;
 }
 
+/** Whether a host is up on at least one of the networks. */
 export function isHeard(host: HaHostView): boolean {
   return host.state !== 'hostDown' && host.state !== 'unknown';
 }
 
-/** Whether a host is heard on the HA network. If only the storage network reaches it, nobody here knows what it runs,
- * and it can not be asked. */
+/** Whether a host is up on the HA network. If only the storage network reaches it, its VMs are unknown here, and it
+ * cannot be sent requests. */
 export function isOnHaNetwork({ silentForMs }: HaHostView, { failAfterMs }: Timings): boolean {
   return silentForMs !== null && silentForMs < failAfterMs;
 }

@@ -6,6 +6,7 @@
 import type { Waiting } from '../../ha/api.ts';
 import type { Candidate } from '../../ha/failover/candidate.ts';
 import type { Note, NoteType } from '../../ha/failover/io.ts';
+import { waitingText } from '../../ha/failover/wait-list.ts';
 import { haLimits } from '../../ha/limits.ts';
 import { choose, fits, type Target } from '../../ha/placement/placement.ts';
 import { asHoldfastError } from '../../model/errors.ts';
@@ -128,16 +129,16 @@ export class PeerFailover {
     if (this.#closed || !one.wanted) return false;
     const access = storage.accessibility([vm]).get(vm);
     if (access?.accessible !== true) {
-      const text = access?.text ?? 'this host does not know it';
+      const text = access?.text ?? 'this host does not know the VM';
       return this.#later(one, 'storage', text, haLimits.slowPollMs);
     }
-    this.#note(one, 'accessible', `All objects of ${name} are accessible.`);
+    this.#note(one, 'accessible', `All objects of VM ${name} are accessible`);
     const able = targets().filter(
       (target) => !isSilent(target.host) && fits(one.candidate, target),
     );
     const own = able.find((target) => target.host === self);
     if (own === undefined) {
-      return this.#later(one, 'capacity', `${self} has no room for it`, haLimits.slowPollMs);
+      return this.#later(one, 'capacity', `${self} has no capacity for it`, haLimits.slowPollMs);
     }
     const before = preferred(able, own, one.candidate, storage.vm(vm)?.dataHosts ?? []);
     const turnAtMs = (one.freeSinceMs ?? clock.now()) + before.length * turnMs;
@@ -160,7 +161,7 @@ export class PeerFailover {
       if (remainingMs > 0) {
         one.freeSinceMs = null;
         if (holder !== null && isSilent(holder)) this.#announce(one);
-        return this.#later(one, 'lock', `the lease of ${holder} has not ended`, remainingMs);
+        return this.#later(one, 'lock', `the lease of ${holder} has not expired yet`, remainingMs);
       }
     } catch (thrown) {
       const error = asHoldfastError(thrown);
@@ -172,7 +173,7 @@ export class PeerFailover {
     if (one.freeSinceMs !== null) return true;
     one.freeSinceMs = clock.now();
     this.#announce(one);
-    this.#note(one, 'lockFree', `The lock of ${name} is free.`);
+    this.#note(one, 'lockFree', `The lock of VM ${name} is free`);
     return true;
   }
 
@@ -181,14 +182,14 @@ export class PeerFailover {
     const { vm, name } = one.candidate;
     one.wait = null;
     one.started = false;
-    this.#note(one, 'placed', `${name} is placed on ${self}.`);
+    this.#note(one, 'placed', `VM ${name} is placed on ${self}`);
     this.#startsInFlight += 1;
     probe.reached({ at: 'ha.restarting', vm, on: self });
     try {
       await runner.start(vm, { byHa: true });
       one.started = true;
       one.dueMs = this.#options.clock.now() + haLimits.settleMs; // until then it is reported
-      this.#note(one, 'started', `${name} has been started on ${self}.`);
+      this.#note(one, 'started', `VM ${name} was restarted on ${self}`);
     } catch (error) {
       this.#failed(one, asHoldfastError(error, 'guest-failed'));
     } finally {
@@ -203,7 +204,11 @@ export class PeerFailover {
       one.dueMs = clock.now() + haLimits.dismissMs; // the directory will say so, too
       return;
     }
-    this.#note(one, 'failed', `${one.candidate.name} could not be started on ${self}: ${message}.`);
+    this.#note(
+      one,
+      'failed',
+      `VM ${one.candidate.name} could not be started on ${self}: ${message}`,
+    );
     if (code === 'lock-held') {
       one.freeSinceMs = null; // another peer was quicker
       this.#later(one, 'lock', message, haLimits.retryMinMs);
@@ -219,13 +224,17 @@ export class PeerFailover {
     if (one.announced) return;
     one.announced = true;
     const { name, from } = one.candidate;
-    this.#note(one, 'detected', `${name} is protected, and ${from ?? 'its host'} runs it no more.`);
+    this.#note(
+      one,
+      'detected',
+      `Protected VM ${name} is no longer running on ${from ?? 'its host'}`,
+    );
   }
 
   /** `isReported`: the wait is worth an event. */
   #later(one: Case, reason: WaitReason, text: string, afterMs: number, isReported = true): false {
     if (isReported && one.wait?.text !== text) {
-      this.#note(one, 'waiting', `${one.candidate.name} waits for ${reason}: ${text}.`);
+      this.#note(one, 'waiting', waitingText(one.candidate.name, { reason, text }));
     }
     this.#options.probe.reached({ at: 'ha.waiting', vm: one.candidate.vm, reason });
     one.wait = { reason, text };
@@ -235,7 +244,7 @@ export class PeerFailover {
 
   #end(one: Case): void {
     this.#cases.delete(one.candidate.vm);
-    this.#note(one, 'over', one.started ? 'it runs here' : 'others run it, or nobody shall');
+    this.#note(one, 'over', one.started ? 'it is running here' : 'it is no longer missing');
   }
 
   #note(one: Case, type: NoteType, text: string): void {

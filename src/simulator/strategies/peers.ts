@@ -80,7 +80,7 @@ class PeersHa implements Ha {
         master: () => ({ host: self, name: self }),
         report: (_self, report) => this.#protector.report(self, report),
         forget: (_self, report) => this.#protector.forget(report),
-        onProtected: (id, name) => this.#emit('vm.protected', `${name} is protected.`, id, name),
+        onProtected: (id, name) => this.#emit('vm.protected', `VM ${name} is protected`, id, name),
       },
       this.#view,
     );
@@ -146,7 +146,7 @@ class PeersHa implements Ha {
   start(): void {
     this.#isRunning = true;
     this.#lastTurnMs = this.#options.clock.now();
-    this.#states.set(this.#options.self, 'election', 'started: it listens first');
+    this.#states.set(this.#options.self, 'election', 'started: waiting for heartbeats');
     this.#runningChanged();
     this.#turn();
   }
@@ -199,7 +199,7 @@ class PeersHa implements Ha {
     if (heard.answer) this.#beat(from);
     if (heard.wantsList) this.#peer.send(from, 'ha.wantVms', null);
     if (before !== 'linked' && this.#membership.member(from)?.condition === 'linked') {
-      this.#emit('host.up', `${from} is heard on the HA network.`);
+      this.#emit('host.up', `${from} is up on the HA network`);
     }
     if (heard.changed) this.#scheduleTurn();
   }
@@ -260,7 +260,7 @@ class PeersHa implements Ha {
     for (const { member } of this.#membership.expire(nowMs)) {
       if (member.heardAtMs === null || member.condition === 'linked') continue;
       const type = member.condition === 'failed' ? 'host.failed' : 'host.suspected';
-      this.#emit(type, `${member.host} is silent on the HA network: it is ${member.condition}.`);
+      this.#emit(type, `${member.host} is silent on the HA network: it is ${member.condition}`);
     }
     const reachable = new Set(storage.reachableHosts());
     for (const member of this.#membership.members()) {
@@ -268,7 +268,7 @@ class PeersHa implements Ha {
       this.#states.set(member.host, stateOf(member, before, null, reachable), describe(member));
     }
     if (this.state === 'election' && this.#membership.isComplete()) {
-      this.#states.set(self, 'master', 'it has heard of all members; it is its own master');
+      this.#states.set(self, 'master', 'all members have reported; it is its own master');
     }
   }
 
@@ -289,7 +289,7 @@ class PeersHa implements Ha {
     for (const vm of this.#recoveries.awaited(nowMs).keys()) {
       const name = ready.has(vm) ? this.#recoveries.ready(vm, self, nowMs) : null;
       if (name === null) continue;
-      this.#emit('failover.guestReady', `The guest of ${name} is heard on ${self}.`, vm, name);
+      this.#emit('failover.guestReady', `The guest of VM ${name} is ready on ${self}`, vm, name);
     }
   }
 

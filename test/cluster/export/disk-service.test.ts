@@ -50,8 +50,7 @@ describe('a disk that is served', () => {
     expect(service).toMatchObject({ vm: 'web', disk: 'disk0', sizeBytes: 4 * MiB });
     await cluster.run(1000);
     for (const machine of cluster.machines) {
-      const why =
-        /web: its disk0 is served by `holdfast disk serve` on host-1 at \/s\/web\.sock; end that/;
+      const why = /web: its disk0 is served by `holdfast disk serve` on host-1 at \/s\/web\.sock/;
       expect(await refusal(machine.manager.startVm('web', {}))).toMatch(why);
       expect(await refusal(machine.manager.removeVm('web'))).toMatch(why);
       expect(machine.manager.vm('web')).toMatchObject({ power: 'off' });

@@ -1,5 +1,5 @@
-// A host whose storage link is dead, with a VM on it whose objects all others reach: what its administrator does about
-// that, and what is left there of the VM.
+// A host with a dead storage link runs a VM whose objects all other hosts reach: what its operator can do, and what is
+// left of the VM on that host.
 
 import { expect, it } from 'vitest';
 import type { VmRequest } from '../../../src/manager/api.ts';

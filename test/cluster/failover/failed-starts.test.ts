@@ -1,4 +1,4 @@
-// A VM that some hosts can not start runs on another one soon, however it is that they fail.
+// A VM that some hosts cannot start soon runs on another one, however those starts fail.
 
 import { beforeEach, expect, it } from 'vitest';
 import { type ErrorCode, HoldfastError } from '../../../src/model/errors.ts';

@@ -1,5 +1,5 @@
-// The main job on virtual time: the production hosts, with disks, networks and guests in the test's
-// hand. What a user would see is checked from outside: which guests run, and what they report.
+// Failover of whole production hosts on virtual time, with disks, networks and guests under the test's control. Checks
+// are made from outside: which guests run, and what they report.
 
 import { afterEach, describe, expect, it } from 'vitest';
 import { HoldfastError } from '../../../src/model/errors.ts';
@@ -235,8 +235,8 @@ describe('a power-off that can not be recorded yet', () => {
       await cluster.run(1000);
       const { power, protection, note } = manager.vm('web');
       expect(power).toBe('stopping');
-      expect(note).toMatch(/^its power-off is recorded when/);
-      const reason = 'its specification says so';
+      expect(note).toMatch(/^its power-off will be recorded when/);
+      const reason = 'HA is disabled for it';
       expect(protection).toEqual(
         isProtected ? { status: 'pending', reason: note } : { status: 'unprotected', reason },
       );

@@ -1,4 +1,4 @@
-// A host that loses touch with all others now and then still finds out that one of them is gone.
+// A host whose link keeps flapping still detects the failure of another host.
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../src/model/ids.ts';

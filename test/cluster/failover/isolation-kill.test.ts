@@ -1,4 +1,4 @@
-// The isolation response `kill`: a guest that its host ends for want of a lease has done nothing wrong.
+// The isolation response `kill`: a guest that its host kills for lack of a lease does not count as a guest failure.
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../src/model/ids.ts';
@@ -36,5 +36,5 @@ it('that its host ended it is told', async () => {
   await cluster.run(15_000);
   expect(cluster.running('web')).toHaveLength(1);
   expect(manager.vm('web').restart).toMatchObject({ finding: 'cutOff', host: 'host-2' });
-  expect(events.map(({ text }) => text).join()).not.toMatch('ended by itself');
+  expect(events.map(({ text }) => text).join()).not.toMatch('exited on');
 });

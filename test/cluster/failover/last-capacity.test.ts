@@ -1,4 +1,4 @@
-// VMs that can not be started must not keep the last room from one that can.
+// VMs that cannot be started must not keep the last free capacity from one that can.
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../src/model/ids.ts';

@@ -1,4 +1,4 @@
-// Where there is not room for all, VMs of higher priority have it, whichever VM is the first that could be started.
+// When capacity is short, VMs of higher priority get it, whichever VM could be started first.
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../src/model/ids.ts';

@@ -1,5 +1,5 @@
-// The points of the probe, on a whole cluster: that they are reached, where they say, in the order in
-// which a VM starts, fails over and is switched off.
+// The probe points on a whole cluster: they are reached on the right hosts, in the order in which a VM starts, fails
+// over and is powered off.
 
 import { describe, expect, it } from 'vitest';
 import { type HostId, hostId } from '../../../src/model/ids.ts';

@@ -199,7 +199,7 @@ describe('a request', () => {
       'a size of what is there',
       { disks: [{ path: '/a', sizeBytes: MiB }] },
       'bad-request',
-      /^disks\[0\].sizeBytes: a disk with a `path`/,
+      /^disks\[0\].sizeBytes: not allowed for a disk with a `path`/,
     ],
     [
       'a format of an object',
@@ -212,7 +212,7 @@ describe('a request', () => {
       'a policy for no object',
       { disks: [{ path: '/a' }], policy: 'mirror' },
       'bad-request',
-      /^policy: the VM has no disk object/,
+      /^policy: the VM has only disks at paths/,
     ],
     [
       'hosts of no object',
@@ -224,13 +224,13 @@ describe('a request', () => {
       'one path twice',
       { disks: [{ path: '/a' }, { path: '/a' }] },
       'name-in-use',
-      /^disk1 of VM db: its disk0 has \/a$/,
+      /^disk1 of VM db: \/a is already used by its disk0$/,
     ],
     [
       'the path of another VM',
       { disks: [{ path: '/mnt/nfs/web.img' }] },
       'name-in-use',
-      /^disk0 of VM db: VM web has \/mnt/,
+      /^disk0 of VM db: \/mnt.* is already used by VM web$/,
     ],
   ])('is refused with %s', async (_what, request, code, message) => {
     await cluster.makeWeb({ disks: [{ path: '/mnt/nfs/web.img' }] });

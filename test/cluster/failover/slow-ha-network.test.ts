@@ -1,4 +1,4 @@
-// The HA network is slow, as one that others fill: an answer takes more than 300 ms.
+// Failover on a congested HA network, where an answer takes more than 300 ms.
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../src/model/ids.ts';

@@ -1,5 +1,5 @@
-// A host whose storage link is dead goes on listing a guest that stands there, long after another host was given the VM.
-// What it lists says nothing of the guest that runs.
+// A host whose storage link is dead keeps listing a paused guest, long after another host has taken over the VM. Its
+// list says nothing about the guest that is running.
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../src/model/ids.ts';
@@ -48,7 +48,7 @@ it('a guest that ends by itself is told as such', async () => {
   await cluster.run(10_000);
   expect(cluster.running('web')).toHaveLength(1);
   const texts = events.slice(before).map(({ text }) => text);
-  expect(texts).toContain('The guest of web ended by itself on host-4.');
+  expect(texts).toContain('The guest of VM web exited on host-4');
   expect(manager.vm('web').restart).toMatchObject({ finding: 'guestEnded', host: 'host-4' });
 });
 

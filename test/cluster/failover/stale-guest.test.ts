@@ -1,4 +1,4 @@
-// What is left of a VM on a host that has lost its lock is not the VM: users and HA go by the guest that has it.
+// An orphaned guest on a host that has lost the lock is not the VM: users and HA go by the guest that holds it.
 
 import { afterEach, expect, it, vi } from 'vitest';
 import { HoldfastError } from '../../../src/model/errors.ts';

@@ -1,5 +1,5 @@
-// A master that stands still for a moment, too short to step down, reads the protection state of a VM before it has read
-// the heartbeats that came meanwhile. The VM must be restarted all the same when its host dies later.
+// A master stalls for a moment, too briefly to abdicate, and reads a VM's protection state before the heartbeats that
+// arrived meanwhile. The VM must still be restarted when its host dies later.
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../src/model/ids.ts';

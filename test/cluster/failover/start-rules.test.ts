@@ -1,4 +1,4 @@
-// What a VM's rules say about its starts, and what becomes of them when the cluster changes.
+// A VM's start order and placement rules, also while the cluster changes.
 
 import { beforeEach, expect, it } from 'vitest';
 import type { VmRequest } from '../../../src/manager/api.ts';
@@ -41,7 +41,7 @@ it('a VM that must run on one host waits for it, and runs elsewhere when that is
   cluster.machine('host-1').crash();
   await cluster.run(30_000);
   await expect(cluster.wait(manager.startVm('web', {}))).rejects.toThrow(
-    'its affinity lets it run only on host-1',
+    'its affinity allows only host-1',
   );
   expect(cluster.running('web')).toEqual([]);
   await cluster.wait(manager.removeHost('host-1'));

@@ -1,5 +1,5 @@
-// What a guest sees of a storage network that is gone for a while: requests that take long, and no error.
-// It works again within a second of the network's return, in the same boot.
+// During a temporary loss of the storage network, a guest sees slow requests and no error. It resumes within a second
+// of the network's return, in the same boot.
 
 import { afterEach, describe, expect, it } from 'vitest';
 import { hostId } from '../../../src/model/ids.ts';

@@ -1,4 +1,4 @@
-// A VM that another agent has seen for the master while it was being made is one like any other afterwards.
+// A VM that a proxy agent reported to the master during its creation is restarted like any other afterwards.
 
 import { it } from 'vitest';
 import { hostId } from '../../../src/model/ids.ts';
@@ -6,12 +6,12 @@ import { Cluster } from '../../support/cluster.ts';
 
 const MiB = 2 ** 20;
 
-// The lookout is asked every second, and says once that the VM is not made yet.
+// The proxy agent is asked every second, and says once that the VM is not made yet.
 it.each([750, 1250, 1750])('is restarted when its host dies (%i ms)', async (ms) => {
   const cluster = new Cluster({ hosts: 7 });
   await cluster.start();
   const { world } = cluster;
-  world.isolate('storage', 'host-7'); // so there is always a lookout
+  world.isolate('storage', 'host-7'); // so there is always a proxy agent
   world.block('storage', 'host-1', 'host-6');
   world.block('storage', 'host-6', 'host-1');
   await cluster.run(8000 + ms);

@@ -1,5 +1,5 @@
-// A host that is to be removed has the only copy of a disk, and the one that is asked to do it has just been started, alone or with
-// all others.
+// The host to be removed has the only replica of a disk, and the host that is asked to remove it has just started,
+// alone or with all others.
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../src/model/ids.ts';

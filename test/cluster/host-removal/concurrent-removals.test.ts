@@ -1,4 +1,4 @@
-// Hosts that are removed without force take no last copies along, whoever removes others meanwhile.
+// A removal without force never loses a last replica, even while other hosts are being removed.
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../src/model/ids.ts';

@@ -1,4 +1,4 @@
-// While an object is between two groups of voters it needs most of both.
+// During a change of its voters, an object needs a majority of both the old and the new group.
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../src/model/ids.ts';

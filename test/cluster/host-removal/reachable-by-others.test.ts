@@ -1,4 +1,4 @@
-// The link between two hosts is cut. What one of them does not hear may live all the same.
+// The link between two hosts is cut. A host that one of them cannot reach may still be alive.
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../src/model/ids.ts';
@@ -20,7 +20,7 @@ it.each(['host-1', 'host-2', 'host-3'])(
     const said = await cluster.wait(manager.removeHost('host-4').then(() => 'removed', String));
     await cluster.run(60_000);
     expect([said, cluster.running('web')]).toEqual([
-      expect.stringContaining('answers'),
+      expect.stringContaining('is still online'),
       ['host-4'],
     ]);
   },

@@ -1,4 +1,4 @@
-// Who is refused for one reason and told to use --force hears of what --force loses.
+// A refusal that suggests --force also says what --force would lose.
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../src/model/ids.ts';
@@ -13,9 +13,10 @@ it('names what is lost with a host also where another one is away for a moment',
   for (const name of ['host-2', 'host-3']) cluster.machine(name).crash();
   await cluster.run(10_000);
   const { manager } = cluster.machine('host-1');
-  const said = await cluster.wait(manager.removeHost('host-2').then(() => 'removed', String));
-  expect(said).toContain('--force');
-  expect(said).toContain('web');
+  await expect(cluster.wait(manager.removeHost('host-2'))).rejects.toMatchObject({
+    message: expect.stringContaining('web'),
+    todo: expect.stringContaining('--force'),
+  });
 });
 
 it('names what needs it while others are away, though they may come back', async () => {
@@ -28,6 +29,6 @@ it('names what needs it while others are away, though they may come back', async
   const { manager } = cluster.machine('host-1');
   const said = await cluster.wait(manager.removeHost('host-3').then(() => 'removed', String));
   expect(said).toMatch(
-    /While others stay away nobody can use these without host-3: web, web\/disk0/,
+    /Without host-3 these objects are inaccessible while other hosts are offline: web, web\/disk0/,
   );
 });

@@ -1,5 +1,5 @@
-// A host that was removed while it was away hears so when it is switched on again, and runs nothing: what was given up with it its
-// users may have made anew, from the same file on shared storage.
+// A host that was removed while it was offline learns so when it starts again, and runs nothing: its VMs may have been
+// created again, from the same file on shared storage.
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../src/model/ids.ts';

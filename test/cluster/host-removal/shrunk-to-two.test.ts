@@ -1,4 +1,4 @@
-// A cluster of three hosts that has shrunk to two is as good as one that was made with two.
+// A cluster that has shrunk from three hosts to two behaves like one that was created with two.
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../src/model/ids.ts';

@@ -1,4 +1,5 @@
-// Two hosts that hold the copies of one disk are removed by different hosts, and a device takes seconds to note it.
+// Two hosts that hold the replicas of one disk are removed through different hosts, and a device takes seconds to
+// record it.
 
 import { expect, it } from 'vitest';
 import { Cluster } from '../../support/cluster.ts';

@@ -1,5 +1,5 @@
-// A host that is cut off together with another voter may go on there with its VM. What this side knows of the VM's
-// disks is old then, and does not say that the host can be spared.
+// A host that is cut off together with another voter may keep running its VM there. This side's view of the VM's disks
+// is stale then, and does not prove that the host can be removed.
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../src/model/ids.ts';

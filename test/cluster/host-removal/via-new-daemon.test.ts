@@ -1,5 +1,5 @@
-// A daemon that was just started has not heard those who call it: they try again after up to 400 ms (`maxRedialMs` in
-// src/platform/net/tls-transport.ts). It must not take them for dead, neither for itself nor for others who ask it.
+// A daemon that has just started has no connections yet: the other hosts redial after up to 400 ms (`maxRedialMs` in
+// src/platform/net/tls-transport.ts). It must not take them for dead, whether it removes a host or is asked to agree.
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../src/model/ids.ts';
@@ -46,7 +46,7 @@ it.each([
     const said = await cluster.wait(removed);
     await cluster.run(20_000);
     expect([said, cluster.running('web')]).toEqual([
-      expect.stringContaining('host-1 answers'),
+      expect.stringContaining('host-1 is still online'),
       ['host-1'],
     ]);
   },

@@ -1,4 +1,4 @@
-// What may never come back is not counted on.
+// A removal does not count on votes and replicas that may never come back.
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../src/model/ids.ts';

@@ -21,7 +21,7 @@ it.each([100, 400])(
     await cluster.until(() => cluster.running('web').length > 0, 20_000);
 
     expect(cluster.running('web')).toEqual(['host-2']);
-    expect(cluster.log.filter((line) => line.includes('is told to start it'))).toHaveLength(1);
+    expect(cluster.log.filter((line) => line.includes('starting (ordered on'))).toHaveLength(1);
     cluster.assertSafe();
   },
 );

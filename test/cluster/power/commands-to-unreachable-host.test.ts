@@ -34,7 +34,7 @@ it.each([300, 500, 1000])(
     four.freezeDaemon();
     await cluster.run(600);
     const start = manager.startVm('web', { on: hostId('host-4') });
-    await expect(cluster.wait(start)).rejects.toThrow('host-4 can not be reached');
+    await expect(cluster.wait(start)).rejects.toThrow('host-4 cannot be reached');
     await cluster.wait(manager.startVm('web', { on: hostId('host-2') }));
     await cluster.run(10_000);
     expect((await cluster.wait(manager.stopVm('web', { force: true }))).power).toBe('off');

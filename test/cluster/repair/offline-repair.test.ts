@@ -13,7 +13,7 @@ let cluster: Cluster;
 const manager = (host = 'host-1') => cluster.machine(host).manager;
 const disk = (host?: string): ObjectInfo => manager(host).object('web/disk0');
 const holder = () => manager().vm('web').note ?? '';
-const isBeingRepaired = () => /brings its disks up to date/.test(holder());
+const isBeingRepaired = () => /is resyncing its disks/.test(holder());
 
 /** Switched off, and the copy on host-2 has missed something. */
 beforeEach(async () => {
@@ -112,7 +112,7 @@ describe('a VM that is switched off', () => {
     for (const host of ['host-2', 'host-3']) cluster.machine(host).virtual.disk.slowerByMs = 100;
     await cluster.machine('host-2').boot();
     const note = () => manager('host-4').vm('db').note ?? '';
-    await cluster.until(() => note().startsWith('host-1 brings its disks up to date'), 30_000);
+    await cluster.until(() => note().startsWith('host-1 is resyncing its disks'), 30_000);
     await cluster.run(500);
     cluster.machine('host-1').crash();
     const askedAtMs = cluster.now();

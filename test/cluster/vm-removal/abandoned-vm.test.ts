@@ -22,13 +22,13 @@ it.each(['host-1', 'host-4'])(
     // Both may have gone on together, out of sight.
     await expect(cluster.wait(manager.removeHost('host-1'))).rejects.toMatchObject({
       code: 'last-copy',
-      message: expect.stringContaining('host-1 may have the only good copy of these'),
+      message: expect.stringContaining('host-1 may have the only in-sync replica of these'),
     });
     await cluster.wait(manager.removeHost('host-1', { force: true })); // the other one may come back
     const last = manager.removeHost('host-2');
     await expect(cluster.wait(last)).rejects.toMatchObject({
       code: 'last-copy',
-      message: 'Without host-2 nobody can ever use these again: web, web/disk0',
+      message: 'Without host-2 these objects are lost permanently: web, web/disk0',
     });
     await cluster.wait(manager.removeHost('host-2', { force: true }));
     await cluster.run(20_000);
@@ -59,7 +59,7 @@ it('a host that is cut off does not remove those that go on without it', async (
   const removal = cluster.machine('host-5').manager.removeHost('host-1');
   await expect(cluster.wait(removal)).rejects.toMatchObject({
     code: 'conflict',
-    message: expect.stringContaining('does not reach host-2, host-3, host-4 either'),
+    message: expect.stringContaining('cannot reach host-2, host-3, host-4 either'),
   });
   await cluster.wait(cluster.machine('host-1').manager.removeHost('host-5'));
 });
@@ -82,7 +82,7 @@ it('a VM that has other voters by now is not taken for lost by who was cut off',
     await cluster.wait(manager.removeHost(name, { force: true }));
   }
   await cluster.wait(cluster.machine('host-6').manager.startVm('web', { on: hostId('host-6') }));
-  await expect(cluster.wait(manager.removeVm('web'))).rejects.toThrow('can not be reached');
+  await expect(cluster.wait(manager.removeVm('web'))).rejects.toThrow('cannot be reached');
   for (const network of ['storage', 'ha'] as const) cluster.world.heal(network);
   await cluster.run(20_000);
   expect(cluster.running('web')).toEqual(['host-6']);

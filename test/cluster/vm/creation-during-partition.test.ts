@@ -1,5 +1,5 @@
-// A host that was cut off while a VM was made knows it as half-made for a moment when it is back. It must not clear
-// away what others have used since.
+// A host that was cut off during a VM's creation briefly sees the VM as unfinished when it returns. It must not clean
+// up what other hosts have used since.
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../src/model/ids.ts';

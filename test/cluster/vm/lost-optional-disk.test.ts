@@ -1,5 +1,5 @@
-// The only host of a disk that is not required is lost for good while the guest waits for that disk. Elsewhere, or started anew,
-// the guest would do without it.
+// The only host of an optional disk is lost permanently while the guest waits for that disk. After a restart, the guest
+// would run without it.
 import { expect, it } from 'vitest';
 import { hostId } from '../../../src/model/ids.ts';
 import { Cluster } from '../../support/cluster.ts';

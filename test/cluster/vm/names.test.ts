@@ -1,4 +1,4 @@
-// The name of a VM is not given twice by a host that has just been started, and has not heard of all VMs yet.
+// A host that has just started, and does not know all VMs yet, does not give out a VM's name twice.
 
 import { expect, it } from 'vitest';
 import type { HoldfastError } from '../../../src/model/errors.ts';

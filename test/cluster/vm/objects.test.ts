@@ -1,4 +1,4 @@
-// What a cluster says of its objects, and where it puts them: seen through the managers of whole hosts.
+// What a cluster reports about its objects, and where it places them, seen through the managers of whole hosts.
 
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { ObjectInfo } from '../../../src/manager/api.ts';

@@ -1,5 +1,5 @@
-// A disk that is not required, and lies on other hosts than all else of its VM: its hosts are away, or its record is learned
-// late, while the guest goes on.
+// An optional disk on other hosts than the rest of its VM: its hosts are offline, or its record is learned late, while
+// the guest keeps running.
 
 import { describe, expect, it } from 'vitest';
 import { hostId } from '../../../src/model/ids.ts';

@@ -1,5 +1,5 @@
-// VMs that can do without some of their disks: what they are accessible for, what they are started with,
-// and how their guests come by the rest.
+// VMs with optional disks: when they count as accessible, which disks they start with, and how their guests get the
+// rest.
 
 import { beforeEach, describe, expect, it } from 'vitest';
 import { hostId } from '../../../src/model/ids.ts';
@@ -69,7 +69,7 @@ describe('a disk that is not required', () => {
     expect(disksOf(host)).toEqual(['disk0']);
     await cluster.run(3000);
     expect(web(host)).toMatchObject({ detached: ['disk1'], accessible: true });
-    expect(web(host).note).toMatch(/runs without disk1, and gets it when it can be reached/);
+    expect(web(host).note).toMatch(/running without disk1, which will be attached when accessible/);
     expect(told(host)).toContainEqual(
       expect.stringMatching(/^VM web starts without its optional disk disk1: .*0 of the 2 voters/),
     );

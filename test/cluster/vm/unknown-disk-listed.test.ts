@@ -1,4 +1,4 @@
-// A disk whose record nobody within reach knows is a problem, too.
+// A disk whose record no reachable host knows is listed as a problem.
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../src/model/ids.ts';
