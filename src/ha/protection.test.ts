@@ -170,7 +170,7 @@ test('an agent does not wake for a report that nobody hears, or that nobody want
       forget: () => {},
       onProtected: () => {},
     },
-    { of: () => ({ current: new Map(), hearsay: new Map() }) } as never,
+    { of: () => ({ current: new Map(), lastKnown: new Map() }) } as never,
   );
   const wakesAt = (nowMs: number) => {
     agent.review(nowMs);

@@ -15,7 +15,7 @@ test('a VM that was switched off and removed is forgotten', () => {
   }
   const self = hostId('h1');
   const vmAccess = {
-    states: () => ({ current: states, hearsay: new Map() }),
+    states: () => ({ current: states, lastKnown: new Map() }),
     vm: (vm: VmId) => (states.has(vm) ? { name: vm } : null),
   } as unknown as VmAccess;
   const membership = new Membership(self, timings);

@@ -53,7 +53,7 @@ export class Monitor {
   /** Reads the protection states of all VMs, or of these, and merges them into what is known. Returns the number of
    * values that were read from accessible objects. */
   readStates(vms: readonly VmId[] | null = null): number {
-    const { current, hearsay } = this.#vmAccess.states(vms);
+    const { current, lastKnown } = this.#vmAccess.states(vms);
     for (const vm of vms ?? current.keys()) {
       const state = current.get(vm);
       if (state === undefined) continue;
@@ -61,8 +61,8 @@ export class Monitor {
       this.#remember(vm, state);
       if (state.attempts !== undefined) this.#onAttempts(vm, state.attempts);
     }
-    for (const vm of vms ?? hearsay.keys()) {
-      const state = hearsay.get(vm);
+    for (const vm of vms ?? lastKnown.keys()) {
+      const state = lastKnown.get(vm);
       // What was read while the object was accessible may be newer than this: a proxy agent may have reported it.
       if (state === undefined || (this.#known.has(vm) && !this.#lastKnownOnly.has(vm))) continue;
       this.#lastKnownOnly.add(vm);

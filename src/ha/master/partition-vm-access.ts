@@ -82,7 +82,7 @@ export class PartitionVmAccess implements VmAccess {
       const state = current.has(vm) ? null : this.#proxyFor(vm)?.reported.state;
       if (state != null) current.set(vm, state);
     }
-    return { current, hearsay: own.hearsay };
+    return { current, lastKnown: own.lastKnown };
   }
 
   vm(vm: VmId): SeenVm | null {

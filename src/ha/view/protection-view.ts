@@ -23,7 +23,7 @@ export interface HaStates {
   /** States of VMs whose namespace objects are accessible, whether their disks are or not. */
   readonly current: ReadonlyMap<VmId, HaState>;
   /** The last known states of the other VMs. These VMs may have been powered off since, or run elsewhere. */
-  readonly hearsay: ReadonlyMap<VmId, HaState>;
+  readonly lastKnown: ReadonlyMap<VmId, HaState>;
 }
 
 export class ProtectionView {
@@ -60,7 +60,7 @@ export class ProtectionView {
       const state = current.get(vm);
       if (state !== undefined) current.set(vm, { ...state, attempts: readAttempts(value) });
     }
-    return { current, hearsay: statesIn(hearsay) };
+    return { current, lastKnown: statesIn(hearsay) };
   }
 
   changed(): void {

@@ -14,7 +14,7 @@ import type { StorageAccess, StorageCatalog, StorageInventory } from '../../stor
 import type { EventLog } from '../../telemetry/event-log.ts';
 import type { Manager, ObjectInfo } from '../api.ts';
 import type { ManagerMessages } from '../messages.ts';
-import { isHeard, isOnHaNetwork } from '../vm/views.ts';
+import { isOnHaNetwork, isOnline } from '../vm/views.ts';
 import { dependentOn, possiblyOnlyOn } from './removal-impact.ts';
 
 /** How long it takes until all hosts have learned of a removal. */
@@ -80,7 +80,7 @@ class HostRemoval {
     try {
       if (!force) await this.#assertNothingIsLost(host);
       this.#options.assertAwakeSince(checkedAtMs); // after a stall, its knowledge of the host may be stale
-      if (this.#isOnline(host)) throw this.#stillOnline(host); // it has come back meanwhile
+      if (this.#isReachable(host)) throw this.#stillOnline(host); // it has come back meanwhile
       await this.#options.removeHost(host);
     } finally {
       if (this.#current?.host === host)
@@ -95,12 +95,12 @@ class HostRemoval {
     const { clock, timings, upSinceMs } = this.#options;
     const leftMs = upSinceMs() + timings.failAfterMs - clock.now();
     if (leftMs > 0) await pause(clock, leftMs);
-    if (this.#isOnline(host)) throw this.#stillOnline(host);
+    if (this.#isReachable(host)) throw this.#stillOnline(host);
   }
 
-  #isOnline(host: HostId): boolean {
+  #isReachable(host: HostId): boolean {
     const { ha, storage } = this.#options;
-    const isUp = ha.hosts().some((known) => known.host === host && isHeard(known));
+    const isUp = ha.hosts().some((known) => known.host === host && isOnline(known));
     return isUp || storage.reachableHosts().includes(host);
   }
 
@@ -178,7 +178,7 @@ class HostRemoval {
     this.#current = { host, untilMs: Number.POSITIVE_INFINITY }; // it may take long: this host's device may be slow
     const others = ha
       .hosts()
-      .filter((one) => one.host !== this.#self && isHeard(one) && isOnHaNetwork(one, timings));
+      .filter((one) => one.host !== this.#self && isOnline(one) && isOnHaNetwork(one, timings));
     await Promise.all(
       others.map((one) =>
         this.#peer.ask(one.host, 'manager.removing', { host }, timings.changeTimeoutMs),

@@ -11,7 +11,7 @@ import type { Clock } from '../../ports/clock.ts';
 import type { Runner } from '../../runner/api.ts';
 import type { StorageCatalog } from '../../storage/api/storage.ts';
 import type { ManagerMessages } from '../messages.ts';
-import { isHeard, isOnHaNetwork } from './views.ts';
+import { isOnHaNetwork, isOnline } from './views.ts';
 
 export function servePowerRequests(options: {
   readonly peer: Peer;
@@ -47,7 +47,7 @@ export function servePowerRequests(options: {
   });
 
   runner.onUnrecorded(async (vm, epoch) => {
-    for (const { host } of ha.hosts().filter((one) => one.host !== self && isHeard(one))) {
+    for (const { host } of ha.hosts().filter((one) => one.host !== self && isOnline(one))) {
       try {
         await peer.ask(host, 'manager.keepOff', { vm, epoch }, timings.changeTimeoutMs);
         return true;

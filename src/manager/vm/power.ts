@@ -17,7 +17,7 @@ import type { StorageCatalog, VmView } from '../../storage/api/storage.ts';
 import type { ManagerMessages } from '../messages.ts';
 import { assertAccessible, type InUseChecks } from './in-use.ts';
 import type { VmInfo } from './info.ts';
-import { isHeard, type VmViews } from './views.ts';
+import { isOnline, type VmViews } from './views.ts';
 
 const responseTimeoutMs = 60_000;
 
@@ -136,7 +136,7 @@ export class VmPower {
     let isHeld = true;
     while (isHeld && !this.#isStartedElsewhere(vm, at) && clock.now() <= deadlineMs) {
       isHeld = false;
-      for (const { host } of ha.hosts().filter((one) => one.host !== at && isHeard(one))) {
+      for (const { host } of ha.hosts().filter((one) => one.host !== at && isOnline(one))) {
         assertAwakeSince(askedAtMs);
         try {
           await this.#peer.ask(host, 'manager.stop', { vm, force: true }, responseTimeoutMs);
@@ -176,7 +176,7 @@ function holderUnreachable({ name, lock }: VmView): HoldfastError {
 
 /** Explains why placement has found no host for the VM. */
 function noHost({ name, spec, needs }: VmView, ha: Ha): HoldfastError {
-  const online = ha.hosts().filter((host) => isHeard(host) && host.memoryBytes > 0);
+  const online = ha.hosts().filter((host) => isOnline(host) && host.memoryBytes > 0);
   const requires = requirementsOf(spec, needs);
   const unmet = unmetText(requires, online);
   if (unmet !== null && online.every(({ offer }) => unmetRequirement(requires, offer) !== null)) {

@@ -178,7 +178,7 @@ export function createVmViews(options: {
   /** A failed host exports nothing: only its lock is left, until its lease expires. */
   function servedBy(view: VmView, now = haSnapshot()): string | null {
     const holder = holderOf(view, now);
-    return holder !== null && isHeard(holder) ? diskServices.servedBy(view) : null;
+    return holder !== null && isOnline(holder) ? diskServices.servedBy(view) : null;
   }
 
   return {
@@ -212,7 +212,7 @@ function placeOf({ lock }: VmView, reports: readonly Place[]): Place | null {
 }
 
 /** Whether a host is up on at least one of the networks. */
-export function isHeard(host: HaHostView): boolean {
+export function isOnline(host: HaHostView): boolean {
   return host.state !== 'hostDown' && host.state !== 'unknown';
 }
 

@@ -115,7 +115,7 @@ describe('a disk that is not required', () => {
     await hasBoth('host-1');
     await writesToBoth();
     expect(cluster.boots('web')).toBe(1);
-    expect(events.filter((event) => /^Attached /.test(event.text)).length).toBeLessThan(2);
+    expect(events.filter((event) => event.text.startsWith('Attached ')).length).toBeLessThan(2);
     cluster.assertSafe();
   });
 
