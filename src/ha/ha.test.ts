@@ -97,7 +97,7 @@ describe('why a VM might be restarted stands in the VM', () => {
     const proof = await proofAfter((it) => it.host('h2').kill());
     expect(proof).toMatchObject({ finding: 'daemonEnded', host: 'h2', term: 1 });
     expect(proof?.evidence).toContainEqual(
-      expect.stringMatching(/the lease of h2, epoch 1, has ended/),
+      expect.stringMatching(/the lease of h2, epoch 1, has expired/),
     );
   });
 
@@ -156,8 +156,8 @@ describe('a host that is heard again', () => {
     await it.run(3000);
     const up = it.host('h1').events.filter(({ type }) => type === 'host.up');
     expect(up.map(({ text }) => text).sort()).toEqual([
-      'h2 is heard on the HA network.',
-      'h3 is heard on the HA network.',
+      'h2 is online on the HA network.',
+      'h3 is online on the HA network.',
     ]);
   });
 });

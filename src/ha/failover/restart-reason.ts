@@ -56,7 +56,7 @@ function guestText({ from, prefer, isCutOff, hasHung, hasLeaseLapsed }: Candidat
 }
 
 function haText(host: HostId, { isAlive, silentForMs, hasClosed }: HostEvidence): string {
-  if (isAlive) return `${host} is up on the HA network`;
+  if (isAlive) return `${host} is online on the HA network`;
   if (silentForMs === null) return `${host} was never seen on the HA network`;
   const seconds = (silentForMs / 1000).toFixed(1);
   const closed = hasClosed ? ', and its kernel has closed its connections' : '';

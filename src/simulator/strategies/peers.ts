@@ -199,7 +199,7 @@ class PeersHa implements Ha {
     if (heard.answer) this.#beat(from);
     if (heard.wantsList) this.#peer.send(from, 'ha.wantVms', null);
     if (before !== 'linked' && this.#membership.member(from)?.condition === 'linked') {
-      this.#emit('host.up', `${from} is up on the HA network`);
+      this.#emit('host.up', `${from} is online on the HA network`);
     }
     if (heard.changed) this.#scheduleTurn();
   }
