@@ -19,7 +19,7 @@ import type { Log } from '../ports/log.ts';
 import type { BootImage } from './command-line.ts';
 import { nicRefusal } from './devices/nic-problems.ts';
 import { tapsOf } from './devices/taps.ts';
-import { GuardClient, startGuard } from './guard/client.ts';
+import { GuardClient, startGuard } from './guest/guard-client.ts';
 import { QemuGuest } from './guest/guest.ts';
 import { startTimeoutMs } from './guest/watchdog.ts';
 import type { GuestMachine } from './guest-machine.ts';

@@ -5,7 +5,7 @@ import { closeSync, constants, mkdtempSync, openSync, rmSync, writeFileSync } fr
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { exitEvent } from '../../src/qemu/guard/exit.ts';
+import { exitEvent } from '../../src/qemu/guest/exit.ts';
 import type { RunFiles } from '../../src/qemu/run-files.ts';
 import { clock } from '../support/guests.ts';
 

@@ -18,7 +18,7 @@ const script = `
 `;
 
 test('a guard that can not be started for want of descriptors does not end the daemon', async () => {
-  const module = await compiled('qemu/guard/client.ts');
+  const module = await compiled('qemu/guest/guard-client.ts');
   const node = [process.execPath, '--input-type=module', '-e', script, module];
   const child = spawn('sh', ['-c', 'ulimit -n 100; exec "$@"', 'sh', ...node]);
   let said = '';

@@ -10,8 +10,6 @@ import type { Log } from '../../ports/log.ts';
 import { GuestAgent } from '../agent/guest-agent.ts';
 import { HeartbeatReader } from '../agent/heartbeat.ts';
 import { LiveDevices } from '../devices/live-devices.ts';
-import type { GuardStatus, GuestExit } from '../guard/client.ts';
-import { type Exited, exitEvent } from '../guard/exit.ts';
 import { blockActivity } from '../qmp/block-activity.ts';
 import { Monitor } from '../qmp/monitor.ts';
 import type { QmpClient } from '../qmp/qmp.ts';
@@ -24,6 +22,8 @@ import {
   settlesWithin,
 } from '../run-files.ts';
 import { GuestEventQueue } from './event-queue.ts';
+import { type Exited, exitEvent } from './exit.ts';
+import type { GuardStatus, GuestExit } from './guard-client.ts';
 import { type LaunchChange, LaunchFile } from './launch-file.ts';
 import { GuestProcess } from './process.ts';
 import { QemuWatchdog } from './watchdog.ts';

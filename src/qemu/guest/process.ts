@@ -6,10 +6,10 @@ import { HoldfastError } from '../../model/errors.ts';
 import { type Clock, pause as sleep } from '../../ports/clock.ts';
 import type { Guest } from '../../ports/guests.ts';
 import type { Log } from '../../ports/log.ts';
-import { GuardClient, type GuardStatus, type GuestExit } from '../guard/client.ts';
 import { hasNoListener } from '../line-socket.ts';
 import { killProcessesOf, stopProcess } from '../processes.ts';
 import type { RunFiles } from '../run-files.ts';
+import { GuardClient, type GuardStatus, type GuestExit } from './guard-client.ts';
 
 /** A guard responds in microseconds; one that takes this long is stopped or starved. */
 const guardTimeoutMs = 10_000;

@@ -4,7 +4,7 @@
 import type { Clock } from '../../ports/clock.ts';
 import type { GuestEvent } from '../../ports/guests.ts';
 import { type RunFiles, tailOf } from '../run-files.ts';
-import type { GuestExit } from './client.ts';
+import type { GuestExit } from './guard-client.ts';
 
 export type Exited = Extract<GuestEvent, { readonly type: 'exited' }>;
 
