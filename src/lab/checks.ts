@@ -1,7 +1,8 @@
 // Evaluates a scenario's checks against a lab: guests as the kernel shows them, and hosts through their API. Timing is
 // noisy on real machines, so a restart fails its check only if it takes more than three times its limit.
 
-import type { ClusterReply, VmReply } from '../api/schema/vm.ts';
+import type { ClusterReply } from '../api/schema/cluster.ts';
+import type { VmReply } from '../api/schema/vm.ts';
 import type { CheckResult } from '../scenario/scenario.ts';
 import {
   type CheckOf,

@@ -100,7 +100,9 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
     // A power-off that cannot be recorded now may never be: the store decides whether the VM can be removed.
     const isOff = at?.guest.state === 'stopping' && !view.accessible.accessible;
     if (at !== null && !isOff && !(await inUse.isOffUnrecorded(view, at))) {
-      throw new HoldfastError('lock-held', `VM ${view.name} is ${at.guest.state} on ${at.host}`);
+      throw new HoldfastError('lock-held', `VM ${view.name} is ${at.guest.state} on ${at.host}`, {
+        todo: `Stop it first: \`holdfast vm stop ${view.name}\`.`,
+      });
     }
     await inUse.assertNotExported(view);
     inUse.assertNotProtected(view);

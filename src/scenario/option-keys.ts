@@ -1,17 +1,11 @@
-// The keys of `cluster.options`, which match those of `timings` in a host's configuration. Most keys are the name of
-// the timing. Where the two differ, the name is accepted as a hidden alias.
+// The keys of `cluster.options`, which are those of `timings` in a host's configuration.
 
-import { timings } from '../model/limits.ts';
-
-const keyByName = new Map([
-  ['agingInterval', 'generationInterval'],
-  ['finishAfter', 'commitTimeout'],
-]);
+import { type TimingName, timingKey, timingNames } from '../model/limits.ts';
 
 /** The names in `timings`, without their `Ms`. */
-export const optionNames = Object.keys(timings).map((key) => key.replace(/Ms$/, ''));
+export const optionNames: readonly string[] = timingNames;
 
-export const optionKey = (name: string): string => keyByName.get(name) ?? name;
+export const optionKey = (name: string): string => timingKey(name as TimingName);
 
 export const optionName = (key: string): string =>
   optionNames.find((name) => optionKey(name) === key) ?? key;

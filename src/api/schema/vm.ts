@@ -19,8 +19,6 @@ import { BootOrder, CloudInit, HardwareReply, NicReply } from './devices.ts';
 import { ObjectViewSchema } from './object.ts';
 import { DiskFormat, haRules, Priority, StoragePolicySchema } from './vm-request.ts';
 
-export type { ClusterReply, EventReply, RecoveryReply } from './cluster.ts';
-
 const ProtectionStatus = Type.Union([
   closed({
     status: field(
