@@ -36,11 +36,11 @@ function run(address = '10.0.0.1') {
 it('starts without it, and has it when it is there', { timeout: 60_000 }, async () => {
   const { child, said } = run();
   const wait = { timeout: 30_000 };
-  await vi.waitFor(() => expect(said()).toContain('10.0.1.1:7441 is not there'), wait);
+  await vi.waitFor(() => expect(said()).toContain('10.0.1.1:7441 is not available'), wait);
   await vi.waitFor(() => expect(said()).toContain('"message":"ready"'), wait);
   const inItsPlace = ['--target', String(child.pid), '--net'];
   spawn('nsenter', [...inItsPlace, 'ip', 'address', 'add', '10.0.1.1/32', 'dev', 'lo']);
-  await vi.waitFor(() => expect(said()).toContain('10.0.1.1:7441 is there'), wait);
+  await vi.waitFor(() => expect(said()).toContain('10.0.1.1:7441 is available now'), wait);
   child.kill('SIGTERM');
   expect(await once(child, 'exit')).toEqual([0, null]);
 });
