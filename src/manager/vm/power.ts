@@ -154,7 +154,7 @@ export class VmPower {
   #notRunning(view: VmView): HoldfastError {
     const { holder } = view.lock;
     if (view.spec.protected && !view.accessible.accessible) {
-      const text = `VM ${view.name} can not be switched off for good now, so HA may restart it`;
+      const text = `VM ${view.name} cannot be marked as powered off now, so HA may restart it`;
       return new HoldfastError('inaccessible', `${text}: ${view.accessible.text}`);
     }
     if (this.#options.views.powerWhenNotRunning(view) === 'off') {
@@ -169,7 +169,7 @@ export class VmPower {
 }
 
 function holderUnreachable({ name, lock }: VmView): HoldfastError {
-  const text = `VM ${name} is locked by ${lock.holder}, which is not heard here`;
+  const text = `VM ${name} is locked by ${lock.holder}, which is unreachable from this host`;
   const todo = `Run the command on ${lock.holder}, or on a host that reaches it.`;
   return new HoldfastError('unreachable', text, { todo });
 }

@@ -338,7 +338,9 @@ it('can be switched off by who hears its host only', async () => {
   ]);
   await cluster.run(5000);
   const refused = manager.stopVm('web', { force: true });
-  await expect(cluster.wait(refused)).rejects.toThrow('host-5, which is not heard here');
+  await expect(cluster.wait(refused)).rejects.toThrow(
+    'host-5, which is unreachable from this host',
+  );
   expect(cluster.running('web')).toEqual(['host-5']);
   await cluster.wait(cluster.machine('host-4').manager.stopVm('web', { force: true }));
   expect(cluster.running('web')).toEqual([]);
@@ -350,7 +352,7 @@ it('is not told to be switched off by who has just been cut off from its host', 
   cluster.world.partition('both', [['host-2'], ['host-1', 'host-3']]);
   await cluster.run(200);
   const stop = manager.stopVm('web', { force: false });
-  await expect(cluster.wait(stop)).rejects.toThrow('can not be switched off for good now');
+  await expect(cluster.wait(stop)).rejects.toThrow('cannot be marked as powered off now');
   expect(cluster.running('web')).toEqual(['host-1']);
 });
 
@@ -364,7 +366,7 @@ it('nor by who had it before', async () => {
   cluster.world.partition('ha', [['host-4'], others]);
   await cluster.run(200);
   const stop = manager.stopVm('web', { force: false });
-  await expect(cluster.wait(stop)).rejects.toThrow('can not be switched off for good now');
+  await expect(cluster.wait(stop)).rejects.toThrow('cannot be marked as powered off now');
   expect(cluster.running('web')).toHaveLength(1);
 });
 
