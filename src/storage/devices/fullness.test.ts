@@ -21,17 +21,17 @@ it('tells of each threshold once, and of room only when it is clearly back', () 
   };
   expect(at(849)).toEqual([]);
   expect(at(850)).toEqual([
-    'storage.hostNearFull The device of h1 gets full: 850 of 1000 bytes are used (85%)',
+    'storage.hostNearFull The device of h1 is nearly full: 850 B of 1000 B used (85%)',
   ]);
   // Small changes around a threshold are not reported.
   for (const used of [849, 851, 840, 870]) expect(at(used)).toEqual([]);
   expect(at(950)).toEqual([
-    'storage.hostFull The device of h1 is full for new objects: 950 of 1000 bytes are used (95%)',
+    'storage.hostFull The device of h1 is full for new objects: 950 B of 1000 B used (95%)',
   ]);
   for (const used of [949, 999, 931]) expect(at(used)).toEqual([]);
   expect(at(929)).toHaveLength(1);
   expect(at(100)).toEqual([
-    'storage.hostRoomAgain The device of h1 has room again: 100 of 1000 bytes are used (10%)',
+    'storage.hostRoomAgain The device of h1 has free space again: 100 B of 1000 B used (10%)',
   ]);
   // A device that gets full all at once is reported as full, not as nearly full first.
   expect(at(1000)[0]).toMatch(/^storage.hostFull /);
@@ -63,7 +63,7 @@ it('a full host takes no new objects, names itself, and has room for what is the
   await expect(creating).rejects.toMatchObject({
     code: 'no-capacity',
     message: expect.stringMatching(
-      /2 hosts with 4096 free bytes are needed, and there are 1 \(host-1: \d+ of \d+ bytes are used, no new object goes above 95%; host-2: /,
+      /^disk0 needs 4 KiB free on 2 hosts; only host-3 has that; the most elsewhere is 0 B \(host-1\)/,
     ),
   });
   // Existing VMs go on: their locks can be taken, and records are written.

@@ -4,6 +4,7 @@
 
 import type { EventType } from '../../model/events.ts';
 import { limits } from '../../model/limits.ts';
+import { roundSize } from '../../model/quantities.ts';
 
 export interface FillThresholds {
   /** Used part of the device from which on it is reported as nearly full. */
@@ -58,11 +59,11 @@ export function watchFill(options: {
     if (!isWorse && fillOf(later, thresholds) === told) return;
     told = now;
     const used = space.totalBytes - Math.max(0, space.freeBytes);
-    const device = `${used} of ${space.totalBytes} bytes are used (${Math.floor(usedPercent(space))}%)`;
+    const device = `${roundSize(used)} of ${roundSize(space.totalBytes)} used (${Math.floor(usedPercent(space))}%)`;
     if (now === 'full') {
       emit('storage.hostFull', `The ${name} is full for new objects: ${device}`);
     } else if (now === 'nearFull') {
-      emit('storage.hostNearFull', `The ${name} gets full: ${device}`);
-    } else emit('storage.hostRoomAgain', `The ${name} has room again: ${device}`);
+      emit('storage.hostNearFull', `The ${name} is nearly full: ${device}`);
+    } else emit('storage.hostRoomAgain', `The ${name} has free space again: ${device}`);
   };
 }

@@ -36,8 +36,8 @@ export async function readIdentity(disk: LocalDisk): Promise<DeviceIdentity> {
   const [newest] = [bytes.subarray(0, slotBytes), bytes.subarray(slotBytes)]
     .flatMap((slot) => decode(slot) ?? [])
     .sort((a, b) => b.losses - a.losses);
-  if (newest === undefined) throw damaged('can not be understood');
-  if (newest.format !== 1) throw damaged(`has format ${String(newest.format)}, unknown here`);
+  if (newest === undefined) throw damaged('is corrupt');
+  if (newest.format !== 1) throw damaged(`has the unsupported format ${String(newest.format)}`);
   return newest;
 }
 
@@ -67,12 +67,12 @@ export async function initialiseDevice(
     const { cluster, host, device } = await readIdentity(disk);
     throw new HoldfastError(
       'conflict',
-      `it is device ${device} of host ${host} in the cluster ${cluster} already`,
+      `it is already device ${device} of host ${host} in cluster ${cluster}`,
     );
   }
   const [first] = names.filter((name) => name !== draftFile);
   if (first !== undefined)
-    throw new HoldfastError('conflict', `it is not empty: there is ${first}`);
+    throw new HoldfastError('conflict', `it is not empty: it contains ${first}`);
   const { cluster, host, id } = owner;
   const identity = { format: 1, cluster, host, device: storeId(id), losses: 0 } as const;
   const file = await disk.open(draftFile, { create: true });

@@ -72,7 +72,7 @@ export async function openMainStore(
     });
     const { store } = journal.superblock.state;
     await rollbacks.opened(disk, store, options.tooOld).catch((error: unknown) => {
-      throw fromDisk(error, 'looking at the age of the store');
+      throw fromDisk(error, 'reading the generation of the store');
     });
     return journal;
   } catch (error) {
@@ -104,7 +104,7 @@ export async function openPool(
     journal: opened,
     onChange(problem) {
       const isBack = problem === null;
-      const text = `The main device of ${self} takes ${isBack ? 'writes again' : `no writes: ${problem}`}`;
+      const text = `The main device of ${self} ${isBack ? 'accepts writes again' : `accepts no writes: ${problem}`}`;
       log[isBack ? 'info' : 'error'](text);
       emit(isBack ? 'storage.deviceBack' : 'storage.deviceFailed', text);
     },

@@ -173,7 +173,7 @@ export class PooledDevice {
   #use(opened: OpenedDevice, identity: DeviceIdentity, held: readonly ComponentId[]): void {
     const { disk } = opened;
     if (this.#options.isTaken(identity.device, this)) {
-      throw damaged(`another device of this host says, too, that it is ${identity.device}`);
+      throw damaged(`another device of this host has the same id, ${identity.device}`);
     }
     const incarnation = `${disk.incarnation}/${identity.losses}`;
     this.#opened = opened;
@@ -188,11 +188,11 @@ export class PooledDevice {
   #assertMine({ cluster, host }: DeviceIdentity): void {
     const { self } = this.#options;
     if (cluster !== this.#options.cluster) {
-      throw damaged(`it belongs to the cluster ${cluster}, and stays as it is`);
+      throw damaged(`it belongs to cluster ${cluster} and is left untouched`);
     }
     if (host !== self) {
-      const what = `it belongs to the host ${host}, and stays as it is`;
-      throw damaged(`${what}; empty it if ${host} does not need it any more`);
+      const what = `it belongs to host ${host} and is left untouched`;
+      throw damaged(`${what}; empty it if ${host} no longer needs it`);
     }
   }
 
@@ -252,8 +252,8 @@ export class PooledDevice {
   #reasonOf(error: unknown): string {
     if (isMissing(error)) {
       return this.id === null
-        ? 'no device of Holdfast is there; it is not mounted, or it is new ("holdfast host add-device")'
-        : 'it is not there any more; it was unmounted, taken out or removed';
+        ? 'no Holdfast device found; it is not mounted, or it is new ("holdfast host add-device")'
+        : 'it has disappeared; it was unmounted, unplugged or deleted';
     }
     return asHoldfastError(error).message;
   }

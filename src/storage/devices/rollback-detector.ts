@@ -129,7 +129,7 @@ export function createAges(options: {
     try {
       await refuse(one.disk, one.file, refusal);
     } catch (error) {
-      log.warn(`a device could not note that it is too old: ${String(error)}`);
+      log.warn(`cannot mark a device as rolled back: ${String(error)}`);
       await new Promise<void>((resolve) => {
         timer?.cancel();
         timer = clock.after(noteAgainMs, resolve);
@@ -159,7 +159,7 @@ export function createAges(options: {
         tell(othersThere(), [one], []);
       }
     } catch (error) {
-      log.debug(`a device does not grow older at present: ${String(error)}`);
+      log.debug(`cannot advance the generation of a device: ${String(error)}`);
     }
     one.growing = null;
   }
@@ -192,6 +192,6 @@ function refuse(disk: LocalDisk, file: AgeFile, refusal: string): Promise<void> 
 }
 
 function olderThan(what: string): HoldfastError {
-  const text = `what is on it is older than ${what}: it was put back from an image, or is an old copy. Put the newest one in its place, or empty it`;
+  const text = `its content is older than ${what}: it was rolled back to an image, or is an old copy. Put the newest version in its place, or empty it`;
   return new HoldfastError('store-damaged', text);
 }

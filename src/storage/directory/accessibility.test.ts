@@ -81,7 +81,9 @@ describe('an object', () => {
         const found = objectAccessibility(record, reachable);
         expect(found.accessible).toBe(enough && whole);
         if (found.accessible) return;
-        expect(found.text).toMatch(enough ? /no in-sync copy/ : /voters that it needs/);
+        expect(found.text).toMatch(
+          enough ? /no reachable in-sync replica/ : /voters that it needs/,
+        );
         if (!enough) expect(found.hosts.every((host) => !isUp(host))).toBe(true);
       }),
     );

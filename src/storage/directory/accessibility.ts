@@ -78,7 +78,7 @@ function everyStripe(record: DiskRecord, reachable: StoreReachable): Accessibili
       accessible: false,
       object: record.id,
       hosts,
-      text: `disk object ${record.name} has no in-sync copy within reach; they are on ${hosts.join(', ')}`,
+      text: `disk object ${record.name} has no reachable in-sync replica; its in-sync replicas are on ${hosts.join(', ')}`,
     };
   }
   return accessible;

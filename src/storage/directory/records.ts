@@ -80,7 +80,7 @@ export function createRecords(options: {
     begun += 1;
     return new Promise((resolve, reject) =>
       registers.change(
-        { object, voting: votingOf(known) },
+        { object, voting: votingOf(known), known },
         (current) => {
           if (current === null || !isKind(current)) return { refuse: deleted(object) };
           return attempt(() => next(current, decide(current)));
@@ -103,15 +103,17 @@ export function createRecords(options: {
   return {
     begun: () => begun,
     async create(record) {
-      await run({ object: record.id, voting: votingOf(record), create: true }, (current) =>
-        current === null
-          ? { write: record }
-          : {
-              refuse: new HoldfastError(
-                'conflict',
-                `Object ${record.id} was made or deleted meanwhile`,
-              ),
-            },
+      await run(
+        { object: record.id, voting: votingOf(record), create: true, known: record },
+        (current) =>
+          current === null
+            ? { write: record }
+            : {
+                refuse: new HoldfastError(
+                  'conflict',
+                  `Object ${record.id} was created or deleted concurrently`,
+                ),
+              },
       );
     },
     changeNamespace(vm, decide, prefer) {

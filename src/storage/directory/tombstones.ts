@@ -124,7 +124,8 @@ export function createTombstones(options: {
       directory.remove(object);
       knownSinceMs.delete(object);
       registers.forget(object, (error) => {
-        if (error !== null) log.debug(`${object} comes back at the next start: ${error.message}`);
+        if (error !== null)
+          log.debug(`${object} keeps its tombstone until the next start: ${error.message}`);
       });
     }
   });
@@ -158,7 +159,7 @@ export function createTombstones(options: {
     const confirmed = answers.map((answer) => new Set(answer));
     const gone = tombstones.filter(([object]) => confirmed.every((some) => some.has(object)));
     if (gone.length === 0) return;
-    log.debug(`${gone.length} tombstones go`);
+    log.debug(`collecting ${gone.length} tombstones`);
     peer.sendAll(all, 'tombstones.forget', gone);
   }
 
@@ -169,7 +170,7 @@ export function createTombstones(options: {
     const tombstones = next();
     if (tombstones.length === 0) return;
     collect(all, tombstones).catch((error: unknown) =>
-      log.debug(`no tombstones go now: ${String(error)}`),
+      log.debug(`cannot collect tombstones now: ${String(error)}`),
     );
   }
 

@@ -413,13 +413,27 @@ describe('damage', () => {
     },
   );
 
-  it('is none that was emptied while it was in use: the next start makes a new store', async () => {
+  it('does not count a store that was emptied in use: the next start creates a new one', async () => {
     const bench = new Bench();
     await bench.start();
     await bench.putAll(2);
+    const { store } = bench.journal.superblock.state;
     bench.disk.files.clear();
     await bench.clock.wait(bench.journal.close());
-    await bench.clock.wait(bench.open());
+    // A superblock without its journal would be taken for damage.
+    expect([...bench.disk.files.keys()]).toEqual([]);
+
+    await bench.start();
+    // The old id must not come back: other hosts would count on the votes that the store has lost.
+    const { store: newStore } = bench.journal.superblock.state;
+    expect(newStore).not.toBe(store);
+    expect(bench.state.size).toBe(0);
+
+    const value = bench.put('new');
+    await bench.clock.run(100);
+    await bench.start();
+    expect(bench.journal.superblock.state.store).toBe(newStore);
+    expect([...bench.state]).toEqual([['new', value]]);
   });
 
   it('refuses everything once it is found to be removed', async () => {

@@ -317,9 +317,12 @@ class GroupCommitJournal implements Journal {
     if (error !== null) {
       // It is unknown which parts of the file are on the disk, and stays so: a second sync would prove nothing.
       this.failure = this.#explain(error);
-      this.#at.log.error('the journal refuses everything until the restart: a sync failed', {
-        reason: error.message,
-      });
+      this.#at.log.error(
+        'the journal refuses all writes until the daemon restarts: a sync failed',
+        {
+          reason: error.message,
+        },
+      );
       this.#settle(batch, this.failure);
       return;
     }
@@ -389,7 +392,7 @@ class GroupCommitJournal implements Journal {
     } catch (error) {
       const { checkpointBytes, spareBytes } = this.#bounds;
       this.#retryBytes = this.#offset + (this.#isShort ? spareBytes / 8 : checkpointBytes / 4);
-      log.warn('a checkpoint of the journal was given up', { reason: String(error) });
+      log.warn('a checkpoint of the journal was aborted', { reason: String(error) });
       await this.#spare.take(name).catch(() => {});
       return;
     }
@@ -407,7 +410,9 @@ class GroupCommitJournal implements Journal {
       await this.#spare.withRoom(superblockRoomBytes, () => this.superblock.update(next));
     } catch (error) {
       this.failure = fromDisk(error, 'switching to the new journal');
-      log.error('the journal refuses everything until the restart', { reason: String(error) });
+      log.error('the journal refuses all writes until the daemon restarts', {
+        reason: String(error),
+      });
       return;
     }
     const old = { file: this.#file, name: journalFile(this.#at.folder, this.#generation) };
@@ -444,11 +449,13 @@ class GroupCommitJournal implements Journal {
     const names = await disk.list(folder).catch(() => null);
     const isReplaced = generation !== this.#generation;
     if (names === null || isReplaced || names.includes(journalFile(folder, generation))) return;
-    const what = `somebody has removed ${journalFile(folder, generation)}`;
+    const what = `${journalFile(folder, generation)} was deleted`;
     this.failure ??= damaged(
-      `${what}; once all is removed that is still there, the store is begun anew`,
+      `${what}; once the remaining files are removed, a new store is created`,
     );
-    log.error('the journal refuses everything until the restart', { reason: this.failure.message });
+    log.error('the journal refuses all writes until the daemon restarts', {
+      reason: this.failure.message,
+    });
     throw this.failure;
   }
 

@@ -169,7 +169,7 @@ async function readBest({ disk, folder, log }: StoreLocation): Promise<Superbloc
   if (best !== null && (unread === null || !hasNewerJournal(names, best))) return best;
   if (unread !== null) throw unread;
   if (present.length > 0)
-    throw damaged(`No copy of the superblock is whole: ${present.join(', ')}`);
+    throw damaged(`No copy of the superblock is intact: ${present.join(', ')}`);
   const journal = names.find((name) => name.startsWith(`${folder}/journal.`));
   if (journal !== undefined) throw damaged(`There is ${journal}, but no superblock in ${folder}`);
   return null;
@@ -214,7 +214,7 @@ async function makeStore(at: StoreLocation): Promise<SuperblockState> {
   const draft = `${at.folder}/superblock.new`;
   await writeFile(at.disk, draft, encode(state));
   await at.disk.rename(draft, `${at.folder}/${slots[1]}`);
-  at.log.info('made a new store', { folder: at.folder, store: state.store });
+  at.log.info('created a new store', { folder: at.folder, store: state.store });
   return state;
 }
 

@@ -123,7 +123,7 @@ export function createHeartbeats(options: {
     const { store, digest } = heartbeat;
     // Timers read the store's report, and an error in a timer would end the daemon.
     if (typeof store !== 'object' || store === null) {
-      throw new HoldfastError('bad-request', `${from} says nothing of its store`);
+      throw new HoldfastError('bad-request', `The heartbeat of ${from} has no store report`);
     }
     const suspectAfterMs = Math.max(timings.suspectAfterMs, heartbeat.suspectAfterMs ?? 0);
     if (known === undefined) {

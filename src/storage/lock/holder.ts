@@ -96,7 +96,7 @@ export class LeaseHolder {
     if (lease === undefined) return;
     lease.retryAtMs = Number.POSITIVE_INFINITY;
     if (lease.state === 'lapsed' && lease.isPaused) return;
-    this.#lapse(lease, 'its guest can not be served here');
+    this.#lapse(lease, 'its guest cannot be served on this host');
   }
 
   /** Ends the lease without an event. The VM is listed as lapsed until `forget`. */
@@ -192,7 +192,7 @@ export class LeaseHolder {
     if (lease.isPaused) {
       lease.state = 'lapsed';
       this.#quorums.clear(lease);
-    } else this.#lapse(lease, 'it was sought in vain');
+    } else this.#lapse(lease, 'it could not be acquired in time');
   }
 
   /** Moves the deadline, after a majority of the lease's voters has acknowledged a newer heartbeat. */
@@ -241,7 +241,7 @@ export class LeaseHolder {
       // The last half millisecond already counts as the end. Ending early is safe, and a timer may not be able to wait
       // for less.
       if (lease.deadlineMs - now > 0.5) nextMs = Math.min(nextMs, lease.deadlineMs);
-      else this.#lapse(lease, 'no majority of its voters answers');
+      else this.#lapse(lease, 'no quorum of its voters responds');
     }
     if (nextMs < this.#timerAtMs) this.#arm(nextMs);
   }

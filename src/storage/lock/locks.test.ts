@@ -95,7 +95,9 @@ describe('a lock', () => {
     const { clock, vm } = world;
     const reason = { service: 'runner', key: 'restart', value: 'h9 is gone' };
     const wanted = { onlyIfProtected: true, set: reason };
-    await expect(clock.wait(store(1).lock(vm, wanted))).rejects.toThrow(); // the VM is not protected
+    await expect(clock.wait(store(1).lock(vm, wanted))).rejects.toMatchObject({
+      code: 'not-protected',
+    });
     expect(store(1).getMetadata('runner', 'restart').values).toEqual([]);
     await clock.wait(store(1).lock(vm, { set: reason }));
     expect(store(1).getMetadata('runner', 'restart').values).toEqual([{ vm, value: 'h9 is gone' }]);
@@ -106,7 +108,9 @@ describe('a lock', () => {
     const held = await clock.wait(store(1).lock(vm));
     network.partition([host(1).name], others(1));
     const off = { protected: false, epoch: held, priority: 'medium', memoryBytes: 1, cpus: 1 };
-    await expect(clock.wait(store(1).unlock(vm, held, off))).rejects.toThrow();
+    await expect(clock.wait(store(1).unlock(vm, held, off))).rejects.toMatchObject({
+      code: 'outcome-unknown',
+    });
     network.healAll();
     await clock.run(6000);
     expect(store(2).vm(vm)?.lock.holder).toBe(null);
@@ -124,7 +128,9 @@ describe('a lock', () => {
       await clock.run(170 * round);
       network.partition([host(1).name], others(1));
       await clock.run(150);
-      await expect(clock.wait(store(1).unlock(vm, first))).rejects.toThrow();
+      await expect(clock.wait(store(1).unlock(vm, first))).rejects.toMatchObject({
+        code: 'inaccessible',
+      });
       network.healAll();
       let again: Epoch | null = null;
       while (again === null) {

@@ -157,7 +157,7 @@ export class Locks {
         if (holder.deadline(record.vm) !== null) resolve();
         else if (!holder.isHeld(record.vm)) reject(lockHeld(record, null));
         else if (clock.now() > untilMs) {
-          const text = `VM ${record.name}: no majority of its voters confirms the lease`;
+          const text = `VM ${record.name}: no quorum of its voters confirmed the lease in time`;
           reject(new HoldfastError('inaccessible', text));
         } else clock.after(leasePollMs, poll);
       };
@@ -181,7 +181,10 @@ export class Locks {
       vm,
       (current) => {
         if (!isOurs(current))
-          throw new HoldfastError('fenced', `the lock of ${current.name} is not ours`);
+          throw new HoldfastError(
+            'fenced',
+            `${this.#self} no longer holds the lock of VM ${current.name}`,
+          );
         return change(current);
       },
       isOurs,
@@ -249,11 +252,11 @@ export class Locks {
 
   #assertUnusedHere(vm: VmId): void {
     if (this.#options.holder.isHeld(vm)) {
-      const text = `${this.#self} holds the lock of VM ${this.#known(vm).name} already`;
+      const text = `${this.#self} already holds the lock of VM ${this.#known(vm).name}`;
       throw new HoldfastError('already-running', text);
     }
     if (this.#busy.has(vm)) {
-      const text = `${this.#self} is changing the lock of VM ${this.#known(vm).name} just now`;
+      const text = `Another operation on ${this.#self} is using the lock of VM ${this.#known(vm).name}`;
       throw new HoldfastError('conflict', text);
     }
   }
@@ -307,6 +310,9 @@ export class Locks {
 
 function lockHeld(record: NamespaceRecord, status: LockStatus | null): HoldfastError {
   const who = status?.holder ?? 'another host';
-  const time = status === null ? '' : `, for another ${Math.ceil(status.remainingMs)} ms at least`;
+  const time =
+    status === null
+      ? ''
+      : `, whose lease runs for at least ${Math.ceil(status.remainingMs)} ms more`;
   return new HoldfastError('lock-held', `VM ${record.name}: its lock is held by ${who}${time}`);
 }

@@ -57,7 +57,7 @@ export class LongestLease {
         return this.#superblock.writeOther();
       })
       .catch((error: unknown) => {
-        this.#log.error(`the length of the longest lease can not be noted: ${String(error)}`);
+        this.#log.error(`cannot save the longest lease duration: ${String(error)}`);
       })
       .finally(over);
   }

@@ -99,14 +99,14 @@ export class LockReconciler {
         vm,
         (current) => {
           if (!isOurs(current))
-            throw new HoldfastError('fenced', 'the lock has gone to somebody else');
+            throw new HoldfastError('fenced', `${self} no longer holds the lock`);
           return current;
         },
         isOurs,
       );
     } catch (error) {
       if (isError(error, 'fenced') || isError(error, 'unknown-vm')) holder.lost(vm, epoch);
-      else log.debug(`lock of ${vm} could not be looked at: ${String(error)}`);
+      else log.debug(`cannot check the lock of ${vm}: ${String(error)}`);
       return;
     }
     if (!isOurs(committed)) holder.lost(vm, epoch);

@@ -67,16 +67,16 @@ export function isProtected(record: NamespaceRecord): boolean {
 /** Checks the register's record, because the directory may not know yet that the VM is complete. */
 export function assertReady(record: NamespaceRecord): void {
   if (record.lifecycle === 'ready') return;
-  throw new HoldfastError('conflict', `VM ${record.name} is ${record.lifecycle}`);
+  throw new HoldfastError('conflict', `VM ${record.name} is being created or removed`);
 }
 
 export function assertProtected(record: NamespaceRecord, notSince?: Epoch): void {
   const state = protectionOf(record);
   if (state?.protected !== true) {
-    throw new HoldfastError('not-protected', `VM ${record.name} is not protected any more`);
+    throw new HoldfastError('not-protected', `VM ${record.name} is no longer protected`);
   }
   if (notSince !== undefined && state.epoch > notSince) {
-    throw new HoldfastError('conflict', `VM ${record.name} has been started since`);
+    throw new HoldfastError('conflict', `VM ${record.name} has been started again in the meantime`);
   }
 }
 

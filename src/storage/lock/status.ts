@@ -65,7 +65,7 @@ export async function queryLockStatus(
   if (!isQuorum(voting, (voter) => answerOf(voter) !== null)) {
     throw new HoldfastError(
       'inaccessible',
-      `VM ${record.name}: ${answers.size} of its ${voters.length} voters answer about its lock, and that is no majority`,
+      `VM ${record.name}: no quorum for its lock; ${answers.size} of ${voters.length} voters respond`,
     );
   }
   const newest = [...answers.values()].reduce((a, b) => (b.revision > a.revision ? b : a));

@@ -27,9 +27,7 @@ export function complianceProblems(
   const away = object.votes.filter((vote) => vote.state !== 'reachable');
   if (away.length > 0) {
     const hosts = away.map((vote) => `${vote.host} (${vote.role}, ${vote.state})`).join(', ');
-    problems.push(
-      `${away.length} of its ${object.votes.length} voters can not be reached: ${hosts}`,
-    );
+    problems.push(`${away.length} of its ${object.votes.length} voters are unreachable: ${hosts}`);
   }
   const needed = hostsNeeded(object.policy);
   const distinct = new Set(object.votes.map((vote) => vote.host)).size;
@@ -45,7 +43,7 @@ function layoutProblem(object: Omit<ObjectView, 'problems'>, tree: Tree): string
   const { kind, components, next, policy } = object;
   if (kind !== 'disk') return null;
   const scattered = scatteredHosts(components);
-  if (scattered !== null) return `One of its copies is spread over ${scattered}, not on one host`;
+  if (scattered !== null) return `One of its replicas is spread over ${scattered}, not on one host`;
   const stripes = 1 + Math.max(0, ...components.map((part) => part.stripe));
   const isThin = policy.thick === true && tree.thick !== true;
   const isElsewhere = !isOnClass(tree, policy);
@@ -67,7 +65,7 @@ function siteProblem(
   const isOfData = sites.couldSpread(data, 'data');
   if (!isOfData && !sites.couldSpread(voters, 'votes')) return null;
   const where = (isOfData ? data : voters).map((host) => `${host} (${sites.of(host)})`);
-  return `Its ${isOfData ? 'copies' : 'voters'} could be at more sites: they are on ${where.join(', ')}`;
+  return `Its ${isOfData ? 'replicas' : 'voters'} could be at more sites: they are on ${where.join(', ')}`;
 }
 
 function scatteredHosts(components: readonly ComponentView[]): string | null {
@@ -93,5 +91,5 @@ function copyProblem({ kind, components, policy }: Omit<ObjectView, 'problems'>)
     .filter((part) => part.state !== 'active')
     .map((part) => `${part.host} (${part.state})`);
   const where = missing.length === 0 ? '' : `: ${[...new Set(missing)].join(', ')}`;
-  return `It has ${whole} of the ${wanted} whole copies that its policy asks for${where}`;
+  return `It has ${whole} of the ${wanted} complete replicas that its policy requires${where}`;
 }

@@ -119,7 +119,7 @@ describe('making a VM', () => {
     await world.clock.run(5000);
     await expect(store(1).createVm(spec('no'), { hosts: [h1, h2, h3] })).rejects.toMatchObject({
       code: 'policy-unsatisfiable',
-      message: expect.stringMatching(/^hosts: host-3 can not be reached/),
+      message: expect.stringMatching(/^hosts: host-3 is unreachable/),
     });
     expect(names().slice(0, 2)).not.toContain('no');
   });
@@ -344,7 +344,9 @@ describe('removing a VM', () => {
     await world.clock.run(1000);
     host(4).crash(true);
     await world.clock.run(3000);
-    await expect(world.clock.wait(store(1).removeVm(vm))).rejects.toThrow('No majority');
+    await expect(world.clock.wait(store(1).removeVm(vm))).rejects.toThrow(
+      /No quorum of the voters of object /,
+    );
     await world.clock.run(timings.repairDelayMs + 90_000);
     expect(names()).toEqual(['', '', '', '-']);
     await host(4).boot();

@@ -79,11 +79,13 @@ export class VmCreator {
       // Ends the lease: if this host cannot clean up, others must be able to.
       holder.drop(vm);
       const isCreated = await this.#rollBack(namespace).catch((cleanup: unknown) => {
-        log.warn(`what was made of VM ${spec.name} goes later: ${String(cleanup)}`, { vm });
+        log.warn(`cleanup of the incomplete VM ${spec.name} is deferred: ${String(cleanup)}`, {
+          vm,
+        });
         return false;
       });
       if (isCreated) return vm;
-      log.warn(`VM ${spec.name} could not be made: ${asHoldfastError(error).message}`, { vm });
+      log.warn(`VM ${spec.name} could not be created: ${asHoldfastError(error).message}`, { vm });
       throw error;
     } finally {
       this.#names.delete(spec.name);
@@ -111,7 +113,7 @@ export class VmCreator {
     const [other] = this.#options.directory.named(name);
     if (other === undefined && !this.#names.has(name)) return;
     const state =
-      other === undefined || other.lifecycle === 'creating' ? ' (it is being made)' : '';
+      other === undefined || other.lifecycle === 'creating' ? ' (it is being created)' : '';
     throw new HoldfastError('name-in-use', `There is a VM named ${name} already${state}`);
   }
 
@@ -119,7 +121,10 @@ export class VmCreator {
   #assertNameOurs({ vm, name }: NamespaceRecord): void {
     const isAhead = (other: NamespaceRecord) => other.lifecycle === 'ready' || other.vm < vm;
     if (this.#options.directory.named(name).some((other) => other.vm !== vm && isAhead(other))) {
-      throw new HoldfastError('name-in-use', `Another VM named ${name} was made at the same time`);
+      throw new HoldfastError(
+        'name-in-use',
+        `Another VM named ${name} was created at the same time`,
+      );
     }
   }
 
@@ -161,7 +166,7 @@ function asReady(current: NamespaceRecord, first: NamespaceRecord): NamespaceRec
   if (current.lifecycle === 'ready') return current;
   // While this host was partitioned, another one found the VM incomplete and began to remove it.
   if (current.lock.epoch !== first.lock.epoch || current.lifecycle !== 'creating') {
-    throw new HoldfastError('conflict', `VM ${first.name} was removed while it was made`);
+    throw new HoldfastError('conflict', `VM ${first.name} was removed while it was being created`);
   }
   return { ...current, lifecycle: 'ready', lock: { ...current.lock, holder: null } };
 }

@@ -72,7 +72,7 @@ export class Janitor {
       if (record === null || remover.isRemoving(vm) || creator.isCreating(record.name)) continue;
       if (!this.#isFirstReachableVoter(record)) continue;
       remover.remove(vm, true).then(
-        () => log.info(`removed VM ${record.name}, which was left half-${record.lifecycle}`),
+        () => log.info(`removed VM ${record.name}, which was stuck in state ${record.lifecycle}`),
         (error: unknown) => {
           log.debug(`VM ${record.name} is not removed yet: ${String(error)}`);
           // Most attempts take the lock and write, so the next one has to wait. A lock that is held is only queried.

@@ -59,7 +59,7 @@ describe('SET', () => {
     expect(won?.status).toBe('fulfilled');
     expect(lost).toMatchObject({ reason: { code: 'conflict' } });
     expect((lost as PromiseRejectedResult).reason.message).toMatch(
-      /^VM vm-1: metadata backup\/last is [12]0, and something else was expected$/,
+      /^VM vm-1: metadata backup\/last is [12]0, not the expected value$/,
     );
   });
 
@@ -71,7 +71,7 @@ describe('SET', () => {
     const revision = store(1).vm(vm(0))?.revision as number;
     await set(2, 0, 3, { revision });
     await expect(set(3, 0, 4, { revision })).rejects.toThrow(
-      `its record has revision ${revision + 1}, and ${revision} was expected`,
+      `its record has revision ${revision + 1}, not the expected ${revision}`,
     );
     // Null removes the key.
     await set(1, 0, null);
@@ -85,24 +85,24 @@ describe('SET', () => {
     // The bound is in bytes, not characters.
     const text = 'ä'.repeat(bound / 2);
     await expect(set(1, 0, text)).rejects.toThrow(
-      `metadata backup/last: the value has ${bound + 2} bytes as JSON, and the bound is ${bound}`,
+      `metadata backup/last: the value is ${bound + 2} bytes as JSON; the limit is ${bound / 1024} KiB`,
     );
     await set(1, 0, text.slice(1));
     await expect(wait(store(1).setMetadata(vm(0), 'backup', 'k'.repeat(129), 1))).rejects.toThrow(
-      /name of a key has 1 to 128 characters, and "k+" has 129/,
+      /a key name must have 1 to 128 characters; "k+" has 129/,
     );
-    await expect(wait(store(1).setMetadata(vm(0), '', 'k', 1))).rejects.toThrow(/of a service/);
+    await expect(wait(store(1).setMetadata(vm(0), '', 'k', 1))).rejects.toThrow(/a service name/);
     await expect(set(1, 0, JSON.parse('{"limit":[1e999]}') as JsonValue)).rejects.toThrow(
-      /a number of the value is too large/,
+      /a number in the value is too large/,
     );
     const nested = (depth: number) =>
       JSON.parse(`${'['.repeat(depth)}${']'.repeat(depth)}`) as JsonValue;
     await set(1, 1, nested(limits.maxMetadataDepth));
-    await expect(set(1, 1, nested(8000))).rejects.toThrow(/more than 64 deep/);
+    await expect(set(1, 1, nested(8000))).rejects.toThrow(/more than 64 levels deep/);
     const within = { withinBytes: bound };
     await expect(
       wait(store(1).setMetadata(vm(0), 'backup', 'next', 'x'.repeat(100), within)),
-    ).rejects.toThrow(/backup\/next: with it all metadata of VM vm-1 would have \d+ bytes/);
+    ).rejects.toThrow(/backup\/next: the metadata of VM vm-1 would grow to \d+ bytes/);
     // A whole record has a bound, too, whichever service writes.
     const full = Array.from({ length: 20 }, (_, index) => `k${index}`);
     await expect(
@@ -111,7 +111,7 @@ describe('SET', () => {
           await wait(store(1).setMetadata(vm(0), 'own', key, 'x'.repeat(bound - 2)));
         }
       })(),
-    ).rejects.toThrow(/record of .* has \d+ bytes; at most 262144/);
+    ).rejects.toThrow(/record of VM vm-1 would be \d+ bytes; the limit is 256 KiB/);
   });
 
   it('of many is done in parallel, and each has its own result', async () => {

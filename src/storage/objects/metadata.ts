@@ -6,6 +6,7 @@ import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { type JsonValue, sameJson } from '../../model/json.ts';
 import { limits } from '../../model/limits.ts';
+import { roundSize } from '../../model/quantities.ts';
 import type { Metadata, NamespaceRecord } from '../../model/record.ts';
 import { specOf } from '../../model/vm/vm.ts';
 import type {
@@ -136,13 +137,13 @@ function assertWritable(service: string, key: string, value: JsonValue): void {
   if (isDeeperThan(value, maxMetadataDepth)) {
     throw new HoldfastError(
       'bad-request',
-      `metadata ${service}/${key}: lists and objects of the value lie in each other more than ${maxMetadataDepth} deep`,
+      `metadata ${service}/${key}: the value is nested more than ${maxMetadataDepth} levels deep`,
     );
   }
   if (!isFinite(value)) {
     throw new HoldfastError(
       'bad-request',
-      `metadata ${service}/${key}: a number of the value is too large to be written as JSON`,
+      `metadata ${service}/${key}: a number in the value is too large for JSON`,
     );
   }
   if (maxSizeOf(value) <= limits.maxMetadataValueBytes) return;
@@ -150,7 +151,7 @@ function assertWritable(service: string, key: string, value: JsonValue): void {
   if (bytes > limits.maxMetadataValueBytes) {
     throw new HoldfastError(
       'bad-request',
-      `metadata ${service}/${key}: the value has ${bytes} bytes as JSON, and the bound is ${limits.maxMetadataValueBytes}`,
+      `metadata ${service}/${key}: the value is ${bytes} bytes as JSON; the limit is ${roundSize(limits.maxMetadataValueBytes)}`,
     );
   }
 }
@@ -178,7 +179,7 @@ function assertName(what: string, name: string): void {
   if (name.length > 0 && name.length <= bound && name !== '__proto__') return;
   throw new HoldfastError(
     'bad-request',
-    `metadata: the name of a ${what} has 1 to ${bound} characters, and ${JSON.stringify(name.slice(0, 80))} has ${name.length}`,
+    `metadata: a ${what} name must have 1 to ${bound} characters; ${JSON.stringify(name.slice(0, 80))} has ${name.length}`,
   );
 }
 
@@ -192,13 +193,13 @@ function assertHolds(
   if (heldAtEpoch !== undefined && (lock.holder === null || lock.epoch !== heldAtEpoch)) {
     throw new HoldfastError(
       'conflict',
-      `VM ${name}: its lock is not held at epoch ${heldAtEpoch} any more`,
+      `VM ${name}: its lock is no longer held at epoch ${heldAtEpoch}`,
     );
   }
   if (condition.revision !== undefined && condition.revision !== revision) {
     throw new HoldfastError(
       'conflict',
-      `VM ${name}: its record has revision ${revision}, and ${condition.revision} was expected`,
+      `VM ${name}: its record has revision ${revision}, not the expected ${condition.revision}`,
     );
   }
   const { specVersion } = condition;
@@ -211,7 +212,7 @@ function assertHolds(
     const shown = text.length > 200 ? `${text.slice(0, 200)}...` : text;
     throw new HoldfastError(
       'conflict',
-      `VM ${name}: metadata ${service}/${key} is ${shown}, and something else was expected`,
+      `VM ${name}: metadata ${service}/${key} is ${shown}, not the expected value`,
     );
   }
 }
@@ -228,7 +229,7 @@ function assertWithin(
   if (bytes <= bound) return;
   throw new HoldfastError(
     'bad-request',
-    `metadata ${service}/${key}: with it all metadata of VM ${vm} would have ${bytes} bytes as JSON, and the bound is ${bound}`,
+    `metadata ${service}/${key}: the metadata of VM ${vm} would grow to ${bytes} bytes as JSON; the limit is ${roundSize(bound)}`,
   );
 }
 

@@ -79,7 +79,7 @@ export class ObjectViews {
   #missingDisk(of: NamespaceRecord, object: ObjectId): ObjectView {
     const { name, sizeBytes, policy, voters } = readDescriptor(of, object);
     const hosts = voters.map(({ host }) => host);
-    const text = `its record is known to nobody within reach; it was on ${hosts.join(', ')}`;
+    const text = `no reachable host has its record; it was on ${hosts.join(', ')}`;
     return {
       ...{ object, vm: of.vm, kind: 'disk', name, sizeBytes, policy },
       accessible: { accessible: false, object, hosts, text },

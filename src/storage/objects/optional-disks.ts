@@ -27,7 +27,7 @@ export function detachedDisks({ lock, metadata }: NamespaceRecord): readonly str
  * each have been asked for one half of that, so the record decides. */
 export function bootable(current: NamespaceRecord, next: NamespaceRecord): NamespaceRecord {
   if (canBoot(specOf(next)) || !canBoot(specOf(current))) return next;
-  const text = `VM ${next.name} boots from its first disk, and can not do without`;
+  const text = `VM ${next.name} boots from its first disk, so that disk must be required`;
   throw new HoldfastError('conflict', text);
 }
 

@@ -148,7 +148,10 @@ class Planner {
   #place(name: string, policy: StoragePolicy, sizeBytes: number): Placed {
     const hosts = this.#context.hosts.map((host) => withReserved(host, this.#reserved));
     const pin = this.#pinOf(name);
-    if (pin === null) return placeObject(policy, sizeBytes, hosts, this.#preferred);
+    if (pin === null) {
+      const label = name === namespaceName ? 'the VM' : name;
+      return placeObject(policy, sizeBytes, hosts, this.#preferred, label);
+    }
     return placePinned(name, pin, policy, sizeBytes, hosts, this.#context.members);
   }
 

@@ -63,7 +63,7 @@ export class VmRemover {
         await locks.unlock(vm, epoch).catch(() => undefined);
         if (!isCommitted) throw error;
         const { code, message } = asHoldfastError(error);
-        const text = `VM ${record.name} is being removed, and is gone as soon as that can be: ${message}`;
+        const text = `VM ${record.name} is being removed; the removal will finish in the background: ${message}`;
         throw new HoldfastError(code, text, { cause: error });
       }
     } finally {
@@ -123,7 +123,7 @@ export class VmRemover {
       if (record === undefined || record.kind === 'tombstone') continue;
       if (this.#hasLostQuorum(record, isCleanup)) records.abandon(record.id, record.vm, record);
       else if (object === id) {
-        throw new HoldfastError('conflict', `VM ${name} has other voters by now: try again`);
+        throw new HoldfastError('conflict', `The voters of VM ${name} have changed; try again`);
       }
     }
     dropLease(holder, vm);
@@ -151,7 +151,7 @@ function initialVoting(namespace: NamespaceRecord, object: ObjectId): Voting {
 
 function assertIncomplete(current: NamespaceRecord | null): void {
   if (current === null || isIncomplete(current)) return;
-  throw new HoldfastError('conflict', `VM ${current.name} is not half-made`);
+  throw new HoldfastError('conflict', `VM ${current.name} is complete and needs no cleanup`);
 }
 
 /** The host that was asked may not know yet that the VM was powered on. HA starts it as soon as it can. */

@@ -92,6 +92,24 @@ export function offerOf(host: PlacementHost, wish: Wish, sizeBytes: number): Off
   return offer(host, had, { stores: null, isSecondChoice: false, isAvoided: false });
 }
 
+/** The size of the largest replica that the host could take, whole stripe chunks aside. `spaceOn` says how much of a
+ * device may be used. */
+export function largestFit(
+  host: PlacementHost,
+  wish: Wish,
+  spaceOn: (device: PlacementDevice) => number = roomOn,
+): number {
+  const { stripes } = wish;
+  const ofClasses = classesFor(wish).map((deviceClass) => {
+    // All stripes are equally large, and a device with k of them gives each a k-th of its space.
+    const shares = devicesAt(host)
+      .filter((device) => device.class === deviceClass)
+      .flatMap((device) => Array.from({ length: stripes }, (_, k) => spaceOn(device) / (k + 1)));
+    return stripes * (shares.sort((a, b) => b - a)[stripes - 1] ?? 0);
+  });
+  return Math.floor(Math.max(0, ...ofClasses));
+}
+
 function offer(
   host: PlacementHost,
   devices: readonly PlacementDevice[],

@@ -63,11 +63,11 @@ describe('a chosen place', () => {
     ['an unknown one', ['h1', 'h9', 'w'], /^bad-request hosts: there is no host h9$/],
     ['one twice', ['h1', 'h2', 'h1'], /^bad-request hosts: h1 is named twice$/],
     ['a witness for data', ['h1', 'w', 'h2'], /^bad-request hosts: w is a witness .*first 2 hosts/],
-    ['a silent one', ['h1', 'h2', 'h4'], /^policy-unsatisfiable hosts: h4 can not be reached/],
+    ['a silent one', ['h1', 'h2', 'h4'], /^policy-unsatisfiable hosts: h4 is unreachable/],
     [
       'a full one',
       ['h3', 'h1', 'h2'],
-      /^no-capacity hosts: disk0 needs 1000 bytes on h3: 100 bytes are free/,
+      /^no-capacity hosts: disk0 needs 1000 B free on h3, which has 100 B$/,
     ],
   ])('is refused: %s', (_what, hosts, message) => {
     expect(refusal(() => place(hosts))).toMatch(message);

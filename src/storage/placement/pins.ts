@@ -7,7 +7,8 @@ import { limits } from '../../model/limits.ts';
 import { hostsNeeded, type StoragePolicy } from '../../model/policy.ts';
 import type { VmPlacement } from '../api/storage.ts';
 import { type Offer, offerOf } from './offers.ts';
-import { fillText, type Placed, type PlacementHost, placedOn } from './placement.ts';
+import { type Placed, type PlacementHost, placedOn } from './placement.ts';
+import { pinnedShortage } from './shortage.ts';
 
 /** The hosts chosen for one object. */
 interface Pin {
@@ -79,21 +80,21 @@ export function placePinned(
     if (index < copies && member.kind === 'witness') {
       throw refused(
         key,
-        `${name} is a witness and holds no data; the first ${copies} hosts hold the copies of ${object}`,
+        `${name} is a witness and holds no data; the first ${copies} hosts hold the replicas of ${object}`,
       );
     }
     const host = hosts.find((one) => one.host === name);
     if (host === undefined) {
       throw new HoldfastError(
         'policy-unsatisfiable',
-        `${key}: ${name} can not be reached now, or its store can not be used`,
+        `${key}: ${name} is unreachable, or its store is unusable`,
       );
     }
     const offer = offerOf(host, policy, sizeBytes);
     if (index < copies && offer.stores === null) {
       throw new HoldfastError(
         'no-capacity',
-        `${key}: ${object} needs ${sizeBytes} bytes on ${fillText(host, policy)}`,
+        `${key}: ${pinnedShortage(object, sizeBytes, host, policy)}`,
       );
     }
     return offer;

@@ -6,6 +6,7 @@ import { hostId, objectId, storeId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import { hostsNeeded } from '../../model/policy.ts';
 import { segments } from '../disk/stripe-map.ts';
+import { largestFit, offerOf } from './offers.ts';
 import { blueprint, type PlacementHost, placeAnother, placeObject } from './placement.ts';
 
 function host(
@@ -159,7 +160,8 @@ describe('placement', () => {
     const full = { ...host(1, 49), totalBytes: 1000 };
     expect(codeOf(() => placeObject(policy, 1, [full]))).toMatchObject({
       code: 'no-capacity',
-      message: expect.stringMatching(/host-1: 951 of 1000 bytes are used, no new object .* 95%/),
+      message:
+        'the disk needs 1 B free on 1 host; the most is 0 B (host-1), because new disks may fill a device only to 95%',
     });
     const almost = { ...host(2, 60), totalBytes: 1000 };
     expect(placeObject(policy, 10, [full, almost]).dataHosts).toMatchObject([
@@ -171,12 +173,40 @@ describe('placement', () => {
   it('names the hosts that there are, and the bytes that are missing', () => {
     const policy = { failuresToTolerate: 1, stripes: 1 };
     expect(codeOf(() => placeObject(policy, 1, [host(1, 5), host(2, 5)]))).toMatchObject({
-      message: expect.stringMatching(/needs 3 hosts, and 2 .*host-1, host-2/),
+      message: 'the disk needs 3 hosts for failuresToTolerate 1; only host-1, host-2 are available',
     });
     const hosts = [host(1, 5), host(2, 50), host(3, 5)];
     expect(codeOf(() => placeObject(policy, 10, hosts))).toMatchObject({
-      message: expect.stringMatching(/2 hosts with 10 free bytes .* 1/),
+      message:
+        'the disk needs 10 B free on 2 hosts; only host-2 has that; the most elsewhere is 5 B (host-1)',
     });
+    const GiB = 2 ** 30;
+    const small = [host(1, 40 * GiB), host(2, 76 * GiB + 12_345), host(3, 5)];
+    expect(codeOf(() => placeObject(policy, 10_240 * GiB, small, [], 'disk0'))).toMatchObject({
+      message: 'disk0 needs 10 TiB free on 2 hosts; the most is 76 GiB (host-2)',
+    });
+    expect(codeOf(() => placeObject({ ...policy, deviceClass: 'fast' }, 10, small))).toMatchObject({
+      message:
+        'the disk needs 10 B free on fast devices of 2 hosts; no available host has a usable fast device',
+    });
+  });
+
+  it('reports the largest replica that fits on the devices of a host', () => {
+    const chunk = limits.stripeBytes;
+    const devices = [9, 4].map((chunks, index) => ({
+      store: storeId(`device-${index}`),
+      class: 'large' as const,
+      freeBytes: chunks * chunk,
+    }));
+    const pooled = { ...host(1, 0), devices };
+    for (const [stripes, chunks] of [
+      [1, 9],
+      [3, 12],
+      [4, 12],
+    ] as const) {
+      expect(largestFit(pooled, { stripes })).toBe(chunks * chunk);
+      expect(offerOf(pooled, { stripes }, chunks * chunk).stores).not.toBeNull();
+    }
   });
 
   it('makes components that have room for every byte of the disk', () => {

@@ -13,7 +13,8 @@ import { componentId, type HostId, type ObjectId, type StoreId } from '../../mod
 import { limits } from '../../model/limits.ts';
 import { hostsNeeded, type StoragePolicy } from '../../model/policy.ts';
 import { type Blueprint, joinedAtCreation, type Voter } from '../../model/record.ts';
-import { devicesAt, type Offer, offerOf, type PlacementHost, type Wish } from './offers.ts';
+import { type Offer, offerOf, type PlacementHost, type Wish } from './offers.ts';
+import { tooFewHosts, tooLittleSpace } from './shortage.ts';
 
 export type { PlacementDevice, PlacementHost } from './offers.ts';
 
@@ -23,27 +24,22 @@ export interface Placed {
   readonly dataHosts: readonly Offer[];
 }
 
-/** Places an object, on `preferred` hosts if possible. Throws `policy-unsatisfiable` or `no-capacity`, naming what is
- * missing. */
+/** Places an object, on `preferred` hosts if possible. Throws `policy-unsatisfiable` or `no-capacity`; the message
+ * calls the object `name`. */
 export function placeObject(
   policy: StoragePolicy,
   sizeBytes: number,
   hosts: readonly PlacementHost[],
   preferred: readonly HostId[] = [],
+  name = 'the disk',
 ): Placed {
   const needed = hostsNeeded(policy);
-  if (hosts.length < needed) {
-    throw new HoldfastError(
-      'policy-unsatisfiable',
-      `failuresToTolerate ${policy.failuresToTolerate} needs ${needed} hosts, and ${hosts.length} can be reached` +
-        (hosts.length === 0 ? '' : `: ${hosts.map((host) => host.host).join(', ')}`),
-    );
-  }
+  if (hosts.length < needed) throw tooFewHosts(name, policy, hosts);
   const copies = policy.failuresToTolerate + 1;
   const able = offersOf(hosts, policy, sizeBytes);
   // An object without bytes has voters only, and any host can be one.
   if (sizeBytes > 0 && able.length < copies) {
-    throw noRoom(copies, sizeBytes, hosts, policy, able.length);
+    throw tooLittleSpace(name, sizeBytes, copies, hosts, policy);
   }
 
   const rank = (host: PlacementHost) => {
@@ -86,13 +82,13 @@ export function placeAnother(
     const strange = ({ host }: PlacementHost) => Number(!preferred.has(host));
     const [best] = inTurn(1, others, present, [fullness, strange, voteCount, lessFree]);
     if (best !== undefined) return { host: best.host, store: best.store, stores: [] };
-    throw new HoldfastError('no-capacity', 'no other host can be reached that could vote');
+    throw new HoldfastError('no-capacity', 'no other host is reachable that could be a voter');
   }
   const wish: Wish = { stripes, ...(deviceClass === undefined ? {} : { deviceClass }) };
   const able = offersOf(others, wish, copyBytes);
   const measures = [avoided, secondChoice, promised(copyBytes), componentCount, lessFree];
   const [best] = inTurn(1, able, present, measures);
-  if (best === undefined) throw noRoom(1, copyBytes, others, wish, 0);
+  if (best === undefined) throw tooLittleSpace('a new replica', copyBytes, 1, others, wish);
   const stores = best.stores ?? [];
   return { host: best.host, store: stores[0] ?? best.store, stores };
 }
@@ -167,44 +163,6 @@ const voteCount: Measure<PlacementHost> = ({ votes = 0 }) => votes;
 const avoided: Measure<Offer> = ({ isAvoided }) => Number(isAvoided);
 const secondChoice: Measure<Offer> = ({ isSecondChoice }) => (isSecondChoice ? 1 : 0);
 const lessFree: Measure<PlacementHost> = ({ freeBytes }) => -freeBytes;
-
-/** For error messages: how full a host is that has no room for a copy. */
-export function fillText(host: PlacementHost, wish: Wish): string {
-  const { deviceClass } = wish;
-  const devices = devicesAt(host).filter(
-    (device) => deviceClass === undefined || device.class === deviceClass,
-  );
-  if (devices.length === 0) return `${host.host}: has no ${deviceClass} device that can be used`;
-  const [first] = devices;
-  const texts = devices.map((device) => {
-    const { freeBytes, totalBytes, fullAtPercent = limits.fullAtPercent } = device;
-    const free = Math.max(0, freeBytes);
-    const where = devices.length === 1 && device === first ? '' : ` on ${device.name}`;
-    if (totalBytes === undefined) return `${free} bytes are free${where}`;
-    const bound = `no new object goes above ${fullAtPercent}%`;
-    return `${totalBytes - free} of ${totalBytes} bytes are used${where}, ${bound}`;
-  });
-  return `${host.host}: ${texts.join('; ')}`;
-}
-
-function noRoom(
-  copies: number,
-  sizeBytes: number,
-  hosts: readonly PlacementHost[],
-  wish: Wish,
-  able: number,
-): HoldfastError {
-  const without = hosts.filter(
-    (host) => host.kind === 'full' && offerOf(host, wish, sizeBytes).stores === null,
-  );
-  const details =
-    without.length === 0 ? '' : ` (${without.map((one) => fillText(one, wish)).join('; ')})`;
-  const where = wish.deviceClass === undefined ? '' : ` on ${wish.deviceClass} devices`;
-  return new HoldfastError(
-    'no-capacity',
-    `${copies} hosts with ${sizeBytes} free bytes${where} are needed, and there are ${able}${details}`,
-  );
-}
 
 /** The placement on hosts that are already chosen: `data` hold the copies, the others only vote. */
 export function placedOn(data: readonly Offer[], witnesses: readonly PlacementHost[]): Placed {

@@ -47,7 +47,9 @@ export function decodeChanges(
       read(one, host, incarnation),
     );
   } catch (cause) {
-    throw new HoldfastError('bad-request', `${host} sent no changes of records`, { cause });
+    throw new HoldfastError('bad-request', `${host} sent a malformed batch of record changes`, {
+      cause,
+    });
   }
 }
 

@@ -6,6 +6,7 @@ import { type Ballot, compareBallots, formatBallot } from '../../model/ballot.ts
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
+import { roundSize } from '../../model/quantities.ts';
 import {
   groupsOf,
   isQuorum,
@@ -26,14 +27,15 @@ import type { ChangeEnd } from '../../ports/probe.ts';
 import { lockOf } from './acceptor.ts';
 import { changeText, historyAfter } from './change-batch.ts';
 import type { AcceptorAnswer, History, Change as RecordChange } from './messages.ts';
-import type {
-  ChangeContext,
-  ChangeOptions,
-  Decide,
-  Decision,
-  Outcome,
-  Remembered,
-  Target,
+import {
+  type ChangeContext,
+  type ChangeOptions,
+  type Decide,
+  type Decision,
+  nameOf,
+  type Outcome,
+  type Remembered,
+  type Target,
 } from './outcome.ts';
 import { maxGrowth, type PatchText, patchBetween, unchanged } from './patch.ts';
 import { chooseQuorum, type Found, keepsLock, sameLock } from './quorum.ts';
@@ -117,7 +119,7 @@ export class Change {
   expire(): void {
     if (this.#finished) return;
     if (this.#writing || this.#pending.size > 0) return this.#finish(this.#unknown());
-    const what = `${this.#target.object} could not be changed in time: ${this.#lastReason}`;
+    const what = `The record of ${nameOf(this.#target)} could not be changed in time: ${this.#lastReason}`;
     this.#finish({ status: 'failed', error: new HoldfastError(this.#lastCode, what) });
   }
 
@@ -193,7 +195,7 @@ export class Change {
       return this.#retryLater();
     }
     if (unreachable && this.#pending.size === 0 && !this.#wasHasty(tally)) {
-      const what = `No majority of the voters of ${this.#target.object} answers (${reasons})`;
+      const what = `No quorum of the voters of ${nameOf(this.#target)} responds (${reasons})`;
       return this.#finish({ status: 'failed', error: new HoldfastError('inaccessible', what) });
     }
     this.#retryLater();
@@ -307,7 +309,7 @@ export class Change {
     const current = found.record;
     if (record.id !== object) return `The record of ${record.id} was written to ${object}`;
     if (!isVotingStep(current ?? this.#voting, record))
-      return `The voters of ${object} can not be changed so`;
+      return `Invalid change of the voters of ${nameOf(this.#target)}`;
     if (fromMemory && current !== null) this.#patch = patchBetween(current, record);
     const grown = (found.maxBytes ?? limits.maxRecordBytes) + maxGrowth(this.#patch);
     this.#maxBytes =
@@ -315,7 +317,7 @@ export class Change {
         ? grown
         : encoder.encode(JSON.stringify(record)).length;
     if (this.#maxBytes <= limits.maxRecordBytes) return null;
-    return `The record of ${object} has ${this.#maxBytes} bytes; at most ${limits.maxRecordBytes} are allowed`;
+    return `The record of ${nameOf(this.#target)} would be ${this.#maxBytes} bytes; the limit is ${roundSize(limits.maxRecordBytes)}`;
   }
 
   /** Proposes `record`: either the found record itself, or its replacement. */
@@ -451,7 +453,6 @@ export class Change {
   }
 
   #lockHeld(tally: Tally): Outcome {
-    const { object } = this.#target;
     const waits = tally.leased.map(({ remainingMs }) => remainingMs).sort((a, b) => a - b);
     const needed = majority(votersOf(this.#voting).length);
     const missing = Math.max(1, needed - tally.accepted.length);
@@ -459,7 +460,7 @@ export class Change {
     const holder = tally.leased.find(({ lock }) => lock !== null)?.lock?.holder ?? 'another host';
     const error = new HoldfastError(
       'lock-held',
-      `The lock of ${object} is held by ${holder}, whose lease runs for ${Math.ceil(remainingMs)} ms more`,
+      `The lock of ${nameOf(this.#target)} is held by ${holder}, whose lease runs for ${Math.ceil(remainingMs)} ms more`,
     );
     return { status: 'failed', error, remainingMs };
   }
@@ -500,7 +501,7 @@ export class Change {
   }
 
   #unknown(): Outcome {
-    const what = `Whether ${this.#target.object} was changed is not known: ${this.#lastReason}`;
+    const what = `It is unknown whether ${nameOf(this.#target)} was changed: ${this.#lastReason}`;
     return { status: 'failed', error: new HoldfastError('outcome-unknown', what) };
   }
 

@@ -19,6 +19,14 @@ export interface Target {
   readonly voting: Voting;
   /** Voters without a state of the object make one: the object is new, or they may have missed its creation. */
   readonly create?: boolean;
+  /** The record as far as the caller knows it; used only to name the object in errors. */
+  readonly known?: ObjectRecord;
+}
+
+/** For errors: `VM web`, `disk0`, or the object's id. */
+export function nameOf({ object, known }: Target): string {
+  if (known?.kind === 'namespace') return `VM ${known.name}`;
+  return known?.kind === 'disk' ? known.name : `object ${object}`;
 }
 
 /** A decision that writes the very object that was given keeps the record: its history stays as it is. */

@@ -76,5 +76,5 @@ function answerTo<Answer>(reply: TypedReply<Answer>) {
 /** Refuses a record without voters: a stored one must be usable at the next start. */
 function assertRecord(record: ObjectRecord): void {
   if (Array.isArray(record?.voters)) return;
-  throw new HoldfastError('bad-request', 'A record names its voters');
+  throw new HoldfastError('bad-request', 'A record must name its voters');
 }

@@ -134,12 +134,12 @@ it("refuses another host's device, and says whose it is", async () => {
   await first.boot();
   await cluster.run(1000);
   const own = first.manager.hosts()[0]?.devices[1];
-  expect(own?.problem).toContain('belongs to the host host-2');
+  expect(own?.problem).toContain('belongs to host host-2');
   expect(places(disk(cluster, 'quick'))[1]).toBe('host-2 nvme active');
   cluster.assertSafe();
 });
 
-it('refuses a VM where no host has room on devices of its class, naming them', async () => {
+it('refuses a VM if no host has space on devices of its class, and names the largest offer', async () => {
   const cluster = await twoVms();
   const { manager } = cluster.machine('host-1');
   const disks = [{ sizeBytes: 9 * GiB }];
@@ -147,7 +147,7 @@ it('refuses a VM where no host has room on devices of its class, naming them', a
     cluster.wait(manager.createVm({ name: 'big', memoryBytes: 64 * MiB, disks, policy }));
   await expect(make(fast)).rejects.toMatchObject({
     code: 'no-capacity',
-    message: expect.stringMatching(/on fast devices are needed.*host-1: .*host-2: /),
+    message: expect.stringMatching(/free on fast devices of 2 hosts; .*the most/),
   });
   // Without a class the large ones are taken, which have room.
   await make(any);

@@ -78,7 +78,7 @@ describe('a full disk', () => {
         (error: Error) => error.message,
       ),
     );
-    expect(answer).toMatch(/free bytes are needed/);
+    expect(answer).toMatch(/needs .* free on 2 hosts/);
     expect(
       cluster.machines.map(
         (machine) =>

@@ -1,0 +1,83 @@
+// The errors of placement. Each says what the object needs and how close the cluster comes to that, for example
+// "disk0 needs 10 TiB free on 2 hosts; the most is 76 GiB (h1)".
+
+import { HoldfastError } from '../../model/errors.ts';
+import { limits } from '../../model/limits.ts';
+import { hostsNeeded, type StoragePolicy } from '../../model/policy.ts';
+import { roundSize } from '../../model/quantities.ts';
+import { devicesAt, largestFit, offerOf, type PlacementHost, type Wish } from './offers.ts';
+
+export function tooFewHosts(
+  name: string,
+  policy: StoragePolicy,
+  reachable: readonly PlacementHost[],
+): HoldfastError {
+  const need = `${name} needs ${counted(hostsNeeded(policy), 'host')} for failuresToTolerate ${policy.failuresToTolerate}`;
+  const have =
+    reachable.length === 0
+      ? 'none is available'
+      : `only ${listed(reachable)} ${reachable.length === 1 ? 'is' : 'are'} available`;
+  return new HoldfastError('policy-unsatisfiable', `${need}; ${have}`);
+}
+
+/** Fewer than `replicas` of the `candidates` have space for a replica. */
+export function tooLittleSpace(
+  name: string,
+  sizeBytes: number,
+  replicas: number,
+  candidates: readonly PlacementHost[],
+  wish: Wish,
+): HoldfastError {
+  const eligible = candidates.filter((host) => host.kind === 'full' && hasDevice(host, wish));
+  const able = eligible.filter((host) => offerOf(host, wish, sizeBytes).stores !== null);
+  const [best] = eligible
+    .filter((host) => !able.includes(host))
+    .map((host) => ({ host, bytes: largestFit(host, wish) }))
+    .sort((a, b) => b.bytes - a.bytes);
+
+  const clauses = [`${needs(name, sizeBytes, wish)} ${counted(replicas, 'host')}`];
+  if (able.length > 0)
+    clauses.push(`only ${listed(able)} ${able.length === 1 ? 'has' : 'have'} that`);
+  if (best === undefined) {
+    clauses.push(`no ${able.length > 0 ? 'other ' : ''}available host has a ${deviceKind(wish)}`);
+  } else {
+    const most = `the most ${able.length > 0 ? 'elsewhere ' : ''}is ${roundSize(best.bytes)}`;
+    clauses.push(`${most} (${best.host.host})${reserveNote(best.host, wish, sizeBytes)}`);
+  }
+  return new HoldfastError('no-capacity', clauses.join('; '));
+}
+
+/** The text for a host that was chosen for a replica and has no space for it. */
+export function pinnedShortage(
+  name: string,
+  sizeBytes: number,
+  host: PlacementHost,
+  wish: Wish,
+): string {
+  const has = hasDevice(host, wish)
+    ? `${roundSize(largestFit(host, wish))}${reserveNote(host, wish, sizeBytes)}`
+    : `no ${deviceKind(wish)}`;
+  return `${needs(name, sizeBytes, wish)} ${host.host}, which has ${has}`;
+}
+
+function needs(name: string, sizeBytes: number, { deviceClass }: Wish): string {
+  const where = deviceClass === undefined ? 'on' : `on ${deviceClass} devices of`;
+  return `${name} needs ${roundSize(sizeBytes)} free ${where}`;
+}
+
+/** Explains a refusal that the free space in `host list` would seem to contradict. */
+function reserveNote(host: PlacementHost, wish: Wish, sizeBytes: number): string {
+  if (largestFit(host, wish, ({ freeBytes }) => freeBytes) < sizeBytes) return '';
+  const [{ fullAtPercent = limits.fullAtPercent } = {}] = devicesAt(host);
+  return `, because new disks may fill a device only to ${fullAtPercent}%`;
+}
+
+function hasDevice(host: PlacementHost, { deviceClass }: Wish): boolean {
+  return devicesAt(host).some(
+    (device) => deviceClass === undefined || device.class === deviceClass,
+  );
+}
+
+const deviceKind = ({ deviceClass }: Wish) => `usable ${deviceClass ?? 'storage'} device`;
+const counted = (count: number, noun: string) => `${count} ${noun}${count === 1 ? '' : 's'}`;
+const listed = (hosts: readonly PlacementHost[]) => hosts.map(({ host }) => host).join(', ');
