@@ -17,7 +17,7 @@ import { usualThresholds } from './devices/fullness.ts';
 import { measured } from './devices/measured-disk.ts';
 import { type DeviceOptions, openMainStore, openPool } from './devices/open.ts';
 import { deviceWith } from './devices/report.ts';
-import { createAges } from './devices/rollback-detector.ts';
+import { createRollbackDetector } from './devices/rollback-detector.ts';
 import { type AccessibleVms, createAccessibleVms } from './directory/accessible-vms.ts';
 import { createDirectory, type DirectoryEntry } from './directory/directory.ts';
 import { isSupported } from './directory/needs.ts';
@@ -39,11 +39,11 @@ import { Janitor } from './objects/janitor.ts';
 import { createMetadata } from './objects/metadata.ts';
 import { ObjectViews } from './objects/object-views.ts';
 import { VmRemover } from './objects/remove.ts';
-import { createResyncNews } from './objects/resync-progress.ts';
+import { createResyncReports } from './objects/resync-progress.ts';
 import { VmViews } from './objects/vm-views.ts';
 import { watchVms } from './objects/watches.ts';
 import { UnfitDevices } from './placement/device-backoff.ts';
-import { devicesAt, lessAwaited, roomOn, withCopiesMade } from './placement/offers.ts';
+import { devicesAt, lessAwaited, roomOn, withReplicasBuilt } from './placement/offers.ts';
 import { createSites } from './placement/sites.ts';
 import { trackUsage } from './placement/usage.ts';
 import { createRegisters } from './register/registers.ts';
@@ -101,7 +101,13 @@ async function openLocalState(options: StoreOptions) {
   const isMember = (host: HostId) => options.members().some((member) => member.host === host);
 
   const disk = measured(options.disk, clock);
-  const rollbacks = createAges({ peer, clock, random, log, intervalMs: timings.agingIntervalMs });
+  const rollbacks = createRollbackDetector({
+    peer,
+    clock,
+    random,
+    log,
+    intervalMs: timings.agingIntervalMs,
+  });
   const opening = { self, clock, random, log, disk, rollbacks, emit };
   const journal = await openMainStore(options, opening);
   const isDamaged = journal instanceof HoldfastError;
@@ -218,7 +224,7 @@ function addDisks(parts: WithConsensus) {
 function addViews(parts: WithDisks) {
   const { options, peer, clock, timings, directory, usage, heartbeats, isReachable, disks } = parts;
   const accessibleVms = createAccessibleVms(directory, isReachable);
-  const resyncReports = createResyncNews({
+  const resyncReports = createResyncReports({
     ...{ peer, clock, own: disks.resyncs },
     ownOf(object) {
       const record = directory.disk(object);
@@ -259,7 +265,7 @@ function addVmObjects(parts: WithViews) {
   const components = wireComponents(parts);
   const remover = new VmRemover({
     ...{ self, directory, records, locks, holder },
-    fetchFromAll: (objects) => sync.learnFrom(memberHosts(), objects),
+    fetchFromAll: (objects) => sync.fetchFrom(memberHosts(), objects),
     isGone: ({ host, store }) => absence.isGone(host, store),
     isRemoved: ({ host }) => options.isRemoved(host),
     isReplaced: ({ host, store }) => absence.isReplaced(host, store),
@@ -367,7 +373,7 @@ function wireRepair(parts: WithVmObjects, policyChange: ReturnType<typeof create
   const { self, peer, clock, log, probe, timings, emit, directory, records, holder } = parts;
   const { heartbeats, isReachable, disks, deviceBackoff, absence, sites, hostViews } = parts;
   const placementHosts = () =>
-    hostViews.placementHosts().map((host) => deviceBackoff.fitOf(withCopiesMade(host)));
+    hostViews.placementHosts().map((host) => deviceBackoff.apply(withReplicasBuilt(host)));
   return createRepair({
     ...{ self, clock, timings, emit, directory, holder, absence, sites },
     log: log.child('repair'),

@@ -131,11 +131,11 @@ describe('a machine that sleeps', () => {
     });
     const beat = { incarnation: 1, leaseDurationMs: 4000, lapsed: [], store: { id: 's' } };
     awakeMs += 60_000;
-    voter.heard(a, { ...beat, sequence: 1 } as never);
+    voter.onHeartbeat(a, { ...beat, sequence: 1 } as never);
     voter.confirmed(record);
     sleptMs += 1900;
     awakeMs += 50;
-    expect(voter.heard(a, { ...beat, sequence: 2 } as never)).not.toBeNull();
+    expect(voter.onHeartbeat(a, { ...beat, sequence: 2 } as never)).not.toBeNull();
     awakeMs += 150;
     expect(voter.remainingMs(record)).toBe(3850);
   });

@@ -103,11 +103,11 @@ async function host(
       capacityBytes: null,
       id: () => storeId('main'),
       problem: () => null,
-      trouble: () => null,
+      writeProblem: () => null,
     },
     ports: names.map((name, index) => port(name, ids[index] ?? null, change)),
     thresholds: usualThresholds,
-    ages: { check: async () => {}, opened: async () => () => {}, stop() {} },
+    rollbacks: { check: async () => {}, opened: async () => () => {}, stop() {} },
     usage: () => ({ placedBytes: 0, awaitedBytes: 0, components: 0, votes: 0 }),
     emit: (type, text) => told.push(`${type} ${text}`),
   });

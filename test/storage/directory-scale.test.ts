@@ -93,7 +93,7 @@ describe('a directory of 10,000 VMs with two disks each', () => {
     for (const entry of records()) directory.update(entry);
     const bytes = usedBytes() - before;
     expect(directory.namespaces().length).toBe(vmCount);
-    expect(accessibleVms.takeNews().length).toBe(vmCount);
+    expect(accessibleVms.takeNewlyAccessible().length).toBe(vmCount);
     expect([...usage.places()].length).toBe(3);
     expect(bytes / MiB).toBeLessThan(64);
     expect(bytes / MiB).toBeGreaterThan(10); // less would mean that something else was measured

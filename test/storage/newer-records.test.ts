@@ -6,7 +6,7 @@ import { timings } from '../../src/model/limits.ts';
 import { votingOf } from '../../src/model/record.ts';
 import { noProbe } from '../../src/ports/probe.ts';
 import { createProposer } from '../../src/storage/register/proposer.ts';
-import { Patience } from '../../src/storage/register/timeouts.ts';
+import { VoterTimeouts } from '../../src/storage/register/timeouts.ts';
 import { LeaseWorld } from '../support/lease-world.ts';
 
 const repairDelayMs = 5000;
@@ -31,7 +31,7 @@ async function writeAsNewerBuild(known, change, { create = false, isAnnounced = 
   proposals += 1;
   const proposer = createProposer({
     ...{ peer, clock, random: world.random, probe: noProbe, timings },
-    patience: new Patience(timings, () => 0),
+    timeouts: new VoterTimeouts(timings, () => 0),
     incarnation: incarnation(proposals),
     onCommitted(record, ballot) {
       for (const host of isAnnounced ? peer.connected() : []) {

@@ -18,7 +18,7 @@ import { createPeer, type Peer } from '../../src/peer/peer.ts';
 import type { Clock } from '../../src/ports/clock.ts';
 import { noProbe } from '../../src/ports/probe.ts';
 import { createProposer } from '../../src/storage/register/proposer.ts';
-import { Patience } from '../../src/storage/register/timeouts.ts';
+import { VoterTimeouts } from '../../src/storage/register/timeouts.ts';
 import { createStore, type Store } from '../../src/storage/store.ts';
 import { MemoryDisk } from './memory-disk.ts';
 import { MemoryNetwork } from './memory-network.ts';
@@ -196,7 +196,7 @@ export class LeaseHost {
       random,
       probe: noProbe,
       timings,
-      patience: new Patience(timings, () => 0),
+      timeouts: new VoterTimeouts(timings, () => 0),
       incarnation: incarnation(1_000_000 + this.#runs),
       onCommitted: (record, ballot) => {
         const entries = [{ record, ballot }] as unknown as JsonValue;

@@ -1,4 +1,4 @@
-// How far a copy of a disk's data is, how fast it gets on, and when it is likely to be done.
+// Progress of a resync or rebuild: bytes done, throughput and estimated time left.
 
 import type { Clock } from '../../ports/clock.ts';
 

@@ -4,13 +4,13 @@ import { expect, it } from 'vitest';
 import { LeaseWorld } from '../../../test/support/lease-world.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
 import type { Store } from '../store.ts';
-import { fillOf, usualThresholds, watchFill } from './fullness.ts';
+import { fillOf, usualThresholds, watchFullness } from './fullness.ts';
 
 const MiB = 2 ** 20;
 
 it('tells of each threshold once, and of room only when it is clearly back', () => {
   const told: string[] = [];
-  const look = watchFill({
+  const look = watchFullness({
     device: 'device of h1',
     thresholds: usualThresholds,
     emit: (type, text) => void told.push(`${type} ${text}`),

@@ -1,6 +1,6 @@
-// Reports how full a host's device is, before it hurts: once when it is nearly full, once when it is full for new
-// objects, and once when there is room again. A device that is full in this sense still has space: objects that are
-// there can go on writing, up to the last byte.
+// Utilisation thresholds of a device, with hysteresis: one event when it is nearly full, one when it is full for new
+// objects, and one when it has free space again. A device that is full in this sense still has space: existing objects
+// can keep writing, up to the last byte.
 
 import type { EventType } from '../../model/events.ts';
 import { limits } from '../../model/limits.ts';
@@ -27,7 +27,7 @@ export const usualThresholds: FillThresholds = {
 
 /** How much emptier a device must get before the all-clear. Without this margin a device around a threshold would be
  * reported again and again. */
-const backPercent = 2;
+const hysteresisPercent = 2;
 
 function usedPercent({ totalBytes, freeBytes }: Space): number {
   return totalBytes <= 0 ? 0 : (100 * (totalBytes - Math.max(0, freeBytes))) / totalBytes;
@@ -40,7 +40,7 @@ export function fillOf(space: Space, thresholds: FillThresholds = usualThreshold
 }
 
 /** Returns a function that is called with the device's space now and then, and reports what has changed. */
-export function watchFill(options: {
+export function watchFullness(options: {
   /** The device's name in the reports: `device of h1`. */
   readonly device: string;
   readonly thresholds: FillThresholds;
@@ -48,16 +48,19 @@ export function watchFill(options: {
 }): (space: Space) => void {
   const { device: name, thresholds, emit } = options;
   const order: readonly Fill[] = ['ok', 'nearFull', 'full'];
-  let told: Fill = 'ok';
+  let reported: Fill = 'ok';
 
   return (space) => {
     const now = fillOf(space, thresholds);
-    if (now === told) return;
-    const isWorse = order.indexOf(now) > order.indexOf(told);
-    const later = { ...space, freeBytes: space.freeBytes - (space.totalBytes * backPercent) / 100 };
+    if (now === reported) return;
+    const isWorse = order.indexOf(now) > order.indexOf(reported);
+    const later = {
+      ...space,
+      freeBytes: space.freeBytes - (space.totalBytes * hysteresisPercent) / 100,
+    };
     // The margin applies from `full` to `nearFull`, too.
-    if (!isWorse && fillOf(later, thresholds) === told) return;
-    told = now;
+    if (!isWorse && fillOf(later, thresholds) === reported) return;
+    reported = now;
     const used = space.totalBytes - Math.max(0, space.freeBytes);
     const device = `${roundSize(used)} of ${roundSize(space.totalBytes)} used (${Math.floor(usedPercent(space))}%)`;
     if (now === 'full') {

@@ -1,24 +1,25 @@
-// What a device has lived through, in a small file on the device that is replaced as a whole. Part of that is only lost
-// if the device goes back to an earlier state of itself. See docs/protocols/age.md.
+// The generation of a device: a counter that only grows, with the daemon runs in which it grew. It is kept in a small
+// file that is replaced atomically, so it decreases only if the whole device is rolled back. The file and the messages
+// call a generation an "age". See docs/protocols/age.md.
 
 import { crc32 } from '../../model/crc32.ts';
 import type { HostId, StoreId } from '../../model/ids.ts';
 import { DiskError, type LocalDisk } from '../../ports/disk.ts';
 import { readFrom, syncFile, writeTo } from '../../ports/disk-calls.ts';
 
-/** One start of a daemon, and the age that the device reached by its end or has reached so far. */
+/** One start of a daemon, and the generation that the device reached by its end or has reached so far. */
 type Run = readonly [name: string, age: number];
 
-export interface DeviceAge {
+export interface DeviceGeneration {
   readonly device: StoreId;
   /** The latest runs, in their order. */
   readonly runs: readonly Run[];
-  /** For runs that are not listed, all ages up to this one count as lived through. */
+  /** For runs that are not listed, all generations up to this one count as reached. */
   readonly beforeThem: number;
 }
 
-/** An age that a host was told of another host's device. */
-export interface Remembered {
+/** A generation that a host has seen of another host's device. */
+export interface SeenGeneration {
   readonly device: StoreId;
   readonly host: HostId;
   readonly run: string;
@@ -26,41 +27,48 @@ export interface Remembered {
 }
 
 /** The file on a device. */
-export interface AgeFile extends DeviceAge {
-  /** Why the device is refused: it has turned out to be older than others remember it. Null: it is not refused. */
+export interface AgeFile extends DeviceGeneration {
+  /** Why the device is refused: it has turned out to be rolled back. Null: it is not refused. */
   readonly refusal: string | null;
   /** What this host remembers of other hosts' devices, kept for its next start. */
-  readonly remembered: readonly Remembered[];
+  readonly remembered: readonly SeenGeneration[];
 }
 
 /** More runs than a device goes through while another host is away for weeks. */
-const mostRuns = 50;
+const maxRuns = 50;
 const encoder = new TextEncoder();
 export const ageFile = 'age';
 const draftFile = 'age.new';
 
-export function hasLived({ runs, beforeThem }: DeviceAge, { run, age }: Remembered): boolean {
+export function hasReached(
+  { runs, beforeThem }: DeviceGeneration,
+  { run, age }: SeenGeneration,
+): boolean {
   const known = runs.find(([name]) => name === run);
   return age <= (known?.[1] ?? beforeThem);
 }
 
-/** The age after the next step of the device's life, which this run has seen. */
-export function older<Age extends DeviceAge>(age: Age, run: string): Age {
+/** The next generation, reached in this run. */
+export function nextGeneration<Age extends DeviceGeneration>(age: Age, run: string): Age {
   const [name, last] = age.runs.at(-1) ?? [run, age.beforeThem];
   const runs = [...(name === run ? age.runs.slice(0, -1) : age.runs), [run, last + 1] as const];
-  const [forgotten] = runs.length > mostRuns ? runs : [];
+  const [forgotten] = runs.length > maxRuns ? runs : [];
   const beforeThem = Math.max(age.beforeThem, forgotten?.[1] ?? 0);
-  return { ...age, runs: runs.slice(-mostRuns), beforeThem };
+  return { ...age, runs: runs.slice(-maxRuns), beforeThem };
 }
 
 /** Rejects with a `DiskError`. */
-export async function readAge(disk: LocalDisk, device: StoreId, nowMs: number): Promise<AgeFile> {
+export async function readGeneration(
+  disk: LocalDisk,
+  device: StoreId,
+  nowMs: number,
+): Promise<AgeFile> {
   const none = { device, runs: [], beforeThem: 0, refusal: null, remembered: [] };
   const text = await readText(disk);
   if (text === null) return none;
   const [content = '', sum] = text.split('\n');
-  // A damaged file proves nothing against the device. So its age continues from the present time in milliseconds, which
-  // is a higher number than any age that was told before.
+  // A damaged file proves nothing against the device. So its generation continues from the present time in
+  // milliseconds, which is higher than any that was sent before.
   if (checksum(content) !== sum) return { ...none, beforeThem: nowMs };
   const found = JSON.parse(content) as AgeFile;
   // The file may have been left over when the rest of the device was emptied.
@@ -69,7 +77,7 @@ export async function readAge(disk: LocalDisk, device: StoreId, nowMs: number): 
 
 /** Resolves when the file is durable. Rejects with a `DiskError`; then the old file stays, or is damaged on a device that
  * is full and fails, too. */
-export async function writeAge(disk: LocalDisk, age: AgeFile): Promise<void> {
+export async function writeGeneration(disk: LocalDisk, age: AgeFile): Promise<void> {
   try {
     await writeInto(disk, draftFile, encode(age), true);
   } catch (error) {
@@ -79,7 +87,7 @@ export async function writeAge(disk: LocalDisk, age: AgeFile): Promise<void> {
   await disk.rename(draftFile, ageFile);
 }
 
-/** Writes into the present file, which a full device takes, with as much of what is remembered as there is room for. If
+/** Writes into the present file, which a full device takes, with as much of what is remembered as fits. If
  * the machine fails meanwhile the file is damaged, and proves nothing against the device. */
 async function overwrite(disk: LocalDisk, age: AgeFile): Promise<void> {
   const file = await disk.open(ageFile, { create: false });
@@ -113,7 +121,7 @@ async function writeInto(
   }
 }
 
-/** Null: there is no file. Empty: it can not be read, even after several attempts. */
+/** Null: there is no file. Empty: it cannot be read, even after several attempts. */
 async function readText(disk: LocalDisk, attempts = 10): Promise<string | null> {
   try {
     const file = await disk.open(ageFile, { create: false });

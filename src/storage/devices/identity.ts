@@ -1,6 +1,6 @@
-// Says whose a device is: a small file in its root, written when an operator makes the device one of this host's, and
-// never by a daemon that finds an empty folder. An empty folder in the place of a device means that the device is not
-// mounted. What was written there would be hidden, and missed, as soon as the device is mounted.
+// The label of a data device: a small file in its root that names cluster, host and device id. It is written when an
+// operator adds the device, and never by a daemon that finds an empty folder. An empty folder means that the device is
+// not mounted: what was written there would be hidden, and missed, as soon as the device is mounted.
 
 import { crc32 } from '../../model/crc32.ts';
 import { HoldfastError } from '../../model/errors.ts';
@@ -15,7 +15,7 @@ export interface DeviceIdentity {
   readonly host: HostId;
   /** The id by which components name the device as their store. */
   readonly device: StoreId;
-  /** How often the device was given up and taken back while the machine ran. Each time, unsynced writes may be lost. */
+  /** How often the device failed and came back while the machine ran. Each time, unsynced writes may be lost. */
   readonly losses: number;
 }
 

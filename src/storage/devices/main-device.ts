@@ -1,16 +1,16 @@
-// Watches whether the main device of this host takes writes. The journal learns only of its own writes: one that fails
-// refuses one batch, and while nobody writes nothing fails. So the device is tried out regularly: other hosts have to
-// know that its vote and its copies are missing before they need them. Removed files take writes as long as they are
-// open, so the trial also checks that the journal is still there.
+// Health probe of this host's main device. The journal learns only of its own writes: one that fails refuses one batch,
+// and an idle journal sees no failure. So the device is probed regularly: other hosts have to know that its vote and
+// its replicas are missing before they need them. Deleted files accept writes as long as they are open, so the probe
+// also checks that the journal still exists.
 
 import type { Clock, Timer } from '../../ports/clock.ts';
 import type { LocalDisk } from '../../ports/disk.ts';
 import type { Journal } from '../journal/journal.ts';
-import { lookEveryMs, silentLooks, tryOut } from './pooled-device.ts';
+import { lookEveryMs, maxProbeIntervals, tryOut } from './pooled-device.ts';
 
 export interface MainDeviceWatch {
   /** Why the device takes no writes, or null. What can still be read there is read all the same. */
-  trouble(): string | null;
+  writeProblem(): string | null;
   start(): void;
   stop(): void;
 }
@@ -20,36 +20,36 @@ export function watchMainDevice(options: {
   readonly disk: LocalDisk;
   /** If the journal is null or has failed, nothing is written to the device any more before the next start. */
   readonly journal: Journal | null;
-  /** `trouble` is null when the device works again. */
-  readonly onChange: (trouble: string | null) => void;
+  /** `problem` is null when the device works again. */
+  readonly onChange: (problem: string | null) => void;
 }): MainDeviceWatch {
   const { clock, disk, journal } = options;
   let timer: Timer | null = null;
-  let trouble: string | null = null;
-  /** How many looks have passed since the present trial began; null: no trial is under way. */
+  let problem: string | null = null;
+  /** How many intervals have passed since the present probe began; null: no probe is in flight. */
   let waited: number | null = null;
 
-  function say(now: string | null): void {
-    const isNews = (trouble === null) !== (now === null);
-    trouble = now;
-    if (isNews) options.onChange(now);
+  function setProblem(now: string | null): void {
+    const hasChanged = (problem === null) !== (now === null);
+    problem = now;
+    if (hasChanged) options.onChange(now);
   }
 
-  function look(): void {
-    timer = clock.after(lookEveryMs, look);
+  function poll(): void {
+    timer = clock.after(lookEveryMs, poll);
     if (waited !== null) {
       waited += 1;
-      if (waited >= silentLooks) say('it does not answer');
+      if (waited >= maxProbeIntervals) setProblem('it does not answer');
       return;
     }
     if (journal === null || journal.failure !== null) return;
     waited = 0;
     journal
-      .assertThere()
+      .assertExists()
       .then(() => tryOut(disk).catch(() => tryOut(disk))) // a single error does not mean that the device has failed
       .then(
-        () => say(null),
-        (error: unknown) => say(error instanceof Error ? error.message : String(error)),
+        () => setProblem(null),
+        (error: unknown) => setProblem(error instanceof Error ? error.message : String(error)),
       )
       .finally(() => {
         waited = null;
@@ -57,8 +57,8 @@ export function watchMainDevice(options: {
   }
 
   return {
-    trouble: () => trouble,
-    start: look,
+    writeProblem: () => problem,
+    start: poll,
     stop: () => timer?.cancel(),
   };
 }

@@ -1,5 +1,5 @@
-// A device as its host uses it, observed in two ways: how long a small write and its sync take, and which operations
-// fail. Nothing is written only to be measured; one write is timed at a time.
+// Wraps a device to observe two things: the latency of a small write plus its sync, and which operations fail. Nothing
+// is written only to be measured; one write is timed at a time.
 
 import { type InLine, Line } from '../../model/linked-list.ts';
 import type { Clock } from '../../ports/clock.ts';

@@ -2,14 +2,14 @@
 // generation an "age".
 
 import type { Message } from '../../peer/typed-peer.ts';
-import type { DeviceAge, Remembered } from './generation.ts';
+import type { DeviceGeneration, SeenGeneration } from './generation.ts';
 
 export interface DeviceMessages {
   /** One-way. */
   'storage.ages': Message<{
     /** Generations of the sender's devices, as far as they are durable. */
-    readonly ages: readonly DeviceAge[];
+    readonly ages: readonly DeviceGeneration[];
     /** The generations that the sender has seen of the receiver's devices. */
-    readonly remembered: readonly Remembered[];
+    readonly remembered: readonly SeenGeneration[];
   }>;
 }

@@ -17,7 +17,7 @@ import { type FillThresholds, usualThresholds } from './fullness.ts';
 import { type MainDeviceWatch, watchMainDevice } from './main-device.ts';
 import type { MeasuredDisk } from './measured-disk.ts';
 import { type HostDevices, openDevices } from './pool.ts';
-import type { Ages, TooOld } from './rollback-detector.ts';
+import type { OnRollback, RollbackDetector } from './rollback-detector.ts';
 
 /** Folder on the main device that holds the host's votes. */
 export const storeFolder = 'registers';
@@ -39,7 +39,7 @@ export interface DeviceOptions {
   /** The build that opens the store; absent: this one. */
   readonly build?: Build;
   /** Called when the main device turns out to be rolled back: the host must not answer any more requests. */
-  readonly tooOld: TooOld;
+  readonly tooOld: OnRollback;
 }
 
 export interface OpenContext {
@@ -49,7 +49,7 @@ export interface OpenContext {
   readonly log: Log;
   /** The main device, with its latency measured. */
   readonly disk: MeasuredDisk;
-  readonly rollbacks: Ages;
+  readonly rollbacks: RollbackDetector;
   readonly emit: (type: EventType, text: string) => void;
 }
 
@@ -120,11 +120,11 @@ export async function openPool(
       capacityBytes: options.capacityBytes,
       id: () => opened?.superblock.state.store ?? null,
       problem: () => storeFailure(journal)?.message ?? null,
-      trouble: mainDevice.trouble,
+      writeProblem: mainDevice.writeProblem,
     },
     ports: options.devices ?? [],
     thresholds: options.thresholds ?? usualThresholds,
-    ages: rollbacks,
+    rollbacks,
     usage: usage.of,
     emit,
   });

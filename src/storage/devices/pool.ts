@@ -1,5 +1,5 @@
-// All devices of this host, as their users see them: the main one, which holds the registers and the journal, and
-// further ones. Each fails by itself, without effect on the others.
+// The device pool of this host: the main device, which holds the registers and the journal, and any data devices. Each
+// fails independently of the others.
 
 import { type DeviceClass, mainDeviceName, usualClass } from '../../model/device.ts';
 import type { EventType } from '../../model/events.ts';
@@ -9,11 +9,11 @@ import type { DevicePort } from '../../ports/device.ts';
 import type { LocalDisk } from '../../ports/disk.ts';
 import type { Log } from '../../ports/log.ts';
 import type { StoreUsage } from '../placement/usage.ts';
-import { type FillThresholds, watchFill } from './fullness.ts';
+import { type FillThresholds, watchFullness } from './fullness.ts';
 import type { MeasuredDisk } from './measured-disk.ts';
-import { PooledDevice, rounded, spaceOf, whatIsFree } from './pooled-device.ts';
+import { currentSpace, PooledDevice, rounded, spaceOf } from './pooled-device.ts';
 import { type DeviceReport, nameOf, type StoreReport } from './report.ts';
-import type { Ages } from './rollback-detector.ts';
+import type { RollbackDetector } from './rollback-detector.ts';
 
 /** A device, for code that keeps components on it. */
 export interface Device {
@@ -67,21 +67,21 @@ export interface MainDevice {
   /** Why the device is not used, or null. */
   readonly problem: () => string | null;
   /** Why the device takes no writes, or null. */
-  readonly trouble: () => string | null;
+  readonly writeProblem: () => string | null;
 }
 
 export interface HostDevices extends DevicePool {
   report(): StoreReport;
-  /** `letGo` closes what is open on a device. A device that hangs is not waited for. It stays locked until it has
+  /** `release` closes what is open on a device. A device that hangs is not waited for. It stays locked until it has
    * answered, so that what it still does comes before anything that the next run asks of it. */
-  stop(letGo: (device: Device) => Promise<void>): Promise<void>;
+  stop(release: (device: Device) => Promise<void>): Promise<void>;
 }
 
 /** With less free space the main device counts as full: the journal grows with each new vote. */
-const leastFreeBytes = 1024 * 1024;
+const minFreeBytes = 1024 * 1024;
 /** How long a host waits for its devices to be opened at its start and closed at its end. A device that takes longer is
  * not lost, and the leases of the host's guests last only seconds. */
-const patienceMs = 500;
+const openCloseTimeoutMs = 500;
 
 /** Resolves when all devices were tried, or some take too long. */
 export async function openDevices(options: {
@@ -92,17 +92,17 @@ export async function openDevices(options: {
   readonly main: MainDevice;
   readonly ports: readonly DevicePort[];
   readonly thresholds: FillThresholds;
-  readonly ages: Ages;
+  readonly rollbacks: RollbackDetector;
   /** What a store holds, by the records. */
   readonly usage: (store: StoreId | null) => StoreUsage;
   readonly emit: (type: EventType, text: string) => void;
 }): Promise<HostDevices> {
-  const { self, clock, main, ages, usage, emit } = options;
+  const { self, clock, main, rollbacks, usage, emit } = options;
   const log = options.log.child('devices');
   const listeners: ((device: Device) => void)[] = [];
-  const fills = new Map<string, ReturnType<typeof watchFill>>();
+  const fullnessChecks = new Map<string, ReturnType<typeof watchFullness>>();
   /** Devices that were reported as not used. */
-  const told = new Set<Device>();
+  const reportedFailed = new Set<Device>();
   const only = soleDevice(main.disk, main.problem);
   const [mainDevice] = only.devices as [Device];
   const pooled: readonly PooledDevice[] = options.ports.map(
@@ -114,7 +114,7 @@ export async function openDevices(options: {
         self,
         isTaken: (id, by) =>
           main.id() === id || pooled.some((one) => one !== by && one.id === id && !one.isAway),
-        ages,
+        rollbacks,
         usage,
         onChange: changed,
       }),
@@ -126,12 +126,12 @@ export async function openDevices(options: {
     }
     const what = `The device ${device.name} of ${self}`;
     if (device.problem !== null) {
-      // Another look at a device that is not used may find another reason, which is no news.
-      if (told.has(device)) return;
-      told.add(device);
+      // Another probe of a failed device may find another reason, which is not worth an event.
+      if (reportedFailed.has(device)) return;
+      reportedFailed.add(device);
       log.error(`${what} is not used: ${device.problem}`);
       emit('storage.deviceFailed', `${what} is not used: ${device.problem}`);
-    } else if (told.delete(device)) {
+    } else if (reportedFailed.delete(device)) {
       log.info(`${what} is used again`);
       emit('storage.deviceBack', `${what} is used again`);
     }
@@ -140,35 +140,35 @@ export async function openDevices(options: {
 
   function ofMain(): StoreReport {
     const latencyMs = main.disk.latencyMs();
-    const space = whatIsFree(main.disk);
+    const space = currentSpace(main.disk);
     return {
       id: main.id(),
-      problem: main.problem() ?? main.trouble(),
+      problem: main.problem() ?? main.writeProblem(),
       ...spaceOf(space, main.capacityBytes, usage(main.id())),
-      ...(space.freeBytes < leastFreeBytes ? { isFull: true } : {}),
+      ...(space.freeBytes < minFreeBytes ? { isFull: true } : {}),
       ...(main.class === usualClass ? {} : { class: main.class }),
       ...(latencyMs === null ? {} : { latencyMs: rounded(latencyMs) }),
     };
   }
 
-  function lookAtFill(report: DeviceReport): void {
+  function checkFullness(report: DeviceReport): void {
     if (report.problem !== null && report.name !== undefined) return;
     const name = nameOf(report);
-    let look = fills.get(name);
-    if (look === undefined) {
+    let check = fullnessChecks.get(name);
+    if (check === undefined) {
       const device = pooled.length === 0 ? `device of ${self}` : `device ${name} of ${self}`;
-      look = watchFill({ device, thresholds: options.thresholds, emit });
-      fills.set(name, look);
+      check = watchFullness({ device, thresholds: options.thresholds, emit });
+      fullnessChecks.set(name, check);
     }
-    look(report);
+    check(report);
   }
 
-  /** Resolves when `action` has ended for all further devices, or some take too long. */
+  /** Resolves when `action` has ended for all data devices, or some take too long. */
   function withEach(action: (device: PooledDevice) => Promise<void>): Promise<void> {
     if (pooled.length === 0) return Promise.resolve();
     const all = Promise.all(pooled.map(action));
     return new Promise<void>((resolve) => {
-      const timer = clock.after(patienceMs, resolve);
+      const timer = clock.after(openCloseTimeoutMs, resolve);
       void all.finally(() => timer.cancel()).then(() => resolve());
     });
   }
@@ -190,12 +190,12 @@ export async function openDevices(options: {
         ...ofMain(),
         ...(others.length === 0 ? {} : { devices: others }),
       };
-      for (const one of [report, ...others]) lookAtFill(one);
+      for (const one of [report, ...others]) checkFullness(one);
       return report;
     },
-    async stop(letGo) {
-      const others = withEach((device) => device.stop(letGo(device)));
-      await letGo(mainDevice);
+    async stop(release) {
+      const others = withEach((device) => device.stop(release(device)));
+      await release(mainDevice);
       await others;
     },
   };

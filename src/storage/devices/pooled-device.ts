@@ -1,11 +1,11 @@
-// One further device of this host, through all that may become of it: missing at the start, replaced by another one,
-// failing, gone, back again. While the device is not used nothing is written to it, and what is on it is out of reach;
-// the other devices of the host do not notice.
+// The state machine of one data device: missing at the start, replaced, failing, unplugged, back again. While the
+// device is not in use nothing is written to it and its components are unreachable; the host's other devices are not
+// affected.
 //
-// The device is given up when an operation has failed and a trial (a new file, made durable) fails as well, or when its
-// identity can no longer be read in its place: it was taken out, unmounted or removed. One bad sector is no reason: the
-// copy that has it deals with that. The device is looked at again and again, and used again when it works. Whatever was
-// not synced when it was given up may be lost: its incarnation shows that.
+// The device is marked failed when an operation has failed and a probe (a new file, synced) fails as well, or when its
+// identity can no longer be read at its path: it was unplugged, unmounted or deleted. One bad sector is no reason: the
+// replica that has it deals with that. A failed device is polled, and used again when it works. Whatever was not synced
+// when it failed may be lost: its incarnation shows that.
 
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import { type ComponentId, componentId, type HostId, type StoreId } from '../../model/ids.ts';
@@ -17,13 +17,13 @@ import type { StoreUsage } from '../placement/usage.ts';
 import { countLoss, type DeviceIdentity, readIdentity } from './identity.ts';
 import { type MeasuredDisk, measured } from './measured-disk.ts';
 import type { DeviceReport } from './report.ts';
-import type { Ages } from './rollback-detector.ts';
+import type { RollbackDetector } from './rollback-detector.ts';
 
 export const lookEveryMs = 5000;
-/** A look that takes this many intervals means that the device does not answer. A device that has much to write, or
- * looks for another path, may be silent for minutes and loses nothing. If it were given up, guests that have no other
- * copy would be ended. */
-export const silentLooks = 60;
+/** A probe that takes this many intervals means that the device does not answer. A device that has much to write, or
+ * looks for another path, may be silent for minutes and loses nothing. If it were marked failed, guests that have no
+ * other replica would be killed. */
+export const maxProbeIntervals = 60;
 
 export interface PooledDeviceOptions {
   readonly port: DevicePort;
@@ -32,10 +32,10 @@ export interface PooledDeviceOptions {
   readonly self: HostId;
   /** Whether another device of this host has this identity: then one is a copy of the other. */
   readonly isTaken: (id: StoreId, by: PooledDevice) => boolean;
-  readonly ages: Ages;
+  readonly rollbacks: RollbackDetector;
   /** What a store holds, by the records. */
   readonly usage: (id: StoreId | null) => StoreUsage;
-  /** Called when the device is not used from now on (what is open on it has to be let go), or is used again. */
+  /** Called when the device is not used from now on (what is open on it has to be closed), or is used again. */
   readonly onChange: (device: PooledDevice) => void;
 }
 
@@ -53,14 +53,14 @@ export class PooledDevice {
   readonly #options: PooledDeviceOptions;
   #opened: OpenedDevice | null = null;
   #disk: MeasuredDisk | null = null;
-  /** Ends the tracking of the device's age. */
-  #leave: (() => void) | null = null;
+  /** Ends the tracking of the device's generation. */
+  #untrack: (() => void) | null = null;
   #timer: Timer | null = null;
-  /** The look that is under way, and how many intervals it has taken. */
-  #look: { intervals: number } | null = null;
-  #isTrying = false;
+  /** The probe in flight, and how many intervals it has taken. */
+  #probe: { intervals: number } | null = null;
+  #isProbing = false;
   /** The device was not there, or did not work, at some time since the host's start. */
-  #hadTrouble = false;
+  #hasFailedBefore = false;
   #stopped = false;
 
   constructor(options: PooledDeviceOptions) {
@@ -93,7 +93,7 @@ export class PooledDevice {
       name: port.name,
       class: port.class,
       problem: this.problem,
-      ...spaceOf(whatIsFree(this.#disk), port.capacityBytes, usage(id)),
+      ...spaceOf(currentSpace(this.#disk), port.capacityBytes, usage(id)),
       ...(latencyMs === null ? {} : { latencyMs: rounded(latencyMs) }),
     };
   }
@@ -106,7 +106,7 @@ export class PooledDevice {
 
   /** Resolves after the first attempt to open the device, whatever came of it. */
   async start(): Promise<void> {
-    this.#timer = this.#options.clock.after(lookEveryMs, () => this.#lookAgain());
+    this.#timer = this.#options.clock.after(lookEveryMs, () => this.#poll());
     await this.#begin().finally(() => {
       this.isNew = false;
     });
@@ -117,26 +117,26 @@ export class PooledDevice {
     this.#stopped = true;
     this.#timer?.cancel();
     await unused.catch(() => undefined);
-    this.#letGo();
+    this.#release();
   }
 
-  #lookAgain(): void {
-    this.#timer = this.#options.clock.after(lookEveryMs, () => this.#lookAgain());
-    if (this.#look === null) return void this.#begin();
-    this.#look.intervals += 1;
-    if (this.#look.intervals >= silentLooks && this.#disk !== null) {
-      this.#giveUp('it does not answer');
+  #poll(): void {
+    this.#timer = this.#options.clock.after(lookEveryMs, () => this.#poll());
+    if (this.#probe === null) return void this.#begin();
+    this.#probe.intervals += 1;
+    if (this.#probe.intervals >= maxProbeIntervals && this.#disk !== null) {
+      this.#markFailed('it does not answer');
     }
   }
 
   async #begin(): Promise<void> {
-    const look = { intervals: 0 };
-    this.#look = look;
+    const probe = { intervals: 0 };
+    this.#probe = probe;
     try {
       if (this.#disk === null) await this.#open();
       else await this.#check(this.#disk);
     } finally {
-      this.#look = null;
+      this.#probe = null;
     }
   }
 
@@ -149,24 +149,24 @@ export class PooledDevice {
       let identity = await readIdentity(disk);
       this.isAway = identity.device !== this.id;
       this.#assertMine(identity);
-      if (this.#hadTrouble) {
+      if (this.#hasFailedBefore) {
         // Nothing is written to a device that is refused.
-        await this.#options.ages.check(disk, identity.device);
+        await this.#options.rollbacks.check(disk, identity.device);
         await tryOut(disk);
         identity = await countLoss(disk, identity);
       }
       const held = await componentsOn(disk);
-      this.#leave = await this.#options.ages.opened(disk, identity.device, (error) =>
-        this.#giveUp(error.message),
+      this.#untrack = await this.#options.rollbacks.opened(disk, identity.device, (error) =>
+        this.#markFailed(error.message),
       );
-      if (this.#stopped) return this.#letGo(opened);
+      if (this.#stopped) return this.#release(opened);
       this.#use(opened, identity, held);
     } catch (error) {
       this.isAway ||= isMissing(error);
-      this.#letGo(opened);
+      this.#release(opened);
       // If somebody still has the device, such as an earlier run of this daemon that hangs, nothing is lost by that.
-      if (!isError(error, 'conflict')) this.#hadTrouble = true;
-      this.#say(this.#reasonOf(error));
+      if (!isError(error, 'conflict')) this.#hasFailedBefore = true;
+      this.#setProblem(this.#reasonOf(error));
     }
   }
 
@@ -177,12 +177,12 @@ export class PooledDevice {
     }
     const incarnation = `${disk.incarnation}/${identity.losses}`;
     this.#opened = opened;
-    this.#disk = measured(disk, this.#options.clock, (error) => this.#heardOf(error), incarnation);
+    this.#disk = measured(disk, this.#options.clock, (error) => this.#onError(error), incarnation);
     this.id = identity.device;
     this.isAway = false;
     this.components.clear();
     for (const id of held) this.components.add(id);
-    this.#say(null);
+    this.#setProblem(null);
   }
 
   #assertMine({ cluster, host }: DeviceIdentity): void {
@@ -203,38 +203,38 @@ export class PooledDevice {
       // If the device hangs, its identity may come out of the machine's memory, so a durable write is tried, too.
       if (disk.syncingMs() >= lookEveryMs) await tryOut(this.#opened?.disk ?? disk);
       if (device === this.id || this.#disk !== disk) return;
-      this.#giveUp(`device ${device} is in its place`);
+      this.#markFailed(`device ${device} is in its place`);
     } catch (error) {
-      if (this.#disk === disk) this.#giveUp(this.#reasonOf(error));
+      if (this.#disk === disk) this.#markFailed(this.#reasonOf(error));
     }
   }
 
-  #heardOf(error: DiskError): void {
+  #onError(error: DiskError): void {
     const disk = this.#disk;
-    if (error.kind !== 'failed' || disk === null || this.#isTrying) return;
-    this.#isTrying = true;
+    if (error.kind !== 'failed' || disk === null || this.#isProbing) return;
+    this.#isProbing = true;
     tryOut(this.#opened?.disk ?? disk)
       .catch((failure: unknown) => {
-        if (this.#disk === disk) this.#giveUp(this.#reasonOf(failure));
+        if (this.#disk === disk) this.#markFailed(this.#reasonOf(failure));
       })
       .finally(() => {
-        this.#isTrying = false;
+        this.#isProbing = false;
       });
   }
 
-  #giveUp(reason: string): void {
+  #markFailed(reason: string): void {
     // A device that is being stopped stays locked until nothing is under way there: what fails first says nothing about
     // the rest.
     if (this.#stopped) return;
-    this.#hadTrouble = true;
-    this.#letGo();
-    this.#say(reason);
+    this.#hasFailedBefore = true;
+    this.#release();
+    this.#setProblem(reason);
   }
 
-  #letGo(opened = this.#opened): void {
+  #release(opened = this.#opened): void {
     this.#disk = null;
-    this.#leave?.();
-    this.#leave = null;
+    this.#untrack?.();
+    this.#untrack = null;
     this.#opened = null;
     try {
       opened?.close();
@@ -243,7 +243,7 @@ export class PooledDevice {
     }
   }
 
-  #say(problem: string | null): void {
+  #setProblem(problem: string | null): void {
     if (this.problem === problem || this.#stopped) return;
     this.problem = problem;
     this.#options.onChange(this);
@@ -268,7 +268,7 @@ export async function tryOut(disk: LocalDisk): Promise<void> {
   }
 }
 
-/** Components that have any file on the device. One without a head is half-made or half-removed. */
+/** Components that have any file on the device. One without a head is half-created or half-removed. */
 export async function componentsOn(disk: LocalDisk): Promise<ComponentId[]> {
   const names = await disk.list('components');
   const ids = names.map((name) => name.replace(/^components\/|\.(head|data)$/g, ''));
@@ -276,7 +276,7 @@ export async function componentsOn(disk: LocalDisk): Promise<ComponentId[]> {
 }
 
 export function spaceOf(
-  { totalBytes, freeBytes }: ReturnType<typeof whatIsFree>,
+  { totalBytes, freeBytes }: ReturnType<typeof currentSpace>,
   capacityBytes: number | null,
   { placedBytes, awaitedBytes }: StoreUsage,
 ): Pick<DeviceReport, 'totalBytes' | 'freeBytes' | 'awaitedBytes'> {
@@ -293,7 +293,7 @@ export function spaceOf(
 }
 
 /** Zero for a device that is not used. */
-export function whatIsFree(disk: LocalDisk | null): { totalBytes: number; freeBytes: number } {
+export function currentSpace(disk: LocalDisk | null): { totalBytes: number; freeBytes: number } {
   try {
     if (disk !== null) return { ...disk.space() };
   } catch {

@@ -1,4 +1,4 @@
-// What a host tells the others about its devices, with every heartbeat.
+// The report on its devices that a host sends with every heartbeat.
 
 import { type DeviceClass, mainDeviceName, usualClass } from '../../model/device.ts';
 import type { StoreId } from '../../model/ids.ts';
@@ -11,9 +11,9 @@ export interface DeviceReport {
   readonly problem: string | null;
   readonly totalBytes: number;
   readonly freeBytes: number;
-  /** The part of `freeBytes` that copies being made there may still take; absent: nothing. */
+  /** The part of `freeBytes` that replicas being built there may still take; absent: nothing. */
   readonly awaitedBytes?: number;
-  /** Absent: the usual class. */
+  /** Absent: the default class. */
   readonly class?: DeviceClass;
   /** Absent: the main device. */
   readonly name?: string;
@@ -23,11 +23,11 @@ export interface DeviceReport {
 
 /** The main device, which holds the registers, and the others. */
 export interface StoreReport extends DeviceReport {
-  /** There is no room for anything new, not even for the state of a new vote; absent: there is room. */
+  /** There is no space for anything new, not even for the state of a new vote; absent: there is space. */
   readonly isFull?: true;
   /** How long a batch of the journal has taken lately; absent: so short that nobody need wait for it. */
   readonly commitMs?: number;
-  /** This host's thresholds; absent: the usual ones. */
+  /** This host's thresholds; absent: the defaults. */
   readonly thresholds?: FillThresholds;
   readonly devices?: readonly DeviceReport[];
 }
@@ -46,7 +46,7 @@ export const nameOf = (device: DeviceReport): string => device.name ?? mainDevic
 export const classOf = (device: DeviceReport): DeviceClass => device.class ?? usualClass;
 
 /** Whether both reports offer the same usable devices. */
-export function offerTheSame(a: StoreReport, b: StoreReport): boolean {
+export function haveSameDevices(a: StoreReport, b: StoreReport): boolean {
   const [ofA, ofB] = [devicesOf(a), devicesOf(b)];
   return (
     ofA.length === ofB.length &&

@@ -1,4 +1,4 @@
-// Compares accessibility with the simple rule: count the voters, and look for a copy of each stripe.
+// Compares accessibility with the simple rule: count the voters, and look for a replica of each stripe.
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';

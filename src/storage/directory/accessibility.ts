@@ -1,6 +1,6 @@
-// Which objects and VMs this host can use now. An object needs a majority of its voters, and an in-sync copy of every
-// stripe, within reach. The answer comes from the directory and the heartbeats, so it only informs: the registers and
-// the components decide. accessible-vms.ts keeps the same answer for all VMs.
+// Which objects and VMs this host can use now. An object needs a reachable majority of its voters, and a reachable
+// in-sync replica of every stripe. The answer comes from the directory and the heartbeats, so it is advisory: the
+// registers and the components decide. accessible-vms.ts indexes the same answer for all VMs.
 
 import type { HostId, StoreId } from '../../model/ids.ts';
 import {
@@ -34,7 +34,7 @@ function isAccessible(record: ObjectRecord, reachable: StoreReachable): boolean 
   const { mirrors } = record.blueprint;
   const stripes = mirrors[0]?.stripes.length ?? 0;
   for (let stripe = 0; stripe < stripes; stripe += 1) {
-    const hasCopy = mirrors.some((mirror) => {
+    const hasReplica = mirrors.some((mirror) => {
       const component = mirror.stripes[stripe];
       return (
         component !== undefined &&
@@ -42,7 +42,7 @@ function isAccessible(record: ObjectRecord, reachable: StoreReachable): boolean 
         reachable(component.host, component.store)
       );
     });
-    if (!hasCopy) return false;
+    if (!hasReplica) return false;
   }
   return true;
 }
@@ -69,11 +69,11 @@ function everyStripe(record: DiskRecord, reachable: StoreReachable): Accessibili
   const inSync = new Set(record.inSync);
   const stripes = record.blueprint.mirrors[0]?.stripes.length ?? 0;
   for (let stripe = 0; stripe < stripes; stripe += 1) {
-    const copies = record.blueprint.mirrors
+    const replicas = record.blueprint.mirrors
       .flatMap((mirror) => mirror.stripes[stripe] ?? [])
       .filter((component) => inSync.has(component.id));
-    if (copies.some((component) => reachable(component.host, component.store))) continue;
-    const hosts = copies.map((component) => component.host);
+    if (replicas.some((component) => reachable(component.host, component.store))) continue;
+    const hosts = replicas.map((component) => component.host);
     return {
       accessible: false,
       object: record.id,

@@ -167,7 +167,7 @@ describe('the index of accessible VMs', () => {
           index.onMet(() => {
             met += 1;
           });
-          index.onNews(() => {
+          index.onPending(() => {
             called += 1;
           });
           const told = new Set<VmId>();
@@ -177,7 +177,7 @@ describe('the index of accessible VMs', () => {
             const news = now.filter((vm) => isAccessible(vm) && !told.has(vm));
             for (const vm of news) told.add(vm);
             const before = called;
-            const taken = index.takeNews();
+            const taken = index.takeNewlyAccessible();
             // A VM may have become inaccessible and accessible again in between, which is news, too.
             expect(taken).toEqual(now.filter((vm) => taken.includes(vm) && isAccessible(vm)));
             expect(taken).toEqual(expect.arrayContaining(news));
@@ -190,7 +190,7 @@ describe('the index of accessible VMs', () => {
             flips += news.length;
           };
           let hasStarted = false;
-          index.look();
+          index.refresh();
           tellNews();
           hasStarted = true;
 
@@ -202,8 +202,8 @@ describe('the index of accessible VMs', () => {
               expect(index.get(changed)?.unmet === 0).toBe(isAccessible(changed));
             }
             if (one.step === 'hosts' && one.isUnseen) continue;
-            index.look();
-            ofNamespaces.look();
+            index.refresh();
+            ofNamespaces.refresh();
             const records = directory.namespaces();
             for (const record of records) {
               const { accessible } = objectAccessibility(record, reachable);
@@ -258,13 +258,13 @@ describe('the index of accessible VMs', () => {
       [],
     ) as ObjectRecord;
     directory.update({ record, ballot });
-    expect(index.takeNews()).toEqual([vmId('vm1')]);
+    expect(index.takeNewlyAccessible()).toEqual([vmId('vm1')]);
     for (const isNow of [false, true]) {
       isReachable = isNow;
-      index.look();
+      index.refresh();
     }
-    expect(index.takeNews()).toEqual([vmId('vm1')]);
-    expect(index.takeNews()).toEqual([]);
+    expect(index.takeNewlyAccessible()).toEqual([vmId('vm1')]);
+    expect(index.takeNewlyAccessible()).toEqual([]);
   });
 
   it('forgets keys that nobody asks for any more, and knows them again', () => {

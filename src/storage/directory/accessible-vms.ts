@@ -1,10 +1,10 @@
-// Which VMs are accessible, for callers that ask about all of them. This is kept up to date record by record and host
-// by host, so that a host that comes or goes does not cost a look at each VM.
+// An incremental index of the accessible VMs, for callers that ask about all of them. It is updated record by record
+// and host by host, so that a host that comes or goes does not cost a check of each VM.
 //
-// A VM is accessible when all its *needs* are met. A need says how many of certain stores must be within reach: a
-// majority of a group of voters, or one of the in-sync copies of a stripe. Equal needs are one object, which knows its
-// VMs. So the number of needs grows with the ways to choose hosts, not with the VMs. A store that comes or goes changes
-// some needs, and only the VMs of those are touched.
+// A VM is accessible when all its *needs* are met. A need says how many of certain stores must be reachable: a majority
+// of a group of voters, or one of the in-sync replicas of a stripe. Equal needs are one object, which knows its VMs. So
+// the number of needs grows with the ways to choose hosts, not with the VMs. A store that comes or goes changes some
+// needs, and only the VMs of those are touched.
 //
 // accessibility.ts defines what makes a VM accessible, and gives the reasons, too. This file has the same answer in
 // another form, and accessible-vms.property.test.ts checks that both agree.
@@ -27,37 +27,35 @@ export interface IndexedVm {
   readonly vm: VmId;
   /** VMs in this order are in the order of `directory.namespaces()`. */
   readonly order: number;
-  /** Number of the VM's needs that were not met at the last look; 0 if it is accessible. */
+  /** Number of the VM's needs that were not met at the last refresh; 0 if it is accessible. */
   readonly unmet: number;
 }
 
 export interface AccessibleVms {
-  /**
-   * Finds out which stores are within reach now. That depends on the clock: nobody notices that a host fell silent
-   * until somebody looks. So whoever asks about VMs looks first, which costs one comparison for each store of the
-   * cluster. Then the answers are never older than those of accessibility.ts, and all VMs are judged by the same state
-   * of the hosts.
-   */
-  look(): void;
+  /** Finds out which stores are reachable now. That depends on the clock: a silent host is noticed only by a refresh.
+   * So callers refresh before they ask about VMs, which costs one comparison for each store of the cluster. Then the
+   * answers are never older than those of accessibility.ts, and all VMs are judged by the same state of the hosts. */
+  refresh(): void;
   /** Returns null if the directory has no such VM. As long as the VM exists, the same object is returned. */
   get(vm: VmId): IndexedVm | null;
   /** Returns the VMs that became accessible since the last call and still are, in the order of the directory. They
-   * include VMs that were accessible at the last call, but not in between: somebody may have been told that. */
-  takeNews(): VmId[];
-  /** Called when there may be news, and not again until they are taken. */
-  onNews(listener: () => void): void;
+   * include VMs that were accessible at the last call, but not in between: a caller may have seen them as
+   * inaccessible. */
+  takeNewlyAccessible(): VmId[];
+  /** Called when some VM may have become accessible, and not again until `takeNewlyAccessible`. */
+  onPending(listener: () => void): void;
   /** Called when a need becomes met: some object may have become accessible. */
   onMet(listener: () => void): void;
 }
 
 type OnStore = Pick<Component, 'host' | 'store'>;
 
-/** A store of a host that voters or copies are on. */
+/** A store of a host that voters or replicas are on. */
 interface Place {
   readonly number: number;
   readonly host: HostId;
   readonly store: StoreId;
-  isWithinReach: boolean;
+  isReachable: boolean;
   readonly needs: Set<Need>;
 }
 
@@ -72,7 +70,7 @@ interface Need {
 interface Entry extends IndexedVm {
   needs: readonly Need[];
   unmet: number;
-  /** Whether the VM was in the news and has been accessible ever since. */
+  /** Whether the VM was reported as newly accessible and has been accessible ever since. */
   isKnown: boolean;
   isTouched: boolean;
 }
@@ -87,7 +85,7 @@ export function createAccessibleVms(
   const places = new Map<HostId, Map<StoreId, Place>>();
   const listeners: (() => void)[] = [];
   const metListeners: (() => void)[] = [];
-  /** VMs that became accessible or inaccessible since the news were taken. */
+  /** VMs that became accessible or inaccessible since the last `takeNewlyAccessible`. */
   let touched: Entry[] = [];
   let nextOrder = 0;
   let nextPlace = 0;
@@ -97,8 +95,8 @@ export function createAccessibleVms(
     if (ofHost === undefined) places.set(host, (ofHost = new Map()));
     let place = ofHost.get(store);
     if (place === undefined) {
-      const isWithinReach = reachable(host, store);
-      place = { number: nextPlace++, host, store, isWithinReach, needs: new Set() };
+      const isReachable = reachable(host, store);
+      place = { number: nextPlace++, host, store, isReachable, needs: new Set() };
       ofHost.set(store, place);
     }
     return place;
@@ -132,11 +130,11 @@ export function createAccessibleVms(
     for (const object of requiredDisks(record)) {
       const disk = directory.disk(object);
       if (disk === null) {
-        add([], 1); // what is not known can not be reached
+        add([], 1); // what is not known cannot be reached
         continue;
       }
       addVoters(disk);
-      for (const copies of copiesInSync(disk)) add(copies, 1);
+      for (const replicas of replicasInSync(disk)) add(replicas, 1);
     }
     return found;
   }
@@ -172,7 +170,7 @@ export function createAccessibleVms(
       vms.delete(vm);
       for (const need of entry.needs) leave(need, entry);
       entry.unmet = 1;
-      // A removed VM is no news. It must not stay in the list, which may never be taken.
+      // A removed VM is not reported. It must not stay in the list, which may never be taken.
       if (entry.isTouched) touched.splice(touched.indexOf(entry), 1);
       return;
     }
@@ -187,15 +185,15 @@ export function createAccessibleVms(
     for (const need of before) if (!now.includes(need)) leave(need, entry);
     entry.needs = now;
     setUnmet(entry, now.filter((need) => !need.isMet).length);
-    if (now.some((need) => need.isMet)) tellMet();
-    for (const need of now) lookAt(need.places);
+    if (now.some((need) => need.isMet)) notifyMet();
+    for (const need of now) recheck(need.places);
   }
 
-  function lookAt(some: readonly Place[]): void {
+  function recheck(some: readonly Place[]): void {
     const moved: Place[] = [];
     for (const place of some) {
-      if (reachable(place.host, place.store) === place.isWithinReach) continue;
-      place.isWithinReach = !place.isWithinReach;
+      if (reachable(place.host, place.store) === place.isReachable) continue;
+      place.isReachable = !place.isReachable;
       moved.push(place);
     }
     let isSomeMet = false;
@@ -208,10 +206,10 @@ export function createAccessibleVms(
         for (const entry of need.vms) setUnmet(entry, entry.unmet + step);
       }
     }
-    if (isSomeMet) tellMet();
+    if (isSomeMet) notifyMet();
   }
 
-  function tellMet(): void {
+  function notifyMet(): void {
     for (const listener of metListeners) listener();
   }
 
@@ -221,11 +219,11 @@ export function createAccessibleVms(
   });
 
   return {
-    look() {
-      lookAt([...places.values()].flatMap((ofHost) => [...ofHost.values()]));
+    refresh() {
+      recheck([...places.values()].flatMap((ofHost) => [...ofHost.values()]));
     },
     get: (vm) => vms.get(vm) ?? null,
-    takeNews() {
+    takeNewlyAccessible() {
       const looked = touched;
       touched = [];
       const became: Entry[] = [];
@@ -237,7 +235,7 @@ export function createAccessibleVms(
       }
       return became.sort(byOrder).map(({ vm }) => vm);
     },
-    onNews(listener) {
+    onPending(listener) {
       listeners.push(listener);
       if (touched.length > 0) listener();
     },
@@ -250,7 +248,7 @@ const byOrder = (a: Entry, b: Entry) => a.order - b.order;
 
 function isMet({ places, atLeast }: Need): boolean {
   let count = 0;
-  for (const place of places) if (place.isWithinReach) count += 1;
+  for (const place of places) if (place.isReachable) count += 1;
   return count >= atLeast;
 }
 
@@ -258,8 +256,8 @@ function requiredDisks({ disks, optional = [] }: NamespaceRecord): ObjectId[] {
   return disks.filter((object) => !optional.includes(object));
 }
 
-/** The in-sync copies of each stripe. */
-function copiesInSync({ blueprint, inSync }: DiskRecord): Component[][] {
+/** The in-sync replicas of each stripe. */
+function replicasInSync({ blueprint, inSync }: DiskRecord): Component[][] {
   const stripes = blueprint.mirrors[0]?.stripes ?? [];
   return stripes.map((_, stripe) =>
     blueprint.mirrors

@@ -1,6 +1,6 @@
-// The directory holds in memory the newest committed record that this host has seen of every object. It may lag behind
-// the registers, so it informs and never authorises. Two hosts with equal digests hold the same records. The objects
-// are divided into buckets with a digest each, so that two hosts find what differs without naming everything.
+// The directory: an in-memory cache of the newest committed record that this host has seen of every object. It may lag
+// behind the registers, so it informs and never authorises. Two hosts with equal digests hold the same records. The
+// objects are divided into buckets with a digest each, so that two hosts find what differs without listing everything.
 
 import { type Ballot, compareBallots, formatBallot } from '../../model/ballot.ts';
 import { HoldfastError } from '../../model/errors.ts';
@@ -26,7 +26,7 @@ export interface Directory {
   named(name: string): NamespaceRecord[];
   disk(object: ObjectId): DiskRecord | null;
   isDeleted(object: ObjectId): boolean;
-  /** Whether the VM existed and is gone for good. */
+  /** Whether the VM existed and is gone permanently. */
   isRemoved(vm: VmId): boolean;
   digest(): string;
   /** The digest of each bucket. An object is in the same bucket on every host. */

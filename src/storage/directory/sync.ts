@@ -1,6 +1,6 @@
-// Makes the directories of all hosts equal. Each commit is announced to all hosts at once. If the digests of two hosts
-// (in their heartbeats) still differ, one asks the other which objects differ, bucket by bucket. It sends what it has
-// newer and fetches what the other has newer, round by round, until nothing is left.
+// Anti-entropy between the directories of all hosts. Each commit is announced to all hosts at once. If the digests of
+// two hosts (in their heartbeats) still differ, one asks the other which objects differ, bucket by bucket. It sends its
+// newer records and fetches the other's, round by round, until nothing is left.
 
 import { type Ballot, compareBallots } from '../../model/ballot.ts';
 import type { HostId, ObjectId } from '../../model/ids.ts';
@@ -29,12 +29,12 @@ interface Difference {
 }
 
 export interface DirectorySync {
-  /** Sends a committed record to all connected hosts except `told`, which hear of it in another way. */
-  announce(entry: DirectoryEntry, told: readonly HostId[]): void;
+  /** Sends a committed record to all connected hosts except `notified`, which learn of it as voters. */
+  announce(entry: DirectoryEntry, notified: readonly HostId[]): void;
   /** Fetches these objects from the host, which is known to have something newer of them. */
   want(host: HostId, objects: readonly ObjectId[]): void;
   /** Resolves once this host knows what all these hosts know of the objects. Rejects if one does not answer. */
-  learnFrom(hosts: readonly HostId[], objects: readonly ObjectId[]): Promise<void>;
+  fetchFrom(hosts: readonly HostId[], objects: readonly ObjectId[]): Promise<void>;
   /** A host's heartbeat carried this digest of its directory. */
   onDigest(host: HostId, digest: string): void;
   /** Resolves once this host knows what the hosts know that it has just connected to, as far as they answer. */
@@ -47,7 +47,7 @@ export function createDirectorySync(options: {
   readonly log: Log;
   readonly timings: Timings;
   readonly directory: Directory;
-  /** Only members are heard: a removed host may still send records of objects whose tombstones are gone. */
+  /** Only members' records are accepted: a removed host may still send records of objects whose tombstones are gone. */
   readonly isMember: (host: HostId) => boolean;
 }): DirectorySync {
   const { clock, directory, timings } = options;
@@ -113,11 +113,11 @@ export function createDirectorySync(options: {
         .filter(([object, ballot]) => isNewer(ballot, directory.get(object)?.ballot))
         .map(([object]) => object);
       // What does not fit still differs in the next round.
-      const told = fitting(newer);
-      if (told.length > 0) peer.send(host, 'directory.announce', told);
+      const sent = fitting(newer);
+      if (sent.length > 0) peer.send(host, 'directory.announce', sent);
       const learned = await fetch(host, wanted.slice(0, maxEntriesPerMessage));
       take(learned);
-      if (told.length === newer.length && learned.length === wanted.length) {
+      if (sent.length === newer.length && learned.length === wanted.length) {
         if (ballots.length < maxObjectsPerComparison) return;
       }
     }
@@ -187,8 +187,10 @@ export function createDirectorySync(options: {
   }
 
   return {
-    announce(entry, told) {
-      const others = peer.connected().filter((host) => host !== peer.self && !told.includes(host));
+    announce(entry, notified) {
+      const others = peer
+        .connected()
+        .filter((host) => host !== peer.self && !notified.includes(host));
       if (others.length === 0) return;
       peer.sendAll(others, 'directory.announce', [entry]);
     },
@@ -197,7 +199,7 @@ export function createDirectorySync(options: {
         log.debug(`records not fetched: ${String(error)}`, { host }),
       );
     },
-    async learnFrom(hosts, objects) {
+    async fetchFrom(hosts, objects) {
       for (const entries of await Promise.all(hosts.map((host) => fetch(host, objects)))) {
         take(entries);
       }

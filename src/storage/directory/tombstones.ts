@@ -1,7 +1,7 @@
-// Removes tombstones once nothing is left that they could keep from coming back. From time to time one host asks all
-// members which of the old tombstones they know and no longer need. All members drop what all of them confirm. A member
-// that misses this gives its tombstones to the others again, and they go later. docs/protocols/register.md, "Tombstones
-// go", explains why no live record comes back.
+// Garbage collection of tombstones, once nothing is left that could resurrect their objects. Periodically one host asks
+// all members which of the old tombstones they know and no longer need. All members drop what all of them confirm. A
+// member that misses this syncs its tombstones to the others again, and a later round collects them.
+// docs/protocols/register.md, "Tombstones go", explains why no live record comes back.
 
 import { compareBallots } from '../../model/ballot.ts';
 import { HoldfastError } from '../../model/errors.ts';
@@ -38,7 +38,7 @@ export function createTombstones(options: {
   readonly registers: Registers;
   readonly members: () => readonly HostId[];
   readonly isReachable: (host: HostId) => boolean;
-  /** Objects that have components on this host. Rejects if that can not be found out. */
+  /** Objects that have components on this host. Rejects if that cannot be found out. */
   readonly objectsHere: () => Promise<ReadonlySet<ObjectId>>;
 }): Tombstones {
   const { clock, timings, directory, registers } = options;
@@ -76,7 +76,7 @@ export function createTombstones(options: {
     );
   }
 
-  /** Returns a test for tombstones: may somebody still want to know that the object, or its VM, was removed? */
+  /** Returns a test for tombstones: may some host still need to know that the object, or its VM, was removed? */
   function needed(): (tombstone: Tombstone) => boolean {
     const disksOfVms = new Set<ObjectId>();
     const vmsOfDisks = new Set<VmId>();
@@ -163,8 +163,8 @@ export function createTombstones(options: {
     peer.sendAll(all, 'tombstones.forget', gone);
   }
 
-  function look(): void {
-    timer = clock.after(timings.tombstoneIntervalMs, look);
+  function poll(): void {
+    timer = clock.after(timings.tombstoneIntervalMs, poll);
     const all = members();
     if (all[0] !== peer.self || !all.every(options.isReachable)) return;
     const tombstones = next();
@@ -175,7 +175,7 @@ export function createTombstones(options: {
   }
 
   return {
-    start: look,
+    start: poll,
     stop: () => timer?.cancel(),
   };
 }

@@ -1,6 +1,6 @@
-// Which VMs have a value under a service's key. For keys that were asked for recently this is kept up to date record by
-// record, so that a GET over all VMs meets only those that have a value. The values are those of the records, not
-// copies. Answers are made of what is kept here, so that is replaced and never changed.
+// An index from a service's metadata key to the VMs that have a value for it. For recently read keys it is updated
+// record by record, so that a read over all VMs visits only those that have a value. The values are those of the
+// records, not copies. Callers receive the index's entries, so entries are replaced and never mutated.
 
 import type { VmId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';

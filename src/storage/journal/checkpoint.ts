@@ -20,7 +20,7 @@ export async function writeCheckpoint(options: {
   readonly takeTail: () => Uint8Array[];
   /** Stops appends. After it has resolved, the next tail is the last one. */
   readonly hold: () => Promise<void>;
-  readonly spare: Pick<SpareSpace, 'withRoom'>;
+  readonly spare: Pick<SpareSpace, 'withSpace'>;
 }): Promise<{ file: DiskFile; offset: number; sequence: number }> {
   const { generation, takeTail, hold } = options;
   const file = await options.disk.open(options.name, { create: true });
@@ -33,7 +33,7 @@ export async function writeCheckpoint(options: {
     const flush = async () => {
       if (batch.length === 0) return;
       const encoded = encodeBatch(generation, sequence + 1, batch);
-      await options.spare.withRoom(encoded.length, () => writeTo(file, offset, encoded));
+      await options.spare.withSpace(encoded.length, () => writeTo(file, offset, encoded));
       sequence += 1;
       offset += encoded.length;
       batch = [];

@@ -1,4 +1,4 @@
-// Turns errors of a device into errors that people see.
+// Converts device errors into user-facing errors.
 
 import { HoldfastError } from '../../model/errors.ts';
 import { DiskError } from '../../ports/disk.ts';

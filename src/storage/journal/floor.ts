@@ -20,7 +20,7 @@ export function floorOf(journal: Journal | HoldfastError): Floor {
       if (floor <= durable) return;
       if (journal instanceof HoldfastError) throw journal;
       // In a store that somebody has emptied, a superblock alone would look like damage.
-      await journal.assertThere();
+      await journal.assertExists();
       if (journal.failure !== null) throw journal.failure;
       await journal.superblock.update(withFloor(journal.superblock.state, floor));
       await journal.superblock.writeOther();

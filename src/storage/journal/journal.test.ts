@@ -440,9 +440,9 @@ describe('damage', () => {
     const bench = new Bench();
     await bench.start();
     await bench.putAll(2);
-    await bench.clock.wait(bench.journal.assertThere());
+    await bench.clock.wait(bench.journal.assertExists());
     bench.disk.files.clear();
-    const error = await bench.clock.wait(bench.journal.assertThere().catch((error) => error));
+    const error = await bench.clock.wait(bench.journal.assertExists().catch((error) => error));
     expect(error.code).toBe('store-damaged');
     expect(bench.journal.failure).toBe(error);
   });
@@ -454,7 +454,7 @@ describe('damage', () => {
     const { disk } = bench;
     disk.files.clear();
     await bench.putAll(12);
-    const error = await bench.clock.wait(bench.journal.assertThere().catch((error) => error));
+    const error = await bench.clock.wait(bench.journal.assertExists().catch((error) => error));
     expect([...disk.files.keys()]).toEqual([]);
     expect(error?.code).toBe('store-damaged');
   });

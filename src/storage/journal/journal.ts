@@ -64,7 +64,7 @@ export interface Journal {
    * entry may get lost. */
   appendLazily(entry: Uint8Array | EntrySource): void;
   /** Rejects if somebody has removed the journal's file, and refuses everything from then on. */
-  assertThere(): Promise<void>;
+  assertExists(): Promise<void>;
   /** Writes what is queued, and closes the journal. */
   close(): Promise<void>;
 }
@@ -397,7 +397,7 @@ class GroupCommitJournal implements Journal {
       return;
     }
     // If somebody has emptied the store, the new file must not pass for the one that was removed.
-    await this.assertThere().catch(() => {});
+    await this.assertExists().catch(() => {});
     // A batch may have failed meanwhile. Then only the restart can find out what the files hold.
     if (this.failure !== null) {
       await written.file.close().catch(() => {});
@@ -407,7 +407,7 @@ class GroupCommitJournal implements Journal {
     try {
       const { sequence } = written;
       const next = { journalGeneration: generation, journalSequence: sequence };
-      await this.#spare.withRoom(superblockRoomBytes, () => this.superblock.update(next));
+      await this.#spare.withSpace(superblockRoomBytes, () => this.superblock.update(next));
     } catch (error) {
       this.failure = fromDisk(error, 'switching to the new journal');
       log.error('the journal refuses all writes until the daemon restarts', {
@@ -427,7 +427,7 @@ class GroupCommitJournal implements Journal {
     // The old journal goes once both copies of the superblock name the new one: if one is damaged later, the other must
     // not name what is gone. If this fails, the next start removes what is left over.
     this.#retired = this.#spare
-      .withRoom(superblockRoomBytes, () => this.superblock.writeOther())
+      .withSpace(superblockRoomBytes, () => this.superblock.writeOther())
       .catch(() => {})
       .then(() => old.file.close())
       .then(() => this.#spare.take(old.name))
@@ -443,7 +443,7 @@ class GroupCommitJournal implements Journal {
     });
   }
 
-  async assertThere(): Promise<void> {
+  async assertExists(): Promise<void> {
     const { disk, folder, log } = this.#at;
     const generation = this.#generation;
     const names = await disk.list(folder).catch(() => null);
@@ -469,7 +469,7 @@ class GroupCommitJournal implements Journal {
     // emptied the store, a superblock alone would make it a damaged one.
     const name = () => this.superblock.update({ journalSequence: this.#sequence });
     if (known)
-      await this.assertThere()
+      await this.assertExists()
         .then(name)
         .catch(() => {});
     this.failure ??= stopped();

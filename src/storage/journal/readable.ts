@@ -1,4 +1,4 @@
-// Checks whether a store could be opened, as far as reading goes: its device may work except for one place.
+// Checks that the files of a store are readable: its device may work except for one bad sector.
 
 import type { LocalDisk } from '../../ports/disk.ts';
 import { readFrom } from '../../ports/disk-calls.ts';

@@ -1,8 +1,7 @@
-// Space that the journal keeps for itself. Guests' thin disks may fill the journal's device to the last byte. Then no
-// record could be changed any more: no VM could be started, taken over or switched off, and none removed to make room.
-// So the journal keeps files without useful content and shortens them when it finds no space. Files that it no longer
-// needs take their place, because guests that wait for space would take it otherwise. The spare files are filled up
-// again once there is space.
+// Reserved space for the journal. Guests' thin disks may fill the journal's device to the last byte. Then no record
+// could be changed any more: no VM could be started, taken over or powered off, and none removed to free space. So the
+// journal keeps ballast files and truncates them when it runs out of space. Files that it no longer needs become
+// ballast, because guests that wait for space would take it otherwise. The ballast is refilled once there is space.
 
 import type { Clock, Timer } from '../../ports/clock.ts';
 import { DiskError, type DiskFile, type LocalDisk } from '../../ports/disk.ts';
@@ -45,7 +44,7 @@ export class SpareSpace {
     );
   }
 
-  /** From now on the spare space is filled up when the device has room. */
+  /** From now on the spare space is filled up when the device has space. */
   start(): void {
     if (this.#wholeBytes > 0) this.#fillLater();
   }
@@ -68,7 +67,7 @@ export class SpareSpace {
 
   /** Runs an action that needs space on the device. Whenever the device is full, it gives back `bytes` and runs the
    * action again. */
-  async withRoom<T>(bytes: number, action: () => Promise<T>): Promise<T> {
+  async withSpace<T>(bytes: number, action: () => Promise<T>): Promise<T> {
     for (;;) {
       try {
         return await action();
@@ -127,7 +126,7 @@ export class SpareSpace {
     }
   }
 
-  /** Somebody who looked for room may have removed a file: it counts as empty. */
+  /** An operator who needed space may have removed a file: it counts as empty. */
   async #withOwn(name: string, action: (file: DiskFile) => Promise<number>): Promise<number> {
     try {
       return await this.#with(name, action);

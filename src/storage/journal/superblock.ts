@@ -2,8 +2,8 @@
 // is written, the other one is whole. See docs/protocols/register.md, "The journal".
 //
 // Format of a copy: magic u32, CRC u32 of everything after it, length u32, then JSON. A copy has at most 512 bytes, so
-// that it lies in one sector. The rest of its block is written with it: else the kernel would first read the block, and a
-// copy that can not be read could not be written anew either.
+// that it lies in one sector. The rest of its block is written with it: else the kernel would first read the block, and
+// a copy that cannot be read could not be rewritten either.
 
 import { crc32 } from '../../model/crc32.ts';
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
@@ -175,7 +175,7 @@ async function readBest({ disk, folder, log }: StoreLocation): Promise<Superbloc
   return null;
 }
 
-/** Whether the copy that can not be read may be the only one that names the journal in use. */
+/** Whether the copy that cannot be read may be the only one that names the journal in use. */
 function hasNewerJournal(
   names: readonly string[],
   { journalGeneration }: SuperblockState,

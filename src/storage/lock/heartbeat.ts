@@ -1,5 +1,5 @@
 // The heartbeats of the storage network: each host sends one message per interval to every host, itself included.
-// Heartbeats renew the leases, show who is reachable, and describe each host's store and directory.
+// Heartbeats renew the leases, show which hosts are reachable, and describe each host's store and directory.
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId, Incarnation } from '../../model/ids.ts';
@@ -7,23 +7,23 @@ import type { Timings } from '../../model/limits.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
-import { offerTheSame, type StoreReport } from '../devices/report.ts';
+import { haveSameDevices, type StoreReport } from '../devices/report.ts';
 import type { LeaseHolder } from './holder.ts';
 import type { Heartbeat, LockMessages } from './messages.ts';
 import type { LeaseVoter } from './voter.ts';
 
-/** What is known of another host from its heartbeats. */
-export interface HeardHost {
+/** Another host's state as of its last heartbeat. */
+export interface LastHeartbeat {
   lastHeardAtMs: number;
-  /** Since when the host has been heard without a break. */
+  /** Since when the host's heartbeats have arrived without a gap. */
   sinceMs: number;
   store: StoreReport;
   digest: string;
 }
 
-interface KnownHost extends HeardHost {
-  /** Silence after which the host counts as unreachable. It is longer than configured here if the host itself has more
-   * patience, as while other timings are being rolled out: then its heartbeats may come less often, too. */
+interface KnownHost extends LastHeartbeat {
+  /** Silence after which the host counts as unreachable. It is longer than configured here if the host itself has a
+   * longer timeout, as while other timings are being rolled out: then its heartbeats may come less often, too. */
   suspectAfterMs: number;
 }
 
@@ -32,10 +32,10 @@ export interface Heartbeats {
   stop(): void;
   /** Sends these hosts a heartbeat soon, in addition to the regular one. */
   beatNow(hosts: readonly HostId[]): void;
-  /** Whether the host is connected and was heard within `suspectAfterMs`. */
+  /** Whether the host is connected and has sent a heartbeat within `suspectAfterMs`. */
   isReachable(host: HostId): boolean;
   heardSince(host: HostId): number | null;
-  heard(host: HostId): HeardHost | null;
+  heard(host: HostId): LastHeartbeat | null;
   /** A host became reachable or unreachable, or its store changed its state. */
   onChange(listener: () => void): void;
 }
@@ -102,17 +102,17 @@ export function createHeartbeats(options: {
   }
 
   function noticeChanges(): void {
-    let isNews = false;
+    let hasChanged = false;
     for (const [host, { store }] of hosts) {
       const before = reachableBefore.get(host);
       if (!isReachable(host)) {
-        if (reachableBefore.delete(host)) isNews = true;
-      } else if (before === undefined || !offerTheSame(before, store)) {
+        if (reachableBefore.delete(host)) hasChanged = true;
+      } else if (before === undefined || !haveSameDevices(before, store)) {
         reachableBefore.set(host, store);
-        isNews = true;
+        hasChanged = true;
       }
     }
-    if (!isNews) return;
+    if (!hasChanged) return;
     for (const listener of listeners) listener();
   }
 
@@ -136,13 +136,13 @@ export function createHeartbeats(options: {
       known.digest = digest;
     }
     options.allowLease(heartbeat.leaseDurationMs);
-    const number = options.voter().heard(from, heartbeat);
+    const number = options.voter().onHeartbeat(from, heartbeat);
     if (number !== null) {
       peer.send(from, 'storage.heartbeatAck', [heartbeat.incarnation, heartbeat.sequence, number]);
     }
     options.onDigest(from, heartbeat.digest);
     if (!unbroken) {
-      // The host was out of reach, if only between two checks, and whoever asked meanwhile was told so. So it counts as
+      // The host was unreachable, if only between two checks, and a caller may have seen that. So it counts as
       // a change.
       reachableBefore.delete(from);
       noticeChanges();

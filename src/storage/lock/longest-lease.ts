@@ -1,6 +1,6 @@
-// The longest lease that this host, as a voter, may still have to honour. A restarted voter has forgotten its promises, so
-// the length is durable before such a lease is granted. It becomes shorter again once every longer promise is over:
-// otherwise one host's configuration, corrected long ago, would delay each later take-over.
+// The longest lease that this host, as a voter, may still have to honour. A restarted voter has forgotten its promises,
+// so the duration is durable before such a lease is granted. It shrinks again once every longer promise has expired:
+// otherwise one host's configuration, corrected long ago, would delay each later takeover.
 
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';

@@ -48,7 +48,7 @@ function beat(
   options: { lapsed?: boolean; leaseMs?: number; run?: number; sequence?: number } = {},
 ) {
   sequence += 1;
-  return voter.heard(from, {
+  return voter.onHeartbeat(from, {
     incarnation: incarnation(options.run ?? 1),
     sequence: options.sequence ?? sequence,
     leaseDurationMs: options.leaseMs ?? 4000,

@@ -3,10 +3,10 @@
 // With each heartbeat a holder asks this voter for a promise. For `leaseDurationMs` from its receipt, the voter ends
 // none of the sender's locks that it has confirmed to it, whoever proposes that. The exceptions are steps that the
 // sender takes itself, and VMs that it has listed as lapsed. A majority of such promises is a lease, because any change
-// of the record needs a majority, too. A lock that was never confirmed is nobody's lease: its take-over may have
+// of the record needs a majority, too. A lock that was never confirmed is nobody's lease: its takeover may have
 // reached this voter alone, and protecting it would block all others.
 //
-// A voter that restarts has forgotten its promises. One that was cut off may not have heard the renewals of promises
+// A voter that restarts has forgotten its promises. One that was cut off may have missed the renewals of promises
 // that others rely on. Both wait for the longest lease that they ever granted.
 
 import type { HostId, ObjectId, StoreId, VmId } from '../../model/ids.ts';
@@ -25,7 +25,7 @@ import type { Heartbeat, VoterNumber } from './messages.ts';
 
 interface Grant {
   /** The store that `incarnation` belongs to. Incarnations count the starts of one store and begin anywhere on a new
-   * one, so they can not be compared between stores. */
+   * one, so they cannot be compared between stores. */
   store: StoreId | null;
   incarnation: number;
   sequence: number;
@@ -36,9 +36,9 @@ interface Grant {
 }
 
 export interface LeaseVoter extends Admission {
-  /** Takes note of a heartbeat and returns the number to acknowledge it with. Returns null if the heartbeat is older
-   * than one heard before, or if it asks for a longer lease than `longestLeaseMs`: that must be durable first. */
-  heard(from: HostId, heartbeat: Heartbeat): VoterNumber | null;
+  /** Records a heartbeat and returns the number to acknowledge it with. Returns null if the heartbeat is older
+   * than one received before, or if it asks for a longer lease than `longestLeaseMs`: that must be durable first. */
+  onHeartbeat(from: HostId, heartbeat: Heartbeat): VoterNumber | null;
   number(holder: HostId): VoterNumber;
   /** Notes that this voter confirms the lock to its holder, which relies on it from now on. */
   confirmed(record: NamespaceRecord): void;
@@ -57,7 +57,7 @@ export function createLeaseVoter(options: {
   readonly incarnation: number;
   /** The longest lease that was ever granted, as far as that is durable. */
   readonly longestLeaseMs: () => number;
-  /** Since when the host has been heard without a break; null if it is silent now. */
+  /** Since when the host's heartbeats have arrived without a gap; null if it is silent now. */
   readonly heardSince: (host: HostId) => number | null;
   /** How long a holder that is back may need to regain its leases. */
   readonly regainMs: number;
@@ -123,7 +123,7 @@ export function createLeaseVoter(options: {
   }
 
   return {
-    heard(from, heartbeat) {
+    onHeartbeat(from, heartbeat) {
       if (heartbeat.leaseDurationMs > options.longestLeaseMs()) return null;
       const grant = grants.get(from);
       if (
@@ -158,7 +158,7 @@ export function createLeaseVoter(options: {
         const remaining = remainingMs(current as NamespaceRecord, proposer);
         if (remaining > 0) return Math.ceil(remaining);
       }
-      // From here on the holder's acknowledgements carry another number. So it can not count this voter by a
+      // From here on the holder's acknowledgements carry another number. So it cannot count this voter by a
       // confirmation that this decision has made untrue.
       ended(next.id, holder);
       if (!isByHolder) options.probe.reached({ at: 'lease.ended', object: next.id, holder });
@@ -194,7 +194,7 @@ function unseatedHolder(
 
 /**
  * Whether only the holder itself can have made this step: a release, another take, or a removal. If a holder proposes
- * any other end of its lock, it has found another host's take-over and is finishing it. It has not stopped its guest
+ * any other end of its lock, it has found another host's takeover and is finishing it. It has not stopped its guest
  * for that.
  */
 function isOwnStep(current: NamespaceRecord, next: ObjectRecord): boolean {

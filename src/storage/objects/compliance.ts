@@ -1,33 +1,37 @@
-// Checks whether an object would survive now what its policy says it survives. An object that is accessible but out of
-// compliance still works, but the next failure may be one too many.
+// Policy compliance: whether an object would survive now the failures that its policy says it survives. An object that
+// is accessible but not compliant still works, but the next failure may be one too many.
 
 import { hostsNeeded } from '../../model/policy.ts';
 import { type Blueprint, isOnClass } from '../../model/record.ts';
 import type { ComponentView, ObjectView } from '../api/storage.ts';
 import type { Sites } from '../placement/sites.ts';
 
-/** What the tree of a disk says about all its components. */
-type Tree = Pick<Blueprint, 'thick' | 'deviceClass'>;
+/** What the layout of a disk says about all its components. */
+type Layout = Pick<Blueprint, 'thick' | 'deviceClass'>;
 
 /** One sentence for each problem, the worst first; empty: the object complies. */
 export function complianceProblems(
   object: Omit<ObjectView, 'problems'>,
-  tree: Tree,
+  layout: Layout,
   sites: Sites,
 ): string[] {
   const problems: string[] = [];
   if (!object.accessible.accessible)
     problems.push(`It is not accessible: ${object.accessible.text}`);
-  const copies = copyProblem(object);
-  if (copies !== null) problems.push(copies);
-  const layout = layoutProblem(object, tree);
-  if (layout !== null) problems.push(layout);
+  const replicas = replicaProblem(object);
+  if (replicas !== null) problems.push(replicas);
+  const mismatch = layoutProblem(object, layout);
+  if (mismatch !== null) problems.push(mismatch);
   const site = siteProblem(object, sites);
   if (site !== null) problems.push(site);
-  const away = object.votes.filter((vote) => vote.state !== 'reachable');
-  if (away.length > 0) {
-    const hosts = away.map((vote) => `${vote.host} (${vote.role}, ${vote.state})`).join(', ');
-    problems.push(`${away.length} of its ${object.votes.length} voters are unreachable: ${hosts}`);
+  const unreachable = object.votes.filter((vote) => vote.state !== 'reachable');
+  if (unreachable.length > 0) {
+    const hosts = unreachable
+      .map((vote) => `${vote.host} (${vote.role}, ${vote.state})`)
+      .join(', ');
+    problems.push(
+      `${unreachable.length} of its ${object.votes.length} voters are unreachable: ${hosts}`,
+    );
   }
   const needed = hostsNeeded(object.policy);
   const distinct = new Set(object.votes.map((vote) => vote.host)).size;
@@ -39,14 +43,14 @@ export function complianceProblems(
 
 /** How the disk's layout differs from what its policy asks for, although it may survive what it has to; null: it does
  * not differ. */
-function layoutProblem(object: Omit<ObjectView, 'problems'>, tree: Tree): string | null {
+function layoutProblem(object: Omit<ObjectView, 'problems'>, layout: Layout): string | null {
   const { kind, components, next, policy } = object;
   if (kind !== 'disk') return null;
   const scattered = scatteredHosts(components);
   if (scattered !== null) return `One of its replicas is spread over ${scattered}, not on one host`;
   const stripes = 1 + Math.max(0, ...components.map((part) => part.stripe));
-  const isThin = policy.thick === true && tree.thick !== true;
-  const isElsewhere = !isOnClass(tree, policy);
+  const isThin = policy.thick === true && layout.thick !== true;
+  const isElsewhere = !isOnClass(layout, policy);
   if (stripes === policy.stripes && !isThin && !isElsewhere) return null;
   const kindOfParts = isThin ? ' of thick components' : '';
   const where = isElsewhere ? ` on ${policy.deviceClass} devices` : '';
@@ -76,7 +80,7 @@ function scatteredHosts(components: readonly ComponentView[]): string | null {
   return null;
 }
 
-function copyProblem({ kind, components, policy }: Omit<ObjectView, 'problems'>): string | null {
+function replicaProblem({ kind, components, policy }: Omit<ObjectView, 'problems'>): string | null {
   if (kind !== 'disk') return null;
   const wanted = policy.failuresToTolerate + 1;
   const mirrors = new Map<number, ComponentView[]>();

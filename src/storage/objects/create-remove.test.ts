@@ -1,4 +1,4 @@
-// Making and removing VMs on a small cluster: whatever fails on the way, nothing is left half-made.
+// Making and removing VMs on a small cluster: whatever fails on the way, nothing is left half-created.
 
 import { beforeEach, describe, expect, it } from 'vitest';
 import { type LeaseHost, LeaseWorld } from '../../../test/support/lease-world.ts';

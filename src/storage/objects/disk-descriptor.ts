@@ -1,5 +1,5 @@
-// What `<disk>.json` in a VM's namespace object says of a disk, as it was when it was made. This is enough to find and
-// to remove the disk, even if nobody within reach knows the disk's own record.
+// The disk descriptor, `<disk>.json` in a VM's namespace object: the disk as it was created. This is enough to find and
+// to remove the disk, even if no reachable host has the disk's own record.
 
 import type { ObjectId } from '../../model/ids.ts';
 import type { DiskRecord, NamespaceRecord } from '../../model/record.ts';

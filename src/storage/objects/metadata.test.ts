@@ -1,4 +1,4 @@
-// Metadata of VMs on a small cluster: compare-and-swap, many at once, and GETs that read no object.
+// Metadata of VMs on a small cluster: compare-and-swap, many at once, and reads that read no object.
 
 import { beforeEach, describe, expect, it } from 'vitest';
 import { type LeaseHost, LeaseWorld } from '../../../test/support/lease-world.ts';

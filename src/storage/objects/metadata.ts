@@ -1,6 +1,6 @@
-// Metadata of VMs: `service -> key -> value` in the namespace object's record. SET is a compare-and-swap of that record
-// at its own voters; GET reads the directory in memory, and no object. Each service decides what its keys mean; whoever
-// can start a VM can also read and write them.
+// Metadata of VMs: `service -> key -> value` in the namespace object's record. A write is a compare-and-swap of that
+// record at its own voters; a read uses the directory in memory, and no object. Each service decides what its keys
+// mean; any host that can start a VM can also read and write them.
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
@@ -90,7 +90,7 @@ export function createMetadata(options: {
 
   function ofAll(service: string, key: string, scope: AccessScope): Found {
     const found: Found = { values: [], hearsay: [] };
-    accessibleVms(scope).look();
+    accessibleVms(scope).refresh();
     for (const { of, answer } of valuesOf(scope).all(service, key)) {
       (of.unmet === 0 ? found.values : found.hearsay).push(answer);
     }

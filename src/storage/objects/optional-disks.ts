@@ -1,7 +1,7 @@
-// Disks that a VM can do without. The VM's namespace record says this twice, and both are changed in one step: in
-// `vm.json`, for people, and in `optional`, for all code that asks whether the VM is accessible. If a guest was started
-// without such a disk, this is noted in the metadata under the guest's epoch: a restarted daemon must not assume that
-// the guest has the disk.
+// Optional disks, which a VM can start without. The VM's namespace record says this twice, and both are changed in one
+// step: in `vm.json`, for people, and in `optional`, for all code that asks whether the VM is accessible. If a guest
+// was started without such a disk, this is recorded in the metadata under the guest's epoch: a restarted daemon must
+// not assume that the guest has the disk.
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { NamespaceRecord } from '../../model/record.ts';

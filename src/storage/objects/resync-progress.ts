@@ -1,5 +1,5 @@
-// Which objects are being brought up to date, and how far that is. The host that has the disk open knows this and tells
-// all others, so that any host can be asked. This is for people; nothing is decided by it.
+// Cluster-wide progress of resyncs. The host that has a disk open broadcasts its progress, so that any host can report
+// it. This is for status output only; no decision depends on it.
 
 import type { HostId, ObjectId } from '../../model/ids.ts';
 import type { Peer } from '../../peer/peer.ts';
@@ -14,20 +14,20 @@ const staleAfterMs = 3 * intervalMs;
 
 export type { ObjectResync };
 
-export interface ResyncNews {
+export interface ResyncReports {
   of(object: ObjectId): ObjectResync | null;
   start(): void;
   stop(): void;
 }
 
-export function createResyncNews(options: {
+export function createResyncReports(options: {
   readonly peer: Peer;
   readonly clock: Clock;
   /** The work of this host itself. */
   readonly own: () => readonly ObjectResync[];
   /** The same for one object. Whoever lists all objects asks this for each. */
   readonly ownOf: (object: ObjectId) => ObjectResync | null;
-}): ResyncNews {
+}): ResyncReports {
   const { clock } = options;
   const peer = typedPeer<ObjectMessages>(options.peer);
   const told = new Map<HostId, { atMs: number; readonly all: readonly ObjectResync[] }>();

@@ -13,11 +13,11 @@ it('a caller that saw a VM as inaccessible is notified when it is accessible aga
   const accessibleVms = createAccessibleVms(directory, reachable);
   const views = new VmViews(directory, reachable, accessibleVms);
   directory.update({ record: namespace(1, { disks: [] }), ballot: ballot(1) });
-  expect(accessibleVms.takeNews()).toEqual([vm]);
+  expect(accessibleVms.takeNewlyAccessible()).toEqual([vm]);
 
   isUp = false;
   expect(views.accessibility([vm]).get(vm)?.accessible).toBe(false);
   isUp = true;
-  accessibleVms.look();
-  expect(accessibleVms.takeNews()).toEqual([vm]);
+  accessibleVms.refresh();
+  expect(accessibleVms.takeNewlyAccessible()).toEqual([vm]);
 });

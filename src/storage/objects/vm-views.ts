@@ -73,7 +73,7 @@ export class VmViews {
     }
     if (records.length < manyVms) return (record) => this.#accessibilityOf(record);
     const index = this.#accessibleVms;
-    index.look();
+    index.refresh();
     return (record) =>
       index.get(record.vm)?.unmet === 0 ? accessible : this.#accessibilityOf(record);
   }
@@ -85,7 +85,7 @@ export class VmViews {
     // A caller that gets "not accessible" relies on being notified when that changes. So the index that notifies it
     // must have seen the VM as not accessible, too.
     const isIndexStale = !answer.accessible && this.#accessibleVms.get(record.vm)?.unmet === 0;
-    if (isIndexStale) this.#accessibleVms.look();
+    if (isIndexStale) this.#accessibleVms.refresh();
     return answer;
   }
 

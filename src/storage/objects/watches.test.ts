@@ -52,7 +52,7 @@ function listen(): Record<'vm' | 'namespace' | 'some' | 'gathered', (readonly Vm
 describe('a notice of accessibility', () => {
   it('names VMs, or namespace objects, or nothing, as it was asked for', async () => {
     const near = await vm('near', { namespace: hosts(1, 2, 3), disk0: hosts(1, 2, 3) });
-    // The VM's namespace object stays within reach, its disk does not.
+    // The VM's namespace object stays reachable, its disk does not.
     const split = await vm('split', { namespace: hosts(1, 2, 3), disk0: hosts(4, 5, 6) });
     const far = await vm('far', { namespace: hosts(4, 5, 6), disk0: hosts(4, 5, 6) });
     await world.clock.run(500);

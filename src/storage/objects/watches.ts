@@ -1,5 +1,5 @@
-// Tells listeners that VMs became accessible, or that a service's metadata changed. Changes that come together are
-// reported together; a listener can ask for one report per interval.
+// Notifies listeners that VMs became accessible, or that a service's metadata changed. Simultaneous changes are
+// batched; a listener can ask for one batch per interval.
 
 import type { VmId } from '../../model/ids.ts';
 import { sameJson } from '../../model/json.ts';
@@ -49,10 +49,10 @@ export function watchVms(options: {
   }
 
   function tell(): void {
-    if (hostsChanged) for (const index of indexes.keys()) index.look();
+    if (hostsChanged) for (const index of indexes.keys()) index.refresh();
     hostsChanged = false;
     for (const [index, listeners] of indexes) {
-      const became = index.takeNews();
+      const became = index.takeNewlyAccessible();
       if (became.length > 0) for (const listener of listeners) listener(became);
     }
     if (someMet) for (const listener of someListeners) listener([]);
@@ -69,7 +69,7 @@ export function watchVms(options: {
     let listeners = indexes.get(index);
     if (listeners === undefined) {
       indexes.set(index, (listeners = []));
-      index.onNews(later);
+      index.onPending(later);
     }
     return listeners;
   }
@@ -126,7 +126,7 @@ export function watchVms(options: {
         return;
       }
       const index = form === 'vm' ? options.accessibleVms : options.accessibleNamespaces();
-      if (!indexes.has(index)) index.takeNews(); // what is accessible already is no news
+      if (!indexes.has(index)) index.takeNewlyAccessible(); // what is accessible already is no news
       listenersOf(index).push(told);
     },
     onMetadata: (service, listener) => void metadataListeners.push({ service, listener }),

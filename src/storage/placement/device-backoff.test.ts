@@ -18,10 +18,10 @@ beforeEach(() => {
   unfit = new UnfitDevices(clock);
 });
 
-/** The host that gets one more copy; null: there is no room. */
+/** The host that gets one more replica; null: there is no space. */
 function chosen(...hosts: PlacementHost[]): string | null {
   try {
-    const fit = hosts.map((one) => unfit.fitOf(one));
+    const fit = hosts.map((one) => unfit.apply(one));
     return placeAnother(fit, new Set(), 1e6).host;
   } catch {
     return null;
@@ -44,7 +44,7 @@ it('keeps copies at different sites all the same', () => {
   unfit.note(empty.store, clock.now());
   clock.advance(60_000);
   const first = { ...host('first', 1e9), site: 'a' };
-  const hosts = [first, { ...usual, site: 'a' }, unfit.fitOf({ ...empty, site: 'b' })];
+  const hosts = [first, { ...usual, site: 'a' }, unfit.apply({ ...empty, site: 'b' })];
   expect(placeAnother(hosts, new Set([first.host]), 1e6).host).toBe('empty');
 });
 

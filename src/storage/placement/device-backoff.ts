@@ -1,7 +1,7 @@
-// Devices that have made an attempt to put something there fail. Some look free but refuse: their inodes are used up, a
-// quota is reached, a part is bad. The emptier such a device seems, the sooner it would be chosen again. Others only had
-// a bad moment. Nothing tells these from those. So the device is left out for about as long as the attempt took, so that
-// much work is not done in vain all the time, and for a while after that others are preferred to it.
+// Back-off for devices on which a placement has failed. Some report free space but refuse: their inodes are used up, a
+// quota is reached, a region is bad. The emptier such a device seems, the sooner it would be chosen again. Others only
+// had a transient error, and the two kinds cannot be told apart. So the device is excluded for about as long as the
+// attempt took, which bounds the wasted work, and for a while after that other devices are preferred.
 
 import type { StoreId } from '../../model/ids.ts';
 import type { Clock } from '../../ports/clock.ts';
@@ -18,7 +18,7 @@ export class UnfitDevices {
     this.#clock = clock;
   }
 
-  /** Notes that an attempt which began at that time has failed. */
+  /** Records that an attempt which began at that time has failed. */
   note(store: StoreId, begunAtMs: number): void {
     const nowMs = this.#clock.now();
     const tookMs = Math.min(leftOutMs.most, Math.max(leftOutMs.least, nowMs - begunAtMs));
@@ -26,7 +26,7 @@ export class UnfitDevices {
   }
 
   /** Returns the host with the devices that may take something, and says which of them are to be avoided. */
-  fitOf(host: PlacementHost): PlacementHost {
+  apply(host: PlacementHost): PlacementHost {
     const nowMs = this.#clock.now();
     const devices = devicesAt(host).flatMap((device) => {
       const untilMs = this.#leftOutUntilMs.get(device.store);

@@ -1,5 +1,5 @@
-// What a host offers for a copy of an object: its devices of the wanted class, and on each of them one component or
-// several. The stripes of a copy are spread over these devices, which is what stripes are for.
+// What a host offers for a replica: its devices of the wanted class, and on each of them one component or several. The
+// stripes of a replica are spread over these devices, which is what stripes are for.
 
 import { type DeviceClass, usualClass } from '../../model/device.ts';
 import type { HostKind } from '../../model/host.ts';
@@ -7,7 +7,7 @@ import type { HostId, StoreId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import type { StoragePolicy } from '../../model/policy.ts';
 
-/** A device with room for components. */
+/** A device with space for components. */
 export interface PlacementDevice {
   readonly store: StoreId;
   readonly class: DeviceClass;
@@ -19,13 +19,16 @@ export interface PlacementDevice {
   /** What the components there may grow to, by the directory. */
   readonly placedBytes?: number;
   readonly components?: number;
-  /** The part of `freeBytes` that copies being made there may still take. */
+  /** The part of `freeBytes` that replicas being built there may still take. */
   readonly awaitedBytes?: number;
-  /** It has not taken something a while ago, so others are preferred to it. */
+  /** A placement on it failed recently, so others are preferred to it. */
   readonly isAvoided?: boolean;
 }
 
-type Room = Pick<PlacementDevice, 'freeBytes' | 'totalBytes' | 'fullAtPercent' | 'awaitedBytes'>;
+type DeviceSpace = Pick<
+  PlacementDevice,
+  'freeBytes' | 'totalBytes' | 'fullAtPercent' | 'awaitedBytes'
+>;
 
 /** A host; the space is that of its main device. */
 export interface PlacementHost extends Omit<PlacementDevice, 'class' | 'name' | 'isAvoided'> {
@@ -35,19 +38,19 @@ export interface PlacementHost extends Omit<PlacementDevice, 'class' | 'name' | 
   /** Hosts that may fail together: a building, a room. All hosts without a site count as one site. */
   readonly site?: string | null;
   readonly votes?: number;
-  /** All usable devices, the main one included; absent: there is only the main one, which is of the usual class. */
+  /** All usable devices, the main one included; absent: there is only the main one, which is of the default class. */
   readonly devices?: readonly PlacementDevice[];
 }
 
 export type Wish = Pick<StoragePolicy, 'stripes' | 'deviceClass'>;
 
-/** A host with the devices on which it would put a copy. The space is that of all its devices of the class. */
+/** A host with the devices on which it would put a replica. The space is that of all its devices of the class. */
 export interface Offer extends PlacementHost {
-  /** The device of each stripe; null: there is no room. */
+  /** The device of each stripe; null: there is no space. */
   readonly stores: readonly StoreId[] | null;
   /** The devices are not of the class that is tried first. */
   readonly isSecondChoice: boolean;
-  /** There is only room with devices that are to be avoided. */
+  /** There is only space with devices that are to be avoided. */
   readonly isAvoided: boolean;
 }
 
@@ -60,27 +63,26 @@ export function devicesAt(host: PlacementHost): readonly PlacementDevice[] {
   return host.devices ?? [{ ...host, class: usualClass }];
 }
 
-/**
- * The host as it will be when all copies that are being made are complete. The place of another copy is chosen by this:
- * when a host dies, its copies are made anew all at once, and where each of them would fit, all of them may not.
- */
-export function withCopiesMade(host: PlacementHost): PlacementHost {
+/** The host as it will be when all replicas that are being built are complete. The place of another replica is chosen
+ * by this: when a host dies, its replicas are rebuilt all at once, and where each of them would fit, all of them may
+ * not. */
+export function withReplicasBuilt(host: PlacementHost): PlacementHost {
   const devices = host.devices?.map(lessAwaited);
   return { ...lessAwaited(host), ...(devices === undefined ? {} : { devices }) };
 }
 
-export function lessAwaited<Space extends Room>(space: Space): Space {
+export function lessAwaited<Space extends DeviceSpace>(space: Space): Space {
   return { ...space, freeBytes: space.freeBytes - (space.awaitedBytes ?? 0) };
 }
 
-/** Offers devices of the first class that has room. If none has, `stores` is null, and the space is that of the first
+/** Offers devices of the first class that has space. If none has, `stores` is null, and the space is that of the first
  * class that the host has at all. */
-export function offerOf(host: PlacementHost, wish: Wish, sizeBytes: number): Offer {
-  const offers = classesFor(wish).map((deviceClass, index) => ({
+export function offerOf(host: PlacementHost, shape: Wish, sizeBytes: number): Offer {
+  const offers = classesFor(shape).map((deviceClass, index) => ({
     devices: devicesAt(host).filter((device) => device.class === deviceClass),
     isSecondChoice: index > 0,
   }));
-  const sizes = stripeSizes(sizeBytes, wish.stripes);
+  const sizes = stripeSizes(sizeBytes, shape.stripes);
   for (const isAvoided of [false, true]) {
     for (const { devices, isSecondChoice } of offers) {
       const able = isAvoided ? devices : devices.filter((device) => device.isAvoided !== true);
@@ -96,11 +98,11 @@ export function offerOf(host: PlacementHost, wish: Wish, sizeBytes: number): Off
  * device may be used. */
 export function largestFit(
   host: PlacementHost,
-  wish: Wish,
+  shape: Wish,
   spaceOn: (device: PlacementDevice) => number = roomOn,
 ): number {
-  const { stripes } = wish;
-  const ofClasses = classesFor(wish).map((deviceClass) => {
+  const { stripes } = shape;
+  const ofClasses = classesFor(shape).map((deviceClass) => {
     // All stripes are equally large, and a device with k of them gives each a k-th of its space.
     const shares = devicesAt(host)
       .filter((device) => device.class === deviceClass)
@@ -129,42 +131,40 @@ function offer(
   };
 }
 
-/** Puts each stripe on a device with the fewest of them, and of these on the one with the most room. Null if a stripe
- * fits on none. */
+/** Puts each stripe on a device with the fewest of them, and of these on the one with the most free space. Null if a
+ * stripe fits on none. */
 function spread(
   sizes: readonly number[],
   devices: readonly PlacementDevice[],
 ): readonly StoreId[] | null {
   const left = devices.map((device) => ({
     store: device.store,
-    room: Math.max(0, roomOn(device)),
+    availableBytes: Math.max(0, roomOn(device)),
     count: 0,
   }));
   const stores: StoreId[] = [];
   for (const sizeBytes of sizes) {
     let best: (typeof left)[number] | null = null;
     for (const one of left) {
-      if (one.room < sizeBytes) continue;
+      if (one.availableBytes < sizeBytes) continue;
       if (best === null || one.count < best.count) best = one;
-      else if (one.count === best.count && one.room > best.room) best = one;
+      else if (one.count === best.count && one.availableBytes > best.availableBytes) best = one;
     }
     if (best === null) return null;
-    best.room -= sizeBytes;
+    best.availableBytes -= sizeBytes;
     best.count += 1;
     stores.push(best.store);
   }
   return stores;
 }
 
-/**
- * Room for new components; negative if the device is too full already. From `fullAtPercent` on a device takes no new
- * components: what is left is for existing ones to grow into.
- */
+/** Free space for new components; negative if the device is too full already. From `fullAtPercent` on a device takes no
+ * new components: what is left is for existing ones to grow into. */
 export function roomOn({
   freeBytes,
   totalBytes = 0,
   fullAtPercent = limits.fullAtPercent,
-}: Room): number {
+}: DeviceSpace): number {
   return freeBytes - (totalBytes * (100 - fullAtPercent)) / 100;
 }
 

@@ -1,5 +1,5 @@
-// The hosts of a new VM's objects if its maker has chosen them, to keep a VM in one building or to rebuild a situation
-// exactly. A choice is taken or refused, never changed.
+// Pinned placement: the creator of a VM chooses the hosts of its objects, to keep the VM in one building or to
+// reproduce a situation exactly. A choice is accepted or refused, never changed.
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
@@ -52,7 +52,7 @@ export function namespaceFailures(pin: Pin, ofDisks: number): number {
 }
 
 /**
- * Places an object on the hosts chosen for it: the first f+1 hold copies of the data, the others only vote. An object
+ * Places an object on the hosts chosen for it: the first f+1 hold replicas of the data, the others only vote. An object
  * without bytes has voters only. Throws `bad-request` if the choice is wrong, `policy-unsatisfiable` if a host is
  * missing now, and `no-capacity`; the error names key and host.
  */
@@ -72,15 +72,15 @@ export function placePinned(
       `failuresToTolerate ${policy.failuresToTolerate} of ${object} needs ${needed} hosts, found ${listed(pin.hosts)}`,
     );
   }
-  const copies = sizeBytes > 0 ? policy.failuresToTolerate + 1 : 0;
+  const replicas = sizeBytes > 0 ? policy.failuresToTolerate + 1 : 0;
   const chosen = pin.hosts.map((name, index): Offer => {
     const member = members.find((one) => one.host === name);
     if (member === undefined) throw refused(key, `there is no host ${name}`);
     if (pin.hosts.indexOf(name) !== index) throw refused(key, `${name} is named twice`);
-    if (index < copies && member.kind === 'witness') {
+    if (index < replicas && member.kind === 'witness') {
       throw refused(
         key,
-        `${name} is a witness and holds no data; the first ${copies} hosts hold the replicas of ${object}`,
+        `${name} is a witness and holds no data; the first ${replicas} hosts hold the replicas of ${object}`,
       );
     }
     const host = hosts.find((one) => one.host === name);
@@ -91,7 +91,7 @@ export function placePinned(
       );
     }
     const offer = offerOf(host, policy, sizeBytes);
-    if (index < copies && offer.stores === null) {
+    if (index < replicas && offer.stores === null) {
       throw new HoldfastError(
         'no-capacity',
         `${key}: ${pinnedShortage(object, sizeBytes, host, policy)}`,

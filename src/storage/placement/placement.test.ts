@@ -52,7 +52,7 @@ describe('placement', () => {
         expect(voters.slice(0, f + 1).map((voter) => voter.host)).toEqual(
           dataHosts.map((one) => one.host),
         );
-        // No f failures take a majority, or the last copy.
+        // No f failures take a majority, or the last replica.
         expect(voters.length - f).toBeGreaterThan(voters.length / 2);
       }),
     );
@@ -149,7 +149,7 @@ describe('placement', () => {
         count.placedBytes += 10;
       }
     }
-    // 300 copies are spread over 1000 shares of space.
+    // 300 replicas are spread over 1000 shares of space.
     expect(placed.map((one) => one.components)).toEqual([30, 30, 60, 120, 60]);
     const votes = placed.map((one) => one.votes);
     expect(Math.max(...votes) - Math.min(...votes)).toBeLessThanOrEqual(60);

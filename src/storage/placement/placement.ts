@@ -1,12 +1,12 @@
-// Decides where the objects of a new VM go. They share their voters as far as their policies agree, because a VM is
-// only as accessible as its least accessible object: spread over different hosts, its objects would fail for different
+// Chooses the hosts for objects. The objects of a VM share their voters as far as their policies agree, because a VM is
+// only as accessible as its least accessible object: on different hosts, its objects would be hit by different
 // failures.
 //
-// With f = failuresToTolerate an object gets 2f+1 voters on distinct hosts: f+1 hold a copy of the data, f only vote
-// (witnesses), so that no f failures take a majority or the last copy. Sites are taken in turn, for the copies first
-// and then for the witnesses. With three sites and f = 1 no site holds a majority; with two sites the copies are still
-// at different ones. Among equal hosts, copies go where the smallest part of the devices is promised, and votes to the
-// host that has the fewest. The devices for a copy are chosen after the host: see offers.ts.
+// With f = failuresToTolerate an object gets 2f+1 voters on distinct hosts: f+1 hold a replica, f only vote
+// (witnesses), so that no f failures take a majority or the last replica. Sites are taken round-robin, for the replicas
+// first and then for the witnesses. With three sites and f = 1 no site holds a majority; with two sites the replicas
+// are still at different ones. Among equal hosts, replicas go where the smallest share of the capacity is provisioned,
+// and votes to the host that has the fewest. The devices for a replica are chosen after the host: see offers.ts.
 
 import { HoldfastError } from '../../model/errors.ts';
 import { componentId, type HostId, type ObjectId, type StoreId } from '../../model/ids.ts';
@@ -35,23 +35,23 @@ export function placeObject(
 ): Placed {
   const needed = hostsNeeded(policy);
   if (hosts.length < needed) throw tooFewHosts(name, policy, hosts);
-  const copies = policy.failuresToTolerate + 1;
+  const replicas = policy.failuresToTolerate + 1;
   const able = offersOf(hosts, policy, sizeBytes);
   // An object without bytes has voters only, and any host can be one.
-  if (sizeBytes > 0 && able.length < copies) {
-    throw tooLittleSpace(name, sizeBytes, copies, hosts, policy);
+  if (sizeBytes > 0 && able.length < replicas) {
+    throw tooLittleSpace(name, sizeBytes, replicas, hosts, policy);
   }
 
   const rank = (host: PlacementHost) => {
     const index = preferred.indexOf(host.host);
     return index < 0 ? preferred.length : index;
   };
-  const measures = [avoided, rank, secondChoice, promised(sizeBytes), componentCount, lessFree];
-  const data = inTurn(copies, able, [], measures);
+  const measures = [avoided, rank, secondChoice, provisioned(sizeBytes), componentCount, lessFree];
+  const data = roundRobin(replicas, able, [], measures);
   const others = hosts.filter(({ host }) => !data.some((one) => one.host === host));
   return placedOn(
     data,
-    inTurn(needed - data.length, others, data, [rank, fullness, voteCount, lessFree]),
+    roundRobin(needed - data.length, others, data, [rank, fullness, voteCount, lessFree]),
   );
 }
 
@@ -64,13 +64,13 @@ interface AnotherPlace {
 }
 
 /**
- * Finds one more place for an object that has parts on the `taken` hosts: for `copyBytes` of data, or (null) only for a
- * vote. Throws `no-capacity`.
+ * Finds one more place for an object that has parts on the `taken` hosts: for `replicaBytes` of data, or (null) only
+ * for a vote. Throws `no-capacity`.
  */
 export function placeAnother(
   hosts: readonly PlacementHost[],
   taken: ReadonlySet<HostId>,
-  copyBytes: number | null,
+  replicaBytes: number | null,
   { stripes = 1, deviceClass }: Partial<Wish> = {},
   /** For a vote: hosts that the VM depends on already. They win over others if the sites are equally good and neither
    * host is full. */
@@ -78,31 +78,31 @@ export function placeAnother(
 ): AnotherPlace {
   const others = hosts.filter(({ host }) => !taken.has(host));
   const present = hosts.filter(({ host }) => taken.has(host));
-  if (copyBytes === null) {
-    const strange = ({ host }: PlacementHost) => Number(!preferred.has(host));
-    const [best] = inTurn(1, others, present, [fullness, strange, voteCount, lessFree]);
+  if (replicaBytes === null) {
+    const notPreferred = ({ host }: PlacementHost) => Number(!preferred.has(host));
+    const [best] = roundRobin(1, others, present, [fullness, notPreferred, voteCount, lessFree]);
     if (best !== undefined) return { host: best.host, store: best.store, stores: [] };
     throw new HoldfastError('no-capacity', 'no other host is reachable that could be a voter');
   }
-  const wish: Wish = { stripes, ...(deviceClass === undefined ? {} : { deviceClass }) };
-  const able = offersOf(others, wish, copyBytes);
-  const measures = [avoided, secondChoice, promised(copyBytes), componentCount, lessFree];
-  const [best] = inTurn(1, able, present, measures);
-  if (best === undefined) throw tooLittleSpace('a new replica', copyBytes, 1, others, wish);
+  const shape: Wish = { stripes, ...(deviceClass === undefined ? {} : { deviceClass }) };
+  const able = offersOf(others, shape, replicaBytes);
+  const measures = [avoided, secondChoice, provisioned(replicaBytes), componentCount, lessFree];
+  const [best] = roundRobin(1, able, present, measures);
+  if (best === undefined) throw tooLittleSpace('a new replica', replicaBytes, 1, others, shape);
   const stores = best.stores ?? [];
   return { host: best.host, store: stores[0] ?? best.store, stores };
 }
 
-/** Whether the host can take a copy. */
-export function hasRoom(host: PlacementHost, wish: Wish, sizeBytes: number): boolean {
-  return host.kind === 'full' && offerOf(host, wish, sizeBytes).stores !== null;
+/** Whether the host can take a replica. */
+export function hasRoom(host: PlacementHost, shape: Wish, sizeBytes: number): boolean {
+  return host.kind === 'full' && offerOf(host, shape, sizeBytes).stores !== null;
 }
 
-/** Offers of the hosts that hold data and have room. */
-function offersOf(hosts: readonly PlacementHost[], wish: Wish, sizeBytes: number): Offer[] {
+/** Offers of the hosts that hold data and have space. */
+function offersOf(hosts: readonly PlacementHost[], shape: Wish, sizeBytes: number): Offer[] {
   return hosts
     .filter(({ kind }) => kind === 'full')
-    .map((host) => offerOf(host, wish, sizeBytes))
+    .map((host) => offerOf(host, shape, sizeBytes))
     .filter(({ stores }) => stores !== null);
 }
 
@@ -111,7 +111,7 @@ type Measure<Host> = (host: Host) => number;
 
 /** Chooses `count` hosts, or fewer if there are not enough. Each time it takes one of a site of which the fewest are
  * taken, `taken` included, and of these the best by the measures, the first counting most. */
-function inTurn<Host extends PlacementHost>(
+function roundRobin<Host extends PlacementHost>(
   count: number,
   hosts: readonly Host[],
   taken: readonly PlacementHost[],
@@ -149,12 +149,12 @@ function isBetter<Host extends PlacementHost>(
 }
 
 /** The part of the devices that components may come to take, the new one included. */
-const promised =
+const provisioned =
   (sizeBytes: number): Measure<PlacementHost> =>
   ({ placedBytes = 0, totalBytes }) =>
     totalBytes === undefined ? 0 : (placedBytes + sizeBytes) / Math.max(1, totalBytes);
 const componentCount: Measure<PlacementHost> = ({ components = 0 }) => components;
-/** A vote needs little room, but a host where nothing can be saved can not vote. So full hosts are chosen last. */
+/** A vote needs little space, but a host where nothing can be saved cannot vote. So full hosts are chosen last. */
 const fullness: Measure<PlacementHost> = (host) => {
   const { freeBytes, totalBytes = 0, fullAtPercent = limits.fullAtPercent } = host;
   return Number(freeBytes < totalBytes * (1 - fullAtPercent / 100));
@@ -164,7 +164,7 @@ const avoided: Measure<Offer> = ({ isAvoided }) => Number(isAvoided);
 const secondChoice: Measure<Offer> = ({ isSecondChoice }) => (isSecondChoice ? 1 : 0);
 const lessFree: Measure<PlacementHost> = ({ freeBytes }) => -freeBytes;
 
-/** The placement on hosts that are already chosen: `data` hold the copies, the others only vote. */
+/** The placement on hosts that are already chosen: `data` hold the replicas, the others only vote. */
 export function placedOn(data: readonly Offer[], witnesses: readonly PlacementHost[]): Placed {
   return {
     dataHosts: data,
@@ -176,7 +176,7 @@ export function placedOn(data: readonly Offer[], witnesses: readonly PlacementHo
 }
 
 /**
- * Builds the tree mirror -> stripe -> component: one mirror on each data host, with all its stripes there. A mirror
+ * Builds the layout mirror -> stripe -> component: one mirror on each data host, with all its stripes there. A mirror
  * with stripes on several hosts would fail with any of them. So f failures could take more than f mirrors, unless no
  * host had parts of two mirrors, and there are rarely enough hosts for that.
  */

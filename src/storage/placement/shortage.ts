@@ -26,23 +26,23 @@ export function tooLittleSpace(
   sizeBytes: number,
   replicas: number,
   candidates: readonly PlacementHost[],
-  wish: Wish,
+  shape: Wish,
 ): HoldfastError {
-  const eligible = candidates.filter((host) => host.kind === 'full' && hasDevice(host, wish));
-  const able = eligible.filter((host) => offerOf(host, wish, sizeBytes).stores !== null);
+  const eligible = candidates.filter((host) => host.kind === 'full' && hasDevice(host, shape));
+  const able = eligible.filter((host) => offerOf(host, shape, sizeBytes).stores !== null);
   const [best] = eligible
     .filter((host) => !able.includes(host))
-    .map((host) => ({ host, bytes: largestFit(host, wish) }))
+    .map((host) => ({ host, bytes: largestFit(host, shape) }))
     .sort((a, b) => b.bytes - a.bytes);
 
-  const clauses = [`${needs(name, sizeBytes, wish)} ${counted(replicas, 'host')}`];
+  const clauses = [`${needs(name, sizeBytes, shape)} ${counted(replicas, 'host')}`];
   if (able.length > 0)
     clauses.push(`only ${listed(able)} ${able.length === 1 ? 'has' : 'have'} that`);
   if (best === undefined) {
-    clauses.push(`no ${able.length > 0 ? 'other ' : ''}available host has a ${deviceKind(wish)}`);
+    clauses.push(`no ${able.length > 0 ? 'other ' : ''}available host has a ${deviceKind(shape)}`);
   } else {
     const most = `the most ${able.length > 0 ? 'elsewhere ' : ''}is ${roundSize(best.bytes)}`;
-    clauses.push(`${most} (${best.host.host})${reserveNote(best.host, wish, sizeBytes)}`);
+    clauses.push(`${most} (${best.host.host})${reserveNote(best.host, shape, sizeBytes)}`);
   }
   return new HoldfastError('no-capacity', clauses.join('; '));
 }
@@ -52,12 +52,12 @@ export function pinnedShortage(
   name: string,
   sizeBytes: number,
   host: PlacementHost,
-  wish: Wish,
+  shape: Wish,
 ): string {
-  const has = hasDevice(host, wish)
-    ? `${roundSize(largestFit(host, wish))}${reserveNote(host, wish, sizeBytes)}`
-    : `no ${deviceKind(wish)}`;
-  return `${needs(name, sizeBytes, wish)} ${host.host}, which has ${has}`;
+  const has = hasDevice(host, shape)
+    ? `${roundSize(largestFit(host, shape))}${reserveNote(host, shape, sizeBytes)}`
+    : `no ${deviceKind(shape)}`;
+  return `${needs(name, sizeBytes, shape)} ${host.host}, which has ${has}`;
 }
 
 function needs(name: string, sizeBytes: number, { deviceClass }: Wish): string {
@@ -66,8 +66,8 @@ function needs(name: string, sizeBytes: number, { deviceClass }: Wish): string {
 }
 
 /** Explains a refusal that the free space in `host list` would seem to contradict. */
-function reserveNote(host: PlacementHost, wish: Wish, sizeBytes: number): string {
-  if (largestFit(host, wish, ({ freeBytes }) => freeBytes) < sizeBytes) return '';
+function reserveNote(host: PlacementHost, shape: Wish, sizeBytes: number): string {
+  if (largestFit(host, shape, ({ freeBytes }) => freeBytes) < sizeBytes) return '';
   const [{ fullAtPercent = limits.fullAtPercent } = {}] = devicesAt(host);
   return `, because new disks may fill a device only to ${fullAtPercent}%`;
 }

@@ -1,6 +1,6 @@
-// Hosts at one site may fail together: a building, a room. So an object's copies and votes are spread over the sites as
-// evenly as possible. While a site is away, or before there is another one, they gather. Here it is found out that they
-// could be spread again.
+// Sites are failure domains: their hosts may fail together, as in one building. So an object's replicas and votes are
+// spread over the sites as evenly as possible. While a site is down, or before there is a second one, they concentrate.
+// This module detects when they could be spread again.
 
 import type { HostId } from '../../model/ids.ts';
 import type { ObjectRecord } from '../../model/record.ts';
@@ -23,7 +23,7 @@ export interface Sites {
   look(): boolean;
 }
 
-/** The sites for one object: none if its maker has chosen to have it at fewer of them. */
+/** The sites for one object: none if its creator has chosen to have it at fewer of them. */
 export function sitesFor({ gathered }: Pick<ObjectRecord, 'gathered'>, sites: Sites): Sites {
   if (gathered !== true) return sites;
   return { ...sites, couldSpread: () => false, canSpread: () => false };
@@ -43,7 +43,7 @@ export function createSites(options: {
   let there: typeof all = new Map();
   let isSettled = false;
   let changedAtMs = clock.now();
-  /** The hosts that were there at the last look. */
+  /** The hosts that were there at the last refresh. */
   let before = '';
 
   const of = (host: HostId) => siteOf.get(host) ?? '';

@@ -1,5 +1,5 @@
-// What the stores of the cluster hold, by the directory. It is kept up to date record by record, because it is needed
-// with every object that is placed and with every heartbeat.
+// Provisioned space, components and votes per store, derived from the directory. The totals are updated record by
+// record, because every placement and every heartbeat needs them.
 
 import type { HostId, StoreId } from '../../model/ids.ts';
 import { allComponents, components, type ObjectRecord, votersOf } from '../../model/record.ts';
@@ -48,7 +48,7 @@ export function trackUsage(directory: Directory): Usage {
     };
     for (const { store, host } of votersOf(record)) add(store, host, { votes: 1 });
     if (record.kind !== 'disk') return;
-    // A thick component took its space when it was made. One of the `next` tree is in the record before it is made.
+    // A thick component took its space when it was made. One of the target layout is in the record before it is made.
     const thick = record.blueprint.thick === true ? components(record.blueprint) : [];
     for (const component of allComponents(record)) {
       const { id, store, host, sizeBytes } = component;

@@ -70,13 +70,13 @@ export interface Acceptor {
   chosen(object: ObjectId, ballot: Ballot): ObjectRecord | 'newer' | null;
   accepted(object: ObjectId): AcceptedState | null;
   state(object: ObjectId): AcceptorState | null;
-  /** Writes a state again whose append failed. Otherwise it could stay unsaved for good, because nobody may ever change
-   * this register again. */
+  /** Writes a state again whose append failed. Otherwise it could stay unsaved permanently, because nobody may ever
+   * change this register again. */
   saveAgain(object: ObjectId): void;
   all(): IterableIterator<[ObjectId, AcceptorState]>;
   /** Calls back once it is durable, too, which records are known to be committed. */
   settle(done: (error: HoldfastError | null) => void): void;
-  /** Drops a register for good: its tombstone has been seen by all hosts. */
+  /** Drops a register permanently: its tombstone has been seen by all hosts. */
   forget(object: ObjectId, done: (error: HoldfastError | null) => void): void;
 }
 

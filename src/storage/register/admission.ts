@@ -1,5 +1,5 @@
-// What an acceptor asks before it accepts: do the leases that it granted allow it? The register knows nothing of
-// leases, and leases know nothing of ballots. This is the only connection between them.
+// Admission control: before it accepts a record, an acceptor asks whether the leases that it granted allow that. The
+// register knows nothing of leases, and leases know nothing of ballots. This is the only connection between them.
 
 import type { HostId } from '../../model/ids.ts';
 import type { ObjectRecord } from '../../model/record.ts';

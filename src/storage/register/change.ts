@@ -201,18 +201,18 @@ export class Change {
     this.#retryLater();
   }
 
-  /** Whether a voter that was given up turns out to be merely slow. The next try gives it more time. */
+  /** Whether a voter that timed out turns out to be merely slow. The next try gives it more time. */
   #wasHasty(tally: Tally): boolean {
-    const { clock, patience } = this.#context;
+    const { clock, timeouts } = this.#context;
     const waitedMs = clock.now() - this.#askedAtMs;
     return tally.silent.some(
-      ({ voter, definite }) => !definite && patience.isSlow(voter.host, waitedMs),
+      ({ voter, definite }) => !definite && timeouts.isSlow(voter.host, waitedMs),
     );
   }
 
   #retryLater(): void {
-    const { clock, patience, random } = this.#context;
-    const bound = patience.backOffMs(votersOf(this.#voting), this.#tries);
+    const { clock, timeouts, random } = this.#context;
+    const bound = timeouts.backOffMs(votersOf(this.#voting), this.#tries);
     this.#timer = clock.after(bound * (0.5 + random.next() / 2), () => this.#prepare());
   }
 
@@ -277,8 +277,8 @@ export class Change {
     if (fromMemory || this.#renew || !found.committed || this.#pending.size > 0) {
       return this.#accept(ballot, found.record, found, outcome);
     }
-    if (behind.length > 0) this.#context.teach(found, behind);
-    // The host that wrote the record may have died before it told anybody.
+    if (behind.length > 0) this.#context.sendLearn(found, behind);
+    // The host that wrote the record may have died before it announced it.
     const isNews = behind.some(({ knows }) => knows === 'older' || knows === 'record');
     if (isNews) this.#context.announce(found, []);
     this.#finish(outcome(found.ballot));
@@ -418,7 +418,7 @@ export class Change {
       learners.push({ voter, knows });
       if (knows !== 'older') told.push(voter.host);
     }
-    this.#context.teach(chosen, learners);
+    this.#context.sendLearn(chosen, learners);
     this.#context.announce(chosen, told);
   }
 

@@ -1,6 +1,6 @@
 // The finisher completes what a voter has accepted if its proposer died before it was committed. Each register here
 // that is not known to be committed has a due time. When that comes, the finisher runs a change that keeps the record.
-// An empty register gets a tombstone, so that an interrupted creation can not be completed any more. See
+// An empty register gets a tombstone, so that an interrupted creation cannot be completed any more. See
 // docs/protocols/register.md, "Finishing".
 
 import { type HostId, type ObjectId, revision, vmId } from '../../model/ids.ts';
@@ -18,7 +18,7 @@ import type { Random } from '../../ports/random.ts';
 import type { AcceptorState } from './acceptor-state.ts';
 import type { Outcome } from './outcome.ts';
 import type { Proposer } from './proposer.ts';
-import type { Patience } from './timeouts.ts';
+import type { VoterTimeouts } from './timeouts.ts';
 
 /** How long a register may stay empty: far longer than a creation takes, retries included. */
 const emptyBoundMs = 60_000;
@@ -47,11 +47,11 @@ export function createFinisher(options: {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
-  readonly patience: Patience;
+  readonly timeouts: VoterTimeouts;
   readonly proposer: Proposer;
   readonly state: (object: ObjectId) => AcceptorState | null;
 }): Finisher {
-  const { clock, log, patience, proposer, state } = options;
+  const { clock, log, timeouts, proposer, state } = options;
   const random = options.random.stream('register-finisher');
   const open = new Map<ObjectId, Open>();
   let running = 0;
@@ -83,8 +83,8 @@ export function createFinisher(options: {
     running += 1;
     log.debug('finishing a register', { object, empty: found.accepted === null });
     proposer.change(
-      // A voter that missed the creation may be needed, because the creator may be gone for good: so it makes an empty
-      // state. A store that was only asked to join, and was away since, must not cause that: the others may have
+      // A voter that missed the creation may be needed, because the creator may be gone permanently: so it makes an
+      // empty state. A store that was only asked to join, and was away since, must not cause that: the others may have
       // removed and forgotten the object. But once a change of the voters was chosen, they never forget the object.
       {
         object,
@@ -117,7 +117,7 @@ export function createFinisher(options: {
 
   function waitMs(object: ObjectId): number {
     const found = state(object);
-    return patience.finishAfterMs(found === null ? [] : votersOf(votingIn(found)));
+    return timeouts.finishAfterMs(found === null ? [] : votersOf(votingIn(found)));
   }
 
   return {

@@ -25,7 +25,7 @@ import type { Admission } from './admission.ts';
 import { createFinisher } from './finisher.ts';
 import type { Outcome } from './outcome.ts';
 import { sameLock } from './quorum.ts';
-import { Patience } from './timeouts.ts';
+import { VoterTimeouts } from './timeouts.ts';
 
 const [h1, h2, h3, h4, h5] = ['host-1', 'host-2', 'host-3', 'host-4', 'host-5'].map((name) =>
   hostId(name),
@@ -87,7 +87,7 @@ describe('finishing', () => {
       clock,
       random: new SeededRandom(1),
       log: new SilentLog(),
-      patience: new Patience(timings, () => 0),
+      timeouts: new VoterTimeouts(timings, () => 0),
       proposer: {
         saw: () => {},
         newBallot: () => expect.fail('it proposes by changes'),

@@ -14,12 +14,12 @@ export interface RegisterMessages {
   /** Proposers send it one-way. */
   'register.learn': Message<LearnRequest, AcceptorAnswer>;
   /** One-way. */
-  'register.chosen': Message<ChosenNews>;
+  'register.chosen': Message<ChosenNotice>;
 }
 
 /**
  * The ballots that wrote a record and its last predecessors, newest first. Accepting a record unchanged in a newer
- * ballot does not change its history. A proposer that did not hear the outcome of its change looks for its own ballot
+ * ballot does not change its history. A proposer that did not learn the outcome of its change looks for its own ballot
  * in the history of the record that it finds.
  */
 export type History = readonly Ballot[];
@@ -82,7 +82,7 @@ export interface LearnRequest {
 }
 
 /** `register.chosen`: the records accepted in these ballots of one incarnation of the sender are committed. */
-export interface ChosenNews {
+export interface ChosenNotice {
   readonly incarnation: Incarnation;
   /** Object ids and ballot counters, alternating. */
   readonly chosen: readonly (ObjectId | number)[];

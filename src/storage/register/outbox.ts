@@ -1,5 +1,6 @@
-// Collects what a proposer has to say to each voter in one turn. Changes of many records share one message and are
-// answered together; news of chosen records share another one. A message costs as much as several changes.
+// Batches a proposer's messages to each voter within one turn of the event loop. Changes of many records share one
+// message and are answered together; commit notifications share another one. A message costs as much as several
+// changes.
 
 import { asHoldfastError, type HoldfastError } from '../../model/errors.ts';
 import type { HostId, Incarnation, ObjectId } from '../../model/ids.ts';
@@ -8,7 +9,7 @@ import type { TypedPeer } from '../../peer/typed-peer.ts';
 import type { Clock } from '../../ports/clock.ts';
 import { encodeChanges } from './change-batch.ts';
 import type { AcceptorAnswer, Change, ChangesHead, RegisterMessages } from './messages.ts';
-import type { Patience } from './timeouts.ts';
+import type { VoterTimeouts } from './timeouts.ts';
 
 /** A change in progress, the same for all its voters. */
 export interface Proposal {
@@ -35,21 +36,21 @@ export class Outbox {
   readonly #peer: TypedPeer<RegisterMessages>;
   readonly #clock: Clock;
   readonly #incarnation: Incarnation;
-  readonly #patience: Patience;
+  readonly #timeouts: VoterTimeouts;
   readonly #lanes: Lane[] = [];
-  readonly #news = new Map<HostId, (ObjectId | number)[]>();
+  readonly #commits = new Map<HostId, (ObjectId | number)[]>();
   #isScheduled = false;
 
   constructor(
     peer: TypedPeer<RegisterMessages>,
     clock: Clock,
     incarnation: Incarnation,
-    patience: Patience,
+    timeouts: VoterTimeouts,
   ) {
     this.#peer = peer;
     this.#clock = clock;
     this.#incarnation = incarnation;
-    this.#patience = patience;
+    this.#timeouts = timeouts;
   }
 
   /** Sends the change to the voter soon, and passes on its answer. */
@@ -60,20 +61,20 @@ export class Outbox {
     this.#schedule();
   }
 
-  /** Tells the host soon that the record accepted in this ballot is chosen. */
-  tell(host: HostId, object: ObjectId, counter: number): void {
-    const news = this.#news.get(host);
-    if (news === undefined) this.#news.set(host, [object, counter]);
-    else news.push(object, counter);
+  /** Notifies the host soon that the record accepted in this ballot is chosen. */
+  notifyChosen(host: HostId, object: ObjectId, counter: number): void {
+    const commits = this.#commits.get(host);
+    if (commits === undefined) this.#commits.set(host, [object, counter]);
+    else commits.push(object, counter);
     this.#schedule();
   }
 
   /** Sends everything that is waiting, now. */
   flush(): void {
-    for (const [host, chosen] of this.#news) {
+    for (const [host, chosen] of this.#commits) {
       this.#peer.send(host, 'register.chosen', { incarnation: this.#incarnation, chosen });
     }
-    this.#news.clear();
+    this.#commits.clear();
     const lanes = this.#lanes.splice(0);
     let last: { readonly proposals: readonly Proposal[]; readonly bytes: Uint8Array } | null = null;
     for (const { voter, proposals } of lanes) {
@@ -96,7 +97,7 @@ export class Outbox {
       'register.changes',
       head,
       bytes,
-      this.#patience.answerMs(voter.host),
+      this.#timeouts.answerMs(voter.host),
       (error, body) => {
         const others = body ?? [];
         let next = 0;

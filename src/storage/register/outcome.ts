@@ -1,4 +1,5 @@
-// What a change is asked to do, how it may end, and what it needs from the proposer that runs it.
+// The types of a register change: what it is asked to do, how it may end, and what it needs from the proposer that runs
+// it.
 
 import type { Ballot } from '../../model/ballot.ts';
 import type { HoldfastError } from '../../model/errors.ts';
@@ -11,7 +12,7 @@ import type { AcceptorAnswer, RegisterMessages } from './messages.ts';
 import type { Proposal } from './outbox.ts';
 import type { Found } from './quorum.ts';
 import type { Lagging } from './tally.ts';
-import type { Patience } from './timeouts.ts';
+import type { VoterTimeouts } from './timeouts.ts';
 
 export interface Target {
   readonly object: ObjectId;
@@ -52,7 +53,7 @@ export type Outcome =
     }
   /**
    * The change did not happen and never will: `inaccessible`, `conflict` (others were always faster), `store-damaged`
-   * (this host can not propose), `lock-held` (with the time after which a majority may admit it). `outcome-unknown`:
+   * (this host cannot propose), `lock-held` (with the time after which a majority may admit it). `outcome-unknown`:
    * the change may have happened, or may still happen.
    */
   | { readonly status: 'failed'; readonly error: HoldfastError; readonly remainingMs?: number };
@@ -78,7 +79,7 @@ export interface ChangeContext {
   readonly clock: Clock;
   readonly random: Random;
   readonly probe: Probe;
-  readonly patience: Patience;
+  readonly timeouts: VoterTimeouts;
   /** Returns a number that identifies a change within this run. */
   newCall(): number;
   newBallot(): Ballot;
@@ -94,9 +95,9 @@ export interface ChangeContext {
   /** Asks all these voters to accept a record that is sent as a change. */
   propose(voters: readonly Voter[], proposal: Proposal): void;
   remember(object: ObjectId, remembered: Remembered | null): void;
-  /** Tells these voters that the record is chosen. */
-  teach(found: Found, voters: readonly Lagging[]): void;
-  /** Announces that the record is chosen. That may have happened long ago, but somebody may not have heard of it.
-   * `told` lists the hosts that are told as voters that have the record. */
-  announce(found: Found, told: readonly HostId[]): void;
+  /** Notifies these voters that the record is chosen. */
+  sendLearn(found: Found, voters: readonly Lagging[]): void;
+  /** Announces that the record is chosen. That may have happened long ago, but some host may have missed it. `notified`
+   * lists the hosts that are notified as voters that have the record. */
+  announce(found: Found, notified: readonly HostId[]): void;
 }

@@ -16,7 +16,7 @@ type JsonObject = { readonly [key: string]: JsonValue | undefined };
 /** Levels that a patch looks into: record, metadata, service. Deeper values are replaced as a whole. */
 const depth = 3;
 
-/** Returns null if the difference can not be expressed as a patch: then the whole record must be sent. */
+/** Returns null if the difference cannot be expressed as a patch: then the whole record must be sent. */
 export function difference(from: ObjectRecord, to: ObjectRecord): Patch | null {
   return between(from as unknown as JsonObject, to as unknown as JsonObject, depth);
 }

@@ -31,7 +31,7 @@ import type {
 } from './messages.ts';
 import type { ChangeOptions, Decide, Outcome } from './outcome.ts';
 import { createProposer } from './proposer.ts';
-import { Patience } from './timeouts.ts';
+import { VoterTimeouts } from './timeouts.ts';
 
 const object = objectId('object-1');
 const self = hostId('me');
@@ -122,7 +122,7 @@ class Bench {
     random: new SeededRandom(1),
     probe: { reached: (point) => void this.points.push(point) },
     timings,
-    patience: new Patience(timings, (host) => this.slow.get(host) ?? 0),
+    timeouts: new VoterTimeouts(timings, (host) => this.slow.get(host) ?? 0),
     incarnation: incarnation(1),
     onCommitted: (what) => this.committed.push((what as NamespaceRecord).name),
   });

@@ -25,7 +25,7 @@ import type {
   Remembered,
   Target,
 } from './outcome.ts';
-import type { Patience } from './timeouts.ts';
+import type { VoterTimeouts } from './timeouts.ts';
 
 export interface Proposer {
   /**
@@ -68,13 +68,13 @@ export function createProposer(options: {
   readonly random: Random;
   readonly probe: Probe;
   readonly timings: Timings;
-  readonly patience: Patience;
+  readonly timeouts: VoterTimeouts;
   /** The incarnation in the store's superblock, or the reason why there is none: then nothing can be proposed. */
   readonly incarnation: Incarnation | HoldfastError;
-  /** `told` lists the hosts whose voters have the record and are told that it is committed. */
-  readonly onCommitted: (record: ObjectRecord, ballot: Ballot, told: readonly HostId[]) => void;
+  /** `notified` lists the hosts whose voters have the record and are notified that it is committed. */
+  readonly onCommitted: (record: ObjectRecord, ballot: Ballot, notified: readonly HostId[]) => void;
 }): Proposer {
-  const { clock, timings, patience, incarnation, onCommitted } = options;
+  const { clock, timings, timeouts, incarnation, onCommitted } = options;
   const peer = typedPeer<RegisterMessages>(options.peer);
   const queues = new Map<ObjectId, Queued[]>();
   const remembered = new Map<ObjectId, Remembered>();
@@ -86,7 +86,7 @@ export function createProposer(options: {
   let stopped = false;
 
   const outbox =
-    incarnation instanceof HoldfastError ? null : new Outbox(peer, clock, incarnation, patience);
+    incarnation instanceof HoldfastError ? null : new Outbox(peer, clock, incarnation, timeouts);
 
   const notConnected: AcceptorAnswer = { answer: 'notVoter', reason: 'not connected' };
 
@@ -95,7 +95,7 @@ export function createProposer(options: {
     clock,
     random: options.random.stream('register'),
     probe: options.probe,
-    patience,
+    timeouts,
     newCall: () => ++calls,
     newBallot() {
       counter += 1;
@@ -109,7 +109,7 @@ export function createProposer(options: {
         clock.defer(() => done(null, notConnected));
         return;
       }
-      peer.request(voter.host, type, request, noPayload, patience.answerMs(voter.host), done);
+      peer.request(voter.host, type, request, noPayload, timeouts.answerMs(voter.host), done);
     },
     propose(voters, proposal) {
       for (const voter of voters) {
@@ -127,13 +127,13 @@ export function createProposer(options: {
         break;
       }
     },
-    teach(found, voters) {
+    sendLearn(found, voters) {
       const record = found.record as ObjectRecord;
       const { host, incarnation: of, counter } = found.ballot as Ballot;
       const isOwn = host === peer.self && of === incarnation;
       for (const { voter, knows } of voters) {
         if (isOwn && (knows === 'record' || knows === 'sent')) {
-          outbox?.tell(voter.host, record.id, counter);
+          outbox?.notifyChosen(voter.host, record.id, counter);
           continue;
         }
         const request: LearnRequest = {
@@ -146,8 +146,8 @@ export function createProposer(options: {
         peer.send(voter.host, 'register.learn', request);
       }
     },
-    announce: (found, told) =>
-      onCommitted(found.record as ObjectRecord, found.ballot as Ballot, told),
+    announce: (found, notified) =>
+      onCommitted(found.record as ObjectRecord, found.ballot as Ballot, notified),
   };
 
   function saw(ballot: Ballot | null): void {

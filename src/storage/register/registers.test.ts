@@ -257,7 +257,7 @@ describe('deliberate mistakes are caught', () => {
       begin: (replay, live) => real.begin(replay, live),
       append: (entry, done) => real.append(entry, done),
       appendLazily: (entry) => real.appendLazily(entry),
-      assertThere: () => real.assertThere(),
+      assertExists: () => real.assertExists(),
       close: () => real.close(),
     };
   }

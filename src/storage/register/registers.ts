@@ -1,5 +1,6 @@
-// The registers of one host: its acceptor, proposer and finisher behind one interface, connected to the other hosts by
-// the `register.*` messages. docs/protocols/register.md describes the protocol and why it is safe.
+// The registers of one host: its acceptor, proposer and finisher behind one interface. Each object's record is a
+// compare-and-swap register, replicated on the object's voters with Paxos. docs/protocols/register.md describes the
+// protocol and why it is safe.
 
 import { type Ballot, compareBallots } from '../../model/ballot.ts';
 import { HoldfastError } from '../../model/errors.ts';
@@ -26,7 +27,7 @@ import { createFinisher, type Finisher } from './finisher.ts';
 import type { ChangeOptions, Decide, Outcome, Target } from './outcome.ts';
 import { createProposer } from './proposer.ts';
 import { type LearnerEvents, serveAcceptor } from './server.ts';
-import { type CommitMs, Patience } from './timeouts.ts';
+import { type CommitMs, VoterTimeouts } from './timeouts.ts';
 
 export interface Registers {
   /** Identity of this host's store; null if the store could not be opened. */
@@ -88,9 +89,9 @@ interface RegistersOptions extends LearnerEvents {
   readonly admission: Admission;
   readonly timings: Timings;
   readonly commitMs: CommitMs;
-  /** Called when a record is committed. Calls may repeat and come out of order: the higher ballot wins. `told` lists
-   * the hosts whose voters have the record and are told that it is committed. */
-  readonly onCommitted: (record: ObjectRecord, ballot: Ballot, told: readonly HostId[]) => void;
+  /** Called when a record is committed. Calls may repeat and come out of order: the higher ballot wins. `notified`
+   * lists the hosts whose voters have the record and are notified that it is committed. */
+  readonly onCommitted: (record: ObjectRecord, ballot: Ballot, notified: readonly HostId[]) => void;
 }
 
 export function createRegisters(options: RegistersOptions): Registers {
@@ -98,14 +99,14 @@ export function createRegisters(options: RegistersOptions): Registers {
   const log = options.log.child('register');
   const incarnation =
     journal instanceof HoldfastError ? journal : journal.superblock.state.incarnation;
-  const patience = new Patience(timings, options.commitMs);
+  const timeouts = new VoterTimeouts(timings, options.commitMs);
   const proposer = createProposer({
     peer,
     clock,
     random,
     probe,
     timings,
-    patience,
+    timeouts,
     incarnation,
     onCommitted,
   });
@@ -128,7 +129,7 @@ export function createRegisters(options: RegistersOptions): Registers {
     clock,
     random,
     log,
-    patience,
+    timeouts,
     proposer,
     state: (object) => acceptor.state(object),
   });

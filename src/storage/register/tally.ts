@@ -44,7 +44,7 @@ export function countAnswer(
   }
 }
 
-/** A voter that is to be told of a chosen record. */
+/** A voter that is to be notified of a chosen record. */
 export interface Lagging {
   readonly voter: Voter;
   /** `record`: the voter has the record, but does not know that it is chosen. `sent`: it was sent the record and has

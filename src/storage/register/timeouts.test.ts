@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { RegisterCluster } from '../../../test/support/register-cluster.ts';
 import { type HostId, hostId, storeId } from '../../model/ids.ts';
 import { timings } from '../../model/limits.ts';
-import { Patience } from './timeouts.ts';
+import { VoterTimeouts } from './timeouts.ts';
 
 async function slowCluster(seed: number): Promise<RegisterCluster> {
   const hosts = new RegisterCluster({ seed, hosts: 5 });
@@ -41,23 +41,23 @@ describe('changes of records on slow disks', () => {
   });
 });
 
-describe('patience', () => {
+describe('timeouts', () => {
   const [quick, slow, stuck] = ['quick', 'slow', 'stuck'].map(hostId) as [HostId, HostId, HostId];
   const commitMs = new Map([
     [slow, 600],
     [stuck, 1_000_000],
   ]);
-  const patience = new Patience(timings, (host) => commitMs.get(host) ?? 0);
+  const timeouts = new VoterTimeouts(timings, (host) => commitMs.get(host) ?? 0);
 
   it('gives a voter the time that its journal takes, and no more than half of a change', () => {
-    expect(patience.answerMs(quick)).toBe(timings.registerTimeoutMs);
-    expect(patience.answerMs(slow)).toBe(2 * timings.registerTimeoutMs);
-    expect(patience.answerMs(stuck)).toBe(timings.changeTimeoutMs / 2);
+    expect(timeouts.answerMs(quick)).toBe(timings.registerTimeoutMs);
+    expect(timeouts.answerMs(slow)).toBe(2 * timings.registerTimeoutMs);
+    expect(timeouts.answerMs(stuck)).toBe(timings.changeTimeoutMs / 2);
   });
 
   it('does not wait for a voter without which there is a majority', () => {
     const voters = [quick, stuck, quick].map((host) => ({ host, store: storeId('s'), joined: 1 }));
-    expect(patience.finishAfterMs(voters)).toBe(timings.finishAfterMs);
-    expect(patience.finishAfterMs(voters.slice(0, 2))).toBe(timings.changeTimeoutMs / 2);
+    expect(timeouts.finishAfterMs(voters)).toBe(timings.finishAfterMs);
+    expect(timeouts.finishAfterMs(voters.slice(0, 2))).toBe(timings.changeTimeoutMs / 2);
   });
 });

@@ -1,7 +1,7 @@
-// How long to wait for voters. Each voter says in its heartbeats how long its journal takes for a batch. If that is
-// long, everything here takes more time. A proposer that gives up before a slow voter can answer starts again, which
-// costs one more durable write; and a finisher that interferes with a change that is merely slow ends it. With fast
-// disks the configured timings apply unchanged.
+// Adaptive timeouts for voters. Each voter reports in its heartbeats how long its journal takes for a batch. If that is
+// long, all timeouts here grow. A proposer that times out before a slow voter can answer starts again, which costs one
+// more durable write; and a finisher that interferes with a change that is merely slow aborts it. With fast disks the
+// configured timings apply unchanged.
 //
 // Safety does not depend on any of this: an answer may come late, twice or never.
 
@@ -11,10 +11,10 @@ import { majority, type Voter } from '../../model/record.ts';
 
 const backOffMs = { least: 10, most: 500 };
 
-/** Recent duration of a batch in the host's journal, in milliseconds; null if the host is not heard. */
+/** Recent duration of a batch in the host's journal, in milliseconds; null if the host is unreachable. */
 export type CommitMs = (host: HostId) => number | null;
 
-export class Patience {
+export class VoterTimeouts {
   readonly #timings: Timings;
   readonly #commitMs: CommitMs;
 
@@ -24,7 +24,7 @@ export class Patience {
   }
 
   /** How long to wait for the answer to one message. The voter may have to finish the present batch before the one with
-   * its answer. The result is rounded up to whole time-outs, because requests with the same time-out share a timer. */
+   * its answer. The result is rounded up to whole time-outs, because requests with the same timeout share a timer. */
   answerMs(host: HostId): number {
     const { registerTimeoutMs, changeTimeoutMs } = this.#timings;
     const timeouts = Math.max(1, Math.ceil((3 * (this.#commitMs(host) ?? 0)) / registerTimeoutMs));
