@@ -18,7 +18,7 @@ export const slowVirtualTests = [
   '{src,test}/**/*.property.test.ts',
   'src/storage/journal/journal.test.ts',
   'src/storage/register/registers.test.ts',
-  'src/storage/journal/full-for-long.test.ts',
+  'src/storage/journal/full-device.test.ts',
   'test/cluster/devices/{scrub-with-hung-device,slow-write-errors}.test.ts',
   'test/cluster/policy/{namespace-voters,thick-replica-across-restart}.test.ts',
   'test/cluster/repair/{concurrent-repairs,repair,unstartable-vm}.test.ts',

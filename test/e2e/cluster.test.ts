@@ -94,7 +94,7 @@ describe('a real cluster', () => {
     });
     expect(await create('b', ...size, '--policy', 'mirror-3')).toMatchObject({
       status: 1,
-      err: expect.stringMatching(/needs 5 hosts, and 3/),
+      err: expect.stringMatching(/disk0 needs 5 hosts/),
     });
     expect(await create('b', '--memory', '-1', '--disk', '1MiB')).toMatchObject({ status: 2 });
     expect(await create('b', ...size, '--colour', 'red')).toMatchObject({

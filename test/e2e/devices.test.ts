@@ -140,7 +140,7 @@ it('are lost alone while their daemon serves a disk, and come back', async () =>
   const away = `${place('host-1')}.away`;
   renameSync(place('host-1'), away);
   await losesOnlyIts('host-1');
-  expect(await problem('host-1')).toMatch(/not there any more/);
+  expect(await problem('host-1')).toMatch(/has disappeared/);
   renameSync(away, place('host-1'));
   await isWhole();
   expect(await problem('host-1')).toBeNull();

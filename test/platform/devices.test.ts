@@ -210,7 +210,7 @@ it('makes no device of what is not mounted, in use for something else, or not th
   const add = (name: string, sharesFileSystem: boolean) =>
     addDevice({ configFile, path: at(name), class: 'large', sharesFileSystem });
   await expect(add('files', false)).rejects.toThrow(/Nothing is mounted at .*files/);
-  await expect(add('files', true)).rejects.toThrow(/not empty: there is inner\/letter/);
+  await expect(add('files', true)).rejects.toThrow(/not empty: it contains inner\/letter/);
   await expect(add('none', true)).rejects.toThrow(/none cannot be used: ENOENT/);
   expect((await readConfig(configFile)).devices).toEqual([]);
 });
@@ -220,7 +220,7 @@ it('puts nothing in an empty mount point, and takes the device when it is there'
   await rename(at('nvme1'), at('unmounted'));
   await mkdir(at('nvme1'));
   const one = await host(['nvme1']);
-  expect(problems(one)).toEqual([expect.stringContaining('no device of Holdfast is there')]);
+  expect(problems(one)).toEqual([expect.stringContaining('no Holdfast device found')]);
   expect(await readdir(at('nvme1'))).toEqual([]);
   let looks = 0;
   await one.look(() => looks++ > 100);
@@ -276,8 +276,8 @@ it('notices that a device is gone, and counts what may be lost when it is back',
   expect(problems(one)).toEqual([null]);
   await rename(at('nvme1'), at('taken-out'));
   await one.look(() => problems(one)?.[0] !== null);
-  expect(problems(one)).toEqual([expect.stringContaining('not there any more')]);
-  expect(() => one.pool.named(storeId(device))?.disk).toThrow(/not there any more/);
+  expect(problems(one)).toEqual([expect.stringContaining('has disappeared')]);
+  expect(() => one.pool.named(storeId(device))?.disk).toThrow(/has disappeared/);
   await rename(at('taken-out'), at('nvme1'));
   await one.look(() => problems(one)?.[0] === null);
   const after = one.pool.named(storeId(device))?.disk.incarnation;
@@ -331,12 +331,12 @@ it("refuses another host's device, and the copy of one of its own", async () => 
   const copied = await host(['nvme1', 'nvme2']);
   expect(problems(copied)?.filter((text) => text === null)).toHaveLength(1);
   expect(problems(copied)?.find((text) => text !== null)).toMatch(
-    /another device of this host says, too/,
+    /another device of this host has the same id/,
   );
   await copied.end();
   const other = await host(['nvme1'], 'h2');
   expect(problems(other)).toEqual([
-    expect.stringContaining('it belongs to the host h1, and stays as it is'),
+    expect.stringContaining('it belongs to host h1 and is left untouched'),
   ]);
 });
 

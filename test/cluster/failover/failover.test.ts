@@ -416,13 +416,15 @@ describe('bad requests', () => {
           (error: Error) => error.message,
         ),
       );
-    expect(await refusal({ policy: 'mirror-3' })).toMatch(/needs 5 hosts, and 3 can be reached/);
+    expect(await refusal({ policy: 'mirror-3' })).toMatch(
+      /disk0 needs 5 hosts .*; only .* are available/,
+    );
     expect(await refusal({ policy: 'gold' })).toMatch(
       /`policy` is "gold": expected one of the policies default, single, mirror/,
     );
     expect(await refusal({ memoryBytes: -1 })).toMatch(/memoryBytes: expected/);
     expect(await refusal({ disks: [{ sizeBytes: 2 ** 50 }] })).toMatch(
-      /free bytes are needed|expected/,
+      /needs .* free on 2 hosts|expected/,
     );
     expect(await refusal({})).toBe('made');
     expect(await refusal({})).toMatch(/VM named web already/);

@@ -54,7 +54,7 @@ describe('another policy for a disk whose guest writes', () => {
   it('adds copies and voters, to the namespace object as well, and takes them away again', async () => {
     const mirror3 = { failuresToTolerate: 2, stripes: 1 };
     await setPolicy(mirror3, 'host-4');
-    expect(disk('host-4').problems.join()).toMatch(/2 of the 3 whole copies/);
+    expect(disk('host-4').problems.join()).toMatch(/2 of the 3 complete replicas/);
     await becomes(mirror3);
     expect(new Set(namespace().voters)).toEqual(new Set(disk().voters));
     expect(namespace().policy.failuresToTolerate).toBe(2);

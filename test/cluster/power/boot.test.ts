@@ -24,7 +24,7 @@ it('does not come from a disk that the VM can do without', async () => {
   );
   await cluster.makeWeb({ disks });
   const { manager } = cluster.machine('host-1');
-  const refusal = 'VM web boots from its first disk, and can not do without';
+  const refusal = 'VM web boots from its first disk, so that disk must be required';
   await expect(cluster.wait(manager.setBoot('web', 'disk'))).rejects.toThrow(refusal);
   await cluster.wait(manager.setRequired('web', 'disk0', true));
   await cluster.wait(manager.setBoot('web', 'disk'));

@@ -28,7 +28,7 @@ it('has copies and votes at different sites again, once the other site is back',
   for (const host of ['host-3', 'host-4']) cluster.machine(host).crash();
   await cluster.run(repairDelayMs + 60_000);
   expect(copies()).toEqual(new Set(['a']));
-  expect(disk().problems.join()).toMatch(/copies could be at more sites: .*host-1 \(a\)/);
+  expect(disk().problems.join()).toMatch(/replicas could be at more sites: .*host-1 \(a\)/);
   for (const host of ['host-3', 'host-4']) await cluster.machine(host).boot();
   await cluster.run(120_000);
   expect(copies().size).toBe(2);

@@ -97,12 +97,12 @@ describe('objects', () => {
       { host: 'host-3', role: 'data', state: 'absent' },
       { host: 'host-5', role: 'witness', state: 'reachable' },
     ]);
-    const votes = '1 of its 3 voters can not be reached: host-3';
+    const votes = '1 of its 3 voters are unreachable: host-3';
     expect(problems()).toEqual([
       ['namespace', `${votes} (witness, absent)`],
       [
         'disk0',
-        'It has 1 of the 2 whole copies that its policy asks for: host-3 (absent)',
+        'It has 1 of the 2 complete replicas that its policy requires: host-3 (absent)',
         `${votes} (data, absent)`,
       ],
     ]);
