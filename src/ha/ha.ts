@@ -290,7 +290,7 @@ class HaModule implements Ha {
       regained() {},
       // `lost` is also called for VMs that were removed, wherever they ran. A later master has no use for those.
       lost: (vm) => {
-        if (storage.vm(vm) === null) this.#membership.forgetVm(vm);
+        if (storage.vm(vm) === null) this.#membership.vms.forgetVm(vm);
       },
     });
     storage.watchAccessibility((vms) => {
@@ -352,7 +352,7 @@ class HaModule implements Ha {
   #runningChanged(): void {
     this.#heartbeats.listChanged();
     this.#isProtectionDue = true;
-    this.#membership.sawList(this.#self, this.#options.runner.running(), this.#clock.now());
+    this.#membership.vms.update(this.#self, this.#options.runner.running(), this.#clock.now());
     this.#master?.runningChanged();
     this.#scheduleTurn();
   }

@@ -103,7 +103,7 @@ export class Master {
         targets: () => targets.list(clock.now(), self),
         dataHosts: (vm) => vmAccess.vm(vm)?.dataHosts ?? [],
         condition: (host) => this.#condition(host),
-        isStarting: (vm) => membership.report(vm)?.row.state === 'starting',
+        isStarting: (vm) => membership.vms.report(vm)?.row.state === 'starting',
         unmetDependency: (candidate) => this.#monitor.dependencies.unmet(candidate),
         antiAffinityCounts: ({ separate, vm }) =>
           this.#monitor.dependencies.antiAffinityCounts(separate, vm),
@@ -115,7 +115,7 @@ export class Master {
     );
     this.#hung = new HungGuests(
       {
-        hung: () => membership.hung(),
+        hung: () => membership.vms.hung(),
         state: (vm) => this.#monitor.state(vm),
         isAccessible: (vm) => vmAccess.accessibility([vm]).get(vm)?.accessible === true,
       },
@@ -166,7 +166,8 @@ export class Master {
     }
     // Capacity that was freed since the last comparison may be needed by the very VM that left it, to be restarted
     // there. So nothing is placed until the next comparison has found such VMs.
-    const mayPlace = !isReady || this.#comparedDepartures === this.#options.membership.departures;
+    const mayPlace =
+      !isReady || this.#comparedDepartures === this.#options.membership.vms.departures;
     for (const action of this.#failover.advance(nowMs, mayPlace)) this.#act(action);
   }
 
@@ -188,7 +189,7 @@ export class Master {
 
   close(): void {
     this.#isClosed = true;
-    this.#options.membership.forgetTouched();
+    this.#options.membership.vms.forgetTouched();
     this.protector.close();
     this.vmAccess.close();
     this.#options.recoveries.abandon();
@@ -212,7 +213,7 @@ export class Master {
     const { membership } = this.#options;
     const due = this.#staleStates;
     const isUnchanged = due?.size === 0 && !this.#isComparisonDue;
-    const isIdle = this.#failover.isIdle && !membership.hasPaused;
+    const isIdle = this.#failover.isIdle && !membership.vms.hasPaused;
     const isRecent = nowMs - this.#compareAtMs < haLimits.slowPollMs;
     if (isUnchanged && isIdle && isRecent && this.#comparedVersion === membership.version) return;
     if (nowMs < this.#compareAtMs) {
@@ -228,9 +229,9 @@ export class Master {
     this.#staleStates = new Set();
     this.#isComparisonDue = false;
     this.#comparedVersion = membership.version;
-    this.#comparedDepartures = membership.departures;
+    this.#comparedDepartures = membership.vms.departures;
     const candidates = this.#monitor.compare(nowMs);
-    this.#failover.compare(candidates, (vm) => membership.runsOn(vm), nowMs);
+    this.#failover.compare(candidates, (vm) => membership.vms.runsOn(vm), nowMs);
     const endedAtMs = this.#options.clock.now();
     const pauseMs = (endedAtMs - nowMs) * (1 / haLimits.compareTimeShare - 1);
     this.#compareAtMs = endedAtMs + Math.max(haLimits.comparePauseMs, pauseMs);

@@ -45,7 +45,7 @@ export class Monitor {
     this.#membership = options.membership;
     this.#onAttempts = options.onAttempts;
     this.dependencies = new Dependencies(
-      (vm) => options.membership.report(vm),
+      (vm) => options.membership.vms.report(vm),
       (vm) => this.#runsElsewhere(vm),
     );
   }
@@ -82,7 +82,7 @@ export class Monitor {
     this.#known.delete(vm);
     this.#lastKnownOnly.delete(vm);
     this.dependencies.update(vm, null);
-    this.#membership.forgetVm(vm);
+    this.#membership.vms.forgetVm(vm);
   }
 
   /** The state that was last read of the VM; null: none was. */
@@ -128,7 +128,7 @@ export class Monitor {
 
   #findMissing(nowMs: number): void {
     this.#watchPaused(nowMs);
-    const touched = this.#membership.takeTouched();
+    const touched = this.#membership.vms.takeTouched();
     const isFull = nowMs - this.#comparedAllAtMs >= haLimits.slowPollMs;
     if (touched === null || isFull) {
       this.#comparedAllAtMs = nowMs;
@@ -150,7 +150,7 @@ export class Monitor {
     if (nowMs - this.#watchedAtMs < haLimits.reportPollMs) return;
     this.#watchedAtMs = nowMs;
     const before = this.#reached;
-    const paused = [...this.#membership.paused()];
+    const paused = [...this.#membership.vms.paused()];
     if (paused.length === 0 && before.size === 0) return;
     const access = this.#vmAccess.accessibility(paused);
     const reached = paused.filter((vm) => access.get(vm)?.accessible === true);
@@ -160,7 +160,7 @@ export class Monitor {
 
   /** Since when the VM is paused on a host that is cut off from its objects; null: it is not. */
   #cutOffSince(vm: VmId): number | null {
-    const pausedMs = this.#membership.pausedSince(vm);
+    const pausedMs = this.#membership.vms.pausedSince(vm);
     if (pausedMs === null || this.#isOrphan(vm)) return null;
     // Its objects may have been watched since before this pause: another host, too, may list it as paused, and for much
     // longer.
@@ -170,7 +170,9 @@ export class Monitor {
 
   #check(vm: VmId): void {
     const isGone =
-      this.#membership.runsOn(vm) === null || this.#isOrphan(vm) || this.#cutOffSince(vm) !== null;
+      this.#membership.vms.runsOn(vm) === null ||
+      this.#isOrphan(vm) ||
+      this.#cutOffSince(vm) !== null;
     const isMissing = this.#known.get(vm)?.protected === true && isGone;
     if (isMissing) this.#missing.add(vm);
     else this.#missing.delete(vm);
@@ -179,7 +181,7 @@ export class Monitor {
   /** True if only an orphaned guest of the VM is listed: its host has paused it, or has powered it off and could not
    * record that, and another host has held the lock since. */
   #isOrphan(vm: VmId): boolean {
-    const stopped = this.#membership.stillOn(vm);
+    const stopped = this.#membership.vms.stillOn(vm);
     const lock = stopped === null ? null : this.#vmAccess.vm(vm)?.lock;
     return (
       stopped !== null && lock != null && lock.epoch > stopped.epoch && lock.holder !== stopped.host
@@ -194,7 +196,7 @@ export class Monitor {
   ): Pick<Candidate, 'from' | 'failedAtMs' | 'prefer' | 'isCutOff' | 'hasHung' | 'hasLeaseLapsed'> {
     const cutOffMs = this.#cutOffSince(vm);
     if (cutOffMs !== null) {
-      const from = this.#membership.runsOn(vm);
+      const from = this.#membership.vms.runsOn(vm);
       const how = { isCutOff: true, hasHung: false, hasLeaseLapsed: false };
       return { from, failedAtMs: cutOffMs, prefer: null, ...how };
     }
@@ -206,7 +208,7 @@ export class Monitor {
     holder: HostId | null,
     nowMs: number,
   ): Pick<Candidate, 'from' | 'failedAtMs' | 'prefer' | 'hasHung' | 'hasLeaseLapsed'> {
-    const seen = this.#membership.lastSeen(vm);
+    const seen = this.#membership.vms.lastSeen(vm);
     const isLater = holder !== null && holder !== seen?.host; // it moved to the holder, unseen
     const from = isLater ? holder : (seen?.host ?? null);
     const unknown = { prefer: null, hasHung: false, hasLeaseLapsed: false };
@@ -216,8 +218,8 @@ export class Monitor {
     const goneAtMs = isLater ? null : (seen?.goneAtMs ?? null);
     if (goneAtMs !== null) {
       const prefer = isAlive ? from : null;
-      const { hasHung = false, hasStood = false } = seen ?? {};
-      return { from, failedAtMs: goneAtMs, prefer, hasHung, hasLeaseLapsed: hasStood };
+      const { hasHung = false, hasLeaseLapsed = false } = seen ?? {};
+      return { from, failedAtMs: goneAtMs, prefer, hasHung, hasLeaseLapsed };
     }
     const failedAtMs = isAlive ? nowMs : (member?.heardAtMs ?? nowMs);
     return { from, failedAtMs, ...unknown };

@@ -48,11 +48,11 @@ describe('what a host lists', () => {
       fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
         const membership = new Membership(self, timings);
         membership.setMembers([self, ...others], 0);
-        membership.takeTouched();
+        membership.vms.takeTouched();
         const instances = new Map<HostId, number>();
         const lastSeen = new Map<
           VmId,
-          { host: HostId; goneAtMs: number | null; hasHung: boolean; hasStood: boolean }
+          { host: HostId; goneAtMs: number | null; hasHung: boolean; hasLeaseLapsed: boolean }
         >();
         let ran = new Map<VmId, HostId | null>();
         let own: readonly VmId[] = [];
@@ -67,7 +67,7 @@ describe('what a host lists', () => {
             const instance = instances.get(host) ?? 0;
             if (host === self) {
               own = list;
-              membership.sawList(self, list.map(runs), nowMs);
+              membership.vms.update(self, list.map(runs), nowMs);
             } else {
               membership.heard(host, beatOf(instance), nowMs);
               const vms = list.map(runs);
@@ -76,10 +76,10 @@ describe('what a host lists', () => {
             }
             for (const [vm, seen] of lastSeen) {
               if (seen.host !== host || seen.goneAtMs !== null || list.includes(vm)) continue;
-              lastSeen.set(vm, { host, goneAtMs: nowMs, hasHung: false, hasStood: false });
+              lastSeen.set(vm, { host, goneAtMs: nowMs, hasHung: false, hasLeaseLapsed: false });
             }
             for (const vm of list)
-              lastSeen.set(vm, { host, goneAtMs: null, hasHung: false, hasStood: false });
+              lastSeen.set(vm, { host, goneAtMs: null, hasHung: false, hasLeaseLapsed: false });
           }
           const now = new Map<VmId, HostId | null>();
           for (const member of membership.members()) {
@@ -87,11 +87,11 @@ describe('what a host lists', () => {
             for (const { vm } of member.list?.vms ?? []) now.set(vm, member.host);
           }
           for (const vm of own) now.set(vm, self);
-          const touched = membership.takeTouched();
+          const touched = membership.vms.takeTouched();
           for (const vm of vms) {
             const on = now.get(vm) ?? null;
-            expect(membership.runsOn(vm)).toBe(on);
-            expect(membership.lastSeen(vm)).toEqual(lastSeen.get(vm) ?? null);
+            expect(membership.vms.runsOn(vm)).toBe(on);
+            expect(membership.vms.lastSeen(vm)).toEqual(lastSeen.get(vm) ?? null);
             if (on !== (ran.get(vm) ?? null)) expect(touched?.has(vm)).toBe(true);
           }
           ran = now;
@@ -119,7 +119,7 @@ test('a list costs as much as it is long, whatever others have taken over from h
   if (first !== undefined) tell(first[0], 2, first[1]);
   const { length } = lookUps.mock.calls;
   lookUps.mockRestore();
-  expect(membership.lastSeen(vmId('vm-7'))?.host).toBe(alive[7]);
+  expect(membership.vms.lastSeen(vmId('vm-7'))?.host).toBe(alive[7]);
   expect(length).toBeGreaterThan(100);
   expect(length).toBeLessThan(3000);
 });

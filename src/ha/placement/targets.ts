@@ -58,7 +58,7 @@ export class Targets {
       targets.push(targetOf(host, beat, list.vms, list.offer));
     }
     for (const [vm, { untilMs }] of this.#placed) {
-      if (untilMs <= nowMs || this.#membership.runsOn(vm) !== null) this.#placed.delete(vm);
+      if (untilMs <= nowMs || this.#membership.vms.runsOn(vm) !== null) this.#placed.delete(vm);
     }
     return targets.map((target) => this.#lessPlaced(target));
   }

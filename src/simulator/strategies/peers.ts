@@ -213,7 +213,7 @@ class PeersHa implements Ha {
   #runningChanged(): void {
     const { self, runner } = this.#options;
     this.#heartbeats.listChanged();
-    this.#membership.sawList(self, runner.running(), this.#now());
+    this.#membership.vms.update(self, runner.running(), this.#now());
     this.#failover.capacityChanged();
     this.#scheduleTurn();
   }
