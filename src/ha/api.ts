@@ -5,8 +5,22 @@ import type { ProtectionStatus } from '../model/protection.ts';
 import type { VmRecovery, WaitReason } from '../model/recovery.ts';
 import type { Offer } from '../model/vm/capabilities.ts';
 import type { RunningVm } from '../runner/api.ts';
+import type {
+  StorageAccess,
+  StorageCatalog,
+  StorageInventory,
+  StorageLocks,
+  StorageMetadata,
+} from '../storage/api/storage.ts';
 
 export type { RunningVm };
+
+/** The parts of the store that HA uses. It never touches a disk. */
+export type HaStorage = StorageAccess &
+  StorageCatalog &
+  StorageInventory &
+  StorageLocks &
+  StorageMetadata;
 
 /** vSphere's names. `unknown`: the host has not been seen since this agent started. */
 export type HostState =

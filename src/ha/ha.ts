@@ -16,12 +16,11 @@ import type { Log } from '../ports/log.ts';
 import type { Probe } from '../ports/probe.ts';
 import type { Random } from '../ports/random.ts';
 import type { VmRunner } from '../runner/api.ts';
-import type { Storage } from '../storage/api/storage.ts';
 import { serveMasterRequests } from './agent/agent.ts';
 import { ProtectionAgent } from './agent/protection-agent.ts';
 import { ReachabilityReport } from './agent/reachability-report.ts';
 import { WaitListCache } from './agent/wait-list-cache.ts';
-import type { Ha, HaHostView, HostState } from './api.ts';
+import type { Ha, HaHostView, HaStorage, HostState } from './api.ts';
 import { Recoveries } from './failover/recoveries.ts';
 import { haLimits } from './limits.ts';
 import { Master } from './master/master.ts';
@@ -49,7 +48,7 @@ export interface HaOptions {
   readonly log: Log;
   readonly probe: Probe;
   readonly timings: Timings;
-  readonly storage: Storage;
+  readonly storage: HaStorage;
   readonly runner: VmRunner;
   readonly emit: (event: ClusterEvent) => void;
 }

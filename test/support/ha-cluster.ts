@@ -1,7 +1,7 @@
 // A cluster of HA modules on virtual time. The object store and the runners are fakes that the test controls: what is
 // accessible to whom, how long leases last, how a start ends.
 
-import type { Ha } from '../../src/ha/api.ts';
+import type { Ha, HaStorage } from '../../src/ha/api.ts';
 import { createHa } from '../../src/ha/ha.ts';
 import { type ErrorCode, HoldfastError } from '../../src/model/errors.ts';
 import type { ClusterEvent } from '../../src/model/events.ts';
@@ -23,7 +23,7 @@ import { createPeer, type Peer } from '../../src/peer/peer.ts';
 import type { Log } from '../../src/ports/log.ts';
 import { noProbe } from '../../src/ports/probe.ts';
 import type { PowerListener, RunningVm, StartOptions, VmRunner } from '../../src/runner/api.ts';
-import type { Accessibility, Storage, ValueOfVm, VmView } from '../../src/storage/api/storage.ts';
+import type { Accessibility, ValueOfVm, VmView } from '../../src/storage/api/storage.ts';
 import { MemoryNetwork } from './memory-network.ts';
 import { SeededRandom } from './seeded-random.ts';
 import { VirtualClock } from './virtual-clock.ts';
@@ -483,13 +483,12 @@ export class HaCluster {
     this.notifyMetadata(vm);
   }
 
-  #storageOf(host: HostId): Storage {
+  #storageOf(host: HostId): HaStorage {
     const unused = () => {
       throw new Error('not used by HA');
     };
     return {
       caughtUp: async () => {},
-      setDiskPolicy: unused,
       changeSpec: unused,
       newVmId: unused,
       setMetadata: (vm, _service, key, value, condition) =>
@@ -542,7 +541,6 @@ export class HaCluster {
       lock: unused,
       adopt: unused,
       unlock: unused,
-      openDisks: unused,
     };
   }
 

@@ -2,11 +2,12 @@
 // tried, fails with `inaccessible`, and is retried after the usual back-off. That is enough on dedicated shared
 // storage, where all hosts see what the master sees.
 
+import type { HaStorage } from '../../ha/api.ts';
 import { isError } from '../../model/errors.ts';
 import { epoch, type VmId } from '../../model/ids.ts';
-import type { Accessibility, Storage } from '../../storage/api/storage.ts';
+import type { Accessibility } from '../../storage/api/storage.ts';
 
-export function withoutAsking(storage: Storage): Storage {
+export function withoutAsking(storage: HaStorage): HaStorage {
   return {
     ...storage,
     accessibility: (vms = storage.vms().map(({ vm }) => vm)) =>

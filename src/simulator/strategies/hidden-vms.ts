@@ -4,11 +4,11 @@
 //
 // The simulator creates these VMs before anything else, pinned to the hosts named here.
 
+import type { HaStorage } from '../../ha/api.ts';
 import { type HostId, hostId, type VmId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import type { NamespaceRecord, ObjectRecord } from '../../model/record.ts';
 import type { ScenarioHost, ScenarioVm, Strategies } from '../../scenario/scenario.ts';
-import type { Storage } from '../../storage/api/storage.ts';
 
 /** The metadata service of the file's content: one key per VM, because one value is at most 16 KiB. */
 export const fileService = 'ha-file';
@@ -77,11 +77,11 @@ function hiddenVm(name: string, on: readonly string[]): ScenarioVm {
 
 /** A hidden VM as one host sees it. */
 export class HiddenVm {
-  readonly #storage: Storage;
+  readonly #storage: HaStorage;
   readonly #name: string;
   #vm: VmId | null = null;
 
-  constructor(storage: Storage, name: string) {
+  constructor(storage: HaStorage, name: string) {
     this.#storage = storage;
     this.#name = name;
   }
@@ -104,14 +104,14 @@ export class HiddenVm {
   }
 }
 
-function isNamespaceAccessible(storage: Storage, vm: VmId): boolean {
+function isNamespaceAccessible(storage: HaStorage, vm: VmId): boolean {
   const namespace = storage.vm(vm) === null ? [] : storage.objects(vm);
   return namespace.find((object) => object.kind === 'namespace')?.accessible.accessible === true;
 }
 
 /** The VM's record in this host's directory. `knowledge` returns it, because that is what hosts tell each other of a
  * VM. */
-export function recordOf(storage: Storage, vm: VmId): NamespaceRecord | null {
+export function recordOf(storage: HaStorage, vm: VmId): NamespaceRecord | null {
   if (storage.vm(vm) === null) return null;
   const entries = storage.knowledge(vm) as unknown as readonly { readonly record: ObjectRecord }[];
   for (const { record } of entries) if (record.kind === 'namespace') return record;

@@ -5,12 +5,13 @@
 // in case a notification was lost. Here that poll gets the answer of the last notification, because it would otherwise
 // hide what is to be measured.
 
+import type { HaStorage } from '../../ha/api.ts';
 import type { VmId } from '../../model/ids.ts';
-import type { Accessibility, Storage } from '../../storage/api/storage.ts';
+import type { Accessibility } from '../../storage/api/storage.ts';
 
 export const noticeIntervalMs = 60_000;
 
-export function notifyOfObjects(storage: Storage): Storage {
+export function notifyOfObjects(storage: HaStorage): HaStorage {
   return {
     ...storage,
     watchAccessibility(listener) {
@@ -23,7 +24,7 @@ export function notifyOfObjects(storage: Storage): Storage {
   };
 }
 
-export function notifyByInterval(storage: Storage): Storage {
+export function notifyByInterval(storage: HaStorage): HaStorage {
   const listeners: ((vms: readonly VmId[]) => void)[] = [];
   /** The last answer that HA got for each VM that it considers inaccessible. */
   const reported = new Map<VmId, Accessibility>();

@@ -3,6 +3,7 @@
 // opens, reads and closes one file after the other; each of these steps is a query to the VM's voters. It sees later
 // changes only on its next scan. An agent needs only the files of the VMs on its own host, which are open there.
 
+import type { HaStorage } from '../../ha/api.ts';
 import { isError } from '../../model/errors.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import {
@@ -12,7 +13,7 @@ import {
   readProtection,
 } from '../../model/protection.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
-import type { SetCondition, Storage } from '../../storage/api/storage.ts';
+import type { SetCondition } from '../../storage/api/storage.ts';
 import { recordOf } from './hidden-vms.ts';
 import { Differences, newest, type ProtectionFile, type States } from './protection-file.ts';
 import type { Shared } from './shared.ts';
@@ -26,7 +27,7 @@ export class PerVmFiles implements ProtectionFile {
   readonly guardsStarts = true;
   readonly vm = null;
   readonly #self: HostId;
-  readonly #storage: Storage;
+  readonly #storage: HaStorage;
   readonly #clock: Clock;
   readonly #shared: Shared;
   readonly #differences = new Differences();
@@ -40,7 +41,7 @@ export class PerVmFiles implements ProtectionFile {
 
   constructor(options: {
     readonly self: HostId;
-    readonly storage: Storage;
+    readonly storage: HaStorage;
     readonly clock: Clock;
     readonly shared: Shared;
   }) {

@@ -3,6 +3,7 @@
 // conditional on the VM's lock within the same change. No file can offer that: the best it can do is not to replace a
 // newer entry with an older one.
 
+import type { HaStorage } from '../../ha/api.ts';
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
@@ -12,7 +13,7 @@ import {
   protectionKey,
   readProtection,
 } from '../../model/protection.ts';
-import type { SetCondition, Storage } from '../../storage/api/storage.ts';
+import type { SetCondition } from '../../storage/api/storage.ts';
 import type { Shared } from './shared.ts';
 
 export type States = ReadonlyMap<VmId, ProtectionState>;
@@ -80,11 +81,11 @@ export class Differences {
  * write yet. */
 export function storeInFile(options: {
   readonly self: HostId;
-  readonly storage: Storage;
+  readonly storage: HaStorage;
   readonly file: ProtectionFile;
   readonly noted: () => States;
   readonly shared: Shared;
-}): Storage {
+}): HaStorage {
   const { storage, file, noted } = options;
   const isProtection = (service: string, key: string) =>
     service === haService && key === protectionKey;

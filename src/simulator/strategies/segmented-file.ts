@@ -6,12 +6,12 @@
 // Each entry carries a version vector of what its author had seen of the other segments. An entry that another author
 // has seen and replaced is obsolete. Of two concurrent entries, the later one wins.
 
+import type { HaStorage } from '../../ha/api.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import { type ProtectionState, readProtection } from '../../model/protection.ts';
 import type { Clock } from '../../ports/clock.ts';
-import type { Storage } from '../../storage/api/storage.ts';
 import { fileService, HiddenVm, segmentName } from './hidden-vms.ts';
 import {
   assertNewer,
@@ -37,7 +37,7 @@ export class SegmentedFile implements ProtectionFile {
   readonly guardsStarts = false;
   readonly vm = null;
   readonly #self: HostId;
-  readonly #storage: Storage;
+  readonly #storage: HaStorage;
   readonly #clock: Clock;
   readonly #members: () => readonly HostId[];
   readonly #shared: Shared;
@@ -46,7 +46,7 @@ export class SegmentedFile implements ProtectionFile {
 
   constructor(options: {
     readonly self: HostId;
-    readonly storage: Storage;
+    readonly storage: HaStorage;
     readonly clock: Clock;
     readonly members: () => readonly HostId[];
     readonly shared: Shared;

@@ -8,19 +8,19 @@
 // decides which. The arbiter is a majority of the file's voters, the writer role is the lock of the hidden VM, and
 // every write is conditional on still holding that role.
 
+import type { HaStorage } from '../../ha/api.ts';
 import { HoldfastError, isError } from '../../model/errors.ts';
 import type { Epoch, VmId } from '../../model/ids.ts';
 import type { ProtectionState } from '../../model/protection.ts';
-import type { Storage } from '../../storage/api/storage.ts';
 import { fileName, fileService, HiddenVm } from './hidden-vms.ts';
 import { assertNewer, Differences, type ProtectionFile, statesIn } from './protection-file.ts';
 
 abstract class SingleFile implements ProtectionFile {
   readonly guardsStarts = false;
-  protected readonly storage: Storage;
+  protected readonly storage: HaStorage;
   protected readonly file: HiddenVm;
 
-  constructor(storage: Storage) {
+  constructor(storage: HaStorage) {
     this.storage = storage;
     this.file = new HiddenVm(storage, fileName);
   }
@@ -79,7 +79,7 @@ export class WitnessFile extends SingleFile {
   /** Where every host writes for itself, a host takes the role only for the time of its writes. */
   readonly #isBorrowed: boolean;
 
-  constructor(storage: Storage, isBorrowed: boolean) {
+  constructor(storage: HaStorage, isBorrowed: boolean) {
     super(storage);
     this.#isBorrowed = isBorrowed;
   }

@@ -4,9 +4,9 @@
 //
 // The parts of a host must be created again for each start of its daemon.
 
+import type { HaStorage } from '../../ha/api.ts';
 import { createHa } from '../../ha/ha.ts';
 import { productStrategies, type Strategies } from '../../scenario/scenario.ts';
-import type { Storage } from '../../storage/api/storage.ts';
 import { alwaysYes, answering, published } from './access.ts';
 import { withoutAsking } from './conventional.ts';
 import { createHaOnFile } from './file-ha.ts';
@@ -67,7 +67,7 @@ function build(strategies: Strategies, shared: Shared, options: HaOptions): Runn
   });
 }
 
-function counted(storage: Storage, shared: Shared): Storage {
+function counted(storage: HaStorage, shared: Shared): HaStorage {
   return {
     ...storage,
     accessibility(vms, scope) {
@@ -78,7 +78,7 @@ function counted(storage: Storage, shared: Shared): Storage {
   };
 }
 
-function notified(notify: Strategies['notify'], storage: Storage): Storage {
+function notified(notify: Strategies['notify'], storage: HaStorage): HaStorage {
   switch (notify) {
     case 'vm':
       return storage;
@@ -92,7 +92,7 @@ function notified(notify: Strategies['notify'], storage: Storage): Storage {
 function peerFor(
   access: Strategies['access'],
   { peer, self }: HaOptions,
-  storage: Storage,
+  storage: HaStorage,
   tasks: PeriodicTasks,
 ): HaOptions['peer'] {
   switch (access) {
