@@ -1,4 +1,4 @@
-// Commands for VMs whose host is cut off, or stands still: what their users are told holds.
+// Commands for VMs whose host is partitioned or stalled: users can rely on the result.
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../src/model/ids.ts';
