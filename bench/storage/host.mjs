@@ -12,7 +12,9 @@ const dist = process.argv[2];
 const load = (file) => import(pathToFileURL(path.join(dist, file)).href);
 const [{ createClock }, { openLocalDisk }, { createLog }, { createRandom }, { createStreams }] =
   await Promise.all(
-    ['clock', 'disk', 'log', 'random', 'streams'].map((name) => load(`platform/${name}.js`)),
+    ['clock', 'disk/disk', 'log', 'random', 'net/streams'].map((name) =>
+      load(`platform/${name}.js`),
+    ),
   );
 const { createTlsTransport } = await load('platform/net/tls-transport.js');
 const { createPeer } = await load('peer/peer.js');

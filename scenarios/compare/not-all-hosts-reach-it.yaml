@@ -3,7 +3,7 @@
 #
 # Expected: Holdfast asks the candidates first and places `web` on a host that can reach it. By trial and error, a start
 # on h2 is attempted and fails.
-name: The emptiest host can not reach the VM
+name: The emptiest host cannot reach the VM
 duration: 60s
 cluster:
   hosts:

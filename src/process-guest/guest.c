@@ -490,7 +490,7 @@ static void qmp_request(const char *line)
 		value_of(line, "node-name", name, sizeof name);
 		value_of(line, "path", path, sizeof path);
 		if (disk_named(name) != NULL || disk_add(name, path, false) == NULL)
-			return qmp_refuse(id, "the disk can not be opened");
+			return qmp_refuse(id, "the disk cannot be opened");
 	} else if (strcmp(command, "blockdev-del") == 0) {
 		value_of(line, "node-name", name, sizeof name);
 		struct attached *one = disk_named(name);
