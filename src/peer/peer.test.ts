@@ -5,6 +5,7 @@ import { SilentLog } from '../../test/support/silent-log.ts';
 import { VirtualClock } from '../../test/support/virtual-clock.ts';
 import { HoldfastError } from '../model/errors.ts';
 import { hostId } from '../model/ids.ts';
+import type { JsonValue } from '../model/json.ts';
 import type { TransportEvents } from '../ports/transport.ts';
 import { decodeFrame, encodeFrame, type FrameKind, noPayload } from './frame.ts';
 import { createPeer, type Reply } from './peer.ts';
@@ -36,8 +37,8 @@ function peerWithTransport() {
   peer.on('read', (_from, _body, _payload, reply) => void replies.push(reply));
   peer.start();
   const { up, down, frame } = events as unknown as TransportEvents;
-  const receive = (kind: FrameKind, requestId: number) => {
-    const rest = { requestId, type: 'read', body: null, payload: noPayload };
+  const receive = (kind: FrameKind, requestId: number, body: JsonValue = null) => {
+    const rest = { requestId, type: 'read', body, payload: noPayload };
     frame(a, new Uint8Array(Buffer.concat(encodeFrame({ kind, ...rest }))));
   };
   const ask = (requestId: number) => receive('request', requestId);
@@ -129,4 +130,12 @@ test.each([
   if (how === 'the session breaks') down(a, 'silent');
   clock.advance(how === 'nobody answers in time' ? 2000 : 10);
   expect(isDone).toBe(true);
+});
+
+test('an error code of a newer release is not taken for a definite refusal', async () => {
+  const { peer, up, receive } = peerWithTransport();
+  up(a);
+  const answer = peer.ask(a, 'read', null, 1000);
+  receive('failure', 1, { code: 'not-invented-yet', message: 'no' });
+  await expect(answer).rejects.toMatchObject({ code: 'internal', message: 'no' });
 });
