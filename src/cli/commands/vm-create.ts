@@ -7,7 +7,7 @@ import type { VmReply } from '../../api/schema/vm.ts';
 import { limits } from '../../model/limits.ts';
 import type { IpConfig } from '../../model/vm/cloud-init.ts';
 import { type CpuModel, cpuModels } from '../../model/vm/hardware.ts';
-import type { BootDevice, RestartPriority } from '../../model/vm/vm.ts';
+import { type BootDevice, type RestartPriority, restartPriorities } from '../../model/vm/vm.ts';
 import {
   createWithImages,
   type DiskSource,
@@ -121,7 +121,8 @@ export function addCreate(vm: Command, open: OpenSession): void {
     .addOption(
       new Option('--hosts <hosts>').argParser(hostNames).hideHelp().conflicts('storageHosts'),
     )
-    .addOption(ruleOptions.priority)
+    // No `choices` here: the host refuses a wrong value, and scripts rely on that exit status.
+    .option('--priority <priority>', `HA restart priority: ${restartPriorities.join(', ')}`)
     .addOption(ruleOptions.after)
     .addOption(ruleOptions.antiAffinity)
     .addOption(ruleOptions.formerAntiAffinity)
@@ -193,7 +194,7 @@ interface CreateOptions {
   readonly machineType?: string | undefined;
   readonly hosts?: readonly string[] | undefined;
   readonly storageHosts?: readonly string[] | undefined;
-  readonly priority?: RestartPriority | undefined;
+  readonly priority?: string | undefined;
   readonly after?: readonly string[] | undefined;
   readonly antiAffinity?: string | undefined;
   readonly separate?: string | undefined;
@@ -209,7 +210,8 @@ async function sourceOf(name: string | undefined, options: CreateOptions): Promi
   }
   const { memory, disk, cpus, nic, cdrom, policy, boot, bootOrder, cpuModel, machineType } =
     options;
-  const { priority, after, unprotected } = options;
+  const { after, unprotected } = options;
+  const priority = options.priority as RestartPriority | undefined;
   const hosts = options.storageHosts ?? options.hosts;
   const separate = options.antiAffinity ?? options.separate;
   if (name === undefined) throw new UsageError('The name of the VM is missing.');
