@@ -387,7 +387,7 @@ function wireRepair(parts: WithVmObjects, policyChange: ReturnType<typeof create
     refusals: parts.failingReplicas,
     openDisks: disks.openDisks,
     layoutChange: createLayoutChange({
-      ...{ peer, clock, emit, directory, sites },
+      ...{ peer, clock, directory, sites },
       placementHosts,
       unfit: deviceBackoff,
       openDisk: disks.openDisk,

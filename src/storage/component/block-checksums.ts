@@ -435,7 +435,7 @@ function regionOf(block: number): number {
   return Math.floor((block * blockBytes) / limits.regionBytes);
 }
 
-const closed = (): DiskError => new DiskError('failed', 'it is closed');
+const closed = (): DiskError => new DiskError('failed', 'the component is closed');
 
 /** The pages from index `from` on that follow each other in the file. */
 function adjoining(pages: readonly Page[], from: number): Page[] {

@@ -10,7 +10,7 @@ import { tryOut } from '../devices/pooled-device.ts';
 /** Some block in the range cannot be read, though its device works. */
 export class UnreadableError extends DiskError {
   constructor(offset: number, length: number, cause: DiskError) {
-    super('failed', `${offset}+${length} can not be read: ${cause.message}`, { cause });
+    super('failed', `${offset}+${length} cannot be read: ${cause.message}`, { cause });
   }
 }
 
@@ -62,7 +62,7 @@ export class BlockReads {
     if (lost === null) return this.readFromDevice(offset, target, done);
     void Promise.race([this.isStillLost(...lost), this.timedOut()]).then((isLost) => {
       if (!isLost) return this.read(offset, target, done);
-      const known = new DiskError('failed', 'it could not be read before');
+      const known = new DiskError('failed', 'the range was unreadable before');
       done(new UnreadableError(offset, target.length, known));
     });
   }

@@ -73,10 +73,7 @@ export class CheckedBlocks {
       }
       if (adopt) this.sums.adopt(block, one);
       else {
-        unsettled ??= new HoldfastError(
-          'unsettled-block',
-          `${what} may be left half written by a crash`,
-        );
+        unsettled ??= new HoldfastError('unsettled-block', `${what} may have been torn by a crash`);
       }
     }
     return unsettled;

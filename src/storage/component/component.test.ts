@@ -152,7 +152,7 @@ describe('a component', () => {
     const verified = component.verify(0, 4096).catch((error: HoldfastError) => error.message);
     clock.advance(1);
     await clock.wait(component.close());
-    expect(await clock.wait(verified)).toBe(`${name}: it is closed`);
+    expect(await clock.wait(verified)).toBe(`${name}: the component is closed`);
   });
 
   it('vouches for nothing that its device, given up and taken back, does not have', async () => {
@@ -189,7 +189,7 @@ describe('a component', () => {
     device.fault = ({ kind, file }) =>
       kind === 'sync' && file.endsWith('.head') ? new DiskError('failed', 'injected') : null;
     for (let attempt = 2; attempt < 5; attempt += 1) {
-      await expect(take(component, attempt)).rejects.toThrow();
+      await expect(take(component, attempt)).rejects.toThrow(DiskError);
     }
     device.fault = () => null;
     device.cutPower();

@@ -273,7 +273,7 @@ class Component implements OpenComponent {
     if (compareFences(fence, header.meta.fence) < 0) {
       throw new HoldfastError(
         'fenced',
-        `component ${name} has taken the newer fence ${header.meta.fence.epoch}.${header.meta.fence.open}`,
+        `component ${name} has the newer fence ${header.meta.fence.epoch}.${header.meta.fence.open}`,
       );
     }
     this.token = null; // from here on no request of an older writer begins
@@ -332,6 +332,6 @@ class Component implements OpenComponent {
   }
 
   private fencedError(): HoldfastError {
-    return new HoldfastError('fenced', `component ${this.parts.name} was taken by another writer`);
+    return new HoldfastError('fenced', `component ${this.parts.name} was opened by another writer`);
   }
 }

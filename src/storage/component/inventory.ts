@@ -85,7 +85,8 @@ export class ComponentInventory {
     const id = request.component;
     this.assertNotDeleted(request.object);
     // Names are never reused, so this is a delayed request for a component that holds data by now.
-    if (this.has(id)) throw new HoldfastError('conflict', `${self} has ${id} already`);
+    if (this.has(id))
+      throw new HoldfastError('conflict', `component ${id} already exists on ${self}`);
     if (mustCopyAll) reservations.admit(request);
     this.register(id);
     const { disk } = device;
@@ -98,7 +99,8 @@ export class ComponentInventory {
         await allocate(disk, dataPath(id), () => {
           this.assertNotDeleted(request.object);
           // No record names the component any more, so further writes would take space that is counted as free.
-          if (!this.has(id)) throw new HoldfastError('conflict', `${id} is not wanted any more`);
+          if (!this.has(id))
+            throw new HoldfastError('conflict', `component ${id} was removed during its creation`);
           hooks.onProgress();
         });
       }

@@ -46,10 +46,7 @@ export function decodeSlots(
     .filter((slot) => slot !== null)
     .sort((a, b) => b.sequence - a.sequence);
   if (whole[0] === undefined) {
-    throw new HoldfastError(
-      'store-damaged',
-      `Both copies of the head of component ${name} are damaged`,
-    );
+    throw new HoldfastError('store-damaged', `Both header slots of component ${name} are damaged`);
   }
   return whole[0];
 }

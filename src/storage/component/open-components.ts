@@ -170,7 +170,7 @@ export class OpenComponents {
     const before = this.closing.get(id) ?? Promise.resolve();
     const closed = before
       .then(() => component.close())
-      .catch((error: unknown) => log.debug(`component ${id} was let go: ${String(error)}`))
+      .catch((error: unknown) => log.debug(`cannot close component ${id}: ${String(error)}`))
       .then(() => {
         if (this.closing.get(id) === closed) this.closing.delete(id);
       });

@@ -106,7 +106,7 @@ export class ComponentServer {
     const { pool, inventory, sweeper } = this.options;
     const device = pool.named(request.store);
     if (device === null) {
-      const text = `${this.self} has no device ${request.store} at present`;
+      const text = `${this.self} has no device ${request.store}`;
       reply.fail(new HoldfastError('store-damaged', text));
       return;
     }
@@ -130,7 +130,7 @@ export class ComponentServer {
         (await componentsOn(device.disk)).includes(id);
       if (exists) await inventory.remove(id);
       else if (pool.devices.some(({ problem }) => problem !== null)) {
-        const text = `${id} may be on a device of ${this.self} that is not used at present`;
+        const text = `component ${id} may be on an unavailable device of ${this.self}`;
         throw new HoldfastError('store-damaged', text);
       }
       return [null];
@@ -152,7 +152,7 @@ export class ComponentServer {
       });
       const { response, regions } = await open.openAndFence(id, fence).finally(stopKeepalive);
       open.writers.set(id, from);
-      log.debug(`${from} has taken ${id}`, { mayHaveLost: response.mayHaveLost });
+      log.debug(`${from} opened and fenced component ${id}`, { mayHaveLost: response.mayHaveLost });
       const hasFailedSync = open.failedSyncs.has(id);
       return [hasFailedSync ? { ...response, hasFailedSync } : response, encodeRegions(regions)];
     });
@@ -209,9 +209,7 @@ export class ComponentServer {
   private usable(id: ComponentId, reply: Reply): OpenComponent | null {
     const component = this.options.open.get(id);
     if (component !== undefined && !component.isSpent) return component;
-    reply.fail(
-      new HoldfastError('fenced', `component ${id} on ${this.self} has to be taken first`),
-    );
+    reply.fail(new HoldfastError('fenced', `component ${id} on ${this.self} is not open`));
     return null;
   }
 

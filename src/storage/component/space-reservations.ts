@@ -4,6 +4,7 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { ComponentId, HostId, StoreId } from '../../model/ids.ts';
+import { roundSize } from '../../model/quantities.ts';
 import type { CreateComponent } from '../block/messages.ts';
 
 export interface SpaceReservationsOptions {
@@ -34,7 +35,7 @@ export class SpaceReservations {
     if (neededBytes > freeBytes) {
       throw new HoldfastError(
         'no-capacity',
-        `${self} has room for ${Math.max(0, Math.floor(freeBytes))} more bytes of copies, beside those that are being made there, and ${neededBytes} are needed`,
+        `${self} has ${roundSize(Math.max(0, Math.floor(freeBytes)))} free for new replicas; this one and those being created there need ${roundSize(neededBytes)}`,
       );
     }
     this.unnamed.set(request.component, request);

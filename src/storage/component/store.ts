@@ -125,7 +125,7 @@ function badBlockReporter(
     reported.add(key);
     options.onBadBlock(
       object,
-      `The block at offset ${offset} of component ${id} on ${peer.self} can not be read as it was written; it is replaced from another copy once the disk is in use`,
+      `The block at offset ${offset} of component ${id} on ${peer.self} is corrupt or unreadable; it will be repaired from another replica when the disk is in use`,
     );
   }
 

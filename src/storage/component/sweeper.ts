@@ -37,7 +37,7 @@ export class Sweeper {
     for (const id of [...inventory.componentsOf(object)]) {
       if (pool.holding(id).problem !== null) continue; // the device is scanned when it returns
       inventory.remove(id).catch((error: unknown) => {
-        log.error(`could not remove a component of a deleted object: ${String(error)}`);
+        log.error(`cannot remove component ${id} of a deleted object: ${String(error)}`);
         this.scanLater(pool.holding(id));
       });
     }
@@ -47,11 +47,9 @@ export class Sweeper {
     const { inventory, pool, log } = this.options;
     for (const id of inventory.componentsOf(record.id)) {
       if (!isLeftover(id, record, previous)) continue;
-      log.info(`the component ${id} is no part of its disk any more and goes`);
+      log.info(`removing orphaned component ${id}`);
       inventory.remove(id).catch((error: unknown) => {
-        log.error(
-          `the component ${id}, which is no part of its disk any more, stays: ${String(error)}`,
-        );
+        log.error(`cannot remove orphaned component ${id}: ${String(error)}`);
         this.scanLater(pool.holding(id));
       });
     }
@@ -61,9 +59,7 @@ export class Sweeper {
    * the device had failed, or this host had not received the record. */
   scan(device: Device): void {
     this.scanNow(device).catch((error: unknown) => {
-      this.options.log.error(
-        `the components on the device ${device.name} are not looked through: ${String(error)}`,
-      );
+      this.options.log.error(`cannot scan device ${device.name} for components: ${String(error)}`);
       this.scanLater(device);
     });
   }
@@ -84,7 +80,7 @@ export class Sweeper {
       if (!isDeleted(objectOf(id))) inventory.register(id);
       else {
         await inventory.remove(id).catch((error: unknown) => {
-          log.error(`the component ${id} of a deleted object stays: ${String(error)}`);
+          log.error(`cannot remove component ${id} of a deleted object: ${String(error)}`);
           this.scanLater(device);
         });
       }

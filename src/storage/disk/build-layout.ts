@@ -90,7 +90,7 @@ export class LayoutBuilder {
     if (error === null) {
       options.onEvent(
         'repaired',
-        `${where} could not be read as it had been written; it has been replaced from another copy`,
+        `${where} was corrupt or unreadable, and was repaired from another replica`,
       );
       return;
     }
@@ -99,7 +99,7 @@ export class LayoutBuilder {
     this.unreadable.add(key);
     options.onEvent(
       'unreadable',
-      `${where} can not be read as it had been written, and no other copy has it: it reads as an error until it is overwritten`,
+      `${where} is corrupt or unreadable, and no other replica has it; reads fail until it is overwritten`,
     );
   }
 }

@@ -628,7 +628,7 @@ describe('a disk', () => {
     world.disk(one).latencyMs = ({ kind, file }) =>
       kind === 'read' && file.endsWith('.data') ? 100 : 1;
     world.startHost(two);
-    await world.clock.until(() => said('being brought up to date'), 20_000);
+    await world.clock.until(() => said('Resyncing the replica'), 20_000);
     await world.clock.run(150);
     world.crash(one, false);
     void write(2);
@@ -678,7 +678,7 @@ describe('a disk', () => {
     const gone = world.record.blueprint.mirrors[1]?.stripes.map(({ id }) => id) ?? [];
     world.fates.push('refused');
     const removal = (session().disk as OpenDisk).removeMirror(new Set(gone));
-    await expect(wait(removal)).rejects.toThrow();
+    await expect(wait(removal)).rejects.toMatchObject({ code: 'inaccessible' });
     await world.clock.until(() => inSync().length === 2, 20_000);
   });
 
@@ -834,7 +834,7 @@ describe('a disk', () => {
     await replaceSecond();
     const toCopy = () =>
       world.trace
-        .flatMap((line) => /up to date \((\d+) regions\)/.exec(line)?.[1] ?? [])
+        .flatMap((line) => /Resyncing .* \((\d+) regions/.exec(line)?.[1] ?? [])
         .map(Number);
     await world.clock.until(() => toCopy().length === 1, 2000);
     await world.clock.run(150);
@@ -879,6 +879,6 @@ describe('a disk', () => {
     await world.clock.run(400);
     await wait(disk.close());
     made();
-    expect(await ended).toContain('given up');
+    expect(await ended).toContain('aborted');
   });
 });

@@ -60,7 +60,7 @@ export class InSyncSet {
     const { options, target, isClosed } = this.state;
     if (isClosed) return;
     if (fault === 'fenced') {
-      options.log.warn(`disk ${options.name} was opened by somebody else`);
+      options.log.warn(`disk ${options.name} was opened by another writer`);
       this.fenced();
       return;
     }
@@ -78,7 +78,8 @@ export class InSyncSet {
     } else if (replica.state === 'syncing') this.cancelResync(replica);
     else if (!this.state.options.gate.isOpen())
       replica.keepRetrying(); // the lease is not valid: nobody is served, and the replica may be back first
-    else if (this.promoteReplacement(replica)) this.fail(replica, error?.message ?? fault);
+    else if (this.promoteReplacement(replica))
+      this.fail(replica, error?.message ?? 'it does not respond');
     else {
       replica.keepRetrying();
       this.keepOthers(replica);
@@ -127,7 +128,8 @@ export class InSyncSet {
     if (replica.isMembershipUnknown || others.some(mayHaveKept)) return 'wait';
     // No replica that is worth waiting for has kept the writes. This replica has everything that was flushed, so it is
     // chosen.
-    for (const other of others) this.fail(other, 'another copy was chosen after a loss of writes');
+    for (const other of others)
+      this.fail(other, 'another replica was chosen after writes were lost');
     this.writesLost();
     return 'over';
   }
@@ -282,7 +284,7 @@ export class InSyncSet {
       this.fenced();
       return;
     }
-    options.log.warn(`in-sync set of ${options.name} could not be changed: ${String(error)}`);
+    options.log.warn(`cannot change the in-sync set of ${options.name}: ${String(error)}`);
     if (again !== null) this.again.push(again);
     this.retry ??= options.clock.after(options.timings.heartbeatIntervalMs / 2, () => {
       this.retry = null;
@@ -346,13 +348,13 @@ export class InSyncSet {
   private fail(replica: Replica, reason: string): void {
     const { log, name, object } = this.state.options;
     replica.fail();
-    log.warn(`the copy of ${name} on ${replica.component.host} is to go: ${reason}`, { object });
+    log.warn(`evicting the replica of ${name} on ${replica.component.host}: ${reason}`, { object });
     this.removeFailing();
   }
 
   private dropped(replica: Replica): void {
     const { onEvent, name } = this.state.options;
     this.cancelResync(replica);
-    onEvent('copyLost', `The copy of ${name} on ${replica.component.host} does not count any more`);
+    onEvent('copyLost', `The replica of ${name} on ${replica.component.host} is out of sync`);
   }
 }

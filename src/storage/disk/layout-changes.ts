@@ -35,8 +35,9 @@ export class LayoutChanges {
   }
 
   assertNone(): void {
-    if (this.state.target !== null) throw this.state.conflict('another tree is being filled');
-    if (this.isUnderWay) throw this.state.conflict('another change of its tree is under way');
+    if (this.state.target !== null)
+      throw this.state.conflict('the disk is being copied to a new layout');
+    if (this.isUnderWay) throw this.state.conflict('another layout change is in progress');
   }
 
   /** Returns the replica of this component if it can be replaced now; throws `conflict` otherwise. */
@@ -85,7 +86,7 @@ export class LayoutChanges {
     for (const [stripe, component] of stripes.entries()) {
       state.mirror(stripe).add(this.builder.replica(component, layout, stripe, 'absent'));
     }
-    onEvent('copyAdded', `${name} gets one more copy, on ${hostsOf(stripes)}`);
+    onEvent('copyAdded', `Added a replica of ${name} on ${hostsOf(stripes)}`);
     this.onAbsent();
   }
 
@@ -100,7 +101,7 @@ export class LayoutChanges {
     );
     const isSpare = inSyncSet.every((replica) => state.others(replica).some(isServing));
     if (!isFree || !isSpare || leaving.length < gone.size) {
-      throw state.conflict('another copy is not in sync');
+      throw state.conflict('another replica is not in sync');
     }
     this.assertNone();
     // Nothing is sent to these replicas any more, and writes wait until it is known that they have left the in-sync
@@ -135,7 +136,7 @@ export class LayoutChanges {
         if (mirror.replicas.includes(replica)) mirror.remove(replica);
     }
     for (const mirror of layout.mirrors) mirror.retryReads();
-    onEvent('copyRemoved', `${name} does without its copy on ${hostsOf(components)}`);
+    onEvent('copyRemoved', `Removed the replica of ${name} on ${hostsOf(components)}`);
   }
 
   private async alone<T>(change: () => Promise<T>): Promise<T> {

@@ -48,7 +48,7 @@ export class RecordChanges {
   async commit(step: (current: DiskRecord) => DiskRecord | null): Promise<DiskRecord> {
     const { object, name, change, clock, timings } = this.state.options;
     const pauseMs = timings.heartbeatIntervalMs / 2;
-    const why = `${name}: its record is not as it was expected to be`;
+    const why = `${name}: the disk's record does not allow this change any more`;
     const refused = new RefusedError('conflict', why);
     let mayBeDone = false;
     for (;;) {

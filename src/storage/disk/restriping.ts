@@ -62,7 +62,7 @@ export class Restriping {
     }
     onEvent(
       'restriping',
-      `${name} is being copied to ${blueprint.mirrors.length} x ${to.mirrors.length} new components, on ${hostsOf(components(blueprint))}`,
+      `Copying ${name} to a new layout (replicas: ${blueprint.mirrors.length}, stripes: ${to.mirrors.length}) on ${hostsOf(components(blueprint))}`,
     );
     target.fill(new ProgressMeter(clock, sizeBytes), () => void this.finish(target));
   }
@@ -73,7 +73,7 @@ export class Restriping {
     target.abort();
     if (state.isClosed) return;
     const { log, name } = state.options;
-    log.warn(`${name} keeps its stripes for now: ${reason}`);
+    log.warn(`aborted the layout change of ${name}: ${reason}`);
     target.io.idle(() => {
       if (state.io === target.io) state.io = state.layout.io;
     });
@@ -110,7 +110,7 @@ export class Restriping {
         const { message } = asHoldfastError(error);
         const isOver = state.isClosed || target.isAborted || state.target !== target;
         if (isOver || isFinal(error)) return this.abort(target, message);
-        if (tries === 0) log.warn(`${name} gets its other stripes later: ${message}`);
+        if (tries === 0) log.warn(`cannot switch ${name} to its new layout yet: ${message}`);
       }
       await pause(clock, timings.resyncRetryMs);
     }
@@ -156,7 +156,7 @@ export class Restriping {
     const isServed = this.state.mirrors.every(({ replicas }) =>
       replicas.some((replica) => replica.state === 'inSync' && replica.isReady),
     );
-    if (!isServed) throw this.state.conflict('no copy of one of its stripes answers');
+    if (!isServed) throw this.state.conflict('one of its stripes has no replica that responds');
   }
 
   /** Runs the action while no request is in flight. Retries until that is possible, or until no replica of a stripe
@@ -165,7 +165,7 @@ export class Restriping {
     const { clock, timings } = this.state.options;
     for (;;) {
       if (this.state.isClosed) throw stopped();
-      if (target.isAborted) throw this.state.conflict('it was given up');
+      if (target.isAborted) throw this.state.conflict('the layout change was aborted');
       if (await this.quiesce.whileIdle(action)) return;
       this.assertServed();
       await pause(clock, timings.resyncRetryMs);

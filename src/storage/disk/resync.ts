@@ -1,6 +1,7 @@
 // Background work on the replicas of an open disk: reconciles them after a crash of the last writer, resyncs absent
 // ones, and clears the write-intent bits of regions that are no longer written to.
 
+import { roundSize } from '../../model/quantities.ts';
 import type { Timer } from '../../ports/clock.ts';
 import { ProgressMeter } from '../api/progress.ts';
 import type { Mirror } from '../mirror/mirror.ts';
@@ -121,11 +122,12 @@ export class Resyncer {
       replica.state = 'syncing';
       const missed = mirror.dirtyRegions();
       missed.addAll(regions);
+      const missedBytes = mirror.bytesOf(missed);
       options.onEvent(
         'resync',
-        `The copy of ${options.name} on ${host} is being brought up to date (${missed.size} regions)`,
+        `Resyncing the replica of ${options.name} on ${host} (${missed.size} regions, ${roundSize(missedBytes)})`,
       );
-      const meter = new ProgressMeter(clock, mirror.bytesOf(missed));
+      const meter = new ProgressMeter(clock, missedBytes);
       attempt.meter = meter;
       const throttle = new ResyncThrottle(clock, load);
       const keepEveryMs = options.timings.bitmapClearMs;
@@ -143,7 +145,7 @@ export class Resyncer {
       isCurrent() && (replica.state === 'syncing' || replica.state === 'joining');
     this.inSync.join(replica, isWanted, () => {
       replica.refusedAtMs = null;
-      options.onEvent('copyRestored', `The copy of ${options.name} on ${host} is in sync again`);
+      options.onEvent('copyRestored', `The replica of ${options.name} on ${host} is in sync again`);
     });
   }
 }

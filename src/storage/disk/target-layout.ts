@@ -158,7 +158,6 @@ export class TargetLayout {
   }
 
   private assertWanted(): void {
-    if (this.isAborted)
-      throw new HoldfastError('conflict', 'The tree that was being filled is given up');
+    if (this.isAborted) throw new HoldfastError('conflict', 'The layout change was aborted');
   }
 }

@@ -110,7 +110,7 @@ export class DiskOpener {
       return this.export(record, object, request);
     }
     const disk = this.options.directory.disk(object);
-    if (disk === null) return { reason: 'its record is not known here' };
+    if (disk === null) return { reason: 'this host does not have its record' };
     // An attempt that cannot succeed would delay the start of the VM by seconds.
     const access = objectAccessibility(disk, this.options.isReachable);
     if (!access.accessible) return { reason: access.text };

@@ -339,7 +339,7 @@ export class Mirror {
         const finished = this.mark(offset, length);
         const targets = this.targets();
         if (targets.length === 0 && !this.mayBeEmpty) {
-          throw new Error('a mirror without a copy that counts');
+          throw new Error('a mirror has no in-sync replica');
         }
         let isRefused = false;
         const submitTo = (replica: Replica, landed: () => void) =>

@@ -49,7 +49,7 @@ export async function openReplicas(mirror: Mirror, context: OpenContext): Promis
     const hosts = inSyncSet.map((replica) => replica.component.host).join(', ');
     throw new HoldfastError(
       'inaccessible',
-      `${context.name}: no in-sync copy answers; they are on ${hosts} (${results[0]?.error?.message ?? 'none'})`,
+      `${context.name}: no in-sync replica responds; they are on ${hosts} (${results[0]?.error?.message ?? 'none'})`,
     );
   }
   for (const { regions } of opened) mirror.markDirty(regions);

@@ -136,7 +136,7 @@ function readBlock(
         else again();
       });
     } else {
-      const error = failures[0]?.error ?? new HoldfastError('internal', 'no copy was asked');
+      const error = failures[0]?.error ?? new HoldfastError('internal', 'no replica was read');
       mirror.report(offset, badHosts(), error);
       done(error, new Uint8Array(0));
     }

@@ -49,7 +49,6 @@ interface LayoutChangeOptions extends RemoteComponentsOptions {
   readonly isAway: (component: Component) => boolean;
   readonly isLost: (component: Component) => boolean;
   readonly sites: Sites;
-  readonly emit?: unknown;
 }
 
 export function createLayoutChange(options: LayoutChangeOptions): LayoutChange {
@@ -88,20 +87,20 @@ class LayoutChanger implements LayoutChange {
       case 'restripe':
         return this.restripe(record, disk);
       case 'abortTarget':
-        return disk.giveUpNext(action.next, 'its policy asks for something else');
+        return disk.giveUpNext(action.next, 'the policy has changed');
       case 'dropAborted':
-        return disk.giveUpNext(action.next, 'nobody fills it');
+        return disk.giveUpNext(action.next, 'no host is copying to the new layout');
       case 'addMirror':
       case 'spread':
         return this.addMirror(record, disk);
       case 'removeMirror':
         // A remaining mirror may have failed unnoticed, and then another step comes first.
         if (!(await disk.probeReplicas())) {
-          throw new HoldfastError('conflict', 'not all copies that count answer');
+          throw new HoldfastError('conflict', 'an in-sync replica does not respond');
         }
         // The probe may have taken long, and the policy may ask for all mirrors again.
         if (this.options.directory.disk(record.id)?.revision !== record.revision) {
-          throw new HoldfastError('conflict', 'its record was changed meanwhile');
+          throw new HoldfastError('conflict', "the disk's record was changed concurrently");
         }
         await disk.removeMirror(action.gone);
     }

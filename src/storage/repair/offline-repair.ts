@@ -125,7 +125,9 @@ class OfflineScheduler {
     const { directory, log } = this.options;
     const running = this.running.get(vm);
     if (running === undefined) return;
-    log.info(`the repair of ${directory.namespace(vm)?.name ?? vm} stops: its lock is wanted`);
+    log.info(
+      `stopping the repair of ${directory.namespace(vm)?.name ?? vm}: its lock was requested`,
+    );
     running.session.isInterrupted = true;
     await running.ended;
   }
@@ -198,7 +200,7 @@ class OfflineScheduler {
     session
       .run(vm, (current) => this.assertIdle(current))
       .catch((error: unknown) => {
-        log.debug(`${vm.name} is not repaired yet: ${asHoldfastError(error).message}`);
+        log.debug(`cannot repair ${vm.name} yet: ${asHoldfastError(error).message}`);
       })
       .finally(() => {
         this.running.delete(vm.vm);
@@ -212,7 +214,7 @@ class OfflineScheduler {
   /** A user may have just powered the VM on, or may be removing it. */
   private assertIdle(vm: NamespaceRecord): void {
     if (this.idleVms.isIdle(vm)) return;
-    throw new HoldfastError('conflict', `VM ${vm.name} is not just switched off`);
+    throw new HoldfastError('conflict', `VM ${vm.name} is not powered off, or is being removed`);
   }
 
   private backOff(vm: NamespaceRecord): void {

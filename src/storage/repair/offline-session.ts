@@ -56,14 +56,14 @@ export class OfflineSession {
     let open: DisksInRepair | null = null;
     try {
       if (!this.isInterrupted && disksOf(directory, vm).some((disk) => hasWork(options, disk))) {
-        log.info(`${vm.name}, which is switched off, is being repaired`, { epoch });
+        log.info(`repairing powered-off VM ${vm.name}`, { epoch });
         open = await disks.openForRepair(vm, epoch);
         await this.waitForRepair(vm.vm, open.disks);
       }
     } finally {
       await open?.close();
       await locks.unlock(vm.vm, epoch).catch((error: unknown) => {
-        log.debug(`the lock of ${vm.name} is given back later: ${asHoldfastError(error).message}`);
+        log.debug(`cannot release the lock of ${vm.name} yet: ${asHoldfastError(error).message}`);
       });
     }
   }

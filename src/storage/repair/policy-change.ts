@@ -5,6 +5,7 @@
 import { HoldfastError } from '../../model/errors.ts';
 import type { ObjectId, VmId } from '../../model/ids.ts';
 import { hostsNeeded, type StoragePolicy } from '../../model/policy.ts';
+import { roundSize } from '../../model/quantities.ts';
 import {
   components,
   type DiskRecord,
@@ -64,7 +65,7 @@ export function createPolicyChange(options: {
     const where = policy.deviceClass === undefined ? '' : ` on ${policy.deviceClass} devices`;
     throw new HoldfastError(
       'no-capacity',
-      `${replicas} hosts with ${record.sizeBytes} free bytes${where} are needed, and there are ${able.length}`,
+      `${record.name} needs ${roundSize(record.sizeBytes)} free${where} on ${replicas} hosts; ${able.length} ${able.length === 1 ? 'has' : 'have'} that much`,
     );
   }
 
@@ -84,7 +85,7 @@ export function createPolicyChange(options: {
         const known = disks.map((one) => one.name).join(', ');
         throw new HoldfastError(
           'unknown-object',
-          `VM ${vm.name} has no disk "${name}" that is known here; it has ${known}`,
+          `VM ${vm.name} has no disk "${name}"; its known disks are ${known}`,
         );
       }
       assertPossible(record, policy);

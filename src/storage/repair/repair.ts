@@ -248,7 +248,7 @@ class RepairScheduler implements RepairStatus {
     // The step is retried indefinitely, so the same error is logged once.
     if (backoff.lastErrors.get(groupOf(step)) === text) return;
     backoff.lastErrors.set(groupOf(step), text);
-    log.warn(`${objectName(record, vm)} is not repaired yet: ${text}`, { object: record.id });
+    log.warn(`cannot repair ${objectName(record, vm)} yet: ${text}`, { object: record.id });
   }
 
   private moveToBack(object: ObjectId, backoff: Backoff): void {

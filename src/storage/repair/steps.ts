@@ -65,11 +65,11 @@ async function rebuild(
   const target = rebuildTarget(context, record, lost);
   if (!(await context.layoutChange.replaceReplica(record, lost, target))) return;
   const from = target.host === lost.host ? `a device of ${lost.host}` : lost.host;
-  const to = target.host === lost.host ? 'another one' : target.host;
-  const why = context.absence.isGone(lost.host, lost.store) ? 'is gone' : 'does not take it';
+  const to = target.host === lost.host ? 'another device' : target.host;
+  const why = context.absence.isGone(lost.host, lost.store) ? 'is gone' : 'cannot store it';
   context.emit(
     'storage.rebuild',
-    `The copy of ${objectName(record, vm)} on ${from}, which ${why}, is made anew on ${to}`,
+    `Rebuilding a replica of ${objectName(record, vm)} on ${to}: ${from} ${why}`,
     vm,
   );
 }
@@ -82,10 +82,10 @@ async function replaceVoter(
 ): Promise<void> {
   const { host, store } = voterTarget(context, record, vm, leaving);
   await context.voterChange.begin(record, withReplaced(record, leaving, { host, store }));
-  const by = host === leaving.host ? 'the store that it has now' : host;
+  const by = host === leaving.host ? 'its new store' : host;
   context.emit(
     'storage.voterReplaced',
-    `${objectName(record, vm)}: the voter ${leaving.host}, which is gone, is replaced by ${by}`,
+    `Voter ${leaving.host} of ${objectName(record, vm)} is gone and is replaced by ${by}`,
     vm,
   );
 }
@@ -98,7 +98,9 @@ async function changeVoters(
   const voters = targetVoters(context, record, vm);
   await context.voterChange.begin(record, voters);
   const hosts = hostsOf(voters).join(', ');
-  context.log.info(`${objectName(record, vm)} gets the voters that its policy asks for: ${hosts}`);
+  context.log.info(
+    `changing the voters of ${objectName(record, vm)} to ${hosts}, as its policy requires`,
+  );
 }
 
 async function finishVoterChange(

@@ -55,7 +55,10 @@ export function createVoterChange(options: {
       // voters it could never be chosen, and the record could not be changed any more.
       if (!isQuorum({ voters: next }, (voter) => canVote(record, voter))) {
         const hosts = next.map(({ host }) => host).join(', ');
-        throw new HoldfastError('inaccessible', `of ${hosts}, which are to vote, most can not`);
+        throw new HoldfastError(
+          'inaccessible',
+          `a majority of the new voters (${hosts}) is unreachable or full`,
+        );
       }
       await records.changeVoting(record.id, (current) => {
         assertMine(current);

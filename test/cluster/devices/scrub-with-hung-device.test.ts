@@ -28,5 +28,5 @@ it.each([false, true])('rot is found on the main device (another one hangs: %s)'
   expect(virtual.disk.corrupt(40).length).toBeGreaterThan(0);
   await cluster.run(10 * 60_000);
   const told = cluster.machine(one).events.map(({ text }) => text);
-  expect(told.join('\n')).toMatch('has been replaced from another copy');
+  expect(told.join('\n')).toMatch('was repaired from another replica');
 });

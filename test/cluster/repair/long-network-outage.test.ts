@@ -30,7 +30,7 @@ it.each([
   cluster.world.heal('storage');
   await cluster.run(30_000);
   const text = cluster.machines.flatMap(({ events }) => events.map((event) => event.text));
-  expect(text.filter((line) => line.includes('which is gone'))).toEqual([]);
+  expect(text.filter((line) => line.includes(' is gone'))).toEqual([]);
   expect(manager.object('web/disk0').components).toEqual(before.components);
   cluster.assertSafe();
 });

@@ -27,7 +27,7 @@ it.each(['host-1', 'host-4'])(
     disk.slowerByMs = 0;
     await cluster.run(10_000);
     const told = cluster.machine(on).events.map(({ text }) => text);
-    expect(told).not.toContain('The copy of web/disk0 on host-1 does not count any more');
+    expect(told).not.toContain('The replica of web/disk0 on host-1 is out of sync');
     cluster.assertSafe();
   },
 );

@@ -98,7 +98,7 @@ it('makes a copy anew elsewhere where its device works and does not take it, and
     kind === 'write' && file.endsWith('.data') ? new DiskError('failed', 'no') : null,
   );
   await cluster.run(90_000);
-  expect(events.filter(({ text }) => text.includes('up to date')).length).toBeLessThan(5);
+  expect(events.filter(({ text }) => text.startsWith('Resyncing')).length).toBeLessThan(5);
   await cluster.until(() => manager.object('web/disk0').problems.length === 0, 120_000);
   cluster.assertSafe();
 });

@@ -32,7 +32,7 @@ it.each([[[30_000, 160_000]]])(
     await cluster.until(() => inSync() === 2, 3_000_000);
     const rebuilds = cluster
       .machine('host-1')
-      .events.filter(({ text }) => text.includes('made anew'));
+      .events.filter(({ text }) => text.startsWith('Rebuilding'));
     expect(rebuilds).toHaveLength(1);
   },
   300_000,

@@ -86,7 +86,7 @@ it.each([0, 100, 600])(
     await cluster.machine('host-1').boot();
     await cluster.run(5000);
     const told = cluster.machines.flatMap(({ events }) => events.map(({ text }) => text));
-    expect(told.filter((text) => text.includes('does not count'))).toEqual([]);
+    expect(told.filter((text) => text.includes('is out of sync'))).toEqual([]);
     expect(cluster.boots('web')).toBe(1);
   },
 );

@@ -64,7 +64,7 @@ const said = (text: string) => world.trace.filter((line) => line.includes(text))
 it('come from another copy, and are written anew', async () => {
   losesBlock(one, 2 * block);
   expect(await read(2 * block)).toEqual([7, 7]);
-  expect(said('replaced from another copy')).toBe(1);
+  expect(said('repaired from another replica')).toBe(1);
   world.crash(two, true);
   expect(await read(2 * block)).toEqual([7, 7]);
   expect(said('copyLost')).toBe(0);
@@ -120,7 +120,7 @@ it.each([10, 7000])(
       expect(await read(2 * block)).toEqual([7, 7]);
       await world.clock.run(60_000);
     }
-    expect(said('replaced from another copy')).toBe(1);
+    expect(said('repaired from another replica')).toBe(1);
     world.crash(two, true);
     expect(await read(2 * block)).toEqual([7, 7]);
   },

@@ -254,7 +254,7 @@ export class Connection {
       else this.#replies.data(request, bytes, structured);
     } else if (error.code === 'stopped' || error.code === 'fenced') {
       // The disk is no longer served here. The guest must not take that for a broken disk, so it gets no error.
-      this.#log.debug(`hung up on an NBD client: ${error.message}`, { code: error.code });
+      this.#log.debug(`disconnected an NBD client: ${error.message}`, { code: error.code });
       return this.destroy();
     } else {
       this.#reportFailure(request, error);

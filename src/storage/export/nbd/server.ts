@@ -79,7 +79,7 @@ export async function serveNbd(options: NbdServerOptions): Promise<NbdServer> {
   const accept = (stream: Stream): void => {
     if (closing !== null) return stream.destroy();
     if (connections.size >= maxConnections) {
-      if (!full) log.warn('too many NBD clients at once: some are turned away', { path });
+      if (!full) log.warn('too many NBD clients: rejecting new connections', { path });
       full = true;
       if (!makeRoom()) return stream.destroy();
     }

@@ -65,5 +65,5 @@ it('is no sign of another writer where the daemon with the copy ends meanwhile',
   await disk.run(100);
   void store?.close(pool?.devices[0] as Device);
   await disk.run(10_000);
-  expect(disk.world.trace.at(-2)).toContain('no in-sync copy answers');
+  expect(disk.world.trace.at(-2)).toContain('no in-sync replica responds');
 });
