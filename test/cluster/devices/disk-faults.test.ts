@@ -51,7 +51,7 @@ describe('a full disk', () => {
     other.disk.fault = (kind, file) =>
       kind === 'write' && file.endsWith('.data') ? new DiskError('full', 'no space left') : null;
     await cluster.until(
-      () => said(here, new RegExp(`copy of web/disk0 on ${other.name} does not count`)),
+      () => said(here, new RegExp(`replica of web/disk0 on ${other.name} is out of sync`)),
       20_000,
     );
     expect(said(here, /full|space/i)).toBe(true);

@@ -134,7 +134,7 @@ describe('another policy for a disk whose guest writes', () => {
       /failuresToTolerate 2 needs 5 hosts, and 3 can be reached/,
     );
     await expect(cluster.wait(manager().setDiskPolicy('web', 'disk7', 'single'))).rejects.toThrow(
-      /no disk "disk7".*it has disk0/,
+      /no disk "disk7".*known disks are disk0/,
     );
     await expect(cluster.wait(manager().setDiskPolicy('web', 'disk0', 'golden'))).rejects.toThrow(
       /expected one of the policies/,
