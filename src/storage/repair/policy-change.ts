@@ -18,6 +18,7 @@ import type { Directory } from '../directory/directory.ts';
 import { assertSupported } from '../directory/needs.ts';
 import type { Records } from '../directory/records.ts';
 import { hasRoom, type PlacementHost } from '../placement/placement.ts';
+import { tooFewHosts } from '../placement/shortage.ts';
 
 export interface PolicyChange {
   /** Rejects with `unknown-object`, with `policy-unsatisfiable` or `no-capacity` if the reachable hosts do not allow
@@ -46,13 +47,7 @@ export function createPolicyChange(options: {
 
   function assertPossible(record: DiskRecord, policy: StoragePolicy): void {
     const hosts = options.placementHosts();
-    const needed = hostsNeeded(policy);
-    if (hosts.length < needed) {
-      throw new HoldfastError(
-        'policy-unsatisfiable',
-        `failuresToTolerate ${policy.failuresToTolerate} needs ${needed} hosts, and ${hosts.length} can be reached`,
-      );
-    }
+    if (hosts.length < hostsNeeded(policy)) throw tooFewHosts(record.name, policy, hosts);
     const isMoved = !isOnClass(record.blueprint, policy);
     const has = new Set(
       isMoved ? [] : components(record.blueprint).map((component) => component.host),
