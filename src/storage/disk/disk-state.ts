@@ -65,9 +65,9 @@ export class DiskState {
 
   /** Records that a resync of the replica has failed because its device rejected the data. */
   noteWriteRejected(replica: Replica): void {
-    const { clock, refusals } = this.options;
+    const { clock } = this.options;
     replica.refusedAtMs = clock.now();
-    refusals.note(replica.component.id, 'writeRejected');
+    this.options.refusals.note(replica.component.id, 'writeRejected');
   }
 
   conflict(why: string): HoldfastError {

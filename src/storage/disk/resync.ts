@@ -95,7 +95,7 @@ export class Resyncer {
 
   private startResync(mirror: Mirror, replica: Replica): void {
     const { resyncs, options, load } = this.state;
-    const { clock, refusals } = options;
+    const { clock } = options;
     const { id, host } = replica.component;
     if (resyncs.has(id) || replica.isLeaving || !options.peer.isConnected(host)) return;
     if (replica.refusedAtMs !== null && clock.now() - replica.refusedAtMs < refusedPauseMs) return;
@@ -109,14 +109,15 @@ export class Resyncer {
         const isLate = error.code === 'timeout' && options.isReachable(host);
         if (isDeviceError(error)) this.state.noteWriteRejected(replica);
         // The component's files may be gone, or damaged.
-        else if (!isTransient(error)) refusals.note(id, 'openFailed');
-        else if (isLate) refusals.note(id, 'late');
+        else if (!isTransient(error)) options.refusals.note(id, 'openFailed');
+        else if (isLate) options.refusals.note(id, 'late');
         // Pause the attempts, or the replica would be in use whenever repair wants to rebuild it.
-        if (isLate && refusals.hasLasted(id, refusedPauseMs)) replica.refusedAtMs = clock.now();
+        if (isLate && options.refusals.hasLasted(id, refusedPauseMs))
+          replica.refusedAtMs = clock.now();
         resyncs.delete(id);
         return;
       }
-      refusals.noteOpened(id);
+      options.refusals.noteOpened(id);
       if (replica.hostReportsFailedSync) this.state.noteWriteRejected(replica);
       // From here on the replica gets every write. What it missed is in the union of the bits.
       replica.state = 'syncing';

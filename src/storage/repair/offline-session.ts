@@ -70,7 +70,7 @@ export class OfflineSession {
 
   /** Resolves when nothing is left to do, progress has stalled, or the session is interrupted. */
   private async waitForRepair(vm: VmId, open: readonly OpenDisk[]): Promise<void> {
-    const { clock, timings, directory, isStoreReachable, isStepUnderWay } = this.options;
+    const { clock, timings, directory, isStoreReachable } = this.options;
     // An unreachable replica, or a layout for which there is no host, must not keep the lock.
     const idleMs = 4 * timings.repairIntervalMs + timings.bitmapClearMs + timings.resyncRetryMs;
     // A step with an unknown outcome ends when the disk has a quorum again, which may be never.
@@ -82,7 +82,7 @@ export class OfflineSession {
       if (record === null) return;
       const steps = open.map((disk) => disk.resync()?.steps);
       const disks = disksOf(directory, record);
-      const isIdle = !disks.some((disk) => isStepUnderWay(disk.id) && canFinish(disk));
+      const isIdle = !disks.some((disk) => this.options.isStepUnderWay(disk.id) && canFinish(disk));
       // Intent bits that stay set would make the next open compare their regions. A component that is still being
       // created would stay until then, even if it is no longer needed.
       if (isIdle && !disks.some(isDegraded) && !open.some((disk) => disk.isDirty)) return;

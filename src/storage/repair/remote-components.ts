@@ -66,7 +66,7 @@ export class RemoteComponents {
   }
 
   private async create(record: DiskRecord, component: Component, isThick: boolean): Promise<void> {
-    const { clock, unfit } = this.options;
+    const { options } = this;
     const request: CreateComponent = {
       component: component.id,
       object: record.id,
@@ -75,11 +75,11 @@ export class RemoteComponents {
       mustCopyAll: true,
       ...(isThick ? { thick: true } : {}),
     };
-    const startedAtMs = clock.now();
+    const startedAtMs = options.clock.now();
     try {
       await this.peer.ask(component.host, 'component.create', request, timeoutMs);
     } catch (error) {
-      if (isDeviceError(asHoldfastError(error))) unfit.note(component.store, startedAtMs);
+      if (isDeviceError(asHoldfastError(error))) options.unfit.note(component.store, startedAtMs);
       throw error;
     }
   }
