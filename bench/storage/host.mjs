@@ -86,7 +86,7 @@ const commands = {
       new Map(members.filter(({ host }) => host !== name).map((one) => [one.host, one.address])),
     );
     store.start();
-    store.releaseForgotten();
+    store.startBackgroundWork();
   },
   reachable: () => store.hosts().filter((one) => one.reachable && one.store === 'ok').length,
   async create({ names, disks, placement }) {
@@ -125,7 +125,7 @@ const commands = {
     await Promise.all(Array.from({ length: inFlight }, (_, index) => worker(index)));
     return samples.figures(performance.now() - began);
   },
-  knowledge: ({ vm }) => store.knowledge(vm),
+  knowledge: ({ vm }) => store.exportEntries(vm),
   /** Fills the directory, as messages of other hosts do: copies of the template VM. */
   async learn({ template, from, to }) {
     for (let index = from; index < to; index += 500) {
@@ -133,7 +133,7 @@ const commands = {
       for (let copy = index; copy < Math.min(to, index + 500); copy += 1) {
         entries.push(...cloned(template, copy));
       }
-      store.learn(entries);
+      store.importEntries(entries);
       await new Promise((resolve) => setImmediate(resolve));
     }
   },

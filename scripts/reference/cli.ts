@@ -25,7 +25,7 @@ function parameterTable(command: AnyCommand): string {
     .map((one) => [code(one.flags), help.optionDescription(one)]);
   const rows = [...args, ...options].map(([term = '', text = '']) => [
     term,
-    text.replace(/"([^" ]+)"/g, '`$1`'),
+    text.replace(/\((?:choices|default): .*\)/, (part) => part.replace(/"([^" ]+)"/g, '`$1`')),
   ]);
   return table([args.length === 0 ? 'Option' : 'Argument or option', 'Meaning'], rows);
 }

@@ -55,7 +55,7 @@ export type OptionalSettings = Partial<
   Pick<ConfigSettings, 'runDir' | 'api' | 'capacity' | 'hypervisor' | 'timings' | 'log'>
 >;
 
-export interface MadeHost {
+export interface CreatedHost {
   /** For `holdfast host run --config`. Absolute, as all paths here. */
   readonly configFile: string;
   /** For `--context` and `HOLDFAST_CONTEXT`. */
@@ -66,7 +66,9 @@ export interface MadeHost {
 
 /** Creates a cluster of one host. Rejects with `conflict` if the folder has content, and with
  * `bad-request` for an impossible name, address or setting. */
-export async function initCluster(host: NewHost & { readonly cluster: string }): Promise<MadeHost> {
+export async function initCluster(
+  host: NewHost & { readonly cluster: string },
+): Promise<CreatedHost> {
   const config = configOf(host, host.cluster, true);
   await assertOthersFindNames(host);
   return makeFolder(host.dir, async (draft) => {
@@ -89,7 +91,9 @@ export async function initCluster(host: NewHost & { readonly cluster: string }):
 
 /** Joins the cluster that issued the token. Also rejects with `unauthorized` if the token
  * has expired or was used, `name-in-use`, and `unreachable` if its issuer cannot be reached. */
-export async function joinCluster(host: NewHost & { readonly token: string }): Promise<MadeHost> {
+export async function joinCluster(
+  host: NewHost & { readonly token: string },
+): Promise<CreatedHost> {
   const token = readJoinToken(host.token);
   // Report all local errors before the cluster admits the host.
   const config = configOf(host, token.cluster, false);
@@ -230,7 +234,7 @@ function configOf(host: NewHost, cluster: string, issuer: boolean): string {
       todo: `Give an address of this machine. You can set ${wildcard} in its configuration afterwards.`,
     });
   }
-  const runDir = usualRunDir(host.dir);
+  const runDir = defaultRunDir(host.dir);
   const settings: ConfigSettings = {
     cluster,
     name: host.name,
@@ -256,12 +260,12 @@ function configOf(host: NewHost, cluster: string, issuer: boolean): string {
  * `/run` is
  * memory, and is to the sockets of a service what `/var/lib` is to its state (Filesystem Hierarchy Standard 3.0, 3.15).
  * Null for hosts in other folders, as in trials: they have everything in one place. */
-export function usualRunDir(dir: string): string | null {
+export function defaultRunDir(dir: string): string | null {
   const name = relative('/var/lib', resolve(dir));
   return name === '' || name.startsWith('..') ? null : join('/run', name);
 }
 
-function filesIn(dir: string): Pick<MadeHost, 'configFile' | 'contextFile'> {
+function filesIn(dir: string): Pick<CreatedHost, 'configFile' | 'contextFile'> {
   return { configFile: resolve(dir, 'config.yaml'), contextFile: resolve(dir, 'context.yaml') };
 }
 

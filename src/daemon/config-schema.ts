@@ -2,7 +2,7 @@
 
 import Type, { type Static, type TString } from 'typebox';
 import { currentKeys, field, formerName, optional } from '../api/schema/common.ts';
-import { deviceClasses, usualClass } from '../model/device.ts';
+import { defaultDeviceClass, deviceClasses } from '../model/device.ts';
 import {
   limits,
   type TimingKey,
@@ -107,7 +107,11 @@ const capacity = group({
     'Space that replicas may use on the main device, which holds `dataDir`.',
     'all',
   ),
-  diskClass: optional(choice(deviceClasses), 'Class of the main device.', `\`${usualClass}\``),
+  diskClass: optional(
+    choice(deviceClasses),
+    'Class of the main device.',
+    `\`${defaultDeviceClass}\``,
+  ),
   nearFullAtPercent: optional(
     percent,
     'Utilisation from which an event and `host list` report a device.',

@@ -5,7 +5,7 @@ import { readFile } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { stringify } from 'yaml';
 import { parseAddress } from '../model/address.ts';
-import { type DeviceClass, usualClass } from '../model/device.ts';
+import { type DeviceClass, defaultDeviceClass } from '../model/device.ts';
 import { HoldfastError } from '../model/errors.ts';
 import type { HostKind } from '../model/host.ts';
 import { type HostId, hostId, type StoreId, storeId, type VmId, vmId } from '../model/ids.ts';
@@ -246,7 +246,7 @@ function interpret(settings: ConfigSettings, file: string, complain: Complain): 
       cpus,
       memoryBytes: size(['capacity', 'memory'], settings.capacity?.memory),
       diskBytes: size(['capacity', 'disk'], settings.capacity?.disk),
-      diskClass: settings.capacity?.diskClass ?? usualClass,
+      diskClass: settings.capacity?.diskClass ?? defaultDeviceClass,
       nearFullAtPercent,
       fullAtPercent,
     },

@@ -10,7 +10,7 @@ import { vmId } from '../model/ids.ts';
 import { punchHole } from '../platform/linux/fallocate.ts';
 import type { Log } from '../ports/log.ts';
 import { deletedLogs } from '../qemu/processes.ts';
-import { keepSpareRoom } from '../qemu/reserved-space.ts';
+import { refillReservedSpace } from '../qemu/reserved-space.ts';
 import { isPlainWord, type RunFiles, runFiles } from '../qemu/run-files.ts';
 
 const mebibyte = 1024 * 1024;
@@ -78,7 +78,7 @@ export function keepRunDir(runDir: string, log: Log): { stop(): void } {
   const check = async () => {
     if (isChecking) return; // on a device that hangs, each check would block another thread
     isChecking = true;
-    await keepSpareRoom(runDir).catch(() => {}); // others report a full device
+    await refillReservedSpace(runDir).catch(() => {}); // others report a full device
     await trimLogs(runDir).catch((error: unknown) => {
       if (lastError !== String(error)) log.warn('cannot trim guest logs', { error: String(error) });
       lastError = String(error);

@@ -187,8 +187,8 @@ async function listenOnNetworks(
   // that it never had is a configuration error.
   const own = members.get(config.name);
   const bound = [
-    await storageNetwork.listen({ mayBeAway: own?.storageAddress === config.storage.address }),
-    await haNetwork.listen({ mayBeAway: own?.haAddress === config.ha.address }),
+    await storageNetwork.listen({ waitForAddress: own?.storageAddress === config.storage.address }),
+    await haNetwork.listen({ waitForAddress: own?.haAddress === config.ha.address }),
   ];
   // A clone of the host on another machine would impersonate it, and take over the locks of its running VMs.
   if (bound.every((address) => address === null)) {
@@ -215,8 +215,8 @@ function membersPort(config: HostConfig, members: Members): HostOptions['members
       members.get(host)?.issuer === true &&
       !members.list().some(({ name, issuer }) => issuer && name !== host),
     remove: (host) => members.remove(host),
-    tell(entries, sender) {
-      const hasChanged = members.hear(readMembers(entries), sender);
+    merge(entries, sender) {
+      const hasChanged = members.mergeInBackground(readMembers(entries), sender);
       return correctOwnEntry(config, members) || hasChanged;
     },
   };

@@ -9,7 +9,10 @@ import type { HostConfig } from './config.ts';
 /** Corrects this host's own entry in the list of members. Returns whether that was necessary. */
 export function correctOwnEntry(config: HostConfig, members: Members): boolean {
   const own = members.get(config.name);
-  return own !== undefined && members.hear([changed(own, configured(config, own))], own.name);
+  return (
+    own !== undefined &&
+    members.mergeInBackground([changed(own, configured(config, own))], own.name)
+  );
 }
 
 /** Returns the host's own entry as the configuration wants it. */

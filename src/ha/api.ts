@@ -65,7 +65,7 @@ export interface Ha {
   place(vm: VmId): HostId | null;
   /** Whether this host has stalled since then, or is just recovering from a stall. Requests from before must be
    * dropped: their callers got no response, and may have retried on another host. */
-  stoodStillSince(atMs: number): boolean;
+  hasStalledSince(atMs: number): boolean;
   /** The wait list of this partition's master: VMs that it cannot start yet, and why. On agents it is some seconds
    * old. */
   waiting(): Waiting[];

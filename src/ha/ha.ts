@@ -198,7 +198,7 @@ class HaModule implements Ha {
     return this.#targets.place(vm, this.#master?.ordered() ?? [], this.#clock.now());
   }
 
-  stoodStillSince(atMs: number): boolean {
+  hasStalledSince(atMs: number): boolean {
     return this.#isRunning && this.#stalls.hasStalledSince(atMs, this.#clock.now());
   }
 
@@ -248,7 +248,7 @@ class HaModule implements Ha {
     );
     peer.on('ha.unprotect', (_from, report) => this.#master?.protector.forget(report));
     peer.on('ha.news', (from) => {
-      this.#master?.vmAccess.onLookoutNews(from);
+      this.#master?.vmAccess.onReportChanged(from);
       this.#scheduleTurn();
     });
     serveMasterRequests({
@@ -326,7 +326,7 @@ class HaModule implements Ha {
   #onVmList(from: HostId, list: VmList): void {
     const nowMs = this.#clock.now();
     if (!this.#isListening(nowMs)) return;
-    if (!this.#membership.listed(from, list, nowMs)) return;
+    if (!this.#membership.receiveList(from, list, nowMs)) return;
     // Agents only remember the list: with 64 hosts that are all starting VMs, lists arrive all the time.
     if (this.#master !== null || this.#recoveries.awaited(nowMs).size > 0) this.#scheduleTurn();
   }
@@ -393,7 +393,7 @@ class HaModule implements Ha {
     this.#detector.advance(this.#options.members(), nowMs);
     this.#election.elect(nowMs);
     this.#detector.updateStates();
-    this.#heartbeats.tellList(nowMs);
+    this.#heartbeats.broadcastList(nowMs);
     if (this.#isBeatDue || nowMs >= this.#nextBeatMs) {
       this.#isBeatDue = false;
       this.#nextBeatMs = nowMs + this.#timings.heartbeatIntervalMs;
@@ -414,7 +414,7 @@ class HaModule implements Ha {
   #stalled(forMs: number, nowMs: number): void {
     const seconds = (forMs / 1000).toFixed(1);
     this.#log.warn(`stalled for ${seconds} s; waiting for fresh heartbeats`);
-    this.#membership.forgive(nowMs);
+    this.#membership.restartTimeouts(nowMs);
     this.#election.restart(nowMs, `it stalled for ${seconds} s`);
   }
 
@@ -477,8 +477,8 @@ class HaModule implements Ha {
       recoveries: this.#recoveries,
       timings: this.#timings,
       term: this.term(),
-      tell: (type, text, vm) => this.#emit(type, text, vm),
-      poke: () => this.#scheduleTurn(),
+      emit: (type, text, vm) => this.#emit(type, text, vm),
+      scheduleTurn: () => this.#scheduleTurn(),
     });
   }
 

@@ -39,11 +39,11 @@ export const haLimits = {
   /** Minimum interval between two polls of a proxy agent that has announced a change. */
   reportPauseMs: 50,
   reportTimeoutMs: 1000,
-  outlookVmsAtOnce: 500,
+  reportVmsAtOnce: 500,
   /** How often a proxy agent checks all VMs, in case it has missed a notification. */
-  outlookFullMs: 2000,
+  reportFullScanMs: 2000,
   /** How long a proxy agent reports a removed VM to new masters. */
-  outlookRemovedMs: 3_600_000,
+  reportRemovedMs: 3_600_000,
   /** Timeout of a lock query or a metadata write through a proxy agent. */
   proxyTimeoutMs: 5000,
   /** How long others must have reached the objects of a paused VM before its host counts as cut off from them. */

@@ -5,7 +5,7 @@ import type { ErrorCode } from '../model/errors.ts';
 import type { HostKind } from '../model/host.ts';
 import type { Epoch, HostId, Term, VmId } from '../model/ids.ts';
 import type { ProtectionState, RestartFacts } from '../model/protection.ts';
-import type { Attempts, ProofOfDeath } from '../model/restart.ts';
+import type { Attempts, RestartReason } from '../model/restart.ts';
 import type { Offer } from '../model/vm/capabilities.ts';
 import type { Message } from '../peer/typed-peer.ts';
 import type { LockStatus } from '../storage/api/storage.ts';
@@ -36,15 +36,15 @@ export interface HaMessages {
   /** A failure carries the runner's error code. */
   'ha.start': Message<StartOrder, StartAnswer>;
   /** Kills a hung guest. Refused if the guest is not hung. */
-  'ha.endHung': Message<EndOrder>;
+  'ha.endHung': Message<KillHungOrder>;
 
   // From the master to a proxy agent, about VMs that the master's own host cannot reach.
   /** Fetches the changes to the receiver's reachability report. */
-  'ha.outlook': Message<OutlookQuestion, OutlookAnswer>;
+  'ha.outlook': Message<ReachabilityRequest, ReachabilityResponse>;
   /** Queries the voters of the VM's lock. */
   'ha.lockStatus': Message<LockQuestion, LockStatus>;
   /** Writes the VM's protection state to its metadata. */
-  'ha.setProtection': Message<SetOrder>;
+  'ha.setProtection': Message<SetProtectionOrder>;
   /** Writes the VM's restart attempts to its metadata. */
   'ha.saveAttempts': Message<AttemptsOrder>;
 }
@@ -97,28 +97,28 @@ export interface ReachQuestion {
 
 export interface StartOrder {
   readonly vm: VmId;
-  readonly proof: ProofOfDeath;
+  readonly proof: RestartReason;
 }
 
 export interface StartAnswer {
   readonly epoch: Epoch;
 }
 
-export interface EndOrder {
+export interface KillHungOrder {
   readonly vm: VmId;
   readonly epoch: Epoch;
 }
 
-export interface OutlookQuestion {
+export interface ReachabilityRequest {
   /** Instance and version of the last answer from this agent; null and 0 if there was none. */
   readonly instance: string | null;
   readonly since: number;
 }
 
-export interface OutlookAnswer {
+export interface ReachabilityResponse {
   readonly instance: string;
   readonly version: number;
-  readonly vms: readonly ToldVm[];
+  readonly vms: readonly ReportedVm[];
   /** VMs that the agent no longer reaches. */
   readonly gone: readonly VmId[];
   /** VMs that were removed, or are being removed. */
@@ -127,7 +127,7 @@ export interface OutlookAnswer {
   readonly isMore: boolean;
 }
 
-export interface ToldVm extends SeenVm {
+export interface ReportedVm extends SeenVm {
   readonly vm: VmId;
   /** Revision of the VM's namespace record. */
   readonly revision: number;
@@ -138,7 +138,7 @@ export interface LockQuestion {
   readonly vm: VmId;
 }
 
-export interface SetOrder {
+export interface SetProtectionOrder {
   readonly vm: VmId;
   readonly state: ProtectionState;
 }

@@ -18,7 +18,7 @@ import type { HostPorts } from '../ports/ports.ts';
 import type { SmallFile } from '../ports/small-file.ts';
 import type { Runner } from '../runner/api.ts';
 import { createRunner } from '../runner/runner.ts';
-import type { FillThresholds } from '../storage/devices/fullness.ts';
+import type { FullnessThresholds } from '../storage/devices/fullness.ts';
 import { createStore, type Store } from '../storage/store.ts';
 import { createEventLog, type EventLog } from '../telemetry/event-log.ts';
 import { watchFailedStore } from './failed-store.ts';
@@ -43,7 +43,7 @@ export interface HostOptions {
   /** Bytes of the main device that components may use; null: all. */
   readonly capacityBytes: number | null;
   /** The utilisation at which a device is reported, and at which it takes no new objects; absent: the defaults. */
-  readonly thresholds?: FillThresholds;
+  readonly thresholds?: FullnessThresholds;
 }
 
 export interface Host {
@@ -124,7 +124,7 @@ function openStore({ ports, options, build, log, events, loaded, networks }: Bas
     ...(options.thresholds === undefined ? {} : { thresholds: options.thresholds }),
     floor: loaded.floor,
     build,
-    tooOld(error, note) {
+    onRollback(error, note) {
       void networks.storage.stop();
       void note().then(() => ports.restart(`its store cannot be used: ${error.message}`));
     },
@@ -231,9 +231,9 @@ class RunningHost implements Host {
     this.#applyMembers();
     // First adopt the guests of an earlier daemon. Until then no lock that names this host may be released as unused,
     // and nothing may be started here.
-    await this.#runner.recover();
+    await this.#runner.adoptGuests();
     this.#store.start();
-    this.#store.releaseForgotten();
+    this.#store.startBackgroundWork();
     networks.ha.start();
     this.#applyMembers();
     this.#ha.start();

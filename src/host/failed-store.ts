@@ -8,9 +8,9 @@ import type { Clock, Timer } from '../ports/clock.ts';
 import type { LocalDisk } from '../ports/disk.ts';
 import { tryDevice } from '../ports/disk-calls.ts';
 import type { Log } from '../ports/log.ts';
-import { ageFile } from '../storage/devices/generation.ts';
+import { generationFile } from '../storage/devices/generation.ts';
 import { storeFolder } from '../storage/devices/open.ts';
-import { tryOut } from '../storage/devices/pooled-device.ts';
+import { probeDevice } from '../storage/devices/pooled-device.ts';
 import { assertReadable } from '../storage/journal/readable.ts';
 
 const pollEveryMs = 5000;
@@ -49,7 +49,8 @@ export function watchFailedStore(options: {
   function assertUsable({ code }: HoldfastError): Promise<void> {
     // An existing store needs no free space to be opened, and what fills the device can go only once the store is open.
     // A single block that cannot be read would make every start fail.
-    if (code === 'disk-error') return tryOut(disk).then(() => assertReadable(disk, storeFolder));
+    if (code === 'disk-error')
+      return probeDevice(disk).then(() => assertReadable(disk, storeFolder));
     return code === 'disk-full' ? tryDevice(disk) : assertEmptied(disk);
   }
 
@@ -64,6 +65,6 @@ export function watchFailedStore(options: {
 async function assertEmptied(disk: LocalDisk): Promise<void> {
   // The generation file is ignored. Another device's generation means nothing for a new device, and the file may have
   // been written since the device was emptied.
-  const left = (await disk.list('')).find((name) => name !== ageFile);
+  const left = (await disk.list('')).find((name) => name !== generationFile);
   if (left !== undefined) throw new Error(`${left} is still there`);
 }

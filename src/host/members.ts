@@ -37,7 +37,7 @@ export interface MemberList {
   remove(name: HostId): Promise<void>;
   /** Merges another host's list; returns true if anything was new. The result takes effect at once, and is written to
    * disk in the background. Throws `bad-request` for an invalid list. */
-  tell(list: JsonValue, from: HostId): boolean;
+  merge(list: JsonValue, from: HostId): boolean;
 }
 
 export interface MemberGossip {
@@ -76,7 +76,7 @@ export function gossipMembers(options: {
   function receive(from: HostId, body: JsonValue, payload: Uint8Array): void {
     let isChanged: boolean;
     try {
-      isChanged = members.tell(body, from);
+      isChanged = members.merge(body, from);
     } catch (error) {
       log.warn(`rejected the member list of ${from}: ${String(error)}`);
       return;

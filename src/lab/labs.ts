@@ -26,7 +26,7 @@ export interface LabRecord {
   readonly hosts: readonly string[];
 }
 
-export function enter(lab: Pick<LabRecord, 'kind' | 'scenario' | 'hosts'>): LabRecord {
+export function registerLab(lab: Pick<LabRecord, 'kind' | 'scenario' | 'hosts'>): LabRecord {
   const folder = mkdtempSync(join(parent, 'hflab-')); // mode 0700
   const id = basename(folder).slice('hflab-'.length);
   const maker = { pid: process.pid, startTime: readStat(process.pid)?.startTime ?? '' };

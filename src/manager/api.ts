@@ -9,7 +9,7 @@ import type { HostId, VmId } from '../model/ids.ts';
 import type { JsonValue } from '../model/json.ts';
 import type { StoragePolicy } from '../model/policy.ts';
 import type { VmRecovery } from '../model/recovery.ts';
-import type { ProofOfDeath } from '../model/restart.ts';
+import type { RestartReason } from '../model/restart.ts';
 import type { HostCapabilities } from '../model/vm/capabilities.ts';
 import type { CloudInit } from '../model/vm/cloud-init.ts';
 import type { DiskFormat } from '../model/vm/path-disk.ts';
@@ -28,7 +28,7 @@ export type { VmInfo };
 export interface VmDetail extends VmInfo {
   /** Why HA was allowed to start the VM, the last time that it did; null: it never did, or the VM's record is out of
    * reach. */
-  readonly restart: ProofOfDeath | null;
+  readonly restart: RestartReason | null;
   readonly objects: readonly ObjectView[];
 }
 

@@ -6,7 +6,7 @@ import { asHoldfastError, HoldfastError, isError } from '../model/errors.ts';
 import type { HostId } from '../model/ids.ts';
 import type { Timings } from '../model/limits.ts';
 import { policyText, type StoragePolicy } from '../model/policy.ts';
-import { readProofOfDeath, restartKey } from '../model/restart.ts';
+import { readRestartReason, restartKey } from '../model/restart.ts';
 import { runnerService } from '../model/vm/vm.ts';
 import type { Peer } from '../peer/peer.ts';
 import type { Clock } from '../ports/clock.ts';
@@ -73,7 +73,7 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
 
   /** Throws if this host has stalled since: the user may have retried on another host meanwhile. */
   function assertAwakeSince(atMs: number): void {
-    if (!ha.stoodStillSince(atMs)) return;
+    if (!ha.hasStalledSince(atMs)) return;
     throw new HoldfastError('unreachable', `${self} was stalled; try again`);
   }
 
@@ -162,7 +162,7 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
     vm(nameOrId): VmDetail {
       const view = find(nameOrId);
       const { values } = storage.getMetadata(runnerService, restartKey, [view.vm]);
-      const restart = readProofOfDeath(values[0]?.value);
+      const restart = readRestartReason(values[0]?.value);
       return { ...info(view), restart, objects: storage.objects(view.vm) };
     },
     objects,

@@ -6,7 +6,7 @@ export type DeviceClass = (typeof deviceClasses)[number];
 
 /** Class of a device for which none is configured. A policy without a class uses it first, so that fast devices are
  * left for those who ask for them. */
-export const usualClass: DeviceClass = 'large';
+export const defaultDeviceClass: DeviceClass = 'large';
 
 /** Name of the device on which a host keeps its registers. */
 export const mainDeviceName = 'main';

@@ -1,5 +1,5 @@
 // Feature levels: which formats and features every host of a cluster understands. Single objects ask for more through
-// their `needs`. See docs/protocols/feature-levels.md.
+// their `needs`. See docs/internals/protocols/feature-levels.md.
 
 import { crc32 } from './crc32.ts';
 import { HoldfastError } from './errors.ts';

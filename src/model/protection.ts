@@ -58,7 +58,7 @@ export function protectionOf({
 }
 
 /** The error for an operation on a protected VM that is momentarily off: its host may have just failed. */
-export function shallRun(name: string): HoldfastError {
+export function stillProtectedError(name: string): HoldfastError {
   const text = `VM ${name} is protected, and HA restarts it as soon as it can. Stop it first`;
   return new HoldfastError('conflict', text);
 }

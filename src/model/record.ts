@@ -94,7 +94,7 @@ interface RecordBase {
   readonly policy: StoragePolicy;
   readonly voters: readonly Voter[];
   /** Present only while the voters are being changed: the group that replaces `voters`. Until it has done so, a
-   * decision needs a majority of both groups (docs/protocols/register.md, "Changing the voters"). */
+   * decision needs a majority of both groups (docs/internals/protocols/register.md, "Changing the voters"). */
   readonly nextVoters?: readonly Voter[];
   /** The object has, or once had, other voters than those it was created with. Stores that this record does not name
    * may therefore still hold states of it. */
@@ -132,7 +132,7 @@ export interface DiskRecord extends RecordBase {
   readonly sizeBytes: number;
   readonly blueprint: Blueprint;
   /** The target layout, which is to replace `blueprint`. The opening that `fence` names is filling it; the next
-   * opening makes it void. Nobody reads from it (docs/protocols/policy.md). */
+   * opening makes it void. Nobody reads from it (docs/internals/protocols/policy.md). */
   readonly next?: Blueprint;
   readonly inSync: readonly ComponentId[];
   readonly fence: Fence;

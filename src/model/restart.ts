@@ -20,7 +20,7 @@ export interface Attempts {
 export const noAttempts: Attempts = { failed: 0, endedSoon: 0 };
 
 /** What happened to the previous instance of a VM, as far as the master could tell. */
-export type Finding =
+export type RestartCause =
   /** The guest exited on a live host. */
   | 'guestEnded'
   /** The guest hung on a live host, which killed it. */
@@ -38,8 +38,8 @@ export type Finding =
 
 /** Why the master believed that it was allowed to restart a VM. This is written in the change that took the lock for
  * the restart. Only that lock gave the right to restart the VM. */
-export interface ProofOfDeath {
-  readonly finding: Finding;
+export interface RestartReason {
+  readonly finding: RestartCause;
   /** Where the previous instance ran, and (`epoch`) the lock's epoch at that time. */
   readonly host: HostId | null;
   readonly epoch: Epoch;
@@ -51,11 +51,11 @@ export interface ProofOfDeath {
   readonly at: number;
 }
 
-export function readProofOfDeath(value: JsonValue | undefined): ProofOfDeath | null {
+export function readRestartReason(value: JsonValue | undefined): RestartReason | null {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return null;
   const { finding, evidence } = value as { readonly [key: string]: JsonValue };
   if (typeof finding !== 'string' || !Array.isArray(evidence)) return null;
-  return value as unknown as ProofOfDeath;
+  return value as unknown as RestartReason;
 }
 
 export function readAttempts(value: JsonValue | undefined): Attempts {

@@ -1,6 +1,6 @@
 // Drains the microtask queue synchronously, for the simulator. JavaScript has no call for that, and yielding to the
 // event loop after each of a million simulated events costs more than the events. So this uses V8's own intrinsic, as
-// V8's tests do (docs/decisions/0007). It does nothing from within a promise reaction: call whatever uses it from its
+// V8's tests do (docs/internals/decisions/0007). It does nothing from within a promise reaction: call whatever uses it from its
 // own turn of the event loop (`inOwnTurn`).
 
 import { setFlagsFromString } from 'node:v8';

@@ -23,7 +23,7 @@ export interface DiskFile {
   sync(done: (error: DiskError | null) => void): void;
   /** True after a failed sync. The writes that it should have made durable may be lost, although they can still be
    * read. The file therefore takes no more changes and syncs until it is opened again. */
-  readonly isSpent: boolean;
+  readonly hasSyncFailed: boolean;
   /** Drops the cached content of the file that will not be written any more. From then on reads return what the device
    * has. */
   dropCached(): Promise<void>;
@@ -34,7 +34,7 @@ export interface DiskFile {
 
 /** Names of components that may have lost writes because a sync failed. They are kept as long as the machine may still
  * hold unsynced data. They are not kept on the device, which may fail to store them. */
-export interface Doubts {
+export interface SuspectComponents {
   has(name: string): boolean;
   add(name: string): void;
   delete(name: string): void;
@@ -48,7 +48,7 @@ export interface LocalDisk {
    * of the daemon's process alone does not change it.
    */
   readonly incarnation: string;
-  readonly doubts: Doubts;
+  readonly suspects: SuspectComponents;
   /** Resolves when `incarnation` is final. Finding out whether writes were lost takes as long as writing everything
    * that is not written yet. */
   readonly settled: Promise<void>;
@@ -63,5 +63,5 @@ export interface LocalDisk {
   rename(from: string, to: string): Promise<void>;
   space(): { readonly totalBytes: number; readonly freeBytes: number };
   /** Number of writes that the device has completed, whoever made them; null: unknown. */
-  endedWrites(): number | null;
+  completedWrites(): number | null;
 }

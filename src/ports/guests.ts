@@ -77,9 +77,9 @@ export interface Guest {
    * start; a disk that was being attached when the previous daemon died is included. Null if unknown. */
   readonly disks: readonly string[] | null;
   /** The guest has sent a heartbeat since its start or last reset, to this daemon or an earlier one. */
-  readonly wasHeard: boolean;
+  readonly hasSentHeartbeat: boolean;
   /** The guest's agent has since closed its port, so missing heartbeats do not indicate a hang. */
-  readonly isMute: boolean;
+  readonly hasAgentStopped: boolean;
   /** I/O on the guest's disks at paths, which bypasses the daemon; null if unknown at the moment. A request in flight
    * may not be counted until it completes. */
   pathActivity(): Promise<DiskActivity | null>;
@@ -105,7 +105,7 @@ export interface Guest {
   attachDisk(disk: ServedDisk): Promise<void>;
   /** Kills the guest, paused or not, because a user powers it off, and records that: a later daemon that finds it gets
    * a clean `exited` event. Resolves when no process of the guest is left; `kill` removes its files. */
-  switchOff(): Promise<void>;
+  powerOff(): Promise<void>;
   /** Kills the guest, paused or not, unless it has exited, and removes its files. Resolves when no process of the guest
    * is left. */
   kill(): Promise<void>;

@@ -34,7 +34,7 @@ async function givePiece(runDir: string): Promise<boolean> {
 }
 
 /** Refills the reserve, as far as the device has space. */
-export async function keepSpareRoom(runDir: string): Promise<void> {
+export async function refillReservedSpace(runDir: string): Promise<void> {
   const missing = wholeBytes - (await spareBytes(runDir));
   if (missing > 0) await appendFile(spareIn(runDir), Buffer.alloc(missing), { mode: 0o600 });
 }

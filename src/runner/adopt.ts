@@ -48,8 +48,8 @@ export class Adopter {
     // The guest's `exited` event says how it exited. Recording that waits for the directory.
     if (guest.state === 'exited') return;
     entry.onLeaseValid = () => this.#queueReopen(entry);
-    if (guest.wasHeard) entry.heartbeat.expect();
-    if (guest.isMute) entry.heartbeat.agentStopped();
+    if (guest.hasSentHeartbeat) entry.heartbeat.expect();
+    if (guest.hasAgentStopped) entry.heartbeat.agentStopped();
     log.info(`adopted the guest of ${name} (${guest.state})`, { vm, epoch });
     onPoweredOn(vm, epoch);
   }

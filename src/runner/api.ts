@@ -2,7 +2,7 @@
 // calls it and subscribes to its events.
 
 import type { Epoch, VmId } from '../model/ids.ts';
-import type { ProofOfDeath } from '../model/restart.ts';
+import type { RestartReason } from '../model/restart.ts';
 import type { Offer } from '../model/vm/capabilities.ts';
 import type { Boot, GuestState } from '../model/vm/vm.ts';
 
@@ -30,7 +30,7 @@ export interface StartOptions {
   /** Returns false once the requesting host is unreachable: its user may have been told since that the VM is off. */
   readonly isWanted?: () => boolean;
   /** Why HA restarts the VM. It is recorded in the same change that takes the lock. */
-  readonly proof?: ProofOfDeath;
+  readonly proof?: RestartReason;
 }
 
 export type PowerListener = (vm: VmId, epoch: Epoch) => void;
@@ -42,7 +42,7 @@ export interface VmRunner {
   start(vm: VmId, options: StartOptions): Promise<Epoch>;
   /** Kills a hung guest, as if it had crashed. Rejects with `conflict`, and does nothing, if the guest is not hung (any
    * more) or has another epoch. */
-  endHung(vm: VmId, epoch: Epoch): Promise<void>;
+  killHung(vm: VmId, epoch: Epoch): Promise<void>;
   /** Guests of this host, including those that are starting or stopping. */
   running(): readonly RunningVm[];
   capacity(): { readonly cpus: number; readonly memoryBytes: number };
@@ -71,7 +71,7 @@ export type RecordElsewhere = (vm: VmId, epoch: Epoch) => Promise<boolean>;
 
 export interface Runner extends VmRunner, GuestControl {
   /** Adopts the guests that an earlier daemon left. */
-  recover(): Promise<void>;
+  adoptGuests(): Promise<void>;
   /** Powers a VM off, whether it runs here or HA is trying to start it. Its protection ends in the same change of the
    * record that releases its lock. */
   stopVm(vm: VmId, options: { readonly force: boolean }): Promise<void>;

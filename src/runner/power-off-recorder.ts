@@ -37,7 +37,7 @@ export class PowerOffRecorder {
    * exited, so that the power-off is not forgotten. */
   async record(entry: LocalVm): Promise<void> {
     const { storage, log } = this.#context;
-    if (entry.guest?.state !== 'exited') await entry.guest?.switchOff();
+    if (entry.guest?.state !== 'exited') await entry.guest?.powerOff();
     await closeDisks(entry);
     this.#onPoweredOff(entry.vm, entry.epoch);
     try {
@@ -92,8 +92,8 @@ export class PowerOffRecorder {
    * the VM, as far as is known, so HA would keep trying to start it. */
   #isStillProtected({ vm, epoch }: LocalVm): boolean {
     const { storage } = this.#context;
-    const { values, hearsay } = storage.getMetadata(haService, protectionKey, [vm], 'namespace');
-    const state = readProtection((values[0] ?? hearsay[0])?.value);
+    const { values, lastKnown } = storage.getMetadata(haService, protectionKey, [vm], 'namespace');
+    const state = readProtection((values[0] ?? lastKnown[0])?.value);
     return state?.protected === true && state.epoch <= epoch;
   }
 

@@ -144,7 +144,7 @@ export class PowerOff {
   async #finish(entry: LocalVm, timedOut: boolean): Promise<void> {
     const { vms, recorder } = this.#parts;
     const finish = async () => {
-      if (entry.guest?.state !== 'exited') await entry.guest?.switchOff();
+      if (entry.guest?.state !== 'exited') await entry.guest?.powerOff();
       const how = timedOut ? 'was killed: its guest did not shut down' : 'was powered off';
       this.#context.emit('vm.stopped', `VM ${entry.name} ${how}`, entry);
       await recorder.record(entry);

@@ -56,7 +56,7 @@ export function createRunner(context: RunnerContext): Runner {
     onUnrecorded(record) {
       recorder.recordElsewhere = record;
     },
-    endHung: (vm, epoch) => guestEvents.killHung(vm, epoch),
+    killHung: (vm, epoch) => guestEvents.killHung(vm, epoch),
 
     running: () => vms.rows(),
     isHere: (vm) => vms.has(vm),
@@ -67,7 +67,7 @@ export function createRunner(context: RunnerContext): Runner {
     onPoweredOn: poweredOn.subscribe,
     onPoweredOff: poweredOff.subscribe,
 
-    recover: () => adopter.adoptAll(),
+    adoptGuests: () => adopter.adoptAll(),
     leave: () => fencing.leave(),
     get hasLeft() {
       return fencing.hasLeft;

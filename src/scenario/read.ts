@@ -49,7 +49,7 @@ const shape = {
 };
 
 /**
- * Reads the format of docs/scenarios.md, fills in every default and resolves every unit. Throws ScenarioError with all
+ * Reads the format of docs/reference/scenario-files.md, fills in every default and resolves every unit. Throws ScenarioError with all
  * problems of the file.
  */
 export function readScenario(text: string): Scenario {

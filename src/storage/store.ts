@@ -25,7 +25,7 @@ interface Lifecycle {
   start(): void;
   /** Starts the work that has to wait until this host's guests were adopted: releasing stale locks, garbage collection
    * and repair. */
-  releaseForgotten(): void;
+  startBackgroundWork(): void;
   stop(): Promise<void>;
 }
 
@@ -59,11 +59,11 @@ function catalogApi(parts: StoreParts): StorageCatalog {
     },
     vmsNamed: (name) => directory.named(name).map((record) => vmViews.vm(record)),
     caughtUp: sync.caughtUp,
-    knowledge(vm) {
+    exportEntries(vm) {
       const { id, disks } = requireVm(directory, vm, self);
       return encodeEntries([id, ...disks].flatMap((object) => directory.get(object) ?? []));
     },
-    learn(entries) {
+    importEntries(entries) {
       for (const entry of decodeEntries(entries)) directory.update(entry);
     },
     newVmId: () => vmId(random.id()),
@@ -137,7 +137,7 @@ function lifecycle(parts: StoreParts): Lifecycle {
       parts.heartbeats.start();
       parts.tombstones.start();
     },
-    releaseForgotten() {
+    startBackgroundWork() {
       parts.locks.start();
       parts.janitor.start();
       parts.repair.start();

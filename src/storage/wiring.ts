@@ -13,7 +13,7 @@ import type { Probe } from '../ports/probe.ts';
 import type { Random } from '../ports/random.ts';
 import type { Streams } from '../ports/streams.ts';
 import { createComponentStore } from './component/store.ts';
-import { usualThresholds } from './devices/fullness.ts';
+import { defaultThresholds } from './devices/fullness.ts';
 import { measured } from './devices/measured-disk.ts';
 import { type DeviceOptions, openMainStore, openPool } from './devices/open.ts';
 import { deviceWith } from './devices/report.ts';
@@ -24,7 +24,7 @@ import { isSupported } from './directory/needs.ts';
 import { createRecords } from './directory/records.ts';
 import { createDirectorySync } from './directory/sync.ts';
 import { createTombstones } from './directory/tombstones.ts';
-import { Refusals } from './disk/failing-replicas.ts';
+import { FailingReplicas } from './disk/failing-replicas.ts';
 import { createServedDisks } from './export/served-disks.ts';
 import type { Journal } from './journal/journal.ts';
 import { confirmationClient, serveConfirmations } from './lock/confirm.ts';
@@ -42,14 +42,14 @@ import { VmRemover } from './objects/remove.ts';
 import { createResyncReports } from './objects/resync-progress.ts';
 import { VmViews } from './objects/vm-views.ts';
 import { watchVms } from './objects/watches.ts';
-import { UnfitDevices } from './placement/device-backoff.ts';
-import { devicesAt, lessAwaited, roomOn, withReplicasBuilt } from './placement/offers.ts';
+import { DeviceBackoff } from './placement/device-backoff.ts';
+import { availableBytesOn, devicesAt, lessAwaited, withReplicasBuilt } from './placement/offers.ts';
 import { createSites } from './placement/sites.ts';
 import { trackUsage } from './placement/usage.ts';
 import { createRegisters } from './register/registers.ts';
 import { createAbsence } from './repair/absence.ts';
 import { createLayoutChange } from './repair/layout-change.ts';
-import { createOffRepair } from './repair/offline-repair.ts';
+import { createOfflineRepair } from './repair/offline-repair.ts';
 import { createPolicyChange } from './repair/policy-change.ts';
 import { createRepair } from './repair/repair.ts';
 import { createVoterChange } from './repair/voter-change.ts';
@@ -139,7 +139,7 @@ function addConsensus(parts: Local) {
     probe,
     incarnation,
     longestLeaseMs: () => longestLease?.ms ?? timings.leaseDurationMs,
-    heardSince: (host) => heartbeats.heardSince(host),
+    reachableSince: (host) => heartbeats.reachableSince(host),
     regainMs: 4 * timings.heartbeatIntervalMs,
   });
   const holder: LeaseHolder = new LeaseHolder({
@@ -168,7 +168,7 @@ function addConsensus(parts: Local) {
     ...{ peer, clock, random, log, probe, journal, timings },
     admission: voter,
     commitMs: (host) =>
-      heartbeats.isReachable(host) ? (heartbeats.heard(host)?.store.commitMs ?? 0) : null,
+      heartbeats.isReachable(host) ? (heartbeats.lastFrom(host)?.store.commitMs ?? 0) : null,
     onCommitted: (record, ballot, notified) => {
       const entry = { record, ballot };
       if (directory.update(entry)) sync.announce(entry, notified);
@@ -197,9 +197,9 @@ function addConsensus(parts: Local) {
 function addDisks(parts: WithConsensus) {
   const { options, peer, clock, log, probe, timings, emit } = parts;
   const { directory, records, holder, heartbeats, isReachable } = parts;
-  const deviceBackoff = new UnfitDevices(clock);
-  const failingReplicas = new Refusals(clock);
-  directory.onChange((record) => failingReplicas.notice(record));
+  const deviceBackoff = new DeviceBackoff(clock);
+  const failingReplicas = new FailingReplicas(clock);
+  directory.onChange((record) => failingReplicas.onRecord(record));
   const disks = createServedDisks({
     peer,
     clock,
@@ -212,8 +212,8 @@ function addDisks(parts: WithConsensus) {
     holder,
     heartbeats,
     isReachable,
-    unfit: deviceBackoff,
-    refusals: failingReplicas,
+    deviceBackoff,
+    failingReplicas,
     streams: options.streams,
     socketPath: options.socketPath,
   });
@@ -320,11 +320,11 @@ function wireComponents({ options, peer, clock, log, timings, emit, ...parts }: 
       const record = directory.disk(object);
       return record !== null && isSupported(record) ? record : null;
     },
-    roomForCopies(store) {
+    freeBytesForReplicas(store) {
       const report = devices.report();
       const device = store === undefined ? report : deviceWith(report, store);
-      const { fullAtPercent } = options.thresholds ?? usualThresholds;
-      return device === null ? 0 : roomOn({ ...lessAwaited(device), fullAtPercent });
+      const { fullAtPercent } = options.thresholds ?? defaultThresholds;
+      return device === null ? 0 : availableBytesOn({ ...lessAwaited(device), fullAtPercent });
     },
   });
 }
@@ -340,19 +340,19 @@ function addRepair(parts: WithVmObjects) {
     members: () => options.members().length,
   });
   const repair = wireRepair(parts, policyChange);
-  const offlineRepair = createOffRepair({
+  const offlineRepair = createOfflineRepair({
     ...{ self, clock, timings, directory, locks, holder, disks, absence },
     log: log.child('repair'),
     isMember: parts.isMember,
     isHostReachable: (host) => heartbeats.isReachable(host),
-    isWithoutStore: (host) => heartbeats.heard(host)?.store.id === null,
+    isWithoutStore: (host) => heartbeats.lastFrom(host)?.store.id === null,
     isStoreReachable: parts.isReachable,
-    placesWithRoom: () =>
+    devicesWithCapacity: () =>
       hostViews
         .placementHosts()
         .flatMap(devicesAt)
-        .flatMap((device) => (roomOn(device) > 0 ? device.store : [])),
-    isStepUnderWay: (object) => repair.isStepUnderWay(object),
+        .flatMap((device) => (availableBytesOn(device) > 0 ? device.store : [])),
+    isStepRunning: (object) => repair.isStepRunning(object),
   });
   directory.onChange((record, previous) => {
     if (record.kind === 'disk' && isSupported(record)) components.objectChanged(record, previous);
@@ -381,15 +381,15 @@ function wireRepair(parts: WithVmObjects, policyChange: ReturnType<typeof create
     policyChange,
     voterChange: createVoterChange({
       ...{ self, records, holder, probe, isReachable },
-      isFull: (host) => heartbeats.heard(host)?.store.isFull === true,
+      isFull: (host) => heartbeats.lastFrom(host)?.store.isFull === true,
     }),
     isStoreReachable: isReachable,
-    refusals: parts.failingReplicas,
+    failingReplicas: parts.failingReplicas,
     openDisks: disks.openDisks,
     layoutChange: createLayoutChange({
       ...{ peer, clock, directory, sites },
       placementHosts,
-      unfit: deviceBackoff,
+      deviceBackoff,
       openDisk: disks.openDisk,
       isAway: ({ host, store }) => !isReachable(host, store),
       isLost: ({ host, store }) => absence.isGone(host, store),

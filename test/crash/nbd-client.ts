@@ -111,7 +111,7 @@ export class NbdClient {
     await this.#ask(CMD.WRITE, { offset, data, flags: fua ? FUA : 0 });
   }
 
-  /** Either way the range reads as zeros afterwards; see docs/protocols/disk.md. */
+  /** Either way the range reads as zeros afterwards; see docs/internals/protocols/disk.md. */
   async zero(offset: number, length: number, command: 'trim' | 'writeZeroes'): Promise<void> {
     await this.#ask(command === 'trim' ? CMD.TRIM : CMD.WRITE_ZEROES, { offset, length });
   }

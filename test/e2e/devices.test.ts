@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { type ApiClient, createClient } from '../../src/api/client/client.ts';
 import type { ObjectReply } from '../../src/api/schema/storage.ts';
-import type { AgeFile } from '../../src/storage/devices/generation.ts';
+import type { GenerationFile } from '../../src/storage/devices/generation.ts';
 import { difference } from '../crash/copies.ts';
 import { DiskLoad } from '../crash/disk-load.ts';
 import { Findings } from '../crash/findings.ts';
@@ -157,9 +157,9 @@ it('may be missing when the daemon starts, and are used when they are there', as
   await isWhole();
 });
 
-function ageOf(folder: string): AgeFile {
+function ageOf(folder: string): GenerationFile {
   const [content = ''] = readFileSync(join(folder, 'age'), 'utf8').split('\n');
-  return JSON.parse(content) as AgeFile;
+  return JSON.parse(content) as GenerationFile;
 }
 
 /** The folder of a host becomes what it was before its daemon was last started. */

@@ -40,7 +40,7 @@ it('is bound once, whatever went wrong meanwhile', async () => {
     log: quietLog(logged),
   });
   cleanUp(() => transport.stop());
-  expect(await transport.listen({ mayBeAway: true })).toBe(null);
+  expect(await transport.listen({ waitForAddress: true })).toBe(null);
   await until(() => logged.some((line) => line.endsWith('is available now')));
   expect(logged).toEqual([
     expect.stringContaining('is not available; waiting for it'),

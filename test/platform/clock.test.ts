@@ -126,7 +126,7 @@ describe('a machine that sleeps', () => {
       probe: { reached() {} },
       incarnation: 1,
       longestLeaseMs: () => 4000,
-      heardSince: () => 1000, // sessions outlive a sleep of two seconds
+      reachableSince: () => 1000, // sessions outlive a sleep of two seconds
       regainMs: 0,
     });
     const beat = { incarnation: 1, leaseDurationMs: 4000, lapsed: [], store: { id: 's' } };

@@ -15,7 +15,7 @@ import { openDeviceFolder, openLocalDisk } from '../../src/platform/disk/disk.ts
 import type { DevicePort } from '../../src/ports/device.ts';
 import { DiskError, type LocalDisk } from '../../src/ports/disk.ts';
 import { syncFile, writeTo } from '../../src/ports/disk-calls.ts';
-import { usualThresholds } from '../../src/storage/devices/fullness.ts';
+import { defaultThresholds } from '../../src/storage/devices/fullness.ts';
 import { measured } from '../../src/storage/devices/measured-disk.ts';
 import { type HostDevices, openDevices } from '../../src/storage/devices/pool.ts';
 import { canMount } from '../support/can-mount.ts';
@@ -106,7 +106,7 @@ async function host(
       writeProblem: () => null,
     },
     ports: names.map((name, index) => port(name, ids[index] ?? null, change)),
-    thresholds: usualThresholds,
+    thresholds: defaultThresholds,
     rollbacks: { check: async () => {}, opened: async () => () => {}, stop() {} },
     usage: () => ({ placedBytes: 0, awaitedBytes: 0, components: 0, votes: 0 }),
     emit: (type, text) => told.push(`${type} ${text}`),

@@ -426,9 +426,9 @@ describe('a file of the store', () => {
     const handle = await open('/dev/null', 'r+'); // can not be synced: EINVAL
     const file = await openDiskFile(handle, 'device');
     await write(file, 0, Buffer.from('x'));
-    expect(file.isSpent).toBe(false);
+    expect(file.hasSyncFailed).toBe(false);
     await expect(finished((done) => file.sync(done))).rejects.toMatchObject({ kind: 'failed' });
-    expect(file.isSpent).toBe(true);
+    expect(file.hasSyncFailed).toBe(true);
     await expect(finished((done) => file.sync(done))).rejects.toMatchObject({ kind: 'failed' });
     await expect(write(file, 0, Buffer.from('x'))).rejects.toMatchObject({ kind: 'failed' });
     await expect(file.resize(1)).rejects.toMatchObject({ kind: 'failed' });
@@ -607,7 +607,7 @@ describe('the store', () => {
           const both = [];
           for (let start = 0; start < 2; start += 1) {
             const disk = await openLocalDisk(join(place, 'store'));
-            expect(disk.endedWrites()).not.toBeNull();
+            expect(disk.completedWrites()).not.toBeNull();
             both.push(disk.incarnation);
             disk.close();
           }

@@ -4,7 +4,7 @@ import { mkdir } from 'node:fs/promises';
 import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
 import { describe, expect, it, vi } from 'vitest';
-import { initCluster, joinCluster, usualRunDir } from '../../src/daemon/cluster-init.ts';
+import { defaultRunDir, initCluster, joinCluster } from '../../src/daemon/cluster-init.ts';
 import { readConfig, statePaths } from '../../src/daemon/config.ts';
 import { createJoinTokens } from '../../src/daemon/join-tokens.ts';
 import {
@@ -136,10 +136,10 @@ describe('a new cluster', () => {
   });
 
   it('has its sockets in memory where it is a service of this machine, and beside its data elsewhere', () => {
-    expect(usualRunDir('/var/lib/holdfast')).toBe('/run/holdfast');
-    expect(usualRunDir('/var/lib/holdfast/host-1/')).toBe('/run/holdfast/host-1');
+    expect(defaultRunDir('/var/lib/holdfast')).toBe('/run/holdfast');
+    expect(defaultRunDir('/var/lib/holdfast/host-1/')).toBe('/run/holdfast/host-1');
     for (const dir of ['/srv/holdfast', '/var/lib', '/var/libelle'])
-      expect(usualRunDir(dir)).toBe(null);
+      expect(defaultRunDir(dir)).toBe(null);
   });
 
   it('is made in an empty folder, never in one with content', async () => {
@@ -261,11 +261,11 @@ describe('joining', () => {
     syncBuiltinESMExports();
     expect(first.members.list()).toHaveLength(2);
     const third = await openMembers(join(folder, 'first', 'third.json')); // hears what the issuer knows
-    third.hear(first.members.all(), hostId('host-1'));
+    third.mergeInBackground(first.members.all(), hostId('host-1'));
     const other = { ...joining(folder, 'other', b), name: 'host-2' }; // from elsewhere
     await expect(joinCluster(other)).rejects.toMatchObject({ code: 'name-in-use' });
     await joinCluster({ ...wanted, token: b, haAddress: '127.0.0.1:3' });
-    third.hear(first.members.all(), hostId('host-1'));
+    third.mergeInBackground(first.members.all(), hostId('host-1'));
     for (const { members } of [first, { members: third }])
       expect(members.get(hostId('host-2'))?.haAddress).toBe('127.0.0.1:3');
     expect(readdirSync(folder).sort()).toEqual(['first', 'host-2']);

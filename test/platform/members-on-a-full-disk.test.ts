@@ -35,7 +35,7 @@ it('a host that joined elsewhere is known all the same, and written when there i
   cleanUp(() => vi.useRealTimers());
   const { members, path, free, refused } = await membersOnFullDisk();
   const told = [member('host-1', '10.0.0.1'), member('host-4', '10.0.0.4')];
-  members.hear(told, hostId('host-1'));
+  members.mergeInBackground(told, hostId('host-1'));
   expect(members.list().map(({ name }) => name)).toContain('host-4');
   while (refused() === 0 || vi.getTimerCount() === 0) await new Promise(setImmediate);
   free();

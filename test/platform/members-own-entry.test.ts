@@ -65,9 +65,9 @@ it('a host whose system disk was put back from an old image corrects what others
     { ...member('host-2', '10.0.0.2'), haAddress: '10.0.9.2:7441', changedAtMs: 7 },
   ]);
   correctOwnEntry(config, own);
-  expect(own.hear(other.all(), hostId('host-1'))).toBe(true);
+  expect(own.mergeInBackground(other.all(), hostId('host-1'))).toBe(true);
   expect(correctOwnEntry(config, own)).toBe(true);
-  other.hear(own.all(), config.name);
+  other.mergeInBackground(own.all(), config.name);
   expect([own, other].map((one) => one.get(config.name)?.haAddress)).toEqual([
     '10.0.0.2:7441',
     '10.0.0.2:7441',

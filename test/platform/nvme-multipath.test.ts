@@ -24,7 +24,7 @@ it('the writes of a drive with several ways are those of all of them', async () 
     await device(`class/block/${name}`, writes);
   }
   const found = await blockDeviceOf(sys, sys);
-  expect(found?.endedWrites()).toBe(12);
+  expect(found?.completedWrites()).toBe(12);
   await device('class/block/nvme1c0n1', 25);
-  expect(found?.endedWrites()).toBe(32);
+  expect(found?.completedWrites()).toBe(32);
 });

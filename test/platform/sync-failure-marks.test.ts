@@ -49,7 +49,7 @@ it.runIf(canMount)('are known to the next one, and those after it', async () => 
   const next = async (how: 'no sync' | 'it ends well' | 'it fails') => {
     const disk = await openLocalDisk(store);
     await disk.settled;
-    const { doubts, incarnation } = disk;
+    const { suspects: doubts, incarnation } = disk;
     if (how !== 'no sync') doubts.add('.syncing'); // the note of one that takes long
     if (how === 'it fails') writeInVain(store);
     disk.close();
@@ -70,14 +70,14 @@ it.runIf(canMount)('are not told of a failure that a daemon has heard of', async
   const store = await promising();
   const first = await openLocalDisk(store);
   await first.settled;
-  cleanUp(() => first.doubts.delete('.syncing'));
+  cleanUp(() => first.suspects.delete('.syncing'));
   const file = await first.open('data', { create: true });
   await writeTo(file, 0, randomBytes(40 * 2 ** 20));
   await expect(syncFile(file)).rejects.toThrow(/^syncing data: (EIO|ENOSPC)/);
   run('mount', '-o', 'remount,size=100m', join(store, '../../small')); // at once: what fails from here on is news
   await file.close();
-  await until(() => !first.doubts.has('.asked')); // it asks for the word that nobody else is to hear
-  first.doubts.add('.syncing'); // one that takes long, and ends well
+  await until(() => !first.suspects.has('.asked')); // it asks for the word that nobody else is to hear
+  first.suspects.add('.syncing'); // one that takes long, and ends well
   first.close();
   const second = await openLocalDisk(store);
   await second.settled;

@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { closeSync, mkdirSync, openSync, truncateSync, writeFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, expect, test } from 'vitest';
-import { keepSpareRoom } from '../../src/qemu/reserved-space.ts';
+import { refillReservedSpace } from '../../src/qemu/reserved-space.ts';
 import { cleanUp, removeFolders, tempFolder } from '../qemu/support.ts';
 import { canMount } from '../support/can-mount.ts';
 import { launchOf } from '../support/guests.ts';
@@ -50,7 +50,7 @@ test.runIf(canMount).each(['has run there before', 'is new there'])(
     const runDir = join(place, 'run');
     const driver = await driverOf(monitor('reply({})'), { runDir });
     if (which === 'has run there before') await (await driver.start(launch)).kill();
-    await keepSpareRoom(runDir);
+    await refillReservedSpace(runDir);
     for (let times = 0; times < 3; times += 1) {
       fill(place);
       const guest = await driver.start(launch);

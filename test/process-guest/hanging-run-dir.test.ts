@@ -55,7 +55,7 @@ test('a guest that is switched off there is off', async () => {
   const driver = await driverOf(monitor('reply({})'), { runDir, clock: quick });
   const guest = await driver.start(launch);
   hang(runDir);
-  await guest.switchOff();
+  await guest.powerOff();
   await guest.kill();
   expect(guest.state).toBe('exited');
   expect(processesWith(`${runDir}/`)).toEqual([]);

@@ -23,7 +23,7 @@ test('a power-off that outlasts its daemon is reported as a clean exit by the ne
   await until(() => existsSync(pidFile) && readFileSync(pidFile, 'latin1').endsWith('\n'));
   freezeGuards(runDir);
   fast.speedUp();
-  await expect(guest.switchOff()).rejects.toMatchObject({ code: 'timeout' });
+  await expect(guest.powerOff()).rejects.toMatchObject({ code: 'timeout' });
   guest.detach(); // the daemon ends
   const [found] = await (await driverOf(shell(script), { runDir, clock: quick })).recover();
   if (found === undefined) throw new Error('it is not found');

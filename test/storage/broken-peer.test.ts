@@ -50,7 +50,9 @@ describe('a host survives, from a broken peer,', () => {
   it('changes of records beside bytes that are none', async () => {
     const all = await started();
     const { world, one, three, voter, broken } = all;
-    const known = (one.store as Store).knowledge(world.vm) as unknown as { ballot: JsonValue }[];
+    const known = (one.store as Store).exportEntries(world.vm) as unknown as {
+      ballot: JsonValue;
+    }[];
     const ballot = { counter: 1000, host: three.name, incarnation: 1 };
     const nextBallot = { ...ballot, counter: 1001 };
     const change = {

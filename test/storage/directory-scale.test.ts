@@ -52,7 +52,7 @@ async function recordsOfOneVm(): Promise<string> {
   const protection = { protected: true, epoch: 1, host: 'host-1', padding: '.'.repeat(200) };
   await world.clock.wait(store.setMetadata(vm, 'ha', 'protection', protection));
   await world.clock.run(100);
-  return JSON.stringify(store.knowledge(vm));
+  return JSON.stringify(store.exportEntries(vm));
 }
 
 const aVm = await recordsOfOneVm();

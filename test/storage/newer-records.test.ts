@@ -18,7 +18,7 @@ let proposals = 0;
 const store = (index = 0) => world.hosts[index].store;
 const records = (index = 0) =>
   store(index)
-    .knowledge(vm)
+    .exportEntries(vm)
     .map(({ record }) => record);
 const componentFiles = () =>
   world.hosts.flatMap(({ disk }) =>

@@ -29,7 +29,7 @@ import type { BadBlock } from '../../src/storage/block/messages.ts';
 import { type ComponentStore, createComponentStore } from '../../src/storage/component/store.ts';
 import { type Device, type DevicePool, soleDevice } from '../../src/storage/devices/pool.ts';
 import { openDisk } from '../../src/storage/disk/disk.ts';
-import { Refusals } from '../../src/storage/disk/failing-replicas.ts';
+import { FailingReplicas } from '../../src/storage/disk/failing-replicas.ts';
 import type { OpenDisk } from '../../src/storage/disk/open-disk.ts';
 import type { Gate } from '../../src/storage/mirror/mirror.ts';
 import { BlockOracle, blockBytes } from './block-oracle.ts';
@@ -94,7 +94,7 @@ export class Session {
 
 export class DiskWorld {
   readonly clock = new VirtualClock();
-  readonly refusals = new Refusals(this.clock);
+  readonly refusals = new FailingReplicas(this.clock);
   readonly random: SeededRandom;
   readonly network: MemoryNetwork;
   readonly log = new SilentLog();
@@ -199,7 +199,7 @@ export class DiskWorld {
       incarnation: this.#runs,
       isDeleted: () => false,
       diskOf: () => null,
-      roomForCopies: () => Infinity,
+      freeBytesForReplicas: () => Infinity,
     });
     peer.on('component.bad', (_from, body, _payload, reply) => {
       const { component, offset } = body as unknown as BadBlock;
@@ -279,8 +279,8 @@ export class DiskWorld {
         });
       },
       onFenced: () => end('fenced'),
-      onUnfit: () => {},
-      refusals: this.refusals,
+      onDeviceError: () => {},
+      failingReplicas: this.refusals,
       onEvent: (type, text) => {
         this.note(`${type}: ${text}`);
         const isOfBlock = type === 'repaired' || type === 'unreadable';
@@ -398,9 +398,9 @@ export class DiskWorld {
       );
     };
     const dice = random.next();
-    const filling = disk.filling();
+    const filling = disk.fillProgress();
     if (filling !== null) {
-      if (dice < 0.15) told('give up', disk.giveUpNext(filling.next, 'nobody wants it'));
+      if (dice < 0.15) told('give up', disk.abortLayoutChange(filling.next, 'nobody wants it'));
     } else if (dice < 0.5) {
       const mirrors = leastMirrors + random.below(4 - leastMirrors);
       const next = this.#tree(disk, 1 + random.below(3), this.#shuffledHosts().slice(0, mirrors));

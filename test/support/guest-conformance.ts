@@ -163,7 +163,7 @@ export function guestConformance(open: OpenDriver): void {
       const [running, ...others] = await (await open(runDir)).recover();
       expect(others).toEqual([]);
       expect(running).toMatchObject({ vm: before.vm, name: 'vm-1', epoch: 4, state: 'running' });
-      expect(running?.wasHeard).toBe(true);
+      expect(running?.hasSentHeartbeat).toBe(true);
       const seen = events(running as Guest);
       await untilItCounts(seen);
       expect(numbers(seen)[0]).toBeGreaterThan(numbers(seenBefore).at(-1) as number);
@@ -334,7 +334,7 @@ export function guestConformance(open: OpenDriver): void {
       const guest = await (await open(runDir)).start(launchOf(null));
       const seen = events(guest);
       const pid = guestPid(runDir);
-      await guest.switchOff();
+      await guest.powerOff();
       expect(stateOf(pid)).toBe(null);
       expect(guest.state).toBe('exited');
       guest.detach();
@@ -430,7 +430,7 @@ export function guestConformance(open: OpenDriver): void {
       truncateSync(path, 64 * 2 ** 20);
       const disks = [{ name: 'disk0', path, format: 'raw' as const }];
       const guest = await driver.start(launchOf(null, { disks }));
-      expect(guest.wasHeard).toBe(false);
+      expect(guest.hasSentHeartbeat).toBe(false);
       const seen = events(guest);
       await untilItCounts(seen);
       // Each number is written and flushed; requests under way are counted later.
@@ -438,7 +438,7 @@ export function guestConformance(open: OpenDriver): void {
       await untilItCounts(seen);
       const after = await guest.pathActivity();
       expect(after?.requests).toBeGreaterThanOrEqual((before?.requests ?? Infinity) + 2);
-      expect([guest.wasHeard, after?.inFlight]).toEqual([true, 0]);
+      expect([guest.hasSentHeartbeat, after?.inFlight]).toEqual([true, 0]);
       await guest.kill();
     });
 

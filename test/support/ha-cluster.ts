@@ -17,7 +17,7 @@ import {
 import type { JsonValue } from '../../src/model/json.ts';
 import { timings } from '../../src/model/limits.ts';
 import { protectionKey, readProtection } from '../../src/model/protection.ts';
-import { attemptsKey, type ProofOfDeath } from '../../src/model/restart.ts';
+import { attemptsKey, type RestartReason } from '../../src/model/restart.ts';
 import type { RestartPriority } from '../../src/model/vm/vm.ts';
 import { createPeer, type Peer } from '../../src/peer/peer.ts';
 import type { Log } from '../../src/ports/log.ts';
@@ -42,7 +42,7 @@ interface FakeVm {
   protection: JsonValue | undefined;
   attempts: JsonValue | undefined;
   /** Given with the last start by HA. */
-  proof: ProofOfDeath | null;
+  proof: RestartReason | null;
   /** Hosts that cannot reach all objects of the VM. */
   readonly hiddenFrom: Set<HostId>;
   revision: number;
@@ -169,7 +169,7 @@ export class FakeRunner implements VmRunner {
     if (row !== undefined) this.#set({ ...row, hung });
   }
 
-  async endHung(vm: VmId, at: Epoch): Promise<void> {
+  async killHung(vm: VmId, at: Epoch): Promise<void> {
     const row = this.vms.get(vm);
     if (row?.hung !== true || row.epoch !== at) {
       throw new HoldfastError('conflict', `${vm} does not hang here`);
@@ -496,12 +496,12 @@ export class HaCluster {
       getMetadata: (_service, key) => {
         if (key === protectionKey) this.gets += 1;
         const values: ValueOfVm[] = [];
-        const hearsay: ValueOfVm[] = [];
+        const lastKnown: ValueOfVm[] = [];
         for (const { vm, attempts, protection, hiddenFrom } of this.#vms.values()) {
           const value = key === attemptsKey ? attempts : protection;
-          if (value !== undefined) (hiddenFrom.has(host) ? hearsay : values).push({ vm, value });
+          if (value !== undefined) (hiddenFrom.has(host) ? lastKnown : values).push({ vm, value });
         }
-        return { values, hearsay, objectReads: 0 };
+        return { values, lastKnown, objectReads: 0 };
       },
       accessibility: (vms = [...this.#vms.values()].map(({ vm }) => vm)) =>
         new Map(vms.map((vm) => [vm, this.#access(host, vm)])),
@@ -533,8 +533,8 @@ export class HaCluster {
       objects: () => [],
       object: () => null,
       setAllMetadata: async () => [],
-      knowledge: unused,
-      learn: unused,
+      exportEntries: unused,
+      importEntries: unused,
       onLease: () => {},
       createVm: unused,
       removeVm: unused,

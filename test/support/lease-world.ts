@@ -104,7 +104,7 @@ export class LeaseHost {
         isRemoved: () => false,
         socketPath: (vm, disk) => `${vm}/${disk}`,
         capacityBytes: null,
-        tooOld(error) {
+        onRollback(error) {
           throw error;
         },
         emit: () => {},
@@ -130,7 +130,7 @@ export class LeaseHost {
     transport.setPeers(new Map(others.map((name) => [name, ''])));
     if (this.guest !== null) store.adopt(this.guest.vm, this.guest.epoch);
     store.start();
-    store.releaseForgotten();
+    store.startBackgroundWork();
   }
 
   #extend(vm: VmId, deadlineMs: number): void {
@@ -306,7 +306,7 @@ export class LeaseWorld {
       priority: 'medium',
     });
     this.vm = await this.clock.wait(creating);
-    const entries = store.knowledge(this.vm) as unknown as { record: NamespaceRecord }[];
+    const entries = store.exportEntries(this.vm) as unknown as { record: NamespaceRecord }[];
     const { record } = entries[0] as { record: NamespaceRecord };
     this.object = record.id;
     this.voters = record.voters;

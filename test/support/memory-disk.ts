@@ -7,7 +7,12 @@
 
 import { crc32 } from '../../src/model/crc32.ts';
 import type { Clock } from '../../src/ports/clock.ts';
-import { DiskError, type DiskFile, type Doubts, type LocalDisk } from '../../src/ports/disk.ts';
+import {
+  DiskError,
+  type DiskFile,
+  type LocalDisk,
+  type SuspectComponents,
+} from '../../src/ports/disk.ts';
 import type { SeededRandom } from './seeded-random.ts';
 
 /** A change of a file that the device may still lose. */
@@ -175,7 +180,7 @@ export class MemoryDisk {
 class AttachedDisk implements LocalDisk {
   readonly crc32 = (bytes: Uint8Array) => crc32(bytes);
   readonly incarnation: string;
-  readonly doubts: Doubts;
+  readonly suspects: SuspectComponents;
   readonly settled = Promise.resolve();
   readonly #device: MemoryDisk;
   readonly #run: number;
@@ -184,7 +189,7 @@ class AttachedDisk implements LocalDisk {
     this.#device = device;
     this.#run = run;
     this.incarnation = device.incarnation;
-    this.doubts = device.doubts;
+    this.suspects = device.doubts;
   }
 
   async open(name: string, options: { readonly create: boolean }): Promise<DiskFile> {
@@ -216,7 +221,7 @@ class AttachedDisk implements LocalDisk {
     this.#device.files.set(to, file);
   }
 
-  endedWrites(): number | null {
+  completedWrites(): number | null {
     return this.#device.endedWrites;
   }
 
@@ -269,7 +274,8 @@ class AttachedFile implements DiskFile {
     const bytes = concatenate(chunks);
     const operation = { kind: 'write', file: this.#name, offset, bytes: bytes.length } as const;
     if (this.#device.isOff) return;
-    if (this.isSpent) return this.#device.perform(this.#run, operation, () => done(this.#failure));
+    if (this.hasSyncFailed)
+      return this.#device.perform(this.#run, operation, () => done(this.#failure));
     const admitted = this.#device.admitWrite(this.#file, offset, bytes.length);
     const change = {
       kind: 'write' as const,
@@ -290,7 +296,8 @@ class AttachedFile implements DiskFile {
     if (offset + length > this.sizeBytes) throw new Error(`${this.#name}: discards beyond its end`);
     const operation = { kind: 'discard', file: this.#name, offset, bytes: length } as const;
     if (this.#device.isOff) return;
-    if (this.isSpent) return this.#device.perform(this.#run, operation, () => done(this.#failure));
+    if (this.hasSyncFailed)
+      return this.#device.perform(this.#run, operation, () => done(this.#failure));
     const change: Change = { kind: 'discard', offset, length, state: 'flying' };
     const zeros = { offset, bytes: new Uint8Array(length) };
     this.#file.changes = this.#file.changes.flatMap((older) => uncovered(older, zeros));
@@ -320,7 +327,7 @@ class AttachedFile implements DiskFile {
     });
   }
 
-  get isSpent(): boolean {
+  get hasSyncFailed(): boolean {
     return this.#failure !== null;
   }
 

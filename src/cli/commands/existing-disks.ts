@@ -57,7 +57,7 @@ async function headerOf(path: string): Promise<Buffer> {
 
 /**
  * Throws `conflict` if another QEMU program uses one of the disks, such as the VM that it belonged to. That one would
- * keep writing, and Holdfast's own guests lock nothing (docs/decisions/0012-disks-on-shared-storage.md).
+ * keep writing, and Holdfast's own guests lock nothing (docs/internals/decisions/0012-disks-on-shared-storage.md).
  */
 export async function assertUnused(paths: readonly string[]): Promise<void> {
   for (const path of paths) {

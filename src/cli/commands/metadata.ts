@@ -4,7 +4,7 @@ import { Command, InvalidArgumentError } from '@commander-js/extra-typings';
 import type { MetadataOutcomeReply, MetadataValuesReply } from '../../api/schema/storage.ts';
 import { wholeNumber } from '../shell/arguments.ts';
 import type { OpenSession } from '../shell/command.ts';
-import { AlreadySaid } from '../shell/failure.ts';
+import { AlreadyReported } from '../shell/failure.ts';
 import { examples, note } from '../shell/help.ts';
 import type { Io } from '../shell/io.ts';
 import { columns } from '../shell/tables.ts';
@@ -71,7 +71,7 @@ export function metadataCommands(open: OpenSession): Command {
       const outcomes = await client.setMetadata(changes);
       session.print(outcomes, () => outcomesText(session.io, outcomes));
       // The printed outcomes say which values were not changed, and why.
-      if (outcomes.some((one) => !one.done)) throw new AlreadySaid();
+      if (outcomes.some((one) => !one.done)) throw new AlreadyReported();
     });
   return metadata;
 }

@@ -1,7 +1,7 @@
 // What `cluster init` and `host join` share: the options for the new host, and the next steps that they print.
 
 import { Option } from '@commander-js/extra-typings';
-import type { MadeHost } from '../../daemon/cluster-init.ts';
+import type { CreatedHost } from '../../daemon/cluster-init.ts';
 import { address, plainName } from '../shell/arguments.ts';
 import { builtInGuestSettings } from '../shell/built-in-guest.ts';
 
@@ -28,7 +28,7 @@ export const newHostOptions = {
   ).argParser(plainName),
 };
 
-export function nextSteps({ configFile, contextFile }: MadeHost): string {
+export function nextSteps({ configFile, contextFile }: CreatedHost): string {
   const guest =
     builtInGuestSettings().hypervisor === undefined
       ? 'The built-in guest is not configured, because `make guest` had not been run.\n'

@@ -7,7 +7,7 @@ import { addAbortSignal } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { ConsoleClient } from '../../api/client/console.ts';
 import { HoldfastError } from '../../model/errors.ts';
-import { describe } from '../shell/failure.ts';
+import { describeError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { interruption } from '../shell/signals.ts';
 
@@ -24,7 +24,8 @@ export async function serveVnc(session: Session, nameOrId: string, port?: number
   const server = createServer({ noDelay: true }, (viewer) => {
     addAbortSignal(ended.signal, viewer).on('error', () => viewer.destroy());
     relay(viewer, () => consoles.vnc(vm)).catch((error: unknown) => {
-      if (!ended.signal.aborted) session.io.err(`Refused a viewer: ${describe(error).message}\n`);
+      if (!ended.signal.aborted)
+        session.io.err(`Refused a viewer: ${describeError(error).message}\n`);
     });
   });
   const listening = await listen(server, port === undefined ? usualPorts : [port]);

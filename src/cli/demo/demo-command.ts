@@ -3,7 +3,7 @@
 import { Command } from '@commander-js/extra-typings';
 import { wholeNumber } from '../shell/arguments.ts';
 import type { OpenSession } from '../shell/command.ts';
-import { AlreadySaid, UsageError } from '../shell/failure.ts';
+import { AlreadyReported, UsageError } from '../shell/failure.ts';
 import { examples } from '../shell/help.ts';
 
 export function demoCommand(open: OpenSession): Command {
@@ -54,7 +54,7 @@ export function demoCommand(open: OpenSession): Command {
         keep: options.keep === true,
         ...(options.dir === undefined ? {} : { dir: options.dir }),
       });
-      if (!done) throw new AlreadySaid();
+      if (!done) throw new AlreadyReported();
     });
   return demo;
 }

@@ -5,7 +5,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { holdfast } from '../../lab/program.ts';
 import { waitUntil } from '../../lab/waiting.ts';
 import { HoldfastError } from '../../model/errors.ts';
-import { describe, Interrupted } from '../shell/failure.ts';
+import { describeError, Interrupted } from '../shell/failure.ts';
 import { startReaper } from '../shell/reaper.ts';
 import type { Session } from '../shell/session.ts';
 import { type Interruption, interruption } from '../shell/signals.ts';
@@ -86,12 +86,12 @@ export async function runDemo(session: Session, options: DemoOptions): Promise<b
     if (options.json) io.out(`${JSON.stringify(keep ? { ...result, context } : result)}\n`);
     return result.ok;
   }
-  if (options.json) io.out(`${JSON.stringify(failed(options, describe(failure)))}\n`);
+  if (options.json) io.out(`${JSON.stringify(failed(options, describeError(failure)))}\n`);
   throw failure;
 }
 
 /** The JSON result of a demo that did not come to its end. */
-function failed(options: DemoOptions, error: ReturnType<typeof describe>): object {
+function failed(options: DemoOptions, error: ReturnType<typeof describeError>): object {
   return {
     ok: false,
     hosts: options.hosts,

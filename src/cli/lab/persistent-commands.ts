@@ -4,12 +4,12 @@ import { spawnSync } from 'node:child_process';
 import type { Command } from '@commander-js/extra-typings';
 import { createClient } from '../../api/client/client.ts';
 import { inHost } from '../../lab/infra/namespaces.ts';
-import { enter, isCreatorRunning, type LabRecord, labs, remove } from '../../lab/labs.ts';
+import { isCreatorRunning, type LabRecord, labs, registerLab, remove } from '../../lab/labs.ts';
 import { bringUp, contextOf, socketOf } from '../../lab/persistent-lab.ts';
 import { holdfast } from '../../lab/program.ts';
 import { wholeNumber } from '../shell/arguments.ts';
 import type { OpenSession } from '../shell/command.ts';
-import { AlreadySaid, UsageError } from '../shell/failure.ts';
+import { AlreadyReported, UsageError } from '../shell/failure.ts';
 import { examples } from '../shell/help.ts';
 import { startReaper } from '../shell/reaper.ts';
 import { interruption } from '../shell/signals.ts';
@@ -31,7 +31,7 @@ export function addUp(command: Command, open: OpenSession): void {
       const { io } = session;
       const scenario = await readLabScenario(io, file);
       const hosts = scenario.cluster.hosts.map(({ name }) => name);
-      const lab = enter({ kind: 'up', scenario: scenario.name, hosts });
+      const lab = registerLab({ kind: 'up', scenario: scenario.name, hosts });
       const reaper = startReaper(holdfast, ['lab', 'down', lab.id]);
       const stop = interruption('The lab');
       const say = (text: string): void => io.err(`${text}\n`);
@@ -143,7 +143,7 @@ export function addExec(command: Command): void {
         env: { ...process.env, HOLDFAST_CONTEXT: context },
       });
       if (error !== undefined) throw error;
-      if (status !== 0) throw new AlreadySaid();
+      if (status !== 0) throw new AlreadyReported();
     });
 }
 

@@ -2,13 +2,13 @@
 // is removed however the run ends.
 
 import { type Command, Option } from '@commander-js/extra-typings';
-import { enter, remove } from '../../lab/labs.ts';
+import { registerLab, remove } from '../../lab/labs.ts';
 import { holdfast } from '../../lab/program.ts';
 import { type LabRun, runLab } from '../../lab/run.ts';
 import type { Scenario } from '../../scenario/scenario.ts';
 import { wholeNumber } from '../shell/arguments.ts';
 import type { OpenSession } from '../shell/command.ts';
-import { AlreadySaid } from '../shell/failure.ts';
+import { AlreadyReported } from '../shell/failure.ts';
 import { examples } from '../shell/help.ts';
 import type { Io } from '../shell/io.ts';
 import { startReaper } from '../shell/reaper.ts';
@@ -58,7 +58,7 @@ export function addRun(lab: Command, open: OpenSession): void {
         logs: options.logs ?? null,
         show,
       });
-      if (!result.ok) throw new AlreadySaid();
+      if (!result.ok) throw new AlreadyReported();
     });
 }
 
@@ -75,7 +75,7 @@ interface RunOptions {
 async function runAndRemove(scenario: Scenario, options: RunOptions): Promise<LabRun> {
   const { logs, show, ...rest } = options;
   const hosts = scenario.cluster.hosts.map(({ name }) => name);
-  const lab = enter({ kind: 'run', scenario: scenario.name, hosts });
+  const lab = registerLab({ kind: 'run', scenario: scenario.name, hosts });
   const reaper = startReaper(holdfast, ['lab', 'down', lab.id]);
   const stop = interruption('The lab');
   const running = runLab({ lab, scenario, signal: stop.signal, ...rest });

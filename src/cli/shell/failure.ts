@@ -34,9 +34,9 @@ export class Interrupted extends Error {
 }
 
 /** The command failed and has already printed why. */
-export class AlreadySaid extends Error {}
+export class AlreadyReported extends Error {}
 
-export function describe(error: unknown): ErrorReply {
+export function describeError(error: unknown): ErrorReply {
   if (error instanceof UsageError) {
     return { code: 'wrong-usage', message: error.message, todo: error.todo };
   }
@@ -55,8 +55,8 @@ export function describe(error: unknown): ErrorReply {
 }
 
 export function printFailure(io: Io, error: unknown, json: boolean): number {
-  if (error instanceof AlreadySaid) return exitStatus.failed;
-  const reply = describe(error);
+  if (error instanceof AlreadyReported) return exitStatus.failed;
+  const reply = describeError(error);
   if (json) {
     io.err(`${JSON.stringify({ error: reply })}\n`);
   } else {

@@ -11,7 +11,7 @@ import { faultPointText } from '../../simulator/explore/fault-points.ts';
 import { planOf } from '../../simulator/explore/plan.ts';
 import { wholeNumber } from '../shell/arguments.ts';
 import type { OpenSession } from '../shell/command.ts';
-import { AlreadySaid, UsageError } from '../shell/failure.ts';
+import { AlreadyReported, UsageError } from '../shell/failure.ts';
 import { examples } from '../shell/help.ts';
 import type { Io } from '../shell/io.ts';
 import { explorePool, type PoolResult, type Progress } from './explore-pool.ts';
@@ -55,7 +55,7 @@ export function addExplore(sim: Command, open: OpenSession): void {
       const session = open(command);
       const json = session.json || options.json === true;
       if (options.seed !== undefined) {
-        if (!(await replay(session.io, options.seed, json))) throw new AlreadySaid();
+        if (!(await replay(session.io, options.seed, json))) throw new AlreadyReported();
         return;
       }
       const { from, seeds } = options;
@@ -71,7 +71,7 @@ export function addExplore(sim: Command, open: OpenSession): void {
         skipsRecovery: !options.recovery,
         out: options.shrink ? options.out : null,
       });
-      if (result.found > 0) throw new AlreadySaid();
+      if (result.found > 0) throw new AlreadyReported();
     });
 }
 

@@ -7,7 +7,7 @@ import type { ScenarioResult } from '../../scenario/scenario.ts';
 import { runScenario, type ScenarioRun } from '../../simulator/run/run.ts';
 import { wholeNumber } from '../shell/arguments.ts';
 import type { OpenSession } from '../shell/command.ts';
-import { AlreadySaid } from '../shell/failure.ts';
+import { AlreadyReported } from '../shell/failure.ts';
 import { examples } from '../shell/help.ts';
 import type { Io } from '../shell/io.ts';
 import { readScenarioFile } from './scenario-file.ts';
@@ -52,7 +52,7 @@ export function addRun(sim: Command, open: OpenSession): void {
       }
       if (json) io.out(`${JSON.stringify(run.result)}\n`);
       else io.out(report(io, run));
-      if (!run.result.ok) throw new AlreadySaid();
+      if (!run.result.ok) throw new AlreadyReported();
     });
 }
 

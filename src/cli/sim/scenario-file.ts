@@ -4,14 +4,14 @@
 import { readFile } from 'node:fs/promises';
 import { readScenario, ScenarioError } from '../../scenario/read.ts';
 import type { Scenario } from '../../scenario/scenario.ts';
-import { notYetPossible } from '../../simulator/run/set-up.ts';
+import { unimplementedFeatures } from '../../simulator/run/set-up.ts';
 import { UsageError } from '../shell/failure.ts';
 import type { Io } from '../shell/io.ts';
 
 /** Throws UsageError, after it has printed the problems to standard error. */
 export async function readScenarioFile(io: Io, file: string): Promise<Scenario> {
   const scenario = parseScenario(io, file, await readText(file));
-  const missing = notYetPossible(scenario);
+  const missing = unimplementedFeatures(scenario);
   if (missing.length > 0 && scenario.pending === null) {
     for (const what of missing) io.err(`${file}: ${what} is not implemented\n`);
     throw new UsageError(

@@ -40,7 +40,7 @@ export function serveMasterRequests(options: {
   });
 
   forMaster('ha.endHung', async ({ vm, epoch }) => {
-    await runner.endHung(vm, epoch);
+    await runner.killHung(vm, epoch);
     return null;
   });
 

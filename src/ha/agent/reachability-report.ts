@@ -6,7 +6,7 @@ import type { HostId, VmId } from '../../model/ids.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { StorageAccess, StorageCatalog } from '../../storage/api/storage.ts';
 import { haLimits } from '../limits.ts';
-import type { OutlookAnswer, OutlookQuestion, ToldVm } from '../messages.ts';
+import type { ReachabilityRequest, ReachabilityResponse, ReportedVm } from '../messages.ts';
 import type { ProtectionView } from '../view/protection-view.ts';
 
 type Storage = StorageAccess & Pick<StorageCatalog, 'vm'>;
@@ -52,7 +52,7 @@ export class ReachabilityReport {
   changed(vms: readonly VmId[]): void {
     const asker = this.#asker;
     if (asker === null) return;
-    if (this.#clock.now() - asker.atMs >= haLimits.outlookFullMs) {
+    if (this.#clock.now() - asker.atMs >= haLimits.reportFullScanMs) {
       this.#asker = null; // no master asks any more
       this.#dirty = null;
       return;
@@ -62,23 +62,23 @@ export class ReachabilityReport {
     asker.isNotified = true;
   }
 
-  answer(from: HostId, { instance, since }: OutlookQuestion): OutlookAnswer {
+  answer(from: HostId, { instance, since }: ReachabilityRequest): ReachabilityResponse {
     this.#scan();
     this.#asker = { host: from, atMs: this.#clock.now(), isNotified: false };
     const known = instance === this.#instance ? since : 0;
     const changed = [...this.#entries]
       .filter(([, { version }]) => version > known)
       .sort(([, a], [, b]) => a.version - b.version);
-    const part = changed.slice(0, haLimits.outlookVmsAtOnce);
+    const part = changed.slice(0, haLimits.reportVmsAtOnce);
     const [, last] = part.at(-1) ?? [null, { version: this.#version }];
     const answer = { instance: this.#instance, version: last.version };
     const isMore = part.length < changed.length;
     return { ...answer, isMore, ...this.#describe(part.map(([vm]) => vm)) };
   }
 
-  #describe(vms: readonly VmId[]): Pick<OutlookAnswer, 'vms' | 'gone' | 'removed'> {
+  #describe(vms: readonly VmId[]): Pick<ReachabilityResponse, 'vms' | 'gone' | 'removed'> {
     const { current } = this.#view.of(vms);
-    const seen: ToldVm[] = [];
+    const seen: ReportedVm[] = [];
     const gone: VmId[] = [];
     const removed: VmId[] = [];
     for (const vm of vms) {
@@ -101,7 +101,7 @@ export class ReachabilityReport {
   #scan(): void {
     const nowMs = this.#clock.now();
     const reached = this.#storage.reachableHosts().join();
-    const isOld = nowMs - this.#scannedAtMs >= haLimits.outlookFullMs;
+    const isOld = nowMs - this.#scannedAtMs >= haLimits.reportFullScanMs;
     const changed = isOld || reached !== this.#reached ? null : this.#dirty;
     const access = this.#storage.accessibility(changed === null ? undefined : [...changed]);
     if (changed === null) this.#scannedAtMs = nowMs;
@@ -124,7 +124,7 @@ export class ReachabilityReport {
   /** Every new master gets all entries, oldest first, so those of removed VMs must not pile up. */
   #forgetRemoved(nowMs: number): void {
     for (const [vm, { revision, atMs }] of this.#entries) {
-      const isOld = revision === null && nowMs - atMs >= haLimits.outlookRemovedMs;
+      const isOld = revision === null && nowMs - atMs >= haLimits.reportRemovedMs;
       if (isOld && this.#storage.vm(vm) === null) this.#entries.delete(vm);
     }
   }

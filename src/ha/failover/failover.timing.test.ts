@@ -1,4 +1,4 @@
-// Tests the timings budget of docs/protocols/ha.md in virtual time: from the last sign of life of the failed host to
+// Tests the timings budget of docs/internals/protocols/ha.md in virtual time: from the last sign of life of the failed host to
 // the guest's process on another host.
 
 import { expect, test } from 'vitest';

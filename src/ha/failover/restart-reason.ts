@@ -3,7 +3,7 @@
 // or had only lost its daemon.
 
 import type { HostId, Term } from '../../model/ids.ts';
-import type { Finding, ProofOfDeath } from '../../model/restart.ts';
+import type { RestartCause, RestartReason } from '../../model/restart.ts';
 import type { LockStatus } from '../../storage/api/storage.ts';
 import type { Candidate } from './candidate.ts';
 
@@ -26,7 +26,7 @@ export function proofOfDeath(seen: {
   readonly master: HostId;
   readonly term: Term;
   readonly at: number;
-}): ProofOfDeath {
+}): RestartReason {
   const { candidate, lock, evidence, master, term, at } = seen;
   const { from: host } = candidate;
   const finding = host === null || evidence === null ? 'unknown' : findingOf(candidate, evidence);
@@ -39,7 +39,7 @@ export function proofOfDeath(seen: {
 function findingOf(
   { prefer, isCutOff, hasHung, hasLeaseLapsed }: Candidate,
   evidence: HostEvidence,
-): Finding {
+): RestartCause {
   if (isCutOff || hasLeaseLapsed) return 'cutOff';
   if (hasHung) return 'guestHung';
   if (prefer !== null || evidence.isAlive) return 'guestEnded';

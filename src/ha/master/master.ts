@@ -46,9 +46,9 @@ interface MasterOptions {
   readonly timings: Timings;
   /** The term for which this master was elected. */
   readonly term: Term;
-  readonly tell: (type: EventType, text: string, vm: { id: VmId; name: string }) => void;
+  readonly emit: (type: EventType, text: string, vm: { id: VmId; name: string }) => void;
   /** Schedules a call of `advance`. */
-  readonly poke: () => void;
+  readonly scheduleTurn: () => void;
 }
 
 const eventOf: Partial<Record<Note['type'], EventType>> = {
@@ -119,7 +119,7 @@ export class Master {
         state: (vm) => this.#monitor.state(vm),
         isAccessible: (vm) => vmAccess.accessibility([vm]).get(vm)?.accessible === true,
       },
-      ({ vm, name }, text) => options.tell('vm.hung', text, { id: vm, name }),
+      ({ vm, name }, text) => options.emit('vm.hung', text, { id: vm, name }),
     );
     this.protector = new Protector({
       vmAccess,
@@ -127,7 +127,7 @@ export class Master {
       random: random.stream('protector'),
       log,
       probe,
-      onSettled: options.poke,
+      onSettled: options.scheduleTurn,
     });
   }
 
@@ -145,7 +145,7 @@ export class Master {
   #proxyReported(vms: readonly VmId[]): void {
     this.accessibilityChanged(vms);
     this.#failover.metadataChanged(vms);
-    this.#options.poke();
+    this.#options.scheduleTurn();
   }
 
   #markStale(vms: readonly VmId[]): void {
@@ -270,7 +270,7 @@ export class Master {
   #answered(deliver: (nowMs: number) => void): void {
     if (this.#isClosed) return;
     deliver(this.#options.clock.now());
-    this.#options.poke();
+    this.#options.scheduleTurn();
   }
 
   async #askLock(vm: VmId): Promise<void> {
@@ -313,10 +313,11 @@ export class Master {
   #evidence(host: HostId): HostEvidence {
     const { self, membership, clock } = this.#options;
     const member = membership.member(host);
-    const heardAtMs = member?.heardAtMs ?? null;
+    const lastHeartbeatAtMs = member?.lastHeartbeatAtMs ?? null;
     return {
       isAlive: this.#condition(host) !== 'failed',
-      silentForMs: host === self ? 0 : heardAtMs === null ? null : clock.now() - heardAtMs,
+      silentForMs:
+        host === self ? 0 : lastHeartbeatAtMs === null ? null : clock.now() - lastHeartbeatAtMs,
       hasClosed: member?.hasClosed === true,
       isReached: this.vmAccess.reaches(host),
     };
@@ -374,6 +375,6 @@ export class Master {
     this.#options.recoveries.note(note);
     const type = eventOf[note.type];
     if (type === undefined) return;
-    this.#options.tell(type, note.text, { id: note.candidate.vm, name: note.candidate.name });
+    this.#options.emit(type, note.text, { id: note.candidate.vm, name: note.candidate.name });
   }
 }

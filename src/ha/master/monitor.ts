@@ -181,7 +181,7 @@ export class Monitor {
   /** True if only an orphaned guest of the VM is listed: its host has paused it, or has powered it off and could not
    * record that, and another host has held the lock since. */
   #isOrphan(vm: VmId): boolean {
-    const stopped = this.#membership.vms.stillOn(vm);
+    const stopped = this.#membership.vms.stoppedOn(vm);
     const lock = stopped === null ? null : this.#vmAccess.vm(vm)?.lock;
     return (
       stopped !== null && lock != null && lock.epoch > stopped.epoch && lock.holder !== stopped.host
@@ -221,7 +221,7 @@ export class Monitor {
       const { hasHung = false, hasLeaseLapsed = false } = seen ?? {};
       return { from, failedAtMs: goneAtMs, prefer, hasHung, hasLeaseLapsed };
     }
-    const failedAtMs = isAlive ? nowMs : (member?.heardAtMs ?? nowMs);
+    const failedAtMs = isAlive ? nowMs : (member?.lastHeartbeatAtMs ?? nowMs);
     return { from, failedAtMs, ...unknown };
   }
 }

@@ -84,7 +84,7 @@ test('what is switched on there is protected by an agent, and what is switched o
 
 test('more VMs than go into one answer are told of, all of them', async () => {
   const it = await cluster();
-  const count = haLimits.outlookVmsAtOnce * 2 + 10;
+  const count = haLimits.reportVmsAtOnce * 2 + 10;
   const vms = Array.from({ length: count }, (_, index) => it.addVm(`v${index}`));
   const last = vms.at(-1) as VmId;
   it.host('h3').runner.memoryBytes = 2 ** 40;

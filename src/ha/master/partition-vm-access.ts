@@ -1,5 +1,5 @@
 // The master's view of VMs across a partition of the storage network: through its own directory where its host reaches
-// them, and through proxy agents where only those do (docs/protocols/ha.md, "VMs that the master's host cannot reach").
+// them, and through proxy agents where only those do (docs/internals/protocols/ha.md, "VMs that the master's host cannot reach").
 // The proxies are a few agents that together reach everything that any agent reaches and the master's host does not.
 // The master polls their reachability reports.
 
@@ -18,7 +18,7 @@ import type {
 } from '../../storage/api/storage.ts';
 import { haLimits } from '../limits.ts';
 import type { Member, Membership } from '../membership/membership.ts';
-import type { HaMessages, OutlookAnswer, ToldVm } from '../messages.ts';
+import type { HaMessages, ReachabilityResponse, ReportedVm } from '../messages.ts';
 import type { HaStates } from '../view/protection-view.ts';
 import type { SeenVm, VmAccess } from '../view/vm-access.ts';
 
@@ -29,7 +29,7 @@ interface ProxyAgent {
   /** Instance and version of its last answer. */
   instance: string | null;
   since: number;
-  readonly vms: Map<VmId, ToldVm>;
+  readonly vms: Map<VmId, ReportedVm>;
   isPolling: boolean;
   polledAtMs: number;
   pollAtMs: number;
@@ -47,7 +47,7 @@ export class PartitionVmAccess implements VmAccess {
   readonly #onChange: (vms: readonly VmId[]) => void;
   readonly #proxies = new Map<HostId, ProxyAgent>();
   /** What proxies reported of VMs that this host's directory may not know; null: the VM was removed. */
-  readonly #remembered = new Map<VmId, ToldVm | null>();
+  readonly #remembered = new Map<VmId, ReportedVm | null>();
   #lastBest: ReadonlySet<HostId> = new Set();
   #choseAtMs = Number.NEGATIVE_INFINITY;
   #isClosed = false;
@@ -130,7 +130,7 @@ export class PartitionVmAccess implements VmAccess {
 
   /** The proxy to use for this VM; null if this host reaches it itself, or no proxy does. Without a store this host
    * cannot change any record, so it counts as reaching nothing. */
-  #proxyFor(vm: VmId): { readonly host: HostId; readonly reported: ToldVm } | null {
+  #proxyFor(vm: VmId): { readonly host: HostId; readonly reported: ReportedVm } | null {
     if (this.#proxies.size === 0) return null;
     const isOwn =
       this.#storage.hasStore() && this.#own.accessibility([vm]).get(vm)?.accessible === true;
@@ -138,8 +138,8 @@ export class PartitionVmAccess implements VmAccess {
   }
 
   /** The proxy that has reported the newest revision of the VM; null if none reaches it. */
-  #newestReport(vm: VmId): { readonly host: HostId; readonly reported: ToldVm } | null {
-    let best: { host: HostId; reported: ToldVm } | null = null;
+  #newestReport(vm: VmId): { readonly host: HostId; readonly reported: ReportedVm } | null {
+    let best: { host: HostId; reported: ReportedVm } | null = null;
     for (const { host, vms } of this.#proxies.values()) {
       const reported = vms.get(vm);
       if (reported !== undefined && reported.revision > (best?.reported.revision ?? -1))
@@ -170,7 +170,7 @@ export class PartitionVmAccess implements VmAccess {
   }
 
   /** The host's reachability report has changed, so it is polled soon. */
-  onLookoutNews(host: HostId): void {
+  onReportChanged(host: HostId): void {
     const proxy = this.#proxies.get(host);
     if (proxy === undefined) return;
     const earliestMs = proxy.polledAtMs + haLimits.reportPauseMs;
@@ -250,7 +250,7 @@ export class PartitionVmAccess implements VmAccess {
     );
   }
 
-  #receive(proxy: ProxyAgent, answer: OutlookAnswer): void {
+  #receive(proxy: ProxyAgent, answer: ReachabilityResponse): void {
     const before = proxy.instance === answer.instance ? [] : [...proxy.vms.keys()];
     for (const vm of before) proxy.vms.delete(vm); // a new instance reports everything again
     proxy.instance = answer.instance;

@@ -39,7 +39,7 @@ export class FailureDetector {
     const member = membership.member(from);
     const wasLinked = member?.condition === 'linked';
     const lastInstance = member?.linkedInstance ?? null;
-    const { answer, wantsList, changed } = membership.heard(from, beat, nowMs);
+    const { answer, wantsList, changed } = membership.receiveHeartbeat(from, beat, nowMs);
     if (answer) heartbeats.beat([from], election.claim(), election.master(), nowMs);
     if (wantsList) heartbeats.requestList(from);
     if (!wasLinked && member?.condition === 'linked') {
@@ -79,9 +79,9 @@ export class FailureDetector {
 
   #report({ member, before }: ConditionChange): void {
     const { election, clock, log, emit } = this.#options;
-    const { host, condition, heardAtMs } = member;
-    if (heardAtMs === null) return; // never seen: there is nothing to report
-    const silence = `${((clock.now() - heardAtMs) / 1000).toFixed(1)} s`;
+    const { host, condition, lastHeartbeatAtMs } = member;
+    if (lastHeartbeatAtMs === null) return; // never seen: there is nothing to report
+    const silence = `${((clock.now() - lastHeartbeatAtMs) / 1000).toFixed(1)} s`;
     // Agents leave this to their master and log it as `debug`, unless the silent host is the master itself.
     const level = election.role === 'master' || member.beat?.role === 'master' ? 'info' : 'debug';
     log[level](`${host}: ${before} -> ${condition}, silent for ${silence}`);

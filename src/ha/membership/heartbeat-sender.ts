@@ -40,7 +40,7 @@ export class HeartbeatSender {
     const unheard: HostId[] = [];
     for (const host of to) {
       if (!this.#peer.isConnected(host)) continue;
-      (this.#membership.hears(host, nowMs) ? heard : unheard).push(host);
+      (this.#membership.receivesFrom(host, nowMs) ? heard : unheard).push(host);
     }
     for (const hosts of [heard, unheard]) {
       if (hosts.length === 0) continue;
@@ -86,7 +86,7 @@ export class HeartbeatSender {
   }
 
   /** Sends the list to all members if it changed and the last one is old enough. */
-  tellList(nowMs: number): void {
+  broadcastList(nowMs: number): void {
     if (nowMs < this.nextListMs()) return;
     this.#isListDue = false;
     this.#listSentAtMs = nowMs;

@@ -12,12 +12,12 @@ export function stateOf(
   master: HostId | null,
   reachable: ReadonlySet<HostId>,
 ): HostState {
-  const { host, heardAtMs, condition, beat } = member;
+  const { host, lastHeartbeatAtMs, condition, beat } = member;
   if (condition === 'failed') {
     if (reachable.has(host)) return 'networkPartitionedFromMaster';
-    return heardAtMs === null && before === 'unknown' ? 'unknown' : 'hostDown';
+    return lastHeartbeatAtMs === null && before === 'unknown' ? 'unknown' : 'hostDown';
   }
-  if (heardAtMs === null || beat === null) return 'unknown';
+  if (lastHeartbeatAtMs === null || beat === null) return 'unknown';
   if (member.linkedAtMs === null) return before; // the link is still one-way
   if (beat.role === 'election') return 'election';
   if (beat.role === 'master') return 'master';
@@ -25,11 +25,11 @@ export function stateOf(
 }
 
 export function viewOf(member: Member, state: HostState, nowMs: number): HaHostView {
-  const { host, heardAtMs, list, beat } = member;
+  const { host, lastHeartbeatAtMs, list, beat } = member;
   return {
     host,
     state,
-    silentForMs: heardAtMs === null ? null : nowMs - heardAtMs,
+    silentForMs: lastHeartbeatAtMs === null ? null : nowMs - lastHeartbeatAtMs,
     running: member.condition === 'failed' ? [] : (list?.vms ?? []),
     offer: list?.offer,
     cpus: beat?.cpus ?? 0,

@@ -62,17 +62,17 @@ describe('what a host lists', () => {
           if (what === 'silence') membership.expire(nowMs);
           else if (what === 'restart' && host !== self) {
             instances.set(host, version);
-            membership.heard(host, beatOf(version), nowMs);
+            membership.receiveHeartbeat(host, beatOf(version), nowMs);
           } else {
             const instance = instances.get(host) ?? 0;
             if (host === self) {
               own = list;
               membership.vms.update(self, list.map(runs), nowMs);
             } else {
-              membership.heard(host, beatOf(instance), nowMs);
+              membership.receiveHeartbeat(host, beatOf(instance), nowMs);
               const vms = list.map(runs);
               const told = { instance: String(instance), version, vms, reaches: [] };
-              membership.listed(host, told, nowMs);
+              membership.receiveList(host, told, nowMs);
             }
             for (const [vm, seen] of lastSeen) {
               if (seen.host !== host || seen.goneAtMs !== null || list.includes(vm)) continue;
@@ -111,7 +111,7 @@ test('a list costs as much as it is long, whatever others have taken over from h
   const all = Array.from({ length: 10_000 }, (_, index) => runs(vmId(`vm-${index}`)));
   for (const [index, vm] of all.entries()) lists.get(alive[index % 62] as HostId)?.push(vm);
   const tell = (host: HostId, version: number, vms: readonly RunningVm[]) =>
-    membership.listed(host, { instance: '0', version, vms, reaches: [] }, version);
+    membership.receiveList(host, { instance: '0', version, vms, reaches: [] }, version);
   tell(dead, 1, all);
   for (const [host, list] of lists) tell(host, 1, list);
   const lookUps = vi.spyOn(Map.prototype, 'get');

@@ -15,7 +15,7 @@ export type Condition = 'linked' | 'suspected' | 'failed';
 export interface Member {
   readonly host: HostId;
   /** When the last heartbeat came, and when the last one came that said that the link works both ways. */
-  heardAtMs: number | null;
+  lastHeartbeatAtMs: number | null;
   linkedAtMs: number | null;
   /** The daemon that sent that last one; null: there was none. */
   linkedInstance: string | null;
@@ -89,7 +89,7 @@ export class Membership {
       if (host === this.#self || this.#members.has(host)) continue;
       this.#members.set(host, {
         host,
-        heardAtMs: null,
+        lastHeartbeatAtMs: null,
         linkedAtMs: null,
         linkedInstance: null,
         hasClosed: false,
@@ -112,18 +112,18 @@ export class Membership {
   }
 
   /** Whether the other host's heartbeats arrive here. This host's own heartbeats tell it so. */
-  hears(host: HostId, nowMs: number): boolean {
-    const heardAtMs = this.#members.get(host)?.heardAtMs ?? null;
-    return heardAtMs !== null && nowMs - heardAtMs < this.#timings.suspectAfterMs;
+  receivesFrom(host: HostId, nowMs: number): boolean {
+    const lastHeartbeatAtMs = this.#members.get(host)?.lastHeartbeatAtMs ?? null;
+    return lastHeartbeatAtMs !== null && nowMs - lastHeartbeatAtMs < this.#timings.suspectAfterMs;
   }
 
-  heard(from: HostId, beat: Heartbeat, nowMs: number): HeartbeatResult {
+  receiveHeartbeat(from: HostId, beat: Heartbeat, nowMs: number): HeartbeatResult {
     const member = this.#members.get(from);
     if (member === undefined) return { changed: false, answer: false, wantsList: false };
-    const answer = !this.hears(from, nowMs);
+    const answer = !this.receivesFrom(from, nowMs);
     const before = member.beat;
     member.beat = beat;
-    member.heardAtMs = nowMs;
+    member.lastHeartbeatAtMs = nowMs;
     member.hasClosed = false;
     if (member.list !== null && member.list.instance !== beat.instance) {
       this.vms.drop(from);
@@ -151,7 +151,7 @@ export class Membership {
   }
 
   /** Takes over the list of a host. Returns false if it is not newer than the last one, or the host is no member. */
-  listed(from: HostId, list: VmList, nowMs: number): boolean {
+  receiveList(from: HostId, list: VmList, nowMs: number): boolean {
     const member = this.#members.get(from);
     if (member === undefined) return false;
     const before = member.list;
@@ -190,11 +190,11 @@ export class Membership {
   }
 
   /** Restarts the timeouts. This host has stalled, so missed heartbeats say nothing about the others. */
-  forgive(nowMs: number): void {
+  restartTimeouts(nowMs: number): void {
     for (const member of this.#members.values()) {
       if (member.condition === 'failed') continue;
       member.sinceMs = nowMs;
-      if (member.heardAtMs !== null) member.heardAtMs = nowMs;
+      if (member.lastHeartbeatAtMs !== null) member.lastHeartbeatAtMs = nowMs;
       if (member.linkedAtMs !== null) member.linkedAtMs = nowMs;
     }
   }

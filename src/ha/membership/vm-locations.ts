@@ -143,7 +143,7 @@ export class VmLocations {
   }
 
   /** The host that lists the VM, and its epoch there, if the VM is paused or stopping on that host; else null. */
-  stillOn(vm: VmId): { readonly host: HostId; readonly epoch: Epoch } | null {
+  stoppedOn(vm: VmId): { readonly host: HostId; readonly epoch: Epoch } | null {
     const host = this.#stopping.size + this.#paused.size === 0 ? null : this.runsOn(vm);
     if (host === null) return null;
     const epoch = this.#stopping.get(host)?.get(vm) ?? this.#paused.get(host)?.get(vm)?.epoch;

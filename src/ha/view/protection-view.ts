@@ -54,13 +54,13 @@ export class ProtectionView {
 
   #read(vms?: readonly VmId[]): HaStates {
     const get = (key: string) => this.#storage.getMetadata(haService, key, vms, 'namespace');
-    const { values, hearsay } = get(protectionKey);
+    const { values, lastKnown } = get(protectionKey);
     const current = statesIn(values);
     for (const { vm, value } of get(attemptsKey).values) {
       const state = current.get(vm);
       if (state !== undefined) current.set(vm, { ...state, attempts: readAttempts(value) });
     }
-    return { current, lastKnown: statesIn(hearsay) };
+    return { current, lastKnown: statesIn(lastKnown) };
   }
 
   changed(): void {

@@ -2,7 +2,7 @@
 // replica of the whole map (`policy-replica.ts`). So every partition can create policies, and VMs with all policies
 // that it knows. If two partitions give the same name to different policies, one of them wins when the partitions
 // merge. No VM changes then, because a policy's content is copied into the records of the objects created with it.
-// See docs/decisions/0009.
+// See docs/internals/decisions/0009.
 
 import { deviceClasses, isDeviceClass } from '../../model/device.ts';
 import { HoldfastError } from '../../model/errors.ts';

@@ -1,6 +1,6 @@
 // The cluster's feature level, and the rolling upgrade that raises it. `finish` raises the floor on one host. The floor
 // spreads to the others, each locks older builds out, and any host that sees that all have done so raises the level.
-// There is no coordinator whose failure could leave the upgrade half done. See docs/protocols/feature-levels.md.
+// There is no coordinator whose failure could leave the upgrade half done. See docs/internals/protocols/feature-levels.md.
 
 import { HoldfastError, isError } from '../../model/errors.ts';
 import type { Build, Levels } from '../../model/feature-level.ts';

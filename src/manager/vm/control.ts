@@ -33,10 +33,10 @@ export function createVmControl(options: {
   for (const action of actions) {
     peer.on(`manager.${action}`, (_from, { vm, knowledge }, _payload, reply) => {
       // After a stall, drop queued requests: the caller may have given up long ago.
-      if (ha.stoodStillSince(clock.now())) {
+      if (ha.hasStalledSince(clock.now())) {
         throw new HoldfastError('unreachable', `The daemon of ${peer.self} was stalled; try again`);
       }
-      storage.learn(knowledge);
+      storage.importEntries(knowledge);
       runner[action](vm).then(() => reply.ok(null), failing(reply));
     });
   }
@@ -51,7 +51,7 @@ export function createVmControl(options: {
     if (at === null) {
       throw new HoldfastError('unreachable', `The host that last ran VM ${name} is offline`);
     }
-    const request = { vm, knowledge: storage.knowledge(vm) };
+    const request = { vm, knowledge: storage.exportEntries(vm) };
     const timeoutMs = answerTimeoutMs + timings.powerOffGraceMs;
     await peer.ask(at.host, `manager.${action}`, request, timeoutMs).catch((error: unknown) => {
       if (!asHoldfastError(error).message.includes('knows no message')) throw error;

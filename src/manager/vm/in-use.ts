@@ -2,7 +2,7 @@
 
 import type { Ha } from '../../ha/api.ts';
 import { HoldfastError } from '../../model/errors.ts';
-import { shallRun } from '../../model/protection.ts';
+import { stillProtectedError } from '../../model/protection.ts';
 import type { StorageLocks, VmView } from '../../storage/api/storage.ts';
 import type { Place, VmViews } from './views.ts';
 
@@ -37,7 +37,7 @@ export function createInUseChecks(options: {
       });
     },
     assertNotProtected({ vm, name }) {
-      if (ha.protectionStatus(vm).status === 'protected') throw shallRun(name);
+      if (ha.protectionStatus(vm).status === 'protected') throw stillProtectedError(name);
     },
   };
 }

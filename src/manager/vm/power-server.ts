@@ -15,7 +15,7 @@ import { isOnHaNetwork, isOnline } from './views.ts';
 
 export function servePowerRequests(options: {
   readonly peer: Peer;
-  readonly storage: Pick<StorageCatalog, 'learn'>;
+  readonly storage: Pick<StorageCatalog, 'importEntries'>;
   readonly ha: Ha;
   readonly runner: Runner;
   readonly clock: Clock;
@@ -27,11 +27,11 @@ export function servePowerRequests(options: {
 
   peer.on('manager.start', (from, { vm, knowledge }, _payload, reply) => {
     // After a stall, drop queued requests: the caller may have retried elsewhere.
-    if (ha.stoodStillSince(clock.now())) {
+    if (ha.hasStalledSince(clock.now())) {
       reply.fail(new HoldfastError('unreachable', `The daemon of ${self} was stalled; try again`));
       return;
     }
-    storage.learn(knowledge);
+    storage.importEntries(knowledge);
     const isRequester = (one: HaHostView) => one.host === from && isOnHaNetwork(one, timings);
     const isWanted = () => from === self || (reply.isAwaited() && ha.hosts().some(isRequester));
     runner.start(vm, { byHa: false, isWanted }).then((epoch) => reply.ok(epoch), failing(reply));

@@ -61,7 +61,7 @@ export class VmPower {
     }
     const target = on ?? ha.place(view.vm);
     if (target === null) throw noHost(view, ha);
-    const request = { vm: view.vm, knowledge: storage.knowledge(view.vm) };
+    const request = { vm: view.vm, knowledge: storage.exportEntries(view.vm) };
     await this.#peer
       .ask(target, 'manager.start', request, responseTimeoutMs)
       .catch((error: unknown) => {

@@ -1,6 +1,6 @@
 // A disk that is not an object of the store: an existing file or block device on storage that every host sees under the
 // same path. Holdfast neither creates nor removes it, and does not replicate it. It only starts a guest with the disk,
-// under the lock of the VM's namespace object (docs/decisions/0012-disks-on-shared-storage.md).
+// under the lock of the VM's namespace object (docs/internals/decisions/0012-disks-on-shared-storage.md).
 
 import { limits } from '../limits.ts';
 

@@ -232,7 +232,7 @@ class NodeDiskFile implements DiskFile {
     });
   }
 
-  get isSpent(): boolean {
+  get hasSyncFailed(): boolean {
     return this.#failure !== null;
   }
 

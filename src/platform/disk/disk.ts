@@ -170,7 +170,7 @@ function makeDisk(
     get incarnation() {
       return incarnation;
     },
-    doubts: marks,
+    suspects: marks,
     settled,
     close() {
       if (isClosed) return;
@@ -243,7 +243,7 @@ function makeDisk(
         throw explained(error, 'reading the free space');
       }
     },
-    endedWrites: () => device?.endedWrites() ?? null,
+    completedWrites: () => device?.completedWrites() ?? null,
   };
 }
 

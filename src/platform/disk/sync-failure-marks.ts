@@ -10,7 +10,7 @@ import { existsSync, mkdirSync, readFileSync, rmdirSync, rmSync, writeFileSync }
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import koffi from 'koffi';
-import type { Doubts } from '../../ports/disk.ts';
+import type { SuspectComponents } from '../../ports/disk.ts';
 
 /** A sync is marked after this time. If the daemon is killed during a shorter one, that sync is assumed to have
  * succeeded: the kill and the failure would have to coincide. */
@@ -24,7 +24,7 @@ const losses = '.losses';
 
 const syncfs = koffi.load('libc.so.6').func('int syncfs(int fd)');
 
-export class SyncFailureMarks implements Doubts {
+export class SyncFailureMarks implements SuspectComponents {
   readonly #folder: string;
   readonly #storeFolder: string;
   #longSyncs = 0;

@@ -3,7 +3,7 @@
 // asynchronous: without O_DIRECT the kernel performs the requests in turn before the call returns.
 //
 // This is only a fast path. A request that is not reported as complete must be repeated with an ordinary call, which
-// also reports errors. Reads use `RWF_NOWAIT`, so that one cache miss does not delay the others. docs/decisions/0011
+// also reports errors. Reads use `RWF_NOWAIT`, so that one cache miss does not delay the others. docs/internals/decisions/0011
 // explains why the event loop does not make the call itself.
 
 import { endianness } from 'node:os';

@@ -8,7 +8,7 @@ export interface BlockDeviceInfo {
   /** Identifies this mount of the device's file system; empty if the file system does not show itself in /sys/fs. */
   readonly mountId: string;
   /** Number of writes that the device has completed, whoever asked for them; null if it is gone. */
-  endedWrites(): number | null;
+  completedWrites(): number | null;
 }
 
 /** The block device below the folder. Null if there is none, or the file system does not say which (ZFS, NFS, FUSE).
@@ -17,15 +17,15 @@ export async function blockDeviceOf(folder: string, sys = '/sys'): Promise<Block
   const { dev } = await stat(folder);
   for (const device of [dev, await mountedFrom(folder)]) {
     const path = `${sys}/dev/block/${numbersOf(device)}`;
-    if (endedWritesIn(`${path}/stat`) === null) continue;
+    if (completedWritesIn(`${path}/stat`) === null) continue;
     const place = await realpath(path);
     const hidden = await hiddenBelow(place, sys);
-    const endedWrites = () => {
-      const ended = endedWritesIn(`${path}/stat`);
+    const completedWrites = () => {
+      const ended = completedWritesIn(`${path}/stat`);
       if (ended === null) return null;
-      return hidden.reduce((sum, one) => sum + (endedWritesIn(`${one}/stat`) ?? 0), ended);
+      return hidden.reduce((sum, one) => sum + (completedWritesIn(`${one}/stat`) ?? 0), ended);
     };
-    return { mountId: await mountingOf(basename(place)), endedWrites };
+    return { mountId: await mountingOf(basename(place)), completedWrites };
   }
   return null;
 }
@@ -61,7 +61,7 @@ async function mountingOf(device: string): Promise<string> {
 const namesIn = (folder: string): Promise<string[]> => readdir(folder).catch(() => []);
 
 /** The fifth number of https://docs.kernel.org/block/stat.html */
-function endedWritesIn(file: string): number | null {
+function completedWritesIn(file: string): number | null {
   try {
     return Number(readFileSync(file, 'utf8').trim().split(/\s+/)[4]);
   } catch {

@@ -46,7 +46,7 @@ export interface Members {
   merge(entries: readonly Member[], sender?: HostId): Promise<boolean>;
   /** Like `merge`, for entries that other hosts have too: they take effect at once and are written in the background.
    * If this host's device is full or dead, its guests need the new hosts all the more. */
-  hear(entries: readonly Member[], sender: HostId): boolean;
+  mergeInBackground(entries: readonly Member[], sender: HostId): boolean;
 }
 
 const writeAgainMs = 10_000;
@@ -109,7 +109,7 @@ export async function openMembers(path: string): Promise<Members> {
     },
     get: (name) => known.get(name),
     merge,
-    hear(entries, sender) {
+    mergeInBackground(entries, sender) {
       const hasChanged = hear(entries, sender);
       if (hasChanged) writeSoon();
       return hasChanged;

@@ -44,7 +44,7 @@ export interface TlsTransportOptions {
 
 interface ListenOptions {
   /** If this machine does not have the address yet, resolve to null and bind it as soon as it appears. */
-  readonly mayBeAway: boolean;
+  readonly waitForAddress: boolean;
 }
 
 export interface TlsTransport extends Transport {
@@ -146,7 +146,7 @@ class MutualTlsTransport implements TlsTransport {
       address,
       clock,
       log: this.#log,
-      waitForAddress: how?.mayBeAway ?? false,
+      waitForAddress: how?.waitForAddress ?? false,
       isStopped: () => this.#isStopped,
     });
   }

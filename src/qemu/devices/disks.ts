@@ -7,7 +7,7 @@
 // A disk at a path is opened with O_DIRECT, so that no page cache holds back a write that another host should see. Its
 // I/O runs on threads, which stop with the process. QEMU's image locking is off: on NFS the locks outlive their host,
 // and a paused guest keeps them, so they would prevent exactly the restart that the VM's lock allows
-// (docs/decisions/0012-disks-on-shared-storage.md). The format is always given, never probed.
+// (docs/internals/decisions/0012-disks-on-shared-storage.md). The format is always given, never probed.
 //
 // Linux names disks in the order in which it finds them. So an absent disk gets a zero-size placeholder, which keeps
 // the next disk from taking its name. The last disk needs none, and gets an empty root port.

@@ -16,7 +16,7 @@
  *   answered once the guest has stopped, a kill once no process of it is left.
  * - The guest dies with the guard (PR_SET_PDEATHSIG), even while it is stopped.
  *
- * The protocol is described in docs/protocols/guard.md, the reasons in docs/decisions/0002.
+ * The protocol is described in docs/internals/protocols/guard.md, the reasons in docs/internals/decisions/0002.
  */
 #define _GNU_SOURCE
 #include <dirent.h>

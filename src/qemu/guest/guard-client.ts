@@ -1,4 +1,4 @@
-// The daemon's client for the guard: starts guards and speaks their line protocol (docs/protocols/guard.md). Replies
+// The daemon's client for the guard: starts guards and speaks their line protocol (docs/internals/protocols/guard.md). Replies
 // arrive in the order of the commands. Unsolicited events begin with a word that no reply begins with.
 
 import { type ChildProcess, spawn } from 'node:child_process';

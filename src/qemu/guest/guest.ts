@@ -113,11 +113,11 @@ export class QemuGuest implements Guest {
     return this.#launch.record?.disks ?? null;
   }
 
-  get wasHeard(): boolean {
+  get hasSentHeartbeat(): boolean {
     return this.#launch.record?.heard === true;
   }
 
-  get isMute(): boolean {
+  get hasAgentStopped(): boolean {
     return this.#launch.record?.mute === true;
   }
 
@@ -205,7 +205,7 @@ export class QemuGuest implements Guest {
     return this.#devices.attachDisk(disk);
   }
 
-  async switchOff(): Promise<void> {
+  async powerOff(): Promise<void> {
     const { clock, log } = this.#context;
     this.#release();
     this.#stopHeartbeats();
@@ -328,7 +328,7 @@ export class QemuGuest implements Guest {
   }
 
   #onHeartbeat(line: string): void {
-    if (!this.wasHeard || this.isMute) this.#save({ heard: true, mute: false });
+    if (!this.hasSentHeartbeat || this.hasAgentStopped) this.#save({ heard: true, mute: false });
     this.#events.emit({ type: 'heartbeat', line });
     this.#monitor.onHeartbeat();
   }
@@ -381,13 +381,13 @@ export class QemuGuest implements Guest {
           this.#up.resolve();
         },
         portsClosed: () => {
-          if (!this.wasHeard || this.isMute) return;
+          if (!this.hasSentHeartbeat || this.hasAgentStopped) return;
           this.#save({ mute: true });
           this.#events.emit({ type: 'mute' });
         },
         panicked: () => this.#events.emit({ type: 'panicked' }),
         reset: () => {
-          if (this.wasHeard) this.#save({ heard: false, mute: false });
+          if (this.hasSentHeartbeat) this.#save({ heard: false, mute: false });
           this.#events.emit({ type: 'reset' });
           this.#agent?.forgetAddresses();
         },

@@ -34,7 +34,7 @@ const upWithinMs = 60_000;
 const callWithinMs = 60_000;
 
 /** What a scenario asks for that the product cannot do yet, as sentences. */
-export function notYetPossible(scenario: Scenario): string[] {
+export function unimplementedFeatures(scenario: Scenario): string[] {
   const problems: string[] = [];
   for (const step of scenario.steps) {
     if (step.kind === 'migrate') problems.push(`${step.vm}: migration`);

@@ -116,7 +116,7 @@ function withoutGuard(runner: VmRunner, read: () => States | null, noted: () => 
       if (byHa) assertProtected(vm);
       return runner.start(vm, { byHa: false });
     },
-    endHung: (vm, epoch) => runner.endHung(vm, epoch),
+    killHung: (vm, epoch) => runner.killHung(vm, epoch),
     running: () => runner.running(),
     offer: () => runner.offer(),
     capacity: () => runner.capacity(),

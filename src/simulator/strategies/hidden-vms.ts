@@ -113,7 +113,9 @@ function isNamespaceAccessible(storage: HaStorage, vm: VmId): boolean {
  * VM. */
 export function recordOf(storage: HaStorage, vm: VmId): NamespaceRecord | null {
   if (storage.vm(vm) === null) return null;
-  const entries = storage.knowledge(vm) as unknown as readonly { readonly record: ObjectRecord }[];
+  const entries = storage.exportEntries(vm) as unknown as readonly {
+    readonly record: ObjectRecord;
+  }[];
   for (const { record } of entries) if (record.kind === 'namespace') return record;
   return null;
 }

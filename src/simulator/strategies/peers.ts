@@ -131,7 +131,7 @@ class PeersHa implements Ha {
     return this.#targets.place(vm, [], this.#options.clock.now());
   }
 
-  stoodStillSince(): boolean {
+  hasStalledSince(): boolean {
     return false;
   }
 
@@ -163,7 +163,8 @@ class PeersHa implements Ha {
     const peer = this.#peer;
     peer.on('ha.heartbeat', (from, body) => this.#onHeartbeat(from, body));
     peer.on('ha.vms', (from, list) => {
-      if (this.#isRunning && this.#membership.listed(from, list, this.#now())) this.#scheduleTurn();
+      if (this.#isRunning && this.#membership.receiveList(from, list, this.#now()))
+        this.#scheduleTurn();
     });
     peer.on('ha.wantVms', (from) => {
       if (this.#isRunning) this.#heartbeats.sendList([from]);
@@ -195,7 +196,7 @@ class PeersHa implements Ha {
   #onHeartbeat(from: HostId, beat: Heartbeat): void {
     if (!this.#isRunning) return;
     const before = this.#membership.member(from)?.condition;
-    const heard = this.#membership.heard(from, beat, this.#now());
+    const heard = this.#membership.receiveHeartbeat(from, beat, this.#now());
     if (heard.answer) this.#beat(from);
     if (heard.wantsList) this.#peer.send(from, 'ha.wantVms', null);
     if (before !== 'linked' && this.#membership.member(from)?.condition === 'linked') {
@@ -229,10 +230,10 @@ class PeersHa implements Ha {
     if (!this.#isRunning) return;
     const nowMs = this.#now();
     const { timings, clock } = this.#options;
-    if (nowMs - this.#lastTurnMs > timings.suspectAfterMs) this.#membership.forgive(nowMs);
+    if (nowMs - this.#lastTurnMs > timings.suspectAfterMs) this.#membership.restartTimeouts(nowMs);
     this.#lastTurnMs = nowMs;
     this.#updateMembers(nowMs);
-    this.#heartbeats.tellList(nowMs);
+    this.#heartbeats.broadcastList(nowMs);
     if (nowMs >= this.#nextBeatMs) {
       this.#nextBeatMs = nowMs + timings.heartbeatIntervalMs;
       for (const member of this.#membership.members()) this.#beat(member.host);
@@ -258,7 +259,7 @@ class PeersHa implements Ha {
     const { self, members, storage } = this.#options;
     for (const host of this.#membership.setMembers(members(), nowMs)) this.#states.forget(host);
     for (const { member } of this.#membership.expire(nowMs)) {
-      if (member.heardAtMs === null || member.condition === 'linked') continue;
+      if (member.lastHeartbeatAtMs === null || member.condition === 'linked') continue;
       const type = member.condition === 'failed' ? 'host.failed' : 'host.suspected';
       this.#emit(type, `${member.host} is silent on the HA network: it is ${member.condition}`);
     }

@@ -108,7 +108,7 @@ export function storeInFile(options: {
         if (newest(written, state) === state) values.set(vm, { ...state });
       }
       const all = [...values].map(([vm, value]) => ({ vm, value }));
-      return { values: all, hearsay: [], objectReads: 0 };
+      return { values: all, lastKnown: [], objectReads: 0 };
     },
     // The voters of the VM's own object do not know its protection state, so it counts as protected.
     lockStatus: async (vm) => ({ ...(await storage.lockStatus(vm)), isProtected: true }),

@@ -63,7 +63,7 @@ export function changed(ha: RunningHa, changes: Partial<Omit<RunningHa, 'state'>
     hosts: () => ha.hosts(),
     protectionStatus: (vm) => ha.protectionStatus(vm),
     place: (vm) => ha.place(vm),
-    stoodStillSince: (atMs) => ha.stoodStillSince(atMs),
+    hasStalledSince: (atMs) => ha.hasStalledSince(atMs),
     waiting: () => ha.waiting(),
     recoveries: () => ha.recoveries(),
     start: () => ha.start(),

@@ -410,7 +410,7 @@ export class Machine {
             this.removed.add(host);
             world.hostRemoved(host);
           },
-          tell: (told) => this.#mergeMembers(told as Record<'removed' | 'unheardOf', HostId[]>),
+          merge: (told) => this.#mergeMembers(told as Record<'removed' | 'unheardOf', HostId[]>),
         },
         policyFile: {
           read: async () => this.#policies,

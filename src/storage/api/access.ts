@@ -17,7 +17,7 @@ export type Accessibility =
 export type AccessScope = 'vm' | 'namespace';
 
 /** How a listener is notified that something became accessible. */
-export interface Notice {
+export interface WatchOptions {
   /** `some` names no VM: some object may have become accessible, and a caller that waits for one must ask again. The
    * default is `vm`. */
   readonly form?: AccessScope | 'some';
@@ -29,7 +29,7 @@ export interface StorageAccess {
   /** Answers from memory, for these VMs or all in the directory. `scope`: which objects must be accessible. */
   accessibility(vms?: readonly VmId[], scope?: AccessScope): Map<VmId, Accessibility>;
   /** Calls the listener with batches of VMs that became accessible since its last call. */
-  watchAccessibility(listener: (vms: readonly VmId[]) => void, notice?: Notice): void;
+  watchAccessibility(listener: (vms: readonly VmId[]) => void, notice?: WatchOptions): void;
   /** Hosts that answer on the storage network now, this one included. */
   reachableHosts(): HostId[];
 }

@@ -73,9 +73,9 @@ export interface StorageCatalog {
   caughtUp(): Promise<void>;
   /** This host's directory entries for a VM's objects. Meant for another host that must act on the VM at once and may
    * not have received the latest changes. */
-  knowledge(vm: VmId): JsonValue;
+  exportEntries(vm: VmId): JsonValue;
   /** Imports the directory entries that another host exported. */
-  learn(entries: JsonValue): void;
+  importEntries(entries: JsonValue): void;
   /** For a caller that derives parts of a specification from the VM's id. */
   newVmId(): VmId;
   /** Creates the VM's objects. If it rejects, incomplete objects are removed, in the background if they cannot be

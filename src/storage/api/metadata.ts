@@ -42,7 +42,7 @@ export interface MetadataValues {
   /** Each VM appears once. A list, because most callers iterate over it, and a map takes ten times as long to build. */
   readonly values: readonly ValueOfVm[];
   /** Values of VMs that are not accessible, as last known to the directory: they may have changed since. */
-  readonly hearsay: readonly ValueOfVm[];
+  readonly lastKnown: readonly ValueOfVm[];
   /** Object reads that the answer took; 0 if it came from memory. */
   readonly objectReads: number;
 }

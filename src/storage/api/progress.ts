@@ -39,7 +39,7 @@ export class ProgressMeter {
 }
 
 /** Adds up the progress of work that is done at the same time. Null: there is none. */
-export function together(all: readonly Progress[]): Progress | null {
+export function sumProgress(all: readonly Progress[]): Progress | null {
   if (all.length === 0) return null;
   const sum = (of: (one: Progress) => number) => all.reduce((total, one) => total + of(one), 0);
   return progressOf(

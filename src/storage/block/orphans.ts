@@ -38,7 +38,7 @@ function origin(component: ComponentId): { readonly by: Fence; readonly count: n
  * The reasons: no change is committed under an older fence; a component that one record drops is in no later one; and a
  * writer creates components one after the other, and names each only once it exists.
  */
-export function isLeftover(
+export function isOrphan(
   component: ComponentId,
   record: DiskRecord,
   previous: ObjectRecord | null,

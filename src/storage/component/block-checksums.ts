@@ -8,7 +8,7 @@
 //
 // While the daemon lives, the table in memory is exact. After a crash it is exact only where the write-intent bits are
 // clear. Blocks of other regions are *unsettled* until they are found to match, are overwritten, or are accepted as
-// they are (`adopt`) because no replica has a better one. docs/protocols/disk.md says why that is safe.
+// they are (`adopt`) because no replica has a better one. docs/internals/protocols/disk.md says why that is safe.
 
 import { limits } from '../../model/limits.ts';
 import { DiskError, type DiskFile } from '../../ports/disk.ts';

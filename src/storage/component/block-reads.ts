@@ -5,7 +5,7 @@
 import type { Clock } from '../../ports/clock.ts';
 import { DiskError, type DiskFile, type LocalDisk } from '../../ports/disk.ts';
 import { readFrom } from '../../ports/disk-calls.ts';
-import { tryOut } from '../devices/pooled-device.ts';
+import { probeDevice } from '../devices/pooled-device.ts';
 
 /** Some block in the range cannot be read, though its device works. */
 export class UnreadableError extends DiskError {
@@ -150,7 +150,7 @@ export class BlockReads {
     const readAt = (offset: number) => readFrom(file, offset, new Uint8Array(blockBytes));
     try {
       await readAt(0).catch(() => readAt(file.sizeBytes - blockBytes));
-      await tryOut(this.disk);
+      await probeDevice(this.disk);
       return true;
     } catch {
       return false;

@@ -81,9 +81,9 @@ export async function openComponent(
   const header = new ComponentHeader(disk, files.header, files.meta, files.sequence);
   try {
     // Record the loss durably, or the next daemon to open the component would not know of it.
-    if (hasLost || disk.doubts.has(component)) {
+    if (hasLost || disk.suspects.has(component)) {
       await header.change({ incarnation: '' });
-      disk.doubts.delete(component);
+      disk.suspects.delete(component);
     }
     // After a failed sync, cached data would still be read, and be gone with the next loss of power. A device that
     // failed and came back could not even record that a sync had failed.
@@ -163,7 +163,7 @@ class Component implements OpenComponent {
   }
 
   get isSpent(): boolean {
-    return this.parts.data.isSpent || this.parts.header.isSpent;
+    return this.parts.data.hasSyncFailed || this.parts.header.isSpent;
   }
 
   fence(fence: Fence): Promise<FenceResult> {

@@ -53,7 +53,7 @@ async function createFile(
 export async function removeComponentFiles(disk: LocalDisk, component: string): Promise<void> {
   await disk.remove(headerPath(component));
   await disk.remove(dataPath(component));
-  disk.doubts.delete(component);
+  disk.suspects.delete(component);
 }
 
 interface ComponentFiles {

@@ -28,7 +28,7 @@ export class ComponentHeader {
   }
 
   get isSpent(): boolean {
-    return this.file.isSpent;
+    return this.file.hasSyncFailed;
   }
 
   change(change: Partial<ComponentMeta>): Promise<void> {
@@ -36,7 +36,7 @@ export class ComponentHeader {
       const next = { ...this.meta, ...change };
       // After a failed sync the open file accepts no more writes. The failure must still be recorded in it, because the
       // daemon may exit, so the file is opened again.
-      const file = this.file.isSpent
+      const file = this.file.hasSyncFailed
         ? await this.disk.open(headerPath(next.component), { create: false })
         : this.file;
       try {

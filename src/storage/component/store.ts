@@ -47,7 +47,7 @@ interface ComponentStoreOptions {
   readonly isDeleted: (object: ObjectId) => boolean;
   /** The last known record of the disk. */
   readonly diskOf: (object: ObjectId) => DiskRecord | null;
-  readonly roomForCopies: SpaceReservationsOptions['freeBytesOn'];
+  readonly freeBytesForReplicas: SpaceReservationsOptions['freeBytesOn'];
 }
 
 export function createComponentStore(options: ComponentStoreOptions): ComponentStore {
@@ -57,7 +57,7 @@ export function createComponentStore(options: ComponentStoreOptions): ComponentS
   const open = new OpenComponents({ self, clock, pool, log, timeoutMs, incarnation });
   const reservations = new SpaceReservations({
     self,
-    freeBytesOn: options.roomForCopies,
+    freeBytesOn: options.freeBytesForReplicas,
     isNamed({ object, component }) {
       const record = diskOf(object);
       return record !== null && allComponents(record).some(({ id }) => id === component);

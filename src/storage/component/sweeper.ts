@@ -6,7 +6,7 @@ import type { ObjectId } from '../../model/ids.ts';
 import type { DiskRecord, ObjectRecord } from '../../model/record.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
-import { isLeftover, objectOf } from '../block/orphans.ts';
+import { isOrphan, objectOf } from '../block/orphans.ts';
 import type { Device, DevicePool } from '../devices/pool.ts';
 import { componentsOn } from '../devices/pooled-device.ts';
 import type { ComponentInventory } from './inventory.ts';
@@ -46,7 +46,7 @@ export class Sweeper {
   removeOrphans(record: DiskRecord, previous: ObjectRecord | null): void {
     const { inventory, pool, log } = this.options;
     for (const id of inventory.componentsOf(record.id)) {
-      if (!isLeftover(id, record, previous)) continue;
+      if (!isOrphan(id, record, previous)) continue;
       log.info(`removing orphaned component ${id}`);
       inventory.remove(id).catch((error: unknown) => {
         log.error(`cannot remove orphaned component ${id}: ${String(error)}`);

@@ -60,7 +60,7 @@ export class SyncKeepalive {
     const ended = new Map<LocalDisk, number | null>();
     for (const { disk, sinceMs, sendKeepalive } of this.waiting.all()) {
       if (sinceMs > before) break;
-      if (!ended.has(disk)) ended.set(disk, disk.endedWrites());
+      if (!ended.has(disk)) ended.set(disk, disk.completedWrites());
       const [now, earlier] = [ended.get(disk) ?? null, this.ended.get(disk) ?? null];
       if (now !== null && earlier !== null && now - earlier >= minWrites) sendKeepalive();
     }

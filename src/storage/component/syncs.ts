@@ -1,6 +1,6 @@
 // Makes the writes of an open component durable. After a failed fsync the kernel may have dropped the dirty pages:
 // earlier acknowledged writes are in doubt, and the next fsync would succeed without them. So the loss is recorded in
-// the component's header. Until that succeeds it is also kept outside the file system (`LocalDisk.doubts`), because a
+// the component's header. Until that succeeds it is also kept outside the file system (`LocalDisk.suspects`), because a
 // failing file system may neither store the header nor let this daemon continue.
 
 import type { InFlight } from '../../model/in-flight.ts';
@@ -108,11 +108,11 @@ export class ComponentSyncs {
   doubt(): void {
     if (this.writes === this.syncedWrites) return;
     this.isInDoubt = true;
-    this.parts.disk.doubts.add(this.component);
+    this.parts.disk.suspects.add(this.component);
   }
 
   private trust(): void {
-    if (this.isInDoubt) this.parts.disk.doubts.delete(this.component);
+    if (this.isInDoubt) this.parts.disk.suspects.delete(this.component);
     this.isInDoubt = false;
   }
 

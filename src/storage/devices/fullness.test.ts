@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { LeaseWorld } from '../../../test/support/lease-world.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
 import type { Store } from '../store.ts';
-import { fillOf, usualThresholds, watchFullness } from './fullness.ts';
+import { defaultThresholds, fullnessOf, watchFullness } from './fullness.ts';
 
 const MiB = 2 ** 20;
 
@@ -12,7 +12,7 @@ it('tells of each threshold once, and of room only when it is clearly back', () 
   const told: string[] = [];
   const look = watchFullness({
     device: 'device of h1',
-    thresholds: usualThresholds,
+    thresholds: defaultThresholds,
     emit: (type, text) => void told.push(`${type} ${text}`),
   });
   const at = (used: number) => {
@@ -35,7 +35,7 @@ it('tells of each threshold once, and of room only when it is clearly back', () 
   ]);
   // A device that gets full all at once is reported as full, not as nearly full first.
   expect(at(1000)[0]).toMatch(/^storage.hostFull /);
-  expect(fillOf({ totalBytes: 0, freeBytes: 0 })).toBe('ok');
+  expect(fullnessOf({ totalBytes: 0, freeBytes: 0 })).toBe('ok');
 });
 
 it('a full host takes no new objects, names itself, and has room for what is there', async () => {

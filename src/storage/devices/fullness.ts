@@ -6,21 +6,21 @@ import type { EventType } from '../../model/events.ts';
 import { limits } from '../../model/limits.ts';
 import { roundSize } from '../../model/quantities.ts';
 
-export interface FillThresholds {
+export interface FullnessThresholds {
   /** Used part of the device from which on it is reported as nearly full. */
   readonly nearFullAtPercent: number;
   /** Used part from which on the device takes no new objects. */
   readonly fullAtPercent: number;
 }
 
-export type Fill = 'ok' | 'nearFull' | 'full';
+export type Fullness = 'ok' | 'nearFull' | 'full';
 
 interface Space {
   readonly totalBytes: number;
   readonly freeBytes: number;
 }
 
-export const usualThresholds: FillThresholds = {
+export const defaultThresholds: FullnessThresholds = {
   nearFullAtPercent: limits.nearFullAtPercent,
   fullAtPercent: limits.fullAtPercent,
 };
@@ -33,7 +33,10 @@ function usedPercent({ totalBytes, freeBytes }: Space): number {
   return totalBytes <= 0 ? 0 : (100 * (totalBytes - Math.max(0, freeBytes))) / totalBytes;
 }
 
-export function fillOf(space: Space, thresholds: FillThresholds = usualThresholds): Fill {
+export function fullnessOf(
+  space: Space,
+  thresholds: FullnessThresholds = defaultThresholds,
+): Fullness {
   const used = usedPercent(space);
   if (used >= thresholds.fullAtPercent) return 'full';
   return used >= thresholds.nearFullAtPercent ? 'nearFull' : 'ok';
@@ -43,15 +46,15 @@ export function fillOf(space: Space, thresholds: FillThresholds = usualThreshold
 export function watchFullness(options: {
   /** The device's name in the reports: `device of h1`. */
   readonly device: string;
-  readonly thresholds: FillThresholds;
+  readonly thresholds: FullnessThresholds;
   readonly emit: (type: EventType, text: string) => void;
 }): (space: Space) => void {
   const { device: name, thresholds, emit } = options;
-  const order: readonly Fill[] = ['ok', 'nearFull', 'full'];
-  let reported: Fill = 'ok';
+  const order: readonly Fullness[] = ['ok', 'nearFull', 'full'];
+  let reported: Fullness = 'ok';
 
   return (space) => {
-    const now = fillOf(space, thresholds);
+    const now = fullnessOf(space, thresholds);
     if (now === reported) return;
     const isWorse = order.indexOf(now) > order.indexOf(reported);
     const later = {
@@ -59,7 +62,7 @@ export function watchFullness(options: {
       freeBytes: space.freeBytes - (space.totalBytes * hysteresisPercent) / 100,
     };
     // The margin applies from `full` to `nearFull`, too.
-    if (!isWorse && fillOf(later, thresholds) === reported) return;
+    if (!isWorse && fullnessOf(later, thresholds) === reported) return;
     reported = now;
     const used = space.totalBytes - Math.max(0, space.freeBytes);
     const device = `${roundSize(used)} of ${roundSize(space.totalBytes)} used (${Math.floor(usedPercent(space))}%)`;

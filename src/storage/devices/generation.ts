@@ -1,6 +1,6 @@
 // The generation of a device: a counter that only grows, with the daemon runs in which it grew. It is kept in a small
 // file that is replaced atomically, so it decreases only if the whole device is rolled back. The file and the messages
-// call a generation an "age". See docs/protocols/age.md.
+// call a generation an "age". See docs/internals/protocols/rollback-detection.md.
 
 import { crc32 } from '../../model/crc32.ts';
 import type { HostId, StoreId } from '../../model/ids.ts';
@@ -27,7 +27,7 @@ export interface SeenGeneration {
 }
 
 /** The file on a device. */
-export interface AgeFile extends DeviceGeneration {
+export interface GenerationFile extends DeviceGeneration {
   /** Why the device is refused: it has turned out to be rolled back. Null: it is not refused. */
   readonly refusal: string | null;
   /** What this host remembers of other hosts' devices, kept for its next start. */
@@ -37,7 +37,7 @@ export interface AgeFile extends DeviceGeneration {
 /** More runs than a device goes through while another host is away for weeks. */
 const maxRuns = 50;
 const encoder = new TextEncoder();
-export const ageFile = 'age';
+export const generationFile = 'age';
 const draftFile = 'age.new';
 
 export function hasReached(
@@ -62,7 +62,7 @@ export async function readGeneration(
   disk: LocalDisk,
   device: StoreId,
   nowMs: number,
-): Promise<AgeFile> {
+): Promise<GenerationFile> {
   const none = { device, runs: [], beforeThem: 0, refusal: null, remembered: [] };
   const text = await readText(disk);
   if (text === null) return none;
@@ -70,37 +70,37 @@ export async function readGeneration(
   // A damaged file proves nothing against the device. So its generation continues from the present time in
   // milliseconds, which is higher than any that was sent before.
   if (checksum(content) !== sum) return { ...none, beforeThem: nowMs };
-  const found = JSON.parse(content) as AgeFile;
+  const found = JSON.parse(content) as GenerationFile;
   // The file may have been left over when the rest of the device was emptied.
   return found.device === device ? found : none;
 }
 
 /** Resolves when the file is durable. Rejects with a `DiskError`; then the old file stays, or is damaged on a device that
  * is full and fails, too. */
-export async function writeGeneration(disk: LocalDisk, age: AgeFile): Promise<void> {
+export async function writeGeneration(disk: LocalDisk, age: GenerationFile): Promise<void> {
   try {
     await writeInto(disk, draftFile, encode(age), true);
   } catch (error) {
     if (!(error instanceof DiskError && error.kind === 'full')) throw error;
     return overwrite(disk, age);
   }
-  await disk.rename(draftFile, ageFile);
+  await disk.rename(draftFile, generationFile);
 }
 
 /** Writes into the present file, which a full device takes, with as much of what is remembered as fits. If
  * the machine fails meanwhile the file is damaged, and proves nothing against the device. */
-async function overwrite(disk: LocalDisk, age: AgeFile): Promise<void> {
-  const file = await disk.open(ageFile, { create: false });
+async function overwrite(disk: LocalDisk, age: GenerationFile): Promise<void> {
+  const file = await disk.open(generationFile, { create: false });
   const { sizeBytes } = file;
   await file.close();
   let { remembered } = age;
   while (remembered.length > 0 && encode({ ...age, remembered }).length > sizeBytes)
     remembered = remembered.slice(Math.ceil(remembered.length / 2));
-  await writeInto(disk, ageFile, encode({ ...age, remembered }), false);
+  await writeInto(disk, generationFile, encode({ ...age, remembered }), false);
 }
 
 /** What is behind the second line does not count. */
-function encode(age: AgeFile): Uint8Array {
+function encode(age: GenerationFile): Uint8Array {
   const content = JSON.stringify(age);
   return encoder.encode(`${content}\n${checksum(content)}\n`);
 }
@@ -124,7 +124,7 @@ async function writeInto(
 /** Null: there is no file. Empty: it cannot be read, even after several attempts. */
 async function readText(disk: LocalDisk, attempts = 10): Promise<string | null> {
   try {
-    const file = await disk.open(ageFile, { create: false });
+    const file = await disk.open(generationFile, { create: false });
     try {
       const bytes = new Uint8Array(file.sizeBytes);
       await readFrom(file, 0, bytes);

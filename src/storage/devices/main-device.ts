@@ -6,7 +6,7 @@
 import type { Clock, Timer } from '../../ports/clock.ts';
 import type { LocalDisk } from '../../ports/disk.ts';
 import type { Journal } from '../journal/journal.ts';
-import { lookEveryMs, maxProbeIntervals, tryOut } from './pooled-device.ts';
+import { maxProbeIntervals, probeDevice, probeIntervalMs } from './pooled-device.ts';
 
 export interface MainDeviceWatch {
   /** Why the device takes no writes, or null. What can still be read there is read all the same. */
@@ -36,7 +36,7 @@ export function watchMainDevice(options: {
   }
 
   function poll(): void {
-    timer = clock.after(lookEveryMs, poll);
+    timer = clock.after(probeIntervalMs, poll);
     if (waited !== null) {
       waited += 1;
       if (waited >= maxProbeIntervals) setProblem('it does not answer');
@@ -46,7 +46,7 @@ export function watchMainDevice(options: {
     waited = 0;
     journal
       .assertExists()
-      .then(() => tryOut(disk).catch(() => tryOut(disk))) // a single error does not mean that the device has failed
+      .then(() => probeDevice(disk).catch(() => probeDevice(disk))) // a single error does not mean that the device has failed
       .then(
         () => setProblem(null),
         (error: unknown) => setProblem(error instanceof Error ? error.message : String(error)),

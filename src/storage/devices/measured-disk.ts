@@ -77,7 +77,7 @@ export function measured(
     get incarnation() {
       return incarnation ?? disk.incarnation;
     },
-    doubts: disk.doubts,
+    suspects: disk.suspects,
     settled: disk.settled,
     open: async (name, options) => {
       // A missing file is not a fault of the device.
@@ -91,7 +91,7 @@ export function measured(
     remove: (name) => watch.attempt(disk.remove(name)),
     rename: (from, to) => watch.attempt(disk.rename(from, to)),
     space: () => disk.space(),
-    endedWrites: () => disk.endedWrites(),
+    completedWrites: () => disk.completedWrites(),
     latencyMs() {
       const { valueMs: syncMs } = watch.syncs;
       return syncMs === null ? null : syncMs + (watch.writes.valueMs ?? 0);
@@ -149,8 +149,8 @@ class MeasuredFile implements DiskFile {
     });
   }
 
-  get isSpent(): boolean {
-    return this.#file.isSpent;
+  get hasSyncFailed(): boolean {
+    return this.#file.hasSyncFailed;
   }
 
   dropCached(): Promise<void> {

@@ -1,6 +1,6 @@
 // Opens the devices of this host at its start: first the journal on the main device, then the data devices.
 
-import { type DeviceClass, usualClass } from '../../model/device.ts';
+import { type DeviceClass, defaultDeviceClass } from '../../model/device.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { EventType } from '../../model/events.ts';
 import { type Build, thisBuild } from '../../model/feature-level.ts';
@@ -13,7 +13,7 @@ import type { Random } from '../../ports/random.ts';
 import { fromDisk } from '../journal/disk-errors.ts';
 import { type Journal, openJournal } from '../journal/journal.ts';
 import type { Usage } from '../placement/usage.ts';
-import { type FillThresholds, usualThresholds } from './fullness.ts';
+import { defaultThresholds, type FullnessThresholds } from './fullness.ts';
 import { type MainDeviceWatch, watchMainDevice } from './main-device.ts';
 import type { MeasuredDisk } from './measured-disk.ts';
 import { type HostDevices, openDevices } from './pool.ts';
@@ -33,13 +33,13 @@ export interface DeviceOptions {
   /** Most bytes that components may use on the main device; null: no limit. */
   readonly capacityBytes: number | null;
   /** How full a device may get before it is reported, and before it takes no new objects; absent: the defaults. */
-  readonly thresholds?: FillThresholds;
+  readonly thresholds?: FullnessThresholds;
   /** The store gets at least this floor when it is opened; absent: 0. */
   readonly floor?: number;
   /** The build that opens the store; absent: this one. */
   readonly build?: Build;
   /** Called when the main device turns out to be rolled back: the host must not answer any more requests. */
-  readonly tooOld: OnRollback;
+  readonly onRollback: OnRollback;
 }
 
 export interface OpenContext {
@@ -71,7 +71,7 @@ export async function openMainStore(
       build: options.build ?? thisBuild,
     });
     const { store } = journal.superblock.state;
-    await rollbacks.opened(disk, store, options.tooOld).catch((error: unknown) => {
+    await rollbacks.opened(disk, store, options.onRollback).catch((error: unknown) => {
       throw fromDisk(error, 'reading the generation of the store');
     });
     return journal;
@@ -116,14 +116,14 @@ export async function openPool(
     log,
     main: {
       disk,
-      class: options.diskClass ?? usualClass,
+      class: options.diskClass ?? defaultDeviceClass,
       capacityBytes: options.capacityBytes,
       id: () => opened?.superblock.state.store ?? null,
       problem: () => storeFailure(journal)?.message ?? null,
       writeProblem: mainDevice.writeProblem,
     },
     ports: options.devices ?? [],
-    thresholds: options.thresholds ?? usualThresholds,
+    thresholds: options.thresholds ?? defaultThresholds,
     rollbacks,
     usage: usage.of,
     emit,

@@ -1,7 +1,7 @@
 // The device pool of this host: the main device, which holds the registers and the journal, and any data devices. Each
 // fails independently of the others.
 
-import { type DeviceClass, mainDeviceName, usualClass } from '../../model/device.ts';
+import { type DeviceClass, defaultDeviceClass, mainDeviceName } from '../../model/device.ts';
 import type { EventType } from '../../model/events.ts';
 import type { ComponentId, HostId, StoreId } from '../../model/ids.ts';
 import type { Clock } from '../../ports/clock.ts';
@@ -9,7 +9,7 @@ import type { DevicePort } from '../../ports/device.ts';
 import type { LocalDisk } from '../../ports/disk.ts';
 import type { Log } from '../../ports/log.ts';
 import type { StoreUsage } from '../placement/usage.ts';
-import { type FillThresholds, watchFullness } from './fullness.ts';
+import { type FullnessThresholds, watchFullness } from './fullness.ts';
 import type { MeasuredDisk } from './measured-disk.ts';
 import { currentSpace, PooledDevice, rounded, spaceOf } from './pooled-device.ts';
 import { type DeviceReport, nameOf, type StoreReport } from './report.ts';
@@ -91,7 +91,7 @@ export async function openDevices(options: {
   readonly log: Log;
   readonly main: MainDevice;
   readonly ports: readonly DevicePort[];
-  readonly thresholds: FillThresholds;
+  readonly thresholds: FullnessThresholds;
   readonly rollbacks: RollbackDetector;
   /** What a store holds, by the records. */
   readonly usage: (store: StoreId | null) => StoreUsage;
@@ -146,7 +146,7 @@ export async function openDevices(options: {
       problem: main.problem() ?? main.writeProblem(),
       ...spaceOf(space, main.capacityBytes, usage(main.id())),
       ...(space.freeBytes < minFreeBytes ? { isFull: true } : {}),
-      ...(main.class === usualClass ? {} : { class: main.class }),
+      ...(main.class === defaultDeviceClass ? {} : { class: main.class }),
       ...(latencyMs === null ? {} : { latencyMs: rounded(latencyMs) }),
     };
   }

@@ -19,7 +19,7 @@ import { type MeasuredDisk, measured } from './measured-disk.ts';
 import type { DeviceReport } from './report.ts';
 import type { RollbackDetector } from './rollback-detector.ts';
 
-export const lookEveryMs = 5000;
+export const probeIntervalMs = 5000;
 /** A probe that takes this many intervals means that the device does not answer. A device that has much to write, or
  * looks for another path, may be silent for minutes and loses nothing. If it were marked failed, guests that have no
  * other replica would be killed. */
@@ -106,7 +106,7 @@ export class PooledDevice {
 
   /** Resolves after the first attempt to open the device, whatever came of it. */
   async start(): Promise<void> {
-    this.#timer = this.#options.clock.after(lookEveryMs, () => this.#poll());
+    this.#timer = this.#options.clock.after(probeIntervalMs, () => this.#poll());
     await this.#begin().finally(() => {
       this.isNew = false;
     });
@@ -121,7 +121,7 @@ export class PooledDevice {
   }
 
   #poll(): void {
-    this.#timer = this.#options.clock.after(lookEveryMs, () => this.#poll());
+    this.#timer = this.#options.clock.after(probeIntervalMs, () => this.#poll());
     if (this.#probe === null) return void this.#begin();
     this.#probe.intervals += 1;
     if (this.#probe.intervals >= maxProbeIntervals && this.#disk !== null) {
@@ -152,7 +152,7 @@ export class PooledDevice {
       if (this.#hasFailedBefore) {
         // Nothing is written to a device that is refused.
         await this.#options.rollbacks.check(disk, identity.device);
-        await tryOut(disk);
+        await probeDevice(disk);
         identity = await countLoss(disk, identity);
       }
       const held = await componentsOn(disk);
@@ -201,7 +201,7 @@ export class PooledDevice {
     try {
       const { device } = await readIdentity(disk);
       // If the device hangs, its identity may come out of the machine's memory, so a durable write is tried, too.
-      if (disk.syncingMs() >= lookEveryMs) await tryOut(this.#opened?.disk ?? disk);
+      if (disk.syncingMs() >= probeIntervalMs) await probeDevice(this.#opened?.disk ?? disk);
       if (device === this.id || this.#disk !== disk) return;
       this.#markFailed(`device ${device} is in its place`);
     } catch (error) {
@@ -213,7 +213,7 @@ export class PooledDevice {
     const disk = this.#disk;
     if (error.kind !== 'failed' || disk === null || this.#isProbing) return;
     this.#isProbing = true;
-    tryOut(this.#opened?.disk ?? disk)
+    probeDevice(this.#opened?.disk ?? disk)
       .catch((failure: unknown) => {
         if (this.#disk === disk) this.#markFailed(this.#reasonOf(failure));
       })
@@ -260,7 +260,7 @@ export class PooledDevice {
 }
 
 /** Like `tryDevice`, but a full device counts as working. */
-export async function tryOut(disk: LocalDisk): Promise<void> {
+export async function probeDevice(disk: LocalDisk): Promise<void> {
   try {
     await tryDevice(disk);
   } catch (error) {

@@ -1,8 +1,8 @@
 // The report on its devices that a host sends with every heartbeat.
 
-import { type DeviceClass, mainDeviceName, usualClass } from '../../model/device.ts';
+import { type DeviceClass, defaultDeviceClass, mainDeviceName } from '../../model/device.ts';
 import type { StoreId } from '../../model/ids.ts';
-import type { FillThresholds } from './fullness.ts';
+import type { FullnessThresholds } from './fullness.ts';
 
 export interface DeviceReport {
   /** Null: unknown, because the device could never be read and the configuration does not name its id. */
@@ -28,7 +28,7 @@ export interface StoreReport extends DeviceReport {
   /** How long a batch of the journal has taken lately; absent: so short that nobody need wait for it. */
   readonly commitMs?: number;
   /** This host's thresholds; absent: the defaults. */
-  readonly thresholds?: FillThresholds;
+  readonly thresholds?: FullnessThresholds;
   readonly devices?: readonly DeviceReport[];
 }
 
@@ -43,7 +43,7 @@ export function deviceWith(report: StoreReport, store: StoreId): DeviceReport | 
 }
 
 export const nameOf = (device: DeviceReport): string => device.name ?? mainDeviceName;
-export const classOf = (device: DeviceReport): DeviceClass => device.class ?? usualClass;
+export const classOf = (device: DeviceReport): DeviceClass => device.class ?? defaultDeviceClass;
 
 /** Whether both reports offer the same usable devices. */
 export function haveSameDevices(a: StoreReport, b: StoreReport): boolean {

@@ -1,5 +1,5 @@
 // Rollback detection: hosts remember the generations of each other's devices. So a device that comes back in an earlier
-// state, such as a restored image, is recognised before anything depends on it. See docs/protocols/age.md.
+// state, such as a restored image, is recognised before anything depends on it. See docs/internals/protocols/rollback-detection.md.
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId, StoreId } from '../../model/ids.ts';
@@ -10,8 +10,8 @@ import type { LocalDisk } from '../../ports/disk.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Random } from '../../ports/random.ts';
 import {
-  type AgeFile,
   type DeviceGeneration,
+  type GenerationFile,
   hasReached,
   nextGeneration,
   readGeneration,
@@ -38,7 +38,7 @@ export interface RollbackDetector {
 interface Opened {
   readonly disk: LocalDisk;
   readonly onRollback: OnRollback;
-  file: AgeFile;
+  file: GenerationFile;
   /** The generation has advanced since the device was opened, so it may be sent to other hosts. */
   isPublished: boolean;
   /** The write of the next generation; null: none is in flight. */
@@ -169,7 +169,7 @@ export function createRollbackDetector(options: {
     one.advancing = null;
   }
 
-  async function examined(disk: LocalDisk, device: StoreId): Promise<AgeFile> {
+  async function examined(disk: LocalDisk, device: StoreId): Promise<GenerationFile> {
     const file = await readGeneration(disk, device, clock.wallTime());
     learn(peer.self, file.remembered);
     if (file.refusal !== null) throw new HoldfastError('store-damaged', file.refusal);
@@ -192,7 +192,7 @@ export function createRollbackDetector(options: {
 }
 
 /** Writes less than was in the file before, so a full device takes it, too. */
-function refuse(disk: LocalDisk, file: AgeFile, refusal: string): Promise<void> {
+function refuse(disk: LocalDisk, file: GenerationFile, refusal: string): Promise<void> {
   return writeGeneration(disk, { ...file, refusal, remembered: [] });
 }
 

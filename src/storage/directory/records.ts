@@ -36,7 +36,7 @@ export interface Records {
   /** Takes one step of a change of voters. `decide` throws the reason to refuse; null: there is nothing to do. */
   changeVoting(object: ObjectId, decide: (current: ObjectRecord) => Voting | null): Promise<void>;
   /** Deletes an object, even if its first record may never have been written. */
-  bury(object: ObjectId, vm: VmId, voting: Voting): Promise<void>;
+  writeTombstone(object: ObjectId, vm: VmId, voting: Voting): Promise<void>;
   /** Deletes an object without a vote, if most of its voters are gone. This also works if no record of the object is
    * known, because its components may turn up. */
   abandon(object: ObjectId, vm: VmId, voting: Voting): void;
@@ -140,7 +140,7 @@ export function createRecords(options: {
         return next;
       });
     },
-    async bury(object, vm, voting) {
+    async writeTombstone(object, vm, voting) {
       assertRemovable(object);
       await run({ object, voting, create: true }, (current) => {
         if (current?.kind === 'tombstone') return { write: current };

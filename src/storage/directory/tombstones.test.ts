@@ -120,7 +120,7 @@ describe('tombstones', () => {
   it('stay while the VM of a removed disk, or a disk of a removed VM, is there', async () => {
     const { world, one } = await started();
     const learn = (record: ObjectRecord, counter: number) =>
-      one.store?.learn([{ record, ballot: ballot(counter) }] as unknown as JsonValue);
+      one.store?.importEntries([{ record, ballot: ballot(counter) }] as unknown as JsonValue);
     const { vm, revision, policy, voters } = namespace(9);
     const buried = { kind: 'tombstone', vm, revision, policy, voters } as const;
     const other = objectId('disk-b');

@@ -67,7 +67,7 @@ export class DiskState {
   noteWriteRejected(replica: Replica): void {
     const { clock } = this.options;
     replica.refusedAtMs = clock.now();
-    this.options.refusals.note(replica.component.id, 'writeRejected');
+    this.options.failingReplicas.note(replica.component.id, 'writeRejected');
   }
 
   conflict(why: string): HoldfastError {

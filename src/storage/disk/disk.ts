@@ -9,7 +9,7 @@ import type { HoldfastError } from '../../model/errors.ts';
 import type { ComponentId, ObjectId } from '../../model/ids.ts';
 import { InFlight } from '../../model/in-flight.ts';
 import type { Blueprint, Component } from '../../model/record.ts';
-import { together } from '../api/progress.ts';
+import { sumProgress } from '../api/progress.ts';
 import type { ZeroOptions } from '../block/block-device.ts';
 import { nameSuffix } from '../block/orphans.ts';
 import { openReplicas } from '../mirror/open-replicas.ts';
@@ -175,7 +175,7 @@ class Disk implements OpenDisk {
     const { target, resyncs, isSuspended } = this.state;
     if (isSuspended || (resyncs.size === 0 && target === null)) return null;
     const meters = [...resyncs.values(), target].flatMap((one) => one?.meter ?? []);
-    const progress = together(meters.map((meter) => meter.get()));
+    const progress = sumProgress(meters.map((meter) => meter.get()));
     if (progress === null) return null;
     const filled = target?.replicas.filter((replica) => replica.state !== 'absent') ?? [];
     const components = [...resyncs.keys(), ...filled.map(({ component }) => component.id)];
@@ -187,7 +187,7 @@ class Disk implements OpenDisk {
     return this.state.mirrors.some((mirror) => mirror.isDirty);
   }
 
-  filling(): FillProgress | null {
+  fillProgress(): FillProgress | null {
     const { target } = this.state;
     return target === null ? null : { next: target.layout.blueprint, regionsLeft: target.left };
   }
@@ -234,7 +234,7 @@ class Disk implements OpenDisk {
     await this.restriping.begin(target, makeComponents);
   }
 
-  async giveUpNext(target: Blueprint, reason: string): Promise<void> {
+  async abortLayoutChange(target: Blueprint, reason: string): Promise<void> {
     const filling = this.state.target;
     if (filling === null) await this.restriping.forget(target);
     else this.restriping.abort(filling, reason);

@@ -17,7 +17,7 @@ interface Refusal {
   readonly kind: FailureKind;
 }
 
-export class Refusals {
+export class FailingReplicas {
   readonly #clock: Clock;
   readonly #refusals = new Map<ComponentId, Refusal>();
 
@@ -47,7 +47,7 @@ export class Refusals {
   }
 
   /** Whether all attempts have failed for at least `forMs`. */
-  hasLasted(component: ComponentId, forMs: number): boolean {
+  hasFailedFor(component: ComponentId, forMs: number): boolean {
     const refusal = this.#refusals.get(component);
     return refusal !== undefined && refusal.lastMs - refusal.sinceMs >= forMs;
   }
@@ -58,7 +58,7 @@ export class Refusals {
 
   /** Forgets failures that this record makes obsolete: a replica in its in-sync set was resynced, by whichever writer,
    * and a component that it does not name is no longer needed. */
-  notice(record: ObjectRecord): void {
+  onRecord(record: ObjectRecord): void {
     for (const component of this.#refusals.keys()) {
       if (objectOf(component) !== record.id) continue;
       const isAbsent =

@@ -69,11 +69,11 @@ export class InSyncSet {
     if (replica.state === 'syncing') {
       // A timeout of a reachable host is inconclusive: the component reports the cause when it is reopened.
       if (isDeviceError(error)) this.state.noteWriteRejected(replica);
-      else if (!isAlive) options.refusals.forget(replica.component.id);
+      else if (!isAlive) options.failingReplicas.forget(replica.component.id);
     }
     if (target?.has(replica) === true && replica.state === 'syncing') {
       if (isDeviceError(error) || isAlive)
-        options.onUnfit(replica.component.store, target.begunAtMs);
+        options.onDeviceError(replica.component.store, target.begunAtMs);
       target.lose(replica);
     } else if (replica.state === 'syncing') this.cancelResync(replica);
     else if (!this.state.options.gate.isOpen())
@@ -103,7 +103,7 @@ export class InSyncSet {
     if (isClosed) return 'wait';
     if (target?.has(replica) === true && replica.state === 'syncing') {
       if (replica.hostReportsFailedSync)
-        this.state.options.onUnfit(replica.component.store, target.begunAtMs);
+        this.state.options.onDeviceError(replica.component.store, target.begunAtMs);
       target.lose(replica);
       return 'out';
     }

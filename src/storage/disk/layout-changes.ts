@@ -1,5 +1,5 @@
 // Adds a mirror to an open disk's layout, removes one, or replaces a component. Each of these is one change of the
-// disk's record (docs/protocols/policy.md). They run one at a time, because each begins with what the one before has
+// disk's record (docs/internals/protocols/policy.md). They run one at a time, because each begins with what the one before has
 // left.
 
 import type { ComponentId, HostId } from '../../model/ids.ts';

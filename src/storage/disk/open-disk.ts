@@ -10,7 +10,7 @@ import type { Probe } from '../../ports/probe.ts';
 import type { Progress } from '../api/progress.ts';
 import type { BlockDevice } from '../block/block-device.ts';
 import type { Gate } from '../mirror/mirror.ts';
-import type { Refusals } from './failing-replicas.ts';
+import type { FailingReplicas } from './failing-replicas.ts';
 
 /** Changes the disk's record; rejects if the change is refused or its outcome is not known. */
 export type ChangeDisk = (
@@ -32,8 +32,8 @@ export type DiskEvent =
 
 export interface DiskOptions {
   /** Called when a device rejected the data that was copied to a new component. */
-  readonly onUnfit: (store: StoreId, begunAtMs: number) => void;
-  readonly refusals: Refusals;
+  readonly onDeviceError: (store: StoreId, begunAtMs: number) => void;
+  readonly failingReplicas: FailingReplicas;
   readonly object: ObjectId;
   /** The name in messages, such as `web-1/disk0`. */
   readonly name: string;
@@ -85,13 +85,13 @@ export interface OpenDisk extends BlockDevice {
   restripe(next: Blueprint, make: () => Promise<void>): Promise<void>;
   /** Aborts the change to the target layout, unless the switch may be committed already. If nobody is filling that
    * layout, rejects as a change of the record does. */
-  giveUpNext(next: Blueprint, reason: string): Promise<void>;
+  abortLayoutChange(next: Blueprint, reason: string): Promise<void>;
   /**
    * Some regions may differ between replicas or may not be durable on all of them, or their bits are not cleared yet.
    */
   readonly isDirty: boolean;
   /** The layout that is being filled. Null: none is. */
-  filling(): FillProgress | null;
+  fillProgress(): FillProgress | null;
   /** Waits for requests in flight, if the lease is valid, and closes the disk. */
   close(): Promise<void>;
 }

@@ -47,6 +47,6 @@ it('is given up where the record does not name it any more', async () => {
   await world.clock.until(() => world.fates.length === 0, 20_000);
   const { next: _, ...rest } = world.record;
   world.record = rest;
-  await world.clock.until(() => disk.filling() === null, 20_000);
+  await world.clock.until(() => disk.fillProgress() === null, 20_000);
   expect(counting()).toBe('disk.m0.s0,disk.m1.s0');
 });

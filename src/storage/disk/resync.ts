@@ -109,15 +109,15 @@ export class Resyncer {
         const isLate = error.code === 'timeout' && options.isReachable(host);
         if (isDeviceError(error)) this.state.noteWriteRejected(replica);
         // The component's files may be gone, or damaged.
-        else if (!isTransient(error)) options.refusals.note(id, 'openFailed');
-        else if (isLate) options.refusals.note(id, 'late');
+        else if (!isTransient(error)) options.failingReplicas.note(id, 'openFailed');
+        else if (isLate) options.failingReplicas.note(id, 'late');
         // Pause the attempts, or the replica would be in use whenever repair wants to rebuild it.
-        if (isLate && options.refusals.hasLasted(id, refusedPauseMs))
+        if (isLate && options.failingReplicas.hasFailedFor(id, refusedPauseMs))
           replica.refusedAtMs = clock.now();
         resyncs.delete(id);
         return;
       }
-      options.refusals.noteOpened(id);
+      options.failingReplicas.noteOpened(id);
       if (replica.hostReportsFailedSync) this.state.noteWriteRejected(replica);
       // From here on the replica gets every write. What it missed is in the union of the bits.
       replica.state = 'syncing';

@@ -17,12 +17,12 @@ import { objectAccessibility, type StoreReachable } from '../directory/accessibi
 import type { Directory } from '../directory/directory.ts';
 import type { Records } from '../directory/records.ts';
 import { openDisk } from '../disk/disk.ts';
-import type { Refusals } from '../disk/failing-replicas.ts';
+import type { FailingReplicas } from '../disk/failing-replicas.ts';
 import type { OpenDisk } from '../disk/open-disk.ts';
 import type { Heartbeats } from '../lock/heartbeat.ts';
 import type { LeaseHolder } from '../lock/holder.ts';
 import type { Gate } from '../mirror/mirror.ts';
-import type { UnfitDevices } from '../placement/device-backoff.ts';
+import type { DeviceBackoff } from '../placement/device-backoff.ts';
 import { createLeaseGates } from './lease-gates.ts';
 import { type NbdServer, serveNbd } from './nbd/server.ts';
 
@@ -44,8 +44,8 @@ export interface DiskOpenerOptions {
     text: string,
     vm: { readonly vm: VmId; readonly name: string },
   ) => void;
-  readonly unfit: UnfitDevices;
-  readonly refusals: Refusals;
+  readonly deviceBackoff: DeviceBackoff;
+  readonly failingReplicas: FailingReplicas;
 }
 
 export interface OpenRequest extends OpenDisksOptions {
@@ -85,8 +85,9 @@ export class DiskOpener {
       // then.
       onFenced: () => void (isCancelled() || holder.lost(record.vm, epoch)),
       onEvent: (type, text) => options.emit(`storage.${type}`, text, record),
-      onUnfit: (store, startedAtMs) => options.unfit.note(store, startedAtMs),
-      refusals: options.refusals,
+      onDeviceError: (store, startedAtMs) =>
+        options.deviceBackoff.recordFailure(store, startedAtMs),
+      failingReplicas: options.failingReplicas,
       gate: this.gateOf(record.vm),
       change: (id, change) => records.changeDisk(id, change),
       isReachable: (host) => options.heartbeats.isReachable(host) || this.isNotSeenYet(host),
@@ -164,13 +165,13 @@ export class DiskOpener {
   private isNotSeenYet(host: HostId): boolean {
     const { clock, timings, heartbeats } = this.options;
     const isStarting = clock.now() - this.startedAtMs < timings.componentTimeoutMs;
-    return isStarting && heartbeats.heard(host) === null;
+    return isStarting && heartbeats.lastFrom(host) === null;
   }
 
   /** Whether the host's daemon may just be restarting. */
   private wasSeenRecently(host: HostId): boolean {
     const { clock, timings, heartbeats } = this.options;
-    const lastSeenMs = heartbeats.heard(host)?.lastHeardAtMs ?? Number.NEGATIVE_INFINITY;
+    const lastSeenMs = heartbeats.lastFrom(host)?.receivedAtMs ?? Number.NEGATIVE_INFINITY;
     return clock.now() - lastSeenMs < timings.componentTimeoutMs;
   }
 }

@@ -1,7 +1,7 @@
 // An append-only journal with group commit. It makes an acceptor's answer true after a crash. While one batch is being
 // written and synced, further entries collect for the next one, so many registers share one sync. Entries are opaque.
 // The owner keeps the state that they build, and must be able to list it (`live`) for a checkpoint. See
-// docs/protocols/register.md, "The journal".
+// docs/internals/protocols/register.md, "The journal".
 //
 // This is not a log of operations: an entry that failed may still turn out to be durable. So repeating or keeping an
 // entry that nobody was told of must do no harm, as is the case with whole states. An entry that builds upon earlier

@@ -1,5 +1,5 @@
 // The identity of a store: one small record in two copies, which are written alternately. If the power fails while one
-// is written, the other one is whole. See docs/protocols/register.md, "The journal".
+// is written, the other one is whole. See docs/internals/protocols/register.md, "The journal".
 //
 // Format of a copy: magic u32, CRC u32 of everything after it, length u32, then JSON. A copy has at most 512 bytes, so
 // that it lies in one sector. The rest of its block is written with it: else the kernel would first read the block, and

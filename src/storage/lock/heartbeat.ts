@@ -14,7 +14,7 @@ import type { LeaseVoter } from './voter.ts';
 
 /** Another host's state as of its last heartbeat. */
 export interface LastHeartbeat {
-  lastHeardAtMs: number;
+  receivedAtMs: number;
   /** Since when the host's heartbeats have arrived without a gap. */
   sinceMs: number;
   store: StoreReport;
@@ -34,8 +34,8 @@ export interface Heartbeats {
   beatNow(hosts: readonly HostId[]): void;
   /** Whether the host is connected and has sent a heartbeat within `suspectAfterMs`. */
   isReachable(host: HostId): boolean;
-  heardSince(host: HostId): number | null;
-  heard(host: HostId): LastHeartbeat | null;
+  reachableSince(host: HostId): number | null;
+  lastFrom(host: HostId): LastHeartbeat | null;
   /** A host became reachable or unreachable, or its store changed its state. */
   onChange(listener: () => void): void;
 }
@@ -97,7 +97,7 @@ export function createHeartbeats(options: {
     return (
       heard !== undefined &&
       peer.isConnected(host) &&
-      clock.now() - heard.lastHeardAtMs < heard.suspectAfterMs
+      clock.now() - heard.receivedAtMs < heard.suspectAfterMs
     );
   }
 
@@ -119,7 +119,7 @@ export function createHeartbeats(options: {
   peer.on('storage.heartbeat', (from, heartbeat) => {
     const now = clock.now();
     const known = hosts.get(from);
-    const unbroken = known !== undefined && now - known.lastHeardAtMs < known.suspectAfterMs;
+    const unbroken = known !== undefined && now - known.receivedAtMs < known.suspectAfterMs;
     const { store, digest } = heartbeat;
     // Timers read the store's report, and an error in a timer would end the daemon.
     if (typeof store !== 'object' || store === null) {
@@ -127,10 +127,10 @@ export function createHeartbeats(options: {
     }
     const suspectAfterMs = Math.max(timings.suspectAfterMs, heartbeat.suspectAfterMs ?? 0);
     if (known === undefined) {
-      hosts.set(from, { lastHeardAtMs: now, sinceMs: now, store, digest, suspectAfterMs });
+      hosts.set(from, { receivedAtMs: now, sinceMs: now, store, digest, suspectAfterMs });
     } else {
       known.suspectAfterMs = suspectAfterMs;
-      known.lastHeardAtMs = now;
+      known.receivedAtMs = now;
       if (!unbroken) known.sinceMs = now;
       known.store = store;
       known.digest = digest;
@@ -182,8 +182,8 @@ export function createHeartbeats(options: {
     },
     beatNow,
     isReachable,
-    heardSince: (host) => (isReachable(host) ? (hosts.get(host)?.sinceMs ?? null) : null),
-    heard: (host) => hosts.get(host) ?? null,
+    reachableSince: (host) => (isReachable(host) ? (hosts.get(host)?.sinceMs ?? null) : null),
+    lastFrom: (host) => hosts.get(host) ?? null,
     onChange: (listener) => void listeners.push(listener),
   };
 }

@@ -196,7 +196,7 @@ describe('a lock', () => {
   it('can not be told while those are gone who would vote on it by a change that may have been decided', async () => {
     const { clock, vm, object, voters } = world;
     await clock.wait(store(1).lock(vm));
-    const found = store(1).knowledge(vm) as unknown as { readonly record: NamespaceRecord }[];
+    const found = store(1).exportEntries(vm) as unknown as { readonly record: NamespaceRecord }[];
     const record = found[0]?.record as NamespaceRecord;
     const joined = nextJoined(record);
     const gone = ['host-8', 'host-9'].map((name): Voter => {

@@ -64,7 +64,7 @@ function make(run = 1): LeaseVoter {
     probe: { reached: (point) => void points.push(point) },
     incarnation: run,
     longestLeaseMs: () => longestLeaseMs,
-    heardSince: (host) => heardSince.get(host) ?? null,
+    reachableSince: (host) => heardSince.get(host) ?? null,
     regainMs: 2000,
   });
 }

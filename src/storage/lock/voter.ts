@@ -58,7 +58,7 @@ export function createLeaseVoter(options: {
   /** The longest lease that was ever granted, as far as that is durable. */
   readonly longestLeaseMs: () => number;
   /** Since when the host's heartbeats have arrived without a gap; null if it is silent now. */
-  readonly heardSince: (host: HostId) => number | null;
+  readonly reachableSince: (host: HostId) => number | null;
   /** How long a holder that is back may need to regain its leases. */
   readonly regainMs: number;
 }): LeaseVoter {
@@ -77,7 +77,7 @@ export function createLeaseVoter(options: {
   function majoritySince(record: NamespaceRecord): number {
     const ofGroups = groupsOf(record).map((group) => {
       const since = group
-        .map((voter) => options.heardSince(voter.host) ?? Number.POSITIVE_INFINITY)
+        .map((voter) => options.reachableSince(voter.host) ?? Number.POSITIVE_INFINITY)
         .sort((a, b) => a - b);
       return since[majority(since.length) - 1] ?? Number.POSITIVE_INFINITY;
     });
@@ -88,7 +88,7 @@ export function createLeaseVoter(options: {
    * each other, or never for long, may never have been in touch with a majority for long enough. But `from` needs a
    * majority, too, to take a lock, so it is enough to be in touch with that host. */
   function inTouchSince(record: NamespaceRecord, from: HostId | undefined): number {
-    const heardMs = from === undefined ? null : options.heardSince(from);
+    const heardMs = from === undefined ? null : options.reachableSince(from);
     return Math.min(majoritySince(record), heardMs ?? Number.POSITIVE_INFINITY);
   }
 

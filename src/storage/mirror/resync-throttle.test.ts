@@ -2,7 +2,7 @@
 
 import { beforeEach, describe, expect, it } from 'vitest';
 import { VirtualClock } from '../../../test/support/virtual-clock.ts';
-import { ProgressMeter, together } from '../api/progress.ts';
+import { ProgressMeter, sumProgress } from '../api/progress.ts';
 import { GuestLoad, ResyncThrottle } from './resync-throttle.ts';
 
 let clock: VirtualClock;
@@ -76,12 +76,12 @@ describe('progress', () => {
     meter.add(400);
     const one = { bytesDone: 400, bytesLeft: 600, bytesPerSecond: 200, secondsLeft: 3 };
     expect(meter.get()).toEqual(one);
-    expect(together([meter.get(), meter.get()])).toEqual({
+    expect(sumProgress([meter.get(), meter.get()])).toEqual({
       bytesDone: 800,
       bytesLeft: 1200,
       bytesPerSecond: 400,
       secondsLeft: 3,
     });
-    expect(together([])).toBeNull();
+    expect(sumProgress([])).toBeNull();
   });
 });

@@ -5,7 +5,7 @@ import { mainDeviceName } from '../../model/device.ts';
 import type { HostKind } from '../../model/host.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { DeviceView, StorageHostView } from '../api/inventory.ts';
-import { type Fill, fillOf, usualThresholds } from '../devices/fullness.ts';
+import { defaultThresholds, type Fullness, fullnessOf } from '../devices/fullness.ts';
 import {
   classOf,
   type DeviceReport,
@@ -28,7 +28,7 @@ export interface StoreMember {
 /** A store is reachable if its host answers and reports it as a working device. */
 export function storeReachability(heartbeats: Heartbeats): StoreReachable {
   return (host, store) => {
-    const last = heartbeats.heard(host);
+    const last = heartbeats.lastFrom(host);
     return (
       last !== null &&
       heartbeats.isReachable(host) &&
@@ -58,7 +58,7 @@ export class HostViews {
   }
 
   #host({ host, site = null }: StoreMember): StorageHostView {
-    const report = this.#heartbeats.heard(host)?.store;
+    const report = this.#heartbeats.lastFrom(host)?.store;
     const devices =
       report === undefined ? [] : devicesOf(report).map((one) => this.#device(one, report));
     const problem = report?.problem ?? null;
@@ -86,17 +86,17 @@ export class HostViews {
       problem: device.problem,
       totalBytes: device.totalBytes,
       freeBytes: device.freeBytes,
-      fill: fillOf(device, report.thresholds),
+      fill: fullnessOf(device, report.thresholds),
       latencyMs: device.latencyMs ?? null,
       components: this.#usage.of(device.id).components,
     };
   }
 
   #placementHost({ host, kind, site = null }: StoreMember): PlacementHost | null {
-    const store = this.#heartbeats.heard(host)?.store;
+    const store = this.#heartbeats.lastFrom(host)?.store;
     if (store === undefined || store.id === null || store.problem !== null) return null;
     if (!this.#heartbeats.isReachable(host)) return null;
-    const { fullAtPercent } = store.thresholds ?? usualThresholds;
+    const { fullAtPercent } = store.thresholds ?? defaultThresholds;
     const devices = devicesOf(store).flatMap((device): PlacementDevice[] => {
       const { id, problem } = device;
       if (id === null || problem !== null) return [];
@@ -109,7 +109,7 @@ export class HostViews {
 }
 
 /** `full` if all devices of the host are, `nearFull` if any is no longer `ok`. */
-function hostFullness(devices: readonly DeviceView[]): Fill {
+function hostFullness(devices: readonly DeviceView[]): Fullness {
   const used = devices.filter(({ problem, name }) => problem === null || name === mainDeviceName);
   if (used.length > 0 && used.every(({ fill }) => fill === 'full')) return 'full';
   return used.every(({ fill }) => fill === 'ok') ? 'ok' : 'nearFull';

@@ -104,7 +104,7 @@ export class Janitor {
     }
     const hasQuorum = isQuorum(disk, ({ host, store }) => isReachable(host, store));
     if (!hasQuorum || !this.#isFirstReachableVoter(disk)) return null;
-    return records.bury(disk.id, disk.vm, votingOf(disk));
+    return records.writeTombstone(disk.id, disk.vm, votingOf(disk));
   }
 
   #isFirstReachableVoter({ voters }: ObjectRecord): boolean {

@@ -172,9 +172,9 @@ describe('GET', () => {
     const found = { vm: one, value: 1 };
     for (const some of [undefined, [one]]) {
       const needed = store(1).getMetadata('backup', 'last', some);
-      expect(needed).toEqual({ values: [], hearsay: [found], objectReads: 0 });
+      expect(needed).toEqual({ values: [], lastKnown: [found], objectReads: 0 });
       const known = store(1).getMetadata('backup', 'last', some, 'namespace');
-      expect(known).toEqual({ values: [found], hearsay: [], objectReads: 0 });
+      expect(known).toEqual({ values: [found], lastKnown: [], objectReads: 0 });
     }
   });
 
@@ -183,11 +183,11 @@ describe('GET', () => {
     await settled();
     world.network.partition([host(1).name], [host(2).name, host(3).name]);
     await world.clock.run(5000);
-    const hearsay = [{ vm: vm(0), value: 1 }];
+    const lastKnown = [{ vm: vm(0), value: 1 }];
     for (const scope of ['vm', 'namespace'] as const) {
       for (const some of [undefined, [vm(0)]]) {
         const found = store(1).getMetadata('backup', 'last', some, scope);
-        expect(found).toEqual({ values: [], hearsay, objectReads: 0 });
+        expect(found).toEqual({ values: [], lastKnown, objectReads: 0 });
       }
     }
     expect(get(2, 0)).toBe(1);

@@ -30,7 +30,7 @@ const encoder = new TextEncoder();
 
 interface Found {
   readonly values: ValueOfVm[];
-  readonly hearsay: ValueOfVm[];
+  readonly lastKnown: ValueOfVm[];
 }
 
 export interface VmMetadata {
@@ -89,23 +89,23 @@ export function createMetadata(options: {
   }
 
   function ofAll(service: string, key: string, scope: AccessScope): Found {
-    const found: Found = { values: [], hearsay: [] };
+    const found: Found = { values: [], lastKnown: [] };
     accessibleVms(scope).refresh();
     for (const { of, answer } of valuesOf(scope).all(service, key)) {
-      (of.unmet === 0 ? found.values : found.hearsay).push(answer);
+      (of.unmet === 0 ? found.values : found.lastKnown).push(answer);
     }
     return found;
   }
 
   function ofSome(service: string, key: string, vms: readonly VmId[], scope: AccessScope): Found {
-    const found: Found = { values: [], hearsay: [] };
+    const found: Found = { values: [], lastKnown: [] };
     const wanted = [...new Set(vms)].flatMap((vm) => directory.namespace(vm) ?? []);
     const accessibility = options.accessibility(wanted, scope);
     for (const record of wanted) {
       const { vm } = record;
       const value = valueIn(record.metadata, service, key);
       if (value === undefined) continue;
-      (accessibility(record).accessible ? found.values : found.hearsay).push({ vm, value });
+      (accessibility(record).accessible ? found.values : found.lastKnown).push({ vm, value });
     }
     return found;
   }

@@ -130,7 +130,7 @@ export class ObjectViews {
   #outageOf(host: HostId, store: StoreId): 'absent' | 'degraded' | null {
     const { heartbeats, isReachable } = this.#options;
     if (isReachable(host, store)) return null;
-    const last = heartbeats.heard(host);
+    const last = heartbeats.lastFrom(host);
     if (last === null) return 'absent';
     // A device that failed before its host stopped responding does not come back with the host.
     const wasLost = deviceWith(last.store, store)?.problem !== null;
@@ -139,7 +139,7 @@ export class ObjectViews {
 
   /** Null if the host has only its main device. */
   #deviceName({ host, store }: Component): string | null {
-    const report = this.#options.heartbeats.heard(host)?.store;
+    const report = this.#options.heartbeats.lastFrom(host)?.store;
     if (report?.devices === undefined) return null;
     const device = deviceWith(report, store);
     return device === null ? `${store}, which ${host} does not have now` : nameOf(device);

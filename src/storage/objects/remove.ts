@@ -4,7 +4,7 @@
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { HostId, ObjectId, VmId } from '../../model/ids.ts';
-import { protectionOf, shallRun } from '../../model/protection.ts';
+import { protectionOf, stillProtectedError } from '../../model/protection.ts';
 import {
   isQuorum,
   type NamespaceRecord,
@@ -83,9 +83,9 @@ export class VmRemover {
         if (directory.get(object) === null) records.abandon(object, namespace.vm, voting);
         continue;
       }
-      await records.bury(object, namespace.vm, votingOf(voting));
+      await records.writeTombstone(object, namespace.vm, votingOf(voting));
     }
-    await records.bury(namespace.id, namespace.vm, votingOf(namespace));
+    await records.writeTombstone(namespace.id, namespace.vm, votingOf(namespace));
     dropLease(holder, namespace.vm);
   }
 
@@ -157,5 +157,5 @@ function assertIncomplete(current: NamespaceRecord | null): void {
 /** The host that was asked may not know yet that the VM was powered on. HA starts it as soon as it can. */
 function assertNotProtected(current: NamespaceRecord): void {
   if (current.lifecycle !== 'ready' || protectionOf(current)?.protected !== true) return;
-  throw shallRun(current.name);
+  throw stillProtectedError(current.name);
 }

@@ -5,7 +5,7 @@ import type { VmId } from '../../model/ids.ts';
 import { sameJson } from '../../model/json.ts';
 import type { Metadata } from '../../model/record.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
-import type { Notice } from '../api/storage.ts';
+import type { WatchOptions } from '../api/storage.ts';
 import type { AccessibleVms } from '../directory/accessible-vms.ts';
 import type { Directory } from '../directory/directory.ts';
 import type { Heartbeats } from '../lock/heartbeat.ts';
@@ -13,7 +13,7 @@ import type { Heartbeats } from '../lock/heartbeat.ts';
 type Listener = (vms: readonly VmId[]) => void;
 
 export interface Watches {
-  onAccessible(listener: Listener, notice?: Notice): void;
+  onAccessible(listener: Listener, notice?: WatchOptions): void;
   onMetadata(service: string, listener: Listener): void;
   stop(): void;
 }

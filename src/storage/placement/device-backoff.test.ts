@@ -1,7 +1,7 @@
 import { beforeEach, expect, it } from 'vitest';
 import { VirtualClock } from '../../../test/support/virtual-clock.ts';
 import { hostId, storeId } from '../../model/ids.ts';
-import { UnfitDevices } from './device-backoff.ts';
+import { DeviceBackoff } from './device-backoff.ts';
 import { type PlacementHost, placeAnother } from './placement.ts';
 
 const host = (name: string, freeBytes: number): PlacementHost => {
@@ -11,11 +11,11 @@ const empty = host('empty', 1e12);
 const usual = host('usual', 1e9);
 
 let clock: VirtualClock;
-let unfit: UnfitDevices;
+let unfit: DeviceBackoff;
 
 beforeEach(() => {
   clock = new VirtualClock();
-  unfit = new UnfitDevices(clock);
+  unfit = new DeviceBackoff(clock);
 });
 
 /** The host that gets one more replica; null: there is no space. */
@@ -30,7 +30,7 @@ function chosen(...hosts: PlacementHost[]): string | null {
 
 it('prefers other devices for ten minutes to one that is not left out any more', () => {
   expect(chosen(empty, usual)).toBe('empty');
-  unfit.note(empty.store, clock.now());
+  unfit.recordFailure(empty.store, clock.now());
   expect(chosen(empty, usual)).toBe('usual');
   expect(chosen(empty)).toBe(null);
   clock.advance(60_000);
@@ -41,7 +41,7 @@ it('prefers other devices for ten minutes to one that is not left out any more',
 });
 
 it('keeps copies at different sites all the same', () => {
-  unfit.note(empty.store, clock.now());
+  unfit.recordFailure(empty.store, clock.now());
   clock.advance(60_000);
   const first = { ...host('first', 1e9), site: 'a' };
   const hosts = [first, { ...usual, site: 'a' }, unfit.apply({ ...empty, site: 'b' })];
@@ -51,13 +51,13 @@ it('keeps copies at different sites all the same', () => {
 it('leaves a device out for as long as it took to fail, but not for hours', () => {
   const begunAtMs = clock.now();
   clock.advance(300_000);
-  unfit.note(empty.store, begunAtMs);
+  unfit.recordFailure(empty.store, begunAtMs);
   clock.advance(299_000);
   expect(chosen(empty)).toBe(null);
   clock.advance(1000);
   expect(chosen(empty)).toBe('empty');
   clock.advance(3_600_000);
-  unfit.note(empty.store, begunAtMs);
+  unfit.recordFailure(empty.store, begunAtMs);
   clock.advance(600_000);
   expect(chosen(empty)).toBe('empty');
 });

@@ -10,7 +10,7 @@ import { devicesAt, type PlacementHost } from './offers.ts';
 const leftOutMs = { least: 30_000, most: 600_000 };
 const avoidedMs = 600_000;
 
-export class UnfitDevices {
+export class DeviceBackoff {
   readonly #clock: Clock;
   readonly #leftOutUntilMs = new Map<StoreId, number>();
 
@@ -19,7 +19,7 @@ export class UnfitDevices {
   }
 
   /** Records that an attempt which began at that time has failed. */
-  note(store: StoreId, begunAtMs: number): void {
+  recordFailure(store: StoreId, begunAtMs: number): void {
     const nowMs = this.#clock.now();
     const tookMs = Math.min(leftOutMs.most, Math.max(leftOutMs.least, nowMs - begunAtMs));
     this.#leftOutUntilMs.set(store, Math.max(nowMs + tookMs, this.#leftOutUntilMs.get(store) ?? 0));

@@ -1,7 +1,7 @@
 // What a host offers for a replica: its devices of the wanted class, and on each of them one component or several. The
 // stripes of a replica are spread over these devices, which is what stripes are for.
 
-import { type DeviceClass, usualClass } from '../../model/device.ts';
+import { type DeviceClass, defaultDeviceClass } from '../../model/device.ts';
 import type { HostKind } from '../../model/host.ts';
 import type { HostId, StoreId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
@@ -42,7 +42,7 @@ export interface PlacementHost extends Omit<PlacementDevice, 'class' | 'name' | 
   readonly devices?: readonly PlacementDevice[];
 }
 
-export type Wish = Pick<StoragePolicy, 'stripes' | 'deviceClass'>;
+export type ReplicaShape = Pick<StoragePolicy, 'stripes' | 'deviceClass'>;
 
 /** A host with the devices on which it would put a replica. The space is that of all its devices of the class. */
 export interface Offer extends PlacementHost {
@@ -55,12 +55,12 @@ export interface Offer extends PlacementHost {
 }
 
 /** The classes to try, in this order. Without a class in the policy, fast devices are left to others if possible. */
-function classesFor({ deviceClass }: Wish): readonly DeviceClass[] {
-  return deviceClass === undefined ? [usualClass, 'fast'] : [deviceClass];
+function classesFor({ deviceClass }: ReplicaShape): readonly DeviceClass[] {
+  return deviceClass === undefined ? [defaultDeviceClass, 'fast'] : [deviceClass];
 }
 
 export function devicesAt(host: PlacementHost): readonly PlacementDevice[] {
-  return host.devices ?? [{ ...host, class: usualClass }];
+  return host.devices ?? [{ ...host, class: defaultDeviceClass }];
 }
 
 /** The host as it will be when all replicas that are being built are complete. The place of another replica is chosen
@@ -77,7 +77,7 @@ export function lessAwaited<Space extends DeviceSpace>(space: Space): Space {
 
 /** Offers devices of the first class that has space. If none has, `stores` is null, and the space is that of the first
  * class that the host has at all. */
-export function offerOf(host: PlacementHost, shape: Wish, sizeBytes: number): Offer {
+export function offerOf(host: PlacementHost, shape: ReplicaShape, sizeBytes: number): Offer {
   const offers = classesFor(shape).map((deviceClass, index) => ({
     devices: devicesAt(host).filter((device) => device.class === deviceClass),
     isSecondChoice: index > 0,
@@ -98,8 +98,8 @@ export function offerOf(host: PlacementHost, shape: Wish, sizeBytes: number): Of
  * device may be used. */
 export function largestFit(
   host: PlacementHost,
-  shape: Wish,
-  spaceOn: (device: PlacementDevice) => number = roomOn,
+  shape: ReplicaShape,
+  spaceOn: (device: PlacementDevice) => number = availableBytesOn,
 ): number {
   const { stripes } = shape;
   const ofClasses = classesFor(shape).map((deviceClass) => {
@@ -139,7 +139,7 @@ function spread(
 ): readonly StoreId[] | null {
   const left = devices.map((device) => ({
     store: device.store,
-    availableBytes: Math.max(0, roomOn(device)),
+    availableBytes: Math.max(0, availableBytesOn(device)),
     count: 0,
   }));
   const stores: StoreId[] = [];
@@ -160,7 +160,7 @@ function spread(
 
 /** Free space for new components; negative if the device is too full already. From `fullAtPercent` on a device takes no
  * new components: what is left is for existing ones to grow into. */
-export function roomOn({
+export function availableBytesOn({
   freeBytes,
   totalBytes = 0,
   fullAtPercent = limits.fullAtPercent,

@@ -13,7 +13,7 @@ import { componentId, type HostId, type ObjectId, type StoreId } from '../../mod
 import { limits } from '../../model/limits.ts';
 import { hostsNeeded, type StoragePolicy } from '../../model/policy.ts';
 import { type Blueprint, joinedAtCreation, type Voter } from '../../model/record.ts';
-import { type Offer, offerOf, type PlacementHost, type Wish } from './offers.ts';
+import { type Offer, offerOf, type PlacementHost, type ReplicaShape } from './offers.ts';
 import { tooFewHosts, tooLittleSpace } from './shortage.ts';
 
 export type { PlacementDevice, PlacementHost } from './offers.ts';
@@ -71,7 +71,7 @@ export function placeAnother(
   hosts: readonly PlacementHost[],
   taken: ReadonlySet<HostId>,
   replicaBytes: number | null,
-  { stripes = 1, deviceClass }: Partial<Wish> = {},
+  { stripes = 1, deviceClass }: Partial<ReplicaShape> = {},
   /** For a vote: hosts that the VM depends on already. They win over others if the sites are equally good and neither
    * host is full. */
   preferred: ReadonlySet<HostId> = new Set(),
@@ -84,7 +84,7 @@ export function placeAnother(
     if (best !== undefined) return { host: best.host, store: best.store, stores: [] };
     throw new HoldfastError('no-capacity', 'no other host is reachable that could be a voter');
   }
-  const shape: Wish = { stripes, ...(deviceClass === undefined ? {} : { deviceClass }) };
+  const shape: ReplicaShape = { stripes, ...(deviceClass === undefined ? {} : { deviceClass }) };
   const able = offersOf(others, shape, replicaBytes);
   const measures = [avoided, secondChoice, provisioned(replicaBytes), componentCount, lessFree];
   const [best] = roundRobin(1, able, present, measures);
@@ -94,12 +94,16 @@ export function placeAnother(
 }
 
 /** Whether the host can take a replica. */
-export function hasRoom(host: PlacementHost, shape: Wish, sizeBytes: number): boolean {
+export function hasSpace(host: PlacementHost, shape: ReplicaShape, sizeBytes: number): boolean {
   return host.kind === 'full' && offerOf(host, shape, sizeBytes).stores !== null;
 }
 
 /** Offers of the hosts that hold data and have space. */
-function offersOf(hosts: readonly PlacementHost[], shape: Wish, sizeBytes: number): Offer[] {
+function offersOf(
+  hosts: readonly PlacementHost[],
+  shape: ReplicaShape,
+  sizeBytes: number,
+): Offer[] {
   return hosts
     .filter(({ kind }) => kind === 'full')
     .map((host) => offerOf(host, shape, sizeBytes))

@@ -5,7 +5,7 @@ import { HoldfastError } from '../../model/errors.ts';
 import { limits } from '../../model/limits.ts';
 import { hostsNeeded, type StoragePolicy } from '../../model/policy.ts';
 import { roundSize } from '../../model/quantities.ts';
-import { devicesAt, largestFit, offerOf, type PlacementHost, type Wish } from './offers.ts';
+import { devicesAt, largestFit, offerOf, type PlacementHost, type ReplicaShape } from './offers.ts';
 
 export function tooFewHosts(
   name: string,
@@ -26,7 +26,7 @@ export function tooLittleSpace(
   sizeBytes: number,
   replicas: number,
   candidates: readonly PlacementHost[],
-  shape: Wish,
+  shape: ReplicaShape,
 ): HoldfastError {
   const eligible = candidates.filter((host) => host.kind === 'full' && hasDevice(host, shape));
   const able = eligible.filter((host) => offerOf(host, shape, sizeBytes).stores !== null);
@@ -52,7 +52,7 @@ export function pinnedShortage(
   name: string,
   sizeBytes: number,
   host: PlacementHost,
-  shape: Wish,
+  shape: ReplicaShape,
 ): string {
   const has = hasDevice(host, shape)
     ? `${roundSize(largestFit(host, shape))}${reserveNote(host, shape, sizeBytes)}`
@@ -60,24 +60,24 @@ export function pinnedShortage(
   return `${needs(name, sizeBytes, shape)} ${host.host}, which has ${has}`;
 }
 
-function needs(name: string, sizeBytes: number, { deviceClass }: Wish): string {
+function needs(name: string, sizeBytes: number, { deviceClass }: ReplicaShape): string {
   const where = deviceClass === undefined ? 'on' : `on ${deviceClass} devices of`;
   return `${name} needs ${roundSize(sizeBytes)} free ${where}`;
 }
 
 /** Explains a refusal that the free space in `host list` would seem to contradict. */
-function reserveNote(host: PlacementHost, shape: Wish, sizeBytes: number): string {
+function reserveNote(host: PlacementHost, shape: ReplicaShape, sizeBytes: number): string {
   if (largestFit(host, shape, ({ freeBytes }) => freeBytes) < sizeBytes) return '';
   const [{ fullAtPercent = limits.fullAtPercent } = {}] = devicesAt(host);
   return `, because new disks may fill a device only to ${fullAtPercent}%`;
 }
 
-function hasDevice(host: PlacementHost, { deviceClass }: Wish): boolean {
+function hasDevice(host: PlacementHost, { deviceClass }: ReplicaShape): boolean {
   return devicesAt(host).some(
     (device) => deviceClass === undefined || device.class === deviceClass,
   );
 }
 
-const deviceKind = ({ deviceClass }: Wish) => `usable ${deviceClass ?? 'storage'} device`;
+const deviceKind = ({ deviceClass }: ReplicaShape) => `usable ${deviceClass ?? 'storage'} device`;
 const counted = (count: number, noun: string) => `${count} ${noun}${count === 1 ? '' : 's'}`;
 const listed = (hosts: readonly PlacementHost[]) => hosts.map(({ host }) => host).join(', ');

@@ -20,7 +20,7 @@ export interface Sites {
   canSpread(hosts: readonly HostId[], what: 'data' | 'votes'): boolean;
   /** Finds out which hosts are there; to be called regularly. Returns true if `canSpread` may say something else than
    * before. */
-  look(): boolean;
+  refresh(): boolean;
 }
 
 /** The sites for one object: none if its creator has chosen to have it at fewer of them. */
@@ -100,6 +100,6 @@ export function createSites(options: {
     },
     couldSpread: (hosts, what) => hasBetter(all, hosts, what),
     canSpread: (hosts, what) => isSettled && hasBetter(there, hosts, what),
-    look,
+    refresh: look,
   };
 }

@@ -1,6 +1,6 @@
 // The acceptor: the voter's side of all registers of this store. It decides at once, on the state in memory, and
 // answers when that state is durable. It never forgets a promise, and it never answers with something that a crash
-// could undo. See docs/protocols/register.md, "What an acceptor keeps".
+// could undo. See docs/internals/protocols/register.md, "What an acceptor keeps".
 
 import { type Ballot, compareBallots, formatBallot } from '../../model/ballot.ts';
 import { HoldfastError } from '../../model/errors.ts';
@@ -259,7 +259,7 @@ class DurableAcceptor implements Acceptor {
     if (order <= 0) return answer(null, { answer: 'accepted' });
     if (record === null) return answer(null, this.#notVoter(object, voter));
     this.#admission.learned(accepted?.record ?? null, record);
-    // This may be below a promise: see docs/protocols/register.md, "`learn` beyond a promise".
+    // This may be below a promise: see docs/internals/protocols/register.md, "`learn` beyond a promise".
     this.#change(object, register, {
       ...register.state,
       accepted: { ballot, record, history },

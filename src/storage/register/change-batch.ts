@@ -2,7 +2,7 @@
 // it came. All ballots are of one host and incarnation, which are given once, before the changes.
 //
 // A change is `[object, counter, counter of the next ballot, base, patch]`. The base is a counter, too, or a whole
-// ballot if another proposer made it. The patch is null if the record stays as it is. See docs/protocols/register.md,
+// ballot if another proposer made it. The patch is null if the record stays as it is. See docs/internals/protocols/register.md,
 // "Changes instead of records".
 
 import type { Ballot } from '../../model/ballot.ts';

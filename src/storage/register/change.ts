@@ -1,5 +1,5 @@
 // One change of one register: prepare, decide, accept, and the same again if another proposer was faster. It is a state
-// machine of messages and timers; docs/protocols/register.md gives the argument for each step. `proposer.ts` ensures
+// machine of messages and timers; docs/internals/protocols/register.md gives the argument for each step. `proposer.ts` ensures
 // that this host runs only one change of a register at a time.
 
 import { type Ballot, compareBallots, formatBallot } from '../../model/ballot.ts';

@@ -1,7 +1,7 @@
 // The finisher completes what a voter has accepted if its proposer died before it was committed. Each register here
 // that is not known to be committed has a due time. When that comes, the finisher runs a change that keeps the record.
 // An empty register gets a tombstone, so that an interrupted creation cannot be completed any more. See
-// docs/protocols/register.md, "Finishing".
+// docs/internals/protocols/register.md, "Finishing".
 
 import { type HostId, type ObjectId, revision, vmId } from '../../model/ids.ts';
 import {

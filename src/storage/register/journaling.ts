@@ -1,6 +1,6 @@
 // The journal entries of registers. What an entry contains is decided when its batch is formed. A state is written as
 // it is at that moment. Changes are written if the journal leads to the records that they were made from; otherwise the
-// whole state is. See docs/protocols/register.md, "Changes instead of records".
+// whole state is. See docs/internals/protocols/register.md, "Changes instead of records".
 
 import { type Ballot, compareBallots } from '../../model/ballot.ts';
 import type { HoldfastError } from '../../model/errors.ts';

@@ -1,6 +1,6 @@
 // The choice of the promises that a proposer goes by. Any majority of the received promises is a legal quorum: leaving
 // some out is the same as losing those messages. If no record is known to be committed, the choice decides which record
-// the register goes on with. See docs/protocols/register.md.
+// the register goes on with. See docs/internals/protocols/register.md.
 
 import { type Ballot, compareBallots } from '../../model/ballot.ts';
 import type { Lock, ObjectRecord, Voter } from '../../model/record.ts';

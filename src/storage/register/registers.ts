@@ -1,5 +1,5 @@
 // The registers of one host: its acceptor, proposer and finisher behind one interface. Each object's record is a
-// compare-and-swap register, replicated on the object's voters with Paxos. docs/protocols/register.md describes the
+// compare-and-swap register, replicated on the object's voters with Paxos. docs/internals/protocols/register.md describes the
 // protocol and why it is safe.
 
 import { type Ballot, compareBallots } from '../../model/ballot.ts';

@@ -1,5 +1,5 @@
 // Reads back what `journaling.ts` writes. Each entry moves the states on, or is skipped if they are as new already. See
-// docs/protocols/register.md, "Changes instead of records".
+// docs/internals/protocols/register.md, "Changes instead of records".
 
 import { type Ballot, compareBallots, formatBallot } from '../../model/ballot.ts';
 import { HoldfastError } from '../../model/errors.ts';

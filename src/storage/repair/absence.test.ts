@@ -25,7 +25,7 @@ function absenceWith(votes: number) {
     },
     heartbeats: {
       isReachable: () => true,
-      heard: () => ({ lastHeardAtMs: 0, sinceMs: 0, store, digest: '' }),
+      lastFrom: () => ({ receivedAtMs: 0, sinceMs: 0, store, digest: '' }),
     },
     members: () => [h1],
   });

@@ -5,7 +5,7 @@
 import type { HostId, StoreId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
 import type { Clock } from '../../ports/clock.ts';
-import { fillOf } from '../devices/fullness.ts';
+import { fullnessOf } from '../devices/fullness.ts';
 import { devicesOf, deviceWith } from '../devices/report.ts';
 import type { Heartbeats } from '../lock/heartbeat.ts';
 import type { Usage } from '../placement/usage.ts';
@@ -31,7 +31,7 @@ export function createAbsence(options: {
   readonly clock: Clock;
   readonly timings: Timings;
   readonly usage: Usage;
-  readonly heartbeats: Pick<Heartbeats, 'heard' | 'isReachable'>;
+  readonly heartbeats: Pick<Heartbeats, 'lastFrom' | 'isReachable'>;
   readonly members: () => readonly HostId[];
 }): Absence {
   const { clock, timings, heartbeats } = options;
@@ -50,13 +50,13 @@ export function createAbsence(options: {
   function isHostGone(host: HostId): boolean {
     if (!options.members().includes(host)) return true;
     if (heartbeats.isReachable(host)) return false;
-    const silentMs = clock.now() - (heartbeats.heard(host)?.lastHeardAtMs ?? startedAtMs);
+    const silentMs = clock.now() - (heartbeats.lastFrom(host)?.receivedAtMs ?? startedAtMs);
     return silentMs - (aloneMs.get(host) ?? 0) >= timings.repairDelayMs;
   }
 
   function isGone(host: HostId, store: StoreId): boolean {
     if (isHostGone(host)) return true;
-    const heard = heartbeats.heard(host);
+    const heard = heartbeats.lastFrom(host);
     if (heard === null || !heartbeats.isReachable(host)) return false;
     const nowMs = clock.now();
     const device = deviceWith(heard.store, store);
@@ -72,7 +72,7 @@ export function createAbsence(options: {
   }
 
   function isReplaced(host: HostId, store: StoreId): boolean {
-    const main = heartbeats.isReachable(host) ? heartbeats.heard(host)?.store.id : null;
+    const main = heartbeats.isReachable(host) ? heartbeats.lastFrom(host)?.store.id : null;
     return main != null && main !== store;
   }
 
@@ -80,9 +80,9 @@ export function createAbsence(options: {
     isGone(host, store) || isReplaced(host, store);
 
   function isFull(host: HostId, store: StoreId): boolean {
-    const heard = heartbeats.isReachable(host) ? heartbeats.heard(host) : null;
+    const heard = heartbeats.isReachable(host) ? heartbeats.lastFrom(host) : null;
     const device = heard === null ? null : deviceWith(heard.store, store);
-    if (device?.problem !== null || fillOf(device, heard?.store.thresholds) !== 'full') {
+    if (device?.problem !== null || fullnessOf(device, heard?.store.thresholds) !== 'full') {
       fullSince.delete(store);
       return false;
     }

@@ -11,7 +11,7 @@ import {
   type DiskRecord,
   type ObjectRecord,
 } from '../../model/record.ts';
-import { isLeftover } from '../block/orphans.ts';
+import { isOrphan } from '../block/orphans.ts';
 import type { Directory } from '../directory/directory.ts';
 import type { OpenDisk } from '../disk/open-disk.ts';
 import {
@@ -71,7 +71,7 @@ class LayoutChanger implements LayoutChange {
     const disk = openDisk(record);
     if (disk === null) return null;
     const { next } = record;
-    const isFilling = disk.filling() !== null;
+    const isFilling = disk.fillProgress() !== null;
     // The directory may lag behind what this host has done itself.
     if (next === undefined && isFilling) return null;
     if (next !== undefined && !isFilling) return { kind: 'dropAborted', next };
@@ -87,9 +87,9 @@ class LayoutChanger implements LayoutChange {
       case 'restripe':
         return this.restripe(record, disk);
       case 'abortTarget':
-        return disk.giveUpNext(action.next, 'the policy has changed');
+        return disk.abortLayoutChange(action.next, 'the policy has changed');
       case 'dropAborted':
-        return disk.giveUpNext(action.next, 'no host is copying to the new layout');
+        return disk.abortLayoutChange(action.next, 'no host is copying to the new layout');
       case 'addMirror':
       case 'spread':
         return this.addMirror(record, disk);
@@ -136,7 +136,7 @@ class LayoutChanger implements LayoutChange {
     if (this.options.openDisk(record) === null) return;
     const named = allComponents(record).map(({ id }) => id);
     for (const one of allComponents(previous)) {
-      if (named.includes(one.id) || isLeftover(one.id, record, null)) continue;
+      if (named.includes(one.id) || isOrphan(one.id, record, null)) continue;
       void this.remote.abandon(record, one);
     }
   }

@@ -1,5 +1,5 @@
 // Decides the next step that brings the layout of a disk in line with its policy. What is left to do follows from the
-// record, so any host can resume where another one stopped (docs/protocols/policy.md).
+// record, so any host can resume where another one stopped (docs/internals/protocols/policy.md).
 
 import type { ComponentId, HostId } from '../../model/ids.ts';
 import type { StoragePolicy } from '../../model/policy.ts';

@@ -47,7 +47,7 @@ interface OfflineRepairOptions extends SessionOptions, IdleVmsOptions {
   readonly self: HostId;
   readonly holder: LeaseHolder;
   /** The devices that have free capacity. */
-  readonly placesWithRoom: () => readonly StoreId[];
+  readonly devicesWithCapacity: () => readonly StoreId[];
 }
 
 interface Running {
@@ -63,7 +63,7 @@ interface Backoff {
   readonly untilMs: number;
 }
 
-export function createOffRepair(options: OfflineRepairOptions): OfflineRepair {
+export function createOfflineRepair(options: OfflineRepairOptions): OfflineRepair {
   const scheduler = new OfflineScheduler(options);
   return { start: () => scheduler.poll(), stop: () => scheduler.stop() };
 }
@@ -136,7 +136,7 @@ class OfflineScheduler {
     const { cooldowns, pending } = this;
     const { clock, timings, directory, absence } = this.options;
     this.timer = clock.after(timings.repairIntervalMs, () => this.poll());
-    this.devicesWithCapacity = this.options.placesWithRoom().join();
+    this.devicesWithCapacity = this.options.devicesWithCapacity().join();
     const isAnythingGone = absence.isAnythingGone();
     if (isAnythingGone) {
       for (const record of directory.namespaces()) {

@@ -29,7 +29,7 @@ export interface SessionOptions {
   readonly absence: Absence;
   readonly isStoreReachable: (host: HostId, store: StoreId) => boolean;
   /** Whether a repair step is running on an open disk. Such a step may show in the record only when it ends. */
-  readonly isStepUnderWay: (disk: ObjectId) => boolean;
+  readonly isStepRunning: (disk: ObjectId) => boolean;
 }
 
 export class OfflineSession {
@@ -82,7 +82,7 @@ export class OfflineSession {
       if (record === null) return;
       const steps = open.map((disk) => disk.resync()?.steps);
       const disks = disksOf(directory, record);
-      const isIdle = !disks.some((disk) => this.options.isStepUnderWay(disk.id) && canFinish(disk));
+      const isIdle = !disks.some((disk) => this.options.isStepRunning(disk.id) && canFinish(disk));
       // Intent bits that stay set would make the next open compare their regions. A component that is still being
       // created would stay until then, even if it is no longer needed.
       if (isIdle && !disks.some(isDegraded) && !open.some((disk) => disk.isDirty)) return;

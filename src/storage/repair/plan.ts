@@ -112,7 +112,9 @@ export function canSpread(view: ClusterView, record: RepairableRecord): boolean 
 
 /** Whether the component is out of sync, and every resync of it has failed for `repairDelay`. */
 export function keepsFailing(view: PlanView, record: DiskRecord, { id }: Component): boolean {
-  return !record.inSync.includes(id) && view.refusals.hasLasted(id, view.timings.repairDelayMs);
+  return (
+    !record.inSync.includes(id) && view.failingReplicas.hasFailedFor(id, view.timings.repairDelayMs)
+  );
 }
 
 /** Whether the step may create thick components, which takes long because all their space is written. */

@@ -1,5 +1,5 @@
 // Gives an existing disk the policy that a user asks for. This is one change of the disk's record, after which repair
-// does the rest (docs/protocols/policy.md). The namespace object of the VM follows: it survives whatever any of the
+// does the rest (docs/internals/protocols/policy.md). The namespace object of the VM follows: it survives whatever any of the
 // disks survives, and `vm.json` says what the disks' records say.
 
 import { HoldfastError } from '../../model/errors.ts';
@@ -17,7 +17,7 @@ import { isPathDisk, objectDisks, pathDisks, specOf } from '../../model/vm/vm.ts
 import type { Directory } from '../directory/directory.ts';
 import { assertSupported } from '../directory/needs.ts';
 import type { Records } from '../directory/records.ts';
-import { hasRoom, type PlacementHost } from '../placement/placement.ts';
+import { hasSpace, type PlacementHost } from '../placement/placement.ts';
 import { tooFewHosts } from '../placement/shortage.ts';
 
 export interface PolicyChange {
@@ -53,7 +53,7 @@ export function createPolicyChange(options: {
       isMoved ? [] : components(record.blueprint).map((component) => component.host),
     );
     const able = hosts.filter(
-      (host) => has.has(host.host) || hasRoom(host, policy, record.sizeBytes),
+      (host) => has.has(host.host) || hasSpace(host, policy, record.sizeBytes),
     );
     const replicas = policy.failuresToTolerate + 1;
     if (able.length >= replicas) return;

@@ -8,7 +8,7 @@ import { type Clock, pause } from '../../ports/clock.ts';
 import type { ComponentMessages, CreateComponent } from '../block/messages.ts';
 import type { OpenDisk } from '../disk/open-disk.ts';
 import { isDeviceError } from '../mirror/replica.ts';
-import type { UnfitDevices } from '../placement/device-backoff.ts';
+import type { DeviceBackoff } from '../placement/device-backoff.ts';
 
 const timeoutMs = 60_000;
 const abandonRetryMs = 5000;
@@ -16,7 +16,7 @@ const abandonRetryMs = 5000;
 export interface RemoteComponentsOptions {
   readonly peer: Peer;
   readonly clock: Clock;
-  readonly unfit: UnfitDevices;
+  readonly deviceBackoff: DeviceBackoff;
   /** Null: the disk is not open on this host. */
   readonly openDisk: (record: DiskRecord) => OpenDisk | null;
 }
@@ -79,7 +79,8 @@ export class RemoteComponents {
     try {
       await this.peer.ask(component.host, 'component.create', request, timeoutMs);
     } catch (error) {
-      if (isDeviceError(asHoldfastError(error))) options.unfit.note(component.store, startedAtMs);
+      if (isDeviceError(asHoldfastError(error)))
+        options.deviceBackoff.recordFailure(component.store, startedAtMs);
       throw error;
     }
   }

@@ -9,7 +9,7 @@ import { revision } from '../../model/ids.ts';
 import { timings } from '../../model/limits.ts';
 import type { ObjectRecord } from '../../model/record.ts';
 import { createDirectory } from '../directory/directory.ts';
-import { Refusals } from '../disk/failing-replicas.ts';
+import { FailingReplicas } from '../disk/failing-replicas.ts';
 import { createPolicyChange } from './policy-change.ts';
 import { createRepair } from './repair.ts';
 
@@ -34,7 +34,7 @@ async function followers(records: readonly ObjectRecord[], known: number): Promi
   const repair = createRepair({
     ...none,
     openDisks: () => [],
-    refusals: new Refusals(clock),
+    failingReplicas: new FailingReplicas(clock),
     self: h1,
     clock,
     log: new SilentLog(),

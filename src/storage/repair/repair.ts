@@ -39,7 +39,7 @@ const maxBackoffMs = 16_000;
 
 export interface Repair {
   /** Whether a step is running for the object. The record does not show a component that is still being created. */
-  isStepUnderWay(object: ObjectId): boolean;
+  isStepRunning(object: ObjectId): boolean;
   start(): void;
   stop(): void;
 }
@@ -62,7 +62,7 @@ export function createRepair(options: RepairOptions): Repair {
   for (const { record } of options.directory.entries()) scheduler.onRecord(record, null);
   options.directory.onChange((record, previous) => scheduler.onRecord(record, previous));
   return {
-    isStepUnderWay: (object) => scheduler.isRunning(object),
+    isStepRunning: (object) => scheduler.isRunning(object),
     start: () => scheduler.poll(),
     stop: () => scheduler.stop(),
   };
@@ -152,7 +152,7 @@ class RepairScheduler implements RepairStatus {
   /** When a site comes back, objects that were concentrated elsewhere can be spread again. */
   private checkSites(): void {
     const { options } = this;
-    if (!options.sites.look()) return;
+    if (!options.sites.refresh()) return;
     for (const { record } of options.directory.entries()) {
       if (isRepairable(record) && canSpread(options, record)) this.pending.add(record.id);
     }

@@ -13,9 +13,9 @@ import {
   votersOf,
 } from '../../model/record.ts';
 import type { Directory } from '../directory/directory.ts';
-import type { Refusals } from '../disk/failing-replicas.ts';
-import { devicesAt, type PlacementDevice, type Wish } from '../placement/offers.ts';
-import { hasRoom, type PlacementHost, placeAnother } from '../placement/placement.ts';
+import type { FailingReplicas } from '../disk/failing-replicas.ts';
+import { devicesAt, type PlacementDevice, type ReplicaShape } from '../placement/offers.ts';
+import { hasSpace, type PlacementHost, placeAnother } from '../placement/placement.ts';
 import { type Sites, sitesFor } from '../placement/sites.ts';
 import type { Absence } from './absence.ts';
 import { wantedVoters } from './wanted-voters.ts';
@@ -30,7 +30,7 @@ export interface ClusterView {
   readonly directory: Directory;
   readonly absence: Absence;
   readonly sites: Sites;
-  readonly refusals: Refusals;
+  readonly failingReplicas: FailingReplicas;
   readonly placementHosts: () => PlacementHost[];
   readonly isStoreReachable: (host: HostId, store: StoreId) => boolean;
 }
@@ -68,7 +68,7 @@ export function rebuildTarget(view: ClusterView, record: DiskRecord, lost: Compo
     ...[...homes].map((home) => on(home, isOther)),
   ];
   // Last resort: the same device again, because perhaps only the files are damaged. A slow device stays slow.
-  if (homes.has(lost.host) && !view.refusals.isLate(lost.id))
+  if (homes.has(lost.host) && !view.failingReplicas.isLate(lost.id))
     choices.push(on(lost.host, () => true));
   for (const choose of choices) {
     try {
@@ -95,7 +95,7 @@ function otherHostFor(
   const replicasAtSite = ({ site = null }: PlacementHost) =>
     replicaHosts.filter((one) => (one.site ?? null) === site).length;
   const eligible = hosts.filter(
-    (one) => !holding.has(one.host) && hasRoom(one, needs, lost.sizeBytes),
+    (one) => !holding.has(one.host) && hasSpace(one, needs, lost.sizeBytes),
   );
   const fewest = Math.min(...eligible.map(replicasAtSite));
   const atBestSite = eligible.filter((one) => replicasAtSite(one) === fewest);
@@ -191,6 +191,6 @@ function votersOfSiblings(
 
 /** A rebuilt component uses the device class of the current layout, not that of the policy: the two may differ, and the
  * policy's class may be full. */
-function requirementsOf({ blueprint: { deviceClass } }: DiskRecord): Wish {
+function requirementsOf({ blueprint: { deviceClass } }: DiskRecord): ReplicaShape {
   return { stripes: 1, ...(deviceClass === undefined ? {} : { deviceClass }) };
 }

@@ -1,4 +1,4 @@
-// Replaces voters of one object, in the two steps of docs/protocols/register.md, "Changing the voters", and under the
+// Replaces voters of one object, in the two steps of docs/internals/protocols/register.md, "Changing the voters", and under the
 // rules that keep the lease of the VM's lock holder valid. Each step is one change of the record. After an interruption
 // the same host or another one resumes from what the record says.
 

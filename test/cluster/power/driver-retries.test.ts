@@ -37,7 +37,7 @@ it('ends a guest that did not end at once, and HA starts it again', async () => 
 });
 
 it('ends a guest that its user wants off, also where he was told that it did not end', async () => {
-  vi.spyOn(GuestHandle.prototype, 'switchOff').mockRejectedValueOnce(unended);
+  vi.spyOn(GuestHandle.prototype, 'powerOff').mockRejectedValueOnce(unended);
   const { manager } = cluster.machine('host-2');
   await expect(cluster.wait(manager.stopVm('web', { force: true }))).rejects.toThrow('do not end');
   await cluster.until(() => manager.vm('web').power === 'off', 10_000);

@@ -7,7 +7,7 @@ import { startReaper } from '../../../src/cli/shell/reaper.ts';
 import { LabCluster } from '../../../src/lab/cluster.ts';
 import type { LabHost } from '../../../src/lab/host.ts';
 import { besideHosts, inHost } from '../../../src/lab/infra/namespaces.ts';
-import { enter, remove } from '../../../src/lab/labs.ts';
+import { registerLab, remove } from '../../../src/lab/labs.ts';
 import { holdfast, run } from '../../../src/lab/program.ts';
 import { readScenario } from '../../../src/scenario/read.ts';
 
@@ -15,7 +15,7 @@ const scenario = readScenario('{name: Bridged guests, duration: 1s, cluster: {ho
 
 export async function bridgedLab(signal: AbortSignal) {
   const hosts = scenario.cluster.hosts.map(({ name }) => name);
-  const lab = enter({ kind: 'run', scenario: scenario.name, hosts });
+  const lab = registerLab({ kind: 'run', scenario: scenario.name, hosts });
   const reaper = startReaper(holdfast, ['lab', 'down', lab.id]);
   onTestFinished(async () => {
     await remove(lab, 60_000);

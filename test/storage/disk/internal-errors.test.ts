@@ -29,7 +29,7 @@ it('records the failed resyncs, so that repair rebuilds the replica elsewhere', 
   await disk.done(() => disk.write(7, 0, block));
   await disk.run(150_000);
   expect(disk.world.record.inSync).toEqual(['disk.m1.s0']);
-  expect(disk.world.refusals.hasLasted(componentId('disk.m0.s0'), 60_000)).toBe(true);
+  expect(disk.world.refusals.hasFailedFor(componentId('disk.m0.s0'), 60_000)).toBe(true);
 });
 
 it('keeps reading from the last replica while a write to it is blocked', async () => {

@@ -79,7 +79,7 @@ it.each(cases)(
     const { id } = disk.world.record.blueprint.mirrors
       .flatMap(({ stripes }) => stripes)
       .find(({ host }) => host === two) as Component;
-    const isRefused = () => disk.world.refusals.hasLasted(id, 240_000);
+    const isRefused = () => disk.world.refusals.hasFailedFor(id, 240_000);
     for (let rounds = 0; rounds < 1200 && !isRefused(); rounds += 1) {
       if (hasFlushes) void disk.flush();
       await disk.run(500);

@@ -27,7 +27,7 @@ it('one file that can not be removed keeps no others', async () => {
   ];
   expect(objects().length).toBeGreaterThan(1);
   const bad = objects()[0] as string;
-  const isOf = (vm: VmId) => JSON.stringify(store().knowledge(vm)).includes(bad);
+  const isOf = (vm: VmId) => JSON.stringify(store().exportEntries(vm)).includes(bad);
   const first = vms.find(isOf) as VmId;
   host.disk.fault = ({ kind, file }) =>
     kind === 'remove' && file.includes(bad) ? new DiskError('failed', 'needs cleaning') : null;

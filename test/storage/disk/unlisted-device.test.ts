@@ -41,7 +41,12 @@ it('is no error that nobody handles', async () => {
     },
     ...{ clock: new VirtualClock(), log: new SilentLog(), incarnation: 1 },
     ...{ scrubIntervalMs: 1e9, timeoutMs: 2000 },
-    ...{ onBadBlock() {}, isDeleted: () => false, diskOf: () => null, roomForCopies: () => 0 },
+    ...{
+      onBadBlock() {},
+      isDeleted: () => false,
+      diskOf: () => null,
+      freeBytesForReplicas: () => 0,
+    },
   });
   const asked = () => expect(store.objects()).rejects.toThrow(DiskError);
   expect(await unhandledIn(asked)).toEqual([]);

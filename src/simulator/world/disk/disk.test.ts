@@ -113,7 +113,7 @@ describe('a discard of the virtual device', () => {
     file.sync(() => {});
     time.advance(5);
     disk.fault = null;
-    expect(file.isSpent).toBe(true);
+    expect(file.hasSyncFailed).toBe(true);
     const again = await open();
     again.write(4096, [new Uint8Array(4096).fill(8)], () => {});
     time.advance(5);

@@ -1,7 +1,12 @@
 // A simulated device as one daemon process sees it: its files, and operations that complete after their latency unless
 // the process has died by then.
 
-import { DiskError, type DiskFile, type Doubts, type LocalDisk } from '../../../ports/disk.ts';
+import {
+  DiskError,
+  type DiskFile,
+  type LocalDisk,
+  type SuspectComponents,
+} from '../../../ports/disk.ts';
 import { apply, type Change, emptyFile, type StoredFile, supersede } from '../disk/stored-file.ts';
 import type { Receiver } from '../time.ts';
 
@@ -43,7 +48,7 @@ export interface Device {
 export class AttachedDisk implements LocalDisk {
   readonly crc32: (bytes: Uint8Array) => number;
   readonly incarnation: string;
-  readonly doubts: Doubts;
+  readonly suspects: SuspectComponents;
   readonly settled = Promise.resolve();
   readonly #device: Device;
   readonly #run: number;
@@ -55,7 +60,7 @@ export class AttachedDisk implements LocalDisk {
     this.#receiver = receiver;
     this.crc32 = device.crc32;
     this.incarnation = device.incarnation;
-    this.doubts = device.doubts;
+    this.suspects = device.doubts;
   }
 
   async open(name: string, options: { readonly create: boolean }): Promise<DiskFile> {
@@ -70,7 +75,7 @@ export class AttachedDisk implements LocalDisk {
   }
 
   /** Not counted: nothing but its latency holds up a write that waits here. */
-  endedWrites(): null {
+  completedWrites(): null {
     return null;
   }
 
@@ -148,7 +153,7 @@ class AttachedFile implements DiskFile {
     done: (error: DiskError | null) => void,
   ): void {
     const isUsable = this.#device.isRun(this.#run) && !this.#device.isFailed;
-    if (!isUsable || this.isSpent) return this.#perform('write', done);
+    if (!isUsable || this.hasSyncFailed) return this.#perform('write', done);
     const bytes = concatenate(chunks);
     const file = this.#file;
     const admitted = this.#device.admitWrite(file, this.#name, offset, bytes);
@@ -165,7 +170,7 @@ class AttachedFile implements DiskFile {
 
   discard(offset: number, length: number, done: (error: DiskError | null) => void): void {
     const isUsable = this.#device.isRun(this.#run) && !this.#device.isFailed;
-    if (!isUsable || this.isSpent) return this.#perform('discard', done);
+    if (!isUsable || this.hasSyncFailed) return this.#perform('discard', done);
     const file = this.#file;
     if (offset + length > file.content.sizeBytes) {
       throw new Error(`${this.#name}: discards ${offset}+${length}, beyond its end`);
@@ -205,7 +210,7 @@ class AttachedFile implements DiskFile {
   resize(sizeBytes: number): Promise<void> {
     return new Promise((resolve, reject) => {
       const change: Change = { kind: 'resize', sizeBytes, state: 'flying' };
-      const isAdmitted = !this.isSpent && this.#device.admitResize(this.#file, sizeBytes);
+      const isAdmitted = !this.hasSyncFailed && this.#device.admitResize(this.#file, sizeBytes);
       if (isAdmitted) {
         supersede(this.#file, change);
         this.#file.changes.push(change);
@@ -219,7 +224,7 @@ class AttachedFile implements DiskFile {
     });
   }
 
-  get isSpent(): boolean {
+  get hasSyncFailed(): boolean {
     return this.#failure !== null;
   }
 
@@ -238,7 +243,7 @@ class AttachedFile implements DiskFile {
   async close(): Promise<void> {}
 
   #perform(operation: DiskOperation, done: (error: DiskError | null) => void): void {
-    const isVoid = this.isSpent && operation !== 'read';
+    const isVoid = this.hasSyncFailed && operation !== 'read';
     this.#device.perform(this.#run, this.#receiver, operation, this.#name, (error) =>
       done(isVoid ? this.#failure : error),
     );

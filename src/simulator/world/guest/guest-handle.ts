@@ -34,11 +34,11 @@ export class GuestHandle implements Guest {
     return this.#guest.diskNames;
   }
 
-  get wasHeard() {
+  get hasSentHeartbeat() {
     return this.#guest.wasHeard;
   }
 
-  readonly isMute = false;
+  readonly hasAgentStopped = false;
 
   async pathActivity(): Promise<DiskActivity | null> {
     return this.#daemon.isAlive ? this.#guest.pathActivity : null;
@@ -73,7 +73,7 @@ export class GuestHandle implements Guest {
     return this.#daemon.isAlive ? this.#guest.attachDisk(disk) : new Promise(() => {});
   }
 
-  async switchOff(): Promise<void> {
+  async powerOff(): Promise<void> {
     if (this.#daemon.isAlive) this.#guest.switchOff();
   }
 
