@@ -3,6 +3,7 @@
 
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { timings } from '../../src/model/limits.ts';
 import { RealCluster, stateOf, until } from './support/real-cluster.ts';
 
 const hosts = ['host-1', 'host-2', 'host-3'];
@@ -11,7 +12,8 @@ let vm: string;
 
 beforeAll(async () => {
   cluster = new RealCluster();
-  await cluster.start(3);
+  // With a long lease, a guest outlives the restart of its daemon on a busy machine too.
+  await cluster.start(3, (config) => `${config}timings:\n  leaseDuration: 10s\n`);
   await cluster.ask('host-1', 'vm', 'create', 'web', '--memory', '96MiB', '--disk', '64MiB');
   vm = (await show()).id;
 });
@@ -110,7 +112,12 @@ describe('a real cluster', () => {
 
   it('ends a daemon that is told to long before its guest has to stand still', async () => {
     const guest = cluster.guestOf('host-2', vm) as number;
+    const startMs = performance.now();
     await cluster.stopDaemon('host-2');
+    // With the default timings, the guest would be paused after this time.
+    expect(performance.now() - startMs).toBeLessThan(
+      timings.leaseDurationMs - timings.safetyMarginMs,
+    );
     expect(stateOf(guest)).toMatch(/[SR]/);
     await cluster.boot('host-2');
     await until('it runs again', async () => (await show()).power === 'running');
