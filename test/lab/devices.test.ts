@@ -10,6 +10,7 @@ import {
   statSync,
   writeSync,
 } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { detachLoops, LabDevice } from '../../src/lab/infra/devices.ts';
@@ -21,7 +22,7 @@ describe.runIf(canMount)('a device of the lab', () => {
   let folder: string;
   let device: LabDevice;
   beforeEach(async () => {
-    folder = mkdtempSync('/tmp/hf-lab-');
+    folder = mkdtempSync(join(tmpdir(), 'hf-lab-'));
     device = new LabDevice(join(folder, 'place'), join(folder, 'device'));
     await device.install();
   });
