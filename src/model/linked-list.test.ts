@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { type InLine, Line } from './linked-list.ts';
+import { LinkedList, type ListNode } from './linked-list.ts';
 
-interface Item extends InLine {
+interface Item extends ListNode {
   readonly name: number;
 }
 
@@ -14,7 +14,7 @@ describe('a line', () => {
     fc.assert(
       fc.property(fc.array(step), (steps) => {
         const items = Array.from({ length: 9 }, (_, name) => make(name));
-        const line = new Line<Item>();
+        const line = new LinkedList<Item>();
         const set = new Set<Item>();
         for (const { isAdded, name } of steps) {
           const item = items[name] as Item;
@@ -31,7 +31,7 @@ describe('a line', () => {
   });
 
   it('is walked through from the first on, and emptied', () => {
-    const line = new Line<Item>();
+    const line = new LinkedList<Item>();
     const items = [1, 2, 3].map(make);
     for (const item of items) line.add(item);
     const names: number[] = [];

@@ -5,15 +5,15 @@
 // of a disk's requests a fifth survived, and a small read cost 30 us of processor time instead of 17.
 
 /** The links of an item, which are part of the item itself. Both are null in a new item. */
-export interface InLine {
-  /** Null: the item is in no line. */
-  previous: InLine | null;
-  next: InLine | null;
+export interface ListNode {
+  /** Null: the item is in no list. */
+  previous: ListNode | null;
+  next: ListNode | null;
 }
 
-export class Line<Item extends InLine> {
+export class LinkedList<Item extends ListNode> {
   /** A sentinel before the first item. */
-  readonly #head: InLine = { previous: null, next: null };
+  readonly #head: ListNode = { previous: null, next: null };
   #last = this.#head;
 
   get first(): Item | null {
@@ -35,7 +35,7 @@ export class Line<Item extends InLine> {
     this.#last = item;
   }
 
-  /** Returns false if the item is in no line. */
+  /** Returns false if the item is in no list. */
   remove(item: Item): boolean {
     const { previous, next } = item;
     if (previous === null) return false;

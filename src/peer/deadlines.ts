@@ -5,11 +5,11 @@
 // After a stall (SIGSTOP, a starved machine), a process's timers fire before it reads what arrived meanwhile. A host
 // that answered in time must not time out for that reason, so a timer that is this late is postponed once.
 
-import { type InLine, Line } from '../model/linked-list.ts';
+import { LinkedList, type ListNode } from '../model/linked-list.ts';
 import type { Clock, Timer } from '../ports/clock.ts';
 
 /** An item with the time at which it is due, by the host's clock. */
-export interface Due extends InLine {
+export interface Due extends ListNode {
   dueMs: number;
 }
 
@@ -27,7 +27,7 @@ export class Deadlines<Item extends Due> {
   add(item: Item, timeoutMs: number): void {
     let list = this.#lists.get(timeoutMs);
     if (list === undefined) {
-      list = { items: new Line(), timer: null };
+      list = { items: new LinkedList(), timer: null };
       this.#lists.set(timeoutMs, list);
     }
     item.dueMs = this.#clock.now() + timeoutMs;
@@ -72,7 +72,7 @@ export class Deadlines<Item extends Due> {
 }
 
 interface List<Item extends Due> {
-  readonly items: Line<Item>;
+  readonly items: LinkedList<Item>;
   timer: Timer | null;
 }
 

@@ -83,13 +83,13 @@ it('a name is not given to two machines', async () => {
   await joinCluster({ ...second, token: (await issuer.tokens.create()).token });
   expect(issuer.members.get(hostId(name))?.storageAddress).toBe('127.0.0.1:3');
 
-  // Later somebody finishes what was interrupted on the first one, as docs/operating.md says.
+  // Later somebody finishes what was interrupted on the first one, as docs/operating/hosts.md says.
   const again = joinCluster({ ...one, token: (await issuer.tokens.create()).token });
   await expect(again).rejects.toMatchObject({ code: 'name-in-use' });
   expect(issuer.members.get(hostId(name))?.storageAddress).toBe('127.0.0.1:3');
 });
 
-/** The second of three hosts has the key of the authority, too, as docs/operating.md advises. */
+/** The second of three hosts has the key of the authority, too, as docs/operating/hosts.md advises. */
 async function twoIssuers(folder: string) {
   const first = await initCluster({
     ...{ dir: join(folder, 'first'), cluster: 'lab', name: 'host-1' },
@@ -125,7 +125,7 @@ it('a name is not given to two machines by two issuers, one of which dies in the
   const taken = { ...another, haAddress: '127.0.0.1:4' };
   await joinCluster({ ...taken, token: (await other.tokens.create()).token });
 
-  // host-1 is back, and hears of it. Later somebody finishes what was interrupted, as docs/operating.md says.
+  // host-1 is back, and hears of it. Later somebody finishes what was interrupted, as docs/operating/hosts.md says.
   const back = await run(files.first, dying.address);
   await back.members.merge(other.members.all(), hostId('host-3'));
   expect(back.members.get(hostId(name))?.storageAddress).toBe('127.0.0.1:3');

@@ -15,7 +15,7 @@ export class Transitions {
     this.#add(`vm ${guest.name}`, `guest on ${machine.name}`, guest.state);
   }
 
-  told(machine, { type, vmName }) {
+  emitted(machine, { type, vmName }) {
     const subject = vmName === undefined ? `host ${machine.name}` : `vm ${vmName}`;
     const step = type.slice(type.indexOf('.') + 1);
     if (failoverEvents.test(type)) this.#add(subject, `failover by ${machine.name}`, step);

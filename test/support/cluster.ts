@@ -80,7 +80,7 @@ export class Cluster {
     this.world.begin();
     this.world.observe({
       reached: (_, point) => this.points.push(point),
-      told: (machine, { type, vmName, vm }) => {
+      emitted: (machine, { type, vmName, vm }) => {
         if (type !== 'vm.created' || vmName === undefined) return;
         const disks = machine.host?.manager.vm(vm ?? vmName).spec.disks ?? [];
         this.world.addVm(
@@ -192,7 +192,7 @@ export class Machine {
     this.#cluster = cluster;
     this.virtual = virtual;
     cluster.world.observe({
-      told: (machine, event) => {
+      emitted: (machine, event) => {
         if (machine === virtual) this.events.push(event);
       },
     });

@@ -12,14 +12,14 @@ import { ApiError, createClient } from './client.ts';
 const silenceMs = 30_000;
 
 /** Writes the content. It must stop when `signal` is aborted: the host has ended the import, or the user has. */
-export type Fill = (disks: ImportBegun['disks'], signal: AbortSignal) => Promise<void>;
+export type WriteDisks = (disks: ImportBegun['disks'], signal: AbortSignal) => Promise<void>;
 
 /** Creates a VM through the host at `socketPath`. Rejects with `signal`'s reason, with the host's error, or with that of
  * `fill`, in this order. If the host still answers, the VM has been removed by then. */
 export async function importVm(
   socketPath: string,
   body: VmRequestBody,
-  fill: Fill,
+  fill: WriteDisks,
   signal: AbortSignal,
 ): Promise<VmReply> {
   const response = await post(socketPath, body, signal);

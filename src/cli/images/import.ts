@@ -2,7 +2,7 @@
 // serves its disks, and `qemu-img` copies each image's data into its disk.
 
 import { type ApiClient, ApiError } from '../../api/client/client.ts';
-import { type Fill, importVm } from '../../api/client/import.ts';
+import { importVm, type WriteDisks } from '../../api/client/import.ts';
 import type { VmReply } from '../../api/schema/vm.ts';
 import type { VmRequestBody } from '../../api/schema/vm-request.ts';
 import { limits } from '../../model/limits.ts';
@@ -66,7 +66,7 @@ export async function createWithImages(
   { body, images }: ImportPlan,
   signal: AbortSignal,
 ): Promise<VmReply> {
-  const fill: Fill = async (disks, stop) => {
+  const fill: WriteDisks = async (disks, stop) => {
     for (const { name, socket } of disks) {
       const image = images.get(name);
       if (image === undefined) continue;

@@ -139,7 +139,7 @@ export class Invariants implements Observer {
     if (!writer.hasOnPath(stamp.disk)) this.#disks.acknowledged(writer, stamp, isDurable);
   }
 
-  told(_machine: Machine, { type, vm }: ClusterEvent): void {
+  emitted(_machine: Machine, { type, vm }: ClusterEvent): void {
     if (type === 'vm.created' && vm !== undefined) this.#removals.made(vm);
   }
 

@@ -58,7 +58,7 @@ export class RunRecord implements Observer {
     if (counter !== undefined) this.counters[counter] += 1;
   }
 
-  told(_machine: Machine, event: ClusterEvent): void {
+  emitted(_machine: Machine, event: ClusterEvent): void {
     const name = event.vmName;
     if (name === undefined) return;
     const atMs = Math.round(this.#world.nowMs());

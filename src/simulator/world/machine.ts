@@ -64,7 +64,7 @@ export interface Surroundings {
   guestChanged(machine: Machine, guest: VirtualGuest): void;
   misread(machine: Machine, reader: DiskWriter, problem: string): void;
   acknowledged(machine: Machine, writer: DiskWriter, stamp: Stamp, isDurable: boolean): void;
-  told(machine: Machine, event: ClusterEvent): void;
+  emitted(machine: Machine, event: ClusterEvent): void;
   removing(vm: VmId, isUnderWay: () => boolean): void;
   hostRemoved(host: HostId): void;
   daemonFailed(machine: Machine, error: unknown): void;
@@ -232,7 +232,7 @@ export class Machine {
       (host) => {
         if (!process.isAlive) return;
         this.host = { ...host, manager: this.#overheard(host.manager, process) };
-        host.manager.onEvent((event) => this.#world.told(this, event));
+        host.manager.onEvent((event) => this.#world.emitted(this, event));
       },
       (error: unknown) => {
         if (!process.isAlive) return;

@@ -57,7 +57,7 @@ export interface Observer {
   acknowledged?(machine: Machine, writer: DiskWriter, stamp: Stamp, isDurable: boolean): void;
   /** A write came too late on storage that all hosts see: a newer guest had already used the disk. */
   staleWrite?(path: string, problem: string): void;
-  told?(machine: Machine, event: ClusterEvent): void;
+  emitted?(machine: Machine, event: ClusterEvent): void;
   /** A user has asked for the VM to be removed; `isUnderWay` says whether that user still waits for the answer. */
   removing?(vm: VmId, isUnderWay: () => boolean): void;
   hostRemoved?(host: HostId): void;
@@ -248,8 +248,8 @@ export class World implements Surroundings {
     for (const one of this.#observers) one.acknowledged?.(machine, writer, stamp, isDurable);
   }
 
-  told(machine: Machine, event: ClusterEvent): void {
-    for (const one of this.#observers) one.told?.(machine, event);
+  emitted(machine: Machine, event: ClusterEvent): void {
+    for (const one of this.#observers) one.emitted?.(machine, event);
   }
 
   removing(vm: VmId, isUnderWay: () => boolean): void {

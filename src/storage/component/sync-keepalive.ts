@@ -2,7 +2,7 @@
 // others on the device, and a writer evicts a replica that does not respond. Keepalives are sent only while the device
 // makes progress: the timeout is meant for a device that hangs, or needs seconds for a single write.
 
-import { type InLine, Line } from '../../model/linked-list.ts';
+import { LinkedList, type ListNode } from '../../model/linked-list.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { LocalDisk } from '../../ports/disk.ts';
 
@@ -11,7 +11,7 @@ const minWrites = 10;
 /** The interval, as a fraction of the writer's timeout. */
 const intervalPart = 1 / 4;
 
-interface Waiting extends InLine {
+interface Waiting extends ListNode {
   readonly disk: LocalDisk;
   readonly sinceMs: number;
   readonly sendKeepalive: () => void;
@@ -21,7 +21,7 @@ export class SyncKeepalive {
   private readonly clock: Clock;
   private readonly intervalMs: number;
   /** In the order in which they began. */
-  private readonly waiting = new Line<Waiting>();
+  private readonly waiting = new LinkedList<Waiting>();
   /** How many writes each device had completed at the last poll. */
   private ended = new Map<LocalDisk, number | null>();
   private isPolling = false;

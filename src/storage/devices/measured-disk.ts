@@ -1,7 +1,7 @@
 // Wraps a device to observe two things: the latency of a small write plus its sync, and which operations fail. Nothing
 // is written only to be measured; one write is timed at a time.
 
-import { type InLine, Line } from '../../model/linked-list.ts';
+import { LinkedList, type ListNode } from '../../model/linked-list.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { DiskError, DiskFile, LocalDisk } from '../../ports/disk.ts';
 
@@ -27,7 +27,7 @@ class Average {
   }
 }
 
-interface Syncing extends InLine {
+interface Syncing extends ListNode {
   readonly sinceMs: number;
 }
 
@@ -35,7 +35,7 @@ class Watch {
   readonly writes = new Average();
   readonly syncs = new Average();
   /** Syncs that are under way, the oldest first. */
-  readonly syncing = new Line<Syncing>();
+  readonly syncing = new LinkedList<Syncing>();
   /** A write is being timed. */
   isTiming = false;
   readonly clock: Clock;
@@ -46,7 +46,7 @@ class Watch {
     this.onError = onError;
   }
 
-  told(done: Done): Done {
+  reporting(done: Done): Done {
     return (error) => {
       if (error !== null) this.onError(error);
       done(error);
@@ -117,12 +117,12 @@ class MeasuredFile implements DiskFile {
   }
 
   read(offset: number, target: Uint8Array, done: Done): void {
-    this.#file.read(offset, target, this.#watch.told(done));
+    this.#file.read(offset, target, this.#watch.reporting(done));
   }
 
   write(offset: number, chunks: readonly Uint8Array[], done: Done): void {
     const watch = this.#watch;
-    if (watch.isTiming) return this.#file.write(offset, chunks, watch.told(done));
+    if (watch.isTiming) return this.#file.write(offset, chunks, watch.reporting(done));
     watch.isTiming = true;
     const startedAtMs = watch.clock.now();
     this.#file.write(offset, chunks, (error) => {
@@ -134,7 +134,7 @@ class MeasuredFile implements DiskFile {
   }
 
   discard(offset: number, length: number, done: Done): void {
-    this.#file.discard(offset, length, this.#watch.told(done));
+    this.#file.discard(offset, length, this.#watch.reporting(done));
   }
 
   sync(done: Done): void {

@@ -4,7 +4,7 @@ import { expect, it, vi } from 'vitest';
 import { VirtualClock } from '../../../test/support/virtual-clock.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { limits } from '../../model/limits.ts';
-import { Line } from '../../model/linked-list.ts';
+import { LinkedList } from '../../model/linked-list.ts';
 import { RegionSet } from '../block/region-set.ts';
 import { Mirror } from './mirror.ts';
 import type { Replica } from './replica.ts';
@@ -56,7 +56,7 @@ it('opens any number of regions where no copy is behind', () => {
 
 it('closes many regions without comparing each with all others', () => {
   const { mirror, flushed } = alone();
-  const compared = vi.spyOn(Line.prototype, 'after');
+  const compared = vi.spyOn(LinkedList.prototype, 'after');
   const scattered = Array.from({ length: 1000 }, (_, index) => 3 * index);
   mirror.reconcile(RegionSet.of(scattered), [], () => {});
   flushed();

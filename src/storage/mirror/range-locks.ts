@@ -1,9 +1,9 @@
 // Locks ranges of a stripe, so that overlapping requests go one after the other, in their order of arrival. Otherwise
 // the replicas would end up with different bytes. Reads share a range; writes and resyncs lock it exclusively.
 
-import { type InLine, Line } from '../../model/linked-list.ts';
+import { LinkedList, type ListNode } from '../../model/linked-list.ts';
 
-interface Waiting extends InLine {
+interface Waiting extends ListNode {
   readonly from: number;
   readonly to: number;
   readonly exclusive: boolean;
@@ -23,7 +23,7 @@ export interface RangeLocks {
 
 export function createRangeLocks(): RangeLocks {
   /** Active and waiting requests, in their order of arrival. */
-  const queue = new Line<Waiting>();
+  const queue = new LinkedList<Waiting>();
 
   function conflicts(a: Waiting, b: Waiting): boolean {
     return (a.exclusive || b.exclusive) && a.from < b.to && b.from < a.to;

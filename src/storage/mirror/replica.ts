@@ -7,7 +7,7 @@
 
 import type { HoldfastError } from '../../model/errors.ts';
 import { limits, type Timings } from '../../model/limits.ts';
-import { type InLine, Line } from '../../model/linked-list.ts';
+import { LinkedList, type ListNode } from '../../model/linked-list.ts';
 import type { Component, Fence } from '../../model/record.ts';
 import { noPayload } from '../../peer/frame.ts';
 import type { Peer } from '../../peer/peer.ts';
@@ -38,7 +38,7 @@ type FieldsOf<Type extends OperationType> = Type extends unknown
   ? Omit<ComponentMessages[Type]['request'], 'component' | 'token'>
   : never;
 
-interface Operation extends InLine {
+interface Operation extends ListNode {
   readonly type: OperationType;
   fields: FieldsOf<OperationType>;
   readonly bytes: Uint8Array;
@@ -79,7 +79,7 @@ export class Replica {
   private hasFailedSync = false;
   private token = '';
   private incarnation: string | null = null;
-  private readonly outstanding = new Line<Operation>();
+  private readonly outstanding = new LinkedList<Operation>();
   /** Starts at 1, which stands for everything that was written before the disk was opened. */
   private acknowledgedWrites = 1;
   private flushedWrites = 0;
