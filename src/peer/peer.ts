@@ -15,7 +15,7 @@ import { Links } from './links.ts';
 import { noReply, replyTo } from './replies.ts';
 import { Requests } from './requests.ts';
 
-export type { Done, Handler, Peer, Reply } from './api.ts';
+export type { Done, Peer, Reply } from './api.ts';
 
 export function createPeer(options: {
   readonly self: HostId;
