@@ -1,7 +1,7 @@
 // Garbage collection of tombstones, once nothing is left that could resurrect their objects. Periodically one host asks
 // all members which of the old tombstones they know and no longer need. All members drop what all of them confirm. A
 // member that misses this syncs its tombstones to the others again, and a later round collects them.
-// docs/internals/protocols/register.md, "Tombstones go", explains why no live record comes back.
+// docs/internals/protocols/register.md, "Tombstones", explains why no live record comes back.
 
 import { compareBallots } from '../../model/ballot.ts';
 import { HoldfastError } from '../../model/errors.ts';

@@ -1,5 +1,5 @@
 // Online layout change: fills a target layout beside the current one, and switches to it with one change of the record
-// (docs/internals/protocols/policy.md, "Another striping"). Until then it can be aborted at any time.
+// (docs/internals/protocols/policy.md, "Restriping"). Until then it can be aborted at any time.
 
 import { asHoldfastError, isError } from '../../model/errors.ts';
 import { type Blueprint, components } from '../../model/record.ts';

@@ -1,5 +1,5 @@
-// The target layout that is being filled to replace a disk's current one (docs/internals/protocols/policy.md, "Another
-// striping"). Its replicas get every write from the moment they are opened; existing data is copied to them region by
+// The target layout that is being filled to replace a disk's current one (docs/internals/protocols/policy.md,
+// "Restriping"). Its replicas get every write from the moment they are opened; existing data is copied to them region by
 // region. Nobody reads them, and they are not in sync until the record says so. On any fault the change is aborted, and
 // only time is lost.
 
