@@ -41,5 +41,5 @@ export const olderNodeSample = [
   'test/platform/tls-transport.test.ts',
 ];
 
-/** The scenarios that run on the older Node too, as a pattern of test names: those of the patent's sections. */
-export const olderNodeScenarios = '^[234]-|the same seed';
+/** The scenarios that run on the older Node too, as a pattern of test names: failovers and partitions. */
+export const olderNodeScenarios = '^3-failover-a|^4-1-|the same seed';

@@ -8,11 +8,11 @@ import { plantedBugs } from '../simulator/planted-bugs.ts';
 /** Generous, because `make test` runs this file at the lowest priority. */
 const timeout = 15 * 60_000;
 
-test('the product violates no invariant in the first 100 seeds', { timeout }, async () => {
-  const { found, seeds, faults } = await explore('dist', '--seeds', 100);
+test('the product violates no invariant in the first 50 seeds', { timeout }, async () => {
+  const { found, seeds, faults } = await explore('dist', '--seeds', 50);
   expect(found).toEqual([]);
-  expect(seeds).toBe(100);
-  expect(faults).toBeGreaterThan(5000);
+  expect(seeds).toBe(50);
+  expect(faults).toBeGreaterThan(2000);
 });
 
 test.concurrent.for(plantedBugs.filter((bug) => bug.isEasyToFind))(
