@@ -48,7 +48,7 @@ export function eventsPage(): string {
 
 const exitMeanings: Readonly<Record<keyof typeof exitStatus, string>> = {
   done: 'Success.',
-  failed: 'The operation failed or was interrupted.',
+  failed: 'The operation failed or was interrupted, or `cluster status --check` found a warning.',
   wrongUsage:
     'The command line, or an input file that it names, is invalid. An invalid host configuration gives 1.',
 };

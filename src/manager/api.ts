@@ -14,6 +14,7 @@ import type { HostCapabilities } from '../model/vm/capabilities.ts';
 import type { CloudInit } from '../model/vm/cloud-init.ts';
 import type { DiskFormat } from '../model/vm/path-disk.ts';
 import type { Boot, BootDevice, HaRules, VmSpec } from '../model/vm/vm.ts';
+import type { Warning } from '../model/warnings.ts';
 import type { DeviceView, ObjectView, VmPlacement } from '../storage/api/storage.ts';
 import type { Consoles } from './console/consoles.ts';
 import type { DiskService, DiskServiceRequest } from './disk/export.ts';
@@ -59,8 +60,15 @@ export interface ClusterStatus {
   readonly master: HostId | null;
   readonly accelerator: string;
   readonly hosts: readonly HostInfo[];
-  readonly vms: { readonly total: number; readonly running: number; readonly protected: number };
+  readonly vms: {
+    readonly total: number;
+    readonly running: number;
+    readonly protected: number;
+    readonly degraded: number;
+  };
   readonly waiting: readonly Waiting[];
+  /** What needs attention; empty if the cluster is healthy. */
+  readonly warnings: readonly Warning[];
 }
 
 /** A new disk object (`sizeBytes`), or what exists at `path` on each host. */

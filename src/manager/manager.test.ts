@@ -30,7 +30,10 @@ it('asks HA once for the list of all VMs, and not for each of them', () => {
   };
   const manager = createManager({
     peer: { self: host, on() {} } as unknown as Peer,
-    storage: { vms: () => vms as unknown as VmView[] } as Storage,
+    storage: {
+      vms: () => vms as unknown as VmView[],
+      redundancy: () => ({ state: 'redundant', tolerates: 1, text: null }),
+    } as Pick<Storage, 'vms' | 'redundancy'>,
     ha: ha as unknown as Ha,
     runner: { onUnrecorded() {} },
     diskServices: { servedBy: () => null },

@@ -7,6 +7,7 @@ import type { StorageHostView, StorageInventory } from '../storage/api/storage.t
 import type { ClusterStatus, HostInfo, Manager } from './api.ts';
 import type { Upgrade } from './settings/upgrade.ts';
 import type { VmViews } from './vm/views.ts';
+import { clusterWarnings } from './warnings/warnings.ts';
 
 export function createStatus(options: {
   readonly self: HostId;
@@ -56,7 +57,7 @@ export function createStatus(options: {
 
   function status(): ClusterStatus {
     const vms = views.infos();
-    return {
+    const status = {
       cluster: options.cluster,
       answeredBy: self,
       master: ha.master(),
@@ -66,9 +67,11 @@ export function createStatus(options: {
         total: vms.length,
         running: vms.filter((vm) => vm.power === 'running').length,
         protected: vms.filter((vm) => vm.protection.status === 'protected').length,
+        degraded: vms.filter((vm) => vm.redundancy.state === 'degraded').length,
       },
       waiting: ha.waiting(),
     };
+    return { ...status, warnings: clusterWarnings({ status, vms }) };
   }
 
   return { status, hosts };

@@ -68,4 +68,6 @@ export type ProtectionStatus =
   /** Something is not recorded yet: that a running VM is to be protected, or that a VM was powered off. */
   | { readonly status: 'pending'; readonly reason: string }
   | { readonly status: 'protected' }
-  | { readonly status: 'unprotected'; readonly reason: string };
+  | { readonly status: 'unprotected'; readonly reason: string }
+  /** This host cannot read the VM's protection state. */
+  | { readonly status: 'unknown'; readonly reason: string };

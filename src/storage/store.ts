@@ -45,6 +45,7 @@ export async function createStore(options: StoreOptions): Promise<Store> {
     ...accessApi(parts),
     ...disksApi(parts),
     ...inventoryApi(parts),
+    redundancy: (vm) => parts.vmViews.redundancy(requireVm(parts.directory, vm, parts.self)),
     ...lifecycle(parts),
   };
 }

@@ -586,6 +586,32 @@ describe('cluster and hosts', () => {
     });
   });
 
+  it('status --check fails while there is a warning that is not ignored', async () => {
+    expect((await cli('cluster', 'status', '--check')).status).toBe(0);
+    manager.warnings = [{ code: 'host-down', text: 'host-2 is down', fix: 'Bring it back.' }];
+    expect((await cli('cluster', 'status')).status).toBe(0);
+    const checked = await cli('cluster', 'status', '--check');
+    expect(checked).toMatchObject({ status: 1, err: '' });
+    expect(checked.out).toContain('\nwarning host-down: host-2 is down\n  Bring it back.\n');
+    const ignoring = async (codes: string) =>
+      (await cli('cluster', 'status', '--check', '--ignore', codes)).status;
+    expect(await ignoring('vm-degraded,host-down')).toBe(0);
+    expect(await ignoring('vm-degraded')).toBe(1);
+    expect(await ignoring('host-dwon')).toBe(2);
+  });
+
+  it.each([
+    ['degraded', 'degraded'],
+    ['none', 'not redundant'],
+  ] as const)('a protected VM whose redundancy is %s does not look safe', async (state, word) => {
+    const redundancy = { state, tolerates: 0, text: 'losing host-1 would lose its data' };
+    const protection = { status: 'protected' } as const;
+    manager.known.set('web', { ...manager.add('web'), protection, redundancy });
+    const said = `${word}: ${redundancy.text}`;
+    expect((await cli('vm', 'list')).out).toMatch(new RegExp(`protected, ${word} .* ${said}\n`));
+    expect((await cli('vm', 'show', 'web')).out).toMatch(new RegExp(`Redundancy +${said}\n`));
+  });
+
   it('show one host with its devices', async () => {
     const { out } = await cli('host', 'show', 'host-1');
     expect(out).toMatch(/^State +master$/m);

@@ -22,6 +22,7 @@ import { componentId, epoch, hostId, objectId, storeId, term, vmId } from '../..
 import { timings } from '../../src/model/limits.ts';
 import { defaultPolicy } from '../../src/model/policy.ts';
 import type { VmRecovery } from '../../src/model/recovery.ts';
+import type { Warning } from '../../src/model/warnings.ts';
 import type { Log } from '../../src/ports/log.ts';
 
 export const silentLog: Log = {
@@ -41,6 +42,7 @@ export class FakeManager implements Manager {
   readonly known = new Map<string, VmInfo>();
   /** What the next command is answered with instead. */
   failure: Error | null = null;
+  warnings: Warning[] = [];
   /** How long a command takes. */
   delayMs = 0;
 
@@ -55,7 +57,8 @@ export class FakeManager implements Manager {
       master: hostId('host-1'),
       accelerator: 'tcg',
       hosts: this.hosts(),
-      vms: { total: this.known.size, running: 0, protected: 0 },
+      vms: { total: this.known.size, running: 0, protected: 0, degraded: 0 },
+      warnings: this.warnings,
       waiting: [
         { vm: vmId('b'), name: 'vm-b', reason: 'storage', text: 'disk0 of vm-b lacks host-3.' },
       ],
@@ -309,6 +312,7 @@ export class FakeManager implements Manager {
       ready: false,
       protection: { status: 'unprotected', reason: 'it is switched off' },
       accessible: true,
+      redundancy: { state: 'redundant', tolerates: 1, text: null },
       spec: {
         name,
         cpus: request?.cpus ?? 1,

@@ -67,6 +67,12 @@ export const HostInfoSchema = closed({
   devices: field(Type.Array(Device), 'Its devices, the main one first.'),
 });
 
+const Warning = closed({
+  code: text('The kind of warning. Scripts should branch on this; later releases add codes.'),
+  text: text('What is wrong. The wording may change between releases.'),
+  fix: text('What to do, with the command.'),
+});
+
 export const ClusterStatusSchema = closed({
   cluster: text('Name of the cluster.'),
   answeredBy: text('The host whose view this is.'),
@@ -78,6 +84,7 @@ export const ClusterStatusSchema = closed({
       total: integer('All VMs.'),
       running: integer('VMs that run.'),
       protected: integer('VMs that HA would restart.'),
+      degraded: integer('VMs that survive fewer failures than their policies say.'),
     }),
     'Numbers of VMs.',
   ),
@@ -95,6 +102,7 @@ export const ClusterStatusSchema = closed({
     ),
     'Protected VMs that HA cannot restart yet.',
   ),
+  warnings: field(Type.Array(Warning), 'What needs attention; empty if the cluster is healthy.'),
 });
 
 const step = (meaning: string) => field(nullable(Type.Number()), meaning);
@@ -131,6 +139,7 @@ export const TokenSchema = closed({ token: text('For `holdfast host join`.') });
 
 export type HostReply = DeepReadonly<Static<typeof HostInfoSchema>>;
 export type ClusterReply = DeepReadonly<Static<typeof ClusterStatusSchema>>;
+export type WarningReply = DeepReadonly<Static<typeof Warning>>;
 export type RecoveryReply = DeepReadonly<Static<typeof VmRecoverySchema>>;
 export type EventReply = DeepReadonly<Static<typeof ClusterEventSchema>>;
 export type TokenReply = DeepReadonly<Static<typeof TokenSchema>>;

@@ -2,6 +2,7 @@
 // manager's.
 
 import { type Static, Type } from 'typebox';
+import { redundancyStates } from '../../model/redundancy.ts';
 import {
   boolean,
   closed,
@@ -29,7 +30,17 @@ const ProtectionStatus = Type.Union([
   }),
   closed({ status: Type.Literal('protected') }),
   closed({ status: Type.Literal('unprotected'), reason: Type.String() }),
+  closed({ status: Type.Literal('unknown'), reason: Type.String() }),
 ]);
+
+const Redundancy = closed({
+  state: field(
+    Type.Enum([...redundancyStates]),
+    '`degraded`: it survives fewer failures than its policies say. `none`: a policy tolerates no failure.',
+  ),
+  tolerates: integer('Number of further host failures that it survives.'),
+  text: textOrNull('What is missing, and what one more failure would cost.'),
+});
 
 const DiskSpec = Type.Union([
   closed({
@@ -77,6 +88,7 @@ export const VmInfoSchema = closed({
   ready: boolean('Whether its guest sends heartbeats.'),
   protection: field(ProtectionStatus, 'Whether HA would restart it now.'),
   accessible: boolean('Whether the objects that it requires are accessible.'),
+  redundancy: field(Redundancy, 'How safe its objects are, as the answering host sees them.'),
   spec: field(VmSpecSchema, 'Its definition, with pending changes applied.'),
   epoch: integer("Epoch of the VM's lock; it grows with each new holder."),
   note: textOrNull('What else there is to know, such as why it does not run.'),

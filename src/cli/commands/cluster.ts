@@ -1,10 +1,14 @@
 // `holdfast cluster init|status`.
 
-import { Command } from '@commander-js/extra-typings';
+import { Command, InvalidArgumentError } from '@commander-js/extra-typings';
+import type { ClusterReply } from '../../api/schema/cluster.ts';
 import { initCluster } from '../../daemon/cluster-init.ts';
+import { HoldfastError } from '../../model/errors.ts';
+import { warningCodes } from '../../model/warnings.ts';
 import { plainName } from '../shell/arguments.ts';
 import { builtInGuestSettings } from '../shell/built-in-guest.ts';
 import type { OpenSession } from '../shell/command.ts';
+import { AlreadyReported, UsageError } from '../shell/failure.ts';
 import { examples, note } from '../shell/help.ts';
 import { clusterText } from '../views/host.ts';
 import { newHostOptions, nextSteps } from './new-host.ts';
@@ -58,13 +62,38 @@ export function clusterCommands(open: OpenSession): Command {
 
   cluster
     .command('status')
-    .description('Show the master, the hosts, and the VMs that wait for a restart')
-    .addHelpText('after', examples('holdfast cluster status'))
-    .action(async (_options, command) => {
+    .description('Show the master, the hosts, and what needs attention')
+    .option('--check', 'exit with status 1 if there is a warning')
+    .option('--ignore <codes>', 'warnings that --check accepts, separated by commas', knownCodes)
+    .addHelpText(
+      'after',
+      examples(
+        'holdfast cluster status',
+        'holdfast cluster status --check --ignore vm-not-redundant',
+      ),
+    )
+    .action(async ({ check, ignore }, command) => {
+      if (ignore !== undefined && check !== true) throw new UsageError('--ignore needs --check.');
       const session = open(command);
       const status = await (await session.client()).cluster();
       session.print(status, () => clusterText(session.io, status));
+      if (check === true) assertHealthy(status, ignore ?? []);
     });
   cluster.addCommand(upgradeCommands(open));
   return cluster;
+}
+
+function knownCodes(text: string): string[] {
+  const codes = text.split(',');
+  const unknown = codes.find((code) => !warningCodes.some((known) => known === code));
+  if (unknown === undefined) return codes;
+  throw new InvalidArgumentError(`"${unknown}" is not one of ${warningCodes.join(', ')}.`);
+}
+
+function assertHealthy({ warnings, answeredBy }: ClusterReply, ignored: readonly string[]): void {
+  if (warnings === undefined) {
+    const text = `The daemon of ${answeredBy} runs a release that reports no warnings`;
+    throw new HoldfastError('upgrade-required', text, { todo: `Upgrade ${answeredBy}.` });
+  }
+  if (warnings.some(({ code }) => !ignored.includes(code))) throw new AlreadyReported();
 }

@@ -4,6 +4,7 @@ import type { ClusterReply, HostReply } from '../../api/schema/cluster.ts';
 import { roundSize } from '../../model/quantities.ts';
 import type { Io } from '../shell/io.ts';
 import { columns, pairs } from '../shell/tables.ts';
+import { warningsText } from './warnings.ts';
 
 export function hostTable(io: Io, hosts: readonly HostReply[]): string {
   if (hosts.length === 0) return 'No host is known.\n';
@@ -88,13 +89,14 @@ function capabilityRows({ capabilities }: HostReply): [string, string][] {
 }
 
 export function clusterText(io: Io, cluster: ClusterReply): string {
-  const { vms } = cluster;
+  const { vms, warnings = [] } = cluster; // an older daemon sends no warnings
+  const degraded = vms.degraded > 0 ? `, ${io.style('yellow', `${vms.degraded} degraded`)}` : '';
   const overview = pairs(io, [
     ['Cluster', cluster.cluster],
     ['Answered by', cluster.answeredBy],
     ['Master', cluster.master ?? io.style('red', 'none')],
     ['Accelerator', cluster.accelerator],
-    ['VMs', `${vms.total}: ${vms.running} running, ${vms.protected} protected`],
+    ['VMs', `${vms.total}: ${vms.running} running, ${vms.protected} protected${degraded}`],
   ]);
   const waiting =
     cluster.waiting.length === 0
@@ -104,7 +106,8 @@ export function clusterText(io: Io, cluster: ClusterReply): string {
           ['WAITING', 'FOR', 'REASON'],
           cluster.waiting.map((vm) => [vm.name, vm.reason, vm.text]),
         )}`;
-  return `${overview}\n${hostTable(io, cluster.hosts)}${waiting}`;
+  const attention = warnings.length === 0 ? '' : `\n${warningsText(io, warnings)}`;
+  return `${overview}\n${hostTable(io, cluster.hosts)}${waiting}${attention}`;
 }
 
 function problemText(io: Io, host: HostReply): string {

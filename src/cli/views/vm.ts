@@ -24,7 +24,7 @@ export function vmTable(io: Io, vms: readonly VmReply[]): string {
         .map((disk) => ('path' in disk ? disk.path : roundSize(disk.sizeBytes)))
         .join(' + '),
       vm.addresses?.slice(0, 2).join(',') || '-',
-      vm.note ?? (vm.pending?.length ? 'changes pending until its next start' : ''),
+      noteText(vm),
     ]),
   );
 }
@@ -39,6 +39,7 @@ export function vmText(io: Io, vm: VmDetailReply): string {
     ['Ready', vm.ready ? 'yes' : 'no'],
     ['Protection', protectionText(io, vm)],
     ['Accessible', vm.accessible ? 'yes' : io.style('red', 'no')],
+    ...redundancyRows(vm),
     ['Lock epoch', vm.epoch],
     ['CPUs', spec.cpus],
     ['Memory', roundSize(spec.memoryBytes)],
@@ -101,11 +102,38 @@ function powerText(io: Io, vm: VmReply): string {
   return vm.power === 'off' ? vm.power : io.style('yellow', vm.power);
 }
 
-function protectionText(io: Io, { protection, note }: VmReply): string {
-  if (protection.status === 'protected') return io.style('green', 'protected');
+/** The word for a VM whose objects are accessible, but not safe; else null. An older daemon reports no redundancy. */
+function exposure({ redundancy }: VmReply): string | null {
+  if (redundancy?.state === 'degraded') return 'degraded';
+  return redundancy?.state === 'none' ? 'not redundant' : null;
+}
+
+function noteText(vm: VmReply): string {
+  const word = exposure(vm);
+  const pending = vm.pending?.length ? 'changes pending until its next start' : null;
+  const notes = [vm.note ?? pending, word === null ? null : `${word}: ${vm.redundancy.text}`];
+  return notes.filter((note) => note !== null).join('; ');
+}
+
+function redundancyRows(vm: VmReply): [string, string][] {
+  const word = exposure(vm);
+  if (word !== null) return [['Redundancy', `${word}: ${vm.redundancy.text}`]];
+  if (vm.redundancy?.state !== 'redundant') return [];
+  const { tolerates } = vm.redundancy;
+  return [['Redundancy', `survives ${tolerates} host ${tolerates === 1 ? 'failure' : 'failures'}`]];
+}
+
+function protectionText(io: Io, vm: VmReply): string {
+  const { protection, note } = vm;
+  if (protection.status === 'protected') {
+    const word = exposure(vm);
+    return word === null
+      ? io.style('green', 'protected')
+      : io.style('yellow', `protected, ${word}`);
+  }
   const { status, reason } = protection;
   const text = reason === note ? status : `${status}: ${reason}`; // the note is printed beside it
-  return status === 'pending' ? io.style('yellow', text) : text;
+  return status === 'unprotected' ? text : io.style('yellow', text);
 }
 
 type Restart = NonNullable<VmDetailReply['restart']>;

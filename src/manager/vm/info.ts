@@ -2,6 +2,7 @@
 
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { ProtectionStatus } from '../../model/protection.ts';
+import type { Redundancy } from '../../model/redundancy.ts';
 import type { PowerState, VmSpec } from '../../model/vm/vm.ts';
 
 export interface VmInfo {
@@ -13,6 +14,7 @@ export interface VmInfo {
   readonly ready: boolean;
   readonly protection: ProtectionStatus;
   readonly accessible: boolean;
+  readonly redundancy: Redundancy;
   readonly spec: VmSpec;
   readonly epoch: number;
   /** Why the VM does not run although it should, or what its objects lack; null if it is healthy. */

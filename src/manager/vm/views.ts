@@ -11,6 +11,7 @@ import type {
   Accessibility,
   StorageAccess,
   StorageCatalog,
+  StorageRedundancy,
   VmView,
 } from '../../storage/api/storage.ts';
 import type { DiskServices } from '../disk/export.ts';
@@ -45,7 +46,7 @@ export interface VmViews {
 }
 
 export function createVmViews(options: {
-  readonly storage: StorageAccess & StorageCatalog;
+  readonly storage: StorageAccess & StorageCatalog & StorageRedundancy;
   readonly ha: Ha;
   readonly diskServices: DiskServices;
   readonly timings: Timings;
@@ -111,6 +112,7 @@ export function createVmViews(options: {
       ready: at?.guest.ready ?? false,
       protection: protectionOf(view, at, served !== null),
       accessible: view.accessible.accessible,
+      redundancy: storage.redundancy(view.vm),
       spec: view.spec,
       epoch: view.lock.epoch,
       note: noteOf(view, at, now, served),
@@ -123,7 +125,11 @@ export function createVmViews(options: {
   function protectionOf(view: VmView, at: Place | null, isServed: boolean): ProtectionStatus {
     if (at === null && isServed) return { status: 'unprotected', reason: 'it is powered off' };
     const reason = view.spec.protected ? unrecorded(view, at) : null;
-    return reason === null ? ha.protectionStatus(view.vm) : { status: 'pending', reason };
+    if (reason !== null) return { status: 'pending', reason };
+    const known = ha.protectionStatus(view.vm);
+    // The protection state is in the same record as the lock.
+    const isUnknown = known.status === 'unprotected' && view.spec.protected && !isLockKnown(view);
+    return isUnknown ? { status: 'unknown', reason: known.reason } : known;
   }
 
   /** Describes a power-off that cannot be recorded at present; null if there is none. */

@@ -1,4 +1,4 @@
-// The object store as the modules above it see it: the sum of six parts. A module that needs only some of the parts
+// The object store as the modules above it see it: the sum of seven parts. A module that needs only some of the parts
 // depends on those. This file is the one entry to all of their types.
 
 import type { StorageAccess } from './access.ts';
@@ -7,6 +7,7 @@ import type { StorageDisks } from './disks.ts';
 import type { StorageInventory } from './inventory.ts';
 import type { StorageLocks } from './locks.ts';
 import type { StorageMetadata } from './metadata.ts';
+import type { StorageRedundancy } from './redundancy.ts';
 
 export type * from './access.ts';
 export type * from './catalog.ts';
@@ -14,6 +15,7 @@ export type * from './disks.ts';
 export type * from './inventory.ts';
 export type * from './locks.ts';
 export type * from './metadata.ts';
+export type * from './redundancy.ts';
 
 export interface Storage
   extends StorageCatalog,
@@ -21,4 +23,5 @@ export interface Storage
     StorageLocks,
     StorageAccess,
     StorageDisks,
-    StorageInventory {}
+    StorageInventory,
+    StorageRedundancy {}

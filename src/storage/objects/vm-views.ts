@@ -3,6 +3,7 @@
 
 import type { VmId } from '../../model/ids.ts';
 import type { Lock, NamespaceRecord } from '../../model/record.ts';
+import type { Redundancy } from '../../model/redundancy.ts';
 import { specOf, type VmSpec } from '../../model/vm/vm.ts';
 import type { Accessibility, AccessScope } from '../api/access.ts';
 import type { VmView } from '../api/catalog.ts';
@@ -15,6 +16,7 @@ import {
 } from '../directory/accessibility.ts';
 import type { AccessibleVms } from '../directory/accessible-vms.ts';
 import type { Directory } from '../directory/directory.ts';
+import { vmRedundancy } from '../directory/redundancy.ts';
 import { detachedDisks } from './optional-disks.ts';
 import { activeSpec } from './spec-change.ts';
 
@@ -42,6 +44,10 @@ export class VmViews {
     const records = this.#directory.namespaces();
     const accessibilityOf = this.accessibilityAmong(records);
     return records.map((record) => this.#view(record, accessibilityOf(record)));
+  }
+
+  redundancy(record: NamespaceRecord): Redundancy {
+    return vmRedundancy(this.#directory, record, this.#isReachable);
   }
 
   /** The accessibility of these VMs, or of all. */

@@ -1,0 +1,11 @@
+// The warnings of the cluster status as text.
+
+import type { WarningReply } from '../../api/schema/cluster.ts';
+import type { Io } from '../shell/io.ts';
+
+/** Each warning has a line with its code, and an indented line with its fix. */
+export function warningsText(io: Io, warnings: readonly WarningReply[]): string {
+  return warnings
+    .map(({ code, text, fix }) => `${io.style('yellow', `warning ${code}`)}: ${text}\n  ${fix}\n`)
+    .join('');
+}

@@ -1,0 +1,74 @@
+// Warnings about hosts, their networks and their devices.
+
+import type { HostId } from '../../model/ids.ts';
+import { roundSize } from '../../model/quantities.ts';
+import type { Warning } from '../../model/warnings.ts';
+import type { ClusterStatus, HostInfo } from '../api.ts';
+
+export function hostWarnings({
+  master,
+  answeredBy,
+  hosts,
+}: Pick<ClusterStatus, 'master' | 'answeredBy' | 'hosts'>): Warning[] {
+  const warnings = hosts.flatMap((host) =>
+    // What a host reported before it went down is out of date.
+    isDown(host)
+      ? [down(host, answeredBy)]
+      : [...partitioned(host, answeredBy), ...devices(host), ...emulating(host)],
+  );
+  if (master !== null) return warnings;
+  const text = 'No HA master is elected, so no VM is restarted';
+  const fix = 'If this lasts, check the HA network; `holdfast events` shows the elections.';
+  return [{ code: 'no-master', text, fix }, ...warnings];
+}
+
+function isDown({ state, storage }: HostInfo): boolean {
+  return (state === 'hostDown' || state === 'unknown') && storage === 'unreachable';
+}
+
+function down({ name }: HostInfo, self: HostId): Warning {
+  return {
+    code: 'host-down',
+    text: `${name} does not answer ${self} on either network`,
+    fix: `Bring it back. If it is lost permanently: \`holdfast host remove ${name}\`.`,
+  };
+}
+
+function partitioned({ name, state, storage }: HostInfo, self: HostId): Warning[] {
+  const fix = `Repair the network; \`holdfast host list\` on ${name} shows what it reaches.`;
+  const code = 'host-partitioned';
+  if (storage === 'unreachable') {
+    return [{ code, text: `${name} does not answer ${self} on the storage network`, fix }];
+  }
+  if (state === 'master' || state === 'connectedToMaster' || state === 'election') return [];
+  return [{ code, text: `${name} is not connected to the HA master (${state})`, fix }];
+}
+
+function devices(host: HostInfo): Warning[] {
+  const { name, storage, problem } = host;
+  if (storage === 'failed') {
+    const text = `The store of ${name} has failed${problem === null ? '' : `: ${problem}`}`;
+    const fix =
+      'Repair or replace its main device; `holdfast object list --problems` shows the effect.';
+    return [{ code: 'store-failed', text, fix }];
+  }
+  return host.devices.flatMap((device): Warning[] => {
+    const which = `Device ${device.name} of ${name}`;
+    if (device.problem !== null) {
+      const fix = `Repair or replace it; \`holdfast host show ${name}\` shows its components.`;
+      return [{ code: 'device-failed', text: `${which} has failed: ${device.problem}`, fix }];
+    }
+    if (device.fill === 'ok') return [];
+    const state = device.fill === 'full' ? 'full and takes no new objects' : 'nearly full';
+    const text = `${which} is ${state}: ${roundSize(device.freeBytes)} free`;
+    const fix = 'Add a device with `holdfast host add-device`, or remove VMs.';
+    return [{ code: 'device-full', text, fix }];
+  });
+}
+
+function emulating({ name, capabilities }: HostInfo): Warning[] {
+  const reason = capabilities?.fallbackReason;
+  if (reason === undefined) return [];
+  const fix = 'Enable KVM there, or set `hypervisor.accelerator: tcg`, and restart its daemon.';
+  return [{ code: 'host-emulating', text: `${name} emulates its guests: ${reason}`, fix }];
+}

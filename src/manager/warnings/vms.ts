@@ -1,0 +1,54 @@
+// Warnings about VMs. One failed host degrades hundreds of them, so only the first few of each code are listed.
+
+import type { Waiting } from '../../ha/api.ts';
+import { type Warning, type WarningCode, warningCodes } from '../../model/warnings.ts';
+import type { VmInfo } from '../api.ts';
+
+export const maxVmsPerCode = 5;
+
+export function vmWarnings(vms: readonly VmInfo[], waiting: readonly Waiting[]): Warning[] {
+  const reasons = new Map(waiting.map(({ vm, text }) => [vm, text]));
+  const all = vms
+    .map((vm) => ({ vm, warnings: [...ofGuest(vm, reasons.get(vm.id)), ...ofObjects(vm)] }))
+    .filter(({ warnings }) => warnings.length > 0)
+    .sort((a, b) => mostExposedFirst(a.vm, b.vm))
+    .flatMap(({ warnings }) => warnings);
+  return warningCodes.flatMap((code) => firstFew(code, all));
+}
+
+function mostExposedFirst(a: VmInfo, b: VmInfo): number {
+  return a.redundancy.tolerates - b.redundancy.tolerates || (a.name < b.name ? -1 : 1);
+}
+
+function firstFew(code: WarningCode, all: readonly Warning[]): Warning[] {
+  const warnings = all.filter((warning) => warning.code === code);
+  if (warnings.length <= maxVmsPerCode + 1) return warnings;
+  const text = `The same holds for ${warnings.length - maxVmsPerCode} more VMs`;
+  const rest = { code, text, fix: '`holdfast vm list` shows all of them.' };
+  return [...warnings.slice(0, maxVmsPerCode), rest];
+}
+
+function ofGuest({ name, power, host }: VmInfo, waitsFor: string | undefined): Warning[] {
+  if (waitsFor !== undefined) {
+    const fix = `Provide what it waits for, or give up its restart: \`holdfast vm stop ${name}\`.`;
+    return [{ code: 'vm-waiting', text: `HA cannot restart VM ${name} yet: ${waitsFor}`, fix }];
+  }
+  if (power !== 'paused') return [];
+  const fix = `Restore the storage network of ${host}; \`holdfast events\` there shows the cause.`;
+  return [{ code: 'vm-paused', text: `VM ${name} is paused on ${host}`, fix }];
+}
+
+function ofObjects({ name, spec, redundancy: { state, text } }: VmInfo): Warning[] {
+  if (state === 'inaccessible') {
+    const fix = `Bring back the missing hosts; \`holdfast vm show ${name}\` lists its objects.`;
+    return [{ code: 'vm-inaccessible', text: `VM ${name} is inaccessible: ${text}`, fix }];
+  }
+  if (state === 'degraded') {
+    const fix = `Bring back what is missing, or wait for the repair: \`holdfast object list --problems\`.`;
+    return [{ code: 'vm-degraded', text: `VM ${name} is degraded: ${text}`, fix }];
+  }
+  // Without HA, a single replica is a choice. With HA, it breaks the promise of a restart.
+  if (state !== 'none' || !spec.protected) return [];
+  const fix = `Use \`holdfast disk set-policy ${name}/DISK mirror\`, or accept it: \`holdfast vm set ${name} --protected no\`.`;
+  return [{ code: 'vm-not-redundant', text: `VM ${name} is not redundant: ${text}`, fix }];
+}

@@ -1,0 +1,22 @@
+// Collects the warnings of the cluster status. Each source is a pure function of what the answering host knows, so a
+// warning ends when its cause does, and nothing is stored.
+
+import type { Warning } from '../../model/warnings.ts';
+import type { ClusterStatus, VmInfo } from '../api.ts';
+import { hostWarnings } from './hosts.ts';
+import { vmWarnings } from './vms.ts';
+
+export interface ClusterFacts {
+  readonly status: Omit<ClusterStatus, 'warnings'>;
+  readonly vms: readonly VmInfo[];
+}
+
+/** Causes come before their effects. */
+const sources: readonly ((facts: ClusterFacts) => Warning[])[] = [
+  ({ status }) => hostWarnings(status),
+  ({ status, vms }) => vmWarnings(vms, status.waiting),
+];
+
+export function clusterWarnings(facts: ClusterFacts): Warning[] {
+  return sources.flatMap((source) => source(facts));
+}

@@ -1,0 +1,27 @@
+// The warnings of the cluster status: conditions that last, and that need an administrator's attention. Scripts branch
+// on a warning's `code`; people read its text and its fix. docs/operating/monitoring.md explains each code.
+
+export const warningCodes = [
+  'no-master',
+  'host-down',
+  'host-partitioned',
+  'host-emulating',
+  'store-failed',
+  'device-failed',
+  'device-full',
+  'vm-inaccessible',
+  'vm-waiting',
+  'vm-paused',
+  'vm-degraded',
+  'vm-not-redundant',
+] as const;
+
+export type WarningCode = (typeof warningCodes)[number];
+
+export interface Warning {
+  readonly code: WarningCode;
+  /** What is wrong, and with which host, device or VM. */
+  readonly text: string;
+  /** What to do, with the command in backticks. */
+  readonly fix: string;
+}

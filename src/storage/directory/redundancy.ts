@@ -1,0 +1,92 @@
+// How many more host failures a VM's objects survive. An object needs a majority of each group of its voters and an
+// in-sync replica of each stripe (accessibility.ts); its margin is the number of hosts that it has beyond that.
+
+import type { HostId } from '../../model/ids.ts';
+import { type DiskRecord, groupsOf, majority, type NamespaceRecord } from '../../model/record.ts';
+import type { Redundancy } from '../../model/redundancy.ts';
+import { type StoreReachable, vmAccessibility } from './accessibility.ts';
+import type { Directory } from './directory.ts';
+
+/** The scarcest resource of an object. */
+interface Margin {
+  readonly record: NamespaceRecord | DiskRecord;
+  readonly of: 'replicas' | 'voters';
+  /** The reachable hosts that provide it. */
+  readonly hosts: readonly HostId[];
+  /** How many of them may fail; negative if the object is inaccessible. */
+  readonly spare: number;
+}
+
+export function vmRedundancy(
+  directory: Directory,
+  namespace: NamespaceRecord,
+  reachable: StoreReachable,
+): Redundancy {
+  const disks = namespace.disks.flatMap((object) => directory.disk(object) ?? []);
+  // Disks come first, so that of equal margins the one that risks data is reported.
+  const margins = [...disks, namespace].map((record) => marginOf(record, reachable));
+  const isRequired = ({ record }: Margin): boolean => !namespace.optional?.includes(record.id);
+  const weakest = margins.filter(isRequired).reduce(smaller);
+  if (weakest.spare < 0 || disks.length < namespace.disks.length) {
+    const access = vmAccessibility(directory, namespace, reachable);
+    if (!access.accessible) return { state: 'inaccessible', tolerates: 0, text: access.text };
+  }
+  const tolerates = weakest.spare;
+  const short = margins.filter(({ record, spare }) => spare < record.policy.failuresToTolerate);
+  if (short.length > 0) {
+    const worst = short.reduce(smaller);
+    const text = `${shortfall(worst)}; ${cost(worst, isRequired(worst))}`;
+    return { state: 'degraded', tolerates, text };
+  }
+  if (disks.length < namespace.disks.length && namespace.lifecycle === 'ready') {
+    const text = 'no reachable host has the record of one of its optional disks';
+    return { state: 'degraded', tolerates, text };
+  }
+  if (tolerates > 0) return { state: 'redundant', tolerates, text: null };
+  const text = `the policy of ${nameOf(weakest)} tolerates no failure; ${cost(weakest, true)}`;
+  return { state: 'none', tolerates, text };
+}
+
+/** Of equal margins, the first. */
+const smaller = (a: Margin, b: Margin): Margin => (b.spare < a.spare ? b : a);
+
+function marginOf(record: NamespaceRecord | DiskRecord, reachable: StoreReachable): Margin {
+  const margins = record.kind === 'disk' ? stripeMargins(record, reachable) : [];
+  for (const group of groupsOf(record)) {
+    const hosts = group.filter(({ host, store }) => reachable(host, store)).map(({ host }) => host);
+    margins.push({ record, of: 'voters', hosts, spare: hosts.length - majority(group.length) });
+  }
+  return margins.reduce(smaller);
+}
+
+function stripeMargins(record: DiskRecord, reachable: StoreReachable): Margin[] {
+  const { mirrors } = record.blueprint;
+  return (mirrors[0]?.stripes ?? []).map((_, stripe) => {
+    const hosts: HostId[] = [];
+    for (const { stripes } of mirrors) {
+      const part = stripes[stripe];
+      if (part === undefined || hosts.includes(part.host)) continue;
+      if (record.inSync.includes(part.id) && reachable(part.host, part.store))
+        hosts.push(part.host);
+    }
+    return { record, of: 'replicas', hosts, spare: hosts.length - 1 };
+  });
+}
+
+function nameOf({ record }: Margin): string {
+  return record.kind === 'disk' ? record.name : 'its namespace object';
+}
+
+function shortfall(margin: Margin): string {
+  const { failuresToTolerate } = margin.record.policy;
+  const wanted = margin.of === 'replicas' ? failuresToTolerate + 1 : 2 * failuresToTolerate + 1;
+  return `${nameOf(margin)} has ${margin.hosts.length} of ${wanted} ${margin.of}`;
+}
+
+function cost({ of, hosts, spare }: Margin, isRequired: boolean): string {
+  if (spare < 0) return 'it is inaccessible';
+  if (spare > 0) return `it survives ${spare} more host ${spare === 1 ? 'failure' : 'failures'}`;
+  const where = hosts.join(' or ');
+  if (of === 'replicas') return `losing ${where} would lose its data`;
+  return `a failure of ${where} would ${isRequired ? 'stop the VM' : 'make it inaccessible'}`;
+}
