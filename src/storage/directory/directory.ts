@@ -12,6 +12,13 @@ export interface DirectoryEntry {
   readonly ballot: Ballot;
 }
 
+/** Deleted objects that may have no tombstone any more. */
+export interface Excluded {
+  has(object: ObjectId): boolean;
+  /** Called with a live record of such an object, which the directory does not take. */
+  onRecord(entry: DirectoryEntry): void;
+}
+
 export interface Directory {
   get(object: ObjectId): DirectoryEntry | null;
   entries(): Iterable<DirectoryEntry>;
@@ -19,6 +26,7 @@ export interface Directory {
   update(entry: DirectoryEntry): boolean;
   /** Drops the tombstone of an object that nobody can ask for any more; no other record. */
   remove(object: ObjectId): void;
+  exclude(excluded: Excluded): void;
   namespace(vm: VmId): NamespaceRecord | null;
   namespaces(): NamespaceRecord[];
   /** The VMs with this name. There may be several: two hosts that did not know of each other may each have been asked
@@ -48,6 +56,7 @@ export function createDirectory(): Directory {
   const digests = new Uint32Array(bucketCount);
   const buckets: ObjectId[][] = Array.from({ length: bucketCount }, () => []);
   let digest = 0;
+  let excluded: Excluded | null = null;
 
   const bucketOf = (object: ObjectId) => (mix(object) >>> 0) % bucketCount;
 
@@ -90,6 +99,10 @@ export function createDirectory(): Directory {
       const { record } = entry;
       const known = entries.get(record.id);
       if (known !== undefined && compareBallots(entry.ballot, known.ballot) <= 0) return false;
+      if (record.kind !== 'tombstone' && excluded?.has(record.id) === true) {
+        excluded.onRecord(entry);
+        return false;
+      }
       const bucket = bucketOf(record.id);
       if (known === undefined) buckets[bucket]?.push(record.id);
       else fold(known, bucket);
@@ -108,6 +121,9 @@ export function createDirectory(): Directory {
       entries.delete(object);
       if (known.record.endsVm === true) removed.delete(known.record.vm);
     },
+    exclude(objects) {
+      excluded = objects;
+    },
     namespace,
     namespaces: () => [...namespaceOf.keys()].flatMap((vm) => namespace(vm) ?? []),
     named: (name) => [...(vmsNamed.get(name) ?? [])].flatMap((vm) => namespace(vm) ?? []),
@@ -115,7 +131,8 @@ export function createDirectory(): Directory {
       const record = entries.get(object)?.record;
       return record?.kind === 'disk' ? record : null;
     },
-    isDeleted: (object) => entries.get(object)?.record.kind === 'tombstone',
+    isDeleted: (object) =>
+      entries.get(object)?.record.kind === 'tombstone' || excluded?.has(object) === true,
     isRemoved: (vm) => removed.has(vm),
     digest: () => `${entries.size}.${digest >>> 0}`,
     bucketDigests: () => digests.slice(),

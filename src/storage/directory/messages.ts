@@ -1,4 +1,5 @@
-// The messages that keep the directories of all hosts equal (sync.ts) and collect their tombstones (tombstones.ts).
+// The messages that keep the directories of all hosts equal (sync.ts), collect their tombstones (tombstones.ts), and
+// spread the ids that remain of these (forgotten.ts).
 
 import type { Ballot } from '../../model/ballot.ts';
 import type { HostId, ObjectId } from '../../model/ids.ts';
@@ -17,6 +18,10 @@ export interface DirectoryMessages {
   'tombstones.confirm': Message<ConfirmRequest, readonly ObjectId[]>;
   /** One-way. All members have confirmed these tombstones. */
   'tombstones.forget': Message<readonly ObjectVersion[]>;
+  /** One-way. The digest of the ids of all tombstones that the sender has dropped; not sent if there are none. */
+  'tombstones.offer': Message<string>;
+  /** Fetches ids from a host that has offered them. */
+  'tombstones.forgotten': Message<ForgottenRequest, ForgottenAnswer>;
 }
 
 /** An object and the ballot of its record. */
@@ -32,6 +37,20 @@ export interface ConfirmRequest {
   /** The members as the sender knows them. */
   readonly members: readonly HostId[];
   readonly tombstones: readonly ObjectVersion[];
+}
+
+export interface ForgottenRequest {
+  /** The sender's digest of each bucket. */
+  readonly digests: readonly number[];
+  /** The first bucket to compare. */
+  readonly from: number;
+}
+
+export interface ForgottenAnswer {
+  /** The receiver's ids in the first buckets that differ. */
+  readonly objects: readonly ObjectId[];
+  /** The bucket to continue with; null: no other one differs. */
+  readonly next: number | null;
 }
 
 /** Directory entries as opaque JSON, for the messages of modules above the store. */

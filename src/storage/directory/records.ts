@@ -164,7 +164,7 @@ function next<Kind extends ObjectRecord>(current: Kind, wanted: Kind): Kind {
   return wanted === current ? current : { ...wanted, revision: revision(current.revision + 1) };
 }
 
-function tombstoneOf(
+export function tombstoneOf(
   object: ObjectId,
   vm: VmId,
   current: ObjectRecord | null,

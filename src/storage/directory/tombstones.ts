@@ -1,6 +1,7 @@
 // Garbage collection of tombstones, once nothing is left that could resurrect their objects. Periodically one host asks
 // all members which of the old tombstones they know and no longer need. All members drop what all of them confirm. A
-// member that misses this syncs its tombstones to the others again, and a later round collects them.
+// member that misses this syncs its tombstones to the others again, and a later round collects them. Only
+// the ids remain (forgotten.ts).
 // docs/internals/protocols/register.md, "Tombstones", explains why no live record comes back.
 
 import { compareBallots } from '../../model/ballot.ts';
@@ -19,6 +20,7 @@ import type { Clock, Timer } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Registers } from '../register/registers.ts';
 import type { Directory } from './directory.ts';
+import { createForgotten } from './forgotten.ts';
 import type { ConfirmRequest, DirectoryMessages, ObjectVersion } from './messages.ts';
 
 /** How many tombstones are asked about at a time. */
@@ -53,6 +55,7 @@ export function createTombstones(options: {
   }
   for (const { record } of directory.entries()) notice(record);
   directory.onChange(notice);
+  const forgotten = createForgotten(options);
 
   const members = () => [...options.members()].sort();
 
@@ -165,6 +168,7 @@ export function createTombstones(options: {
 
   function poll(): void {
     timer = clock.after(timings.tombstoneIntervalMs, poll);
+    forgotten.offer();
     const all = members();
     if (all[0] !== peer.self || !all.every(options.isReachable)) return;
     const tombstones = next();

@@ -37,7 +37,9 @@ type Entry =
   /** The whole state. */
   | { readonly object: ObjectId; readonly state: AcceptorState }
   | { readonly head: JournaledHead; readonly changes: readonly unknown[] }
-  | { readonly committed: readonly Committed[] }
+  /** Older releases ignore `forgottenIds`, and would reject an entry of a new kind. */
+  | { readonly committed: readonly Committed[]; readonly forgottenIds?: readonly ObjectId[] }
+  /** Drops the register, and keeps its id. */
   | { readonly object: ObjectId; readonly forgotten: true };
 
 const encoder = new TextEncoder();

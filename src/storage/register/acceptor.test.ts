@@ -20,7 +20,7 @@ import { defaultPolicy } from '../../model/policy.ts';
 import type { NamespaceRecord, ObjectRecord, Voter } from '../../model/record.ts';
 import { DiskError } from '../../ports/disk.ts';
 import { noProbe, type Point } from '../../ports/probe.ts';
-import { openJournal } from '../journal/journal.ts';
+import { journalFile, openJournal } from '../journal/journal.ts';
 import { type Acceptor, createAcceptor } from './acceptor.ts';
 import type { Admission } from './admission.ts';
 import type { AcceptorAnswer } from './messages.ts';
@@ -318,6 +318,31 @@ describe('learning', () => {
     bench.disk.cutPower();
     await bench.start();
     expect(bench.acceptor.count).toBe(0);
+    bench.learn(ballot(2), bench.record('x'));
+    expect(bench.after(5)).toEqual(['notVoter']);
+  });
+
+  it('keeps forgotten ids through a checkpoint', async () => {
+    const bench = await new Bench().start();
+    bench.acceptor.forget(object, (error) => expect(error).toBe(null));
+    // The journal is compacted at 8 MiB.
+    const large = Array.from({ length: 9 }, (_, index) => objectId(`${index}`.repeat(2 ** 20)));
+    bench.acceptor.addForgotten(large, (error) => expect(error).toBe(null));
+    await bench.clock.run(1000);
+    expect([...bench.disk.files.keys()]).not.toContain(journalFile('registers', 1));
+    bench.disk.cutPower();
+    await bench.start();
+    expect([object, ...large].every((one) => bench.acceptor.forgotten.has(one))).toBe(true);
+  });
+
+  it('keeps the tombstone of an abandoned object when it is asked to join its voters', async () => {
+    const bench = await new Bench().start();
+    const abandoned = { ...bench.record('x'), kind: 'tombstone', abandoned: true };
+    bench.learn(ballot(2), abandoned as unknown as ObjectRecord);
+    expect(bench.after(5)).toEqual(['accepted']);
+    bench.prepare(ballot(3, b), { voter: { ...bench.voter, joined: 5 } });
+    expect(bench.after(5)).toEqual(['notVoter']);
+    expect(bench.acceptor.accepted(object)?.record).toEqual(abandoned);
   });
 });
 

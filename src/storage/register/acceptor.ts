@@ -22,6 +22,7 @@ import type { Journal } from '../journal/journal.ts';
 import { type Accepted, type AcceptorState, encodeEntry } from './acceptor-state.ts';
 import type { Admission } from './admission.ts';
 import { changedFrom } from './change-batch.ts';
+import { ForgottenIds, type ReadonlyForgottenIds } from './forgotten-ids.ts';
 import { ChangesEntry, CommittedEntry, type Register, StateEntry } from './journaling.ts';
 import type {
   AcceptorAnswer,
@@ -53,6 +54,8 @@ export interface Acceptor {
   readonly store: StoreId | null;
   /** Number of registers with a state here. */
   readonly count: number;
+  /** Objects whose tombstones were dropped. They never get a state here again. */
+  readonly forgotten: ReadonlyForgottenIds;
   prepare(from: HostId, request: PrepareRequest, answer: Answer): void;
   accept(from: HostId, request: AcceptRequest, answer: Answer): void;
   /** `accept` for many records, each given as a change of the record that is accepted here. `bytes` is the encoded form
@@ -78,10 +81,9 @@ export interface Acceptor {
   settle(done: (error: HoldfastError | null) => void): void;
   /** Drops a register permanently: its tombstone has been seen by all hosts. */
   forget(object: ObjectId, done: (error: HoldfastError | null) => void): void;
+  /** Adds ids that another host has forgotten. States that exist here stay. */
+  addForgotten(objects: readonly ObjectId[], done: (error: HoldfastError | null) => void): void;
 }
-
-/** How many forgotten objects are remembered, so that a message that was delayed for long does not bring one back. */
-const forgottenBound = 10_000;
 
 interface AcceptorOptions {
   readonly self: HostId;
@@ -102,6 +104,7 @@ export function createAcceptor(options: AcceptorOptions): Acceptor {
 
 class DurableAcceptor implements Acceptor {
   readonly store: StoreId;
+  readonly forgotten = new ForgottenIds();
   readonly #self: HostId;
   readonly #journal: Journal;
   readonly #admission: Admission;
@@ -109,7 +112,6 @@ class DurableAcceptor implements Acceptor {
   readonly #probe: Probe;
   readonly #onOpen: (object: ObjectId, open: boolean) => void;
   readonly #registers = new Map<ObjectId, Register>();
-  readonly #forgotten = new Set<ObjectId>();
   /** Commits that wait for the journal's next batch; null if there are none. */
   #committed: CommittedEntry | null = null;
   /** Whether the last append failed. */
@@ -127,7 +129,7 @@ class DurableAcceptor implements Acceptor {
     this.#onOpen = onOpen;
     this.store = journal.superblock.state.store;
     journal.begin(
-      (entry) => replay(this.#registers, entry),
+      (entry) => replay(this.#registers, this.forgotten, entry),
       () => this.#live(),
     );
     for (const [object, register] of this.#registers) {
@@ -312,17 +314,15 @@ class DurableAcceptor implements Acceptor {
   }
 
   forget(object: ObjectId, done: (error: HoldfastError | null) => void): void {
-    const isKept = this.#registers.delete(object);
-    if (isKept) this.#onOpen(object, false);
-    this.#forgotten.add(object);
-    if (this.#forgotten.size > forgottenBound) {
-      for (const oldest of this.#forgotten) {
-        this.#forgotten.delete(oldest);
-        break;
-      }
-    }
-    if (isKept) this.#journal.append(encodeEntry({ object, forgotten: true }), done);
-    else done(null);
+    if (this.#registers.delete(object)) this.#onOpen(object, false);
+    this.forgotten.add(object);
+    this.#journal.append(encodeEntry({ object, forgotten: true }), done);
+  }
+
+  addForgotten(objects: readonly ObjectId[], done: (error: HoldfastError | null) => void): void {
+    const forgottenIds = objects.filter((object) => this.forgotten.add(object));
+    if (forgottenIds.length === 0) return done(null);
+    this.#journal.append(encodeEntry({ committed: [], forgottenIds }), done);
   }
 
   #find(object: ObjectId, voter: Voter): Register | null {
@@ -336,10 +336,12 @@ class DurableAcceptor implements Acceptor {
     if (this.#journal.failure !== null) return null;
     // Only a later joining replaces the state of an earlier one, which has left the voters since. The promises of the
     // earlier voter bind that voter alone.
-    const earlier = this.#registers.get(object)?.state.voter;
-    if (earlier !== undefined && earlier.joined >= voter.joined) return null;
+    const earlier = this.#registers.get(object)?.state;
+    if (earlier !== undefined && earlier.voter.joined >= voter.joined) return null;
+    // The other voters may not know that the object was abandoned, and would continue it with an empty state here.
+    if (earlier?.accepted != null && isAbandoned(earlier.accepted.record)) return null;
     if (voter.host !== this.#self || voter.store !== this.store) return null;
-    if (this.#forgotten.has(object)) return null;
+    if (this.forgotten.has(object)) return null;
     const state: AcceptorState = {
       voter,
       voting,
@@ -452,6 +454,8 @@ class DurableAcceptor implements Acceptor {
 
   *#live(): IterableIterator<Uint8Array> {
     for (const [object, { state }] of this.#registers) yield encodeEntry({ object, state });
+    for (const forgottenIds of this.forgotten.buckets())
+      yield encodeEntry({ committed: [], forgottenIds });
   }
 }
 
@@ -462,6 +466,7 @@ function failedAcceptor(failure: HoldfastError): Acceptor {
     failure,
     store: null,
     count: 0,
+    forgotten: new ForgottenIds(),
     prepare: (_from, _request, answer) => refuse(answer),
     accept: (_from, _request, answer) => refuse(answer),
     acceptChanges(_from, _head, changes, _bytes, answer) {
@@ -479,6 +484,7 @@ function failedAcceptor(failure: HoldfastError): Acceptor {
     all: () => new Map<ObjectId, AcceptorState>().entries(),
     settle: (done) => done(failure),
     forget: (_object, done) => done(failure),
+    addForgotten: (_objects, done) => done(failure),
   };
 }
 
@@ -505,6 +511,10 @@ function keepsLockAndVoters(before: Accepted | null, next: Accepted | null): boo
   if (before === null || next === null) return false;
   const [a, b] = [lockOf(before.record), lockOf(next.record)];
   return a?.holder === b?.holder && a?.epoch === b?.epoch && sameVoting(before.record, next.record);
+}
+
+export function isAbandoned(record: ObjectRecord): boolean {
+  return record.kind === 'tombstone' && record.abandoned === true;
 }
 
 export function lockOf(record: ObjectRecord | null): Lock | null {

@@ -20,10 +20,11 @@ import type { Log } from '../../ports/log.ts';
 import type { Probe } from '../../ports/probe.ts';
 import type { Random } from '../../ports/random.ts';
 import type { Journal } from '../journal/journal.ts';
-import { type AcceptedState, type Acceptor, createAcceptor } from './acceptor.ts';
+import { type AcceptedState, type Acceptor, createAcceptor, isAbandoned } from './acceptor.ts';
 import type { AcceptorState } from './acceptor-state.ts';
 import type { Admission } from './admission.ts';
 import { createFinisher, type Finisher } from './finisher.ts';
+import type { ReadonlyForgottenIds } from './forgotten-ids.ts';
 import type { ChangeOptions, Decide, Outcome, Target } from './outcome.ts';
 import { createProposer } from './proposer.ts';
 import { type LearnerEvents, serveAcceptor } from './server.ts';
@@ -72,6 +73,9 @@ export interface Registers {
   settle(done: (error: HoldfastError | null) => void): void;
   /** Drops the register of a tombstone that all hosts have seen. */
   forget(object: ObjectId, done: (error: HoldfastError | null) => void): void;
+  /** See `Acceptor`. */
+  readonly forgotten: ReadonlyForgottenIds;
+  addForgotten(objects: readonly ObjectId[], done: (error: HoldfastError | null) => void): void;
   /** Starts the finisher, which completes what others left half-way. Voting and changes work without it. */
   start(): void;
   stop(): void;
@@ -205,6 +209,8 @@ export function createRegisters(options: RegistersOptions): Registers {
     },
     settle: (done) => acceptor.settle(done),
     forget: (object, done) => acceptor.forget(object, done),
+    forgotten: acceptor.forgotten,
+    addForgotten: (objects, done) => acceptor.addForgotten(objects, done),
     start: () => finisher.start(),
     stop() {
       finisher.stop();
@@ -235,10 +241,6 @@ function learnerOf(
   const { store } = acceptor;
   if (own?.store === store) return own;
   return store === null ? undefined : { host: self, store, joined: joinedAtCreation };
-}
-
-function isAbandoned(record: ObjectRecord): boolean {
-  return record.kind === 'tombstone' && record.abandoned === true;
 }
 
 /** Whether this voter is one of the record's voters, or may have been one earlier. */

@@ -7,6 +7,7 @@ import type { ObjectId } from '../../model/ids.ts';
 import { sameVoter } from '../../model/record.ts';
 import { type Committed, decodeEntry } from './acceptor-state.ts';
 import { changedFrom, type JournaledHead, readJournaled } from './change-batch.ts';
+import type { ForgottenIds } from './forgotten-ids.ts';
 import type { Register } from './journaling.ts';
 import type { Change } from './messages.ts';
 
@@ -14,10 +15,11 @@ type Registers = Map<ObjectId, Register>;
 
 /** Throws if the bytes are not an entry, or if a change lacks the base that it was made from. Neither happens with
  * entries that this program wrote and the journal found intact. */
-export function replay(registers: Registers, bytes: Uint8Array): void {
+export function replay(registers: Registers, forgotten: ForgottenIds, bytes: Uint8Array): void {
   const entry = decodeEntry(bytes);
   if ('forgotten' in entry) {
     registers.delete(entry.object);
+    forgotten.add(entry.object);
   } else if ('state' in entry) {
     const { state } = entry;
     registers.set(entry.object, {
@@ -33,6 +35,7 @@ export function replay(registers: Registers, bytes: Uint8Array): void {
     }
   } else {
     for (const committed of entry.committed) commit(registers, committed);
+    for (const object of entry.forgottenIds ?? []) forgotten.add(object);
   }
 }
 

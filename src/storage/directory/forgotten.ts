@@ -1,0 +1,124 @@
+// Keeps an object deleted after its tombstone was dropped. Every store keeps the ids of such objects, and fetches those
+// that it lacks from any host that offers other ones. A live record with such an id comes from a device that
+// was rolled back, and gets a new tombstone. See docs/internals/protocols/register.md, "Forgotten objects".
+
+import { isError } from '../../model/errors.ts';
+import type { HostId, ObjectId } from '../../model/ids.ts';
+import type { Timings } from '../../model/limits.ts';
+import type { Peer } from '../../peer/peer.ts';
+import { typedPeer } from '../../peer/typed-peer.ts';
+import type { Log } from '../../ports/log.ts';
+import { forgottenBucketCount, type ReadonlyForgottenIds } from '../register/forgotten-ids.ts';
+import type { Registers } from '../register/registers.ts';
+import type { Directory, DirectoryEntry } from './directory.ts';
+import type { DirectoryMessages, ForgottenAnswer, ForgottenRequest } from './messages.ts';
+import { tombstoneOf } from './records.ts';
+
+/** An answer takes no further bucket once it has this many ids. */
+const idsPerMessage = 5000;
+
+export interface Forgotten {
+  /** Offers this host's ids to all connected hosts. They are also offered on each new session. */
+  offer(): void;
+}
+
+export function createForgotten(options: {
+  readonly peer: Peer;
+  readonly log: Log;
+  readonly timings: Timings;
+  readonly directory: Directory;
+  readonly registers: Registers;
+}): Forgotten {
+  const { timings, directory, registers } = options;
+  const { forgotten } = registers;
+  const peer = typedPeer<DirectoryMessages>(options.peer);
+  const log = options.log.child('tombstones');
+  /** The digests of the hosts that are still to be asked. */
+  const offers = new Map<HostId, string>();
+  /** One host at a time: most hosts have the same ids, and a new store would get all of them from each. */
+  let isFetching = false;
+
+  /** The tombstone needs no vote, because the deletion was chosen before. It spreads as any other does, also to hosts
+   * that lack the id. */
+  function deleteAgain({ record, ballot }: DirectoryEntry): void {
+    if (record.kind === 'tombstone') return;
+    log.warn(`an old record of the deleted object ${record.id} has reappeared; deleting it again`);
+    const tombstone = tombstoneOf(record.id, record.vm, record, record);
+    registers.abandon({ ...tombstone, abandoned: true }, ballot);
+  }
+
+  directory.exclude({ has: (object) => forgotten.has(object), onRecord: deleteAgain });
+  // A crash may have come between saving an id and saving the new tombstone.
+  for (const entry of directory.entries()) if (forgotten.has(entry.record.id)) deleteAgain(entry);
+
+  peer.on('tombstones.forgotten', (_from, request, _payload, reply) =>
+    reply.ok(differingIds(forgotten, request)),
+  );
+
+  function take(objects: readonly ObjectId[]): void {
+    registers.addForgotten(objects, (error) => {
+      // They are in memory, and are fetched again after a restart.
+      if (error !== null) log.debug(`forgotten ids are not saved: ${error.message}`);
+    });
+    for (const object of objects) {
+      const entry = directory.get(object);
+      if (entry !== null) deleteAgain(entry);
+    }
+  }
+
+  async function fetchFrom(host: HostId): Promise<void> {
+    let from: number | null = 0;
+    while (from !== null) {
+      const request: ForgottenRequest = { digests: forgotten.bucketDigests(), from };
+      const answer = await peer.ask(host, 'tombstones.forgotten', request, timings.directorySyncMs);
+      take(answer.objects);
+      from = answer.next;
+    }
+  }
+
+  async function fetchOffered(): Promise<void> {
+    isFetching = true;
+    for (const [host, digest] of offers) {
+      offers.delete(host);
+      if (digest === forgotten.digest()) continue;
+      await fetchFrom(host).catch((error: unknown) => {
+        log.debug(`forgotten ids not fetched: ${String(error)}`, { host });
+        // A host whose session broke makes a new offer when it is back.
+        if (isError(error, 'timeout') && peer.isConnected(host)) offers.set(host, digest);
+      });
+    }
+    isFetching = false;
+  }
+
+  peer.on('tombstones.offer', (from, digest) => {
+    if (registers.store === null) return;
+    offers.set(from, digest);
+    if (!isFetching) void fetchOffered();
+  });
+
+  function offerTo(hosts: readonly HostId[]): void {
+    const digest = forgotten.digest();
+    const others = hosts.filter((host) => host !== peer.self);
+    if (digest !== null) peer.sendAll(others, 'tombstones.offer', digest);
+  }
+
+  peer.onSession((host, up) => {
+    if (up) offerTo([host]);
+  });
+
+  return { offer: () => offerTo(peer.connected()) };
+}
+
+function differingIds(
+  forgotten: ReadonlyForgottenIds,
+  { digests, from }: ForgottenRequest,
+): ForgottenAnswer {
+  const ours = forgotten.bucketDigests();
+  const objects: ObjectId[] = [];
+  for (let index = from; index < forgottenBucketCount; index += 1) {
+    if (digests[index] === ours[index]) continue;
+    if (objects.length >= idsPerMessage) return { objects, next: index };
+    for (const object of forgotten.bucket(index)) objects.push(object);
+  }
+  return { objects, next: null };
+}
