@@ -43,12 +43,15 @@ export function toDiskError(error: unknown, what: string): DiskError {
   return new DiskError(kind, `${what}: ${message}`, { cause: error });
 }
 
+/** `isSeekCheap`: false on ZFS, where looking for data in a file that was just written waits until the whole pool has
+ * synced. */
 export async function openDiskFile(
   handle: FileHandle,
   name: string,
   limiters = new DeviceLimiters(),
+  isSeekCheap = true,
 ): Promise<DiskFile> {
-  return new NodeDiskFile(handle, name, (await handle.stat()).size, limiters);
+  return new NodeDiskFile(handle, name, (await handle.stat()).size, limiters, isSeekCheap);
 }
 
 class NodeDiskFile implements DiskFile {
@@ -56,6 +59,7 @@ class NodeDiskFile implements DiskFile {
   readonly #handle: FileHandle;
   readonly #name: string;
   readonly #limiters: DeviceLimiters;
+  readonly #isSeekCheap: boolean;
   readonly #reads: CallBatcher;
   readonly #writes: CallBatcher;
   #failure: DiskError | null = null;
@@ -64,7 +68,14 @@ class NodeDiskFile implements DiskFile {
   readonly #underWay = { reads: new InFlight(), changes: new InFlight() };
   #closed: Promise<void> | null = null;
 
-  constructor(handle: FileHandle, name: string, sizeBytes: number, limiters: DeviceLimiters) {
+  constructor(
+    handle: FileHandle,
+    name: string,
+    sizeBytes: number,
+    limiters: DeviceLimiters,
+    isSeekCheap: boolean,
+  ) {
+    this.#isSeekCheap = isSeekCheap;
     this.#handle = handle;
     this.#name = name;
     this.#limiters = limiters;
@@ -95,7 +106,9 @@ class NodeDiskFile implements DiskFile {
 
   #read(offset: number, target: Uint8Array, done: Done): void {
     if (target.length === 0) return void setImmediate(done, null);
-    if (target.length >= maybeHoleBytes) return this.#readUnlessHole(offset, target, done);
+    if (target.length >= maybeHoleBytes && this.#isSeekCheap) {
+      return this.#readUnlessHole(offset, target, done);
+    }
     if (target.length > maxSmallBytes) return this.#readSingly(offset, target, done);
     this.#reads.add(offset, target, (isWhole) => {
       if (isWhole) done(null);

@@ -14,6 +14,7 @@ import { type BlockDeviceInfo, blockDeviceOf } from '../linux/block-device-info.
 import { bootId } from '../linux/boot-id.ts';
 import { DeviceLimiters } from '../linux/call-limiter.ts';
 import { disableCopyOnWrite } from '../linux/nocow.ts';
+import { isOnZfs } from '../linux/zfs.ts';
 import { openDiskFile, toDiskError } from './disk-file.ts';
 import { syncFolder } from './durable-file.ts';
 import { makeFolder } from './mkdir.ts';
@@ -81,8 +82,9 @@ async function locked(folder: string, hold?: () => Promise<number>): Promise<Nod
     const boot = await incarnationOf(folder, device);
     const place = await stat(folder); // a device may have several stores
     const marks = new SyncFailureMarks(`${boot}/${place.ino}`, folder);
+    const isSeekCheap = !(await isOnZfs(folder));
     const held = (await hold?.()) ?? null;
-    return makeDisk(folder, held, place, boot, marks, device, () => lock.release());
+    return makeDisk(folder, held, place, boot, marks, device, isSeekCheap, () => lock.release());
   } catch (error) {
     lock.release();
     throw toDiskError(error, `opening ${folder}`);
@@ -104,6 +106,7 @@ function makeDisk(
   boot: string,
   marks: SyncFailureMarks,
   device: BlockDeviceInfo | null,
+  isSeekCheap: boolean,
   release: () => void,
 ): NodeDisk {
   /** One set of limiters per folder: register writes are small and urgent, while components have gigabytes to write. */
@@ -191,7 +194,7 @@ function makeDisk(
         try {
           // Also if the file exists: whoever made it may have been killed before this point.
           if (options.create) await syncPath(name);
-          return await openDiskFile(handle, name, limitersOf(name));
+          return await openDiskFile(handle, name, limitersOf(name), isSeekCheap);
         } catch (error) {
           await handle.close();
           throw error;

@@ -3,6 +3,7 @@
 import { readFileSync } from 'node:fs';
 import { lstat, open, readdir, readFile, realpath, stat } from 'node:fs/promises';
 import { basename } from 'node:path';
+import { isOnZfs, poolMembers } from './zfs.ts';
 
 export interface BlockDeviceInfo {
   /** Identifies this mount of the device's file system; empty if the file system does not show itself in /sys/fs. */
@@ -11,11 +12,13 @@ export interface BlockDeviceInfo {
   completedWrites(): number | null;
 }
 
-/** The block device below the folder. Null if there is none, or the file system does not say which (ZFS, NFS, FUSE).
+/** The block device below the folder. Null if there is none, or the file system does not say which (NFS, FUSE).
  * `sys`: where the kernel's `sysfs` is mounted. */
 export async function blockDeviceOf(folder: string, sys = '/sys'): Promise<BlockDeviceInfo | null> {
+  const source = await mountSource(folder);
+  if (await isOnZfs(folder)) return poolOf(await poolMembers(source), sys);
   const { dev } = await stat(folder);
-  for (const device of [dev, await mountedFrom(folder)]) {
+  for (const device of [dev, await deviceAt(source)]) {
     const path = `${sys}/dev/block/${numbersOf(device)}`;
     if (completedWritesIn(`${path}/stat`) === null) continue;
     const place = await realpath(path);
@@ -28,6 +31,16 @@ export async function blockDeviceOf(folder: string, sys = '/sys'): Promise<Block
     return { mountId: await mountingOf(basename(place)), completedWrites };
   }
   return null;
+}
+
+/** The members of a ZFS pool, by their numbers, as one device. Null if there are none. */
+export function poolOf(members: readonly string[], sys: string): BlockDeviceInfo | null {
+  if (members.length === 0) return null;
+  const writesOf = (member: string) => completedWritesIn(`${sys}/dev/block/${member}/stat`) ?? 0;
+  return {
+    mountId: '',
+    completedWrites: () => members.reduce((sum, member) => sum + writesOf(member), 0),
+  };
 }
 
 /** With NVMe multipath a drive appears as one disk, `nvme0n1`, but its writes are counted only on hidden devices, one
@@ -69,9 +82,9 @@ function completedWritesIn(file: string): number | null {
   }
 }
 
-/** The number of the device that the folder's file system was mounted from, or 0. It is for Btrfs, which has device
- * numbers of its own, and other ones in the list of mounts. So the mount's line there is found by its id. */
-async function mountedFrom(folder: string): Promise<number> {
+/** What the folder's file system was mounted from: a device, or a ZFS dataset. Btrfs has device numbers of its own, and
+ * other ones in the list of mounts. So the mount's line there is found by its id. */
+async function mountSource(folder: string): Promise<string> {
   const handle = await open(folder);
   const about = await textIn(`/proc/self/fdinfo/${handle.fd}`);
   await handle.close();
@@ -79,6 +92,11 @@ async function mountedFrom(folder: string): Promise<number> {
   const mounts = (await textIn('/proc/self/mountinfo'))?.split('\n') ?? [];
   const [, source = ''] = mounts.find((line) => line.split(' ', 1)[0] === id)?.split(' - ') ?? [];
   const [, path = ''] = source.split(' ');
+  return path;
+}
+
+/** The number of the device with this path, or 0. */
+async function deviceAt(path: string): Promise<number> {
   if (!path.startsWith('/')) return 0;
   return stat(path).then(
     ({ rdev }) => rdev,

@@ -1,22 +1,39 @@
 // Concurrency limits for blocking calls. File calls run on a small thread pool, and a call to a hung device keeps its
 // thread forever. So each device has its own limiter, which uses only part of the pool and leaves the rest to other
-// devices.
+// devices. A device that gains from more calls at once borrows them from a spare part of the pool.
 //
 // System calls that Node lacks go through koffi, on the same threads. koffi allows 256 calls in flight in total and
 // throws on one more, so each kind of call has a limiter too.
+
+import { DepthTuner } from './depth-tuner.ts';
 
 /** Threads in libuv's pool: four, unless the environment says otherwise (bin/holdfast does). */
 const threads = Number(process.env['UV_THREADPOOL_SIZE']) || 4;
 const threadsOfDevice = Math.max(1, Math.min(4, Math.floor(threads / 2)));
 
+/** The most calls that a device gets at once: the queue depth of a SATA drive. */
+const maxDepth = 32;
+
+/** Threads that belong to no device. */
+export interface SpareThreads {
+  free: number;
+}
+
+const spareThreads: SpareThreads = { free: Math.floor(threads / 5) };
+
 export class CallLimiter {
   readonly #atOnce: number;
+  readonly #spare: SpareThreads;
+  readonly #tuner: DepthTuner | null;
   readonly #waiting: ((ended: () => void) => void)[] = [];
   #running = 0;
   #isBeginning = false;
 
-  constructor(atOnce: number) {
+  /** With `spare`, more than `atOnce` calls may run if that makes them complete faster. */
+  constructor(atOnce: number, spare?: SpareThreads) {
     this.#atOnce = atOnce;
+    this.#spare = spare ?? { free: 0 };
+    this.#tuner = spare === undefined ? null : new DepthTuner(atOnce, maxDepth);
   }
 
   /** Begins the call, now or when earlier ones have ended. `begin` must call `ended` once. */
@@ -30,18 +47,29 @@ export class CallLimiter {
     if (this.#isBeginning) return;
     this.#isBeginning = true;
     try {
-      while (this.#running < this.#atOnce) {
+      while (this.#hasThread()) {
         const begin = this.#waiting.shift();
         if (begin === undefined) return;
+        if (this.#running >= this.#atOnce) this.#spare.free -= 1;
         this.#running += 1;
-        begin(() => {
-          this.#running -= 1;
-          this.#beginWaiting();
-        });
+        begin(() => this.#ended());
       }
     } finally {
       this.#isBeginning = false;
     }
+  }
+
+  #hasThread(): boolean {
+    if (this.#running < this.#atOnce) return true;
+    return this.#running < (this.#tuner?.depth ?? 0) && this.#spare.free > 0;
+  }
+
+  #ended(): void {
+    this.#running -= 1;
+    if (this.#running >= this.#atOnce) this.#spare.free += 1;
+    if (this.#waiting.length > 0) this.#tuner?.completed(performance.now());
+    else this.#tuner?.drained();
+    this.#beginWaiting();
   }
 
   /** Like `run`, for work that ends when its promise settles. */
@@ -54,12 +82,12 @@ export class CallLimiter {
 
 /** The limiters of one device. */
 export class DeviceLimiters {
-  readonly calls = new CallLimiter(threadsOfDevice);
+  readonly calls = new CallLimiter(threadsOfDevice, spareThreads);
   /** Discards wait here first, and then in `calls`: a guest that trims a whole disk must not keep reads and writes
    * waiting. */
   readonly discards = new CallLimiter(Math.ceil(threadsOfDevice / 2));
   /** Syncs have their own limiter: one may have gigabytes to write, and must not block reads from the cache. */
-  readonly syncs = new CallLimiter(threadsOfDevice);
+  readonly syncs = new CallLimiter(threadsOfDevice, spareThreads);
   /** Called when a sync begins. Returns a function to call when the sync has ended and its callers know how. */
   readonly syncBegan: () => (hasFailed: boolean) => void;
 

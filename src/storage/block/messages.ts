@@ -13,7 +13,8 @@ export interface ComponentMessages {
   'component.take': Message<FenceComponent, FenceResponse>;
   /** The payload of the response is the data. */
   'component.read': Message<ReadComponent>;
-  'component.write': Message<WriteComponent>;
+  /** The response is the send window: how many bytes the writer may have unanswered. Null: any number. */
+  'component.write': Message<WriteComponent, number | null>;
   'component.zero': Message<ZeroComponent>;
   'component.flush': Message<FlushComponent>;
   /** One-way. */

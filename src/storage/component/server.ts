@@ -1,10 +1,10 @@
-// The server side of the component protocol (`block/messages.ts`). Reads, writes and flushes go straight to an open
-// component, without a promise. The other requests are asynchronous and share their error handling.
+// The server side of the component protocol (`block/messages.ts`). Reads, writes and flushes go through the
+// scheduler to an open component, without a promise. The other requests are asynchronous and share their error handling.
 
-import { HoldfastError } from '../../model/errors.ts';
+import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { ComponentId, HostId } from '../../model/ids.ts';
 import type { TypedPeer, TypedReply } from '../../peer/typed-peer.ts';
-import { DiskError } from '../../ports/disk.ts';
+import { DiskError, type LocalDisk } from '../../ports/disk.ts';
 import type { Log } from '../../ports/log.ts';
 import {
   type ComponentMessages,
@@ -21,13 +21,14 @@ import {
 import type { Device, DevicePool } from '../devices/pool.ts';
 import { componentsOn } from '../devices/pooled-device.ts';
 import type { OpenComponent } from './component.ts';
+import type { DeviceScheduler, Ended, RequestKind } from './device-scheduler.ts';
 import { componentError } from './errors.ts';
 import type { ComponentInventory } from './inventory.ts';
 import type { OpenComponents } from './open-components.ts';
 import type { Sweeper } from './sweeper.ts';
-import type { SyncKeepalive } from './sync-keepalive.ts';
 
 type Reply = TypedReply<null>;
+type Done = (error: HoldfastError | null) => void;
 
 interface ServerOptions {
   readonly peer: TypedPeer<ComponentMessages>;
@@ -36,7 +37,7 @@ interface ServerOptions {
   readonly open: OpenComponents;
   readonly inventory: ComponentInventory;
   readonly sweeper: Sweeper;
-  readonly keepalive: SyncKeepalive;
+  readonly scheduler: DeviceScheduler;
 }
 
 export class ComponentServer {
@@ -68,38 +69,76 @@ export class ComponentServer {
     });
   }
 
-  private read({ component, token, offset, length, adopt }: ReadComponent, reply: Reply): void {
-    this.usable(component, reply)?.read(token, offset, length, adopt, (error, bytes) => {
-      if (error === null) reply.ok(null, bytes);
-      else reply.fail(this.withHost(error));
+  private read({ component: id, token, offset, length, adopt }: ReadComponent, reply: Reply): void {
+    this.inTurn(id, 'read', length, reply, (component, ended) =>
+      component.read(token, offset, length, adopt, (error, bytes) => {
+        ended(error === null);
+        if (error === null) reply.ok(null, bytes);
+        else reply.fail(this.withHost(error));
+      }),
+    );
+  }
+
+  private write(
+    request: WriteComponent,
+    bytes: Uint8Array,
+    reply: TypedReply<number | null>,
+  ): void {
+    const { component: id, token, offset, fua, badBytes } = request;
+    this.inTurn(id, 'write', bytes.length, reply, (component, ended, disk) => {
+      const done: Done = (error) => {
+        ended(error === null);
+        if (error === null) reply.ok(this.options.scheduler.windowBytes(disk));
+        else reply.fail(error);
+      };
+      if (badBytes === undefined) component.write(token, offset, bytes, fua, done);
+      else component.writeBad(token, offset, badBytes, done);
     });
   }
 
-  private write(request: WriteComponent, bytes: Uint8Array, reply: Reply): void {
-    const component = this.usable(request.component, reply);
-    if (component === null) return;
-    const { token, offset, fua, badBytes } = request;
-    const done = this.completion(request.component, reply);
-    if (badBytes === undefined) component.write(token, offset, bytes, fua, done);
-    else component.writeBad(token, offset, badBytes, done);
-  }
-
   private zero(request: ZeroComponent, reply: Reply): void {
-    const component = this.usable(request.component, reply);
-    if (component === null) return;
-    const { token, offset, length } = request;
-    component.zero(token, offset, length, request, this.completion(request.component, reply));
+    const { component: id, token, offset, length, unmap } = request;
+    this.inTurn(id, unmap ? 'discard' : 'write', unmap ? 0 : length, reply, (component, ended) =>
+      component.zero(token, offset, length, request, completion(ended, reply)),
+    );
   }
 
   private flush(request: FlushComponent, reply: Reply): void {
+    const { scheduler, pool, open } = this.options;
     const component = this.usable(request.component, reply);
     if (component === null) return;
-    const done = this.completion(request.component, reply);
-    const flushed = (error: HoldfastError | null) => {
-      if (error === null) this.options.open.failedSyncs.delete(request.component);
+    const ended = scheduler.began(pool.holding(request.component).disk, reply.working);
+    const done = completion(ended, reply);
+    const flushed: Done = (error) => {
+      if (error === null) open.failedSyncs.delete(request.component);
       done(error);
     };
     component.flush(request.token, flushed, request.isLast);
+  }
+
+  /** Starts a request when it is its turn on the device. Its token is checked only then, so a request that was queued
+   * before another writer fenced the component does not land afterwards. */
+  private inTurn(
+    id: ComponentId,
+    kind: RequestKind,
+    bytes: number,
+    reply: Pick<Reply, 'fail' | 'working'>,
+    start: (component: OpenComponent, ended: Ended, disk: LocalDisk) => void,
+  ): void {
+    const queuedFor = this.usable(id, reply);
+    if (queuedFor === null) return;
+    const { disk } = this.options.pool.holding(id);
+    this.options.scheduler.enqueue(disk, queuedFor, kind, bytes, reply.working, (ended) => {
+      const component = this.usable(id, reply);
+      if (component === null) return ended(false);
+      try {
+        start(component, ended, disk);
+      } catch (thrown) {
+        // The caller may be the completion of another disk's request.
+        ended(false);
+        reply.fail(asHoldfastError(thrown));
+      }
+    });
   }
 
   private create(request: CreateComponent, reply: Reply): void {
@@ -142,15 +181,14 @@ export class ComponentServer {
     request: FenceComponent,
     reply: TypedReply<FenceResponse>,
   ): void {
-    const { pool, open, keepalive, log } = this.options;
+    const { pool, open, scheduler, log } = this.options;
     const { component: id, fence } = request;
     const device = pool.holding(id);
     this.respond(reply, id, device, async () => {
       // Fencing waits for the requests that an older writer has in flight.
-      const stopKeepalive = keepalive.began(device.disk, () => {
-        if (open.get(id)?.isOnlyReading !== true) reply.working();
-      });
-      const { response, regions } = await open.openAndFence(id, fence).finally(stopKeepalive);
+      const mayAwaitSync = () => open.get(id)?.isOnlyReading !== true;
+      const ended = scheduler.began(device.disk, reply.working, mayAwaitSync);
+      const { response, regions } = await open.openAndFence(id, fence).finally(() => ended(false));
       open.writers.set(id, from);
       log.debug(`${from} opened and fenced component ${id}`, { mayHaveLost: response.mayHaveLost });
       const hasFailedSync = open.failedSyncs.has(id);
@@ -206,22 +244,19 @@ export class ComponentServer {
 
   /** Returns the component if it is open and usable. Otherwise replies `fenced`, which makes the writer reopen it, and
    * returns null. */
-  private usable(id: ComponentId, reply: Reply): OpenComponent | null {
+  private usable(id: ComponentId, reply: Pick<Reply, 'fail'>): OpenComponent | null {
     const component = this.options.open.get(id);
     if (component !== undefined && !component.isSpent) return component;
     reply.fail(new HoldfastError('fenced', `component ${id} on ${this.self} is not open`));
     return null;
   }
+}
 
-  /** Returns the callback that replies to a change, and sends keepalives until it is called. Even a write without FUA
-   * may wait for a sync: that of its write-intent bit. */
-  private completion(id: ComponentId, reply: Reply): (error: HoldfastError | null) => void {
-    const { keepalive, pool } = this.options;
-    const stopKeepalive = keepalive.began(pool.holding(id).disk, reply.working);
-    return (error) => {
-      stopKeepalive();
-      if (error === null) reply.ok(null);
-      else reply.fail(error);
-    };
-  }
+/** Returns the callback that ends a request and replies to it. */
+function completion(ended: Ended, reply: Reply): Done {
+  return (error) => {
+    ended(error === null);
+    if (error === null) reply.ok(null);
+    else reply.fail(error);
+  };
 }

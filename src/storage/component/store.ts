@@ -13,13 +13,13 @@ import { objectOf } from '../block/orphans.ts';
 import type { Device, DevicePool } from '../devices/pool.ts';
 import { componentsOn } from '../devices/pooled-device.ts';
 import type { OpenComponent } from './component.ts';
+import { DeviceScheduler } from './device-scheduler.ts';
 import { ComponentInventory } from './inventory.ts';
 import { OpenComponents } from './open-components.ts';
 import { createScrub, type Scrub } from './scrub.ts';
 import { ComponentServer } from './server.ts';
 import { SpaceReservations, type SpaceReservationsOptions } from './space-reservations.ts';
 import { Sweeper } from './sweeper.ts';
-import { SyncKeepalive } from './sync-keepalive.ts';
 
 export interface ComponentStore {
   /** Removes the components of a deleted object, now and whenever one turns up. */
@@ -66,7 +66,7 @@ export function createComponentStore(options: ComponentStoreOptions): ComponentS
   const inventory = new ComponentInventory({ self, pool, open, reservations, isDeleted });
   const isStopped = () => open.isStopped;
   const sweeper = new Sweeper({ clock, log, pool, inventory, isDeleted, diskOf, isStopped });
-  const keepalive = new SyncKeepalive(clock, timeoutMs);
+  const scheduler = new DeviceScheduler(clock, timeoutMs);
 
   pool.onChange((device) => {
     if (device.problem === null) sweeper.scan(device);
@@ -77,7 +77,7 @@ export function createComponentStore(options: ComponentStoreOptions): ComponentS
     // A data device is scanned when it becomes available.
     if (device.problem === null || device === pool.devices[0]) sweeper.scan(device);
   }
-  new ComponentServer({ peer, log, pool, open, inventory, sweeper, keepalive }).listen();
+  new ComponentServer({ peer, log, pool, open, inventory, sweeper, scheduler }).listen();
 
   return {
     objectDeleted: (object) => sweeper.removeObject(object),

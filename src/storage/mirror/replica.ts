@@ -16,6 +16,7 @@ import type { Clock, Timer } from '../../ports/clock.ts';
 import type { ZeroOptions } from '../block/block-device.ts';
 import { type ComponentMessages, decodeRegions, encodeRegions } from '../block/messages.ts';
 import { RegionSet } from '../block/region-set.ts';
+import { SendWindow } from './send-window.ts';
 
 /**
  * `inSync`: in the record's in-sync set, and serves reads. `joining`: may be in the set already, but does not serve
@@ -80,6 +81,7 @@ export class Replica {
   private token = '';
   private incarnation: string | null = null;
   private readonly outstanding = new LinkedList<Operation>();
+  private readonly window = new SendWindow<Operation>((operation) => this.send(operation));
   /** Starts at 1, which stands for everything that was written before the disk was opened. */
   private acknowledgedWrites = 1;
   private flushedWrites = 0;
@@ -328,6 +330,7 @@ export class Replica {
     this.hasFailedSync = false;
     this.timer?.cancel();
     this.timer = null;
+    this.window.clear();
     for (const operation of this.outstanding.removeAll()) operation.done();
   }
 
@@ -337,6 +340,7 @@ export class Replica {
     this.ended = true;
     this.isReady = false;
     this.timer?.cancel();
+    this.window.clear();
     this.outstanding.removeAll();
   }
 
@@ -361,10 +365,12 @@ export class Replica {
       next: null,
     };
     this.outstanding.add(operation);
-    if (this.isReady) this.send(operation);
+    if (this.isReady) this.window.send(operation);
   }
 
-  private send(operation: Operation): void {
+  /** Returns false if the replica is not ready. The operation is then sent when the component is reopened. */
+  private send(operation: Operation): boolean {
+    if (!this.isReady) return false;
     const { timings, clock } = this.options;
     const sentAtMs = clock.now();
     const { token } = this;
@@ -375,7 +381,9 @@ export class Replica {
       body,
       operation.bytes,
       timings.componentTimeoutMs,
-      (error) => {
+      (error, windowBytes) => {
+        if (error === null && operation.type === 'component.write') this.window.resize(windowBytes);
+        this.window.answered(operation);
         if (this.ended || !this.outstanding.has(operation)) return;
         if (error !== null) {
           this.hasFailedSync ||= error.code === 'sync-failed';
@@ -393,6 +401,7 @@ export class Replica {
         operation.done();
       },
     );
+    return true;
   }
 
   private onOperationError(operation: Operation, error: HoldfastError, sentAtMs: number): void {
@@ -411,7 +420,7 @@ export class Replica {
     const { token } = this;
     this.options.clock.after(lastReplicaRetryMs, () => {
       const isSame = !this.ended && this.isReady && token === this.token;
-      if (isSame && this.outstanding.has(operation)) this.send(operation);
+      if (isSame && this.outstanding.has(operation)) this.window.send(operation);
     });
   }
 
@@ -465,7 +474,8 @@ export class Replica {
       if (error === null) {
         if (mayHaveLost && !this.isClean) return this.loseWrites();
         this.lostSinceMs = null;
-        for (const operation of this.outstanding.all()) this.send(operation);
+        this.window.clear();
+        for (const operation of this.outstanding.all()) this.window.send(operation);
         // Without this flush, each later open would report a loss, although nothing was lost.
         if (mayHaveLost) this.flushOnce(() => {});
         this.options.onReady(this, isUnsettled ? regions : new RegionSet());

@@ -1,0 +1,88 @@
+// Schedules the writers' requests on this host's devices: queues them fairly, keeps their writers from timing out
+// meanwhile, and tells writers how much they may send. Reads, writes and discards have a queue each, so that a read
+// does not wait behind writes that wait for a sync, nor a write behind a guest that trims its whole disk.
+
+import type { Clock } from '../../ports/clock.ts';
+import type { LocalDisk } from '../../ports/disk.ts';
+import type { OpenComponent } from './component.ts';
+import { costOf, FairQueue } from './fair-queue.ts';
+import { Keepalives } from './keepalives.ts';
+
+export type RequestKind = 'read' | 'write' | 'discard';
+
+/** Ends a request. */
+export type Ended = (isDone: boolean) => void;
+
+/** The data that all writers together may have unanswered on one device. */
+const maxQueuedBytes = 256 * 1024 * 1024;
+/** With this few components their clients' own bounds are enough. */
+const maxUnboundedComponents = 8;
+/** How long a device should have a request, as a fraction of the writer's timeout. */
+const targetPart = 1 / 8;
+
+const always = () => true;
+const never = () => false;
+
+export class DeviceScheduler {
+  private readonly clock: Clock;
+  private readonly targetMs: number;
+  private readonly keepalives: Keepalives;
+  private readonly queues = new WeakMap<LocalDisk, Record<RequestKind, FairQueue>>();
+
+  constructor(clock: Clock, timeoutMs: number) {
+    this.clock = clock;
+    this.targetMs = timeoutMs * targetPart;
+    this.keepalives = new Keepalives(clock, timeoutMs);
+  }
+
+  /** Calls `start` when it is the request's turn, at once if the device is not busy. */
+  enqueue(
+    disk: LocalDisk,
+    component: OpenComponent,
+    kind: RequestKind,
+    bytes: number,
+    sendKeepalive: () => void,
+    start: (ended: Ended) => void,
+  ): void {
+    const queue = this.queuesOf(disk)[kind];
+    const cost = costOf(bytes);
+    // Even a write without FUA may wait for a sync: that of its write-intent bit.
+    const request = this.keepalives.began(disk, sendKeepalive, kind === 'read' ? never : always);
+    request.queue = queue;
+    queue.add(component, cost, (release) => {
+      request.queue = null;
+      request.startedAtMs = this.clock.now();
+      let hasEnded = false;
+      const ended: Ended = (isDone) => {
+        if (hasEnded) return;
+        hasEnded = true;
+        this.keepalives.ended(request, isDone ? cost : 0);
+        release();
+      };
+      start(ended);
+    });
+  }
+
+  /** Registers a request that starts at once: a flush, which would keep its place in a queue for as long as it writes,
+   * or the opening of a component. */
+  began(disk: LocalDisk, sendKeepalive: () => void, mayAwaitSync: () => boolean = always): Ended {
+    const request = this.keepalives.began(disk, sendKeepalive, mayAwaitSync);
+    return (isDone) => this.keepalives.ended(request, isDone ? 1 : 0);
+  }
+
+  /** The data that the writer of one component may have unanswered. Null: there is no limit. */
+  windowBytes(disk: LocalDisk): number | null {
+    const components = this.queuesOf(disk).write.activeComponents;
+    return components > maxUnboundedComponents ? Math.floor(maxQueuedBytes / components) : null;
+  }
+
+  private queuesOf(disk: LocalDisk): Record<RequestKind, FairQueue> {
+    let queues = this.queues.get(disk);
+    if (queues === undefined) {
+      const queue = () => new FairQueue(this.clock, this.targetMs);
+      queues = { read: queue(), write: queue(), discard: queue() };
+      this.queues.set(disk, queues);
+    }
+    return queues;
+  }
+}

@@ -1,0 +1,123 @@
+// The queue in front of a device for one kind of request. Components take turns by deficit round-robin, so a disk with
+// a thousand requests in flight gets no more of the device than one with ten. The device gets only as many requests at
+// once as it completes promptly: the others wait here, where the order is fair and a wait is not mistaken for a hang.
+
+import { LinkedList, type ListNode } from '../../model/linked-list.ts';
+import type { Clock } from '../../ports/clock.ts';
+
+/** Bounds of the depth, which is the total cost of the requests that the device has. A spinning disk completes the
+ * largest depth in about a second. */
+export const depthBounds = { min: 16, max: 96 } as const;
+/** What a prompt request adds to the depth. A late one takes 1 away. */
+const depthStep = 1 / 16;
+/** One component gets no more of the depth, so that its stuck requests do not block the others. */
+const maxShare = 3 / 4;
+/** A spinning disk transfers this much in about the time of a seek. */
+const bytesPerCost = 256 * 1024;
+const maxCost = 24;
+
+/** The cost of a request that transfers this many bytes; 1 for a small one. */
+export function costOf(bytes: number): number {
+  return bytes >= bytesPerCost ? Math.min(maxCost, 1 + Math.floor(bytes / bytesPerCost)) : 1;
+}
+
+/** Starts a request, which must call `ended` once. */
+type Start = (ended: () => void) => void;
+
+interface Waiting extends ListNode {
+  readonly cost: number;
+  readonly start: Start;
+}
+
+/** The requests of one component. */
+interface Flow extends ListNode {
+  readonly waiting: LinkedList<Waiting>;
+  runningCost: number;
+  /** Turns that the flow has saved for its first request. */
+  credit: number;
+}
+
+const isIdle = (flow: Flow): boolean => flow.runningCost === 0 && flow.waiting.first === null;
+
+export class FairQueue {
+  /** When a request last completed. */
+  movedAtMs = Number.NEGATIVE_INFINITY;
+  /** The number of components with a request, waiting or running. */
+  activeComponents = 0;
+  private readonly clock: Clock;
+  private readonly targetMs: number;
+  private depth: number = depthBounds.max;
+  private runningCost = 0;
+  private readonly flows = new WeakMap<object, Flow>();
+  /** Flows that have a request waiting and are within their share, the next one first. */
+  private readonly turns = new LinkedList<Flow>();
+  private isStarting = false;
+
+  /** `targetMs`: a request that the device has for longer is late. */
+  constructor(clock: Clock, targetMs: number) {
+    this.clock = clock;
+    this.targetMs = targetMs;
+  }
+
+  add(component: object, cost: number, start: Start): void {
+    const flow = this.flowOf(component);
+    if (isIdle(flow)) this.activeComponents += 1;
+    flow.waiting.add({ cost, start, previous: null, next: null });
+    this.lineUp(flow);
+    this.startWaiting();
+  }
+
+  private flowOf(component: object): Flow {
+    let flow = this.flows.get(component);
+    if (flow === undefined) {
+      const waiting = new LinkedList<Waiting>();
+      flow = { waiting, runningCost: 0, credit: 0, previous: null, next: null };
+      this.flows.set(component, flow);
+    }
+    return flow;
+  }
+
+  private lineUp(flow: Flow): void {
+    if (flow.waiting.first === null || this.turns.has(flow)) return;
+    if (flow.runningCost < this.depth * maxShare) this.turns.add(flow);
+  }
+
+  /** A loop, because requests may end at once: thousands of them in a row would need too much stack. */
+  private startWaiting(): void {
+    if (this.isStarting) return;
+    this.isStarting = true;
+    try {
+      while (this.runningCost < this.depth && this.turns.first !== null) {
+        this.takeTurn(this.turns.first);
+      }
+    } finally {
+      this.isStarting = false;
+    }
+  }
+
+  private takeTurn(flow: Flow): void {
+    const request = flow.waiting.first as Waiting;
+    const { cost } = request;
+    this.turns.remove(flow);
+    flow.credit += 1;
+    if (flow.credit < cost) return this.turns.add(flow);
+    flow.credit = 0;
+    flow.waiting.remove(request);
+    flow.runningCost += cost;
+    this.runningCost += cost;
+    this.lineUp(flow);
+    const startedAtMs = this.clock.now();
+    request.start(() => this.ended(flow, cost, startedAtMs));
+  }
+
+  private ended(flow: Flow, cost: number, startedAtMs: number): void {
+    this.movedAtMs = this.clock.now();
+    const change = cost * (this.movedAtMs - startedAtMs > this.targetMs ? -1 : depthStep);
+    this.depth = Math.max(depthBounds.min, Math.min(depthBounds.max, this.depth + change));
+    flow.runningCost -= cost;
+    this.runningCost -= cost;
+    if (isIdle(flow)) this.activeComponents -= 1;
+    else this.lineUp(flow);
+    this.startWaiting();
+  }
+}
