@@ -56,7 +56,7 @@ export interface Host {
   stop(): Promise<void>;
 }
 
-/** Parts that the simulator replaces to compare other HA strategies. A daemon passes none. */
+/** Parts that can be replaced, to compare other HA strategies. A daemon passes none. */
 export interface HostParts {
   readonly createHa?: typeof createHa;
 }

@@ -1,5 +1,5 @@
-import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { fc } from '../../test/support/fast-check.ts';
 import { formatDuration, formatSize, parseDuration, parseSize } from './quantities.ts';
 
 const natural = fc.oneof(

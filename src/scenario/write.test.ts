@@ -1,5 +1,5 @@
-import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { fc } from '../../test/support/fast-check.ts';
 import { limits } from '../model/limits.ts';
 import { hostsNeeded, type StoragePolicy } from '../model/policy.ts';
 import { checkText, matching } from './check-text.ts';

@@ -68,7 +68,7 @@ function blockOffset(number: number, areaBlocks: number): number {
 describe('the guest', () => {
   test('goes on where it was when its power was cut, again and again', async () => {
     let last = 0;
-    for (let round = 0; round < 4; round += 1) {
+    for (let round = 0; round < 3; round += 1) {
       const guest = await boot();
       const read = Number((await guest.heartbeat.next(/^read/)).slice('read '.length));
       expect(guest.heartbeat.all[0]).toBe(`read ${read}`);

@@ -1,7 +1,7 @@
 // Whatever a client says, however it is cut into chunks, and in whatever order the device answers.
 
-import fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { fc } from '../support/fast-check.ts';
 import {
   CMD,
   clientFlags,

@@ -2,11 +2,11 @@
 // client beside them is served as if it were alone, and what they make the host hold stays bounded.
 // And the promise made to several connections of one client: a flush on one covers the others.
 
-import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { HoldfastError } from '../../src/model/errors.ts';
 import { connectionBounds } from '../../src/storage/export/nbd/connection.ts';
 import { maxUnsentBytes } from '../../src/storage/export/nbd/server.ts';
+import { fc } from '../support/fast-check.ts';
 import { CMD, enter, OPT, optionOf, parseReplies, requestOf, u32 } from './client-wire.ts';
 import { FakeStream } from './fake-streams.ts';
 import { enterTransmission, type Fixture, serve } from './fixture.ts';

@@ -1,9 +1,9 @@
 // Zeros on the wire: TRIM, WRITE_ZEROES, block status by `base:allocation`, and reads whose zeros are
 // told and not sent.
 
-import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { HoldfastError } from '../../src/model/errors.ts';
+import { fc } from '../support/fast-check.ts';
 import {
   CMD,
   clientFlags,

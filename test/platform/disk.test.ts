@@ -15,7 +15,6 @@ import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
 import { crc32 } from '../../src/model/crc32.ts';
 import { openLocalDisk } from '../../src/platform/disk/disk.ts';
@@ -24,6 +23,7 @@ import { writeFileDurably } from '../../src/platform/disk/durable-file.ts';
 import { punchHole } from '../../src/platform/linux/fallocate.ts';
 import { DiskError, type DiskFile } from '../../src/ports/disk.ts';
 import { canMount } from '../support/can-mount.ts';
+import { fc } from '../support/fast-check.ts';
 import { cleanUp, compiled, temporaryFolder, unmount } from './fixture.ts';
 
 const lockHook = vi.hoisted(() => ({ asked: () => {} }));

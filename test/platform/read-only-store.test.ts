@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { openLocalDisk } from '../../src/platform/disk/disk.ts';
 
 test.runIf(process.getuid?.() === 0)(
@@ -16,7 +16,9 @@ test.runIf(process.getuid?.() === 0)(
       const folder = join(place, 'store');
       mkdirSync(folder);
       (await openLocalDisk(folder)).close();
-      execFileSync('mount', ['-o', 'remount,ro', place]);
+      // The store's lock file is closed in the background, and keeps the mount busy until then.
+      const remount = () => execFileSync('mount', ['-o', 'remount,ro', place], { stdio: 'pipe' });
+      await vi.waitFor(remount, { timeout: 8000 });
       const disk = await openLocalDisk(folder);
       await expect(disk.open('x', { create: true })).rejects.toThrow('EROFS');
       disk.close();

@@ -1,12 +1,12 @@
 import dns from 'node:dns';
 import { syncBuiltinESMExports } from 'node:module';
 import { createServer } from 'node:net';
-import fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
 import { hostId } from '../../src/model/ids.ts';
 import { limits } from '../../src/model/limits.ts';
 import { FrameReader } from '../../src/platform/net/frame-stream.ts';
 import { createAuthority, createJoinToken, readJoinToken } from '../../src/platform/net/pki.ts';
+import { fc } from '../support/fast-check.ts';
 import {
   authority,
   cleanUp,

@@ -1,9 +1,9 @@
 // The clever reader against the dumb one: however a text is cut into chunks, the lines are those that
 // splitting all of it gives, except those that are too long.
 
-import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { LineReader } from '../../src/qemu/lines.ts';
+import { fc } from '../support/fast-check.ts';
 
 const maxBytes = 6;
 

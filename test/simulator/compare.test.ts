@@ -1,5 +1,5 @@
-// The product's ways beside those of others, on the source's own scenarios: what the product must never
-// do worse, and for each of the others the weakness that it is known for, seen in its row.
+// Compares Holdfast's strategies with conventional ones on the patent's scenarios: Holdfast never does worse, and each
+// other strategy shows the weakness that it is known for.
 
 import { readFileSync } from 'node:fs';
 import { crc32 } from 'node:zlib';
@@ -9,8 +9,11 @@ import { readScenario } from '../../src/scenario/read.ts';
 import { type ComparisonRow, compare, ways } from '../../src/simulator/run/compare.ts';
 import { scenarioFiles } from './scenario-files.ts';
 
-/** Of the source's sections, and made for a comparison. */
-const ofTheSource = /^(?:[234]-|compare\/|power-off-during)/;
+/** `make test-long` runs all the patent's scenarios; the default is those in which the strategies differ most. */
+const selected =
+  process.env['COMPARE'] === 'all'
+    ? /^(?:[234]-|compare\/|power-off-during)/
+    : /^(?:2-protection-(?:central|new)|3-failover-(?:namespace|accessible)|compare\/)/;
 
 /** An attempt fails, and is meant to: two masters reach for one lock; the storage goes in the middle. */
 const failsByIntent = new Set([
@@ -22,7 +25,7 @@ const failsByIntent = new Set([
 const scenarios = scenarioFiles()
   .map(([name, file]) => ({ name, scenario: readScenario(readFileSync(file, 'utf8')) }))
   // What waits for a capability of the product says nothing about its ways yet.
-  .filter(({ name, scenario }) => ofTheSource.test(name) && scenario.pending === null);
+  .filter(({ name, scenario }) => selected.test(name) && scenario.pending === null);
 
 const rows = new Map<string, Map<string, ComparisonRow>>();
 

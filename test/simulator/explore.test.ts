@@ -3,7 +3,6 @@
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { timings, timingsProblem } from '../../src/model/limits.ts';
 import { hostsNeeded } from '../../src/model/policy.ts';
@@ -13,6 +12,7 @@ import { writeScenario } from '../../src/scenario/write.ts';
 import { type Exploration, explore } from '../../src/simulator/explore/explore-run.ts';
 import { type Plan, planOf } from '../../src/simulator/explore/plan.ts';
 import { reduce, shrink } from '../../src/simulator/explore/shrink.ts';
+import { fc } from '../support/fast-check.ts';
 import { plantedBugs } from './planted-bugs.ts';
 
 const seeds = fc.integer({ min: 0, max: 2 ** 40 });

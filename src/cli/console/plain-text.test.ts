@@ -1,5 +1,5 @@
-import fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { fc } from '../../../test/support/fast-check.ts';
 import { PlainText } from './plain-text.ts';
 
 const plain = (text: string) => new PlainText().push(Buffer.from(text));

@@ -1,7 +1,7 @@
 // Tests every arrow of the flow charts on the failover machine alone. The test gives the answers.
 
-import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { fc } from '../../../test/support/fast-check.ts';
 import { SeededRandom } from '../../../test/support/seeded-random.ts';
 import type { ErrorCode } from '../../model/errors.ts';
 import { epoch, type HostId, hostId, objectId, type VmId, vmId } from '../../model/ids.ts';

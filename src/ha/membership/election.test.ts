@@ -1,5 +1,5 @@
-import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { fc } from '../../../test/support/fast-check.ts';
 import { HaCluster } from '../../../test/support/ha-cluster.ts';
 import { hostId, term } from '../../model/ids.ts';
 import { type Claim, compareRank, decide, type ElectionView } from './election.ts';

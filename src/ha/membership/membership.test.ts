@@ -1,7 +1,7 @@
 // Compares what Membership keeps from list to list with the obvious way: everything computed anew from all lists.
 
-import fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
+import { fc } from '../../../test/support/fast-check.ts';
 import { epoch, type HostId, hostId, term, type VmId, vmId } from '../../model/ids.ts';
 import { timings } from '../../model/limits.ts';
 import type { RunningVm } from '../api.ts';

@@ -1,5 +1,5 @@
-import fc from 'fast-check';
 import { expect, it } from 'vitest';
+import { fc } from '../../../test/support/fast-check.ts';
 import { limits } from '../../model/limits.ts';
 import { decodeRegions, encodeRegions } from './messages.ts';
 import { RegionSet } from './region-set.ts';

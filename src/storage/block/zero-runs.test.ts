@@ -1,7 +1,7 @@
 // Runs against the dumb model: one byte at a time.
 
-import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { fc } from '../../../test/support/fast-check.ts';
 import { grainBytes, zeroRuns } from './zero-runs.ts';
 
 describe('zero runs', () => {

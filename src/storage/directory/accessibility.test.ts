@@ -1,7 +1,7 @@
 // Compares accessibility with the simple rule: count the voters, and look for a replica of each stripe.
 
-import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { fc } from '../../../test/support/fast-check.ts';
 import {
   componentId,
   epoch,

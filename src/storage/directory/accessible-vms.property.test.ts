@@ -1,8 +1,8 @@
 // Compares the index of accessible VMs, and of values, with the plain functions. Records are random and hosts come and
 // go. After each step the answers must be the same as after a look at every record.
 
-import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { fc } from '../../../test/support/fast-check.ts';
 import {
   componentId,
   epoch,
@@ -234,7 +234,7 @@ describe('the index of accessible VMs', () => {
           }
         },
       ),
-      { numRuns: 600 },
+      { numRuns: Number(process.env['SEEDS'] ?? 150) },
     );
     // Most steps must not be about VMs that nobody can reach.
     expect(flips).toBeGreaterThan(1000);

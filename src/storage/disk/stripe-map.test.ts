@@ -1,7 +1,7 @@
 // Segments against the dumb model: one byte at a time.
 
-import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { fc } from '../../../test/support/fast-check.ts';
 import { limits } from '../../model/limits.ts';
 import { segments, stripeRanges } from './stripe-map.ts';
 

@@ -2,8 +2,8 @@
 // what was called back. Whatever the disk does, a reopened journal must show for every key a value that was given, and
 // one at least as new as the last acknowledged one.
 
-import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { fc } from '../../../test/support/fast-check.ts';
 import { MemoryDisk } from '../../../test/support/memory-disk.ts';
 import { SeededRandom } from '../../../test/support/seeded-random.ts';
 import { SilentLog } from '../../../test/support/silent-log.ts';

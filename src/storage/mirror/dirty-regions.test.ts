@@ -1,7 +1,7 @@
 // The regions of a stripe that its writer believes may differ between copies.
 
-import fc from 'fast-check';
 import { expect, it } from 'vitest';
+import { fc } from '../../../test/support/fast-check.ts';
 import { VirtualClock } from '../../../test/support/virtual-clock.ts';
 import { RegionSet } from '../block/region-set.ts';
 import { DirtyRegions } from './dirty-regions.ts';

@@ -1,7 +1,7 @@
 // Placement: what every placement must satisfy, and errors that name what is missing.
 
-import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { fc } from '../../../test/support/fast-check.ts';
 import { hostId, objectId, storeId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import { hostsNeeded } from '../../model/policy.ts';

@@ -1,5 +1,5 @@
-import fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { fc } from '../../../test/support/fast-check.ts';
 import { epoch, objectId, revision, vmId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import { defaultPolicy } from '../../model/policy.ts';

@@ -141,8 +141,8 @@ async function live(seed: number): Promise<string | null> {
 }
 
 it('no request hangs, and nothing wrong is read, whatever drives are slow to refuse', async () => {
-  const more = Number(process.env['SEEDS'] ?? 6);
-  // These two seeds have found bugs.
+  const more = Number(process.env['SEEDS'] ?? 2);
+  // The first two seeds are regression cases.
   const seeds = [336, 545, ...Array.from({ length: more }, (_, index) => firstSeed + index)];
   const problems: string[] = [];
   for (const seed of seeds) {

@@ -1,8 +1,8 @@
 // The virtual device's discards: they read as zeros at once, survive what a write survives, are lost or torn
 // as a write is, and give their space back.
 
-import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { fc } from '../../../../test/support/fast-check.ts';
 import { DiskError, type DiskFile } from '../../../ports/disk.ts';
 import { SeededRandom } from '../random.ts';
 import { VirtualTime } from '../time.ts';
