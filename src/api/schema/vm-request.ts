@@ -36,7 +36,7 @@ export const policyKeys = {
 
 export const StoragePolicySchema = closed(policyKeys);
 
-const Policy = Type.Union([Type.String({ minLength: 1 }), StoragePolicySchema], {
+export const Policy = Type.Union([Type.String({ minLength: 1 }), StoragePolicySchema], {
   description:
     `the name of a storage policy, or failuresToTolerate (0 to ${limits.maxFailuresToTolerate}) ` +
     `and stripes (1 to ${limits.maxStripes})`,
@@ -196,6 +196,11 @@ export const VmRequestSchema = closed({
   objectHosts: optional(
     Type.Record(Type.String(), HostNames, { description: 'a list of hosts for each object' }),
     'Hosts for single objects: `namespace`, `disk0` and so on.',
+  ),
+  allowDegraded: optional(
+    Flag,
+    'If too few hosts are online for the policy, create the VM with fewer replicas and voters. Repair adds the others when hosts return. Hosts that are named must be online.',
+    '`false`',
   ),
 });
 export type VmRequestBody = DeepReadonly<Static<typeof VmRequestSchema>>;

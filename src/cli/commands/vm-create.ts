@@ -67,7 +67,7 @@ export function addCreate(vm: Command, open: OpenSession): void {
     )
     .option(
       '-f, --file <file>',
-      'read the VM from this YAML file, or - for standard input; excludes the other options',
+      'read the VM from this YAML file, or - for standard input; excludes the other options but --allow-degraded',
     )
     .option('--memory <size>', 'memory size, such as 1GiB (required without --file)', memorySize)
     .option(
@@ -127,6 +127,10 @@ export function addCreate(vm: Command, open: OpenSession): void {
     .addOption(ruleOptions.antiAffinity)
     .addOption(ruleOptions.formerAntiAffinity)
     .option('--unprotected', 'disable HA: do not restart it after a failure')
+    .option(
+      '--allow-degraded',
+      'if hosts are down, create it with fewer replicas and voters; it is repaired when they return',
+    )
     .addHelpText('after', syntax)
     .addHelpText(
       'after',
@@ -140,9 +144,9 @@ export function addCreate(vm: Command, open: OpenSession): void {
         'holdfast vm create -f web.yaml',
       ),
     )
-    .action(async (name, options, command) => {
+    .action(async (name, { allowDegraded, ...options }, command) => {
       const session = open(command);
-      const source = await sourceOf(name, options);
+      const source = { ...(await sourceOf(name, options)), ...defined({ allowDegraded }) };
       await assertFormats(source.disks);
       const plan = await planImport({ ...source, boot: source.boot ?? defaultBoot(source) });
       const client = await session.client();
@@ -154,17 +158,24 @@ export function addCreate(vm: Command, open: OpenSession): void {
 
 async function create(session: Session, client: ApiClient, plan: ImportPlan): Promise<VmReply> {
   const { body, images } = plan;
-  if (images.size === 0) return session.during(`creating ${body.name}`, client.createVm(body));
+  if (images.size === 0) {
+    const vm = await session.during(`creating ${body.name}`, client.createVm(body));
+    if (body.allowDegraded === true) await warnIfDegraded(session, client, vm);
+    return vm;
+  }
   const stop = interruption('The import', `VM ${body.name} was not created.`);
   const vm = await createWithImages(session, client, plan, stop.signal).finally(stop.release);
-  // A host with a replica may have failed during the import.
+  await warnIfDegraded(session, client, vm); // a host with a replica may have failed during the import
+  return vm;
+}
+
+async function warnIfDegraded(session: Session, client: ApiClient, vm: VmReply): Promise<void> {
   const degraded = session.json
     ? []
     : await client.objects({ vm: vm.id, problems: true }).catch(() => []);
   for (const { label, problems } of degraded) {
     session.io.err(`warning: ${vm.name}/${label}: ${problems.join('; ')}\n`);
   }
-  return vm;
 }
 
 /** An empty disk boots nothing, so a VM with only empty disks gets the guest that comes with Holdfast. That guest writes

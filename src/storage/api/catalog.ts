@@ -42,6 +42,9 @@ export interface VmPlacement {
   readonly hosts?: readonly HostId[];
   /** Hosts of single objects: `namespace` or the name of a disk (`disk0`, ...). Takes precedence over `hosts`. */
   readonly objectHosts?: Readonly<Record<string, readonly HostId[]>>;
+  /** If too few hosts are reachable for an object's policy, it gets fewer replicas and voters, and repair adds the others
+   * later. Does not apply to objects whose hosts are chosen. */
+  readonly allowDegraded?: boolean;
 }
 
 export interface Creation {

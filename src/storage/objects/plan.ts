@@ -10,7 +10,7 @@ import {
   type StoreId,
   type VmId,
 } from '../../model/ids.ts';
-import type { StoragePolicy } from '../../model/policy.ts';
+import { hostsNeeded, type StoragePolicy } from '../../model/policy.ts';
 import {
   type Blueprint,
   components,
@@ -22,6 +22,7 @@ import type { Random } from '../../ports/random.ts';
 import type { VmPlacement } from '../api/catalog.ts';
 import { namespaceFailures, namespaceName, pinsOf, placePinned } from '../placement/pins.ts';
 import { blueprint, type Placed, type PlacementHost, placeObject } from '../placement/placement.ts';
+import { tooFewHosts } from '../placement/shortage.ts';
 import type { Sites } from '../placement/sites.ts';
 import { descriptorText } from './disk-descriptor.ts';
 
@@ -65,6 +66,7 @@ class Planner {
   readonly #vm: VmId;
   readonly #wanted: readonly ObjectDisk[];
   readonly #pinOf: ReturnType<typeof pinsOf>;
+  readonly #allowDegraded: boolean;
   readonly #reserved = new Map<StoreId, number>();
   /** The voters of the first disk, which all further objects prefer. */
   #preferred: readonly HostId[] = [];
@@ -78,6 +80,7 @@ class Planner {
     this.#context = context;
     this.#vm = vm;
     this.#wanted = wanted;
+    this.#allowDegraded = placement.allowDegraded === true;
     this.#pinOf = pinsOf(
       placement,
       wanted.map((disk) => disk.name),
@@ -150,7 +153,13 @@ class Planner {
     const pin = this.#pinOf(name);
     if (pin === null) {
       const label = name === namespaceName ? 'the VM' : name;
-      return placeObject(policy, sizeBytes, hosts, this.#preferred, label);
+      const needed = hostsNeeded(policy);
+      if (!this.#allowDegraded && hosts.length < needed && this.#context.members.length >= needed) {
+        const todo =
+          'Bring back the missing hosts, or use `--allow-degraded`: the VM then gets the rest of its replicas and votes when they return.';
+        throw tooFewHosts(label, policy, hosts, todo);
+      }
+      return placeObject(policy, sizeBytes, hosts, this.#preferred, label, this.#allowDegraded);
     }
     return placePinned(name, pin, policy, sizeBytes, hosts, this.#context.members);
   }

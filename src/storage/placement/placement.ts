@@ -32,10 +32,17 @@ export function placeObject(
   hosts: readonly PlacementHost[],
   preferred: readonly HostId[] = [],
   name = 'the disk',
+  allowDegraded = false,
 ): Placed {
-  const needed = hostsNeeded(policy);
+  // A degraded object does without hosts that are missing, but not without those that lack space.
+  const upTo = (wanted: number, present: number) =>
+    allowDegraded ? Math.max(1, Math.min(wanted, present)) : wanted;
+  const needed = upTo(hostsNeeded(policy), hosts.length);
   if (hosts.length < needed) throw tooFewHosts(name, policy, hosts);
-  const replicas = policy.failuresToTolerate + 1;
+  const replicas = upTo(
+    policy.failuresToTolerate + 1,
+    hosts.filter(({ kind }) => kind === 'full').length,
+  );
   const able = offersOf(hosts, policy, sizeBytes);
   // An object without bytes has voters only, and any host can be one.
   if (sizeBytes > 0 && able.length < replicas) {

@@ -11,13 +11,18 @@ export function tooFewHosts(
   name: string,
   policy: StoragePolicy,
   reachable: readonly PlacementHost[],
+  todo?: string,
 ): HoldfastError {
   const need = `${name} needs ${counted(hostsNeeded(policy), 'host')} for failuresToTolerate ${policy.failuresToTolerate}`;
   const have =
     reachable.length === 0
       ? 'none is available'
       : `only ${listed(reachable)} ${reachable.length === 1 ? 'is' : 'are'} available`;
-  return new HoldfastError('policy-unsatisfiable', `${need}; ${have}`);
+  return new HoldfastError(
+    'policy-unsatisfiable',
+    `${need}; ${have}`,
+    todo === undefined ? {} : { todo },
+  );
 }
 
 /** Fewer than `replicas` of the `candidates` have space for a replica. */
