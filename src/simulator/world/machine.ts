@@ -35,6 +35,7 @@ import type { SeededRandom } from './random.ts';
 import { LocalStreams } from './streams.ts';
 import type { VirtualTime } from './time.ts';
 import { isTraced } from './trace.ts';
+import { type LogLevel, unexpectedErrorIn } from './unexpected-errors.ts';
 
 /** What a machine needs of the world around it. */
 export interface Surroundings {
@@ -86,9 +87,6 @@ const spawnMs = 100;
 const restartMs = 5000;
 /** A daemon that was asked to stop is killed after this time. */
 const endTimeoutMs = 10_000;
-
-/** In a log, an error that is not one of the product's own classes. */
-const unexpected = /(?<![A-Za-z])(?:Type|Range|Reference)?Error: /;
 
 export class Machine {
   readonly member: Member;
@@ -539,19 +537,18 @@ export class Machine {
 
   #log(process: Process, room: string): Log {
     const world = this.#world;
-    const write = (message: string, fields?: LogFields) => {
-      if (process.isAlive && isTraced(room, fields)) world.logged(this, room, message);
+    const at = (level: LogLevel) => (message: string, fields?: LogFields) => {
+      if (!process.isAlive) return;
+      const isShown = level !== 'debug' && world.options.log !== null;
+      if (isShown && isTraced(room, fields)) world.logged(this, room, message);
+      const unexpected = unexpectedErrorIn(level, message, fields);
+      if (unexpected !== null) world.daemonFailed(this, unexpected);
     };
-    const silent = () => {};
-    const line = world.options.log === null ? silent : write;
     return {
-      debug: silent,
-      info: line,
-      warn: line,
-      error: (message, fields) => {
-        line(message, fields);
-        if (process.isAlive && unexpected.test(message)) world.daemonFailed(this, message);
-      },
+      debug: at('debug'),
+      info: at('info'),
+      warn: at('warn'),
+      error: at('error'),
       child: (name) => this.#log(process, name),
     };
   }
