@@ -231,6 +231,14 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     foundBy: [...durability, ...consensus],
   },
   {
+    name: 'ids of dropped tombstones are not kept',
+    why: 'a disk that was put back from an image brings a removed VM back',
+    file: 'storage/register/forgotten-ids.ts',
+    find: 'this.#ids.add(object);',
+    replace: 'if (this.#ids.size === 0) return false;',
+    foundBy: consensus,
+  },
+  {
     name: 'not the newest of what a majority has accepted',
     why: 'a proposer goes on from the first answer, and a chosen record is lost',
     file: 'storage/register/quorum.ts',

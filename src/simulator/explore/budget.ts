@@ -40,7 +40,9 @@ interface Knowledge {
 }
 
 /** For this long after the loss of a disk nothing else may fail: by then its replicas are out of the in-sync set. */
-const quietMs = 12_000;
+export const quietMs = 12_000;
+/** Images are restored 1.5 s after they were taken at the earliest, so with this `generationInterval` all are detected. */
+const detectingIntervalMs = 1000;
 
 export class Budget implements Observer {
   readonly #world: World;
@@ -114,8 +116,9 @@ export class Budget implements Observer {
           ? { kind: 'startDaemon', host: step.host }
           : step;
       case 'failDisk':
-      case 'restoreDisk':
         return this.#standsDiskLoss(step.host, step.device) ? step : null;
+      case 'restoreDisk':
+        return this.#standsRollback() && this.#standsDiskLoss(step.host, step.device) ? step : null;
       case 'pullDisk':
       case 'flakyDisk':
         // Writes that were not synced may be lost there, as if the host had lost its power.
@@ -130,6 +133,14 @@ export class Budget implements Observer {
       default:
         return step;
     }
+  }
+
+  /** A rollback that goes undetected breaks the promises of a voter, so no object may be left then. */
+  #standsRollback(): boolean {
+    if (this.#world.options.timings.agingIntervalMs <= detectingIntervalMs) return true;
+    return [...this.#objects.values()].every(
+      ({ committed }) => committed?.record.kind === 'tombstone',
+    );
   }
 
   /** HA leaves a guest alone that hangs more often, for longer than a run lasts. */

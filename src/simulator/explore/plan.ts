@@ -19,6 +19,7 @@ import { SeededRandom } from '../world/random.ts';
 import type { FaultBound } from './budget.ts';
 import { drawClasses, drawDeviceFaults, drawDevices } from './draw-devices.ts';
 import { drawErrors, drawFaults, drawHangs, drawImages, drawRot } from './draw-faults.ts';
+import { withLongTimes } from './draw-long-times.ts';
 import { drawPolicyChanges, possibleFailures } from './draw-policies.ts';
 import { drawHostRemovals, drawRemovals } from './draw-removals.ts';
 import { drawExports } from './draw-services.ts';
@@ -81,7 +82,7 @@ export function planOf(seed: number): Plan {
     ...drawDeviceFaults(random.stream('device faults'), cluster.hosts, durationMs),
     ...drawErrors(random.stream('errors'), cluster.hosts, vmsOnObjects, durationMs),
   ];
-  return {
+  const plan: Plan = {
     scenario: {
       name: `explored seed ${seed}`,
       seed,
@@ -108,6 +109,7 @@ export function planOf(seed: number): Plan {
     turnMs: random.stream('turns').pick([0, 0, 2, 10, 40]),
     abandoned: drawAbandoned(random.stream('core'), cluster.hosts),
   };
+  return withLongTimes(random.stream('long times'), plan);
 }
 
 function drawCluster(random: SeededRandom): ScenarioCluster {
