@@ -1,8 +1,9 @@
 // Creates a host: the first of a new cluster, or one that joins with a token. Its directory is built beside its final
 // place and then renamed, so a failure or a crash leaves that place absent or empty.
 //
-// The directory holds config.yaml, ca.crt, host.crt, host.key, ca.key on the first host, data/ with the member list and
-// the feature level, and context.yaml for the CLI. Paths in the configuration are relative to it.
+// The directory holds config.yaml, ca.crt, host.crt, host.key, ca.key on the first host, data/ with the member list, the
+// feature level and perhaps a copy of the CA key, and context.yaml for the CLI. Paths in the configuration are relative
+// to it.
 
 import { lookup } from 'node:dns/promises';
 import { once } from 'node:events';
@@ -24,7 +25,7 @@ import type { HostKind } from '../model/host.ts';
 import { hostId } from '../model/ids.ts';
 import type { JsonValue } from '../model/json.ts';
 import { smallFile, syncFolder, writeFileDurably } from '../platform/disk/durable-file.ts';
-import { requestJoin } from '../platform/net/join-channel.ts';
+import { joinVersion, requestJoin } from '../platform/net/join-channel.ts';
 import { type Member, openMembers, readMembers } from '../platform/net/members.ts';
 import {
   createAuthority,
@@ -35,6 +36,7 @@ import {
   readJoinToken,
   signHost,
 } from '../platform/net/pki.ts';
+import { isCaKey, sharedCaKeyPath } from './ca-key.ts';
 import { type ConfigSettings, formatConfig, parseConfig, statePaths } from './config.ts';
 import { isWildcard } from './own-entry.ts';
 
@@ -62,6 +64,7 @@ export interface CreatedHost {
   readonly contextFile: string;
   readonly cluster: string;
   readonly members: readonly Member[];
+  readonly hasCaKey: boolean;
 }
 
 /** Creates a cluster of one host. Rejects with `conflict` if the folder has content, and with
@@ -85,7 +88,7 @@ export async function initCluster(
       levels: newClusterLevels,
     });
     await writeFileDurably(join(draft, 'ca.key'), authority.key);
-    return { ...filesIn(host.dir), cluster: host.cluster, members };
+    return { ...filesIn(host.dir), cluster: host.cluster, members, hasCaKey: true };
   });
 }
 
@@ -105,13 +108,15 @@ export async function joinCluster(
   const requestFile = join(dirname(place), `.${basename(place)}.join`);
   const made = await makeFolder(host.dir, async (draft) => {
     const answer = await askWithOwnKey(requestFile, token, describe(host, false));
-    const { key, certificate, members, levels } = answer;
+    const { key, certificate, members, levels, caKey } = answer;
     const { ca } = token.credentials;
     if (!(await isIssuedFor(ca, certificate, key))) {
       throw new HoldfastError('unauthorized', `${token.issuer} answered with a wrong certificate`);
     }
     await writeHost(draft, host.dir, { config, ca, certificate, key, members, levels });
-    return { ...filesIn(host.dir), cluster: token.cluster, members };
+    const hasCaKey = caKey !== null && (await isCaKey(ca, caKey));
+    if (hasCaKey) await writeFileDurably(sharedCaKeyPath(join(draft, 'data')), caKey);
+    return { ...filesIn(host.dir), cluster: token.cluster, members, hasCaKey };
   });
   await rm(requestFile, { force: true });
   return made;
@@ -135,7 +140,7 @@ async function askWithOwnKey(
     : { name, cluster: token.cluster, ...(await createHostRequest(name)) };
   if (!isKnown) await file.write(JSON.stringify(own));
   try {
-    const request = { ...member, request: own.request, supportedLevel };
+    const request = { ...member, request: own.request, supportedLevel, joinVersion };
     return { ...own, ...(await askIssuer(token, request)) };
   } catch (error) {
     if (!isKnown && !isError(error, 'outcome-unknown')) await rm(path, { force: true });
@@ -152,6 +157,8 @@ interface JoinAnswer {
   readonly certificate: string;
   readonly members: Member[];
   readonly levels: Levels;
+  /** Null: enough other hosts have it. */
+  readonly caKey: string | null;
 }
 
 /** Sends the request to the token's issuer. The same request may be sent again: the issuer knows it by its key and
@@ -161,15 +168,17 @@ async function askIssuer(token: JoinToken, request: JsonValue): Promise<JoinAnsw
   for (const address of [...token.addresses, ...token.addresses]) {
     try {
       const answer = await requestJoin(address, token, request);
-      const { certificate, members, levels } = answer as {
+      const { certificate, members, levels, caKey } = answer as {
         certificate: string;
         members: JsonValue;
         levels?: JsonValue;
+        caKey?: JsonValue;
       };
       return {
         certificate: String(certificate),
         members: readMembers(members),
         levels: readLevels(levels) ?? noLevels,
+        caKey: typeof caKey === 'string' ? caKey : null,
       };
     } catch (error) {
       const mayBeTaken = failure?.code === 'outcome-unknown';

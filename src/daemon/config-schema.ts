@@ -91,7 +91,8 @@ const tls = group({
   key: field(path, "This host's private key."),
   caKey: optional(
     path,
-    'Key of the cluster CA. Only a host with it can create join tokens, so keep a copy or give it to a second host.',
+    'Key of the cluster CA. Only a host with it can create join tokens.',
+    '`ca.key` in `dataDir`, if the host was given the key',
   ),
 });
 

@@ -4,15 +4,26 @@
 // A token is durably marked as used, together with the reply, before the reply is sent. If the reply is lost, the
 // joining host may ask again with the same name and key. It gets the same reply, even with another token, because the
 // first may have expired. Only the host that was last given the name gets this reply.
+//
+// The reply includes the CA key while fewer than three hosts have it. The name of a removed host goes to a new
+// installation, with the next number, if all members agree (`host/name-reuse.ts`).
 
 import { readFile } from 'node:fs/promises';
+import { setTimeout as pause } from 'node:timers/promises';
 import { HoldfastError } from '../model/errors.ts';
 import { isLevel, type Levels } from '../model/feature-level.ts';
+import { wantedCaKeyHolders } from '../model/host.ts';
 import type { HostId } from '../model/ids.ts';
 import type { JsonValue } from '../model/json.ts';
 import { writeFileDurably } from '../platform/disk/durable-file.ts';
 import type { JoinHandler, JoinTicket } from '../platform/net/join-channel.ts';
-import { changed, type Members, readMembers } from '../platform/net/members.ts';
+import {
+  changed,
+  installationOf,
+  type Member,
+  type Members,
+  readMembers,
+} from '../platform/net/members.ts';
 import {
   type Authority,
   createJoinToken,
@@ -20,6 +31,7 @@ import {
   signHost,
   tokenValidityMs,
 } from '../platform/net/pki.ts';
+import { readCaKey } from './ca-key.ts';
 import { type HostConfig, statePaths } from './config.ts';
 import { advertisedAddress } from './own-entry.ts';
 
@@ -36,47 +48,58 @@ interface UsedToken {
   readonly name: HostId;
   readonly request: string;
   readonly certificate: string;
+  /** That of the certificate; absent: 1. */
+  readonly installation?: number;
   readonly usedAt: number;
+}
+
+/** What an issuer can ask of a running host. */
+export interface IssuerHost {
+  /** Resolves when all members have agreed that a new installation takes this name of a removed host. */
+  agreeOnReuse(name: HostId): Promise<void>;
+  /** How long a host that has just started may take to become reachable. */
+  readonly connectWithinMs: number;
 }
 
 /** Used tokens are remembered for longer than any token is valid, even if clocks are set back. */
 const rememberMs = 30 * 24 * 3_600_000 + tokenValidityMs;
 
-/** `reached`: the hosts that this one can reach, itself included. `levels`: those in effect on this host. */
+/** `reached`: the hosts that this one can reach, itself included. `levels`: those in effect on this host. Without
+ * `host`, the names of removed hosts are refused. */
 export function createJoinTokens(
   config: HostConfig,
   members: Members,
   reached: () => readonly HostId[],
   levels: () => Levels,
+  host: IssuerHost | null = null,
 ): JoinTokens {
   const file = statePaths(config.dataDir).usedTokens;
   let earlier: Promise<unknown> = Promise.resolve();
 
   async function authority(): Promise<Authority> {
     if (members.get(config.name)?.removed) {
-      const text = `${config.name} was removed from the cluster and cannot admit hosts. Move its ca.key to another host`;
+      const text = `${config.name} was removed from the cluster and cannot admit hosts`;
       throw new HoldfastError('unauthorized', text, { todo: '' });
     }
-    if (config.tls.caKey === null) {
-      const issuers = members.list().filter((member) => member.issuer);
+    const key = await readCaKey(config);
+    if (key === null) {
+      const issuers = members.list().filter(({ name, issuer }) => issuer && name !== config.name);
       const names = issuers.map((member) => member.name).join(' or ');
       const where = names === '' ? 'no known host has it' : `run the command on ${names}`;
       const message = `${config.name} does not have the key of the cluster CA; ${where}`;
       throw new HoldfastError('unauthorized', message, { todo: '' });
     }
-    return {
-      certificate: await readFile(config.tls.ca, 'utf8'),
-      key: await readFile(config.tls.caKey, 'utf8'),
-    };
+    return { certificate: await readFile(config.tls.ca, 'utf8'), key };
   }
 
-  /** Throws if an issuer in another partition might admit a host of the same name: both hosts would hold the same
+  /** Rejects if an issuer in another partition might admit a host of the same name: both hosts would hold the same
    * locks. */
-  function assertNoRivalIssuer(): void {
+  async function assertNoRivalIssuer(patienceMs = host?.connectWithinMs ?? 0): Promise<void> {
     const there = reached();
     const known = members.list();
     const silent = known.filter(({ name }) => name !== config.name && !there.includes(name));
     if (2 * silent.length < known.length || !silent.some(({ issuer }) => issuer)) return;
+    if (patienceMs > 0) return pause(100).then(() => assertNoRivalIssuer(patienceMs - 100));
     const names = silent.map(({ name }) => name).join(', ');
     const text = `${config.name} cannot reach ${names}, where a host of the same name could join meanwhile. Join when they are back, or remove those that are permanently lost`;
     throw new HoldfastError('conflict', text);
@@ -91,40 +114,66 @@ export function createJoinTokens(
     throw new HoldfastError('upgrade-required', text);
   }
 
+  /** Returns the number of the installation that gets the name. Rejects if the name is not free for this request. */
+  async function claimName({ name, joinedWith }: Member, version: number): Promise<number> {
+    const known = members.get(name);
+    if (known === undefined) {
+      // The host is not a member as far as is known here, but another issuer may have given its name since.
+      await assertNoRivalIssuer();
+    } else if (known.removed === true) {
+      if (host === null || version < 2) {
+        const text = `The host "${name}" was removed from the cluster, and its name cannot be used again by this release. Upgrade Holdfast on the joining machine, or choose another name`;
+        throw new HoldfastError('name-in-use', text);
+      }
+      await host.agreeOnReuse(name);
+    } else if (known.joinedWith !== joinedWith) {
+      const text = `The cluster already has a host "${name}". If this machine replaces it, run \`holdfast host remove ${name}\` first`;
+      throw new HoldfastError('name-in-use', text);
+    } else return installationOf(known);
+    const now = members.get(name);
+    if (
+      now?.removed !== known?.removed ||
+      installationOf(now) !== installationOf(known) ||
+      (known === undefined && now !== undefined)
+    ) {
+      throw new HoldfastError('name-in-use', `Another host "${name}" has joined meanwhile`);
+    }
+    return known === undefined ? 1 : installationOf(known) + 1;
+  }
+
+  function needsCaKey(joining: HostId): boolean {
+    const holders = members
+      .list()
+      .filter(({ name, issuer, caKeySent }) => name !== joining && (issuer || caKeySent));
+    return holders.length < wantedCaKeyHolders;
+  }
+
   async function accept(request: JsonValue, ticket: JoinTicket): Promise<JsonValue> {
     const ca = await authority();
     if (ticket.issuer !== config.name) {
       throw new HoldfastError('unauthorized', `This token is valid only at ${ticket.issuer}`);
     }
-    const { csr, supportedLevel, ...described } = readRequest(request);
+    const { csr, supportedLevel, version, ...described } = readRequest(request);
     levelsFor(described.member.name, supportedLevel);
     const asked = fingerprint(JSON.stringify([described.member.name, csr]));
-    const member = { ...described.member, joinedWith: asked };
+    const { name } = described.member;
     const used = await loadUsed(file);
     const earlierUse = used[ticket.serial];
     if (earlierUse !== undefined && earlierUse.request !== asked) {
       throw new HoldfastError('unauthorized', 'This token has already been used');
     }
-    const known = members.get(member.name);
-    if (known?.removed === true) {
-      const text = `The host "${member.name}" was removed from the cluster, and its name cannot be used again`;
-      throw new HoldfastError('name-in-use', text);
-    }
-    let use = lastOf(member.name, used);
-    // Another issuer may have given the name to another machine since.
-    const isTaken = known !== undefined && known.joinedWith !== asked;
-    if (isTaken) {
-      throw new HoldfastError('name-in-use', `The cluster already has a host "${member.name}"`);
-    }
-    // If the host is not a member as far as is known here, another issuer may have given its name since.
-    if (known === undefined) assertNoRivalIssuer();
-    if (use?.request !== asked) {
-      use = {
-        name: member.name,
-        request: asked,
-        certificate: await signHost(ca, csr, member.name),
-        usedAt: 0,
-      };
+    const installation = await claimName({ ...described.member, joinedWith: asked }, version);
+    const known = members.get(name);
+    const numbered = installation > 1 ? { installation } : {};
+    const sendsKey = version >= 2 && needsCaKey(name);
+    const member: Member = {
+      ...{ ...described.member, joinedWith: asked, ...numbered },
+      ...(sendsKey ? { caKeySent: true } : {}),
+    };
+    let use = lastOf(name, used);
+    if (use?.request !== asked || (use.installation ?? 1) !== installation) {
+      const certificate = await signHost(ca, csr, name, undefined, installation);
+      use = { name, request: asked, certificate, ...numbered, usedAt: 0 };
     }
     used[ticket.serial] = { ...use, usedAt: Date.now() };
     await writeFileDurably(file, `${JSON.stringify(used)}\n`);
@@ -132,7 +181,8 @@ export function createJoinTokens(
     await members.merge([known === undefined ? member : changed(known, member)], member.name);
     // The floor may have risen while the member was saved, and this host may have reported it without the new member.
     const joined = levelsFor(member.name, supportedLevel);
-    return { certificate: use.certificate, members: [...members.all()], levels: joined };
+    const answer = { certificate: use.certificate, members: [...members.all()], levels: joined };
+    return sendsKey ? { ...answer, caKey: ca.key } : answer;
   }
 
   return {
@@ -163,6 +213,10 @@ function readRequest(request: JsonValue) {
   const {
     request: csr,
     supportedLevel,
+    joinVersion,
+    // The issuer decides these.
+    installation: _installation,
+    caKeySent: _caKeySent,
     ...described
   } = (request ?? {}) as { [key: string]: JsonValue };
   if (typeof csr !== 'string')
@@ -172,7 +226,8 @@ function readRequest(request: JsonValue) {
   if (member.kind !== 'full' && member.kind !== 'witness') {
     throw new HoldfastError('bad-request', `"${member.kind}" is not a kind of host`);
   }
-  return { member, csr, supportedLevel: isLevel(supportedLevel) ? supportedLevel : 0 };
+  const version = typeof joinVersion === 'number' ? joinVersion : 1;
+  return { member, csr, version, supportedLevel: isLevel(supportedLevel) ? supportedLevel : 0 };
 }
 
 /** Returns the last use of a token for this name. The host of an earlier use may never have received the reply. */

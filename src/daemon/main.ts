@@ -5,15 +5,14 @@ import { X509Certificate } from 'node:crypto';
 import { mkdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { createHost, type Host, type HostOptions } from '../host/create-host.ts';
-import type { Member as HostMember } from '../host/members.ts';
+import { createHost, type Host } from '../host/create-host.ts';
 import { HoldfastError } from '../model/errors.ts';
 import { createClock } from '../platform/clock.ts';
 import { openDeviceFolder, openLocalDisk } from '../platform/disk/disk.ts';
 import { smallFile } from '../platform/disk/durable-file.ts';
 import { createLog, leaveProcess } from '../platform/log.ts';
 import { readIdentity, type TlsCredentials } from '../platform/net/identity.ts';
-import { type Member, type Members, openMembers, readMembers } from '../platform/net/members.ts';
+import { installationOf, type Members, openMembers } from '../platform/net/members.ts';
 import { createStreams } from '../platform/net/streams.ts';
 import { createTlsTransport } from '../platform/net/tls-transport.ts';
 import { createRandom } from '../platform/random.ts';
@@ -34,8 +33,9 @@ import {
 } from './config.ts';
 import { backOffAfterCrashLoop } from './crash-loop.ts';
 import { keepRunDir, removeOldLogs } from './guest-logs.ts';
+import { assertCurrentInstallation } from './installation.ts';
 import { createJoinTokens } from './join-tokens.ts';
-import { correctOwnEntry } from './own-entry.ts';
+import { openMemberPorts } from './member-ports.ts';
 import { probeLog } from './probe-log.ts';
 import { runDirInUse } from './run-dir.ts';
 import { serveUntilStopped } from './serve.ts';
@@ -80,15 +80,20 @@ async function runOnce(configFile: string): Promise<'stopped' | 'again'> {
   const runDir = await runDirInUse(configured.runDir, kept, formerRunDir, log);
   const config = { ...configured, runDir };
   const members = await openMembers(paths.members);
-  const credentials = await readCredentials(config);
+  const { installation, ...credentials } = await readCredentials(config);
+  await assertCurrentInstallation(config, members, installation);
   let host: Host | null = null;
+  const started = (): Host => {
+    if (host === null) throw new HoldfastError('unreachable', `${config.name} is still starting`);
+    return host;
+  };
   const reached = () => {
     const known = host?.manager.hosts() ?? [];
     return known.filter(({ storage }) => storage !== 'unreachable').map(({ name }) => name);
   };
-  const tokens = createJoinTokens(config, members, reached, () => {
-    if (host === null) throw new HoldfastError('unreachable', `${config.name} is still starting`);
-    return host.levels();
+  const tokens = createJoinTokens(config, members, reached, () => started().levels(), {
+    agreeOnReuse: (name) => started().agreeOnReuse(name),
+    connectWithinMs: 2000,
   });
   let restart: (reason: string) => void = () => {};
   const restartWanted = new Promise<string>((resolve) => {
@@ -105,6 +110,13 @@ async function runOnce(configFile: string): Promise<'stopped' | 'again'> {
       log,
       // Between two heartbeats a session may well be silent.
       idleTimeoutMs: Math.max(2000, 4 * config.timings.heartbeatIntervalMs),
+      installationOf: (other) => installationOf(members.get(other)),
+      onSuperseded(by) {
+        const own = members.get(config.name);
+        if (own !== undefined && members.mergeInBackground([{ ...own, removed: true }], by)) {
+          host?.membersChanged();
+        }
+      },
       onJoin: async (request, ticket) => {
         const before = JSON.stringify(members.all());
         try {
@@ -121,7 +133,7 @@ async function runOnce(configFile: string): Promise<'stopped' | 'again'> {
   try {
     await listenOnNetworks(config, members, storageNetwork, haNetwork);
     // Announce the addresses only now that the host listens on them.
-    correctOwnEntry(config, members);
+    const memberPorts = await openMemberPorts(config, members);
     await removeOldLogs(config.runDir).catch((error: unknown) => {
       log.warn('cannot remove old guest logs', { error: String(error) });
     });
@@ -144,7 +156,7 @@ async function runOnce(configFile: string): Promise<'stopped' | 'again'> {
       cluster: config.cluster,
       name: config.name,
       kind: config.kind,
-      members: membersPort(config, members),
+      ...memberPorts,
       policyFile: smallFile(paths.policies),
       levelFile: smallFile(paths.level),
       timings: config.timings,
@@ -159,7 +171,10 @@ async function runOnce(configFile: string): Promise<'stopped' | 'again'> {
     const end = await serveUntilStopped({
       restart: restartWanted,
       manager: host.manager,
-      hostCommands: { createToken: async () => (await tokens.create()).token },
+      hostCommands: {
+        createToken: async () => (await tokens.create()).token,
+        shareCaKey: (hosts) => started().shareCaKey(hosts),
+      },
       log,
       socketPath: config.api.socket,
       stop: async () => host?.stop(),
@@ -200,28 +215,6 @@ async function listenOnNetworks(
   }
 }
 
-/** Presents the stored member list to the host. */
-function membersPort(config: HostConfig, members: Members): HostOptions['members'] {
-  return {
-    list: () => members.list().map(asHost),
-    removed: () =>
-      members
-        .all()
-        .filter((member) => member.removed === true)
-        .map(asHost),
-    all: () => [...members.all()],
-    isRemoved: (host) => members.get(host)?.removed === true,
-    isLastIssuer: (host) =>
-      members.get(host)?.issuer === true &&
-      !members.list().some(({ name, issuer }) => issuer && name !== host),
-    remove: (host) => members.remove(host),
-    merge(entries, sender) {
-      const hasChanged = members.mergeInBackground(readMembers(entries), sender);
-      return correctOwnEntry(config, members) || hasChanged;
-    },
-  };
-}
-
 /** Rejects with `conflict` if the data folder is not that of this host. The folder of every host has a list of members
  * with the host itself in it. If it is missing, the host's disk is not mounted or is a new one, or the configuration
  * names another folder. The host would then find neither the others nor the guests that run. */
@@ -236,12 +229,6 @@ async function assertOwnData({ dataDir, name }: HostConfig): Promise<void> {
       : `there is no ${members}. Is its disk mounted? If the disk is lost, start with an empty directory and a copy of that file from another host`;
   const text = `${dataDir} is not the data directory of ${name}: ${why}`;
   throw new HoldfastError('conflict', text);
-}
-
-/** A host of a kind that only newer builds know is treated as a witness: it is given neither guests nor data. */
-function asHost(member: Member): HostMember {
-  const isKnown = member.kind === 'full' || member.kind === 'witness';
-  return isKnown ? (member as HostMember) : { ...member, kind: 'witness' };
 }
 
 function deviceOf({ path, class: deviceClass, capacityBytes, id }: DeviceConfig): DevicePort {
@@ -292,7 +279,9 @@ function bootImages(config: HostConfig): Record<string, BootImage> {
 
 /** Reads the host's certificate and key. Rejects with `bad-request` if they are another host's, as in a copy of its
  * folder: the others would take this host for that one. */
-async function readCredentials(config: HostConfig): Promise<TlsCredentials> {
+async function readCredentials(
+  config: HostConfig,
+): Promise<TlsCredentials & { readonly installation: number }> {
   const [ca, certificate, key] = await Promise.all(
     [config.tls.ca, config.tls.certificate, config.tls.key].map((file) => readFile(file, 'utf8')),
   );
@@ -301,8 +290,13 @@ async function readCredentials(config: HostConfig): Promise<TlsCredentials> {
     const whose = identity?.role === 'host' ? identity.name : 'no host';
     const text = `${config.tls.certificate} is the certificate of ${whose}, not of ${config.name}`;
     throw new HoldfastError('bad-request', text, {
-      todo: 'A host that has lost its certificate must join again under a new name.',
+      todo: 'A host that has lost its certificate must be removed, and join again.',
     });
   }
-  return { ca: ca ?? '', certificate: certificate ?? '', key: key ?? '' };
+  return {
+    ca: ca ?? '',
+    certificate: certificate ?? '',
+    key: key ?? '',
+    installation: identity.installation,
+  };
 }

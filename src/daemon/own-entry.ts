@@ -1,5 +1,5 @@
-// This host's own entry in the member list. The configuration is authoritative for its site, its addresses and whether
-// it can create join tokens. The host announces changes once it has connected to the others. If its system disk was
+// This host's own entry in the member list. The configuration is authoritative for its site and its addresses, and the
+// host knows whether it has the CA key. It announces changes once it has connected to the others. If its system disk was
 // restored from an old image, the others may hold a newer entry than its own; that one is corrected too.
 
 import { formatAddress, parseAddress } from '../model/address.ts';
@@ -7,22 +7,32 @@ import { changed, type Member, type Members } from '../platform/net/members.ts';
 import type { HostConfig } from './config.ts';
 
 /** Corrects this host's own entry in the list of members. Returns whether that was necessary. */
-export function correctOwnEntry(config: HostConfig, members: Members): boolean {
+export function correctOwnEntry(
+  config: HostConfig,
+  members: Members,
+  hasCaKey = config.tls.caKey !== null,
+): boolean {
   const own = members.get(config.name);
   return (
     own !== undefined &&
-    members.mergeInBackground([changed(own, configured(config, own))], own.name)
+    members.mergeInBackground([changed(own, configured(config, own, hasCaKey))], own.name)
   );
 }
 
 /** Returns the host's own entry as the configuration wants it. */
-function configured(config: HostConfig, own: Member): Member {
-  const { site: _, ...rest } = own;
+function configured(config: HostConfig, own: Member, hasCaKey: boolean): Member {
+  // An issuer of an older release copies `joinVersion` from the request into the entry.
+  const {
+    site: _,
+    caKeySent: _sent,
+    joinVersion: _version,
+    ...rest
+  } = own as Member & { joinVersion?: number };
   return {
     ...rest,
     storageAddress: advertisedAddress(config.storage.address, own.storageAddress),
     haAddress: advertisedAddress(config.ha.address, own.haAddress),
-    issuer: config.tls.caKey !== null,
+    issuer: hasCaKey,
     ...(config.site === null ? {} : { site: config.site }),
   };
 }

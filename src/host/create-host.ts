@@ -9,6 +9,7 @@ import { createPolicies } from '../manager/policy/policies.ts';
 import { loadLevels } from '../manager/settings/level-setting.ts';
 import { ClusterUpgrade } from '../manager/settings/upgrade.ts';
 import type { DeviceClass } from '../model/device.ts';
+import { HoldfastError } from '../model/errors.ts';
 import { type Build, type Levels, thisBuild } from '../model/feature-level.ts';
 import type { HostKind } from '../model/host.ts';
 import type { HostId, VmId } from '../model/ids.ts';
@@ -21,8 +22,10 @@ import { createRunner } from '../runner/runner.ts';
 import type { FullnessThresholds } from '../storage/devices/fullness.ts';
 import { createStore, type Store } from '../storage/store.ts';
 import { createEventLog, type EventLog } from '../telemetry/event-log.ts';
+import { type CaKeyShare, CaKeySharing, type CaKeyStore } from './ca-key-sharing.ts';
 import { watchFailedStore } from './failed-store.ts';
 import { gossipMembers, type MemberGossip, type MemberList } from './members.ts';
+import { NameReuse } from './name-reuse.ts';
 import { Networks } from './networks.ts';
 
 export interface HostOptions {
@@ -30,6 +33,8 @@ export interface HostOptions {
   readonly name: HostId;
   readonly kind: HostKind;
   readonly members: MemberList;
+  /** Absent: the hosts have no certificates, as in the simulator. */
+  readonly caKey?: CaKeyStore;
   /** Where this host keeps the named storage policies. */
   readonly policyFile: SmallFile;
   /** Where this host keeps the cluster's feature level. It must not be in the store, which may be emptied. */
@@ -52,6 +57,10 @@ export interface Host {
   levels(): Levels;
   /** Call this when a host has joined through this one. Changes that arrive by gossip need no call. */
   membersChanged(): void;
+  /** See `CaKeySharing.share`. */
+  shareCaKey(hosts: readonly string[]): Promise<CaKeyShare>;
+  /** See `NameReuse.agree`. */
+  agreeOnReuse(name: HostId): Promise<void>;
   /** Stops the daemon's modules. Guests keep running under their guards until their deadlines. */
   stop(): Promise<void>;
 }
@@ -86,6 +95,8 @@ export async function createHost(
     manager: host.manager,
     levels: () => host.levels(),
     membersChanged: () => host.membersChanged(),
+    shareCaKey: (hosts) => host.shareCaKey(hosts),
+    agreeOnReuse: (name) => host.agreeOnReuse(name),
     stop: () => host.stop(),
   };
 }
@@ -142,6 +153,8 @@ class RunningHost implements Host {
   readonly #policies: ReturnType<typeof createPolicies>;
   readonly #diskServices: ReturnType<typeof createDiskServices>;
   readonly #gossip: readonly MemberGossip[];
+  readonly #caKeySharing: CaKeySharing | null;
+  readonly #nameReuse: NameReuse;
   readonly #failedStore: { stop(): void };
   /** When the start was complete; null until then. */
   #upSinceMs: number | null = null;
@@ -214,6 +227,17 @@ class RunningHost implements Host {
         onReport: (from, report) => this.#upgrade.receive(from, report),
       }),
     );
+    const membership = { peer: networks.storage, members };
+    const onInstalled = () => this.#broadcastMembers();
+    this.#caKeySharing =
+      options.caKey === undefined
+        ? null
+        : new CaKeySharing({ ...membership, store: options.caKey, onInstalled });
+    this.#nameReuse = new NameReuse({
+      ...membership,
+      clock,
+      leaseDurationMs: timings.leaseDurationMs,
+    });
     this.#failedStore = watchFailedStore({
       clock,
       disk: ports.disk,
@@ -262,6 +286,16 @@ class RunningHost implements Host {
     this.#broadcastMembers();
   }
 
+  async shareCaKey(hosts: readonly string[]): Promise<CaKeyShare> {
+    if (this.#caKeySharing === null)
+      throw new HoldfastError('bad-request', 'The cluster has no CA');
+    return this.#caKeySharing.share(hosts);
+  }
+
+  agreeOnReuse(name: HostId): Promise<void> {
+    return this.#nameReuse.agree(name);
+  }
+
   async #removeHost(name: HostId): Promise<void> {
     await this.#base.options.members.remove(name);
     this.#broadcastMembers();
@@ -281,6 +315,7 @@ class RunningHost implements Host {
       if (this.#upSinceMs !== null) this.#leave();
     }
     networks.connect(this.#wasRemoved);
+    this.#nameReuse.membersChanged();
     this.#upgrade.checkUnanimity();
   }
 

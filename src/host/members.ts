@@ -33,7 +33,7 @@ export interface MemberList {
   isRemoved(name: HostId): boolean;
   /** Whether no host could ever join again without this one. */
   isLastIssuer(name: HostId): boolean;
-  /** Removes a host permanently; its name is never reused. Resolves when the removal is durable here. */
+  /** Removes the present installation of a host permanently. Resolves when the removal is durable here. */
   remove(name: HostId): Promise<void>;
   /** Merges another host's list; returns true if anything was new. The result takes effect at once, and is written to
    * disk in the background. Throws `bad-request` for an invalid list. */

@@ -1,9 +1,16 @@
-// The membership protocol. It runs on both networks.
+// The membership protocol. The member list travels on both networks, and the requests on the storage network.
 
+import type { HostId } from '../model/ids.ts';
 import type { JsonValue } from '../model/json.ts';
 import type { Message } from '../peer/typed-peer.ts';
 
 export interface MemberMessages {
   /** One way: the sender's member list, which `MemberList` validates. The payload is its level report, as JSON. */
   'cluster.members': Message<JsonValue>;
+  /** The response is the key of the cluster CA, as PEM. */
+  'cluster.readCaKey': Message<null, string>;
+  /** The receiver is to read the key from one of these hosts, and to keep it. */
+  'cluster.fetchCaKey': Message<{ readonly holders: readonly HostId[] }>;
+  /** The sender wants to give a removed host's name to a new installation. It may after `waitMs`. */
+  'cluster.reuseName': Message<{ readonly host: HostId }, { readonly waitMs: number }>;
 }

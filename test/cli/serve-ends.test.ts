@@ -18,7 +18,10 @@ async function serving(finish: () => Promise<void>, close = async () => {}) {
   const manager = new FakeManager();
   const disk = { vm: 'web', disk: 'disk0', socket: '/x', sizeBytes: 4096, readOnly: false };
   manager.serveDisk = async () => ({ ...disk, close, finish });
-  const hostCommands = { createToken: async () => '' };
+  const hostCommands = {
+    shareCaKey: async () => ({ added: [], holders: [] }),
+    createToken: async () => '',
+  };
   const server = await serveApi({ socketPath, manager, hostCommands, log: silentLog });
   const end = async () => {
     await server.close();

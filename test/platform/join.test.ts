@@ -419,6 +419,7 @@ describe('joining', () => {
     const first = await newCluster(folder);
     const made = await joinCluster(joining(folder, 'host-2', (await first.tokens.create()).token));
     const second = await run(made.configFile);
+    fs.rmSync(join(second.config.dataDir, 'ca.key'));
     await expect(second.tokens.create()).rejects.toMatchObject({
       code: 'unauthorized',
       message: expect.stringContaining('run the command on host-1'),

@@ -17,7 +17,10 @@ test.runIf(process.getuid?.() === 0)('a host whose API socket finds no inode goe
   const ended = serveUntilStopped({
     restart: new Promise(() => {}),
     manager: new FakeManager(),
-    hostCommands: { createToken: async () => '' },
+    hostCommands: {
+      shareCaKey: async () => ({ added: [], holders: [] }),
+      createToken: async () => '',
+    },
     log: silentLog,
     socketPath: join(place, 'api.sock'),
     stop: async () => {

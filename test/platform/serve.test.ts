@@ -8,7 +8,10 @@ it('a daemon that is told to stop while it ends to begin anew does not begin ane
   const ended = await serveUntilStopped({
     restart: Promise.resolve('its store works again'),
     manager: new FakeManager(),
-    hostCommands: { createToken: async () => '' },
+    hostCommands: {
+      shareCaKey: async () => ({ added: [], holders: [] }),
+      createToken: async () => '',
+    },
     log: silentLog,
     socketPath: join(await temporaryFolder(), 'api.sock'),
     stop: async () => void process.emit('SIGTERM'),

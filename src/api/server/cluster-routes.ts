@@ -2,6 +2,11 @@
 
 import type { Manager } from '../../manager/api.ts';
 import {
+  type CaKeyShareReply,
+  CaKeyShareRequestSchema,
+  CaKeyShareSchema,
+} from '../schema/ca-key.ts';
+import {
   type ClusterReply,
   ClusterStatusSchema,
   HostInfoSchema,
@@ -21,6 +26,8 @@ import type { App } from './app.ts';
 export interface HostCommands {
   /** Creates a join token; rejects if this host does not have the key of the cluster CA. */
   createToken(): Promise<string>;
+  /** Copies the key to these hosts; if there are none, to as many as it takes for three to have it. */
+  shareCaKey(hosts: readonly string[]): Promise<CaKeyShareReply>;
 }
 
 export function addClusterRoutes(app: App, manager: Manager): void {
@@ -79,6 +86,17 @@ export function addHostRoutes(app: App, manager: Manager, commands: HostCommands
       reply.code(201);
       return { token };
     },
+  );
+  app.post(
+    '/v1/cluster/ca-key/share',
+    {
+      schema: {
+        summary: 'Copy the key of the cluster CA to more hosts.',
+        body: CaKeyShareRequestSchema,
+        returns: CaKeyShareSchema,
+      },
+    },
+    (request): Promise<CaKeyShareReply> => commands.shareCaKey(request.body.hosts ?? []),
   );
   app.delete(
     '/v1/hosts/:host',

@@ -24,7 +24,10 @@ const serve = (heartbeatMs = 20): Promise<ApiServer> =>
   serveApi({
     socketPath,
     manager,
-    hostCommands: { createToken: () => token() },
+    hostCommands: {
+      shareCaKey: async () => ({ added: [], holders: [] }),
+      createToken: () => token(),
+    },
     log: silentLog,
     heartbeatMs,
   });
@@ -155,7 +158,10 @@ describe('routes', () => {
     const elsewhere = await serveApi({
       socketPath: join(folder, 'other.sock'),
       manager,
-      hostCommands: { createToken: () => Promise.reject(new HoldfastError('unauthorized', 'No.')) },
+      hostCommands: {
+        shareCaKey: async () => ({ added: [], holders: [] }),
+        createToken: () => Promise.reject(new HoldfastError('unauthorized', 'No.')),
+      },
       log: silentLog,
     });
     const sockets = [join(folder, 'none.sock'), elsewhere.socketPath];

@@ -1,6 +1,7 @@
 // `holdfast host ...`: run this machine's daemon; join, list and remove hosts; add devices.
 
 import { Command, Option } from '@commander-js/extra-typings';
+import { shareCaKey } from '../../api/client/ca-key.ts';
 import { addDevice } from '../../daemon/add-device.ts';
 import { joinCluster } from '../../daemon/cluster-init.ts';
 import { deviceClasses } from '../../model/device.ts';
@@ -20,6 +21,7 @@ export function hostCommands(open: OpenSession): Command {
     .addHelpText('after', examples('holdfast host list'));
   addRun(host);
   addJoining(host, open);
+  addShareCaKey(host, open);
   addInspection(host, open);
   addDeviceCommand(host, open);
   addRemove(host, open);
@@ -52,7 +54,7 @@ function addJoining(host: Command, open: OpenSession): void {
     .addHelpText(
       'after',
       note(
-        'Only a host with the key of the cluster CA (ca.key) can do this; by default that is the first host.',
+        'Only a host with the key of the cluster CA (ca.key) can do this; by default the first three hosts have it.',
       ),
     )
     .addHelpText('after', examples('holdfast host token > join.token'))
@@ -83,7 +85,7 @@ function addJoining(host: Command, open: OpenSession): void {
     .addHelpText(
       'after',
       note(
-        'If the command is interrupted, run it again. Start the daemon afterwards with `holdfast host run`.',
+        'If the command is interrupted, run it again. Start the daemon afterwards with `holdfast host run`. A reinstalled machine can take its old name after `holdfast host remove`, while all other hosts are online.',
       ),
     )
     .addHelpText(
@@ -110,9 +112,30 @@ function addJoining(host: Command, open: OpenSession): void {
       const made = await session.during('joining the cluster', work);
       const { configFile: config, contextFile: context } = made;
       session.print(
-        { cluster: made.cluster, host: name, config, context },
-        () => `Host ${name} joined cluster ${made.cluster}.\n${nextSteps(made)}`,
+        { cluster: made.cluster, host: name, config, context, hasCaKey: made.hasCaKey },
+        () =>
+          `Host ${name} joined cluster ${made.cluster}${made.hasCaKey ? ', and has a copy of its CA key' : ''}.\n${nextSteps(made)}`,
       );
+    });
+}
+
+function addShareCaKey(host: Command, open: OpenSession): void {
+  host
+    .command('share-ca-key')
+    .description(
+      'Copy the key of the cluster CA to more hosts, so that they can create join tokens',
+    )
+    .argument(
+      '[hosts...]',
+      'hosts that get the key (default: as many as it takes for three to have it)',
+    )
+    .addHelpText('after', examples('holdfast host share-ca-key', 'holdfast host share-ca-key h4'))
+    .action(async (hosts, _options, command) => {
+      const session = open(command);
+      const shared = await shareCaKey(await session.client(), hosts);
+      const copied =
+        shared.added.length === 0 ? '' : `Copied the CA key to ${shared.added.join(', ')}.\n`;
+      session.print(shared, () => `${copied}Hosts with the CA key: ${shared.holders.join(', ')}\n`);
     });
 }
 
@@ -190,7 +213,9 @@ function addRemove(host: Command, open: OpenSession): void {
     .option('--force', 'remove it even if it may hold the last replica of some data')
     .addHelpText(
       'after',
-      note('Its replicas and quorum votes move to other hosts. Its name cannot be used again.'),
+      note(
+        'Its replicas and quorum votes move to other hosts. This installation is never accepted again, but a reinstalled machine can join under the same name.',
+      ),
     )
     .addHelpText('after', examples('holdfast host remove h3'))
     .action(async (name, { force = false }, command) => {

@@ -16,9 +16,11 @@ export const hostRoleUri = 'holdfast:host';
 export const joinRoleUri = 'holdfast:join';
 /** Followed by the name of the only host that may honour the token. */
 export const issuerUriPrefix = 'holdfast:issuer:';
+/** Followed by the number of the host's installation; absent for the first one of a name. */
+export const installationUriPrefix = 'holdfast:installation:';
 
 export type Identity =
-  | { readonly role: 'host'; readonly name: HostId }
+  | { readonly role: 'host'; readonly name: HostId; readonly installation: number }
   | { readonly role: 'join'; readonly serial: string; readonly issuer: HostId };
 
 /** The names that hosts and clusters may have: lower-case DNS labels. */
@@ -26,6 +28,10 @@ export const nameSyntax = 'a name of 1 to 63 lower-case letters, digits and inne
 
 export function isName(text: string): boolean {
   return /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/.test(text);
+}
+
+export function isInstallation(value: unknown): value is number {
+  return Number.isSafeInteger(value) && (value as number) >= 1;
 }
 
 /** Null for a certificate with no role, two roles or an impossible name. */
@@ -41,7 +47,10 @@ export function readIdentity(
   if (isHost === isJoin) return null;
   if (isHost) {
     const name: unknown = certificate.subject?.CN;
-    return typeof name === 'string' && isName(name) ? { role: 'host', name: hostId(name) } : null;
+    const numbered = uris.find((uri) => uri.startsWith(installationUriPrefix));
+    const installation = Number(numbered?.slice(installationUriPrefix.length) ?? 1);
+    if (typeof name !== 'string' || !isName(name) || !isInstallation(installation)) return null;
+    return { role: 'host', name: hostId(name), installation };
   }
   const issuer = uris.find((uri) => uri.startsWith(issuerUriPrefix))?.slice(issuerUriPrefix.length);
   if (issuer === undefined || !isName(issuer)) return null;

@@ -27,6 +27,10 @@ export interface JoinTicket {
 /** Answers a request to join. A rejection is sent as the answer, too; a HoldfastError arrives as such. */
 export type JoinHandler = (request: JsonValue, ticket: JoinTicket) => Promise<JsonValue>;
 
+/** Sent with a request. From 2 on the joining host keeps a CA key that it is sent, and can be a later installation of
+ * its name. */
+export const joinVersion = 2;
+
 const greeting = 'holdfast join 1\n';
 const maxLineBytes = 1024 * 1024;
 const timeoutMs = 10_000;

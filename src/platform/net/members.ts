@@ -1,7 +1,7 @@
 // The cluster's member list, stored in one JSON file and spread by gossip. The list only grows, so stale gossip does no
-// harm: a removed host stays in it as a tombstone, and its name is never reused. Each host is the authority on its own
-// entry, except for its removal; a host that missed a change takes the latest entry from any other. Fields and host
-// kinds added by a newer build are preserved.
+// harm: a removed host stays in it as a tombstone, until a later installation takes its name. Each host is the authority
+// on its own entry, except for its removal; a host that missed a change takes the latest entry from any other. Fields
+// and host kinds added by a newer build are preserved.
 
 import { readFile } from 'node:fs/promises';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -11,7 +11,7 @@ import { HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import { writeFileDurably } from '../disk/durable-file.ts';
-import { isName } from './identity.ts';
+import { isInstallation, isName } from './identity.ts';
 
 // A type, not an interface: it is sent as JSON.
 export type Member = {
@@ -22,6 +22,10 @@ export type Member = {
   readonly haAddress: string;
   /** Whether the host has the key of the cluster's authority, and so can make join tokens. */
   readonly issuer: boolean;
+  /** The host was sent the key when it joined, and has not yet announced that it has it. */
+  readonly caKeySent?: true;
+  /** Counts the hosts that have had this name; absent: 1. The host's certificate has the same number. */
+  readonly installation?: number;
   /** The failure domain, such as a building or a server room. */
   readonly site?: string;
   /** Identifies the request with which the host joined: another machine that asks for the same name has another one. */
@@ -125,12 +129,20 @@ function merged(
   const next = new Map(known);
   for (const member of entries) {
     const before = next.get(member.name);
-    if (before?.removed) continue;
+    if (installationOf(member) > installationOf(before)) {
+      next.set(member.name, member);
+      continue;
+    }
+    if (before?.removed || installationOf(member) < installationOf(before)) continue;
     if (member.removed) next.set(member.name, { ...(before ?? member), removed: true });
     else if (before === undefined || member.name === sender || isLater(member, before))
       next.set(member.name, member);
   }
   return next;
+}
+
+export function installationOf(member: Member | undefined): number {
+  return member?.installation ?? 1;
 }
 
 /** The changed entry, with a timestamp that makes it win over the earlier one even when other hosts relay it. */
@@ -173,6 +185,7 @@ export function readMembers(value: JsonValue | undefined): Member[] {
       (site === undefined || (typeof site === 'string' && isName(site))) &&
       (joinedWith === undefined || typeof joinedWith === 'string') &&
       (changedAtMs === undefined || typeof changedAtMs === 'number') &&
+      (otherFields.installation === undefined || isInstallation(otherFields.installation)) &&
       (removed === undefined || removed === true);
     if (!valid) {
       throw new HoldfastError(

@@ -13,6 +13,7 @@ import { HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import {
   hostRoleUri,
+  installationUriPrefix,
   isName,
   issuerUriPrefix,
   joinRoleUri,
@@ -95,6 +96,7 @@ export async function signHost(
   request: string,
   name: string,
   validity = always,
+  installation = 1,
 ): Promise<string> {
   checkName(name, 'host');
   let csr: x509.Pkcs10CertificateRequest;
@@ -116,6 +118,9 @@ export async function signHost(
     alternatives: [
       { type: 'dns', value: name },
       { type: 'url', value: hostRoleUri },
+      ...(installation > 1
+        ? [{ type: 'url' as const, value: `${installationUriPrefix}${installation}` }]
+        : []),
     ],
   });
 }

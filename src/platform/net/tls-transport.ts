@@ -36,6 +36,10 @@ export interface TlsTransportOptions {
   readonly log: Log;
   /** Serves peers that present a join token. Default: they are refused. */
   readonly onJoin?: JoinHandler;
+  /** The latest installation that is known of a host; earlier ones get no session. Default: 1. */
+  readonly installationOf?: (host: HostId) => number;
+  /** Another host has refused this one, because a later installation has its name. */
+  readonly onSuperseded?: (by: HostId) => void;
   /** A session that receives nothing for this long is closed. The layers above send heartbeats. */
   readonly idleTimeoutMs?: number;
   /** The highest feature level to offer. Default: that of this build. */
@@ -57,6 +61,9 @@ const hello = Buffer.from('holdfast transport 2');
 /** Sent instead of the hello to a host that is not admitted. The first release logs this as an unknown protocol; a
  * closed connection would make it suspect its certificate. */
 const upgradeRequired = Buffer.from('holdfast upgrade required');
+/** Sent instead of the hello to a former installation of a host, which may not know that it was removed. */
+const superseded = Buffer.from('holdfast superseded');
+const formerInstallation = 'it is a former installation of that host; stop its daemon';
 const tooOld = 'its build is older than the feature level of the cluster allows; upgrade it';
 const defaultIdleTimeoutMs = 2000;
 const maxConnections = 1024;
@@ -76,6 +83,12 @@ export function createTlsTransport(options: TlsTransportOptions): TlsTransport {
     send: (to, chunks, sent) => transport.send(to, chunks, sent),
     stop: () => transport.stop(),
   };
+}
+
+/** 0 if the peer has no host certificate. */
+function installationAt(socket: TLSSocket): number {
+  const identity = readIdentity(socket.getPeerCertificate() ?? {});
+  return identity?.role === 'host' ? identity.installation : 0;
 }
 
 class MutualTlsTransport implements TlsTransport {
@@ -193,6 +206,10 @@ class MutualTlsTransport implements TlsTransport {
     return !this.#isAdmitted(host, negotiatedLevel(socket));
   }
 
+  #isSuperseded(host: HostId, installation: number): boolean {
+    return installation < (this.#options.installationOf?.(host) ?? 1);
+  }
+
   #addRoutes(): void {
     for (const [host, address] of this.#peers) {
       // A host with a smaller name should dial this one. But if every host that it knows was replaced while it was
@@ -223,6 +240,10 @@ class MutualTlsTransport implements TlsTransport {
     socket.on('error', () => {}); // `close` follows
     const identity = socket.authorized ? readIdentity(socket.getPeerCertificate()) : null;
     if (identity === null) return this.#refuse(socket, 'it has no host certificate');
+    if (identity.role === 'host' && this.#isSuperseded(identity.name, identity.installation)) {
+      this.#logRefusal(`${identity.name} at ${socket.remoteAddress}`, formerInstallation);
+      return this.#openSession(identity.name, socket).greet(superseded);
+    }
     if (identity.role !== 'join') return this.#acceptHost(identity.name, socket);
     const { onJoin } = this.#options;
     if (onJoin === undefined) return this.#refuse(socket, 'this listener does not accept joins');
@@ -262,10 +283,14 @@ class MutualTlsTransport implements TlsTransport {
   }
 
   #openSession(host: HostId, socket: TLSSocket): TlsSession {
+    let installation: number | null = null;
     return new TlsSession(host, socket, {
       clock: this.#options.clock,
       idleTimeoutMs: this.#options.idleTimeoutMs ?? defaultIdleTimeoutMs,
       onFrame: (session, frame) => {
+        // Checked for each frame, because the name may be given out again while a session is up.
+        installation ??= installationAt(socket);
+        if (this.#isSuperseded(host, installation)) return session.close(formerInstallation);
         if (session.isUp) this.#events?.frame(host, frame);
         else this.#onHello(session, frame);
       },
@@ -275,6 +300,10 @@ class MutualTlsTransport implements TlsTransport {
 
   #onHello(session: TlsSession, frame: Uint8Array): void {
     const { host } = session;
+    if (superseded.equals(frame)) {
+      session.close('another installation has the name of this host');
+      return this.#options.onSuperseded?.(host);
+    }
     if (upgradeRequired.equals(frame))
       return session.close('it requires a newer build on this host');
     if (!hello.equals(frame)) return session.close('the peer speaks another protocol');

@@ -1,0 +1,37 @@
+// This host's copy of the key of the cluster CA. It is the file that `tls.caKey` names, as on the first host, or else a
+// file in `dataDir` that the host was given when it joined or later. The configuration is never rewritten for it.
+
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { HoldfastError } from '../model/errors.ts';
+import { smallFile, writeFileDurably } from '../platform/disk/durable-file.ts';
+import { isIssuedFor } from '../platform/net/pki.ts';
+import type { HostConfig } from './config.ts';
+
+type Place = Pick<HostConfig, 'dataDir' | 'tls'>;
+
+export function sharedCaKeyPath(dataDir: string): string {
+  return join(dataDir, 'ca.key');
+}
+
+/** Null if this host does not have the key. A file with another key does not count. */
+export async function readCaKey({ dataDir, tls }: Place): Promise<string | null> {
+  for (const path of [...(tls.caKey === null ? [] : [tls.caKey]), sharedCaKeyPath(dataDir)]) {
+    const key = await smallFile(path).read();
+    if (key !== null && (await isCaKey(await readFile(tls.ca, 'utf8'), key))) return key;
+  }
+  return null;
+}
+
+/** Rejects with `unauthorized` for a key that is not that of this cluster's CA. */
+export async function saveCaKey({ dataDir, tls }: Place, key: string): Promise<void> {
+  if (!(await isCaKey(await readFile(tls.ca, 'utf8'), key))) {
+    throw new HoldfastError('unauthorized', `The key does not belong to ${tls.ca}`);
+  }
+  await writeFileDurably(sharedCaKeyPath(dataDir), key);
+}
+
+/** The CA's certificate is signed by the CA itself. */
+export function isCaKey(caCertificate: string, key: string): Promise<boolean> {
+  return isIssuedFor(caCertificate, caCertificate, key);
+}

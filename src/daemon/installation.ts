@@ -1,0 +1,42 @@
+// A removed host's name can be given to a new *installation*, whose certificate and member entry carry the next number.
+// These checks keep what is left of an earlier installation from running as the present one.
+
+import { readdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { HoldfastError } from '../model/errors.ts';
+import { smallFile } from '../platform/disk/durable-file.ts';
+import { installationOf, type Members } from '../platform/net/members.ts';
+import { storeFolder } from '../storage/devices/open.ts';
+import { type HostConfig, statePaths } from './config.ts';
+
+/** Rejects with `conflict` if the host's certificate, which is of this installation, or its store is that of a former
+ * one. The store's directory must exist. */
+export async function assertCurrentInstallation(
+  config: Pick<HostConfig, 'name' | 'dataDir' | 'tls'>,
+  members: Pick<Members, 'get'>,
+  installation: number,
+): Promise<void> {
+  const { name, dataDir, tls } = config;
+  if (installation < installationOf(members.get(name))) {
+    const text = `${tls.certificate} is the certificate of a former installation of ${name}`;
+    throw new HoldfastError('conflict', text, {
+      todo: 'Another machine has this name now. Join again with an empty directory.',
+    });
+  }
+  if (installation > 1) await claimStore(statePaths(dataDir).store, name, installation);
+}
+
+/** A store names its host, but not the installation. That of a removed host must stay out: the cluster has dropped
+ * tombstones without asking it, so it could bring back removed VMs. A new store is therefore marked while it is empty. */
+async function claimStore(store: string, name: string, installation: number): Promise<void> {
+  const mark = smallFile(join(store, 'installation'));
+  if (Number(await mark.read()) === installation) return;
+  const votes = await readdir(join(store, storeFolder)).catch((error: NodeJS.ErrnoException) => {
+    if (error.code === 'ENOENT') return [];
+    throw error;
+  });
+  if (votes.length === 0) return mark.write(`${installation}\n`);
+  throw new HoldfastError('conflict', `${store} is the store of a former installation of ${name}`, {
+    todo: 'Move its contents elsewhere. The host gets its replicas and votes from the other hosts.',
+  });
+}

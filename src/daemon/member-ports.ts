@@ -1,0 +1,58 @@
+// Presents the stored member list and the key of the cluster CA to the host, and keeps this host's own entry correct.
+
+import type { CaKeyStore } from '../host/ca-key-sharing.ts';
+import type { Member as HostMember, MemberList } from '../host/members.ts';
+import { HoldfastError } from '../model/errors.ts';
+import { type Member, type Members, readMembers } from '../platform/net/members.ts';
+import { readCaKey, saveCaKey } from './ca-key.ts';
+import type { HostConfig } from './config.ts';
+import { correctOwnEntry } from './own-entry.ts';
+
+/** Corrects this host's entry at once, so call it only when the host listens on its addresses. */
+export async function openMemberPorts(
+  config: HostConfig,
+  members: Members,
+): Promise<{ readonly members: MemberList; readonly caKey: CaKeyStore }> {
+  // A key that cannot be read must not keep the host from running its guests.
+  let hasCaKey = (await readCaKey(config).catch(() => null)) !== null;
+  const correct = () => correctOwnEntry(config, members, hasCaKey);
+  const holders = () => members.list().flatMap(({ name, issuer }) => (issuer ? name : []));
+  correct();
+  return {
+    members: {
+      list: () => members.list().map(asHost),
+      removed: () =>
+        members
+          .all()
+          .filter((member) => member.removed === true)
+          .map(asHost),
+      all: () => [...members.all()],
+      isRemoved: (host) => members.get(host)?.removed === true,
+      isLastIssuer: (host) => holders().length === 1 && holders().includes(host),
+      remove: (host) => members.remove(host),
+      merge(entries, sender) {
+        const hasChanged = members.mergeInBackground(readMembers(entries), sender);
+        return correct() || hasChanged;
+      },
+    },
+    caKey: {
+      holders,
+      async read() {
+        const key = await readCaKey(config);
+        if (key !== null) return key;
+        throw new HoldfastError('unauthorized', `${config.name} does not have the CA key`);
+      },
+      async install(key) {
+        await saveCaKey(config, key);
+        hasCaKey = true;
+        correct();
+      },
+    },
+  };
+}
+
+/** A host of a kind that only newer builds know is treated as a witness: it is given neither guests nor data. */
+function asHost(member: Member): HostMember {
+  const isKnown = member.kind === 'full' || member.kind === 'witness';
+  return isKnown ? (member as HostMember) : { ...member, kind: 'witness' };
+}

@@ -1,0 +1,151 @@
+// Copies the key of the cluster CA from a host that has it to hosts that do not, so that hosts can still join when one
+// holder is lost. The receiver asks the holder itself: the key passes through no third host.
+
+import { asHoldfastError, HoldfastError, isError } from '../model/errors.ts';
+import { wantedCaKeyHolders } from '../model/host.ts';
+import type { HostId } from '../model/ids.ts';
+import type { Peer } from '../peer/peer.ts';
+import { failing } from '../peer/replies.ts';
+import { type TypedPeer, typedPeer } from '../peer/typed-peer.ts';
+import type { MemberList } from './members.ts';
+import type { MemberMessages } from './messages.ts';
+
+const timeoutMs = 5000;
+
+/** This host's copy of the key. */
+export interface CaKeyStore {
+  /** The members that have the key, by the member list. */
+  holders(): readonly HostId[];
+  /** Rejects with `unauthorized` if this host does not have the key. */
+  read(): Promise<string>;
+  /** Saves the key durably, and enters this host as a holder in the member list. */
+  install(key: string): Promise<void>;
+}
+
+export interface CaKeyShare {
+  /** The hosts that were given the key now. */
+  readonly added: readonly HostId[];
+  /** All hosts that have it. */
+  readonly holders: readonly HostId[];
+}
+
+interface Options {
+  readonly peer: Peer;
+  readonly members: Pick<MemberList, 'list'>;
+  readonly store: CaKeyStore;
+  /** This host's entry in the member list has changed. */
+  readonly onInstalled: () => void;
+}
+
+export class CaKeySharing {
+  readonly #options: Options;
+  readonly #peer: TypedPeer<MemberMessages>;
+
+  constructor(options: Options) {
+    const { store, onInstalled } = options;
+    this.#options = options;
+    this.#peer = typedPeer<MemberMessages>(options.peer);
+    this.#peer.on('cluster.readCaKey', (_from, _body, _payload, reply) => {
+      store.read().then((key) => reply.ok(key), failing(reply));
+    });
+    this.#peer.on('cluster.fetchCaKey', (_from, { holders }, _payload, reply) => {
+      this.#readFrom(holders)
+        .then((key) => store.install(key))
+        .then(() => {
+          onInstalled();
+          reply.ok(null);
+        }, failing(reply));
+    });
+  }
+
+  /** Gives the key to the hosts named; without names, to as many reachable hosts as it takes to have three holders. */
+  async share(names: readonly string[]): Promise<CaKeyShare> {
+    const holders = this.#options.store.holders();
+    const named = [...new Set(names)].map((name) => this.#member(name));
+    const targets =
+      names.length > 0 ? named.filter((host) => !holders.includes(host)) : this.#choose(holders);
+    const sources = holders.filter((host) => this.#isReachable(host));
+    if (targets.length > 0 && sources.length === 0) throw noSource(holders);
+    for (const host of targets) await this.#give(host, sources);
+    return { added: targets, holders: [...holders, ...targets].sort() };
+  }
+
+  #member(name: string): HostId {
+    const member = this.#options.members.list().find((one) => one.name === name);
+    if (member !== undefined) return member.name;
+    throw new HoldfastError('unknown-host', `The cluster has no host ${name}`);
+  }
+
+  /** Prefers sites without a holder, and then full hosts to witnesses. */
+  #choose(holders: readonly HostId[]): HostId[] {
+    const members = this.#options.members.list();
+    const lacking = members.filter(({ name }) => !holders.includes(name));
+    const left = lacking.filter(({ name }) => this.#isReachable(name));
+    const sites = members.filter((one) => !lacking.includes(one)).map(({ site }) => site);
+    const chosen: HostId[] = [];
+    while (holders.length + chosen.length < wantedCaKeyHolders) {
+      const cost = ({ site, kind }: (typeof left)[number]) =>
+        2 * Number(sites.includes(site)) + Number(kind === 'witness');
+      const best = left.sort((a, b) => cost(a) - cost(b)).shift();
+      if (best === undefined) break;
+      chosen.push(best.name);
+      sites.push(best.site);
+    }
+    if (chosen.length > 0 || lacking.length === 0 || holders.length >= wantedCaKeyHolders)
+      return chosen;
+    const names = lacking.map(({ name }) => name).join(', ');
+    throw new HoldfastError('unreachable', `No host without the CA key is reachable: ${names}`);
+  }
+
+  async #give(host: HostId, holders: readonly HostId[]): Promise<void> {
+    try {
+      await this.#peer.ask(
+        host,
+        'cluster.fetchCaKey',
+        { holders },
+        (holders.length + 1) * timeoutMs,
+      );
+    } catch (error) {
+      const { code, message } = explained(error, host);
+      throw new HoldfastError(code, `Cannot give the CA key to ${host}: ${message}`, {
+        cause: error,
+      });
+    }
+  }
+
+  async #readFrom(holders: readonly HostId[]): Promise<string> {
+    let failure = noSource(holders);
+    for (const holder of holders) {
+      try {
+        return await this.#peer.ask(holder, 'cluster.readCaKey', null, timeoutMs);
+      } catch (error) {
+        failure = explained(error, holder);
+      }
+    }
+    throw failure;
+  }
+
+  #isReachable(host: HostId): boolean {
+    return host === this.#peer.self || this.#peer.isConnected(host);
+  }
+}
+
+function explained(error: unknown, host: HostId): HoldfastError {
+  if (!isError(error, 'bad-request')) return asHoldfastError(error);
+  return new HoldfastError(
+    'upgrade-required',
+    `${host} runs a release that cannot share the CA key`,
+  );
+}
+
+function noSource(holders: readonly HostId[]): HoldfastError {
+  if (holders.length > 0) {
+    return new HoldfastError(
+      'unreachable',
+      `No host with the CA key is reachable: ${holders.join(', ')}`,
+    );
+  }
+  return new HoldfastError('unauthorized', 'No host has the CA key', {
+    todo: "Copy ca.key from your backup into a host's dataDir, and restart its daemon.",
+  });
+}
