@@ -57,6 +57,8 @@ interface UsedToken {
 export interface IssuerHost {
   /** Resolves when all members have agreed that a new installation takes this name of a removed host. */
   agreeOnReuse(name: HostId): Promise<void>;
+  /** Resolves when no other issuer can give out this new name for a while. */
+  claimName(name: HostId): Promise<void>;
   /** How long a host that has just started may take to become reachable. */
   readonly connectWithinMs: number;
 }
@@ -120,6 +122,7 @@ export function createJoinTokens(
     if (known === undefined) {
       // The host is not a member as far as is known here, but another issuer may have given its name since.
       await assertNoRivalIssuer();
+      await host?.claimName(name);
     } else if (known.removed === true) {
       if (host === null || version < 2) {
         const text = `The host "${name}" was removed from the cluster, and its name cannot be used again by this release. Upgrade Holdfast on the joining machine, or choose another name`;

@@ -93,6 +93,7 @@ async function runOnce(configFile: string): Promise<'stopped' | 'again'> {
   };
   const tokens = createJoinTokens(config, members, reached, () => started().levels(), {
     agreeOnReuse: (name) => started().agreeOnReuse(name),
+    claimName: (name) => started().claimName(name),
     connectWithinMs: 2000,
   });
   let restart: (reason: string) => void = () => {};

@@ -25,6 +25,7 @@ import { createEventLog, type EventLog } from '../telemetry/event-log.ts';
 import { type CaKeyShare, CaKeySharing, type CaKeyStore } from './ca-key-sharing.ts';
 import { watchFailedStore } from './failed-store.ts';
 import { gossipMembers, type MemberGossip, type MemberList } from './members.ts';
+import { type ClaimName, createNameClaims } from './name-claims.ts';
 import { NameReuse } from './name-reuse.ts';
 import { Networks } from './networks.ts';
 
@@ -61,6 +62,7 @@ export interface Host {
   shareCaKey(hosts: readonly string[]): Promise<CaKeyShare>;
   /** See `NameReuse.agree`. */
   agreeOnReuse(name: HostId): Promise<void>;
+  readonly claimName: ClaimName;
   /** Stops the daemon's modules. Guests keep running under their guards until their deadlines. */
   stop(): Promise<void>;
 }
@@ -97,6 +99,7 @@ export async function createHost(
     membersChanged: () => host.membersChanged(),
     shareCaKey: (hosts) => host.shareCaKey(hosts),
     agreeOnReuse: (name) => host.agreeOnReuse(name),
+    claimName: host.claimName,
     stop: () => host.stop(),
   };
 }
@@ -145,6 +148,7 @@ function openStore({ ports, options, build, log, events, loaded, networks }: Bas
 
 class RunningHost implements Host {
   readonly manager: Manager & { stop(): Promise<void> };
+  readonly claimName: ClaimName;
   readonly #base: Base;
   readonly #store: Store;
   readonly #upgrade: ClusterUpgrade;
@@ -237,6 +241,12 @@ class RunningHost implements Host {
       ...membership,
       clock,
       leaseDurationMs: timings.leaseDurationMs,
+    });
+    this.claimName = createNameClaims({
+      peer: networks.storage,
+      clock,
+      timeoutMs: timings.failAfterMs,
+      reachableHosts: () => store.reachableHosts(),
     });
     this.#failedStore = watchFailedStore({
       clock,

@@ -13,4 +13,8 @@ export interface MemberMessages {
   'cluster.fetchCaKey': Message<{ readonly holders: readonly HostId[] }>;
   /** The sender wants to give a removed host's name to a new installation. It may after `waitMs`. */
   'cluster.reuseName': Message<{ readonly host: HostId }, { readonly waitMs: number }>;
+  /** The sender is about to admit a host under a new name. The response is the issuer that is doing so already, or null. */
+  'cluster.claimName': Message<{ readonly name: HostId }, HostId | null>;
+  /** One way: the sender does not admit that host after all. */
+  'cluster.releaseName': Message<{ readonly name: HostId }>;
 }

@@ -1,0 +1,66 @@
+import { describe, expect, it } from 'vitest';
+import { MemoryNetwork } from '../../test/support/memory-network.ts';
+import { SeededRandom } from '../../test/support/seeded-random.ts';
+import { SilentLog } from '../../test/support/silent-log.ts';
+import { VirtualClock } from '../../test/support/virtual-clock.ts';
+import { hostId } from '../model/ids.ts';
+import { createPeer } from '../peer/peer.ts';
+import { type ClaimName, createNameClaims } from './name-claims.ts';
+
+/** The issuers `a` and `c`, which reach `b` but not each other. With `isOld`, `b` runs a release without claims. */
+async function issuers(isOld = false) {
+  const clock = new VirtualClock();
+  const network = new MemoryNetwork(clock, new SeededRandom(1), { maxDelayMs: 5, detectMs: 100 });
+  const reaches = { a: ['b'], b: ['a', 'c'], c: ['b'] };
+  const [a, , c] = Object.entries(reaches).map(([name, names]) => {
+    const self = hostId(name);
+    const others = names.map(hostId);
+    const transport = network.attach(self);
+    const peer = createPeer({ self, network: 'storage', transport, clock, log: new SilentLog() });
+    peer.start();
+    transport.setPeers(new Map(others.map((other) => [other, ''])));
+    if (isOld && name === 'b') return null;
+    return createNameClaims({ peer, clock, timeoutMs: 1000, reachableHosts: () => others });
+  }) as [ClaimName, unknown, ClaimName];
+  await clock.run(1000);
+  const join = (issuer: ClaimName, name: string) =>
+    issuer(hostId(name)).then(
+      () => 'admitted',
+      (error: Error) => error.message,
+    );
+  return { clock, a, c, join };
+}
+
+describe('a claim on a name', () => {
+  it('is granted to one of two issuers that ask at once', async () => {
+    const { clock, a, c, join } = await issuers();
+    const outcomes = await clock.wait(Promise.all([join(a, 'new'), join(c, 'new')]));
+    expect(outcomes.toSorted()).toEqual([
+      expect.stringMatching(/^Another machine is joining as "new" through [ac]\./),
+      'admitted',
+    ]);
+  });
+
+  it('holds up neither other names nor a second attempt at the same issuer', async () => {
+    const { clock, a, c, join } = await issuers();
+    const outcomes = await clock.wait(Promise.all([join(a, 'one'), join(c, 'two')]));
+    expect(outcomes).toEqual(['admitted', 'admitted']);
+    expect(await clock.wait(join(a, 'one'))).toBe('admitted');
+  });
+
+  it('outlasts a refused rival, and expires', async () => {
+    const { clock, a, c, join } = await issuers();
+    await clock.wait(join(a, 'new'));
+    for (const _ of [1, 2]) {
+      await clock.run(25_000);
+      expect(await clock.wait(join(c, 'new'))).toContain('through a');
+    }
+    await clock.run(11_000);
+    expect(await clock.wait(join(c, 'new'))).toBe('admitted');
+  });
+
+  it('is not needed from an older release', async () => {
+    const { clock, a, join } = await issuers(true);
+    expect(await clock.wait(join(a, 'new'))).toBe('admitted');
+  });
+});
