@@ -1,5 +1,5 @@
 // The manager's interface: what a host's API, and through it the CLI, can ask of the cluster. Any host answers for the
-// whole part of the cluster that it can reach.
+// whole part of the cluster that it can reach. Asynchronous requests about other VMs are forwarded (forward/).
 
 import type { HostState, Waiting } from '../ha/api.ts';
 import type { DeviceClass } from '../model/device.ts';
@@ -190,6 +190,8 @@ export interface Manager {
   vms(): VmInfo[];
   /** By name or id; throws `unknown-vm`. */
   vm(nameOrId: string): VmDetail;
+  /** Like `vm`, but answered by a host that reaches the VM's objects if this one does not. */
+  showVm(nameOrId: string): Promise<VmDetail>;
   /** Returns the objects of one VM, or of all; with `problems` only those that are out of compliance with their
    * policies. */
   objects(which: { readonly vm?: string; readonly problems?: boolean }): ObjectInfo[];
@@ -224,6 +226,8 @@ export interface Manager {
   setBoot(nameOrId: string, boot: Boot): Promise<VmInfo>;
   /** Returns the values of a key for the VMs named, or for all that are accessible. Throws `unknown-vm`. */
   metadata(service: string, key: string, vms?: readonly string[]): MetadataReply;
+  /** Like `metadata`, but named VMs that this host does not reach are read by a host that does. */
+  readMetadata(service: string, key: string, vms?: readonly string[]): Promise<MetadataReply>;
   /** Applies each change independently of the others. The outcomes are in the order of the requests. */
   setMetadata(changes: readonly MetadataRequest[]): Promise<MetadataOutcome[]>;
   removeVm(nameOrId: string): Promise<void>;

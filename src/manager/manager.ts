@@ -18,6 +18,7 @@ import type { Manager, ObjectInfo, Policies, VmDetail, VmInfo } from './api.ts';
 import { createConsoles } from './console/consoles.ts';
 import type { DiskService, DiskServiceRequest, DiskServices } from './disk/export.ts';
 import { createObjectViews } from './disk/objects.ts';
+import { withForwarding } from './forward/forwarding.ts';
 import { createHostRemoval } from './host/removal.ts';
 import type { Upgrade } from './settings/upgrade.ts';
 import { createStatus } from './status.ts';
@@ -147,7 +148,14 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
     return object(`${view.name}/${disk}`);
   }
 
-  return {
+  function detail(nameOrId: string): VmDetail {
+    const view = find(nameOrId);
+    const { values } = storage.getMetadata(runnerService, restartKey, [view.vm]);
+    const restart = readRestartReason(values[0]?.value);
+    return { ...info(view), restart, objects: storage.objects(view.vm) };
+  }
+
+  const local: Manager & { stop(): Promise<void> } = {
     policies: options.policies,
     upgrade: options.upgrade,
     consoles,
@@ -159,12 +167,8 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
     caughtUp: () => storage.caughtUp(),
     removeHost: createHostRemoval({ ...options, objects: () => objects({}), assertAwakeSince }),
     vms: () => infos().sort((a, b) => (a.name < b.name ? -1 : 1)),
-    vm(nameOrId): VmDetail {
-      const view = find(nameOrId);
-      const { values } = storage.getMetadata(runnerService, restartKey, [view.vm]);
-      const restart = readRestartReason(values[0]?.value);
-      return { ...info(view), restart, objects: storage.objects(view.vm) };
-    },
+    vm: detail,
+    showVm: async (nameOrId) => detail(nameOrId),
     objects,
     object,
     createVm: async (request) => again(await create(request)),
@@ -190,4 +194,5 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
     events: () => events.all(),
     onEvent: (listener) => events.onEvent(listener),
   };
+  return withForwarding(local, { ...options, views, assertAwakeSince });
 }

@@ -10,7 +10,7 @@ export type Done = (error: HoldfastError | null, body: JsonValue, payload: Uint8
 /** Answers a request exactly once, now or later. A handler of one-way messages ignores it. */
 export interface Reply {
   ok(body: JsonValue, payload?: Uint8Array): void;
-  /** Only the error's code and message are sent, not its hint. */
+  /** Sends the error's code, message and hint. */
   fail(error: HoldfastError): void;
   /** Sends a keepalive: the request is still being worked on, and the caller's timeout starts again. */
   working(): void;

@@ -139,3 +139,11 @@ test('an error code of a newer release is not taken for a definite refusal', asy
   receive('failure', 1, { code: 'not-invented-yet', message: 'no' });
   await expect(answer).rejects.toMatchObject({ code: 'internal', message: 'no' });
 });
+
+test.each(['Stop it first.', '', undefined])('an error keeps its hint (%j)', async (todo) => {
+  const { peer, clock } = peerWithTransport();
+  const error = new HoldfastError('no-capacity', 'full', todo === undefined ? {} : { todo });
+  peer.on('refuse', (_from, _body, _payload, reply) => reply.fail(error));
+  const outcome = peer.ask(peer.self, 'refuse', null, 1000).catch((thrown: unknown) => thrown);
+  expect(await clock.wait(outcome)).toMatchObject({ todo: error.todo });
+});

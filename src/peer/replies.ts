@@ -1,7 +1,7 @@
 // The answering side of a request. A reply is sent only over the session that brought the request: a later session may
 // lead to a restarted daemon, whose requests have the same ids.
 
-import { asHoldfastError } from '../model/errors.ts';
+import { asHoldfastError, errorCatalogue, type HoldfastError } from '../model/errors.ts';
 import type { HostId } from '../model/ids.ts';
 import type { JsonValue } from '../model/json.ts';
 import type { Clock } from '../ports/clock.ts';
@@ -32,10 +32,15 @@ export function replyTo(to: HostId, request: Frame, links: Links, clock: Clock):
   };
   return {
     ok: (body, payload = noPayload) => answer('reply', body, payload),
-    fail: (error) => answer('failure', { code: error.code, message: error.message }, noPayload),
+    fail: (error) => answer('failure', encodeError(error), noPayload),
     working: () => answer('working', null, noPayload),
     isAwaited: () => links.isConnected(to) && links.sessionOf(to) === session,
   };
+}
+
+/** The receiver knows the default hint of each code. An older release ignores any other. */
+function encodeError({ code, message, todo }: HoldfastError): JsonValue {
+  return todo === errorCatalogue[code].todo ? { code, message } : { code, message, todo };
 }
 
 /** A bulk reply may queue behind others. Until it is sent, keepalives stop the caller from timing out. */

@@ -123,8 +123,8 @@ export class Requests {
 }
 
 function decodeError(body: JsonValue): HoldfastError {
-  const { code, message } = body as { code: string; message: string };
+  const { code, message, todo } = body as { code: string; message: string; todo?: string };
   // A code of a newer release. It must not become `bad-request`, which proves to a proposer that the voter did nothing.
   const known: ErrorCode = code in errorCatalogue ? (code as ErrorCode) : 'internal';
-  return new HoldfastError(known, message);
+  return new HoldfastError(known, message, todo === undefined ? {} : { todo });
 }

@@ -176,6 +176,10 @@ export class FakeManager implements Manager {
     };
   }
 
+  async showVm(nameOrId: string): Promise<VmDetail> {
+    return this.vm(nameOrId);
+  }
+
   async caughtUp(): Promise<void> {}
 
   objects(which: { readonly vm?: string; readonly problems?: boolean }): ObjectInfo[] {
@@ -228,6 +232,14 @@ export class FakeManager implements Manager {
       inaccessible: ['lost'],
       objectReads: 0,
     };
+  }
+
+  async readMetadata(
+    service: string,
+    key: string,
+    vms?: readonly string[],
+  ): Promise<MetadataReply> {
+    return this.metadata(service, key, vms);
   }
 
   async setMetadata(changes: readonly MetadataRequest[]): Promise<MetadataOutcome[]> {

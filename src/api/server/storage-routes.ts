@@ -71,9 +71,9 @@ function addMetadataRoutes(app: App, manager: Manager): void {
         returns: MetadataReplySchema,
       },
     },
-    (request): MetadataValuesReply => {
+    (request): Promise<MetadataValuesReply> => {
       const { service, key, vms } = request.query;
-      return manager.metadata(service, key, vms?.split(','));
+      return manager.readMetadata(service, key, vms?.split(','));
     },
   );
   app.put(

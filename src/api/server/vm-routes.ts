@@ -34,7 +34,7 @@ function addInventoryRoutes(app: App, manager: Manager): void {
   app.get(
     '/v1/vms/:vm',
     { schema: { summary: 'Get a VM with its objects.', params, returns: VmDetailSchema } },
-    (request): VmDetailReply => manager.vm(request.params.vm),
+    (request): Promise<VmDetailReply> => manager.showVm(request.params.vm),
   );
   app.post(
     '/v1/vms',

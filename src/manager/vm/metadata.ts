@@ -21,7 +21,7 @@ const ownServices: readonly string[] = [haService, runnerService, serveService];
 export function createVmMetadata(
   storage: StorageCatalog & StorageMetadata,
   find: (nameOrId: string) => VmView,
-): Pick<Manager, 'metadata' | 'setMetadata'> {
+): Pick<Manager, 'metadata' | 'readMetadata' | 'setMetadata'> {
   function metadata(service: string, key: string, names?: readonly string[]): MetadataReply {
     const named = names?.map(find);
     const { values: found, objectReads } = storage.getMetadata(
@@ -66,7 +66,7 @@ export function createVmMetadata(
     return outcomes;
   }
 
-  return { metadata, setMetadata };
+  return { metadata, readMetadata: async (...query) => metadata(...query), setMetadata };
 }
 
 function changeOf(vm: VmId, request: MetadataRequest): MetadataChange {

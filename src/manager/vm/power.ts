@@ -4,7 +4,7 @@
 import type { Ha } from '../../ha/api.ts';
 import { placeable } from '../../ha/placement/placement.ts';
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
-import type { HostId, VmId } from '../../model/ids.ts';
+import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
 import { formatSize } from '../../model/quantities.ts';
 import { unmetRequirement, unmetText } from '../../model/vm/capabilities.ts';
@@ -62,15 +62,28 @@ export class VmPower {
     const target = on ?? ha.place(view.vm);
     if (target === null) throw noHost(view, ha);
     const request = { vm: view.vm, knowledge: storage.exportEntries(view.vm) };
-    await this.#peer
+    const epoch = await this.#peer
       .ask(target, 'manager.start', request, responseTimeoutMs)
       .catch((error: unknown) => {
-        const { code, message } = asHoldfastError(error);
+        const { code, message, todo } = asHoldfastError(error);
         if (message.includes(target)) throw error;
         // The message may say "here", or name files that each host has, so the host is added.
-        throw new HoldfastError(code, `${target}: ${message}`, { cause: error });
+        throw new HoldfastError(code, `${target}: ${message}`, { cause: error, todo });
       });
-    return views.again(view.vm);
+    return this.#started(view.vm, target, epoch);
+  }
+
+  /** Returns a VM whose guest `host` has just launched. That host's VM list may still say `starting`, or lack the VM. */
+  #started(vm: VmId, host: HostId, epoch: Epoch): VmInfo {
+    const { views } = this.#options;
+    const info = views.again(vm);
+    const guest = views.running(views.find(vm))?.guest;
+    const isReported = guest !== undefined && guest.epoch >= epoch && guest.state !== 'starting';
+    if (isReported || info.epoch > epoch) return info;
+    const isPending = info.spec.protected && info.protection.status !== 'protected';
+    const pending = { status: 'pending', reason: 'the HA master has not recorded it yet' } as const;
+    const protection = isPending ? pending : info.protection;
+    return { ...info, power: 'running', host, epoch, protection };
   }
 
   async stop(nameOrId: string, force: boolean): Promise<VmInfo> {

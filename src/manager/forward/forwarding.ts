@@ -1,0 +1,130 @@
+// Wraps the local manager: while the storage network is split, a request about a VM that this host cannot reach goes
+// over the HA network to a host that can (docs/internals/protocols/forwarding.md). Without such a host, the local
+// manager gets the request, and says what is missing.
+
+import { HoldfastError, isError } from '../../model/errors.ts';
+import type { HostId } from '../../model/ids.ts';
+import type { Manager, VmDetail, VmInfo, VmRequest } from '../api.ts';
+import type { VmViews } from '../vm/views.ts';
+import type { Arguments, Calls, Result, VmMethod } from './messages.ts';
+import { readRouted, setRouted } from './metadata.ts';
+import { Proxies, type ProxiesOptions } from './proxies.ts';
+import { ForwardRpc, type ForwardRpcOptions, isRead } from './rpc.ts';
+
+type ForwardingOptions = ProxiesOptions &
+  ForwardRpcOptions & {
+    readonly views: VmViews;
+    /** Throws if this host has stalled since. */
+    readonly assertAwakeSince: (atMs: number) => void;
+  };
+
+export function withForwarding<Local extends Manager>(
+  local: Local,
+  options: ForwardingOptions,
+): Local {
+  const { peer, views, clock, assertAwakeSince } = options;
+  const calls: Calls = local;
+  const proxies = new Proxies(options);
+  const rpc = new ForwardRpc(options, calls);
+
+  /** The user may have retried elsewhere if this host has stalled while it looked for a proxy. */
+  async function awake<Found>(search: Promise<Found>): Promise<Found> {
+    const askedAtMs = clock.now();
+    const found = await search;
+    assertAwakeSince(askedAtMs);
+    return found;
+  }
+
+  async function viaProxy<Name extends VmMethod>(
+    method: Name,
+    args: Arguments<Name>,
+  ): Promise<Result<Name>> {
+    const [name] = args;
+    const search = proxies.routes([name]);
+    const route = (await (isRead(method) ? search : awake(search))).get(name);
+    if (route === undefined) return calls[method](...args);
+    return rpc.call(route.host, method, args.with(0, route.vm) as Arguments<Name>);
+  }
+
+  function routed<Name extends VmMethod>(method: Name) {
+    return (...args: Arguments<Name>): Promise<Result<Name>> =>
+      proxies.mayHelp([args[0]]) ? viaProxy(method, args) : calls[method](...args);
+  }
+
+  /** The guest of this host can be stopped whatever it reaches, and a proxy would only send the request back. */
+  function runsHere(name: string): boolean {
+    try {
+      return views.running(views.find(name))?.host === peer.self;
+    } catch {
+      return false;
+    }
+  }
+
+  async function showVm(name: string): Promise<VmDetail> {
+    const route = proxies.mayHelp([name]) ? (await proxies.routes([name])).get(name) : undefined;
+    if (route === undefined) return local.showVm(name);
+    const detail = await rpc.call(route.host, 'showVm', [route.vm]);
+    const whose = `this is the view of ${route.host}, because ${peer.self} cannot reach its objects`;
+    return { ...detail, note: detail.note === null ? whose : `${detail.note}; ${whose}` };
+  }
+
+  /** Placement fails before anything is created, so a second attempt does not repeat any of the first. */
+  async function creatorAfter(error: unknown, request: VmRequest): Promise<HostId> {
+    if (!isError(error, 'policy-unsatisfiable')) throw error;
+    const host = await awake(proxies.forCreation(request));
+    if (host === null) throw error;
+    return host;
+  }
+
+  function createVm(request: VmRequest): Promise<VmInfo> {
+    return local
+      .createVm(request)
+      .catch(async (error: unknown) =>
+        rpc.call(await creatorAfter(error, request), 'createVm', [request]),
+      );
+  }
+
+  return {
+    ...local,
+    showVm,
+    createVm,
+    startVm: routed('startVm'),
+    stopVm: (name, how) => (runsHere(name) ? local.stopVm : routed('stopVm'))(name, how),
+    rebootVm: routed('rebootVm'),
+    resetVm: routed('resetVm'),
+    changeVm: routed('changeVm'),
+    setBoot: routed('setBoot'),
+    setRequired: routed('setRequired'),
+    setCdromEjected: routed('setCdromEjected'),
+    setDiskPolicy: routed('setDiskPolicy'),
+    removeVm: routed('removeVm'),
+    async readMetadata(service, key, names) {
+      if (names === undefined || !proxies.mayHelp(names)) {
+        return local.readMetadata(service, key, names);
+      }
+      return readRouted({ local, rpc, routes: await proxies.routes(names) }, service, key, names);
+    },
+    async setMetadata(changes) {
+      const names = changes.map(({ vm }) => vm);
+      if (!proxies.mayHelp(names)) return local.setMetadata(changes);
+      return setRouted({ local, rpc, routes: await awake(proxies.routes(names)) }, changes);
+    },
+    // These two move disk data through a socket on this machine, so they cannot be forwarded.
+    serveDisk: (name, request) =>
+      local.serveDisk(name, request).catch(async (error: unknown) => {
+        const isCutOff = isError(error, 'inaccessible') || isError(error, 'unknown-vm');
+        if (!isCutOff || !proxies.mayHelp([name])) throw error;
+        const route = (await proxies.routes([name])).get(name);
+        throw route === undefined ? error : runThere(error, route.host);
+      }),
+    importVm: (request) =>
+      local.importVm(request).catch(async (error: HoldfastError) => {
+        throw runThere(error, await creatorAfter(error, request));
+      }),
+  } satisfies Manager;
+}
+
+function runThere({ code, message }: HoldfastError, host: HostId): HoldfastError {
+  const todo = `Run the command on ${host}, which reaches more hosts on the storage network.`;
+  return new HoldfastError(code, message, { todo });
+}
