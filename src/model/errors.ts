@@ -1,7 +1,7 @@
 // The error catalogue. Code branches on an error's `code`; people read its message and its hint (`todo`).
 //
-// Only code and message travel between hosts, so a default hint must fit every error with its code. Where no hint does,
-// the default is empty and the throw site passes its own.
+// A host of an older release sends only code and message, so a default hint must fit every error with its code. Where
+// no hint does, the default is empty and the throw site passes its own.
 
 export const errorCatalogue = {
   'unknown-vm': {
