@@ -7,7 +7,7 @@ import { dirname } from 'node:path';
 import { promisify } from 'node:util';
 import koffi from 'koffi';
 import { type DestinationStream, type Logger, pino, stdTimeFunctions } from 'pino';
-import type { Log } from '../ports/log.ts';
+import type { Log, LogFields } from '../ports/log.ts';
 
 export const logLevels = ['debug', 'info', 'warn', 'error'] as const;
 export type LogLevel = (typeof logLevels)[number];
@@ -152,13 +152,20 @@ class PipedOutput implements DestinationStream {
   }
 }
 
+/** Each line has the key `host` for the host that writes it, so a field of that name becomes `peer`. */
+function keysOf(fields: LogFields = {}): LogFields {
+  if (!('host' in fields)) return fields;
+  const { host: peer, ...others } = fields;
+  return { ...others, peer };
+}
+
 function room(root: Logger, name: string | null): Log {
   const logger = name === null ? root : root.child({ room: name });
   return {
-    debug: (message, fields) => logger.debug(fields ?? {}, message),
-    info: (message, fields) => logger.info(fields ?? {}, message),
-    warn: (message, fields) => logger.warn(fields ?? {}, message),
-    error: (message, fields) => logger.error(fields ?? {}, message),
+    debug: (message, fields) => logger.debug(keysOf(fields), message),
+    info: (message, fields) => logger.info(keysOf(fields), message),
+    warn: (message, fields) => logger.warn(keysOf(fields), message),
+    error: (message, fields) => logger.error(keysOf(fields), message),
     child: (inner) => room(root, name === null ? inner : `${name}/${inner}`),
   };
 }

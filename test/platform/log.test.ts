@@ -44,6 +44,14 @@ it('a log line is JSON with the host, the room and the fields, from its level on
   expect(statSync(file).mode & 0o777).toBe(0o600);
 });
 
+it('a line about another host has the key `host` only once', async () => {
+  const file = join(await temporaryFolder(), 'host.log');
+  createLog({ host: 'host-a', level: 'info', file }).info('session is up', { host: 'host-b' });
+  const line = await logged(file, 'session is up');
+  expect(line.match(/"host":/g)).toHaveLength(1);
+  expect(lastOf(line)).toMatchObject({ host: 'host-a', peer: 'host-b' });
+});
+
 it.runIf(canMount)(
   'lines for a full disk do not wait in memory, and are told as missing',
   async () => {

@@ -10,7 +10,7 @@ import type { Log } from '../../ports/log.ts';
 import type { Random } from '../../ports/random.ts';
 import { readIdentity } from './identity.ts';
 import { createNameLookup } from './name-lookup.ts';
-import type { SessionClose, TlsSession } from './tls-session.ts';
+import { closedBeforeHello, type SessionClose, type TlsSession } from './tls-session.ts';
 
 /** Timeout of the TCP connect. The kernel of a reachable host answers at once, however busy its daemon is. TCP would
  * retransmit a lost SYN only after a second, and guests would wait that long when the network comes back. */
@@ -18,6 +18,9 @@ const connectTimeoutMs = 400;
 /** After this many consecutive failures the other side may dial instead. Its address may have changed while this host
  * was down, or it may not have announced the new one yet. */
 const failuresBeforeReversal = 10;
+/** From this many refused dials in a row on, the certificate is suspected. Dials on a slow route may be out of turn,
+ * and those are refused until the other side has given up its own. */
+const suspectRefusals = { inTurn: 3, slow: failuresBeforeReversal + 5 };
 const minRedialMs = 100;
 const maxRedialMs = 400;
 /** Interval between dials of a slow route. Most former hosts never return, but one that is powered on again must learn
@@ -44,6 +47,8 @@ interface Route {
   /** Dialled rarely, and only while there is no session: the host was removed, or is the side that should dial. */
   readonly isSlow: boolean;
   failures: number;
+  /** Consecutive dials that the host closed after the TLS handshake. */
+  refusals: number;
   /** `failures` at the moment when the host dialled in out of turn and was redialled; null if it has not. */
   failuresAtCall: number | null;
   session: TlsSession | null;
@@ -71,6 +76,7 @@ export class TlsDialer {
       address,
       isSlow,
       failures: 0,
+      refusals: 0,
       failuresAtCall: null,
       session: null,
       redial: null,
@@ -113,25 +119,32 @@ export class TlsDialer {
     const route = this.#routes.get(host);
     if (route === undefined) return;
     route.failures = 0;
+    route.refusals = 0;
     route.failuresAtCall = null;
   }
 
   /** Redials if this host had dialled the session. */
   onSessionClosed(session: TlsSession, { wasUp, reason }: SessionClose): void {
-    const { network, log, isStopped } = this.#options;
-    const { host } = session;
-    const route = this.#routes.get(host);
+    const route = this.#routes.get(session.host);
     if (route?.session !== session) return;
     route.session = null;
-    if (isStopped()) return;
-    if (!wasUp) {
-      const message = `cannot reach ${host} at ${route.address}: ${reason}`;
-      if (route.failures === 0) log.warn(message, { network, host });
-      else log.debug(message, { network, host });
-    }
+    if (this.#options.isStopped()) return;
+    if (!wasUp) this.#logFailure(route, reason);
     const backoffMs = Math.min(maxRedialMs, minRedialMs * 2 ** Math.min(route.failures, 10));
     route.failures += 1;
     this.#dialLater(route, route.isSlow ? slowRedialMs : backoffMs);
+  }
+
+  #logFailure(route: Route, reason: string): void {
+    const { network, log } = this.#options;
+    const fields = { network, host: route.host };
+    const message = `cannot reach ${route.host} at ${route.address}: ${reason}`;
+    route.refusals = reason === closedBeforeHello ? route.refusals + 1 : 0;
+    if (route.refusals === suspectRefusals[route.isSlow ? 'slow' : 'inTurn']) {
+      const why = 'it may not accept the certificate of this host, and its log has the reason';
+      log.warn(`${message}, ${route.refusals} times in a row; ${why}`, fields);
+    } else if (route.failures === 0 && route.refusals === 0) log.warn(message, fields);
+    else log.debug(message, fields);
   }
 
   #dial(route: Route): void {

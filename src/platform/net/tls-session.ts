@@ -15,6 +15,9 @@ const maxQueuedBytes = 4 * limits.maxFrameBytes;
  * it belongs to guest requests in flight, whose data is in memory anyway. */
 const maxAheadBytes = 4 * 1024 * 1024;
 
+/** The other host has rejected this one's certificate, or the dial was out of turn. The two look the same from here. */
+export const closedBeforeHello = 'it closed the connection after the TLS handshake';
+
 export interface SessionClose {
   readonly wasUp: boolean;
   readonly reason: string;
@@ -123,7 +126,7 @@ export class TlsSession {
     });
     socket.on('drain', () => this.#drainBacklog());
     socket.on('secureConnect', () => {
-      failure = 'it does not accept the certificate of this host'; // unless its hello arrives
+      failure = closedBeforeHello; // unless its hello arrives
     });
     socket.on('error', (error: NodeJS.ErrnoException) => {
       failure = error.message;

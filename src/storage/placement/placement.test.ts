@@ -191,6 +191,14 @@ describe('placement', () => {
     });
   });
 
+  it('names no device class if the policy has none', () => {
+    const bare = [1, 2, 3].map((index) => ({ ...host(index, 50), devices: [] }));
+    const policy = { failuresToTolerate: 1, stripes: 1 };
+    expect(codeOf(() => placeObject(policy, 10, bare))).toMatchObject({
+      message: expect.stringMatching(/no available host has a usable storage device$/),
+    });
+  });
+
   it('reports the largest replica that fits on the devices of a host', () => {
     const chunk = limits.stripeBytes;
     const devices = [9, 4].map((chunks, index) => ({
