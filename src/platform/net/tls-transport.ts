@@ -259,9 +259,14 @@ class MutualTlsTransport implements TlsTransport {
     // An unknown host is accepted: it may have newer membership and addresses. So is a host that cannot be reached at
     // the address known here.
     const isOutOfTurn = host > self && this.#peers.has(host);
-    if ((isOutOfTurn && !this.#dialer.hasFailedSinceCall(host)) || host === self) {
+    if (host === self) {
+      return this.#refuse(socket, `${host} dialled out of turn: that is the name of this host`);
+    }
+    if (isOutOfTurn && !this.#dialer.hasFailedSinceCall(host)) {
+      // This is normal while hosts start.
+      this.#log.debug(`${host} dialled out of turn; this host dials it`, { network });
       this.#dialer.onCall(host);
-      return this.#refuse(socket, `${host} dialled out of turn; this host dials it`);
+      return void socket.destroy();
     }
     if (isOutOfTurn) {
       const where = `${host} reached this host, but cannot be reached at ${this.#peers.get(host)}`;
