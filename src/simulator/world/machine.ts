@@ -45,6 +45,7 @@ export interface Surroundings {
   readonly haNetwork: VirtualNetwork;
   /** All hosts that have ever joined. */
   readonly members: readonly Member[];
+  readonly machines: readonly Machine[];
   readonly options: {
     readonly timings: Timings;
     readonly workload: Workload;
@@ -251,13 +252,17 @@ export class Machine {
     return {
       ...manager,
       removeVm: (nameOrId) => {
-        const found = manager.vms().find(({ id, name }) => id === nameOrId || name === nameOrId);
+        const known = (one?: Manager) =>
+          one?.vms().filter(({ id, name }) => id === nameOrId || name === nameOrId) ?? [];
+        // A host that does not know the name forwards the request to one that does.
+        const here = known(manager);
+        const meant =
+          here.length > 0 ? here : this.#world.machines.flatMap(({ host }) => known(host?.manager));
         let isAnswered = false;
         const answered = () => {
           isAnswered = true;
         };
-        if (found !== undefined)
-          this.#world.removing(found.id, () => !isAnswered && process.isAlive);
+        for (const { id } of meant) this.#world.removing(id, () => !isAnswered && process.isAlive);
         const removal = manager.removeVm(nameOrId);
         removal.then(answered, answered);
         return removal;
