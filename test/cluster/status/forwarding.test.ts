@@ -111,10 +111,9 @@ it('refuses at once, and forwards in no circle, when no host reaches the VM', as
   const { cluster, manager } = await split();
   cluster.world.partition('storage', [['host-1'], ['host-2'], ['host-3'], ['host-4']]);
   // The other hosts have not noticed yet, so the first request is still forwarded.
-  const early = await cluster.wait(
-    manager.setBoot('web', 'disk').catch((error: Error) => error.message),
+  await expect(cluster.wait(manager.setBoot('web', 'disk'))).rejects.toThrow(
+    /^Forwarded to host-1: (?!.*Forwarded)/,
   );
-  expect(String(early).match(/Forwarded/g)).toHaveLength(1);
   await cluster.run(4000);
   await expect(cluster.wait(manager.startVm('web', {}))).rejects.toMatchObject({
     code: 'inaccessible',
