@@ -145,6 +145,8 @@ export function distinctList(field: Field<string>, min = 0): Field<string[]> {
 export interface Entry<T> {
   readonly field: Field<T>;
   readonly absent: (() => T) | null;
+  /** An older name of the key, which is accepted and never suggested. */
+  readonly formerKey?: string;
 }
 
 export type Shape = Readonly<Record<string, Entry<unknown>>>;
@@ -170,10 +172,13 @@ export function parts<S extends Shape>(place: Place, shape: S): Partial<Read<S>>
   }
   const values = place.values();
   for (const [key, value] of values) {
-    if (!Object.hasOwn(shape, key)) value.report(unknownKey(key, known));
+    if (Object.hasOwn(shape, key)) continue;
+    const newKey = known.find((one) => shape[one]?.formerKey === key);
+    if (newKey === undefined) value.report(unknownKey(key, known));
+    else if (values.has(newKey)) value.report(`is the former name of ${newKey}; give only one`);
   }
-  for (const [key, { field, absent }] of Object.entries(shape)) {
-    const value = values.get(key);
+  for (const [key, { field, absent, formerKey }] of Object.entries(shape)) {
+    const value = values.get(key) ?? values.get(formerKey ?? key);
     if (value !== undefined) read[key] = field(value);
     else if (absent !== null) read[key] = absent();
     else place.child(key).report('is missing');

@@ -74,6 +74,13 @@ const readyWhen: Field<'started' | 'heard'> = (place) => {
   return value === 'heartbeat' ? 'heard' : value;
 };
 
+/** `leave` is the stored value, and a hidden alias of `ignore`. */
+const whenHung: Field<'restart' | 'leave'> = (place) => {
+  if (place.scalar() === 'leave') return 'leave';
+  const value = oneOf('restart', 'ignore')(place);
+  return value === 'ignore' ? 'leave' : value;
+};
+
 function vmShape({ host, fullHost }: HostNames) {
   const pinned = distinctList(host, 1);
   return {
@@ -98,11 +105,11 @@ function vmShape({ host, fullHost }: HostNames) {
     priority: optional(oneOf('highest', 'high', 'medium', 'low', 'lowest'), defaultVm.priority),
     // Read later, when the names of all VMs are known.
     after: orNull(raw),
-    separate: orNull(line),
+    antiAffinity: { ...orNull(line), formerKey: 'separate' },
     readyWhen: orNull(readyWhen),
     affinity: orNull(affinityOf(pinned)),
     isolationResponse: orNull(oneOf('pause', 'kill')),
-    whenHung: orNull(oneOf('restart', 'leave')),
+    whenHung: orNull(whenHung),
     powered: optional(powered, defaultVm.powered),
   };
 }
@@ -282,6 +289,12 @@ function expand(
 ): ScenarioVm[] | undefined {
   const whole = complete(read, shape);
   if (whole === undefined || names === null || after === undefined) return undefined;
-  const { memoryMiB: memoryBytes, disks: disksBytes, count: _, ...rest } = whole;
-  return names.map((name) => ({ ...rest, memoryBytes, disksBytes, after, name }));
+  const {
+    memoryMiB: memoryBytes,
+    disks: disksBytes,
+    antiAffinity: separate,
+    count: _,
+    ...rest
+  } = whole;
+  return names.map((name) => ({ ...rest, memoryBytes, disksBytes, separate, after, name }));
 }

@@ -147,11 +147,11 @@ function writeVm(vm: ScenarioVm, name: string, count: number): Plain {
     protected: changed(vm.protected, defaultVm.protected),
     priority: changed(vm.priority, defaultVm.priority),
     after: unlessEmpty(after),
-    separate: vm.separate ?? undefined,
+    antiAffinity: vm.separate ?? undefined,
     readyWhen: vm.readyWhen === 'heard' ? 'heartbeat' : (vm.readyWhen ?? undefined),
     affinity: vm.affinity ?? undefined,
     isolationResponse: vm.isolationResponse ?? undefined,
-    whenHung: vm.whenHung ?? undefined,
+    whenHung: vm.whenHung === 'leave' ? 'ignore' : (vm.whenHung ?? undefined),
     powered: powered === defaultVm.powered ? undefined : powered ? 'on' : 'off',
   });
 }
