@@ -1,114 +1,105 @@
-// The capacity of the targets as the failover machine counts it: their free memory, less the starts that it has ordered
-// there and that are not reported yet, and how many starts each target is working on.
+// The capacity of the targets as the failover machine counts it: what they report, less the starts that it has ordered
+// there and that they do not list yet, and how many starts each target is working on.
 
-import type { HostId } from '../../model/ids.ts';
 import { formatSize } from '../../model/quantities.ts';
 import { unmetRequirement, unmetText } from '../../model/vm/capabilities.ts';
-import { choose, fits, type Preferences, type Target } from '../placement/placement.ts';
-import type { Candidate } from './candidate.ts';
+import { haLimits } from '../limits.ts';
+import { fits, type Target } from '../placement/placement.ts';
 import type { Entry } from './entry.ts';
 import type { StartThrottle } from './start-throttle.ts';
 
+/** How soon a host that did not reach a VM's objects is asked again for the first time. */
+const firstUnreachedPollMs = 250;
+
 export interface HostCapacity extends Target {
   freeMemoryBytes: number;
-  startsInFlight: number;
-  readonly startsAtOnce: number;
-  /** The part of its free memory that VMs earlier in the restart order are about to need. */
-  reservedBytes: number;
+  usedCpus: number;
+  /** How many more starts the throttle allows now. */
+  freeStarts: number;
 }
 
 export function capacitiesOf(
   targets: readonly Target[],
-  entries: Iterable<Entry>,
+  entries: readonly Entry[],
   throttle: Pick<StartThrottle, 'startsAtOnce'>,
 ): HostCapacity[] {
-  const capacities = targets.map((target) => {
-    const startsAtOnce = throttle.startsAtOnce(target.host);
-    return { ...target, startsInFlight: 0, startsAtOnce, reservedBytes: 0 };
-  });
-  for (const { target, stage, presence, candidate } of entries) {
-    if (target === null) continue;
-    const capacity = capacities.find(({ host }) => host === target);
-    if (capacity === undefined) continue;
-    if (stage.name === 'starting') capacity.startsInFlight += 1;
-    if (presence.isMissing) capacity.freeMemoryBytes -= candidate.memoryBytes; // otherwise the host counts it itself
+  const capacities = targets.map((it) => ({ ...it, freeStarts: throttle.startsAtOnce(it.host) }));
+  for (const { stage } of entries) {
+    if (stage.name !== 'starting') continue;
+    const capacity = capacities.find(({ host }) => host === stage.target);
+    if (capacity !== undefined) capacity.freeStarts -= 1;
   }
+  for (const [entry, capacity] of unlistedStarts(entries, capacities))
+    takeCapacity(entry, capacity);
   return capacities;
 }
 
-/** True if the VM fits, and the host has more free memory than when it last could not take the VM. */
+/** The VMs that were ordered to start and that their targets do not count yet, with these targets. */
+export function* unlistedStarts(
+  entries: Iterable<Entry>,
+  capacities: readonly HostCapacity[],
+): Iterable<readonly [Entry, HostCapacity]> {
+  for (const entry of entries) {
+    const { target } = entry;
+    if (target === null || !entry.presence.isMissing) continue;
+    const capacity = capacities.find(({ host }) => host === target);
+    // The target's list may be newer than the last comparison.
+    if (capacity?.running.every(({ vm }) => vm !== entry.vm) === true) yield [entry, capacity];
+  }
+}
+
+export function takeCapacity({ candidate }: Entry, capacity: HostCapacity): void {
+  capacity.freeMemoryBytes -= candidate.memoryBytes;
+  capacity.usedCpus += candidate.cpus;
+}
+
+/** True if the host has refused the VM or did not reach its objects, and nothing has changed there since. */
+export function isRuledOut({ placement }: Entry, capacity: HostCapacity): boolean {
+  const { tried, unreached } = placement;
+  if (tried.size + unreached.size === 0) return false;
+  const { host, freeMemoryBytes, reachableHosts } = capacity;
+  const triedWithBytes = tried.get(host) ?? Number.NEGATIVE_INFINITY;
+  return freeMemoryBytes <= triedWithBytes || unreached.get(host) === reachableHosts;
+}
+
 export function isWorthTrying(entry: Entry, capacity: HostCapacity): boolean {
-  const triedWithBytes = entry.placement.tried.get(capacity.host);
-  const hasMore = triedWithBytes === undefined || capacity.freeMemoryBytes > triedWithBytes;
-  return fits(entry.candidate, capacity) && hasMore;
+  return fits(entry.candidate, capacity) && !isRuledOut(entry, capacity);
 }
 
-/** Reserves capacity for VMs that cannot be placed yet, against VMs that rank after them. Their targets are not known
- * yet, so the reservation is made on every host where they fit. VMs must be passed in restart order. After a large
- * failure there are thousands of them, so those with the same needs are counted together. */
-export class CapacityReservations {
-  readonly #capacities: readonly HostCapacity[];
-  #rank = Number.NEGATIVE_INFINITY;
-  readonly #needs = new Map<string, { readonly need: Candidate; bytes: number }>();
-
-  constructor(capacities: readonly HostCapacity[]) {
-    this.#capacities = capacities;
+/** Uses up the VM's `reach` before it waits for capacity, and returns the interval at which to poll it. Hosts that have
+ * the capacity and did not reach its objects are ruled out until then. A host that has just returned reaches them a
+ * moment later, and no event reports that, so the interval begins short. */
+export function recordUnreached(entry: Entry, capacities: readonly HostCapacity[]): number {
+  const { placement, candidate } = entry;
+  const { reach, unreached } = placement;
+  placement.reach = null;
+  for (const it of capacities) {
+    const isUnreached = reach?.hosts.has(it.host) === false && fits(candidate, it);
+    if (isUnreached) unreached.set(it.host, it.reachableHosts);
   }
-
-  /** Begins this VM's turn. Capacity that was reserved for VMs of smaller ranks is not available to it. */
-  advanceTo({ rank }: Entry): void {
-    if (rank === this.#rank) return;
-    this.#rank = rank;
-    for (const { need, bytes } of this.#needs.values()) {
-      for (const host of this.#capacities) if (fits(need, host)) host.reservedBytes += bytes;
-    }
-    this.#needs.clear();
-  }
-
-  reserve({ candidate }: Entry): void {
-    const { memoryBytes, cpus, affinity, requires } = candidate;
-    const hosts = affinity?.required === true ? affinity.hosts.join() : '';
-    const key = `${memoryBytes} ${cpus} ${hosts} ${JSON.stringify(requires)}`;
-    const same = this.#needs.get(key);
-    if (same === undefined) this.#needs.set(key, { need: candidate, bytes: memoryBytes });
-    else same.bytes += memoryBytes;
-  }
+  if (unreached.size === 0) return haLimits.slowPollMs;
+  const hosts = [...unreached].join();
+  const before = placement.unreachedPoll;
+  const nextMs = before?.hosts === hosts ? 2 * before.intervalMs : firstUnreachedPollMs;
+  const intervalMs = Math.min(haLimits.slowPollMs, nextMs);
+  placement.unreachedPoll = { hosts, intervalMs };
+  return intervalMs;
 }
 
-/** True if the host is at its limit of concurrent starts, or its free memory is reserved for other VMs. */
-export function isBusy(host: HostCapacity, { candidate }: Entry): boolean {
-  const isAtLimit = host.startsInFlight >= host.startsAtOnce;
-  return isAtLimit || candidate.memoryBytes > host.freeMemoryBytes - host.reservedBytes;
-}
-
-/** Takes capacity for the VM on the best of these hosts and returns that host; null if all are busy. */
-export function takeCapacity(
-  entry: Entry,
-  able: readonly HostCapacity[],
-  preferences: Omit<Preferences, 'prefer' | 'affinity'>,
-): HostId | null {
-  const free = able.filter((host) => !isBusy(host, entry));
-  const { prefer, affinity, memoryBytes } = entry.candidate;
-  const chosen = choose(free, { prefer, affinity, ...preferences });
-  const capacity = free.find(({ host }) => host === chosen);
-  if (capacity === undefined) return null;
-  capacity.startsInFlight += 1;
-  capacity.freeMemoryBytes -= memoryBytes;
-  return capacity.host;
-}
-
-/** Records that the VM fits on none of these hosts now, and returns why. A host that lacks a requirement, such as a
- * bridge, is not recorded, so that it is tried as soon as it meets it. */
-export function recordNoCapacity(entry: Entry, capacities: readonly HostCapacity[]): string {
+/** Says why none of these hosts can take the VM. */
+export function noCapacityText(entry: Entry, capacities: readonly HostCapacity[]): string {
   const { memoryBytes, cpus, affinity, requires } = entry.candidate;
-  const isSuited = ({ offer }: HostCapacity): boolean => unmetRequirement(requires, offer) === null;
-  for (const { host, freeMemoryBytes } of capacities.filter(isSuited)) {
-    entry.placement.tried.set(host, freeMemoryBytes);
-  }
   const only = affinity?.required === true ? affinity.hosts : null;
   const allowed = capacities.filter(({ host }) => only?.includes(host) ?? true);
+  if (only !== null && allowed.every(({ host }) => entry.placement.unreached.has(host))) {
+    const [is, does] = only.length === 1 ? ['is', 'does'] : ['are', 'do'];
+    const state =
+      allowed.length === 0 ? `${is} down or unavailable` : `${does} not reach its objects`;
+    return `its affinity allows only ${only.join(', ')}, which ${state}`;
+  }
   const unmet = unmetText(requires, allowed);
-  if (unmet !== null && !allowed.some(isSuited)) return unmet;
+  const isMet = ({ offer }: HostCapacity): boolean => unmetRequirement(requires, offer) === null;
+  if (unmet !== null && !allowed.some(isMet)) return unmet;
   const need = `${formatSize(memoryBytes)} of free memory and ${cpus} ${cpus === 1 ? 'CPU' : 'CPUs'}`;
   if (unmet !== null) return `${unmet}, and no other host that reaches its objects has ${need}`;
   if (only === null) return `no host that reaches its objects has ${need}`;

@@ -47,9 +47,25 @@ export type Wait = {
 } & (
   | { readonly reason: 'storage' }
   | { readonly reason: 'lock'; readonly queryAtMs: number }
-  | { readonly reason: 'capacity' | 'dependency'; readonly freeLock: LockStatus }
+  | CapacityWait
+  | { readonly reason: 'dependency'; readonly freeLock: LockStatus }
   | { readonly reason: 'retry'; readonly freeLock: LockStatus | null }
 );
+
+interface CapacityWait {
+  readonly reason: 'capacity';
+  readonly freeLock: LockStatus;
+  /** The interval at which hosts that were ruled out are tried again, if it is not the usual one. */
+  readonly pollMs?: number;
+  /** The VM would fit, but the plan reserves the memory for other VMs. It stays in the plan, which ends this wait. */
+  readonly isDisplaced?: boolean;
+}
+
+/** The wait of a VM that the plan has displaced; null for any other stage. */
+export function displacedWait(stage: Stage): CapacityWait | null {
+  if (stage.name !== 'waiting' || stage.wait.reason !== 'capacity') return null;
+  return stage.wait.isDisplaced === true ? stage.wait : null;
+}
 
 interface StageRow {
   readonly means: string;
@@ -125,6 +141,11 @@ interface PlacementHistory {
   /** Targets that could not take the VM, with the free memory in bytes that each had then. Only more free memory makes
    * one worth another try. */
   readonly tried: Map<HostId, number>;
+  /** Targets that had the capacity but did not reach the VM's objects, with the number of hosts that each reached
+   * then. A change of that number makes one worth another try. */
+  readonly unreached: Map<HostId, number>;
+  /** The back-off of the polls while `unreached` stays the same. */
+  unreachedPoll: { readonly hosts: string; readonly intervalMs: number } | null;
   /** Why a target in `tried` could not use a path that the VM needs; null if none refused for that reason. */
   pathError: string | null;
   /** The last answers to `ha.canReach`, until a placement has used them. */
@@ -156,6 +177,8 @@ export class Entry {
   };
   readonly placement: PlacementHistory = {
     tried: new Map(),
+    unreached: new Map(),
+    unreachedPoll: null,
     pathError: null,
     reach: null,
     reachTimeouts: 0,
@@ -207,8 +230,14 @@ export class Entry {
     if ((newer.specVersion ?? 0) <= (this.candidate.specVersion ?? 0)) return false;
     const { from, failedAtMs, prefer, isCutOff, hasHung, hasLeaseLapsed } = this.candidate;
     this.candidate = { ...newer, from, failedAtMs, prefer, isCutOff, hasHung, hasLeaseLapsed };
-    this.placement.tried.clear();
+    this.reconsiderHosts();
     return true;
+  }
+
+  /** Forgets which targets were ruled out. */
+  reconsiderHosts(): void {
+    this.placement.tried.clear();
+    this.placement.unreached.clear();
   }
 
   enter(stage: Stage, why: string): void {

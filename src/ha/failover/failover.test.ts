@@ -132,7 +132,8 @@ class Bench implements World {
 }
 
 function room(host: string, freeMiB = 8192): Target {
-  return { host: hostId(host), cpus: 4, memoryBytes: 8192 * MiB, freeMemoryBytes: freeMiB * MiB };
+  const memory = { memoryBytes: 8192 * MiB, freeMemoryBytes: freeMiB * MiB };
+  return { host: hostId(host), cpus: 4, ...memory, usedCpus: 0, running: [], reachableHosts: 3 };
 }
 
 function candidate(
@@ -369,6 +370,129 @@ describe('placement', () => {
     expect(it.waits()).toEqual([]);
     it.machine.startAnswered(first[0]?.vm as VmId, { ok: true }, 0);
     expect(it.go().reachAnswer().take('start')).toHaveLength(2);
+  });
+});
+
+describe('VMs that are planned together', () => {
+  const several = (count: number, more: Partial<Candidate> = {}) =>
+    Array.from({ length: count }, (_, index) => candidate(`v${index}`, more));
+  const hostsOf = (it: Bench) => it.take('start').map(({ host }) => host);
+
+  test('a VM waits for the host of its affinity while that is at its limit of starts', () => {
+    const it = new Bench().want(...several(5, { affinity: { hosts: ['h2'] } })).toStart();
+    expect(hostsOf(it)).toEqual([h2, h2, h2, h2]);
+    it.machine.startAnswered(vmId('v0'), { ok: true }, 0);
+    expect(hostsOf(it.go())).toEqual([h2]);
+  });
+
+  test('it goes elsewhere once the starts on that host time out', () => {
+    const it = new Bench().want(...several(5, { affinity: { hosts: ['h2'] } })).toStart();
+    it.take('start');
+    it.go(haLimits.startTimeoutMs);
+    it.machine.startAnswered(vmId('v0'), { ok: false, code: 'timeout', text: '' }, it.nowMs);
+    expect(hostsOf(it.go().reachAnswer())).toEqual([h1]);
+  });
+
+  test('it waits for a busy host rather than join its anti-affinity group', () => {
+    const it = new Bench();
+    it.apart = new Map([[h1, 1]]);
+    it.want(...several(4, { affinity: { hosts: ['h2'] } }), candidate('w', { separate: 'x' }));
+    expect(hostsOf(it.toStart())).toEqual([h2, h2, h2, h2]);
+    it.machine.startAnswered(vmId('v0'), { ok: true }, 0);
+    expect(it.go().take('start')).toMatchObject([{ vm: 'w', host: h2 }]);
+  });
+
+  test('it does not wait for a busy host that only has its data', () => {
+    const it = new Bench();
+    it.dataHosts = () => [h2];
+    expect(hostsOf(it.want(...several(5)).toStart())).toEqual([h2, h2, h2, h2, h1]);
+  });
+
+  test('small VMs leave a host to a large one whose lease expires later', () => {
+    const it = new Bench().want(...several(2), candidate('z', { memoryMiB: 7500 }));
+    const late = it.todo.splice(2);
+    const [first, second] = hostsOf(it.toStart());
+    expect(second).toBe(first);
+    it.todo = late;
+    expect(hostsOf(it.toStart())).toEqual([first === h1 ? h2 : h1]);
+  });
+
+  test('a VM keeps its memory while it waits for a dependency, and no longer than it needs it', () => {
+    const it = new Bench();
+    it.rooms = [room('h1', 1500)];
+    const scratch = candidate('scratch', { priority: 'lowest' });
+    it.want(candidate('db', { priority: 'highest', after: ['dns'] }), scratch).toStart();
+    expect(it.waits()[1]).toContain('scratch capacity: the free memory is reserved');
+    expect(it.go(3 * haLimits.slowPollMs).todo).toEqual([]);
+    expect(it.want(scratch).reachAnswer().take('start')).toMatchObject([{ vm: 'scratch' }]);
+  });
+
+  test('that memory does not keep its dependency from starting', () => {
+    const it = new Bench();
+    it.rooms = [room('h1', 1500)];
+    const app = candidate('app', { priority: 'highest', after: ['db'] });
+    it.want(app, candidate('db', { priority: 'lowest' }), candidate('other')).toStart();
+    expect(it.take('start')).toMatchObject([{ vm: 'db' }]);
+  });
+
+  test('a start that its target lists before the next comparison counts once', () => {
+    const it = new Bench();
+    it.rooms = [room('h1', 5 * 1024)];
+    it.want(...several(5)).toStart();
+    it.rooms = [{ ...room('h1', 1024), running: it.take('start') }];
+    it.machine.startAnswered(vmId('v0'), { ok: true }, 0);
+    expect(it.go().take('start')).toMatchObject([{ vm: 'v4' }]);
+  });
+
+  test('a host that does not reach the objects yet is asked again soon, and then less often', () => {
+    const it = new Bench();
+    it.rooms = [room('h1')];
+    it.want(candidate('v', { affinity: { hosts: ['h2'], required: true } })).toStart();
+    expect(it.waits()).toEqual([
+      'v capacity: its affinity allows only h2, which is down or unavailable',
+    ]);
+    it.rooms = [room('h1'), room('h2')];
+    it.go().reachAnswer([h1]);
+    expect(it.waits()[0]).toContain('only h2, which does not reach its objects');
+    const pauses = Array.from({ length: 8 }, () => {
+      const pauseMs = it.machine.nextWakeMs() - it.nowMs;
+      expect(it.go(pauseMs - 1).todo).toEqual([]);
+      it.go(1).reachAnswer([h1]);
+      return pauseMs;
+    });
+    expect(pauses).toEqual([250, 500, 1000, 2000, 4000, 8000, 10_000, 10_000]);
+    it.rooms = [room('h1'), { ...room('h2'), reachableHosts: 4 }];
+    expect(hostsOf(it.go().reachAnswer())).toEqual([h2]);
+  });
+
+  test('500 VMs on 64 nearly full hosts all start, from one plan', () => {
+    const it = new Bench();
+    const vms = several(500).map((vm, index) => ({
+      ...vm,
+      memoryBytes: 256 * MiB * (1 + (index % 7)),
+    }));
+    it.rooms = Array.from({ length: 64 }, (_, index) => room(`h${index}`, 8192));
+    let planned = 0;
+    it.dataHosts = () => {
+      planned += 1;
+      return [h1, h2];
+    };
+    it.want(...vms);
+    const used = new Map<HostId, number>();
+    let started = 0;
+    while (it.toStart().todo.length > 0) {
+      for (const {
+        vm,
+        host,
+        candidate: { memoryBytes },
+      } of it.take('start')) {
+        used.set(host, (used.get(host) ?? 0) + memoryBytes);
+        started += 1;
+        it.machine.startAnswered(vm, { ok: true }, 0);
+      }
+    }
+    expect([started, planned, it.waits()]).toEqual([500, 500, []]);
+    expect(Math.max(...used.values())).toBeLessThanOrEqual(8192 * MiB);
   });
 });
 

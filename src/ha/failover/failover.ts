@@ -78,7 +78,7 @@ export class Failover {
   storageChanged(vms: readonly VmId[] | null): void {
     this.#hasStorageChanged = true;
     const changed = vms?.map((vm) => this.#entries.get(vm)) ?? this.#entries.all();
-    for (const entry of changed) entry?.placement.tried.clear();
+    for (const entry of changed) entry?.reconsiderHosts();
   }
 
   /** The protection state of these VMs changed. */

@@ -77,6 +77,7 @@ export interface OrderedStart {
   readonly vm: VmId;
   readonly host: HostId;
   readonly memoryBytes: number;
+  readonly cpus: number;
 }
 
 export type LockAnswer =

@@ -1,22 +1,24 @@
-// The restart list: VMs whose locks are free and whose objects are accessible. In restart order, each VM is placed on a
-// host that has the capacity and has just confirmed that it reaches the VM's objects. A VM for which there is no such
-// host moves to the wait list.
+// The restart list: VMs whose locks are free and whose objects are accessible. In restart order, each VM is started on
+// the host that the plan has for it, once that host has confirmed that it reaches the VM's objects and the throttle
+// allows another start there. A VM for which there is no host moves to the wait list.
 
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { LockStatus } from '../../storage/api/storage.ts';
 import { haLimits } from '../limits.ts';
+import type { Target } from '../placement/placement.ts';
+import type { Plan } from '../placement/plan.ts';
 import {
-  CapacityReservations,
   capacitiesOf,
   type HostCapacity,
-  isBusy,
   isWorthTrying,
-  recordNoCapacity,
+  noCapacityText,
+  recordUnreached,
   takeCapacity,
 } from './capacity.ts';
 import type { FailoverContext } from './context.ts';
-import type { Entry, Reach } from './entry.ts';
+import { displacedWait, type Entry, type Reach } from './entry.ts';
 import type { OrderedStart } from './io.ts';
+import { RestartPlan } from './restart-plan.ts';
 import type { StartThrottle } from './start-throttle.ts';
 import type { WaitList } from './wait-list.ts';
 
@@ -26,16 +28,28 @@ interface Listed {
   readonly freeLock: LockStatus;
 }
 
+/** The state of one call of `placeAll`. */
+interface Round {
+  readonly nowMs: number;
+  readonly plan: Plan;
+  readonly capacities: readonly HostCapacity[];
+  /** The targets on which the throttle allows another start. */
+  readonly open: Set<HostId>;
+  readonly toAsk: Listed[];
+}
+
 export class RestartList {
   readonly #context: FailoverContext;
   readonly #waitList: WaitList;
   readonly #throttle: StartThrottle;
+  readonly #plan: RestartPlan;
   #nextQuestion = 1;
 
   constructor(context: FailoverContext, waitList: WaitList, throttle: StartThrottle) {
     this.#context = context;
     this.#waitList = waitList;
     this.#throttle = throttle;
+    this.#plan = new RestartPlan(context);
   }
 
   /** Puts the VM on the restart list, unless it must wait for VMs that it starts after. `returnReason` is given for a
@@ -57,38 +71,38 @@ export class RestartList {
   /** The capacity of each target, less the starts that have been ordered there. */
   capacities(): HostCapacity[] {
     const { world, entries } = this.#context;
-    return capacitiesOf(world.targets(), entries.all(), this.#throttle);
+    return capacitiesOf(world.targets(), entries.inOrder(), this.#throttle);
   }
 
   ordered(): OrderedStart[] {
     return [...this.#context.entries.all()].flatMap(({ vm, target, presence, candidate }) =>
       target !== null && presence.isMissing
-        ? [{ host: target, memoryBytes: candidate.memoryBytes, vm }]
+        ? [{ host: target, memoryBytes: candidate.memoryBytes, cpus: candidate.cpus, vm }]
         : [],
     );
   }
 
   placeAll(nowMs: number): void {
     const { entries } = this.#context;
-    if (!entries.inOrder().some(({ stage }) => stage.name === 'restart')) return;
+    const all = entries.inOrder();
+    if (!all.some(({ stage }) => stage.name === 'restart' || displacedWait(stage) !== null)) {
+      if (!all.some(({ stage }) => stage.name === 'reaching')) this.#plan.discard();
+      return;
+    }
     const capacities = this.capacities();
-    const reservations = new CapacityReservations(capacities);
-    const toAsk: Listed[] = [];
+    const plan = this.#plan.current(capacities, nowMs);
+    const open = new Set(capacities.filter((it) => it.freeStarts > 0).map(({ host }) => host));
+    const round: Round = { nowMs, plan, capacities, open, toAsk: [] };
+    entries.forEachInOrder((entry) => this.#startIfPlanned(entry, round));
+    // Memory that is reserved for a VM which waits for another one may stay unused for minutes.
+    const isReservedLong = all.some(
+      ({ vm, stage }) =>
+        stage.name === 'waiting' && stage.wait.reason === 'dependency' && plan.hostOf(vm) !== null,
+    );
     entries.forEachInOrder((entry) => {
-      reservations.advanceTo(entry);
-      if (this.#isDueSoon(entry, nowMs)) reservations.reserve(entry);
-      if (entry.stage.name !== 'restart') return;
-      const listed = { entry, freeLock: entry.stage.freeLock };
-      const { reach } = entry.placement;
-      const worthTrying = capacities.filter((host) => isWorthTrying(entry, host));
-      if (worthTrying.length === 0) this.#noCapacity(listed, capacities, nowMs);
-      else if (worthTrying.every((host) => isBusy(host, entry))) return;
-      else if (reach === null || nowMs - reach.atMs > haLimits.reachFreshMs) {
-        toAsk.push(listed);
-        reservations.reserve(entry);
-      } else this.#place(listed, reach, worthTrying, capacities, nowMs);
+      if (plan.hostOf(entry.vm) === null) this.#notPlanned(entry, isReservedLong, round);
     });
-    if (toAsk.length > 0) this.#askReach(toAsk, capacities);
+    if (round.toAsk.length > 0) this.#askReach(round.toAsk, capacities);
   }
 
   reachAnswered(
@@ -96,12 +110,17 @@ export class RestartList {
     answers: ReadonlyMap<HostId, ReadonlySet<VmId>>,
     nowMs: number,
   ): void {
+    const targets = this.#context.world.targets();
     for (const entry of this.#context.entries.all()) {
       const { stage } = entry;
       if (stage.name !== 'reaching' || stage.question !== question) continue;
-      const hosts = [...answers].filter(([, vms]) => vms.has(entry.vm)).map(([host]) => host);
+      const paused = pausedOn(entry, targets);
+      const hosts = [...answers]
+        .filter(([host, vms]) => vms.has(entry.vm) && host !== paused)
+        .map(([host]) => host);
       const answered = new Set(answers.keys());
       entry.placement.reach = { atMs: nowMs, hosts: new Set(hosts), answered };
+      entry.placement.unreached.clear();
       const why = `${hosts.join(', ') || 'no host'} can reach it`;
       entry.enter({ name: 'restart', freeLock: stage.freeLock }, why);
     }
@@ -120,79 +139,109 @@ export class RestartList {
     this.#context.outbox.push({ kind: 'askReach', question, vms, hosts, timeoutMs });
   }
 
-  /** True if the VM is about to be on the restart list. Listed VMs that rank after it must leave it capacity. */
-  #isDueSoon({ stage, lock, createdMs }: Entry, nowMs: number): boolean {
-    if (lock.isHeldElsewhere) return false;
-    if (stage.name !== 'waiting') {
-      return stage.name === 'candidate' || stage.name === 'asking' || stage.name === 'reaching';
-    }
-    const isRecent = nowMs - createdMs < 2 * this.#context.leaseDurationMs; // its lease must expire within this time
-    return stage.wait.reason === 'lock' && isRecent;
+  #startIfPlanned(entry: Entry, round: Round): void {
+    const { plan, open, nowMs } = round;
+    const planned = plan.hostOf(entry.vm);
+    if (planned === null) return;
+    const displaced = displacedWait(entry.stage);
+    if (displaced !== null) this.add(entry, displaced.freeLock, nowMs, 'capacity is available');
+    if (entry.stage.name !== 'restart') return;
+    const listed = { entry, freeLock: entry.stage.freeLock };
+    // The throttle delays a start and does not override the VM's rules, unless the starts on that host do not succeed.
+    const target = open.has(planned)
+      ? planned
+      : plan.alternative(entry.vm, open, !this.#throttle.isFailing(planned));
+    if (target === null) return; // it keeps its turn and its `reach`
+    if (isFresh(entry.placement.reach, nowMs)) this.#orderStart(listed, target, round);
+    else round.toAsk.push(listed);
   }
 
-  #place(
+  #orderStart({ entry, freeLock }: Listed, target: HostId, round: Round): void {
+    const { outbox } = this.#context;
+    const { vm, name, candidate } = entry;
+    const { plan, capacities, open, nowMs } = round;
+    const capacity = capacities.find(({ host }) => host === target) as HostCapacity;
+    plan.move(vm, target);
+    takeCapacity(entry, capacity);
+    capacity.freeStarts -= 1;
+    if (capacity.freeStarts <= 0) open.delete(target);
+    entry.placement.reach = null; // an answer serves only one placement
+    entry.enter({ name: 'starting', freeLock, target, orderedAtMs: nowMs }, `ordered on ${target}`);
+    outbox.note(entry, 'placed', nowMs, `VM ${name} is placed on ${target}`);
+    outbox.push({ kind: 'start', vm, host: target, candidate, lock: freeLock });
+  }
+
+  /** The plan has no host for the VM. If its memory is only reserved for VMs that are about to start, it keeps its turn
+   * until they have. */
+  #notPlanned(entry: Entry, isReservedLong: boolean, round: Round): void {
+    const { capacities, nowMs } = round;
+    const { stage, placement } = entry;
+    const freeLock = stage.name === 'restart' ? stage.freeLock : displacedWait(stage)?.freeLock;
+    if (freeLock === undefined) return;
+    const listed = { entry, freeLock };
+    const worthTrying = capacities.filter((host) => isWorthTrying(entry, host));
+    if (worthTrying.length === 0) return this.#noCapacity(listed, round);
+    const { reach } = placement;
+    // The answers for the other VMs may free capacity for this one, so it joins their question.
+    const mayJoin = stage.name === 'restart' && round.toAsk.length > 0;
+    if (mayJoin && !isFresh(reach, nowMs)) return void round.toAsk.push(listed);
+    if (reach !== null) {
+      const able = worthTrying.filter(({ host }) => reach.hosts.has(host));
+      if (able.length < worthTrying.length && !isFresh(reach, nowMs))
+        return void round.toAsk.push(listed);
+      if (able.length === 0) return this.#notReached(listed, reach, worthTrying, round);
+    }
+    if (stage.name !== 'restart' || !isReservedLong) return;
+    const text = 'the free memory is reserved for VMs that come before it in the restart order';
+    const pollMs = recordUnreached(entry, capacities);
+    this.#waitList.add(
+      entry,
+      { reason: 'capacity', text, freeLock, pollMs, isDisplaced: true },
+      nowMs,
+    );
+  }
+
+  /** None of the hosts that have the capacity has confirmed that it reaches the VM's objects. */
+  #notReached(
     listed: Listed,
     reach: Reach,
     worthTrying: readonly HostCapacity[],
-    capacities: readonly HostCapacity[],
-    nowMs: number,
+    round: Round,
   ): void {
     const { entry, freeLock } = listed;
-    const able = worthTrying.filter(({ host }) => reach.hosts.has(host));
-    if (able.length > 0 && able.every((host) => isBusy(host, entry))) return; // it keeps its turn and its `reach`
-    entry.placement.reach = null; // an answer serves only one placement
-    if (able.length > 0) return this.#orderStart(listed, able, nowMs);
+    const { capacities, nowMs } = round;
     const silent = worthTrying.map(({ host }) => host).filter((host) => !reach.answered.has(host));
+    if (reach.hosts.size > 0 && silent.length === 0) return this.#noCapacity(listed, round);
+    entry.placement.reach = null;
     if (silent.length > 0) entry.placement.reachTimeouts += 1;
     const notBeforeMs = nowMs + haLimits.retryMinMs;
     if (reach.hosts.size === 0) {
       const text = `none of ${capacities.map(({ host }) => host).join(', ')} can reach all its objects`;
       return this.#waitList.add(entry, { reason: 'storage', text, notBeforeMs }, nowMs);
     }
-    if (silent.length === 0) return this.#noCapacity(listed, capacities, nowMs);
     const text = `${silent.join(', ')} did not confirm in time that its objects are reachable`;
-    entry.placement.tried.clear(); // try the others again: a silent host may never answer
+    entry.reconsiderHosts(); // try the others again: a silent host may never answer
     this.#waitList.add(entry, { reason: 'retry', text, freeLock, notBeforeMs }, nowMs);
   }
 
-  #orderStart({ entry, freeLock }: Listed, able: readonly HostCapacity[], nowMs: number): void {
-    const { world, attempts, outbox } = this.#context;
-    const { vm, name, candidate } = entry;
-    const target = takeCapacity(entry, able, {
-      dataHosts: world.dataHosts(vm),
-      failedHosts: attempts.failedHosts(vm),
-      antiAffinityCounts: this.#antiAffinityCounts(entry),
-    });
-    if (target === null) return; // all of them are busy; the VM keeps its turn
-    entry.enter({ name: 'starting', freeLock, target, orderedAtMs: nowMs }, `ordered on ${target}`);
-    outbox.note(entry, 'placed', nowMs, `VM ${name} is placed on ${target}`);
-    outbox.push({ kind: 'start', vm, host: target, candidate, lock: freeLock });
-  }
-
-  /** How many other VMs with the same `separate` label each host has, including those that it was ordered to start and
-   * has not reported yet. */
-  #antiAffinityCounts({ vm, candidate }: Entry): ReadonlyMap<HostId, number> {
-    const { world, entries } = this.#context;
-    if (candidate.separate === undefined) return new Map();
-    const counts = new Map(world.antiAffinityCounts(candidate));
-    for (const { host, vm: other } of this.ordered()) {
-      const isInGroup = entries.get(other)?.candidate.separate === candidate.separate;
-      if (other !== vm && isInGroup) counts.set(host, (counts.get(host) ?? 0) + 1);
-    }
-    return counts;
-  }
-
   /** No target is left for the VM. If one of them refused it for an unusable path, this counts as a failed start. */
-  #noCapacity(
-    { entry, freeLock }: Listed,
-    capacities: readonly HostCapacity[],
-    nowMs: number,
-  ): void {
+  #noCapacity({ entry, freeLock }: Listed, { capacities, nowMs }: Round): void {
+    const pollMs = recordUnreached(entry, capacities);
     const { pathError } = entry.placement;
     if (pathError !== null) {
       return this.#waitList.retryStart(entry, null, { text: pathError, freeLock }, nowMs);
     }
-    const text = recordNoCapacity(entry, capacities);
-    this.#waitList.add(entry, { reason: 'capacity', text, freeLock }, nowMs);
+    const text = noCapacityText(entry, capacities);
+    this.#waitList.add(entry, { reason: 'capacity', text, freeLock, pollMs }, nowMs);
   }
+}
+
+/** The target that still has the VM's paused guest. It would refuse a start, and resumes the guest when it can. */
+function pausedOn({ vm, candidate }: Entry, targets: readonly Target[]): HostId | null {
+  const from = candidate.isCutOff ? targets.find(({ host }) => host === candidate.from) : undefined;
+  return from?.running.some((it) => it.vm === vm) === true ? from.host : null;
+}
+
+function isFresh(reach: Reach | null, nowMs: number): boolean {
+  return reach !== null && nowMs - reach.atMs <= haLimits.reachFreshMs;
 }

@@ -18,15 +18,23 @@ const overloadCodes: readonly ErrorCode[] = [...unknownOutcomes, 'inaccessible']
 
 export class StartThrottle {
   readonly #windows = new Map<HostId, Window>();
+  readonly #failing = new Set<HostId>();
 
   startsAtOnce(host: HostId): number {
     return this.#windows.get(host)?.starts ?? haLimits.startsAtFirst;
+  }
+
+  /** True if a start on the host has failed slowly or for lack of storage, and none has succeeded since. */
+  isFailing(host: HostId): boolean {
+    return this.#failing.has(host);
   }
 
   /** A start has ended. `code`: why it failed; null: it succeeded. */
   answered(host: HostId, orderedAtMs: number, nowMs: number, code: ErrorCode | null): void {
     const isSlow = nowMs - orderedAtMs > haLimits.slowStartMs;
     if (code !== null && !overloadCodes.includes(code) && !isSlow) return;
+    if (code === null) this.#failing.delete(host);
+    else this.#failing.add(host);
     const before = this.#windows.get(host);
     const starts = before?.starts ?? haLimits.startsAtFirst;
     const halvedAtMs = before?.halvedAtMs ?? Number.NEGATIVE_INFINITY;

@@ -56,7 +56,7 @@ export class WaitList {
     entry.attempts += 1;
     this.#context.entries.reorder();
     // By then the other hosts' reasons to refuse may be gone, and the last target may never be able to start it.
-    entry.placement.tried.clear();
+    entry.reconsiderHosts();
     entry.placement.pathError = null;
     const notBeforeMs = (sinceMs ?? nowMs) + this.backOffMs(entry.attempts);
     this.add(entry, { reason: 'retry', text, freeLock, notBeforeMs }, nowMs);
@@ -96,7 +96,8 @@ export class WaitList {
         return access?.accessible === true ? 'storage accessible' : null;
       }
       case 'capacity':
-        if (isDue) entry.placement.tried.clear();
+        if (isDue) entry.reconsiderHosts();
+        if (wait.isDisplaced === true) return null;
         return capacities.some((host) => isWorthTrying(entry, host))
           ? 'capacity is available'
           : null;
@@ -138,6 +139,7 @@ function nextPollMs(entry: Entry, wait: Wait, nowMs: number): number {
   const { notBeforeMs = nowMs } = wait;
   if (notBeforeMs > nowMs) return notBeforeMs;
   if (wait.reason === 'retry') return nowMs + 1; // the back-off is over already
+  if (wait.reason === 'capacity') return nowMs + (wait.pollMs ?? haLimits.slowPollMs);
   if (wait.reason !== 'lock') return nowMs + haLimits.slowPollMs;
   const pollMs = entry.lock.isHeldElsewhere ? haLimits.heldLockPollMs : haLimits.lockPollMs;
   return Math.max(nowMs + 1, Math.min(wait.queryAtMs, nowMs + pollMs));

@@ -4,7 +4,8 @@
 //
 // Among the possible hosts, those where the VM has not failed come first, then the one where it failed longest ago, so
 // that each gets a turn. Ties are broken by: hardware acceleration, the host on which the guest exited, the VM's host
-// affinity, the fewest VMs of its anti-affinity group, data locality, the lowest load, and last the host's name.
+// affinity, the fewest VMs of its anti-affinity group, data locality, the lowest load of memory and CPUs,
+// and last the host's name. `plan.ts` applies this order to many VMs together.
 
 import type { HostId } from '../../model/ids.ts';
 import { type Offer, type Requirements, unmetRequirement } from '../../model/vm/capabilities.ts';
@@ -17,6 +18,12 @@ export interface Target {
   readonly cpus: number;
   readonly memoryBytes: number;
   readonly freeMemoryBytes: number;
+  /** The sum of its VMs' CPUs, which may exceed `cpus`. */
+  readonly usedCpus: number;
+  /** The VMs that it lists. */
+  readonly running: readonly Pick<RunningVm, 'vm'>[];
+  /** How many hosts it reaches on the storage network. */
+  readonly reachableHosts: number;
   readonly offer?: Offer | undefined;
 }
 
@@ -43,6 +50,7 @@ export function targetOf(
   capacity: { readonly cpus: number; readonly memoryBytes: number },
   running: readonly RunningVm[],
   offer: Offer | undefined,
+  reachableHosts: number,
 ): Target {
   const used = running.reduce((sum, vm) => sum + vm.memoryBytes, 0);
   return {
@@ -51,14 +59,22 @@ export function targetOf(
     cpus: capacity.cpus,
     memoryBytes: capacity.memoryBytes,
     freeMemoryBytes: capacity.memoryBytes - used,
+    usedCpus: running.reduce((sum, vm) => sum + vm.cpus, 0),
+    running,
+    reachableHosts,
   };
 }
 
 export function fits(need: Need, target: Target): boolean {
+  return need.memoryBytes <= target.freeMemoryBytes && isSuited(need, target);
+}
+
+/** True if the target meets all hard constraints other than free memory. */
+export function isSuited(need: Need, target: Target): boolean {
   const { affinity } = need;
   if (affinity?.required === true && !affinity.hosts.includes(target.host)) return false;
   if (unmetRequirement(need.requires, target.offer) !== null) return false;
-  return need.memoryBytes <= target.freeMemoryBytes && need.cpus <= target.cpus;
+  return need.cpus <= target.cpus;
 }
 
 /** Returns the need with the rules that bind its placement now. A required affinity could never be met again once
@@ -74,26 +90,45 @@ export function placeable<Some extends Pick<Need, 'affinity'>>(
 
 /** The best target for a VM that fits each of them; null if there is none. */
 export function choose(targets: readonly Target[], preferences: Preferences): HostId | null {
-  const { prefer, failedHosts, affinity, antiAffinityCounts, dataHosts } = preferences;
-  const isIn = (hosts: readonly string[] | undefined, { host }: Target) =>
-    Number(hosts?.includes(host) ?? false);
-  const groupCount = ({ host }: Target) => antiAffinityCounts.get(host) ?? 0;
-  const better = (a: Target, b: Target): number =>
+  let best: Target | undefined;
+  for (const target of targets) {
+    if (best === undefined || compareHosts(target, best, preferences) < 0) best = target;
+  }
+  return best?.host ?? null;
+}
+
+/** Negative if `a` is the better host for the VM. */
+export function compareHosts(a: Target, b: Target, preferences: Preferences): number {
+  return (
+    compareByRules(a, b, preferences) ||
+    isIn(preferences.dataHosts, b) - isIn(preferences.dataHosts, a) ||
+    load(a) - load(b) ||
+    (a.host < b.host ? -1 : 1)
+  );
+}
+
+/** The part of `compareHosts` for which a VM waits if the better host is busy with other starts. */
+export function compareByRules(a: Target, b: Target, preferences: Preferences): number {
+  const { prefer, failedHosts, affinity, antiAffinityCounts } = preferences;
+  return (
     failedHosts.indexOf(a.host) - failedHosts.indexOf(b.host) || // -1: never failed there
     Number(emulates(a)) - Number(emulates(b)) ||
     Number(b.host === prefer) - Number(a.host === prefer) ||
     isIn(affinity?.hosts, b) - isIn(affinity?.hosts, a) ||
-    groupCount(a) - groupCount(b) ||
-    isIn(dataHosts, b) - isIn(dataHosts, a) ||
-    load(a) - load(b) ||
-    (a.host < b.host ? -1 : 1);
-  return targets.toSorted(better)[0]?.host ?? null;
+    (antiAffinityCounts.get(a.host) ?? 0) - (antiAffinityCounts.get(b.host) ?? 0)
+  );
+}
+
+function isIn(hosts: readonly string[] | undefined, { host }: Target): number {
+  return Number(hosts?.includes(host) ?? false);
 }
 
 function emulates({ offer }: Target): boolean {
   return offer?.accelerator === 'tcg';
 }
 
-function load(target: Target): number {
-  return target.memoryBytes === 0 ? 1 : 1 - target.freeMemoryBytes / target.memoryBytes;
+/** The used share of the host's memory plus that of its CPUs. */
+function load({ memoryBytes, freeMemoryBytes, cpus, usedCpus }: Target): number {
+  if (memoryBytes === 0 || cpus === 0) return Number.MAX_VALUE;
+  return 1 - freeMemoryBytes / memoryBytes + usedCpus / cpus;
 }

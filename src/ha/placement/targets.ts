@@ -1,5 +1,5 @@
-// The hosts on which a VM could be started now, with the capacity that they report. Memory that this host has just
-// assigned to a user's VM is subtracted until that VM is reported.
+// The hosts on which a VM could be started now, with the capacity that they report. A user's VM that this host has just
+// placed counts on its target, with its memory, CPUs and anti-affinity group, until that VM is reported.
 
 import type { HostKind } from '../../model/host.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
@@ -10,9 +10,15 @@ import { haLimits } from '../limits.ts';
 import type { Membership } from '../membership/membership.ts';
 import { choose, fits, placeable, type Target, targetOf } from './placement.ts';
 
-interface Placed {
+/** A start that is under way. */
+interface Start {
+  readonly vm: VmId;
   readonly host: HostId;
   readonly memoryBytes: number;
+  readonly cpus: number;
+}
+
+interface Placed extends Start {
   readonly untilMs: number;
 }
 
@@ -50,25 +56,24 @@ export class Targets {
     const targets: Target[] = [];
     if (this.#kind === 'full' && (master !== null || reachable.has(this.#self))) {
       const runner = this.#runner;
-      targets.push(targetOf(this.#self, runner.capacity(), runner.running(), runner.offer()));
+      const reaches = this.#storage.reachableHosts().length;
+      targets.push(
+        targetOf(this.#self, runner.capacity(), runner.running(), runner.offer(), reaches),
+      );
     }
     for (const { host, condition, beat, list } of this.#membership.members()) {
       if (condition !== 'linked' || beat?.kind !== 'full' || list === null) continue;
       if (master === null ? !reachable.has(host) : beat.master !== master) continue;
-      targets.push(targetOf(host, beat, list.vms, list.offer));
+      targets.push(targetOf(host, beat, list.vms, list.offer, list.reaches.length));
     }
     for (const [vm, { untilMs }] of this.#placed) {
       if (untilMs <= nowMs || this.#membership.vms.runsOn(vm) !== null) this.#placed.delete(vm);
     }
-    return targets.map((target) => this.#lessPlaced(target));
+    return targets.map((target) => lessStarts(target, this.#placed.values()));
   }
 
-  /** The best host for a VM that its user starts; null if there is none. */
-  place(
-    vm: VmId,
-    ordered: readonly { host: HostId; memoryBytes: number }[],
-    nowMs: number,
-  ): HostId | null {
+  /** The best host for a VM that its user starts; null if there is none. `ordered`: the restarts under way. */
+  place(vm: VmId, ordered: readonly Start[], nowMs: number): HostId | null {
     const view = this.#storage.vm(vm);
     if (view === null || !view.accessible.accessible) return null;
     this.#placed.delete(vm); // its earlier placement was not used
@@ -76,15 +81,10 @@ export class Targets {
       this.#membership.has(host),
     );
     const able = this.list(nowMs)
-      .map((target) => ({
-        ...target,
-        freeMemoryBytes: ordered
-          .filter((it) => it.host === target.host)
-          .reduce((free, it) => free - it.memoryBytes, target.freeMemoryBytes),
-      }))
+      .map((target) => lessStarts(target, ordered))
       .filter((target) => fits(spec, target));
     const { separate, affinity } = spec;
-    const antiAffinityCounts = this.#antiAffinityCounts(vm, separate);
+    const antiAffinityCounts = this.#antiAffinityCounts(vm, separate, ordered);
     const host = choose(able, {
       prefer: null,
       failedHosts: [],
@@ -93,33 +93,43 @@ export class Targets {
       dataHosts: view.dataHosts,
     });
     if (host !== null) {
-      const { memoryBytes } = view.spec;
-      this.#placed.set(vm, { host, memoryBytes, untilMs: nowMs + haLimits.placementKeptMs });
+      const { memoryBytes, cpus } = view.spec;
+      const untilMs = nowMs + haLimits.placementKeptMs;
+      this.#placed.set(vm, { vm, host, memoryBytes, cpus, untilMs });
     }
     return host;
   }
 
-  /** How many other VMs with this label each host runs, as far as this host knows them. */
-  #antiAffinityCounts(vm: VmId, label: string | undefined): ReadonlyMap<HostId, number> {
+  /** How many other VMs of this group each host runs or is about to start, as far as this host knows them. */
+  #antiAffinityCounts(
+    vm: VmId,
+    group: string | undefined,
+    ordered: readonly Start[],
+  ): ReadonlyMap<HostId, number> {
     const counts = new Map<HostId, number>();
-    if (label === undefined) return counts;
+    if (group === undefined) return counts;
     const lists = [...this.#membership.members()].map(
       ({ host, list }) => [host, list?.vms ?? []] as const,
     );
-    for (const [host, vms] of [...lists, [this.#self, this.#runner.running()] as const]) {
+    const starts = [...this.#placed.values(), ...ordered];
+    for (const [host, listed] of [...lists, [this.#self, this.#runner.running()] as const]) {
+      const vms = [...listed, ...starts.filter((it) => it.host === host)].map((it) => it.vm);
       const inGroup = vms.filter(
-        (one) => one.vm !== vm && this.#storage.vm(one.vm)?.spec.separate === label,
+        (it) => it !== vm && this.#storage.vm(it)?.spec.separate === group,
       );
-      counts.set(host, inGroup.length);
+      counts.set(host, new Set(inGroup).size);
     }
     return counts;
   }
+}
 
-  #lessPlaced(target: Target): Target {
-    let freeMemoryBytes = target.freeMemoryBytes;
-    for (const placed of this.#placed.values()) {
-      if (placed.host === target.host) freeMemoryBytes -= placed.memoryBytes;
-    }
-    return { ...target, freeMemoryBytes };
+/** The target as it will be after those of the starts that it does not list yet. */
+function lessStarts(target: Target, starts: Iterable<Start>): Target {
+  let { freeMemoryBytes, usedCpus } = target;
+  for (const { vm, host, memoryBytes, cpus } of starts) {
+    if (host !== target.host || target.running.some((it) => it.vm === vm)) continue;
+    freeMemoryBytes -= memoryBytes;
+    usedCpus += cpus;
   }
+  return { ...target, freeMemoryBytes, usedCpus };
 }

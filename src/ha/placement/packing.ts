@@ -1,0 +1,170 @@
+// Bin packing for the planner: an arrangement of items in bins which proves that they all fit. An item that fits
+// nowhere gets its space by moving others out of one bin, or else by a backtracking search that begins with best fit
+// decreasing. The problem is NP-hard, so both have a budget, counted in bins examined. When it is spent, the answer
+// "does not fit" may be wrong; the arrangement is always valid.
+
+export interface Item {
+  readonly size: number;
+  /** The indexes of the bins that may hold it. */
+  readonly bins: readonly number[];
+}
+
+/** One search can place 500 items in 64 bins, and all of them together exhaust 6 items in 4 bins. */
+const budgets = { eviction: 500_000, oneSearch: 50_000, allSearches: 200_000 } as const;
+/** Bounds the depth of the recursion. */
+const maxSearchedItems = 1000;
+
+export class Packing {
+  /** By bin: its size less the pinned items. */
+  readonly #sizes: number[];
+  /** By bin: its size less all items. */
+  readonly #free: number[];
+  /** The items that may still be moved, by bin and with their bins. */
+  readonly #contents: Set<Item>[];
+  readonly #binOf = new Map<Item, number>();
+  #evictionSteps: number = budgets.eviction;
+  #searchSteps: number = budgets.allSearches;
+
+  constructor(sizes: readonly number[]) {
+    this.#sizes = sizes.map((size) => Math.max(0, size));
+    this.#free = [...this.#sizes];
+    this.#contents = sizes.map(() => new Set());
+  }
+
+  renewBudget(): void {
+    this.#evictionSteps = budgets.eviction;
+    this.#searchSteps = budgets.allSearches;
+  }
+
+  /** Adds the item if it fits together with all that were added before. */
+  add(item: Item): boolean {
+    let bin = this.#tightest(item, null);
+    if (bin === undefined) {
+      const possible = item.bins.filter((one) => (this.#sizes[one] as number) >= item.size);
+      if (possible.length === 0 || sum(this.#free) < item.size) return false;
+      bin = possible.find((one) => this.#evict(one, item.size));
+    }
+    if (bin === undefined) return this.#repack(item, this.#sizes);
+    this.#put(item, bin);
+    return true;
+  }
+
+  /** Fixes an added item in this bin, if all others still fit then. It always succeeds for the item's present bin. */
+  pin(item: Item, bin: number): boolean {
+    const left = (this.#sizes[bin] as number) - item.size;
+    if (left < 0) return false;
+    const from = this.#take(item);
+    if (!this.#evict(bin, item.size) && !this.#repack(null, this.#sizes.with(bin, left))) {
+      this.#put(item, from);
+      return false;
+    }
+    this.#sizes[bin] = left;
+    this.#free[bin] = (this.#free[bin] as number) - item.size;
+    return true;
+  }
+
+  #put(item: Item, bin: number): void {
+    this.#binOf.set(item, bin);
+    this.#contents[bin]?.add(item);
+    this.#free[bin] = (this.#free[bin] as number) - item.size;
+  }
+
+  /** Returns the bin that the item was in. */
+  #take(item: Item): number {
+    const bin = this.#binOf.get(item) as number;
+    this.#binOf.delete(item);
+    this.#contents[bin]?.delete(item);
+    this.#free[bin] = (this.#free[bin] as number) + item.size;
+    return bin;
+  }
+
+  #move(item: Item, bin: number): void {
+    this.#take(item);
+    this.#put(item, bin);
+  }
+
+  /** The bin with the least free space that is enough for the item. */
+  #tightest({ size, bins }: Item, except: number | null): number | undefined {
+    let best: number | undefined;
+    let least = Number.POSITIVE_INFINITY;
+    for (const bin of bins) {
+      const free = this.#free[bin] as number;
+      if (bin === except || free < size || free >= least) continue;
+      best = bin;
+      least = free;
+    }
+    return best;
+  }
+
+  /** Frees this much of a bin by moving its items to free space elsewhere. If that fails, nothing has moved. */
+  #evict(bin: number, size: number): boolean {
+    const isEnough = (): boolean => (this.#free[bin] as number) >= size;
+    const moved: Item[] = [];
+    for (const item of this.#contents[bin] ?? []) {
+      if (isEnough() || this.#evictionSteps <= 0) break;
+      this.#evictionSteps -= item.bins.length;
+      const other = this.#tightest(item, bin);
+      if (other === undefined) continue;
+      this.#move(item, other);
+      moved.push(item);
+    }
+    if (isEnough()) return true;
+    for (const item of moved) this.#move(item, bin);
+    return false;
+  }
+
+  /** Arranges all movable items and `extra` from scratch in bins of these sizes. If that fails, nothing has moved. */
+  #repack(extra: Item | null, sizes: readonly number[]): boolean {
+    if (this.#searchSteps <= 0 || this.#binOf.size > maxSearchedItems) return false;
+    const items = [...this.#binOf.keys(), ...(extra === null ? [] : [extra])];
+    const { bins, steps } = search(items, sizes);
+    this.#searchSteps -= items.length + steps;
+    for (const [item, bin] of bins ?? []) {
+      if (item === extra) this.#put(item, bin);
+      else this.#move(item, bin);
+    }
+    return bins !== null;
+  }
+}
+
+/** Depth-first search: the items with the fewest bins first, then the largest, each in the tightest bin first. */
+function search(
+  unordered: readonly Item[],
+  sizes: readonly number[],
+): { readonly bins: ReadonlyMap<Item, number> | null; readonly steps: number } {
+  const items = unordered.toSorted((a, b) => a.bins.length - b.bins.length || b.size - a.size);
+  const smallest = Math.min(...items.map(({ size }) => size));
+  const free = [...sizes];
+  const freeOf = (bin: number): number => free[bin] as number;
+  const bins = new Map<Item, number>();
+  let steps = 0;
+
+  function placeFrom(index: number, remaining: number): boolean {
+    const item = items[index];
+    if (item === undefined) return true;
+    steps += free.length;
+    if (sum(free.filter((space) => space >= smallest)) < remaining) return false;
+    // If this item may go anywhere, so may all later ones, and bins with the same free space are interchangeable.
+    const isUnrestricted = item.bins.length === free.length;
+    const options = item.bins.filter((bin) => freeOf(bin) >= item.size);
+    let tried = -1;
+    for (const bin of options.sort((a, b) => freeOf(a) - freeOf(b))) {
+      if (steps > budgets.oneSearch) return false;
+      const before = freeOf(bin);
+      if (isUnrestricted && before === tried) continue;
+      tried = before;
+      free[bin] = before - item.size;
+      bins.set(item, bin);
+      if (placeFrom(index + 1, remaining - item.size)) return true;
+      free[bin] = before;
+    }
+    return false;
+  }
+
+  const isPacked = placeFrom(0, sum(items.map(({ size }) => size)));
+  return { bins: isPacked ? bins : null, steps };
+}
+
+function sum(values: readonly number[]): number {
+  return values.reduce((total, value) => total + value, 0);
+}
