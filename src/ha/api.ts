@@ -1,6 +1,7 @@
 // The HA module as the manager and the host see it.
 
 import type { HostId, Term, VmId } from '../model/ids.ts';
+import type { LinkHealth } from '../model/link-health.ts';
 import type { ProtectionStatus } from '../model/protection.ts';
 import type { VmRecovery, WaitReason } from '../model/recovery.ts';
 import type { Offer } from '../model/vm/capabilities.ts';
@@ -43,6 +44,8 @@ export interface HaHostView {
   readonly offer?: Offer | undefined;
   readonly cpus: number;
   readonly memoryBytes: number;
+  /** Faults of its storage link; undefined if it reports none. */
+  readonly link?: LinkHealth | undefined;
 }
 
 export interface Waiting {

@@ -33,6 +33,8 @@ import { Membership } from './membership/membership.ts';
 import { StallDetector } from './membership/stall-detector.ts';
 import type { HaMessages, Heartbeat, ProtectReport, VmList } from './messages.ts';
 import { Targets } from './placement/targets.ts';
+import { Evacuation } from './quarantine/evacuation.ts';
+import { QuarantineEvents } from './quarantine/quarantine-events.ts';
 import { ProtectionView } from './view/protection-view.ts';
 import { ownVmAccess, type VmAccess } from './view/vm-access.ts';
 
@@ -80,6 +82,8 @@ class HaModule implements Ha {
   readonly #recoveries = new Recoveries();
   readonly #heartbeats: HeartbeatSender;
   readonly #waitList: WaitListCache;
+  readonly #evacuation: Evacuation;
+  readonly #quarantines = new QuarantineEvents((type, text) => this.#emit(type, text));
 
   #isRunning = false;
   #isTurnDue = false;
@@ -156,6 +160,15 @@ class HaModule implements Ha {
       },
       this.#view,
     );
+    this.#evacuation = new Evacuation({
+      ...{ self, storage, runner, membership: this.#membership },
+      targets: () => {
+        const master = this.master();
+        return master === null ? [] : this.#targets.list(clock.now(), master);
+      },
+      isProtected: (vm) => this.protectionStatus(vm).status === 'protected',
+      emit: (type, text, vm) => this.#emit(type, text, vm),
+    });
     this.#listenToHosts();
     this.#listenToRunner();
     this.#listenToStorage();
@@ -176,12 +189,12 @@ class HaModule implements Ha {
   }
 
   hosts(): HaHostView[] {
-    const { runner } = this.#options;
+    const { runner, storage } = this.#options;
     const { cpus, memoryBytes } = runner.capacity();
     const running = runner.running();
     const own = {
       ...{ host: this.#self, state: this.state, silentForMs: 0 },
-      ...{ running, offer: runner.offer(), cpus, memoryBytes },
+      ...{ running, offer: runner.offer(), cpus, memoryBytes, link: storage.linkHealth() },
     };
     const nowMs = this.#clock.now();
     const others = [...this.#membership.members()].map((member) =>
@@ -285,7 +298,7 @@ class HaModule implements Ha {
     const { storage } = this.#options;
     storage.onLease({
       extended() {},
-      lapsed() {},
+      lapsed: (vm) => this.#evacuation.lapsed(vm, this.#clock.now()),
       regained() {},
       // `lost` is also called for VMs that were removed, wherever they ran. A later master has no use for those.
       lost: (vm) => {
@@ -399,6 +412,7 @@ class HaModule implements Ha {
       this.#nextBeatMs = nowMs + this.#timings.heartbeatIntervalMs;
       this.#heartbeats.reaches(this.#options.storage.reachableHosts());
       this.#heartbeats.checkOffer();
+      this.#reviewQuarantines(nowMs);
       this.#beat(this.#membership.hosts(), nowMs);
     }
     this.#reviewProtection(nowMs);
@@ -416,6 +430,16 @@ class HaModule implements Ha {
     this.#log.warn(`stalled for ${seconds} s; waiting for fresh heartbeats`);
     this.#membership.restartTimeouts(nowMs);
     this.#election.restart(nowMs, `it stalled for ${seconds} s`);
+  }
+
+  #reviewQuarantines(nowMs: number): void {
+    const link = this.#options.storage.linkHealth();
+    this.#heartbeats.setLinkHealth(link);
+    this.#quarantines.update(this.#self, link.quarantine);
+    for (const { host, beat } of this.#membership.members()) {
+      this.#quarantines.update(host, beat?.link?.quarantine ?? null);
+    }
+    this.#evacuation.advance(link.quarantine, nowMs);
   }
 
   #reviewProtection(nowMs: number): void {

@@ -4,6 +4,7 @@
 import type { ErrorCode } from '../model/errors.ts';
 import type { HostKind } from '../model/host.ts';
 import type { Epoch, HostId, Term, VmId } from '../model/ids.ts';
+import type { LinkHealth } from '../model/link-health.ts';
 import type { ProtectionState, RestartFacts } from '../model/protection.ts';
 import type { Attempts, RestartReason } from '../model/restart.ts';
 import type { Offer } from '../model/vm/capabilities.ts';
@@ -68,6 +69,8 @@ export interface Heartbeat {
   readonly memoryBytes: number;
   /** Version of the VM list that the sender sent last. */
   readonly listVersion: number;
+  /** Faults of the sender's storage link. Absent if it has none, and in heartbeats of older releases. */
+  readonly link?: LinkHealth;
 }
 
 /** All VMs that run on the sender. */

@@ -56,6 +56,7 @@ function ofStep(step: Step, guest: Scenario['cluster']['guest']): string | null 
     case 'createVm':
     case 'serveDisk':
     case 'removeHost':
+    case 'dropLargeFrames':
     case 'imageDisk':
     case 'restoreDisk':
       return 'only the simulator supports this step';

@@ -7,6 +7,7 @@ import type { ErrorCode } from '../model/errors.ts';
 import type { ClusterEvent } from '../model/events.ts';
 import type { HostId, VmId } from '../model/ids.ts';
 import type { JsonValue } from '../model/json.ts';
+import type { Quarantine } from '../model/link-health.ts';
 import type { StoragePolicy } from '../model/policy.ts';
 import type { VmRecovery } from '../model/recovery.ts';
 import type { RestartReason } from '../model/restart.ts';
@@ -40,6 +41,10 @@ export interface HostInfo {
   readonly state: HostState;
   readonly storage: 'reachable' | 'unreachable' | 'failed';
   readonly problem: string | null;
+  /** Why VMs avoid the host, and for how long; null if they do not. */
+  readonly quarantine: Quarantine | null;
+  /** Hosts to or from which the storage network drops its large frames. */
+  readonly blackHoles: readonly HostId[];
   readonly site: string | null;
   /** What it offers to guests; null if it runs none or has not reported it. */
   readonly capabilities: HostCapabilities | null;

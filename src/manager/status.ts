@@ -35,6 +35,8 @@ export function createStatus(options: {
       state: known.state,
       storage: storageState,
       problem: hasLeft ? 'it was removed from the cluster' : (store?.problem ?? null),
+      quarantine: known.link?.quarantine ?? null,
+      blackHoles: known.link?.blackHoles ?? [],
       site: store?.site ?? null,
       capabilities: known.offer ?? null,
       vms: known.running.length,

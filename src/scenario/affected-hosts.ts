@@ -20,6 +20,7 @@ export function affectedHosts(
     case 'restoreDisk':
     case 'pullDisk':
     case 'isolate':
+    case 'dropLargeFrames':
       return [step.host];
     case 'partition':
       return step.groups.flat();

@@ -4,6 +4,9 @@
 import type { EventType } from '../model/events.ts';
 
 export const tracedEvents: ReadonlySet<unknown> = new Set<EventType>([
+  'host.quarantined',
+  'host.quarantineEnded',
+  'vm.evacuating',
   'vm.ready',
   'vm.silent',
   'vm.hung',
@@ -20,6 +23,8 @@ export const tracedEvents: ReadonlySet<unknown> = new Set<EventType>([
   'storage.voterReplaced',
   'storage.damaged',
   'storage.full',
+  'storage.pathBlackHole',
+  'storage.pathRestored',
   'storage.badBlock',
   'storage.repaired',
   'storage.unreadable',

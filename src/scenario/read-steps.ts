@@ -86,6 +86,12 @@ function stepField(
         return step === undefined ? undefined : { ...step, device };
       },
     );
+  const onPort = (kind: 'isolate' | 'dropLargeFrames') =>
+    form(
+      host,
+      { at, network: required(network) },
+      (host, { at: atMs, network }): Step => ({ atMs, kind, host, network }),
+    );
   const onGuest = (kind: 'killGuest' | 'hangGuest') =>
     form(vm, { at }, (vm, { at: atMs }): Step => ({ atMs, kind, vm }));
   const ofUser = (kind: 'powerOff' | 'powerOn' | 'removeVm' | 'createVm') =>
@@ -111,12 +117,8 @@ function stepField(
       if (from !== to) return { atMs, kind: 'block', network, from, to };
       return place.child('to').report('a host always reaches itself');
     }),
-    isolate: form(host, { at, network: required(network) }, (host, { at: atMs, network }) => ({
-      atMs,
-      kind: 'isolate',
-      host,
-      network,
-    })),
+    isolate: onPort('isolate'),
+    dropLargeFrames: onPort('dropLargeFrames'),
     heal: form(healed, { at }, (healed, { at: atMs }) => ({
       atMs,
       kind: 'heal',

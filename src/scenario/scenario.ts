@@ -126,6 +126,7 @@ export type StepKind =
       readonly to: string;
     }
   | { readonly kind: 'isolate'; readonly host: string; readonly network: NetworkChoice }
+  | { readonly kind: 'dropLargeFrames'; readonly host: string; readonly network: NetworkChoice }
   | { readonly kind: 'heal'; readonly network: NetworkChoice }
   | { readonly kind: 'crash'; readonly host: string }
   | { readonly kind: 'boot'; readonly host: string }

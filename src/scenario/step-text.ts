@@ -14,6 +14,8 @@ export function stepText(step: StepKind | Step): string {
       return `${on(step.network)} ${verb(step.network, 'carry')} nothing from ${step.from} to ${step.to}`;
     case 'isolate':
       return `${step.host} is cut off from ${on(step.network)}`;
+    case 'dropLargeFrames':
+      return `${on(step.network)} ${verb(step.network, 'carry')} no large frames to or from ${step.host}`;
     case 'heal':
       return `${on(step.network)} ${step.network === 'both' ? 'are' : 'is'} healed`;
     case 'crash':

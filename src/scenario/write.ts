@@ -167,6 +167,8 @@ function writeStep(step: Step): Plain {
       return { at, block: step.network, from: step.from, to: step.to };
     case 'isolate':
       return { at, isolate: step.host, network: step.network };
+    case 'dropLargeFrames':
+      return { at, dropLargeFrames: step.host, network: step.network };
     case 'heal':
       return { at, heal: step.network === 'both' ? 'all' : step.network };
     case 'freeze':

@@ -100,16 +100,18 @@ function locksApi({ journal, locks, holder }: StoreParts): StorageLocks {
     adopt: (vm, epoch) => locks.adopt(vm, epoch),
     unlock: (vm, epoch, protection) => locks.unlock(vm, epoch, protection),
     hasStore: () => !(journal instanceof HoldfastError),
-    withhold: (vm) => holder.withhold(vm),
+    withhold: (vm, forMs) => holder.withhold(vm, forMs),
     leaseDeadline: (vm) => holder.deadline(vm),
     onLease: (events) => holder.onLease(events),
   };
 }
 
-function accessApi({ vmViews, watches, heartbeats, memberHosts }: StoreParts): StorageAccess {
+function accessApi(parts: StoreParts): StorageAccess {
+  const { vmViews, watches, heartbeats, memberHosts, link } = parts;
   return {
     accessibility: (vms, scope) => vmViews.accessibility(vms, scope),
     watchAccessibility: watches.onAccessible,
+    linkHealth: () => link.health(),
     reachableHosts: () => memberHosts().filter((host) => heartbeats.isReachable(host)),
   };
 }
@@ -136,6 +138,7 @@ function lifecycle(parts: StoreParts): Lifecycle {
       parts.mainDevice.start();
       parts.registers.start();
       parts.heartbeats.start();
+      parts.link.start();
       parts.tombstones.start();
     },
     startBackgroundWork() {
@@ -153,6 +156,7 @@ function lifecycle(parts: StoreParts): Lifecycle {
       parts.janitor.stop();
       parts.locks.stop();
       parts.tombstones.stop();
+      parts.link.stop();
       parts.heartbeats.stop();
       parts.watches.stop();
       parts.mainDevice.stop();

@@ -27,6 +27,7 @@ import { createTombstones } from './directory/tombstones.ts';
 import { FailingReplicas } from './disk/failing-replicas.ts';
 import { createServedDisks } from './export/served-disks.ts';
 import type { Journal } from './journal/journal.ts';
+import { LinkMonitor } from './link/link-monitor.ts';
 import { confirmationClient, serveConfirmations } from './lock/confirm.ts';
 import { createHeartbeats, type Heartbeats } from './lock/heartbeat.ts';
 import { LeaseHolder } from './lock/holder.ts';
@@ -199,6 +200,8 @@ function addDisks(parts: WithConsensus) {
   const { directory, records, holder, heartbeats, isReachable } = parts;
   const deviceBackoff = new DeviceBackoff(clock);
   const failingReplicas = new FailingReplicas(clock);
+  const members = parts.memberHosts;
+  const link = new LinkMonitor({ peer, clock, timings, heartbeats, members, emit });
   directory.onChange((record) => failingReplicas.onRecord(record));
   const disks = createServedDisks({
     peer,
@@ -214,10 +217,11 @@ function addDisks(parts: WithConsensus) {
     isReachable,
     deviceBackoff,
     failingReplicas,
+    ownLink: link.paths,
     streams: options.streams,
     socketPath: options.socketPath,
   });
-  return { ...parts, deviceBackoff, failingReplicas, disks };
+  return { ...parts, deviceBackoff, failingReplicas, link, disks };
 }
 
 /** What is derived from the directory and the heartbeats. */

@@ -280,6 +280,11 @@ export class DiskWorld {
       },
       onFenced: () => end('fenced'),
       onDeviceError: () => {},
+      ownLink: {
+        hasPassedSince: () => true,
+        confirm: (_, done) => done(true),
+        isBlackHole: () => false,
+      },
       failingReplicas: this.refusals,
       onEvent: (type, text) => {
         this.note(`${type}: ${text}`);

@@ -16,6 +16,7 @@ import {
 } from '../../src/model/ids.ts';
 import type { JsonValue } from '../../src/model/json.ts';
 import { timings } from '../../src/model/limits.ts';
+import { healthyLink } from '../../src/model/link-health.ts';
 import { protectionKey, readProtection } from '../../src/model/protection.ts';
 import { attemptsKey, type RestartReason } from '../../src/model/restart.ts';
 import type { RestartPriority } from '../../src/model/vm/vm.ts';
@@ -508,6 +509,7 @@ export class HaCluster {
       watchAccessibility: (listener) => void this.#watchers.get(host)?.access.push(listener),
       watchMetadata: (_service, listener) => void this.#watchers.get(host)?.metadata.push(listener),
       reachableHosts: () => this.#names.filter((it) => this.reaches(host, it)),
+      linkHealth: () => healthyLink,
       hosts: () => [],
       vms: () => [...this.#vms.values()].map((fake) => this.#view(host, fake)),
       vm: (vm) => {

@@ -38,6 +38,12 @@ const Device = closed({
   components: integer('Number of components on it.'),
 });
 
+const Quarantine = closed({
+  cause: field(Type.Enum(['flapping', 'mtu']), 'The fault of its storage link.'),
+  reason: text('What was observed.'),
+  remainingMs: number('Time until the quarantine ends, unless the fault is seen again.'),
+});
+
 export const HostInfoSchema = closed({
   name: text('Name of the host.'),
   version: textOrNull('Its release of Holdfast.'),
@@ -56,6 +62,11 @@ export const HostInfoSchema = closed({
   ),
   storage: field(Type.Enum(['reachable', 'unreachable', 'failed']), 'The state of its store.'),
   problem: textOrNull('What is wrong with it.'),
+  quarantine: optional(nullable(Quarantine), 'Why VMs avoid it; null if they do not.'),
+  blackHoles: optional(
+    Type.Array(Type.String()),
+    'Hosts to or from which the storage network drops its large frames.',
+  ),
   site: textOrNull('Its failure domain.'),
   capabilities: field(nullable(CapabilitiesReply), 'What it offers to guests.'),
   vms: integer('Number of VMs on it.'),

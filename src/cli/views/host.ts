@@ -1,6 +1,7 @@
 // Hosts and the cluster's status as text.
 
 import type { ClusterReply, HostReply } from '../../api/schema/cluster.ts';
+import { blackHoleText } from '../../model/link-health.ts';
 import { roundSize } from '../../model/quantities.ts';
 import type { Io } from '../shell/io.ts';
 import { columns, pairs } from '../shell/tables.ts';
@@ -48,6 +49,7 @@ export function hostText(io: Io, host: HostReply): string {
     ...(host.site === null ? [] : [['Site', host.site] as const]),
     ['State', stateText(io, host)],
     ['Storage', host.storage === 'reachable' ? host.storage : io.style('red', host.storage)],
+    ...linkRows(io, host),
     ['VMs', host.vms],
     ['CPUs', host.cpus],
     ['Memory', roundSize(host.memoryBytes)],
@@ -72,6 +74,21 @@ export function hostText(io: Io, host: HostReply): string {
   return `${overview}\n${devices}`;
 }
 
+function linkRows(io: Io, host: HostReply): [string, string][] {
+  const problem = linkProblem(host);
+  if (problem === null) return [];
+  const rows: [string, string][] = [['Storage link', io.style('red', problem)]];
+  if (host.quarantine == null) return rows;
+  const minutes = Math.ceil(host.quarantine.remainingMs / 60_000);
+  return [...rows, ['Quarantine ends', `in ${minutes} min, unless the fault recurs`]];
+}
+
+/** An older daemon sends neither field. */
+function linkProblem({ quarantine = null, blackHoles = [] }: HostReply): string | null {
+  if (quarantine !== null) return `quarantined: ${quarantine.reason}`;
+  return blackHoles.length === 0 ? null : blackHoleText(blackHoles);
+}
+
 function capabilityRows({ capabilities }: HostReply): [string, string][] {
   if (capabilities == null) return [];
   const { accelerator, fallbackReason, bridges, vlanBridges, machineTypes, cpuModels } =
@@ -89,7 +106,8 @@ function capabilityRows({ capabilities }: HostReply): [string, string][] {
 }
 
 export function clusterText(io: Io, cluster: ClusterReply): string {
-  const { vms, warnings = [] } = cluster; // an older daemon sends no warnings
+  const { vms } = cluster;
+  const { warnings = [] }: Partial<ClusterReply> = cluster; // an older daemon sends no warnings
   const degraded = vms.degraded > 0 ? `, ${io.style('yellow', `${vms.degraded} degraded`)}` : '';
   const overview = pairs(io, [
     ['Cluster', cluster.cluster],
@@ -112,6 +130,8 @@ export function clusterText(io: Io, cluster: ClusterReply): string {
 
 function problemText(io: Io, host: HostReply): string {
   if (host.problem !== null) return host.problem;
+  const link = linkProblem(host);
+  if (link !== null) return io.style('red', link);
   const failed = host.devices.find(({ problem }) => problem !== null);
   if (failed !== undefined) return io.style('red', `device ${failed.name}: ${failed.problem}`);
   const emulates = host.capabilities?.fallbackReason !== undefined;

@@ -3,7 +3,7 @@
 // other host, so that a master that stalled and was replaced finds out before it does anything.
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
-import type { HostId } from '../../model/ids.ts';
+import type { HostId, VmId } from '../../model/ids.ts';
 import type { TypedPeer, TypedReply } from '../../peer/typed-peer.ts';
 import type { Log } from '../../ports/log.ts';
 import type { VmRunner } from '../../runner/api.ts';
@@ -27,7 +27,10 @@ export function serveMasterRequests(options: {
   peer.on('ha.canReach', (_from, { vms }, _payload, reply) => {
     // Without a store, this host cannot open the objects that it reaches.
     const access = storage.hasStore() ? storage.accessibility(vms) : new Map();
-    reply.ok({ vms: vms.filter((vm) => access.get(vm)?.accessible === true) });
+    // A quarantined host must not be sent the VMs that it is handing over.
+    const here = storage.linkHealth().quarantine === null ? [] : runner.running();
+    const isOffered = (vm: VmId) => here.some((one) => one.vm === vm);
+    reply.ok({ vms: vms.filter((vm) => access.get(vm)?.accessible === true && !isOffered(vm)) });
   });
 
   peer.on('ha.outlook', (from, question, _payload, reply) => {

@@ -2,6 +2,7 @@
 // capabilities. It is sent whenever it has changed, but at most every 100 ms.
 
 import type { HostId } from '../../model/ids.ts';
+import { healthyLink, type LinkHealth } from '../../model/link-health.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import type { VmRunner } from '../../runner/api.ts';
@@ -17,6 +18,7 @@ export class HeartbeatSender {
   readonly #instance: string;
   #sent: VmList;
   #reaches: readonly HostId[] = [];
+  #link = healthyLink;
   #isListDue = false;
   #listSentAtMs = Number.NEGATIVE_INFINITY;
 
@@ -63,6 +65,7 @@ export class HeartbeatSender {
       cpus,
       memoryBytes,
       listVersion: this.#sent.version,
+      ...(this.#link === healthyLink ? {} : { link: this.#link }),
     };
   }
 
@@ -75,6 +78,10 @@ export class HeartbeatSender {
     if (hosts.join() === this.#reaches.join()) return;
     this.#reaches = hosts;
     this.#isListDue = true;
+  }
+
+  setLinkHealth(link: LinkHealth): void {
+    this.#link = link;
   }
 
   checkOffer(): void {

@@ -32,6 +32,7 @@ export function viewOf(member: Member, state: HostState, nowMs: number): HaHostV
     silentForMs: lastHeartbeatAtMs === null ? null : nowMs - lastHeartbeatAtMs,
     running: member.condition === 'failed' ? [] : (list?.vms ?? []),
     offer: list?.offer,
+    link: member.condition === 'failed' ? undefined : beat?.link,
     cpus: beat?.cpus ?? 0,
     memoryBytes: beat?.memoryBytes ?? 0,
   };

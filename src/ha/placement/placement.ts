@@ -3,8 +3,8 @@
 // shared, so a VM must only not have more than the host.
 //
 // Among the possible hosts, those where the VM has not failed come first, then the one where it failed longest ago, so
-// that each gets a turn. Ties are broken by: hardware acceleration, the host on which the guest exited, the VM's host
-// affinity, the fewest VMs of its anti-affinity group, data locality, the lowest load of memory and CPUs,
+// that each gets a turn. Ties are broken by: no quarantine, hardware acceleration, the host on which the guest exited,
+// the VM's host affinity, the fewest VMs of its anti-affinity group, data locality, the lowest load of memory and CPUs,
 // and last the host's name. `plan.ts` applies this order to many VMs together.
 
 import type { HostId } from '../../model/ids.ts';
@@ -25,6 +25,8 @@ export interface Target {
   /** How many hosts it reaches on the storage network. */
   readonly reachableHosts: number;
   readonly offer?: Offer | undefined;
+  /** Its storage link is faulty. */
+  readonly isQuarantined?: boolean;
 }
 
 export interface Need {
@@ -112,6 +114,7 @@ export function compareByRules(a: Target, b: Target, preferences: Preferences): 
   const { prefer, failedHosts, affinity, antiAffinityCounts } = preferences;
   return (
     failedHosts.indexOf(a.host) - failedHosts.indexOf(b.host) || // -1: never failed there
+    Number(a.isQuarantined === true) - Number(b.isQuarantined === true) ||
     Number(emulates(a)) - Number(emulates(b)) ||
     Number(b.host === prefer) - Number(a.host === prefer) ||
     isIn(affinity?.hosts, b) - isIn(affinity?.hosts, a) ||

@@ -57,14 +57,18 @@ export class Targets {
     if (this.#kind === 'full' && (master !== null || reachable.has(this.#self))) {
       const runner = this.#runner;
       const reaches = this.#storage.reachableHosts().length;
-      targets.push(
-        targetOf(this.#self, runner.capacity(), runner.running(), runner.offer(), reaches),
-      );
+      targets.push({
+        ...targetOf(this.#self, runner.capacity(), runner.running(), runner.offer(), reaches),
+        isQuarantined: this.#storage.linkHealth().quarantine !== null,
+      });
     }
     for (const { host, condition, beat, list } of this.#membership.members()) {
       if (condition !== 'linked' || beat?.kind !== 'full' || list === null) continue;
       if (master === null ? !reachable.has(host) : beat.master !== master) continue;
-      targets.push(targetOf(host, beat, list.vms, list.offer, list.reaches.length));
+      targets.push({
+        ...targetOf(host, beat, list.vms, list.offer, list.reaches.length),
+        isQuarantined: beat.link?.quarantine != null,
+      });
     }
     for (const [vm, { untilMs }] of this.#placed) {
       if (untilMs <= nowMs || this.#membership.vms.runsOn(vm) !== null) this.#placed.delete(vm);

@@ -19,6 +19,7 @@ import { SeededRandom } from '../world/random.ts';
 import type { FaultBound } from './budget.ts';
 import { drawClasses, drawDeviceFaults, drawDevices } from './draw-devices.ts';
 import { drawErrors, drawFaults, drawHangs, drawImages, drawRot } from './draw-faults.ts';
+import { withLinkFaults } from './draw-links.ts';
 import { withLongTimes } from './draw-long-times.ts';
 import { drawPolicyChanges, possibleFailures } from './draw-policies.ts';
 import { drawHostRemovals, drawRemovals } from './draw-removals.ts';
@@ -71,7 +72,12 @@ export function planOf(seed: number): Plan {
   const removals = drawRemovals(random.stream('removals'), cluster.hosts, vmsOnObjects, durationMs);
   const services = drawExports(random.stream('services'), cluster.hosts, vmsOnObjects, durationMs);
   const faults = [
-    ...drawFaults(random.stream('faults'), stage),
+    ...withLinkFaults(
+      random.stream('links'),
+      cluster,
+      durationMs,
+      drawFaults(random.stream('faults'), stage),
+    ),
     ...rot,
     ...hangs.steps,
     ...images.steps,

@@ -17,6 +17,8 @@ export function apply(world: World, step: StepKind, vms: readonly ScenarioVm[]):
       return world.block(step.network, step.from, step.to);
     case 'isolate':
       return world.isolate(step.network, step.host);
+    case 'dropLargeFrames':
+      return world.dropLargeFrames(step.network, step.host);
     case 'heal':
       return world.heal(step.network);
     case 'killGuest':

@@ -1,10 +1,12 @@
 // A simulated network between the hosts. It behaves like TCP, as the port promises: a session delivers its frames in
 // order, or breaks. So a lost packet is a late frame that delays all frames behind it. A cut link is silent until both
-// ends time out, and what was sent on it is then lost. Links are cut and healed per direction.
+// ends time out, and what was sent on it is then lost. Links are cut and healed per direction. A frame that is
+// too large for a link blocks its direction of the session in the same way, but new sessions can be opened.
 
 import { supportedLevel } from '../../model/feature-level.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { SessionEnd, Transport, TransportEvents } from '../../ports/transport.ts';
+import { probePayload } from '../../storage/link/messages.ts';
 import type { SeededRandom } from './random.ts';
 import { allocateFromSlab } from './slab.ts';
 import type { Receiver, VirtualTime } from './time.ts';
@@ -28,6 +30,9 @@ const manners: NetworkProfile = {
 
 /** TCP's first retransmission time-out; each further one is twice as long. */
 const retransmitMs = 200;
+
+/** The largest frame that fits into a packet of 1500 bytes, after the headers of IP, TCP and TLS. */
+const smallFrameBytes = 1420;
 
 /** Removed hosts are called less often, and each time only for a moment: `slowRedialMs` and `reachTimeoutMs` of the
  * real network. */
@@ -106,6 +111,8 @@ export class VirtualNetwork {
   readonly #endpoints = new Map<HostId, Endpoint>();
   /** From -> to, for links that carry nothing. */
   readonly #cut = new Map<HostId, Set<HostId>>();
+  /** Hosts whose ports drop large frames, in both directions. */
+  readonly #blackHoles = new Set<HostId>();
 
   constructor(time: VirtualTime, random: SeededRandom, changed: Partial<NetworkProfile> = {}) {
     this.#time = time;
@@ -193,7 +200,19 @@ export class VirtualNetwork {
     else this.#connectSoon(from, to);
   }
 
+  dropLargeFrames(host: HostId): void {
+    this.#blackHoles.add(host);
+  }
+
   healAll(): void {
+    const blackHoles = [...this.#blackHoles];
+    this.#blackHoles.clear();
+    for (const host of blackHoles) {
+      for (const [other, session] of this.#endpoints.get(host)?.sessions ?? []) {
+        this.#sendAgain(session, host, other);
+        this.#sendAgain(session, other, host);
+      }
+    }
     for (const [from, targets] of this.#cut) for (const to of [...targets]) this.heal(from, to);
   }
 
@@ -202,7 +221,12 @@ export class VirtualNetwork {
   }
 
   get isWhole(): boolean {
-    return [...this.#cut.values()].every((targets) => targets.size === 0);
+    const isUncut = [...this.#cut.values()].every((targets) => targets.size === 0);
+    return isUncut && this.#blackHoles.size === 0;
+  }
+
+  #isBlackHole(a: HostId, b: HostId): boolean {
+    return this.#blackHoles.size > 0 && (this.#blackHoles.has(a) || this.#blackHoles.has(b));
   }
 
   #isOpen(a: HostId, b: HostId): boolean {
@@ -280,17 +304,29 @@ export class VirtualNetwork {
 
   #send(session: Session, from: Endpoint, to: HostId, chunks: readonly Uint8Array[]): boolean {
     const frame = chunks.length === 1 ? (chunks[0] as Uint8Array) : concatenate(chunks);
-    const delayMs = this.#delayMs();
+    const delayMs = chunks[1] === probePayload ? this.#probeDelayMs() : this.#delayMs();
     if (delayMs > this.manners.giveUpMs) this.#breakSession(session);
     else this.#deliver(session, from.host, to, frame, delayMs);
     return true;
   }
 
   #delayMs(): number {
-    const { minDelayMs, maxDelayMs, loss } = this.manners;
-    let delayMs = minDelayMs + this.#random.next() * (maxDelayMs - minDelayMs);
+    const { minDelayMs, maxDelayMs } = this.manners;
+    const delayMs = minDelayMs + this.#random.next() * (maxDelayMs - minDelayMs);
+    return this.#withLosses(delayMs, this.#random);
+  }
+
+  /** Path probes run in the background of every run. They take the least delay and draw from a stream of their own, so
+   * that their schedule does not decide the races of other frames. */
+  #probeDelayMs(): number {
+    return this.#withLosses(this.manners.minDelayMs, this.#random.stream('probes'));
+  }
+
+  #withLosses(firstMs: number, random: SeededRandom): number {
+    const { loss } = this.manners;
+    let delayMs = firstMs;
     let waitMs = retransmitMs;
-    while (loss > 0 && this.#random.next() < loss) {
+    while (loss > 0 && random.next() < loss) {
       delayMs += waitMs;
       waitMs *= 2;
     }
@@ -322,6 +358,13 @@ export class VirtualNetwork {
       if (session.isBroken) return;
       if (this.isCut(from, to) || direction.stuck.length > 0) {
         direction.stuck.push(frame);
+        return;
+      }
+      if (frame.length > smallFrameBytes && this.#isBlackHole(from, to)) {
+        direction.stuck.push(frame);
+        this.#time.after(this.#giveUpMs(), () => {
+          if (direction.stuck[0] === frame) this.#breakSession(session);
+        });
         return;
       }
       hasArrived = true;

@@ -220,6 +220,11 @@ export class World implements Surroundings {
     for (const network of this.networks(choice)) network.cut(hostId(from), hostId(to));
   }
 
+  /** Makes the host's port an MTU black hole. */
+  dropLargeFrames(choice: 'storage' | 'ha' | 'both', host: string): void {
+    for (const network of this.networks(choice)) network.dropLargeFrames(hostId(host));
+  }
+
   heal(choice: 'storage' | 'ha' | 'both'): void {
     for (const network of this.networks(choice)) network.healAll();
   }

@@ -2,6 +2,7 @@
 // Answers come from the directory in memory and may lag.
 
 import type { HostId, ObjectId, VmId } from '../../model/ids.ts';
+import type { LinkHealth } from '../../model/link-health.ts';
 
 export type Accessibility =
   | { readonly accessible: true }
@@ -32,4 +33,6 @@ export interface StorageAccess {
   watchAccessibility(listener: (vms: readonly VmId[]) => void, notice?: WatchOptions): void;
   /** Hosts that answer on the storage network now, this one included. */
   reachableHosts(): HostId[];
+  /** Faults of this host's link to the storage network. */
+  linkHealth(): LinkHealth;
 }

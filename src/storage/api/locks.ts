@@ -55,8 +55,8 @@ export interface StorageLocks {
   hasStore(): boolean;
   /** For a VM whose guest cannot be served here before the daemon's next start. Ends the lease as if it had lapsed,
    * and does not renew it: once the guest is paused, any host that can use the VM's objects may take the lock. Call it
-   * repeatedly until then. */
-  withhold(vm: VmId): void;
+   * repeatedly until then. With `forMs`, the host requests the lease again after that time. */
+  withhold(vm: VmId, forMs?: number): void;
   /** The time until which the VM's guest may run; null without a valid lease. */
   leaseDeadline(vm: VmId): number | null;
   onLease(events: LeaseEvents): void;

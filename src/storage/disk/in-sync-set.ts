@@ -2,7 +2,7 @@
 // set before a write is acknowledged without it. The last replica of a stripe is never evicted: its content is the
 // disk, and all requests wait for it.
 
-import { type HoldfastError, isError } from '../../model/errors.ts';
+import { HoldfastError, isError } from '../../model/errors.ts';
 import type { ComponentId } from '../../model/ids.ts';
 import type { DiskRecord } from '../../model/record.ts';
 import type { Timer } from '../../ports/clock.ts';
@@ -31,6 +31,8 @@ export class InSyncSet {
   private again: (() => void)[] = [];
   /** Replicas that are being probed. Others may be evicted only once these respond. */
   private readonly probing = new Set<Replica>();
+  /** Failing replicas whose eviction waits for a check of this host's own link. */
+  private readonly awaitingLink = new Set<Replica>();
   private readonly fullReportedAtMs = new Map<ComponentId, number>();
 
   constructor(
@@ -48,6 +50,8 @@ export class InSyncSet {
   async dropFromRecord(unusable: readonly Replica[]): Promise<void> {
     if (unusable.length === 0) return;
     const { options, fence } = this.state;
+    const isLinkGood = options.ownLink.hasPassedSince(options.clock.now());
+    if (!isLinkGood && unusable.some((replica) => !replica.isLocal)) await this.assertOwnLink();
     for (const replica of unusable) replica.state = 'failing';
     const record = await options.change(options.object, (current) =>
       without(current, fence, idsOf(unusable)),
@@ -207,7 +211,8 @@ export class InSyncSet {
       this.keep(replica); // the others have gone since
       return false;
     }
-    if (staying.some((one) => one.hasAnsweredSince(replica.failingSinceMs))) return true;
+    const isLinkGood = this.confirmOwnLink(replica);
+    if (staying.some((one) => one.hasAnsweredSince(replica.failingSinceMs))) return isLinkGood;
     for (const one of staying) {
       if (this.probing.has(one)) continue;
       this.probing.add(one);
@@ -220,6 +225,37 @@ export class InSyncSet {
       });
     }
     return false;
+  }
+
+  /**
+   * Whether this host's own link is known to carry data. If it does not, every remote replica seems faulty, and evicting
+   * them would leave the only in-sync replica where no other host can read it. The eviction resumes after a probe.
+   */
+  private confirmOwnLink(replica: Replica): boolean {
+    const { state } = this;
+    const { ownLink } = state.options;
+    if (replica.isLocal || ownLink.hasPassedSince(replica.failingSinceMs)) return true;
+    if (this.awaitingLink.has(replica)) return false;
+    this.awaitingLink.add(replica);
+    ownLink.confirm(replica.failingSinceMs, (hasPassed) => {
+      this.awaitingLink.delete(replica);
+      if (state.isClosed || state.isSuspended || replica.state !== 'failing') return;
+      const isUndecided = replica.isLeaving || replica.isMembershipUnknown || this.changes.isBusy;
+      // Writes that are resent into a black hole would only stall the session.
+      if (hasPassed || isUndecided || ownLink.isBlackHole(replica.component.host)) {
+        return this.removeFailing();
+      }
+      this.markInSync(replica);
+      replica.keepRetrying();
+    });
+    return false;
+  }
+
+  private async assertOwnLink(): Promise<void> {
+    const { ownLink, clock, name, peer } = this.state.options;
+    if (await new Promise<boolean>((resolve) => ownLink.confirm(clock.now(), resolve))) return;
+    const why = `no full-size probe passes the storage link of ${peer.self}`;
+    throw new HoldfastError('inaccessible', `${name}: a replica does not respond, and ${why}`);
   }
 
   /** Cancels the evictions that relied on this replica being alive. Those replicas have missed nothing: every write has

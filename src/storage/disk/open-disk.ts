@@ -9,6 +9,7 @@ import type { Log } from '../../ports/log.ts';
 import type { Probe } from '../../ports/probe.ts';
 import type { Progress } from '../api/progress.ts';
 import type { BlockDevice } from '../block/block-device.ts';
+import type { OwnLink } from '../link/path-probes.ts';
 import type { Gate } from '../mirror/mirror.ts';
 import type { FailingReplicas } from './failing-replicas.ts';
 
@@ -34,6 +35,7 @@ export interface DiskOptions {
   /** Called when a device rejected the data that was copied to a new component. */
   readonly onDeviceError: (store: StoreId, begunAtMs: number) => void;
   readonly failingReplicas: FailingReplicas;
+  readonly ownLink: OwnLink;
   readonly object: ObjectId;
   /** The name in messages, such as `web-1/disk0`. */
   readonly name: string;

@@ -99,6 +99,8 @@ export class Resyncer {
     const { id, host } = replica.component;
     if (resyncs.has(id) || replica.isLeaving || !options.peer.isConnected(host)) return;
     if (replica.refusedAtMs !== null && clock.now() - replica.refusedAtMs < refusedPauseMs) return;
+    // The data would not arrive, and would stall the session, which also carries votes and leases.
+    if (options.ownLink.isBlackHole(host)) return options.failingReplicas.note(id, 'late');
     const attempt: ResyncAttempt = { meter: null };
     resyncs.set(id, attempt);
     // False once the replica has been dropped, which makes this attempt void.

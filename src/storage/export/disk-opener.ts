@@ -5,7 +5,7 @@ import { asHoldfastError, isError } from '../../model/errors.ts';
 import type { EventType } from '../../model/events.ts';
 import type { HostId, ObjectId, VmId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
-import type { NamespaceRecord } from '../../model/record.ts';
+import { components, type NamespaceRecord } from '../../model/record.ts';
 import { diskName } from '../../model/vm/vm.ts';
 import type { Peer } from '../../peer/peer.ts';
 import type { Clock } from '../../ports/clock.ts';
@@ -19,6 +19,7 @@ import type { Records } from '../directory/records.ts';
 import { openDisk } from '../disk/disk.ts';
 import type { FailingReplicas } from '../disk/failing-replicas.ts';
 import type { OpenDisk } from '../disk/open-disk.ts';
+import type { OwnLink } from '../link/path-probes.ts';
 import type { Heartbeats } from '../lock/heartbeat.ts';
 import type { LeaseHolder } from '../lock/holder.ts';
 import type { Gate } from '../mirror/mirror.ts';
@@ -46,6 +47,7 @@ export interface DiskOpenerOptions {
   ) => void;
   readonly deviceBackoff: DeviceBackoff;
   readonly failingReplicas: FailingReplicas;
+  readonly ownLink: OwnLink;
 }
 
 export interface OpenRequest extends OpenDisksOptions {
@@ -75,6 +77,7 @@ export class DiskOpener {
     const { options } = this;
     const { peer, clock, timings, log, probe, holder, records } = options;
     const { epoch, guestRuns, onWritesLost, isCancelled = () => false } = request;
+    this.probeIfDegraded(object);
     return openDisk({
       object,
       name: `${record.name}/${diskName(record, object)}`,
@@ -88,6 +91,7 @@ export class DiskOpener {
       onDeviceError: (store, startedAtMs) =>
         options.deviceBackoff.recordFailure(store, startedAtMs),
       failingReplicas: options.failingReplicas,
+      ownLink: options.ownLink,
       gate: this.gateOf(record.vm),
       change: (id, change) => records.changeDisk(id, change),
       isReachable: (host) => options.heartbeats.isReachable(host) || this.isNotSeenYet(host),
@@ -159,6 +163,15 @@ export class DiskOpener {
     const { clock, timings } = this.options;
     if (this.isOptional(record, object)) return true;
     return guestRuns && clock.now() - this.startedAtMs >= timings.repairDelayMs;
+  }
+
+  /** The eviction of an unreachable replica needs a probe of this host's link. One that is sent now delays no restart. */
+  private probeIfDegraded(object: ObjectId): void {
+    const { directory, heartbeats, ownLink, clock } = this.options;
+    const record = directory.disk(object);
+    const replicas = record === null ? [] : components(record.blueprint);
+    if (replicas.every(({ host }) => heartbeats.isReachable(host))) return;
+    ownLink.confirm(clock.now(), () => {});
   }
 
   /** Right after this daemon's start, a missing heartbeat says nothing about the host. */

@@ -7,7 +7,8 @@
 // lapsed, which lets another host take over at once. To reacquire the lease, the VM leaves the list. Voters then count
 // only with heartbeats that no longer list it, and only after they have confirmed the lock once more.
 //
-// A host that cannot serve a VM ends its lease itself, in the same way, and does not reacquire it.
+// A host that cannot serve a VM ends its lease itself, in the same way, and does not reacquire it, or not
+// for a while.
 
 import type { Epoch, HostId, ObjectId, VmId } from '../../model/ids.ts';
 import type { Voting } from '../../model/record.ts';
@@ -89,12 +90,12 @@ export class LeaseHolder {
     );
   }
 
-  /** Ends the lease as if it had lapsed and does not reacquire it, because this host cannot serve the guest. The caller
-   * must repeat this until the guest is paused. */
-  withhold(vm: VmId): void {
+  /** Ends the lease as if it had lapsed and does not reacquire it for `forMs`, because this host cannot serve the
+   * guest. The caller must repeat this until the guest is paused. */
+  withhold(vm: VmId, forMs = Number.POSITIVE_INFINITY): void {
     const lease = this.#leases.get(vm);
     if (lease === undefined) return;
-    lease.retryAtMs = Number.POSITIVE_INFINITY;
+    lease.retryAtMs = Math.max(lease.retryAtMs, this.#clock.now() + forMs);
     if (lease.state === 'lapsed' && lease.isPaused) return;
     this.#lapse(lease, 'its guest cannot be served on this host');
   }

@@ -1,0 +1,143 @@
+// Evacuation: a quarantined host hands its protected VMs over to healthy hosts. It pauses a guest and withholds its
+// lease for a while. To the master that is a VM on a host that is cut off, which it restarts elsewhere. The guest is
+// killed only when another host has taken its lock; if none does, it resumes.
+
+import type { EventType } from '../../model/events.ts';
+import type { Epoch, HostId, VmId } from '../../model/ids.ts';
+import type { Quarantine } from '../../model/link-health.ts';
+import { restartFacts } from '../../model/protection.ts';
+import { majority } from '../../model/record.ts';
+import type { RunningVm, VmRunner } from '../../runner/api.ts';
+import type { ObjectView } from '../../storage/api/storage.ts';
+import type { HaStorage } from '../api.ts';
+import type { Membership } from '../membership/membership.ts';
+import { fits, placeable, type Target } from '../placement/placement.ts';
+
+/** How long a guest stays paused for another host to take its lock. */
+const handoverMs = 20_000;
+/** Pause before a VM that no host took is offered again. */
+const retryMs = 300_000;
+/** Guests that are paused for a handover at the same time. */
+const vmsAtOnce = 8;
+/** A flapping link is a reason to restart only those VMs whose leases have lapsed within this time. */
+const recentLapseMs = 60_000;
+
+interface EvacuationOptions {
+  readonly self: HostId;
+  readonly storage: HaStorage;
+  readonly runner: Pick<VmRunner, 'running'>;
+  readonly membership: Membership;
+  /** The hosts on which this host's master can start VMs. */
+  readonly targets: () => readonly Target[];
+  readonly isProtected: (vm: VmId) => boolean;
+  readonly emit: (type: EventType, text: string, vm: { id: VmId; name: string }) => void;
+}
+
+/** A host that is not quarantined. */
+interface Refuge {
+  target: Target;
+  /** The hosts that it has a working path to, without the quarantined ones. */
+  readonly reaches: ReadonlySet<HostId>;
+}
+
+interface History {
+  readonly epoch: Epoch;
+  lapsedAtMs: number;
+  offeredAtMs: number;
+}
+
+export class Evacuation {
+  readonly #options: EvacuationOptions;
+  readonly #histories = new Map<VmId, History>();
+
+  constructor(options: EvacuationOptions) {
+    this.#options = options;
+  }
+
+  /** The lease of a VM of this host has lapsed. */
+  lapsed(vm: VmId, nowMs: number): void {
+    const row = this.#options.runner.running().find((one) => one.vm === vm);
+    if (row !== undefined) this.#history(row).lapsedAtMs = nowMs;
+  }
+
+  /** Call it once per heartbeat interval, with this host's quarantine. */
+  advance(quarantine: Quarantine | null, nowMs: number): void {
+    const { self, storage, runner, isProtected, emit } = this.#options;
+    for (const [vm, { lapsedAtMs, offeredAtMs }] of this.#histories) {
+      if (nowMs - Math.max(lapsedAtMs, offeredAtMs) >= retryMs) this.#histories.delete(vm);
+    }
+    if (quarantine === null) return;
+    const refuges = this.#refuges();
+    const sinceOfferMs = (row: RunningVm) => nowMs - this.#history(row).offeredAtMs;
+    const offered = runner.running().filter((row) => sinceOfferMs(row) < handoverMs);
+    for (const { vm } of offered) this.#reserve(vm, refuges);
+    let slots = vmsAtOnce - offered.length;
+    for (const row of runner.running()) {
+      const { vm, name } = row;
+      if (slots <= 0) return;
+      if (row.state !== 'running' || sinceOfferMs(row) < retryMs) continue;
+      const history = this.#history(row);
+      if (quarantine.cause === 'flapping' && nowMs - history.lapsedAtMs > recentLapseMs) continue;
+      if (!isProtected(vm) || !this.#reserve(vm, refuges)) continue;
+      slots -= 1;
+      history.offeredAtMs = nowMs;
+      const text = `VM ${name} is paused for a restart on another host: ${self} is quarantined.`;
+      emit('vm.evacuating', text, { id: vm, name });
+      storage.withhold(vm, handoverMs);
+    }
+  }
+
+  #refuges(): Refuge[] {
+    const { self, membership, targets } = this.#options;
+    const quarantined = membership.linked().filter(({ beat }) => beat?.link?.quarantine != null);
+    const unfit = [self, ...quarantined.map(({ host }) => host)];
+    return targets().flatMap((target): Refuge[] => {
+      const { beat = null, list = null } = membership.member(target.host) ?? {};
+      if (unfit.includes(target.host) || beat === null || list === null) return [];
+      if (beat.reachable === 0) return []; // it has no store
+      const avoided = [...unfit, ...(beat.link?.suspects ?? [])];
+      const reaches = new Set(list.reaches.filter((one) => !avoided.includes(one)));
+      return [{ target, reaches }];
+    });
+  }
+
+  /** Subtracts the VM's memory from a host that could run it; false if there is none. The master chooses for itself. */
+  #reserve(vm: VmId, refuges: readonly Refuge[]): boolean {
+    const { storage, membership } = this.#options;
+    const view = storage.vm(vm);
+    if (view === null) return false;
+    const need = placeable(restartFacts(view.spec, view.needs), (host) => membership.has(host));
+    // An optional disk that is missing here may be missing there, too.
+    const objects = storage.objects(vm).filter(({ name }) => !view.detached.includes(name));
+    const refuge = refuges.find(
+      ({ target, reaches }) => fits(need, target) && objects.every((one) => isServed(one, reaches)),
+    );
+    if (refuge === undefined) return false;
+    const freeMemoryBytes = refuge.target.freeMemoryBytes - need.memoryBytes;
+    refuge.target = { ...refuge.target, freeMemoryBytes };
+    return true;
+  }
+
+  #history({ vm, epoch }: RunningVm): History {
+    let history = this.#histories.get(vm);
+    if (history?.epoch !== epoch) {
+      const never = Number.NEGATIVE_INFINITY;
+      history = { epoch, lapsedAtMs: never, offeredAtMs: never };
+      this.#histories.set(vm, history);
+    }
+    return history;
+  }
+}
+
+/** Whether these hosts have a majority of the object's voters, and an in-sync replica of each stripe. */
+function isServed(object: ObjectView, hosts: ReadonlySet<HostId>): boolean {
+  const { voters, nextVoters, components, inSync } = object;
+  const hasMajority = (group: readonly HostId[]) =>
+    group.length === 0 || group.filter((host) => hosts.has(host)).length >= majority(group.length);
+  const usable = components.filter(
+    ({ component, host, state }) =>
+      inSync.includes(component) && hosts.has(host) && state !== 'degraded',
+  );
+  const hasData = components.every(({ stripe }) => usable.some((one) => one.stripe === stripe));
+  return hasMajority(voters) && hasMajority(nextVoters) && hasData;
+}

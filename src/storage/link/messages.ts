@@ -1,0 +1,13 @@
+// The messages with which hosts check their links to the storage network. Older releases answer both with `bad-request`.
+
+import type { Message } from '../../peer/typed-peer.ts';
+
+/** Larger than any jumbo frame. */
+export const probePayload = new Uint8Array(16 * 1024);
+
+export interface LinkMessages {
+  /** A full-size probe. Request and response both carry `probePayload`. */
+  'link.probe': Message<null>;
+  /** Asks for how long the receiver has reached a majority of the members without a break. */
+  'link.steady': Message<null, { readonly forMs: number }>;
+}
