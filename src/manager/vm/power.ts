@@ -206,5 +206,9 @@ function noHost({ name, spec, needs }: VmView, ha: Ha): HoldfastError {
   }
   const only = `its affinity allows only ${affinity.hosts.join(', ')}`;
   const todo = `To start it elsewhere, name the host: \`holdfast vm start ${name} --on HOST\`.`;
+  if (!online.some(({ host }) => affinity.hosts.includes(host))) {
+    const which = `which ${affinity.hosts.length === 1 ? 'is' : 'are'} down or unavailable`;
+    return new HoldfastError('no-capacity', `VM ${name}: ${only}, ${which}`, { todo });
+  }
   return new HoldfastError('no-capacity', `VM ${name}: ${but}${only}, and none ${fits}`, { todo });
 }

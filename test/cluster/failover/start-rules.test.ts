@@ -41,7 +41,7 @@ it('a VM that must run on one host waits for it, and runs elsewhere when that is
   cluster.machine('host-1').crash();
   await cluster.run(30_000);
   await expect(cluster.wait(manager.startVm('web', {}))).rejects.toThrow(
-    'its affinity allows only host-1',
+    'its affinity allows only host-1, which is down or unavailable',
   );
   expect(cluster.running('web')).toEqual([]);
   await cluster.wait(manager.removeHost('host-1'));

@@ -1,0 +1,29 @@
+# The VMs of a failed host are planned together. h1 dies, and the VMs only just fit on the other hosts.
+#
+# Expected:
+# - All five `near` VMs go to h4, although it takes only four starts at once.
+# - `db` keeps its memory while it waits for `dns`, and the small VMs leave it the only host on which it fits.
+# - `scratch` has the lowest priority and waits, although it was ready before `db`.
+name: The VMs of one failure are placed together
+duration: 22s
+cluster:
+  hosts:
+    - { name: h1, memoryMiB: 32768 }
+    - { name: h2, memoryMiB: 8192 }
+    - { name: h3, memoryMiB: 4096 }
+    - { name: h4, memoryMiB: 2560 }
+vms:
+  - { name: near, count: 5, on: h1, memoryMiB: 512, affinity: { hosts: [h1, h4] } }
+  - { name: dns, on: h1, memoryMiB: 1024, components: [h1, h2, h3], priority: highest }
+  - { name: db, on: h1, memoryMiB: 7680, priority: highest, after: [dns] }
+  - { name: app, count: 2, on: h1, memoryMiB: 1024, components: [h1, h2, h3], whenHung: ignore }
+  - { name: scratch, on: h1, memoryMiB: 6144, priority: lowest }
+steps:
+  - { at: 5s, crash: h1 }
+expect:
+  - { at: 20s, vm: "near-*", state: running, on: [h4] }
+  - { at: 20s, vm: db, state: running, on: [h2] }
+  - { at: 20s, vm: dns, state: running, on: [h3] }
+  - { at: 20s, vm: "app-*", state: running, on: [h3] }
+  - { at: 20s, vm: scratch, state: waiting, for: capacity }
+  - { counter: restartAttemptsFailed, max: 0 }
