@@ -55,6 +55,8 @@ const timingMeanings: Readonly<Record<TimingName, string>> = {
   repairDelay:
     'After a host or device has been away this long, its replicas and votes are rebuilt elsewhere.',
   repairInterval: 'Interval between checks for objects that need repair.',
+  slowDeviceAfter:
+    'A device that is much slower than its peers for this long is reported and avoided. After five times as long its replicas move.',
   bitmapClear: 'Idle time after which bits of the write-intent bitmap are cleared.',
   tombstoneAge:
     'How long a host keeps the tombstone of a deleted object before it agrees to drop it.',

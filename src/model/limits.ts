@@ -29,6 +29,8 @@ export const timings = {
   repairDelayMs: 3_600_000,
   /** Time between two checks for what needs repair. */
   repairIntervalMs: 2000,
+  /** A device that is much slower than its peers for this long is reported. After five times as long its replicas move. */
+  slowDeviceAfterMs: 60_000,
   /** Quiet time after which write-intent bits are cleared. */
   bitmapClearMs: 2000,
   /** How long a host must have known a tombstone before it agrees to drop it. */

@@ -9,6 +9,7 @@ export const warningCodes = [
   'store-failed',
   'device-failed',
   'device-full',
+  'device-slow',
   'vm-inaccessible',
   'vm-waiting',
   'vm-paused',

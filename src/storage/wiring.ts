@@ -18,6 +18,7 @@ import { measured } from './devices/measured-disk.ts';
 import { type DeviceOptions, openMainStore, openPool } from './devices/open.ts';
 import { deviceWith } from './devices/report.ts';
 import { createRollbackDetector } from './devices/rollback-detector.ts';
+import { SlowDevices } from './devices/slow-devices.ts';
 import { type AccessibleVms, createAccessibleVms } from './directory/accessible-vms.ts';
 import { createDirectory, type DirectoryEntry } from './directory/directory.ts';
 import { isSupported } from './directory/needs.ts';
@@ -151,12 +152,13 @@ function addConsensus(parts: Local) {
     reconfirm: (vm, epoch) => locks.reconfirm(vm, epoch),
     beatNow: (hosts) => heartbeats.beatNow(hosts),
   });
+  const slowDevices = wireSlowDevices(parts, () => heartbeats);
   const heartbeats: Heartbeats = createHeartbeats({
     ...{ peer, clock, timings, incarnation, holder },
     members: parts.memberHosts,
     voter: () => voter,
     store: () => ({
-      ...devices.report(),
+      ...slowDevices.judge(devices.report()),
       ...commitLatency(journal),
       ...(options.thresholds === undefined ? {} : { thresholds: options.thresholds }),
     }),
@@ -192,6 +194,16 @@ function addConsensus(parts: Local) {
   });
   const isReachable = storeReachability(heartbeats);
   return { ...parts, holder, heartbeats, registers, records, locks, isReachable };
+}
+
+function wireSlowDevices(parts: Local, heartbeats: () => Heartbeats): SlowDevices {
+  const { options, self, clock, timings } = parts;
+  const reportOf = ({ host, kind }: StoreMember) =>
+    kind === 'full' && heartbeats().isReachable(host) ? heartbeats().lastFrom(host)?.store : null;
+  return new SlowDevices({
+    ...{ self, clock, slowAfterMs: timings.slowDeviceAfterMs, emit: parts.emit },
+    reports: () => options.members().flatMap((member) => reportOf(member) ?? []),
+  });
 }
 
 /** The writer side: the disks that this host exports to its guests. */
@@ -395,6 +407,10 @@ function wireRepair(parts: WithVmObjects, policyChange: ReturnType<typeof create
       placementHosts,
       deviceBackoff,
       openDisk: disks.openDisk,
+      deviceOf({ host, store }) {
+        const report = heartbeats.isReachable(host) ? heartbeats.lastFrom(host)?.store : undefined;
+        return report === undefined ? null : deviceWith(report, store);
+      },
       isAway: ({ host, store }) => !isReachable(host, store),
       isLost: ({ host, store }) => absence.isGone(host, store),
     }),

@@ -90,6 +90,8 @@ export class FakeManager implements Manager {
           freeBytes: 2 ** 39,
           fill: 'ok',
           latencyMs: 4.25,
+          probeMs: null,
+          slow: false,
           components: 3,
         },
         {
@@ -101,6 +103,8 @@ export class FakeManager implements Manager {
           freeBytes: 0,
           fill: 'ok',
           latencyMs: null,
+          probeMs: null,
+          slow: false,
           components: 1,
         },
       ],

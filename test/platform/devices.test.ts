@@ -104,6 +104,7 @@ async function host(
       id: () => storeId('main'),
       problem: () => null,
       writeProblem: () => null,
+      probeMs: () => null,
     },
     ports: names.map((name, index) => port(name, ids[index] ?? null, change)),
     thresholds: defaultThresholds,

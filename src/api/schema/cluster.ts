@@ -35,6 +35,8 @@ const Device = closed({
   freeBytes: number('Free space.'),
   fill: field(Fullness, 'A `full` device takes no new objects.'),
   latencyMs: field(nullable(Type.Number()), 'Duration of a small write.'),
+  probeMs: field(nullable(Type.Number()), 'Duration of a test write, corrected for load.'),
+  slow: field(Type.Boolean(), 'It is much slower than the other devices of its class.'),
   components: integer('Number of components on it.'),
 });
 

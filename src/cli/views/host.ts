@@ -63,12 +63,12 @@ export function hostText(io: Io, host: HostReply): string {
     host.devices.map((device) => [
       device.name,
       device.class,
-      device.problem === null ? io.style('green', 'ok') : io.style('red', 'failed'),
+      healthText(io, device),
       device.problem === null ? roundSize(device.freeBytes) : '-',
       device.problem === null ? roundSize(device.totalBytes) : '-',
       device.components,
       device.latencyMs === null ? '-' : `${device.latencyMs.toFixed(1)} ms`,
-      device.problem ?? fullnessText(io, device.fill),
+      device.problem ?? deviceWarnings(io, device),
     ]),
   );
   return `${overview}\n${devices}`;
@@ -87,6 +87,20 @@ function linkRows(io: Io, host: HostReply): [string, string][] {
 function linkProblem({ quarantine = null, blackHoles = [] }: HostReply): string | null {
   if (quarantine !== null) return `quarantined: ${quarantine.reason}`;
   return blackHoles.length === 0 ? null : blackHoleText(blackHoles);
+}
+
+type Device = HostReply['devices'][number];
+
+function healthText(io: Io, { problem, slow }: Device): string {
+  if (problem !== null) return io.style('red', 'failed');
+  return slow ? io.style('yellow', 'slow') : io.style('green', 'ok');
+}
+
+function deviceWarnings(io: Io, { slow, probeMs, fill }: Device): string {
+  const text = `slower than its peers: a test write takes ${Math.round(probeMs ?? 0)} ms`;
+  return [slow ? io.style('yellow', text) : '', fullnessText(io, fill)]
+    .filter((one) => one !== '')
+    .join('; ');
 }
 
 function capabilityRows({ capabilities }: HostReply): [string, string][] {
@@ -134,9 +148,12 @@ function problemText(io: Io, host: HostReply): string {
   if (link !== null) return io.style('red', link);
   const failed = host.devices.find(({ problem }) => problem !== null);
   if (failed !== undefined) return io.style('red', `device ${failed.name}: ${failed.problem}`);
+  const slowDevices = host.devices.flatMap(({ name, slow }) =>
+    slow ? io.style('yellow', `device ${name} is slow`) : [],
+  );
   const emulates = host.capabilities?.fallbackReason !== undefined;
   const slow = emulates ? io.style('yellow', 'no KVM: guests are emulated') : '';
-  return [fullnessText(io, host.diskFill, 'storage '), slow]
+  return [...slowDevices, fullnessText(io, host.diskFill, 'storage '), slow]
     .filter((text) => text !== '')
     .join('; ');
 }

@@ -14,7 +14,12 @@ export function hostWarnings({
     // What a host reported before it went down is out of date.
     isDown(host)
       ? [down(host, answeredBy)]
-      : [...partitioned(host, answeredBy), ...devices(host), ...emulating(host)],
+      : [
+          ...partitioned(host, answeredBy),
+          ...devices(host),
+          ...slowDevices(host),
+          ...emulating(host),
+        ],
   );
   if (master !== null) return warnings;
   const text = 'No HA master is elected, so no VM is restarted';
@@ -64,6 +69,16 @@ function devices(host: HostInfo): Warning[] {
     const fix = 'Add a device with `holdfast host add-device`, or remove VMs.';
     return [{ code: 'device-full', text, fix }];
   });
+}
+
+function slowDevices({ name, devices }: HostInfo): Warning[] {
+  return devices
+    .filter(({ slow }) => slow)
+    .map((device) => ({
+      code: 'device-slow',
+      text: `Device ${device.name} of ${name} is much slower than its peers: a test write takes ${Math.round(device.probeMs ?? 0)} ms`,
+      fix: `Check or replace it; \`holdfast host show ${name}\` shows how many components it still has.`,
+    }));
 }
 
 function emulating({ name, capabilities }: HostInfo): Warning[] {

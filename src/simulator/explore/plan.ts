@@ -24,6 +24,7 @@ import { withLongTimes } from './draw-long-times.ts';
 import { drawPolicyChanges, possibleFailures } from './draw-policies.ts';
 import { drawHostRemovals, drawRemovals } from './draw-removals.ts';
 import { drawExports } from './draw-services.ts';
+import { drawSlowDevices } from './draw-slow-devices.ts';
 import {
   drawFaultPoints,
   drawFaultPointsAt,
@@ -60,8 +61,9 @@ export function planOf(seed: number): Plan {
   const names = { hosts: cluster.hosts, vms: vms.map((vm) => vm.name), durationMs };
   const stage = { ...names, networks: cluster.networks };
   const hangs = drawHangs(random.stream('hangs'), vms, durationMs);
+  const slow = drawSlowDevices(random.stream('slow devices'), cluster.hosts, durationMs);
   const images = drawImages(random.stream('images'), cluster.hosts, durationMs);
-  const options = { ...cluster.options, ...hangs.options, ...images.options };
+  const options = { ...cluster.options, ...hangs.options, ...images.options, ...slow.options };
   const rot = drawRot(random.stream('rot'), vmsOnObjects, durationMs);
   const policies = drawPolicyChanges(
     random.stream('policies'),
@@ -81,6 +83,7 @@ export function planOf(seed: number): Plan {
     ...rot,
     ...hangs.steps,
     ...images.steps,
+    ...slow.steps,
     ...policies,
     ...removals,
     ...services,

@@ -65,6 +65,10 @@ export interface DeviceView {
   readonly fill: 'ok' | 'nearFull' | 'full';
   /** Recent average of a small write plus its sync; null: there was none. */
   readonly latencyMs: number | null;
+  /** What a test write takes, corrected for load; null: unknown. */
+  readonly probeMs: number | null;
+  /** The device is much slower than its peers. */
+  readonly slow: boolean;
   /** Number of components on the device, by the directory. */
   readonly components: number;
 }

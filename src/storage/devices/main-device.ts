@@ -6,11 +6,15 @@
 import type { Clock, Timer } from '../../ports/clock.ts';
 import type { LocalDisk } from '../../ports/disk.ts';
 import type { Journal } from '../journal/journal.ts';
+import type { DeviceLoad } from './measured-disk.ts';
 import { maxProbeIntervals, probeDevice, probeIntervalMs } from './pooled-device.ts';
+import { ProbeTimer } from './probe-timer.ts';
 
 export interface MainDeviceWatch {
   /** Why the device takes no writes, or null. What can still be read there is read all the same. */
   writeProblem(): string | null;
+  /** See `ProbeTimer.durationMs`. */
+  probeMs(): number | null;
   start(): void;
   stop(): void;
 }
@@ -18,12 +22,14 @@ export interface MainDeviceWatch {
 export function watchMainDevice(options: {
   readonly clock: Clock;
   readonly disk: LocalDisk;
+  readonly load: () => DeviceLoad;
   /** If the journal is null or has failed, nothing is written to the device any more before the next start. */
   readonly journal: Journal | null;
   /** `problem` is null when the device works again. */
   readonly onChange: (problem: string | null) => void;
 }): MainDeviceWatch {
   const { clock, disk, journal } = options;
+  const probes = new ProbeTimer(clock, options.load);
   let timer: Timer | null = null;
   let problem: string | null = null;
   /** How many intervals have passed since the present probe began; null: no probe is in flight. */
@@ -46,7 +52,7 @@ export function watchMainDevice(options: {
     waited = 0;
     journal
       .assertExists()
-      .then(() => probeDevice(disk).catch(() => probeDevice(disk))) // a single error does not mean that the device has failed
+      .then(() => probes.time(() => probeDevice(disk)).catch(() => probeDevice(disk))) // one error is not a failure
       .then(
         () => setProblem(null),
         (error: unknown) => setProblem(error instanceof Error ? error.message : String(error)),
@@ -58,6 +64,7 @@ export function watchMainDevice(options: {
 
   return {
     writeProblem: () => problem,
+    probeMs: () => probes.durationMs(),
     start: poll,
     stop: () => timer?.cancel(),
   };

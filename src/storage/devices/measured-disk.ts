@@ -1,5 +1,5 @@
-// Wraps a device to observe two things: the latency of a small write plus its sync, and which operations fail. Nothing
-// is written only to be measured; one write is timed at a time.
+// Wraps a device to observe the latency of a small write plus its sync, the load, and which operations fail. Nothing is
+// written only to be measured; one write is timed at a time.
 
 import { LinkedList, type ListNode } from '../../model/linked-list.ts';
 import type { Clock } from '../../ports/clock.ts';
@@ -7,7 +7,15 @@ import type { DiskError, DiskFile, LocalDisk } from '../../ports/disk.ts';
 
 type Done = (error: DiskError | null) => void;
 
+export interface DeviceLoad {
+  /** Reads, writes, discards and syncs in flight. */
+  readonly calls: number;
+  /** Since the device was opened. */
+  readonly writtenBytes: number;
+}
+
 export interface MeasuredDisk extends LocalDisk {
+  load(): DeviceLoad;
   /** Moving average of a small write plus its sync; null: nothing was made durable yet. */
   latencyMs(): number | null;
   /** How long the oldest unfinished sync has been under way; 0: there is none. */
@@ -38,6 +46,8 @@ class Watch {
   readonly syncing = new LinkedList<Syncing>();
   /** A write is being timed. */
   isTiming = false;
+  calls = 0;
+  writtenBytes = 0;
   readonly clock: Clock;
   readonly onError: (error: DiskError) => void;
 
@@ -47,7 +57,9 @@ class Watch {
   }
 
   reporting(done: Done): Done {
+    this.calls += 1;
     return (error) => {
+      this.calls -= 1;
       if (error !== null) this.onError(error);
       done(error);
     };
@@ -92,6 +104,7 @@ export function measured(
     rename: (from, to) => watch.attempt(disk.rename(from, to)),
     space: () => disk.space(),
     completedWrites: () => disk.completedWrites(),
+    load: () => ({ calls: watch.calls, writtenBytes: watch.writtenBytes }),
     latencyMs() {
       const { valueMs: syncMs } = watch.syncs;
       return syncMs === null ? null : syncMs + (watch.writes.valueMs ?? 0);
@@ -122,14 +135,16 @@ class MeasuredFile implements DiskFile {
 
   write(offset: number, chunks: readonly Uint8Array[], done: Done): void {
     const watch = this.#watch;
-    if (watch.isTiming) return this.#file.write(offset, chunks, watch.reporting(done));
+    const reported = watch.reporting(done);
+    const bytes = lengthOf(chunks);
+    watch.writtenBytes += bytes;
+    if (watch.isTiming) return this.#file.write(offset, chunks, reported);
     watch.isTiming = true;
     const startedAtMs = watch.clock.now();
     this.#file.write(offset, chunks, (error) => {
       watch.isTiming = false;
-      if (error !== null) watch.onError(error);
-      else if (isSmall(chunks)) watch.writes.add(watch.clock.now() - startedAtMs);
-      done(error);
+      if (error === null && bytes <= smallBytes) watch.writes.add(watch.clock.now() - startedAtMs);
+      reported(error);
     });
   }
 
@@ -140,12 +155,12 @@ class MeasuredFile implements DiskFile {
   sync(done: Done): void {
     const watch = this.#watch;
     const sync: Syncing = { sinceMs: watch.clock.now(), previous: null, next: null };
+    const reported = watch.reporting(done);
     watch.syncing.add(sync);
     this.#file.sync((error) => {
       watch.syncing.remove(sync);
-      if (error !== null) watch.onError(error);
-      else watch.syncs.add(watch.clock.now() - sync.sinceMs);
-      done(error);
+      if (error === null) watch.syncs.add(watch.clock.now() - sync.sinceMs);
+      reported(error);
     });
   }
 
@@ -166,8 +181,8 @@ class MeasuredFile implements DiskFile {
   }
 }
 
-function isSmall(chunks: readonly Uint8Array[]): boolean {
+function lengthOf(chunks: readonly Uint8Array[]): number {
   let bytes = 0;
   for (const chunk of chunks) bytes += chunk.length;
-  return bytes <= smallBytes;
+  return bytes;
 }

@@ -101,6 +101,7 @@ export async function openPool(
   const mainDevice = watchMainDevice({
     clock,
     disk: options.disk,
+    load: disk.load,
     journal: opened,
     onChange(problem) {
       const isBack = problem === null;
@@ -121,6 +122,7 @@ export async function openPool(
       id: () => opened?.superblock.state.store ?? null,
       problem: () => storeFailure(journal)?.message ?? null,
       writeProblem: mainDevice.writeProblem,
+      probeMs: mainDevice.probeMs,
     },
     ports: options.devices ?? [],
     thresholds: options.thresholds ?? defaultThresholds,

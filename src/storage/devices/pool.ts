@@ -68,6 +68,7 @@ export interface MainDevice {
   readonly problem: () => string | null;
   /** Why the device takes no writes, or null. */
   readonly writeProblem: () => string | null;
+  readonly probeMs: () => number | null;
 }
 
 export interface HostDevices extends DevicePool {
@@ -140,6 +141,7 @@ export async function openDevices(options: {
 
   function ofMain(): StoreReport {
     const latencyMs = main.disk.latencyMs();
+    const probeMs = main.probeMs();
     const space = currentSpace(main.disk);
     return {
       id: main.id(),
@@ -148,6 +150,7 @@ export async function openDevices(options: {
       ...(space.freeBytes < minFreeBytes ? { isFull: true } : {}),
       ...(main.class === defaultDeviceClass ? {} : { class: main.class }),
       ...(latencyMs === null ? {} : { latencyMs: rounded(latencyMs) }),
+      ...(probeMs === null ? {} : { probeMs: rounded(probeMs) }),
     };
   }
 

@@ -16,6 +16,7 @@ import { tryDevice } from '../../ports/disk-calls.ts';
 import type { StoreUsage } from '../placement/usage.ts';
 import { countLoss, type DeviceIdentity, readIdentity } from './identity.ts';
 import { type MeasuredDisk, measured } from './measured-disk.ts';
+import { ProbeTimer } from './probe-timer.ts';
 import type { DeviceReport } from './report.ts';
 import type { RollbackDetector } from './rollback-detector.ts';
 
@@ -53,6 +54,7 @@ export class PooledDevice {
   readonly #options: PooledDeviceOptions;
   #opened: OpenedDevice | null = null;
   #disk: MeasuredDisk | null = null;
+  #probeTimer: ProbeTimer | null = null;
   /** Ends the tracking of the device's generation. */
   #untrack: (() => void) | null = null;
   #timer: Timer | null = null;
@@ -87,6 +89,7 @@ export class PooledDevice {
   report(): DeviceReport {
     const { port, usage } = this.#options;
     const latencyMs = this.#disk?.latencyMs() ?? null;
+    const probeMs = this.#probeTimer?.durationMs() ?? null;
     const id = this.id ?? this.#configuredId();
     return {
       id,
@@ -95,6 +98,7 @@ export class PooledDevice {
       problem: this.problem,
       ...spaceOf(currentSpace(this.#disk), port.capacityBytes, usage(id)),
       ...(latencyMs === null ? {} : { latencyMs: rounded(latencyMs) }),
+      ...(probeMs === null ? {} : { probeMs: rounded(probeMs) }),
     };
   }
 
@@ -178,6 +182,7 @@ export class PooledDevice {
     const incarnation = `${disk.incarnation}/${identity.losses}`;
     this.#opened = opened;
     this.#disk = measured(disk, this.#options.clock, (error) => this.#onError(error), incarnation);
+    this.#probeTimer = new ProbeTimer(this.#options.clock, this.#disk.load);
     this.id = identity.device;
     this.isAway = false;
     this.components.clear();
@@ -202,11 +207,19 @@ export class PooledDevice {
       const { device } = await readIdentity(disk);
       // If the device hangs, its identity may come out of the machine's memory, so a durable write is tried, too.
       if (disk.syncingMs() >= probeIntervalMs) await probeDevice(this.#opened?.disk ?? disk);
-      if (device === this.id || this.#disk !== disk) return;
+      if (this.#disk !== disk) return;
+      if (device === this.id) return this.#timeProbe();
       this.#markFailed(`device ${device} is in its place`);
     } catch (error) {
       if (this.#disk === disk) this.#markFailed(this.#reasonOf(error));
     }
+  }
+
+  /** Only measures. Whether the device has failed is decided when an operation of a component fails. */
+  #timeProbe(): void {
+    const disk = this.#opened?.disk;
+    if (disk === undefined || this.#stopped || this.#probeTimer?.isRunning !== false) return;
+    this.#probeTimer.time(() => probeDevice(disk)).catch(() => undefined);
   }
 
   #onError(error: DiskError): void {
@@ -233,6 +246,7 @@ export class PooledDevice {
 
   #release(opened = this.#opened): void {
     this.#disk = null;
+    this.#probeTimer = null;
     this.#untrack?.();
     this.#untrack = null;
     this.#opened = null;

@@ -19,6 +19,11 @@ export interface DeviceReport {
   readonly name?: string;
   /** Recent average of a small write plus its sync; absent: there was none. */
   readonly latencyMs?: number;
+  /** What a probe takes, corrected for load; absent: none has succeeded yet, or the host runs an older release. */
+  readonly probeMs?: number;
+  /** The device is much slower than its peers. `avoid`: it is the last choice for new replicas. `evacuate`: it has been
+   * slow for so long that its replicas move, too. Absent: it is not slow. */
+  readonly slow?: 'avoid' | 'evacuate';
 }
 
 /** The main device, which holds the registers, and the others. */

@@ -88,6 +88,8 @@ export class HostViews {
       freeBytes: device.freeBytes,
       fill: fullnessOf(device, report.thresholds),
       latencyMs: device.latencyMs ?? null,
+      probeMs: device.probeMs ?? null,
+      slow: device.slow !== undefined,
       components: this.#usage.of(device.id).components,
     };
   }
@@ -101,7 +103,8 @@ export class HostViews {
       const { id, problem } = device;
       if (id === null || problem !== null) return [];
       const what = { store: id, name: nameOf(device), class: classOf(device), fullAtPercent };
-      return [{ ...what, ...this.#usage.of(id), ...spaceOn(device) }];
+      const avoided = device.slow === undefined ? {} : { isAvoided: true };
+      return [{ ...what, ...avoided, ...this.#usage.of(id), ...spaceOn(device) }];
     });
     const what = { host, kind, site, store: store.id, fullAtPercent };
     return { ...what, ...this.#usage.of(store.id), ...spaceOn(store), devices };

@@ -58,7 +58,13 @@ export function placeObject(
   const others = hosts.filter(({ host }) => !data.some((one) => one.host === host));
   return placedOn(
     data,
-    roundRobin(needed - data.length, others, data, [rank, fullness, voteCount, lessFree]),
+    roundRobin(needed - data.length, others, data, [
+      rank,
+      fullness,
+      avoidedVoter,
+      voteCount,
+      lessFree,
+    ]),
   );
 }
 
@@ -87,7 +93,13 @@ export function placeAnother(
   const present = hosts.filter(({ host }) => taken.has(host));
   if (replicaBytes === null) {
     const notPreferred = ({ host }: PlacementHost) => Number(!preferred.has(host));
-    const [best] = roundRobin(1, others, present, [fullness, notPreferred, voteCount, lessFree]);
+    const [best] = roundRobin(1, others, present, [
+      fullness,
+      notPreferred,
+      avoidedVoter,
+      voteCount,
+      lessFree,
+    ]);
     if (best !== undefined) return { host: best.host, store: best.store, stores: [] };
     throw new HoldfastError('no-capacity', 'no other host is reachable that could be a voter');
   }
@@ -170,6 +182,9 @@ const fullness: Measure<PlacementHost> = (host) => {
   const { freeBytes, totalBytes = 0, fullAtPercent = limits.fullAtPercent } = host;
   return Number(freeBytes < totalBytes * (1 - fullAtPercent / 100));
 };
+/** Votes are kept on the main device. */
+const avoidedVoter: Measure<PlacementHost> = ({ store, devices = [] }) =>
+  Number(devices.some((device) => device.store === store && device.isAvoided === true));
 const voteCount: Measure<PlacementHost> = ({ votes = 0 }) => votes;
 const avoided: Measure<Offer> = ({ isAvoided }) => Number(isAvoided);
 const secondChoice: Measure<Offer> = ({ isSecondChoice }) => (isSecondChoice ? 1 : 0);

@@ -20,13 +20,15 @@ import {
   placeAnother,
   placeObject,
 } from '../placement/placement.ts';
-import { type Sites, sitesFor } from '../placement/sites.ts';
-import { hostsOfOthers, type LayoutStep, layoutStep } from './layout-step.ts';
+import { sitesFor } from '../placement/sites.ts';
+import { type Evacuation, type EvacuationView, isEvacuated, planEvacuation } from './evacuation.ts';
+import { canEvacuate, hostsOfOthers, type LayoutStep, layoutStep } from './layout-step.ts';
 import { RemoteComponents, type RemoteComponentsOptions } from './remote-components.ts';
 import type { Target } from './targets.ts';
 
 export type LayoutAction =
-  | LayoutStep
+  | Exclude<LayoutStep, { readonly kind: 'evacuate' }>
+  | { readonly kind: 'evacuate'; readonly plan: Evacuation }
   /** Remove a target layout from the record that was aborted while the record was unreachable. */
   | { readonly kind: 'dropAborted'; readonly next: Blueprint };
 
@@ -35,6 +37,8 @@ export interface LayoutChange {
   step(record: DiskRecord): LayoutAction | null;
   /** Runs what `step` has just returned. */
   apply(record: DiskRecord, action: LayoutAction): Promise<void>;
+  /** Whether a replica of the disk is on a device that it should leave. */
+  hasSlowReplica(record: DiskRecord): boolean;
   /** Whether the component's device rejected the last resync, as far as this host knows. */
   wasRefused(record: DiskRecord, component: Component): boolean;
   /** Creates a component and puts it in the place of one that is out of sync. False if the disk is not open here. */
@@ -43,12 +47,10 @@ export interface LayoutChange {
   probeReplicas(record: DiskRecord): void;
 }
 
-interface LayoutChangeOptions extends RemoteComponentsOptions {
+interface LayoutChangeOptions extends RemoteComponentsOptions, EvacuationView {
   readonly directory: Directory;
-  readonly placementHosts: () => PlacementHost[];
   readonly isAway: (component: Component) => boolean;
   readonly isLost: (component: Component) => boolean;
-  readonly sites: Sites;
 }
 
 export function createLayoutChange(options: LayoutChangeOptions): LayoutChange {
@@ -76,8 +78,17 @@ class LayoutChanger implements LayoutChange {
     if (next === undefined && isFilling) return null;
     if (next !== undefined && !isFilling) return { kind: 'dropAborted', next };
     const sites = sitesFor(record, this.options.sites);
-    const step = layoutStep(record, { self: peer.self, isAway, isLost, sites });
-    return step?.kind === 'spread' && !this.wouldSpread(record) ? null : step;
+    const isSlow = (component: Component) => isEvacuated(this.options, component);
+    const view = { self: peer.self, isAway, isLost, isSlow, sites };
+    const step = layoutStep(record, view);
+    if (step?.kind !== 'spread' && step?.kind !== 'evacuate') return step;
+    if (step.kind === 'spread' && this.wouldSpread(record)) return step;
+    const plan = canEvacuate(record, view) ? planEvacuation(this.options, record) : null;
+    return plan === null ? null : { kind: 'evacuate', plan };
+  }
+
+  hasSlowReplica({ blueprint: current }: DiskRecord): boolean {
+    return components(current).some((component) => isEvacuated(this.options, component));
   }
 
   async apply(record: DiskRecord, action: LayoutAction): Promise<void> {
@@ -85,14 +96,18 @@ class LayoutChanger implements LayoutChange {
     if (disk === null) return;
     switch (action.kind) {
       case 'restripe':
-        return this.restripe(record, disk);
+        return this.restripe(record, disk, this.options.placementHosts());
       case 'abortTarget':
         return disk.abortLayoutChange(action.next, 'the policy has changed');
       case 'dropAborted':
         return disk.abortLayoutChange(action.next, 'no host is copying to the new layout');
       case 'addMirror':
       case 'spread':
-        return this.addMirror(record, disk);
+        return this.addMirror(record, disk, this.placeMirror(record));
+      case 'evacuate':
+        return action.plan.by === 'mirror'
+          ? this.addMirror(record, disk, action.plan.to)
+          : this.restripe(record, disk, action.plan.hosts);
       case 'removeMirror':
         // A remaining mirror may have failed unnoticed, and then another step comes first.
         if (!(await disk.probeReplicas())) {
@@ -148,24 +163,32 @@ class LayoutChanger implements LayoutChange {
     const used = hostsOfOthers(current);
     const sizeBytes = model.stripes.reduce((sum, one) => sum + one.sizeBytes, 0);
     const needs = { ...policy, stripes: model.stripes.length };
-    return { model, ...placeAnother(this.options.placementHosts(), used, sizeBytes, needs) };
+    return placeAnother(this.options.placementHosts(), used, sizeBytes, needs);
   }
 
-  /** Whether another mirror would be placed at a better site. That site may have no capacity. */
+  /** Whether another mirror would be placed at a better site. That site may have no capacity, or only on slow
+   * devices. */
   private wouldSpread(record: DiskRecord): boolean {
     try {
-      const { host } = this.placeMirror(record);
+      const { host, stores } = this.placeMirror(record);
+      if (stores.some((store) => this.options.deviceOf({ host, store })?.slow !== undefined)) {
+        return false;
+      }
       return this.options.sites.isBetter(host, [...hostsOfOthers(record.blueprint)]);
     } catch {
       return false;
     }
   }
 
-  private async addMirror(record: DiskRecord, disk: OpenDisk): Promise<void> {
-    const { model, host, store, stores } = this.placeMirror(record);
+  private async addMirror(
+    record: DiskRecord,
+    disk: OpenDisk,
+    { host, store, stores }: ReturnType<typeof placeAnother>,
+  ): Promise<void> {
+    const model = record.blueprint.mirrors[0]?.stripes ?? [];
     const mirror = record.blueprint.mirrors.length;
     const suffix = disk.newSuffix();
-    const stripes = model.stripes.map((one, stripe) => ({
+    const stripes = model.map((one, stripe) => ({
       id: componentId(`${record.id}.m${mirror}.s${stripe}.${suffix}`),
       host,
       store: stores[stripe] ?? store,
@@ -174,10 +197,14 @@ class LayoutChanger implements LayoutChange {
     await this.remote.createAndCommit(record, stripes, () => disk.addMirror(stripes));
   }
 
-  private async restripe(record: DiskRecord, disk: OpenDisk): Promise<void> {
+  private async restripe(
+    record: DiskRecord,
+    disk: OpenDisk,
+    hosts: readonly PlacementHost[],
+  ): Promise<void> {
     const { policy, sizeBytes } = record;
     const currentHosts = new Set(components(record.blueprint).map(({ host }) => host));
-    const placed = placeObject(policy, sizeBytes, this.options.placementHosts(), [...currentHosts]);
+    const placed = placeObject(policy, sizeBytes, hosts, [...currentHosts]);
     const layout = blueprint(record.id, policy, sizeBytes, placed.dataHosts);
     const suffix = disk.newSuffix();
     const next: Blueprint = {

@@ -20,6 +20,8 @@ export type LayoutStep =
   | { readonly kind: 'addMirror' }
   /** Add one at a site with fewer of them, so that another one can go. */
   | { readonly kind: 'spread' }
+  /** Copy a mirror on a slow device to a faster one, if there is any. */
+  | { readonly kind: 'evacuate' }
   | { readonly kind: 'removeMirror'; readonly gone: ReadonlySet<ComponentId> };
 
 export interface LayoutView {
@@ -28,6 +30,8 @@ export interface LayoutView {
   readonly isAway: (component: Component) => boolean;
   /** The component's host or device does not come back. It is rebuilt, unless it is still in sync. */
   readonly isLost: (component: Component) => boolean;
+  /** The component's device has been slower than its peers for long. */
+  readonly isSlow: (component: Component) => boolean;
   readonly sites: Sites;
 }
 
@@ -43,7 +47,8 @@ export function layoutStep(record: DiskRecord, view: LayoutView): LayoutStep | n
   );
   const isScattered = scattered.length > 0 && !isMoving;
   if (spare < 0 || (spare === 0 && isScattered)) return { kind: 'addMirror' };
-  if (spare === 0) return canSpread(record, view) ? { kind: 'spread' } : null;
+  if (spare === 0 && canSpread(record, view)) return { kind: 'spread' };
+  if (spare === 0) return canEvacuate(record, view) ? { kind: 'evacuate' } : null;
   const gone = leastWanted(record, view);
   return gone === null ? null : { kind: 'removeMirror', gone };
 }
@@ -53,6 +58,15 @@ function canSpread({ blueprint, inSync }: DiskRecord, { sites, isAway }: LayoutV
   return (
     sites.canSpread(blueprint.mirrors.map(hostOf), 'data') &&
     components(blueprint).every((one) => inSync.includes(one.id) && !isAway(one))
+  );
+}
+
+/** The slow replica itself need not be in sync: it may be so slow that it keeps timing out. */
+export function canEvacuate({ blueprint, inSync }: DiskRecord, view: LayoutView): boolean {
+  const all = components(blueprint);
+  return (
+    all.some(view.isSlow) &&
+    all.every((one) => view.isSlow(one) || (inSync.includes(one.id) && !view.isAway(one)))
   );
 }
 
@@ -102,12 +116,12 @@ function isWanted(next: Blueprint, policy: StoragePolicy): boolean {
 /**
  * Chooses the mirror to remove. One that spans several hosts goes once enough others are in sync; but a mirror that is
  * entirely lost goes before it, because it could not be rebuilt on these hosts. If none spans several hosts, one goes
- * without which each stripe has enough in-sync replicas. While a mirror is being built at a better site, only an
- * entirely lost one goes.
+ * without which each stripe has enough in-sync replicas. While a mirror is being built at a better site, or in
+ * place of a slow one, only an entirely lost one goes.
  */
 function leastWanted(
   { policy, blueprint, inSync }: DiskRecord,
-  { self, isAway, isLost, sites }: LayoutView,
+  { self, isAway, isLost, isSlow, sites }: LayoutView,
 ): ReadonlySet<ComponentId> | null {
   const isWhole = ({ stripes }: Blueprint['mirrors'][number]) =>
     stripes.every(({ id }) => inSync.includes(id));
@@ -116,8 +130,13 @@ function leastWanted(
   const lost = blueprint.mirrors.filter(({ stripes }) =>
     stripes.every((one) => !inSync.includes(one.id) && isLost(one)),
   );
+  const isOnSlow = ({ stripes }: Blueprint['mirrors'][number]) => stripes.some(isSlow);
+  const isEvacuating =
+    blueprint.mirrors.some(isOnSlow) &&
+    blueprint.mirrors.some((one) => !isWhole(one) && !isOnSlow(one) && !one.stripes.some(isAway));
   const able = () => {
-    if (whole <= replicasOf(policy) && blueprint.mirrors.some(isSpread)) return lost;
+    const isBuilding = isEvacuating || blueprint.mirrors.some(isSpread);
+    if (whole <= replicasOf(policy) && isBuilding) return lost;
     if (scattered.length === 0) return blueprint.mirrors.filter(isSpare);
     if (lost.length > 0) return lost;
     return scattered.filter((one) => whole - Number(isWhole(one)) >= replicasOf(policy));
@@ -151,6 +170,7 @@ function leastWanted(
       Number(isBesideAnother(one)),
       Number(one.stripes.some(isAway)),
       Number(!isWhole(one)),
+      Number(isOnSlow(one)),
       atSameSite(host),
       Number(host !== self),
       blueprint.mirrors.indexOf(one),

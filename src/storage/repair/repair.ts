@@ -165,6 +165,7 @@ class RepairScheduler implements RepairStatus {
       if (record === null) continue;
       const all = components(record.blueprint);
       if (all.some((one) => keepsFailing(options, record, one))) this.pending.add(object);
+      if (options.layoutChange.hasSlowReplica(record)) this.pending.add(object);
       // An idle disk does not notice that a replica is unreachable, and would keep it in the in-sync set.
       const isUnreachable = ({ id, host, store }: Component) =>
         record.inSync.includes(id) && !options.isStoreReachable(host, store);

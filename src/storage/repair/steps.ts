@@ -4,7 +4,7 @@ import type { EventType } from '../../model/events.ts';
 import type { VmId } from '../../model/ids.ts';
 import type { Component, DiskRecord, NamespaceRecord, Voter } from '../../model/record.ts';
 import type { Log } from '../../ports/log.ts';
-import type { LayoutChange } from './layout-change.ts';
+import type { LayoutAction, LayoutChange } from './layout-change.ts';
 import type { RepairStep } from './plan.ts';
 import type { PolicyChange } from './policy-change.ts';
 import {
@@ -39,7 +39,7 @@ export function runStep(
     case 'followDisks':
       return context.policyChange.follow(vm);
     case 'changeLayout':
-      return context.layoutChange.apply(step.disk, step.action);
+      return changeLayout(context, step.disk, vm, step.action);
     case 'rebuild':
       return rebuild(context, step.disk, vm, step.lost);
     case 'replaceVoter':
@@ -54,6 +54,23 @@ export function runStep(
 /** The object's name for users: `web` or `web/disk0`. */
 export function objectName(record: RepairableRecord, vm: NamespaceRecord): string {
   return record.kind === 'disk' ? `${vm.name}/${record.name}` : vm.name;
+}
+
+async function changeLayout(
+  context: StepContext,
+  record: DiskRecord,
+  vm: NamespaceRecord,
+  action: LayoutAction,
+): Promise<void> {
+  await context.layoutChange.apply(record, action);
+  if (action.kind !== 'evacuate') return;
+  const { plan } = action;
+  const to = plan.by === 'mirror' ? plan.to.host : 'another device';
+  context.emit(
+    'storage.evacuating',
+    `Moving a replica of ${objectName(record, vm)} from a slow device of ${plan.from} to ${to}`,
+    vm,
+  );
 }
 
 async function rebuild(
