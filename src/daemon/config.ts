@@ -213,8 +213,8 @@ function interpret(settings: ConfigSettings, file: string, complain: Complain): 
     complain(['devices'], 'a witness holds no data, so it cannot have devices');
   }
   const cpus = settings.capacity?.cpus ?? null;
-  if (cpus !== null && cpus > limits.maxCpus) {
-    mismatch(['capacity', 'cpus'], `at most ${limits.maxCpus} CPUs`, cpus);
+  if (cpus !== null && cpus > limits.maxHostCpus) {
+    mismatch(['capacity', 'cpus'], `at most ${limits.maxHostCpus} CPUs`, cpus);
   }
   const nearFullAtPercent = settings.capacity?.nearFullAtPercent ?? limits.nearFullAtPercent;
   const fullAtPercent = settings.capacity?.fullAtPercent ?? limits.fullAtPercent;

@@ -88,7 +88,9 @@ export const limits = {
   minDiskBytes: 1024 * 1024,
   minMemoryBytes: 16 * 1024 * 1024,
   maxMemoryBytes: 16 * 2 ** 40,
-  maxCpus: 512,
+  /** Of a VM: the most that QEMU's machine type `pc-q35-7.2` takes. */
+  maxCpus: 288,
+  maxHostCpus: 512,
   maxDisks: 16,
   /** Path of a disk on storage that all hosts see. */
   maxPathLength: 1024,
