@@ -61,6 +61,7 @@ const exampleInputs: Readonly<Record<string, object>> = {
   'POST /v1/vms/:vm/boot': { boot: 'disk' },
   'POST /v1/vms/:vm/required': { disk: 'disk1', required: false },
   'POST /v1/vms/:vm/cdrom': { ejected: true },
+  'POST /v1/vms/:vm/recover': { name: 'web2', acceptDataLoss: true },
   'GET /v1/vms/:vm/logs': { lines: '20' },
   'POST /v1/vms/:vm/console/input': { data: 'bHMK' },
   'POST /v1/vms/:vm/disks/:disk/policy': { policy: 'mirror-3' },

@@ -24,6 +24,7 @@ import type { HardwareRequest } from './vm/hardware.ts';
 import type { VmImport } from './vm/import.ts';
 import type { VmInfo } from './vm/info.ts';
 import type { NicChanges, NicRequest } from './vm/nics.ts';
+import type { VmRecoverer } from './vm/recover.ts';
 
 export type { VmInfo };
 
@@ -182,7 +183,7 @@ export interface Policies {
   resolve(key: string, policy: string | StoragePolicy | undefined): Promise<StoragePolicy>;
 }
 
-export interface Manager {
+export interface Manager extends VmRecoverer {
   readonly policies: Policies;
   readonly upgrade: Upgrade;
   readonly consoles: Consoles;

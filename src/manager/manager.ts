@@ -30,6 +30,7 @@ import { assertAccessible, createInUseChecks } from './vm/in-use.ts';
 import { createVmMetadata } from './vm/metadata.ts';
 import { VmPower } from './vm/power.ts';
 import { servePowerRequests } from './vm/power-server.ts';
+import { createVmRecoverer } from './vm/recover.ts';
 import { assertObjectDisk } from './vm/spec.ts';
 import { createVmViews } from './vm/views.ts';
 
@@ -173,6 +174,7 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
     object,
     createVm: async (request) => again(await create(request)),
     importVm: (request) => imports.begin((fill) => create(request, fill)),
+    ...createVmRecoverer({ storage, views, imports, create }),
     changeVm: (nameOrId, change) => after(nameOrId, (view) => changes.change(view, change)),
     rebootVm: (nameOrId) => after(nameOrId, (view) => control(view, 'reboot')),
     resetVm: (nameOrId) => after(nameOrId, (view) => control(view, 'reset')),

@@ -18,6 +18,8 @@ import { decodeEntries, encodeEntries } from './directory/messages.ts';
 import { assertSupported } from './directory/needs.ts';
 import { type Floor, floorOf } from './journal/floor.ts';
 import { changedSpec } from './objects/spec-change.ts';
+import { createSalvage } from './salvage/salvage.ts';
+import { serveSalvage } from './salvage/server.ts';
 import { assembleStore, type StoreOptions, type StoreParts } from './wiring.ts';
 
 interface Lifecycle {
@@ -36,6 +38,7 @@ export interface Store extends Storage, Floor, Lifecycle {
 
 export async function createStore(options: StoreOptions): Promise<Store> {
   const parts = await assembleStore(options);
+  serveSalvage(parts.peer, parts.devices);
   return {
     failure: () => storeFailure(parts.journal),
     ...floorOf(parts.journal),
@@ -45,6 +48,7 @@ export async function createStore(options: StoreOptions): Promise<Store> {
     ...accessApi(parts),
     ...disksApi(parts),
     ...inventoryApi(parts),
+    ...createSalvage({ ...parts, openDisk: parts.disks.openDisk }),
     redundancy: (vm) => parts.vmViews.redundancy(requireVm(parts.directory, vm, parts.self)),
     ...lifecycle(parts),
   };

@@ -13,6 +13,7 @@ import { addDiskRoutes } from './disk-routes.ts';
 import { addEventRoute, createEventStreams } from './event-stream.ts';
 import { addImportRoutes } from './import-routes.ts';
 import { listenPrivately } from './listen.ts';
+import { addRecoverRoutes } from './recover-routes.ts';
 import { addStorageRoutes } from './storage-routes.ts';
 import { addVmRoutes } from './vm-routes.ts';
 
@@ -73,6 +74,7 @@ export function addRoutes(
   addClusterRoutes(app, manager);
   addHostRoutes(app, manager, hostCommands);
   addVmRoutes(app, manager);
+  addRecoverRoutes(app, manager);
   const imports = addImportRoutes(app, manager);
   const consoles = addConsoleRoutes(app, manager);
   const disks = addDiskRoutes(app, manager);

@@ -13,6 +13,7 @@ import { addConsoleCommands } from './console.ts';
 import { assertUnused } from './existing-disks.ts';
 import { metadataCommands } from './metadata.ts';
 import { addCreate } from './vm-create.ts';
+import { addRecover } from './vm-recover.ts';
 import { addSet } from './vm-set.ts';
 
 export function vmCommands(open: OpenSession): Command {
@@ -99,6 +100,7 @@ export function vmCommands(open: OpenSession): Command {
       const rest = kept.length === 0 ? '' : ` Not deleted: ${kept.join(', ')}.`;
       session.print({ removed: name }, () => `Removed VM ${info.name}.${rest}\n`);
     });
+  addRecover(vm, open);
   return vm;
 }
 

@@ -8,6 +8,7 @@ import type { StorageInventory } from './inventory.ts';
 import type { StorageLocks } from './locks.ts';
 import type { StorageMetadata } from './metadata.ts';
 import type { StorageRedundancy } from './redundancy.ts';
+import type { StorageSalvage } from './salvage.ts';
 
 export type * from './access.ts';
 export type * from './catalog.ts';
@@ -16,6 +17,7 @@ export type * from './inventory.ts';
 export type * from './locks.ts';
 export type * from './metadata.ts';
 export type * from './redundancy.ts';
+export type * from './salvage.ts';
 
 export interface Storage
   extends StorageCatalog,
@@ -23,5 +25,6 @@ export interface Storage
     StorageLocks,
     StorageAccess,
     StorageDisks,
+    StorageSalvage,
     StorageInventory,
     StorageRedundancy {}

@@ -1,0 +1,43 @@
+// Routes that show what is left of an inaccessible VM, and make a new VM from it.
+
+import type { Manager } from '../../manager/api.ts';
+import {
+  type RecoveredVmReply,
+  RecoveredVmSchema,
+  RecoveryRequestSchema,
+  type SurvivorsReply,
+  VmSurvivorsSchema,
+} from '../schema/recover.ts';
+import { VmParamsSchema as params } from '../schema/vm-request.ts';
+import type { App } from './app.ts';
+
+export function addRecoverRoutes(app: App, manager: Manager): void {
+  app.get(
+    '/v1/vms/:vm/survivors',
+    {
+      schema: {
+        summary: "List what survives of a VM's disks.",
+        params,
+        returns: VmSurvivorsSchema,
+      },
+    },
+    (request): Promise<SurvivorsReply> => manager.survivors(request.params.vm),
+  );
+  app.post(
+    '/v1/vms/:vm/recover',
+    {
+      schema: {
+        summary: 'Create a new VM from what survives of an inaccessible one (status 201).',
+        details:
+          'The original and its components are not changed. The reply comes when all data is copied.',
+        params,
+        body: RecoveryRequestSchema,
+        returns: RecoveredVmSchema,
+      },
+    },
+    async (request, reply): Promise<RecoveredVmReply> => {
+      reply.code(201);
+      return manager.recoverVm(request.params.vm, request.body);
+    },
+  );
+}

@@ -1,0 +1,125 @@
+// Recovers a VM that has lost more hosts than its policy tolerates, as a new VM: same definition, new id, and disks that
+// are copies of the surviving components. The original is only read. Nothing overrides its quorum, so it stays valid if
+// its hosts come back, and the new VM is an ordinary import, which leaves nothing if it fails.
+
+import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import type { VmId } from '../../model/ids.ts';
+import { cdromOf, objectDisks, pathDisks, rulesOf, type VmSpec } from '../../model/vm/vm.ts';
+import type { SalvagedDisk, Storage, SurvivingDisk, VmView } from '../../storage/api/storage.ts';
+import type { VmInfo, VmRequest } from '../api.ts';
+import type { CreateVm } from './create.ts';
+import type { VmImports } from './import.ts';
+import type { VmViews } from './views.ts';
+
+/** What is left of a VM. */
+export interface VmSurvivors {
+  readonly vm: VmId;
+  readonly name: string;
+  /** Why the VM cannot be recovered, or needs no recovery; null: it can be. */
+  readonly refusal: string | null;
+  readonly disks: readonly SurvivingDisk[];
+  /** Disks on shared storage, which the new VM does not get: the original may still use them. */
+  readonly omittedPaths: readonly string[];
+}
+
+export interface RecoveryRequest {
+  /** Of the new VM. */
+  readonly name: string;
+  readonly acceptDataLoss: boolean;
+  /** Absent: each disk keeps its policy. */
+  readonly policy?: VmRequest['policy'];
+}
+
+export interface RecoveredVm {
+  readonly vm: VmInfo;
+  /** By their names in the original. */
+  readonly disks: readonly SalvagedDisk[];
+}
+
+export interface VmRecoverer {
+  survivors(nameOrId: string): Promise<VmSurvivors>;
+  /** Rejects with `conflict` if `survivors` has a refusal, and with `bad-request` without consent. */
+  recoverVm(nameOrId: string, request: RecoveryRequest): Promise<RecoveredVm>;
+}
+
+export function createVmRecoverer(options: {
+  readonly storage: Storage;
+  readonly views: Pick<VmViews, 'find' | 'again'>;
+  readonly imports: VmImports;
+  readonly create: CreateVm;
+}): VmRecoverer {
+  const { storage, views, imports, create } = options;
+
+  function refusalFor(view: VmView, disks: readonly SurvivingDisk[]): string | null {
+    const { vm, name, lifecycle, accessible } = view;
+    if (lifecycle !== 'ready') return `VM ${name} is being created or removed`;
+    if (accessible.accessible && storage.objects(vm).every((one) => one.accessible.accessible)) {
+      return `VM ${name} is accessible and needs no recovery`;
+    }
+    if (disks.length === 0) return `VM ${name} has only disks on shared storage`;
+    if (disks.some(({ state }) => state !== 'lost')) return null;
+    return `No reachable host has any data of VM ${name}`;
+  }
+
+  async function survivors(nameOrId: string): Promise<VmSurvivors> {
+    await storage.caughtUp();
+    const { vm } = views.find(nameOrId);
+    const disks = await storage.surveyDisks(vm);
+    const view = views.find(vm);
+    const omittedPaths = pathDisks(view.spec.disks).map(({ path }) => path);
+    return { vm, name: view.name, refusal: refusalFor(view, disks), disks, omittedPaths };
+  }
+
+  async function recoverVm(nameOrId: string, wanted: RecoveryRequest): Promise<RecoveredVm> {
+    const { vm, name, refusal } = await survivors(nameOrId);
+    if (refusal !== null) throw new HoldfastError('conflict', refusal, { todo: '' });
+    if (!wanted.acceptDataLoss) {
+      const text = `acceptDataLoss: a recovered VM may lack writes that ${name} had flushed, so this must be true`;
+      throw new HoldfastError('bad-request', text, { todo: '' });
+    }
+    const request = requestLike(views.find(vm).spec, wanted);
+    const work = await imports.begin((fill) => create(request, fill));
+    let isOver = false;
+    let disks: readonly SalvagedDisk[] = [];
+    storage
+      .salvageDisks(vm, work.vm, () => isOver)
+      .then(
+        (salvaged) => {
+          disks = salvaged;
+          work.finish();
+        },
+        (error: unknown) => work.abort(asHoldfastError(error)),
+      );
+    await work.done.finally(() => {
+      isOver = true;
+    });
+    return { vm: views.again(work.vm), disks };
+  }
+
+  return { survivors, recoverVm };
+}
+
+/** The network cards get new MAC addresses, because the original still has its own. */
+function requestLike(spec: VmSpec, { name, policy }: RecoveryRequest): VmRequest {
+  const { cpus, memoryBytes, boot, nics = [], hardware, cloudInit, bootOrder } = spec;
+  const cdrom = cdromOf(spec);
+  const disks = objectDisks(spec.disks).filter((disk) => disk !== cdrom);
+  return {
+    ...{ name, cpus, memoryBytes, boot, protected: spec.protected, allowDegraded: true },
+    ...rulesOf(spec),
+    disks: disks.map((disk, index) => ({
+      sizeBytes: disk.sizeBytes,
+      policy: policy ?? disk.policy,
+      required: disk.required !== false || (index === 0 && boot === 'disk'),
+    })),
+    nics: nics.map(({ name: _name, mac: _mac, ...nic }) => nic),
+    ...(cdrom === null
+      ? {}
+      : { cdrom: { sizeBytes: cdrom.sizeBytes }, policy: policy ?? cdrom.policy }),
+    ...(hardware === undefined
+      ? {}
+      : { machineType: hardware.machineType, cpuModel: hardware.cpuModel }),
+    ...(cloudInit === undefined ? {} : { cloudInit }),
+    ...(bootOrder === undefined ? {} : { bootOrder }),
+  };
+}

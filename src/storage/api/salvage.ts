@@ -1,0 +1,49 @@
+// Salvage: reading what is left of a VM's disks when their objects have lost their quorum. It needs no lock and no vote,
+// and so it never writes to the objects or their components.
+
+import type { ComponentId, HostId, VmId } from '../../model/ids.ts';
+
+/**
+ * What a component holds, by the newest record that a reachable host has. `current`: it is in the in-sync set. `stale`:
+ * it has missed writes, and may have got only some of them since. `incomplete`: it was still being built. `unavailable`:
+ * it cannot be read now.
+ */
+export type SurvivorState = 'current' | 'stale' | 'incomplete' | 'unavailable';
+
+export interface SurvivingComponent {
+  readonly component: ComponentId;
+  readonly host: HostId;
+  readonly stripe: number;
+  readonly state: SurvivorState;
+  /** Why it is unavailable. */
+  readonly problem: string | null;
+  /** When its data was last written, in Unix milliseconds by its host's clock; null: unknown. */
+  readonly lastWriteAt: number | null;
+  /** It is the best component of its stripe, and the one that is copied. */
+  readonly isSource: boolean;
+}
+
+export interface SurvivingDisk {
+  readonly name: string;
+  readonly sizeBytes: number;
+  /** That of its worst stripe. `partial`: some stripes have no component left. `lost`: none has. */
+  readonly state: Exclude<SurvivorState, 'unavailable'> | 'partial' | 'lost';
+  /** Empty if no reachable host has the disk's record. */
+  readonly components: readonly SurvivingComponent[];
+}
+
+export interface SalvagedDisk extends SurvivingDisk {
+  /** Bytes of the sources that failed their checksums or could not be read. They are zeros in the copy. */
+  readonly unreadableBytes: number;
+  /** Bytes that were copied although their checksums could not confirm them, mostly because they were written last. */
+  readonly unverifiedBytes: number;
+}
+
+export interface StorageSalvage {
+  /** Examines the components of the VM's disk objects, in the order of the disks. */
+  surveyDisks(vm: VmId): Promise<SurvivingDisk[]>;
+  /** Copies what survives of each disk of `from` to the disk in the same position of `to`, whose disks are empty and open
+   * on this host. Rejects with `conflict` if a source was written or opened meanwhile, and with `stopped` soon after
+   * `isCancelled` becomes true. */
+  salvageDisks(from: VmId, to: VmId, isCancelled: () => boolean): Promise<SalvagedDisk[]>;
+}

@@ -1,0 +1,142 @@
+// Reads a component's files and writes nothing to them. Opening a component for a writer would rewrite its header, and
+// closing it its checksums.
+
+import type { ComponentId } from '../../model/ids.ts';
+import { limits } from '../../model/limits.ts';
+import { DiskError, type DiskFile, type LocalDisk } from '../../ports/disk.ts';
+import { readFrom } from '../../ports/disk-calls.ts';
+import { bitmapBytes, RegionSet } from '../block/region-set.ts';
+import { BlockChecksums, PageCache } from '../component/block-checksums.ts';
+import { BlockReads, UnreadableError } from '../component/block-reads.ts';
+import { dataPath, headerPath } from '../component/files.ts';
+import { type ComponentMeta, decodeSlots, slotBytes } from '../component/meta.ts';
+import type { WriteIntent } from '../component/write-intent.ts';
+import type { ComponentFacts, SalvagedPiece } from './messages.ts';
+
+const { blockBytes } = limits;
+const bitmapOffset = 2 * slotBytes;
+const maxPieceBytes = 4 * 1024 * 1024;
+
+/** Opens the component's files for the duration of `use`. Rejects with a DiskError, or with `store-damaged`. */
+export async function withReader<T>(
+  disk: LocalDisk,
+  id: ComponentId,
+  use: (reader: ComponentReader) => Promise<T>,
+): Promise<T> {
+  const header = await disk.open(headerPath(id), { create: false });
+  try {
+    const slots = new Uint8Array(bitmapOffset);
+    await readFrom(header, 0, slots);
+    const { meta } = decodeSlots(slots, id);
+    const data = await disk.open(dataPath(id), { create: false });
+    try {
+      return await use(new ComponentReader(disk, meta, header, data));
+    } finally {
+      await data.close();
+    }
+  } finally {
+    await header.close();
+  }
+}
+
+class ComponentReader {
+  readonly #meta: ComponentMeta;
+  readonly #header: DiskFile;
+  readonly #reads: BlockReads;
+  readonly #sums: BlockChecksums;
+  #unverifiedBytes = 0;
+
+  constructor(disk: LocalDisk, meta: ComponentMeta, header: DiskFile, data: DiskFile) {
+    this.#meta = meta;
+    this.#header = header;
+    this.#reads = new BlockReads(disk, data, blockBytes, null);
+    this.#sums = new BlockChecksums(
+      data,
+      meta.sizeBytes,
+      disk.crc32,
+      this.#reads,
+      readOnlyIntent,
+      new PageCache(),
+    );
+  }
+
+  async facts(): Promise<ComponentFacts> {
+    const { fence, sizeBytes } = this.#meta;
+    const bits = new Uint8Array(bitmapBytes(sizeBytes));
+    await readFrom(this.#header, bitmapOffset, bits);
+    return {
+      fence,
+      lastWriteAt: null,
+      isAllDirty: new RegionSet(bits).size >= Math.ceil(sizeBytes / limits.regionBytes),
+    };
+  }
+
+  /** See `SalvageRead`. */
+  async piece(from: number, end: number): Promise<SalvagedPiece & { readonly bytes: Uint8Array }> {
+    const limit = Math.min(end, this.#meta.sizeBytes);
+    const offset = from;
+    const bytes = new Uint8Array(Math.max(0, Math.min(maxPieceBytes, limit - offset)));
+    if (bytes.length === 0) return { offset: end, bad: [], unverifiedBytes: 0, bytes };
+    this.#unverifiedBytes = 0;
+    const bad = await this.#read(offset, bytes);
+    for (const at of bad) bytes.fill(0, at - offset, at - offset + blockBytes);
+    return { offset, bad, unverifiedBytes: this.#unverifiedBytes, bytes };
+  }
+
+  /** Returns the offsets of the bad blocks. */
+  async #read(offset: number, target: Uint8Array): Promise<number[]> {
+    const error = await new Promise((resolve) => this.#reads.read(offset, target, resolve, true));
+    if (error === null) return this.#verify(offset, target);
+    if (!(error instanceof UnreadableError)) throw error;
+    if (target.length === blockBytes) return [offset];
+    const bad: number[] = [];
+    for (let at = 0; at < target.length; at += blockBytes) {
+      bad.push(...(await this.#read(offset + at, target.subarray(at, at + blockBytes))));
+    }
+    return bad;
+  }
+
+  /** Where a write-intent bit is set, the checksum may be older than the data, which is then taken as it is. The same
+   * goes for blocks whose checksums cannot be read: this may be the last copy. */
+  async #verify(offset: number, bytes: Uint8Array): Promise<number[]> {
+    const sums = this.#sums;
+    const isDirty = await this.#dirtyIn(offset, bytes.length);
+    const first = offset / blockBytes;
+    const last = first + bytes.length / blockBytes - 1;
+    return new Promise((resolve) => {
+      sums.load(first, last, (error) => {
+        if (error !== null) {
+          this.#unverifiedBytes += bytes.length;
+          return resolve([]);
+        }
+        const marked = new Set(sums.knownBad(first, last));
+        const bad: number[] = [];
+        for (let block = first; block <= last; block += 1) {
+          const at = (block - first) * blockBytes;
+          if (sums.check(block, bytes.subarray(at, at + blockBytes)) === 'good') continue;
+          if (marked.has(block) || !isDirty(offset + at)) bad.push(offset + at);
+          else this.#unverifiedBytes += blockBytes;
+        }
+        resolve(bad);
+      });
+    });
+  }
+
+  /** Reads the part of the write-intent bitmap that covers a range. */
+  async #dirtyIn(offset: number, length: number): Promise<(offset: number) => boolean> {
+    const regionOf = (at: number) => Math.floor(at / limits.regionBytes);
+    const firstByte = regionOf(offset) >>> 3;
+    const bits = new Uint8Array((regionOf(offset + length - 1) >>> 3) - firstByte + 1);
+    await readFrom(this.#header, bitmapOffset + firstByte, bits);
+    const dirty = new RegionSet(bits);
+    return (at) => dirty.has(regionOf(at) - 8 * firstByte);
+  }
+}
+
+/** The checksum table sets bits before it replaces a page that it cannot read. Here that has to fail. */
+const readOnlyIntent: WriteIntent = {
+  clear() {},
+  writeOut() {},
+  regions: () => new RegionSet(),
+  set: (_first, _last, done) => done(new DiskError('failed', 'the component is read-only')),
+};

@@ -1,0 +1,35 @@
+// The salvage protocol (`salvage.*`): reads of a component without a fence. No request changes the component.
+
+import type { ComponentId } from '../../model/ids.ts';
+import type { Fence } from '../../model/record.ts';
+import type { Message } from '../../peer/typed-peer.ts';
+
+export interface SalvageMessages {
+  'salvage.inspect': Message<{ readonly component: ComponentId }, ComponentFacts>;
+  /** The payload of the response is the data. */
+  'salvage.read': Message<SalvageRead, SalvagedPiece>;
+}
+
+export interface ComponentFacts {
+  readonly fence: Fence;
+  /** Unix milliseconds; null if the device does not say. */
+  readonly lastWriteAt: number | null;
+  /** All write-intent bits are set, as in a new replica that has not been filled. */
+  readonly isAllDirty: boolean;
+}
+
+/** Asks for the first piece of a range of whole blocks that is not known to be empty. */
+export interface SalvageRead {
+  readonly component: ComponentId;
+  readonly offset: number;
+  readonly end: number;
+}
+
+export interface SalvagedPiece {
+  /** Where the payload begins. The range is zeros up to there. */
+  readonly offset: number;
+  /** Offsets of the blocks that are corrupt or unreadable. They are zeros in the payload. */
+  readonly bad: readonly number[];
+  /** Bytes that are in the payload although their checksums could not confirm them. */
+  readonly unverifiedBytes: number;
+}

@@ -1,0 +1,38 @@
+// The server side of the salvage protocol.
+
+import { HoldfastError } from '../../model/errors.ts';
+import type { ComponentId } from '../../model/ids.ts';
+import type { Peer } from '../../peer/peer.ts';
+import { failing } from '../../peer/replies.ts';
+import { typedPeer } from '../../peer/typed-peer.ts';
+import { DiskError } from '../../ports/disk.ts';
+import { componentError } from '../component/errors.ts';
+import type { DevicePool } from '../devices/pool.ts';
+import { withReader } from './component-reader.ts';
+import type { SalvageMessages } from './messages.ts';
+
+export function serveSalvage(untyped: Peer, pool: DevicePool): void {
+  const peer = typedPeer<SalvageMessages>(untyped);
+
+  /** A host whose journal is damaged may still have intact components on its main device, so the device's problem is no
+   * reason to refuse. */
+  async function using<T>(id: ComponentId, use: Parameters<typeof withReader<T>>[2]): Promise<T> {
+    try {
+      return await withReader(pool.holding(id).disk, id, use);
+    } catch (error) {
+      const isMissing = error instanceof DiskError && error.kind === 'missing';
+      if (!isMissing) throw componentError(error, `component ${id} on ${peer.self}`);
+      throw new HoldfastError('unknown-object', `no working device of ${peer.self} has it`);
+    }
+  }
+
+  peer.on('salvage.inspect', (_from, { component }, _payload, reply) => {
+    using(component, (reader) => reader.facts()).then((facts) => reply.ok(facts), failing(reply));
+  });
+  peer.on('salvage.read', (_from, { component, offset, end }, _payload, reply) => {
+    using(component, (reader) => reader.piece(offset, end)).then(
+      ({ bytes, ...piece }) => reply.ok(piece, bytes),
+      failing(reply),
+    );
+  });
+}

@@ -1,0 +1,82 @@
+// Finds the components of a disk that can still be read, and ranks those of each stripe.
+
+import { asHoldfastError, isError } from '../../model/errors.ts';
+import type { Component, DiskRecord } from '../../model/record.ts';
+import type { TypedPeer } from '../../peer/typed-peer.ts';
+import type { SurvivingDisk, SurvivorState } from '../api/salvage.ts';
+import type { ComponentFacts, SalvageMessages } from './messages.ts';
+
+const timeoutMs = 3000;
+/** Best first. */
+const states: readonly SurvivorState[] = ['current', 'stale', 'incomplete', 'unavailable'];
+
+export interface Survivor {
+  readonly component: Component;
+  readonly state: SurvivorState;
+  /** Null: it is unavailable. */
+  readonly facts: ComponentFacts | null;
+  readonly problem: string | null;
+}
+
+/** For each stripe its components, the best first. */
+export type Survey = readonly (readonly Survivor[])[];
+
+export function survey(peer: TypedPeer<SalvageMessages>, record: DiskRecord): Promise<Survey> {
+  const { mirrors } = record.blueprint;
+  const stripes = (mirrors[0]?.stripes ?? []).map(async (_, stripe) => {
+    const all = mirrors.flatMap((mirror) => mirror.stripes[stripe] ?? []);
+    return (await Promise.all(all.map((one) => inspect(peer, record, one)))).sort(byWorth);
+  });
+  return Promise.all(stripes);
+}
+
+export async function inspect(
+  peer: TypedPeer<SalvageMessages>,
+  record: DiskRecord,
+  component: Component,
+): Promise<Survivor> {
+  const { id, host } = component;
+  try {
+    const facts = await peer.ask(host, 'salvage.inspect', { component: id }, timeoutMs);
+    const behind = facts.isAllDirty ? 'incomplete' : 'stale';
+    return {
+      component,
+      state: record.inSync.includes(id) ? 'current' : behind,
+      facts,
+      problem: null,
+    };
+  } catch (error) {
+    const problem = isError(error, 'bad-request')
+      ? `${host} runs a release that cannot recover disks; upgrade it`
+      : asHoldfastError(error).message;
+    return { component, state: 'unavailable', facts: null, problem };
+  }
+}
+
+/** The record may be older than the loss, so among equals the component that was in use last wins. */
+function byWorth(a: Survivor, b: Survivor): number {
+  const of = ({ facts }: Survivor) => [facts?.fence.epoch, facts?.fence.open, facts?.lastWriteAt];
+  const newer = of(b).map((value, index) => (value ?? 0) - (of(a)[index] ?? 0));
+  return states.indexOf(a.state) - states.indexOf(b.state) || (newer.find((by) => by !== 0) ?? 0);
+}
+
+export function describe(
+  { name, sizeBytes }: Pick<DiskRecord, 'name' | 'sizeBytes'>,
+  stripes: Survey,
+): SurvivingDisk {
+  const sources = stripes.map(([best]) => best?.state ?? 'unavailable');
+  const worst = states.findLast((state) => sources.includes(state)) ?? 'unavailable';
+  const isAnyLeft = sources.some((state) => state !== 'unavailable');
+  return {
+    name,
+    sizeBytes,
+    state: worst !== 'unavailable' ? worst : isAnyLeft ? 'partial' : 'lost',
+    components: stripes.flatMap((all, stripe) =>
+      all.map(({ component, state, facts, problem }, rank) => ({
+        ...{ component: component.id, host: component.host, stripe, state, problem },
+        lastWriteAt: facts?.lastWriteAt ?? null,
+        isSource: rank === 0 && facts !== null,
+      })),
+    ),
+  };
+}
