@@ -219,6 +219,7 @@ class RunningHost implements Host {
       upgrade: this.#upgrade,
       removeHost: (host) => this.#removeHost(host),
       isLastIssuer: (host) => members.isLastIssuer(host),
+      caKeyHolders: () => options.caKey?.holders() ?? null,
       guestConsoles: ports.consoles ?? null,
       peer: networks.ha,
       upSinceMs: () => this.#upSinceMs ?? clock.now(),

@@ -44,6 +44,8 @@ interface ManagerOptions {
   readonly removeHost: (host: HostId) => Promise<void>;
   /** Whether no host could ever join again without this one. */
   readonly isLastIssuer: (host: HostId) => boolean;
+  /** The hosts that have the key of the cluster CA; null if the cluster has no CA. */
+  readonly caKeyHolders?: () => readonly HostId[] | null;
   readonly policies: Policies;
   readonly diskServices: DiskServices;
   /** This host's peer on the HA network. */

@@ -18,6 +18,7 @@ export function createStatus(options: {
   readonly runner: Pick<Runner, 'hasLeft'>;
   readonly upgrade: Upgrade;
   readonly views: VmViews;
+  readonly caKeyHolders?: () => readonly HostId[] | null;
 }): Pick<Manager, 'status' | 'hosts'> {
   const { self, storage, ha, runner, views } = options;
 
@@ -73,7 +74,10 @@ export function createStatus(options: {
       },
       waiting: ha.waiting(),
     };
-    return { ...status, warnings: clusterWarnings({ status, vms }) };
+    return {
+      ...status,
+      warnings: clusterWarnings({ status, vms, caKeyHolders: options.caKeyHolders?.() ?? null }),
+    };
   }
 
   return { status, hosts };

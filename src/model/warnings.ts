@@ -15,6 +15,7 @@ export const warningCodes = [
   'vm-paused',
   'vm-degraded',
   'vm-not-redundant',
+  'ca-key',
 ] as const;
 
 export type WarningCode = (typeof warningCodes)[number];

@@ -12,6 +12,8 @@ it('the first host is reinstalled under its name, and its old installation is re
   await cluster.start(3);
   const dir = (name: string) => join(cluster.folder, name);
   const api = cluster.api('host-2');
+  const warnings = async () =>
+    (await api.cluster()).warnings.filter(({ code }) => code === 'ca-key');
   const { storage, ha } = addressesIn(dir('host-1'));
   const joinAgain = async () =>
     cluster.run(
@@ -33,14 +35,18 @@ it('the first host is reinstalled under its name, and its old installation is re
       () => false,
     ),
   );
+  expect(await warnings()).toEqual([]);
 
   await cluster.stopDaemon('host-3');
   expect((await joinAgain()).err).toContain('all hosts must agree, and host-3 has not');
   rmSync(join(dir('host-3'), 'data', 'ca.key'));
   await cluster.boot('host-3');
+  await until('one holder is too few', async () => (await warnings()).length === 1);
+  expect((await warnings())[0]?.fix).toContain('holdfast host share-ca-key');
   expect(await cluster.ask('host-3', 'host', 'share-ca-key')).toContain(
     'Copied the CA key to host-3',
   );
+  await until('two holders are enough', async () => (await warnings()).length === 0);
   await cluster.api('host-3').createToken();
 
   expect(await joinAgain()).toMatchObject({ status: 0 });

@@ -1,20 +1,25 @@
 // Collects the warnings of the cluster status. Each source is a pure function of what the answering host knows, so a
 // warning ends when its cause does, and nothing is stored.
 
+import type { HostId } from '../../model/ids.ts';
 import type { Warning } from '../../model/warnings.ts';
 import type { ClusterStatus, VmInfo } from '../api.ts';
+import { caKeyWarnings } from './ca-key.ts';
 import { hostWarnings } from './hosts.ts';
 import { vmWarnings } from './vms.ts';
 
 export interface ClusterFacts {
   readonly status: Omit<ClusterStatus, 'warnings'>;
   readonly vms: readonly VmInfo[];
+  /** Null: the cluster has no CA, as in the simulator. */
+  readonly caKeyHolders: readonly HostId[] | null;
 }
 
 /** Causes come before their effects. */
 const sources: readonly ((facts: ClusterFacts) => Warning[])[] = [
   ({ status }) => hostWarnings(status),
   ({ status, vms }) => vmWarnings(vms, status.waiting),
+  ({ status, caKeyHolders }) => caKeyWarnings(caKeyHolders, status.hosts.length),
 ];
 
 export function clusterWarnings(facts: ClusterFacts): Warning[] {
