@@ -42,6 +42,8 @@ import { serveUntilStopped } from './serve.ts';
 
 /** Opening the store usually takes milliseconds. */
 const slowOpenMs = 5000;
+/** A new host has no space reserved for its votes, and an import can fill its device in seconds. */
+const spareAfterMs = 500;
 
 /** Resolves when the daemon has stopped on a signal; rejects if it cannot start. */
 export async function runDaemon(configFile: string): Promise<void> {
@@ -164,6 +166,7 @@ async function runOnce(configFile: string): Promise<'stopped' | 'again'> {
       socketPath: (vm, diskName) => diskSocket(config.runDir, vm, diskName),
       capacityBytes: config.capacity.diskBytes,
       diskClass: config.capacity.diskClass,
+      spareAfterMs,
       thresholds: {
         nearFullAtPercent: config.capacity.nearFullAtPercent,
         fullAtPercent: config.capacity.fullAtPercent,

@@ -50,6 +50,8 @@ export interface HostOptions {
   readonly capacityBytes: number | null;
   /** The utilisation at which a device is reported, and at which it takes no new objects; absent: the defaults. */
   readonly thresholds?: FullnessThresholds;
+  /** When the journal reserves its space on the main device. Absent: late, which spares short simulations the writes. */
+  readonly spareAfterMs?: number;
 }
 
 export interface Host {
@@ -136,6 +138,7 @@ function openStore({ ports, options, build, log, events, loaded, networks }: Bas
     socketPath: options.socketPath,
     capacityBytes: options.capacityBytes,
     ...(options.thresholds === undefined ? {} : { thresholds: options.thresholds }),
+    ...(options.spareAfterMs === undefined ? {} : { spareAfterMs: options.spareAfterMs }),
     floor: loaded.floor,
     build,
     onRollback(error, note) {

@@ -1,7 +1,7 @@
 // A simulated machine: its clock, its disks, its guests under their guards, and a daemon. The daemon can be killed,
 // frozen and restarted on its own, and dies with everything else on a power loss.
 
-import { createHost, type Host, type HostParts } from '../../host/create-host.ts';
+import { createHost, type Host, type HostOptions, type HostParts } from '../../host/create-host.ts';
 import type { Member } from '../../host/members.ts';
 import type { Manager } from '../../manager/api.ts';
 import type { DeviceClass } from '../../model/device.ts';
@@ -139,6 +139,8 @@ export class Machine {
   #policies: string | null = null;
   readonly #world: Surroundings;
   readonly #cpus: number;
+  /** Passed to its next daemon. */
+  capacityOptions: Pick<HostOptions, 'thresholds' | 'spareAfterMs'> = {};
   readonly #diskClass: DeviceClass | undefined;
   readonly #drift: number;
   readonly #random: SeededRandom;
@@ -427,6 +429,7 @@ export class Machine {
         socketPath: (vm, disk) => `${vm}/${disk}`,
         ...(this.#diskClass === undefined ? {} : { diskClass: this.#diskClass }),
         capacityBytes: null,
+        ...this.capacityOptions,
       },
       parts,
     );

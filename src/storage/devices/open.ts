@@ -34,6 +34,8 @@ export interface DeviceOptions {
   readonly capacityBytes: number | null;
   /** How full a device may get before it is reported, and before it takes no new objects; absent: the defaults. */
   readonly thresholds?: FullnessThresholds;
+  /** When the journal reserves its space; see `JournalBounds.spareAfterMs`. */
+  readonly spareAfterMs?: number;
   /** The store gets at least this floor when it is opened; absent: 0. */
   readonly floor?: number;
   /** The build that opens the store; absent: this one. */
@@ -69,6 +71,7 @@ export async function openMainStore(
       log,
       floor: options.floor ?? 0,
       build: options.build ?? thisBuild,
+      bounds: options.spareAfterMs === undefined ? {} : { spareAfterMs: options.spareAfterMs },
     });
     const { store } = journal.superblock.state;
     await rollbacks.opened(disk, store, options.onRollback).catch((error: unknown) => {

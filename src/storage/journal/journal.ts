@@ -36,6 +36,8 @@ export interface JournalBounds {
   readonly batchBytes: number;
   /** Space that the journal keeps for itself on its device. */
   readonly spareBytes: number;
+  /** How long after the start, or after it was needed, that space is filled up. */
+  readonly spareAfterMs: number;
 }
 
 const defaultBounds: JournalBounds = {
@@ -43,6 +45,7 @@ const defaultBounds: JournalBounds = {
   checkpointFactor: 4,
   batchBytes: 1024 * 1024,
   spareBytes: 4 * 1024 * 1024,
+  spareAfterMs: 600_000,
 };
 
 export interface Journal {
@@ -112,7 +115,8 @@ async function giveSpareSpace(options: JournalOptions): Promise<boolean> {
 function spareSpace(options: JournalOptions, names: readonly string[]): SpareSpace {
   const { disk, folder, clock, bounds } = options;
   const wholeBytes = bounds?.spareBytes ?? defaultBounds.spareBytes;
-  return new SpareSpace({ disk, name: `${folder}/spare`, clock, wholeBytes, names });
+  const fillAfterMs = bounds?.spareAfterMs ?? defaultBounds.spareAfterMs;
+  return new SpareSpace({ disk, name: `${folder}/spare`, clock, wholeBytes, fillAfterMs, names });
 }
 
 async function openOrMake(options: JournalOptions): Promise<Journal> {

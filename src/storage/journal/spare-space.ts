@@ -11,15 +11,13 @@ import { fromDisk } from './disk-errors.ts';
 /** Size of each file that is made for this. On a file system that writes nothing in its old place (Btrfs), only a whole
  * file gives space back. */
 const fileBytes = 256 * 1024;
-/** How long to wait before filling up the spare space. After a start there is other work, and after the space was
- * needed the device stays full for a while. */
-const fillAfterMs = 600_000;
 
 export class SpareSpace {
   readonly #disk: LocalDisk;
   readonly #name: string;
   readonly #clock: Clock;
   readonly #wholeBytes: number;
+  readonly #fillAfterMs: number;
   readonly #names: Set<string>;
   /** Ensures that only one thing is done to the files at a time. */
   #last: Promise<unknown> = Promise.resolve();
@@ -32,6 +30,7 @@ export class SpareSpace {
     readonly name: string;
     readonly clock: Clock;
     readonly wholeBytes: number;
+    readonly fillAfterMs: number;
     readonly names: readonly string[];
   }) {
     const { name, wholeBytes } = options;
@@ -39,6 +38,7 @@ export class SpareSpace {
     this.#name = name;
     this.#clock = options.clock;
     this.#wholeBytes = wholeBytes;
+    this.#fillAfterMs = options.fillAfterMs;
     this.#names = new Set(
       options.names.filter((one) => one === name || one.startsWith(`${name}.`)),
     );
@@ -106,7 +106,7 @@ export class SpareSpace {
   #fillLater(): void {
     if (this.#isStopped) return;
     this.#timer?.cancel();
-    this.#timer = this.#clock.after(fillAfterMs, () => {
+    this.#timer = this.#clock.after(this.#fillAfterMs, () => {
       this.#next(() => this.#fill()).catch(() => this.#fillLater());
     });
   }
@@ -164,6 +164,8 @@ export class SpareSpace {
   async #fill(): Promise<void> {
     let lackingBytes = this.#wholeBytes - (await this.#size());
     while (lackingBytes > 0 && !this.#isStopped) {
+      // The last free bytes are left to the journal: they may be those that were just given back to it.
+      if (this.#disk.space().freeBytes < 2 * fileBytes) return this.#fillLater();
       const bytes = Math.min(fileBytes, lackingBytes);
       const own = this.#newName();
       this.#names.add(own);

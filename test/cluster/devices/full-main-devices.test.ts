@@ -6,12 +6,12 @@ import { Cluster } from '../../support/cluster.ts';
 
 const MiB = 2 ** 20;
 
-it('a VM of a dead host is started, and another one removed, where all devices are full', async () => {
+it('a VM of a dead host is started, and another one removed, where all devices are full in the first minute', async () => {
   const cluster = new Cluster({ hosts: 3 });
+  for (const { virtual } of cluster.machines) virtual.capacityOptions = { spareAfterMs: 500 };
   await cluster.start();
   await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB }] });
   await cluster.makeWeb({ name: 'big', disks: [{ sizeBytes: 512 * MiB }] });
-  await cluster.run(610_000);
   for (const { disk } of cluster.machines) disk.capacityBytes = disk.usedBytes;
   await cluster.run(60_000);
   cluster.machine('host-1').crash();
