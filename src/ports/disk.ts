@@ -10,6 +10,9 @@ export interface DiskFile {
   readonly sizeBytes: number;
   /** Fills `target` from `offset`; what lies beyond the end of the file reads as zeros. */
   read(offset: number, target: Uint8Array, done: (error: DiskError | null) => void): void;
+  /** Finds the first offset from this one on that is not in a hole, as SEEK_DATA does; Infinity if there is none. All
+   * before it reads as zeros. If the device cannot tell, or fails, the result is `offset`. */
+  nextData(offset: number, done: (next: number) => void): void;
   /** Writes the chunks one after the other from `offset` on; they must not change until `done`. */
   write(
     offset: number,

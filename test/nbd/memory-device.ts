@@ -17,6 +17,8 @@ export class MemoryDevice implements BlockDevice {
   /** Ranges whose space was to be given back. */
   readonly unmapped: [number, number][] = [];
   canUnmap = true;
+  /** Whether `emptyBytes` finds anything. All data must then consist of bytes that are 1. */
+  knowsHoles = false;
   holding = false;
   /** What all requests fail with. */
   failure: HoldfastError | null = null;
@@ -39,6 +41,11 @@ export class MemoryDevice implements BlockDevice {
   ): void {
     if (this.#record) this.calls.push(`read ${offset} ${length}`);
     this.#answer(() => done(this.failure, this.bytes.slice(offset, offset + length)));
+  }
+
+  emptyBytes(offset: number, length: number, done: (bytes: number) => void): void {
+    const data = this.knowsHoles ? this.bytes.subarray(offset, offset + length).indexOf(1) : 0;
+    done(data < 0 ? length : data);
   }
 
   settled(then: () => void): void {

@@ -125,6 +125,36 @@ test('block status tells what is data: all of it, one extent, or as far as it ha
   expect(ask(fixture, all)).toMatchObject([{ error: 5 }]);
 });
 
+/** The bytes that were read from the device. */
+const bytesRead = ({ calls }: MemoryDevice) =>
+  calls.reduce((sum, call) => sum + (call.startsWith('read') ? Number(call.split(' ')[2]) : 0), 0);
+
+test('block status does not read what the disk knows to be empty', async () => {
+  const device = new MemoryDevice(24 * MiB);
+  device.knowsHoles = true;
+  device.bytes[20 * MiB + grain] = 1;
+  const fixture = await serve({ device });
+  const [status] = ask(fixture, requestOf(CMD.BLOCK_STATUS, { length: 24 * MiB }));
+  expect(status?.extents).toEqual([
+    [20 * MiB + grain, HOLE_AND_ZERO],
+    [grain, 0],
+    [4 * MiB - 2 * grain, HOLE_AND_ZERO],
+  ]);
+  expect(bytesRead(device)).toBe(MiB);
+});
+
+test('mapping a fragmented disk extent by extent reads it at most twice', async () => {
+  const device = new MemoryDevice(4 * MiB);
+  for (let at = 0; at < device.sizeBytes; at += 2 * grain) device.bytes[at] = 1;
+  const fixture = await serve({ device });
+  for (let offset = 0; offset < device.sizeBytes; offset += grain) {
+    const length = device.sizeBytes - offset;
+    const [status] = ask(fixture, requestOf(CMD.BLOCK_STATUS, { offset, length, flags: REQ_ONE }));
+    expect(status?.extents).toEqual([[grain, offset % (2 * grain) === 0 ? 0 : HOLE_AND_ZERO]]);
+  }
+  expect(bytesRead(device)).toBeLessThanOrEqual(2 * device.sizeBytes);
+});
+
 test('a context that was chosen for another name, or taken back, is not chosen', async () => {
   const { streams } = await serve();
   const chosen = optionOf(OPT.SET_META_CONTEXT, contextData('', 'base:allocation'));

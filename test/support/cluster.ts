@@ -123,6 +123,13 @@ export class Cluster {
     await this.run(3000);
   }
 
+  /** Makes the file systems of all hosts hide their holes, for a test in which copying an empty disk has to take time. */
+  hideHoles(): void {
+    for (const { virtual } of this.machines) {
+      for (const { disk } of [virtual, ...virtual.devices]) disk.reportsHoles = false;
+    }
+  }
+
   now(): number {
     return this.world.nowMs();
   }

@@ -43,7 +43,16 @@ interface StoredFile {
 }
 
 export interface DiskOperation {
-  readonly kind: 'read' | 'write' | 'discard' | 'sync' | 'resize' | 'open' | 'remove' | 'rename';
+  readonly kind:
+    | 'read'
+    | 'seek'
+    | 'write'
+    | 'discard'
+    | 'sync'
+    | 'resize'
+    | 'open'
+    | 'remove'
+    | 'rename';
   readonly file: string;
   readonly offset: number;
   readonly bytes: number;
@@ -263,6 +272,18 @@ class AttachedFile implements DiskFile {
       target.fill(0);
       target.set(this.#file.content.subarray(offset, offset + target.length));
       done(error);
+    });
+  }
+
+  /** Every page of zeros is a hole, as on a file system that compresses. */
+  nextData(offset: number, done: (next: number) => void): void {
+    const operation = { kind: 'seek', file: this.#name, offset, bytes: 0 } as const;
+    this.#device.perform(this.#run, operation, (error) => {
+      if (error !== null) return done(offset);
+      const { content } = this.#file;
+      let at = offset - (offset % 4096);
+      while (at < content.length && content[at] === 0) at += 1;
+      done(at < content.length ? Math.max(offset, at - (at % 4096)) : Number.POSITIVE_INFINITY);
     });
   }
 

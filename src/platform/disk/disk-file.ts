@@ -14,7 +14,7 @@ import { DiskError, type DiskFile } from '../../ports/disk.ts';
 import { DeviceLimiters } from '../linux/call-limiter.ts';
 import { dropCached } from '../linux/fadvise.ts';
 import { punchHole } from '../linux/fallocate.ts';
-import { isHole } from '../linux/seek-data.ts';
+import { isHole, nextData } from '../linux/seek-data.ts';
 import { CallBatcher } from './batcher.ts';
 
 type Done = (error: DiskError | null) => void;
@@ -138,6 +138,21 @@ class NodeDiskFile implements DiskFile {
         }
         target.fill(0);
         done(null);
+      }),
+    );
+  }
+
+  nextData(offset: number, done: (next: number) => void): void {
+    let found = offset;
+    const ended = this.#asked('seeking in', () => done(found), this.#underWay.reads);
+    if (ended === null) return;
+    // A seek that waits for a sync must not keep reads and writes waiting.
+    const limiter = this.#isSeekCheap ? this.#limiters.calls : this.#limiters.syncs;
+    limiter.run((over) =>
+      nextData(this.#handle.fd, offset, (next) => {
+        over();
+        found = next;
+        ended(null);
       }),
     );
   }

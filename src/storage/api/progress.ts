@@ -5,7 +5,7 @@ import type { Clock } from '../../ports/clock.ts';
 export interface Progress {
   readonly bytesDone: number;
   readonly bytesLeft: number;
-  /** The mean since the work began. 0: nothing is done yet. */
+  /** The mean since the work began, without holes that were skipped. 0: nothing is copied yet. */
   readonly bytesPerSecond: number;
   /** Null: not known yet. */
   readonly secondsLeft: number | null;
@@ -17,6 +17,7 @@ export class ProgressMeter {
   private readonly startedAtMs: number;
   private readonly totalBytes: number;
   private doneBytes = 0;
+  private skippedBytes = 0;
   /** Grows with each piece of work, also if the piece was done before and is repeated. */
   steps = 0;
 
@@ -31,9 +32,16 @@ export class ProgressMeter {
     this.doneBytes = Math.min(this.totalBytes, this.doneBytes + bytes);
   }
 
+  /** Counts bytes as done that took no work, and so say nothing about the throughput. */
+  skip(bytes: number): void {
+    const before = this.doneBytes;
+    this.add(bytes);
+    this.skippedBytes += this.doneBytes - before;
+  }
+
   get(): Progress {
     const seconds = (this.clock.now() - this.startedAtMs) / 1000;
-    const bytesPerSecond = seconds > 0 ? this.doneBytes / seconds : 0;
+    const bytesPerSecond = seconds > 0 ? (this.doneBytes - this.skippedBytes) / seconds : 0;
     return progressOf(this.doneBytes, this.totalBytes - this.doneBytes, bytesPerSecond);
   }
 }

@@ -18,6 +18,9 @@ export interface BlockDevice {
     length: number,
     done: (error: HoldfastError | null, bytes: Uint8Array) => void,
   ): void;
+  /** Calls back with the number of bytes at the start of the range that are known, without reading them, to read as
+   * zeros. Any of the others may be zeros too. */
+  emptyBytes(offset: number, length: number, done: (bytes: number) => void): void;
   /** Calls back when every in-sync replica has the bytes, durably if `fua`. The bytes must not change until then. */
   write(
     offset: number,

@@ -14,6 +14,9 @@ export interface ComponentMessages {
   /** The payload of the response is the data. */
   'component.read': Message<ReadComponent>;
   /** The response is the send window: how many bytes the writer may have unanswered. Null: any number. */
+  /** The response is the number of bytes at the start of the range that are known to be empty. Releases up to 0.2.0
+   * answer `bad-request`. */
+  'component.empty': Message<QueryEmpty, number>;
   'component.write': Message<WriteComponent, number | null>;
   'component.zero': Message<ZeroComponent>;
   'component.flush': Message<FlushComponent>;
@@ -65,6 +68,14 @@ export interface ReadComponent {
   readonly length: number;
   /** Accept blocks that a crash may have torn as they are, and update their checksums. */
   readonly adopt: boolean;
+}
+
+/** A block is empty if it is a hole and has the checksum of zeros. */
+export interface QueryEmpty {
+  readonly component: ComponentId;
+  readonly token: string;
+  readonly offset: number;
+  readonly length: number;
 }
 
 /** The payload is the data. */

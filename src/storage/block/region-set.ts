@@ -51,6 +51,31 @@ export class RegionSet {
     return true;
   }
 
+  /** Adds the regions from `first` up to, but not including, `end`. */
+  addRange(first: number, end: number): void {
+    const bytes = Math.ceil(end / 8);
+    if (bytes > this.bits.length) this.grow(Math.max(bytes, 2 * this.bits.length));
+    for (let index = first >>> 3; index < bytes; index += 1) {
+      this.put(index, (this.bits[index] as number) | maskOf(index, first, end));
+    }
+  }
+
+  deleteRange(first: number, end: number): void {
+    const bytes = Math.min(Math.ceil(end / 8), this.bits.length);
+    for (let index = first >>> 3; index < bytes; index += 1) {
+      this.put(index, (this.bits[index] as number) & ~maskOf(index, first, end));
+    }
+  }
+
+  /** The number of consecutive regions in the set from `first` on, but at most `most`. */
+  runLength(first: number, most: number): number {
+    let region = first;
+    while (region < first + most && this.has(region)) {
+      region = this.bits[region >>> 3] === 0xff ? (region | 7) + 1 : region + 1;
+    }
+    return Math.min(most, region - first);
+  }
+
   addAll({ bits }: RegionSet): void {
     if (bits.length > this.bits.length) this.grow(bits.length);
     for (let index = 0; index < bits.length; index += 1) {
@@ -73,9 +98,10 @@ export class RegionSet {
     return new RegionSet(this.bits.slice());
   }
 
-  /** The first region of the set that is not below `from`, or null. */
-  next(from: number): number | null {
-    for (let region = from; region < 8 * this.bits.length; region += 1) {
+  /** The first region of the set that is not below `from` and is below `end`, or null. */
+  next(from: number, end = Number.POSITIVE_INFINITY): number | null {
+    const limit = Math.min(end, 8 * this.bits.length);
+    for (let region = from; region < limit; region += 1) {
       // Skip the rest of an empty byte, because many more may follow.
       if ((this.bits[region >>> 3] as number) >>> (region & 7) === 0) region |= 7;
       else if (this.has(region)) return region;
@@ -111,6 +137,13 @@ export function allRegions(sizeBytes: number): Uint8Array<ArrayBuffer> {
 /** The size of the region bitmap of a component of this size. */
 export function bitmapBytes(sizeBytes: number): number {
   return Math.ceil(Math.ceil(sizeBytes / limits.regionBytes) / 8);
+}
+
+/** The bits of a byte of the bitmap that stand for regions from `first` up to `end`. */
+function maskOf(index: number, first: number, end: number): number {
+  const from = Math.max(0, first - 8 * index);
+  const to = Math.min(8, end - 8 * index);
+  return to <= from ? 0 : (1 << to) - (1 << from);
 }
 
 const bitCounts = Uint8Array.from({ length: 256 }, (_, byte) => {

@@ -220,6 +220,53 @@ export class BlockChecksums {
     }
   }
 
+  /** The offset in the file of the page that has a block's entry. */
+  pageOffsetOf(block: number): number {
+    return this.offsetOf(Math.floor(block / entriesPerPage));
+  }
+
+  /** The first block of the page at this offset in the file. */
+  firstBlockAt(offset: number): number {
+    return Math.floor((offset - this.dataBytes) / blockBytes) * entriesPerPage;
+  }
+
+  /** The blocks of each page in memory that has entries for blocks from `first` up to `end`, in ascending order. */
+  cachedPages(first: number, end: number): { readonly first: number; readonly end: number }[] {
+    return [...this.pages.keys()]
+      .filter((index) => (index + 1) * entriesPerPage > first && index * entriesPerPage < end)
+      .sort((a, b) => a - b)
+      .map((index) => ({ first: index * entriesPerPage, end: (index + 1) * entriesPerPage }));
+  }
+
+  /** Finds the block up to which the entries from `first` on are those of zeros. It stops at `end` or at the end of the
+   * page; `isWhole` says that it came so far. */
+  zeroSums(first: number, end: number): Promise<{ zerosEnd: number; isWhole: boolean }> {
+    const limit = Math.min(end, (Math.floor(first / entriesPerPage) + 1) * entriesPerPage);
+    return new Promise((resolve) => {
+      this.load(first, first, (error) => {
+        let block = first;
+        if (error === null) while (block < limit && this.get(block) === 0) block += 1;
+        resolve({ zerosEnd: block, isWhole: block === limit });
+      });
+    });
+  }
+
+  /** Settles the regions that lie within blocks found to be empty, as reading them would. Returns the block up to which
+   * they count as empty: a region that is only partly unsettled may have had a failed write since, and has to be read. */
+  settleEmpty(first: number, end: number): number {
+    if (this.isClosed) return first;
+    const blocks = blocksPerRegion();
+    let emptyEnd = end;
+    for (const region of this.partlyUnsettled.keys()) {
+      if (region >= regionOf(first))
+        emptyEnd = Math.min(emptyEnd, Math.max(first, region * blocks));
+    }
+    const isToEnd = emptyEnd * blockBytes === this.dataBytes;
+    const endRegion = isToEnd ? Math.ceil(emptyEnd / blocks) : regionOf(emptyEnd);
+    this.unsettled.deleteRange(Math.ceil(first / blocks), endRegion);
+    return emptyEnd;
+  }
+
   /** Whether any block is unsettled. */
   get isUnsettled(): boolean {
     return this.unsettled.size > 0 || this.partlyUnsettled.size > 0;
@@ -286,8 +333,9 @@ export class BlockChecksums {
   private change(block: number, entry: number): void {
     const page = this.pages.get(Math.floor(block / entriesPerPage));
     if (!page?.isRead) throw new Error(`the checksum of block ${block} is not loaded`);
+    // An unchanged page is not written, or zeroing unwritten space would allocate its part of the table.
+    if (!page.isDirty && page.entries[block % entriesPerPage] !== entry) this.markDirty(page);
     page.entries[block % entriesPerPage] = entry;
-    if (!page.isDirty) this.markDirty(page);
     if (this.isUnsettled) this.settle(block);
   }
 

@@ -13,6 +13,7 @@ import type { RegionSet } from '../block/region-set.ts';
 import { BlockChecksums, PageCache } from './block-checksums.ts';
 import { BlockReads, type ReadTimeout } from './block-reads.ts';
 import { CheckedBlocks } from './checked-blocks.ts';
+import { EmptyRanges } from './empty-ranges.ts';
 import { componentError, syncFailed } from './errors.ts';
 import { openComponentFiles } from './files.ts';
 import { ComponentHeader } from './header.ts';
@@ -42,6 +43,14 @@ export interface OpenComponent {
     length: number,
     adopt: boolean,
     done: (error: HoldfastError | null, bytes: Uint8Array) => void,
+  ): void;
+  /** Finds out how many bytes at the start of the range are known to be empty; see `EmptyRanges`. The scrub has no token,
+   * and passes null. */
+  emptyBytes(
+    token: string | null,
+    offset: number,
+    length: number,
+    done: (error: HoldfastError | null, bytes: number) => void,
   ): void;
   /** No two requests of a writer may touch the same block at once, unless both read. */
   write(token: string, offset: number, bytes: Uint8Array, fua: boolean, done: Done): void;
@@ -112,6 +121,7 @@ class Component implements OpenComponent {
   private readonly syncs: ComponentSyncs;
   private readonly blocks: CheckedBlocks;
   private readonly writePath: WritePath;
+  private readonly emptyRanges: EmptyRanges;
   /** The token of the current writer. Null: there is none. */
   private token: string | null = null;
   /** By offset: errors of writes whose writer had timed out. The writer gets the error when it resends the write, and
@@ -143,6 +153,7 @@ class Component implements OpenComponent {
     this.sums = sums;
     this.syncs = syncs;
     this.blocks = blocks;
+    this.emptyRanges = new EmptyRanges(data, sums, timeout);
     this.writePath = new WritePath({ data, intent, reads, sums, syncs, blocks });
   }
 
@@ -194,6 +205,22 @@ class Component implements OpenComponent {
       const bytes = length === whole.length ? whole : whole.subarray(from, from + length);
       done(blocks.mismatch(first, whole, adopt), bytes);
     });
+  }
+
+  emptyBytes(
+    token: string | null,
+    offset: number,
+    length: number,
+    done: (error: HoldfastError | null, bytes: number) => void,
+  ): void {
+    const check = () => (token === null ? null : this.validate(token, offset, length));
+    const invalid = check();
+    if (invalid !== null) return done(invalid, 0);
+    // Fencing does not wait for this, so the token is checked again.
+    this.emptyRanges.measure(offset, length).then(
+      (bytes) => done(check(), bytes),
+      (error: unknown) => done(componentError(error, this.parts.name), 0),
+    );
   }
 
   write(token: string, offset: number, bytes: Uint8Array, fua: boolean, done: Done): void {

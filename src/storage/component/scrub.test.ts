@@ -16,7 +16,12 @@ it('comes to every place on a host that is restarted before all is done', async 
       seen.add(`${id}${offset / MiB}`);
       return [];
     };
-    const component = { meta: { sizeBytes: 4 * MiB }, verify } as unknown as OpenComponent;
+    const emptyBytes: OpenComponent['emptyBytes'] = (_token, _at, _length, done) => done(null, 0);
+    const component = {
+      meta: { sizeBytes: 4 * MiB },
+      verify,
+      emptyBytes,
+    } as unknown as OpenComponent;
     return { component, isClosed: () => false, release: async () => {} };
   };
   for (let start = 0; start < 24; start += 1) {

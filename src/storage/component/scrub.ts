@@ -1,9 +1,11 @@
 // The scrub verifies all components of a device against their checksums once per interval, so that bit rot is found
 // while another replica can still repair it. It reads small pieces at even intervals, and yields to guest requests.
+// Holes are not read, but keep their share of the interval.
 
 import type { ComponentId } from '../../model/ids.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
+import { HoleSkipper } from '../block/hole-skipper.ts';
 import type { OpenComponent } from './component.ts';
 import type { BorrowedComponent } from './open-components.ts';
 
@@ -49,6 +51,9 @@ export function createScrub(options: {
   async function scrubOne(id: ComponentId, shareMs: number): Promise<void> {
     let used = await options.use(id);
     const { sizeBytes } = used.component.meta;
+    const holes = new HoleSkipper((offset, length, done) =>
+      used.component.emptyBytes(null, offset, length, (_error, bytes) => done(bytes)),
+    );
     try {
       const pieces = Math.max(1, Math.ceil(sizeBytes / pieceBytes));
       for (let done = 0; done < pieces && !stopped; done += 1) {
@@ -58,6 +63,15 @@ export function createScrub(options: {
         if (used.isClosed()) used = await options.use(id);
         const { component } = used;
         const offset = ((options.start + done) % pieces) * pieceBytes;
+        const rest = Math.min(sizeBytes - offset, (pieces - done) * pieceBytes);
+        const empty = await new Promise<number>((resolve) => holes.skip(offset, rest, resolve));
+        if (stopped) return;
+        if (empty >= pieceBytes) {
+          const more = Math.floor(empty / pieceBytes) - 1;
+          done += more;
+          await pause((more * shareMs) / pieces);
+          continue;
+        }
         const bad = await component.verify(offset, Math.min(pieceBytes, sizeBytes - offset));
         for (const one of bad) options.onBad(component, one);
       }

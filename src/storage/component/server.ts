@@ -14,6 +14,7 @@ import {
   type FenceComponent,
   type FenceResponse,
   type FlushComponent,
+  type QueryEmpty,
   type ReadComponent,
   type WriteComponent,
   type ZeroComponent,
@@ -61,6 +62,7 @@ export class ComponentServer {
       this.openAndFence(from, request, reply),
     );
     peer.on('component.read', (_from, request, _payload, reply) => this.read(request, reply));
+    peer.on('component.empty', (_from, request, _payload, reply) => this.empty(request, reply));
     peer.on('component.write', (_from, request, bytes, reply) => this.write(request, bytes, reply));
     peer.on('component.zero', (_from, request, _payload, reply) => this.zero(request, reply));
     peer.on('component.flush', (_from, request, _payload, reply) => this.flush(request, reply));
@@ -77,6 +79,14 @@ export class ComponentServer {
         else reply.fail(this.withHost(error));
       }),
     );
+  }
+
+  /** Takes no turn on the device: it makes one small call at a time, and a seek that waits would hold the turn. */
+  private empty({ component, token, offset, length }: QueryEmpty, reply: TypedReply<number>): void {
+    this.usable(component, reply)?.emptyBytes(token, offset, length, (error, bytes) => {
+      if (error === null) reply.ok(bytes);
+      else reply.fail(error);
+    });
   }
 
   private write(

@@ -133,6 +133,10 @@ class MeasuredFile implements DiskFile {
     this.#file.read(offset, target, this.#watch.reporting(done));
   }
 
+  nextData(offset: number, done: (next: number) => void): void {
+    this.#file.nextData(offset, done);
+  }
+
   write(offset: number, chunks: readonly Uint8Array[], done: Done): void {
     const watch = this.#watch;
     const reported = watch.reporting(done);

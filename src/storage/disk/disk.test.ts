@@ -829,6 +829,10 @@ describe('a disk', () => {
     await world.start();
     world.open(three);
     await world.clock.run(400);
+    // Holes would be skipped before the writer is interrupted.
+    const data = new Uint8Array(world.record.sizeBytes).fill(1);
+    await wait(new Promise((resolve) => world.session?.disk?.write(0, data, true, resolve)));
+    await world.clock.run(400);
     world.crash(two, true);
     await wait(write(2));
     await replaceSecond();

@@ -131,6 +131,16 @@ class Disk implements OpenDisk {
     });
   }
 
+  emptyBytes(offset: number, length: number, done: (bytes: number) => void): void {
+    const { state } = this;
+    if (state.isClosed) return done(0);
+    if (this.quiesce.isActive)
+      return this.quiesce.defer(() => this.emptyBytes(offset, length, done));
+    state.io.emptyBytes(offset, length, (bytes) => {
+      if (!state.isSuspended) done(bytes);
+    });
+  }
+
   write(
     offset: number,
     bytes: Uint8Array,

@@ -53,6 +53,23 @@ export class DualWriteIo implements DiskIo {
     );
   }
 
+  emptyBytes(offset: number, length: number, done: (bytes: number) => void): void {
+    this.inFlight.began();
+    this.from.emptyBytes(offset, length, (bytes) => {
+      done(bytes);
+      this.inFlight.ended();
+    });
+  }
+
+  /** Calls back with the number of bytes at the start of the range that need no copy, because they are empty in both
+   * layouts. This needs no lock: whatever is written there meanwhile goes to both. */
+  emptyInBoth(offset: number, length: number, done: (bytes: number) => void): void {
+    this.emptyBytes(offset, length, (bytes) => {
+      if (bytes === 0 || this.isSingle) done(0);
+      else this.to.emptyBytes(offset, bytes, done, 'all');
+    });
+  }
+
   write(offset: number, bytes: Uint8Array, fua: boolean, done: Done): void {
     this.change(offset, bytes.length, (io, landed) => io.write(offset, bytes, fua, landed), done);
   }

@@ -36,6 +36,17 @@ export function segments(
   return pieces;
 }
 
+/** The position on the disk of an offset within a stripe. */
+export function diskOffset(
+  stripes: number,
+  stripeBytes: number,
+  stripe: number,
+  offset: number,
+): number {
+  const row = Math.floor(offset / stripeBytes);
+  return (row * stripes + stripe) * stripeBytes + (offset % stripeBytes);
+}
+
 /** The same range as one piece per stripe, for requests without data. This is possible because bytes that follow each
  * other on the disk do so within each stripe. */
 export function stripeRanges(

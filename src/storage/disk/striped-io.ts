@@ -4,8 +4,8 @@
 import type { HoldfastError } from '../../model/errors.ts';
 import { InFlight } from '../../model/in-flight.ts';
 import type { ZeroOptions } from '../block/block-device.ts';
-import type { Mirror } from '../mirror/mirror.ts';
-import { segments, stripeRanges } from './stripe-map.ts';
+import type { EmptyScope, Mirror } from '../mirror/mirror.ts';
+import { diskOffset, segments, stripeRanges } from './stripe-map.ts';
 
 /** `isRefused`: see `Written`. */
 type Done = (isRefused?: boolean) => void;
@@ -16,6 +16,8 @@ export interface DiskIo {
     length: number,
     done: (error: HoldfastError | null, bytes: Uint8Array) => void,
   ): void;
+  /** See `BlockDevice`. */
+  emptyBytes(offset: number, length: number, done: (bytes: number) => void): void;
   write(offset: number, bytes: Uint8Array, fua: boolean, done: Done): void;
   zero(offset: number, length: number, options: ZeroOptions, done: Done): void;
   flush(done: Done): void;
@@ -64,6 +66,26 @@ export class StripedIo implements DiskIo {
           landed();
         }),
       () => done(failure, whole),
+    );
+  }
+
+  emptyBytes(
+    offset: number,
+    length: number,
+    done: (bytes: number) => void,
+    scope: EmptyScope = 'source',
+  ): void {
+    const { stripeBytes } = this;
+    const stripes = this.mirrors.length;
+    let end = offset + length;
+    this.each(
+      stripeRanges(stripes, stripeBytes, offset, length),
+      ({ stripe, offset: at, length: asked }, landed) =>
+        this.mirror(stripe).emptyBytes(at, asked, scope, (bytes) => {
+          end = Math.min(end, diskOffset(stripes, stripeBytes, stripe, at + bytes));
+          landed();
+        }),
+      () => done(end - offset),
     );
   }
 

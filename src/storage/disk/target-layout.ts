@@ -9,6 +9,7 @@ import { limits } from '../../model/limits.ts';
 import type { Blueprint } from '../../model/record.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { ProgressMeter } from '../api/progress.ts';
+import { HoleSkipper } from '../block/hole-skipper.ts';
 import { allRegions, RegionSet } from '../block/region-set.ts';
 import type { Mirror } from '../mirror/mirror.ts';
 import type { Replica } from '../mirror/replica.ts';
@@ -94,15 +95,25 @@ export class TargetLayout {
     this.assertWanted();
   }
 
-  /** Copies everything while requests continue. `done` is not called if the layout is aborted. */
+  /** Copies everything but holes while requests continue. `done` is not called if the layout is aborted. */
   fill(meter: ProgressMeter, done: () => void): void {
     this.meter = meter;
     const regions = new RegionSet(allRegions(this.sizeBytes));
     const passes = new ResyncPasses(this.clock, regions, meter);
+    const holes = new HoleSkipper((offset, length, found) =>
+      this.io.emptyInBoth(offset, length, found),
+    );
     const step = (from: number) => {
       if (this.isAborted) return;
       const region = passes.next(from);
       if (region === null) return passes.nextPass(() => step(0), done);
+      passes.skip(holes, region, this.sizeBytes, (count) => {
+        this.left -= count;
+        if (count > 0) step(region + count);
+        else if (!this.isAborted) copy(region);
+      });
+    };
+    const copy = (region: number) => {
       const offset = region * limits.regionBytes;
       const length = Math.min(limits.regionBytes, this.sizeBytes - offset);
       this.throttle.next((copied) =>

@@ -28,6 +28,22 @@ export class ClosedRegions {
     this.resume(region);
   }
 
+  openRange(first: number, end: number): void {
+    this.closed.deleteRange(first, end);
+    for (const region of [...this.waiting.keys()]) {
+      if (region >= first && region < end) this.resume(region);
+    }
+  }
+
+  /** The number of bytes at the start of the range that are open. */
+  openBytes(offset: number, length: number): number {
+    if (this.isEmpty) return length;
+    const { regionBytes } = limits;
+    const end = Math.ceil((offset + length) / regionBytes);
+    const region = this.closed.next(Math.floor(offset / regionBytes), end);
+    return region === null ? length : Math.max(0, region * regionBytes - offset);
+  }
+
   openAll(regions: RegionSet): void {
     this.closed.deleteAll(regions);
     for (const region of [...this.waiting.keys()]) if (regions.has(region)) this.resume(region);

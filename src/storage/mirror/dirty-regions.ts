@@ -15,6 +15,8 @@ export class DirtyRegions {
   private readonly quiet = new RegionSet();
   /** When regions were last added that this writer had not written to itself. */
   private addedAtMs = 0;
+  /** Each is called with the regions of every write that begins. */
+  private readonly watchers = new Set<(first: number, last: number) => void>();
   private readonly clock: Clock;
   /** Called when there is a dirty region and there was none before. */
   private readonly onFirst: () => void;
@@ -45,6 +47,7 @@ export class DirtyRegions {
   /** Notes that a write to these regions begins. The returned function is to be called when it has ended. */
   write(first: number, last: number): () => void {
     const touched: Written[] = [];
+    if (this.watchers.size > 0) for (const watcher of this.watchers) watcher(first, last);
     for (let region = first; region <= last; region += 1) {
       let written = this.written.get(region);
       if (written === undefined) {
@@ -62,6 +65,21 @@ export class DirtyRegions {
         written.inFlight -= 1;
         written.lastWriteAtMs = this.clock.now();
       }
+    };
+  }
+
+  /** Watches the regions from `from` on. The returned function ends that, and returns the first of them that had a write
+   * in flight at any time in between; Infinity if none had. */
+  watch(from: number): () => number {
+    let lowest = Number.POSITIVE_INFINITY;
+    const watcher = (first: number, last: number) => {
+      if (last >= from) lowest = Math.min(lowest, Math.max(first, from));
+    };
+    for (const [region, { inFlight }] of this.written) if (inFlight > 0) watcher(region, region);
+    this.watchers.add(watcher);
+    return () => {
+      this.watchers.delete(watcher);
+      return lowest;
     };
   }
 

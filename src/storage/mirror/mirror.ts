@@ -7,10 +7,12 @@ import { limits } from '../../model/limits.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { ProgressMeter } from '../api/progress.ts';
 import type { ZeroOptions } from '../block/block-device.ts';
+import { HoleSkipper } from '../block/hole-skipper.ts';
 import { RegionSet } from '../block/region-set.ts';
 import { zeroRuns } from '../block/zero-runs.ts';
 import { ClosedRegions } from './closed-regions.ts';
 import { DirtyRegions } from './dirty-regions.ts';
+import { emptyOnAll } from './empty-query.ts';
 import { createRangeLocks } from './range-locks.ts';
 import {
   type BadBlock,
@@ -35,6 +37,9 @@ export const zeroPieceBytes = { unmapped: 64 * 1024 * 1024, written: 4 * 1024 * 
 
 /** `isRefused`: the device of the last replica rejected the write, so it has to be submitted again. */
 export type Written = (isRefused: boolean) => void;
+
+/** `source`: the replica that a read would use. `all`: every replica that a write would go to. */
+export type EmptyScope = 'source' | 'all';
 
 const usual: ReadSources = { also: [], first: null };
 
@@ -106,6 +111,17 @@ export class Mirror {
     });
   }
 
+  /** Calls back with the number of bytes at the start of the range that are known to be empty. */
+  emptyBytes(
+    offset: number,
+    length: number,
+    scope: EmptyScope,
+    done: (bytes: number) => void,
+  ): void {
+    if (scope === 'all') this.emptyOn(this.targets(), offset, length, done);
+    else this.emptyOn(this.withSource(null, []), offset, length, done);
+  }
+
   /** Checks a block of this replica that was reported as bad, and replaces it from another replica if it is. The block
    * is locked, so no write in flight can make a good block look bad. */
   verify(replica: Replica, offset: number): void {
@@ -129,9 +145,15 @@ export class Mirror {
   /** Reads the regions, from `replica` if possible: a crash of its host may have left blocks that do not match their
    * checksums. The read finds out what these blocks should hold before anything clears the write-intent bits. */
   settle(regions: RegionSet, replica: Replica | null): void {
+    const holes = this.holesOn(() => this.withSource(replica, []));
     const step = (from: number) => {
       const region = regions.next(from);
       if (region === null) return;
+      holes.skipRegions(regions, region, this.sizeBytes, (count) =>
+        count > 0 ? step(region + count) : read(region),
+      );
+    };
+    const read = (region: number) => {
       const { offset, length } = this.rangeOf(region);
       if (length === 0) return;
       this.lockBlocks(offset, length, false, (release) => {
@@ -153,17 +175,24 @@ export class Mirror {
     );
   }
 
-  /** Zeroes the range piece by piece. Each piece is handled like a write, so all replicas zero the same bytes. */
+  /** Zeroes the range piece by piece. Each piece is handled like a write, so all replicas zero the same bytes. What
+   * is to be unmapped and is empty on every replica is skipped. */
   zero(offset: number, length: number, options: ZeroOptions, done: Written): void {
     const unmap = options.unmap && this.canUnmap;
     const most = unmap ? zeroPieceBytes.unmapped : zeroPieceBytes.written;
-    const isOne = length <= most;
-    // With several pieces, one flush at the end makes them all durable.
-    const piecewise = { unmap, fua: options.fua && isOne };
+    const holes = this.holesOn(() => this.targets());
     const end = offset + length;
+    // Unless one piece is all of the range, a flush at the end makes it durable. A hole may not be durable either.
+    let needsFlush = options.fua;
     const step = (at: number) => {
-      if (at === end) return options.fua && !isOne ? this.flush(() => done(false)) : done(false);
+      if (at === end) return needsFlush ? this.flush(() => done(false)) : done(false);
+      if (!unmap) return zeroPiece(at);
+      holes.skip(at, end - at, (bytes) => (bytes > 0 ? step(at + bytes) : zeroPiece(at)));
+    };
+    const zeroPiece = (at: number) => {
       const piece = Math.min(most, end - at);
+      const piecewise = { unmap, fua: options.fua && piece === length };
+      if (piecewise.fua) needsFlush = false;
       this.change(
         at,
         piece,
@@ -211,6 +240,10 @@ export class Mirror {
   reconcile(regions: RegionSet, targets: readonly Replica[], done: () => void): void {
     this.closed.close(regions);
     const left = regions.copy();
+    // The regions are closed, and all replicas are flushed first. So what is empty on all of them is equal and durable.
+    const holes = new HoleSkipper((offset, length, found) =>
+      emptyOnAll({ gate: this.gate, dirty: this.dirty }, this.targets(), { offset, length }, found),
+    );
     const step = (from: number) => {
       // There may be a hundred thousand regions, so those that a request waits for come first.
       const wanted = this.closed.wanted();
@@ -220,10 +253,19 @@ export class Mirror {
         this.closed.openAll(regions);
         return done();
       }
-      this.copyRange(this.rangeOf(region), targets, true, () => {
-        left.delete(region);
-        this.closed.open(region);
-        step(wanted === null ? region + 1 : from);
+      const next = (count: number) => step(wanted === null ? region + count : from);
+      const copy = () =>
+        this.copyRange(this.rangeOf(region), targets, true, () => {
+          left.delete(region);
+          this.closed.open(region);
+          next(1);
+        });
+      if (wanted !== null) return copy();
+      holes.skipRegions(left, region, this.sizeBytes, (count) => {
+        if (count === 0) return copy();
+        left.deleteRange(region, region + count);
+        this.closed.openRange(region, region + count);
+        next(count);
       });
     };
     // Flush every replica, not only the in-sync one: if that one fails, a target takes its place with what it holds by
@@ -236,8 +278,7 @@ export class Mirror {
   }
 
   bytesOf(regions: RegionSet): number {
-    const size = this.replicas[0]?.component.sizeBytes ?? 0;
-    const last = Math.ceil(size / limits.regionBytes) - 1;
+    const last = Math.ceil(this.sizeBytes / limits.regionBytes) - 1;
     const missing = regions.has(last) ? limits.regionBytes - this.rangeOf(last).length : 0;
     return regions.size * limits.regionBytes - missing;
   }
@@ -245,7 +286,8 @@ export class Mirror {
   /**
    * Brings a replica up to date, region by region, while requests continue. The replica holds everything durably when
    * `done` is called. An interrupted resync need not start over: on the way, the replica's write-intent bits are
-   * cleared for copied regions whose bits are set on no other replica.
+   * cleared for copied regions whose bits are set on no other replica. Regions that are empty on both the source and
+   * the replica count as copied.
    */
   resync(
     regions: RegionSet,
@@ -260,6 +302,7 @@ export class Mirror {
   ): void {
     const { isWanted, throttle, meter, keepEveryMs } = how;
     const passes = new ResyncPasses(this.clock, regions, meter);
+    const holes = this.holesOn(() => this.withSource(null, [target]));
     let copied = new RegionSet();
     let keptAtMs = this.clock.now();
     const keep = (then: () => void) =>
@@ -277,6 +320,13 @@ export class Mirror {
       const region = passes.next(from);
       if (region === null) return keep(() => passes.nextPass(() => step(0), done));
       if (this.clock.now() - keptAtMs >= keepEveryMs) return keep(() => step(from));
+      passes.skip(holes, region, this.sizeBytes, (count) => {
+        if (count === 0) return copy(region);
+        copied.addRange(region, region + count);
+        step(region + count);
+      });
+    };
+    const copy = (region: number) => {
       throttle.next((ended) =>
         this.lockRegion(region, (release) =>
           passes.copy(
@@ -362,10 +412,43 @@ export class Mirror {
     return this.replicas.filter((replica) => replica.state !== 'absent');
   }
 
+  /** The replica to read from: `first` if possible, or else the local one. Undefined: none can be read now. */
+  private source(first: Replica | null): Replica | undefined {
+    const ready = this.replicas.filter((replica) => replica.state === 'inSync' && replica.isReady);
+    const wanted = ready.find((replica) => replica === first);
+    return wanted ?? ready.find((replica) => replica.isLocal) ?? ready[0];
+  }
+
+  /** The source and the other replicas; none at all if there is no source. */
+  private withSource(first: Replica | null, others: readonly Replica[]): Replica[] {
+    const source = this.source(first);
+    return source === undefined ? [] : [source, ...others];
+  }
+
+  private holesOn(replicas: () => readonly Replica[]): HoleSkipper {
+    return new HoleSkipper((offset, length, done) =>
+      this.emptyOn(replicas(), offset, length, done),
+    );
+  }
+
+  /** Closed regions are not known to be empty: their content is not decided yet. */
+  private emptyOn(
+    replicas: readonly Replica[],
+    offset: number,
+    length: number,
+    done: (bytes: number) => void,
+  ): void {
+    const range = { offset, length: this.closed.openBytes(offset, length) };
+    emptyOnAll({ gate: this.gate, dirty: this.dirty }, replicas, range, done);
+  }
+
+  private get sizeBytes(): number {
+    return this.replicas[0]?.component.sizeBytes ?? 0;
+  }
+
   private rangeOf(region: number): Range {
     const offset = region * limits.regionBytes;
-    const size = this.replicas[0]?.component.sizeBytes ?? 0;
-    return { offset, length: Math.max(0, Math.min(limits.regionBytes, size - offset)) };
+    return { offset, length: Math.max(0, Math.min(limits.regionBytes, this.sizeBytes - offset)) };
   }
 
   private lockRegion(region: number, locked: (release: () => void) => void): void {
@@ -510,11 +593,7 @@ export class Mirror {
     done: (bytes: Uint8Array, bad: readonly BadBlock[]) => void,
   ): void {
     this.gate.pass(() => {
-      const ready = this.replicas.filter(
-        (replica) => replica.state === 'inSync' && replica.isReady,
-      );
-      const wanted = ready.find((replica) => replica === sources.first);
-      const source = wanted ?? ready.find((replica) => replica.isLocal) ?? ready[0];
+      const source = this.source(sources.first);
       const again = () => this.readLocked(offset, length, sources, done);
       // The data is valid only if the lease still holds: otherwise another writer may have written since, without
       // this replica.

@@ -279,6 +279,26 @@ export class Replica {
     });
   }
 
+  /** Asks how many bytes at the start of the range are empty. Always calls back, with 0 after any error: the host may
+   * run an older release, or seek slowly. A real fault shows in the ordinary request that follows. */
+  emptyBytes(offset: number, length: number, done: (bytes: number) => void): void {
+    const { token } = this;
+    this.peer.request(
+      this.component.host,
+      'component.empty',
+      { component: this.component.id, token, offset, length },
+      noPayload,
+      this.options.timings.componentTimeoutMs,
+      (error, bytes) => {
+        const isCurrent = error === null && this.isReady && token === this.token;
+        if (!isCurrent || !Number.isSafeInteger(bytes) || bytes <= 0) return done(0);
+        // A resync takes the answer in place of a write, and the hole may come from a discard that is not durable.
+        if (this.state === 'syncing') this.acknowledgedWrites += 1;
+        done(Math.min(bytes, length));
+      },
+    );
+  }
+
   /** Like `read`, but also calls back after the disk was closed. */
   private readOnce(
     offset: number,

@@ -4,6 +4,7 @@
 
 import type { Clock } from '../../ports/clock.ts';
 import type { ProgressMeter } from '../api/progress.ts';
+import type { HoleSkipper } from '../block/hole-skipper.ts';
 import { RegionSet } from '../block/region-set.ts';
 
 export interface Range {
@@ -32,6 +33,15 @@ export class ResyncPasses {
   /** The first region of this pass at or after `from`. Null: the pass is over. */
   next(from: number): number | null {
     return this.left.next(from);
+  }
+
+  /** Calls back with the number of regions from this one on that need no copy, because they are empty. */
+  skip(holes: HoleSkipper, region: number, sizeBytes: number, done: (count: number) => void): void {
+    if (this.pass > 1) return done(0);
+    holes.skipRegions(this.left, region, sizeBytes, (count, bytes) => {
+      if (count > 0) this.meter.skip(bytes);
+      done(count);
+    });
   }
 
   /** Copies what is left of a region. `copy` calls back with the blocks that could not be read. `isOver`: the region

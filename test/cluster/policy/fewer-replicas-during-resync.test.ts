@@ -12,6 +12,7 @@ it.each([
 ])('keeps the copy that returns (%s has a dead device, %s returns)', async (dead, returning) => {
   const devices = [{ name: 'nvme', class: 'fast', diskBytes: 2 ** 30 }] as const;
   const cluster = new Cluster({ hosts: 5, devices });
+  cluster.hideHoles();
   await cluster.start();
   const policy = { failuresToTolerate: 2, stripes: 1, deviceClass: 'fast' } as const;
   await cluster.makeWeb({

@@ -110,6 +110,7 @@ describe('another policy for a disk whose guest writes', () => {
   });
 
   it('says on every host how far it is, and how long it takes', async () => {
+    cluster.hideHoles(); // the estimate assumes that what is left is data
     for (const { virtual } of cluster.machines) virtual.disk.slowerByMs = 200;
     await setPolicy({ failuresToTolerate: 1, stripes: 2 });
     await cluster.until(() => disk('host-5').resync !== null, 60_000);
@@ -144,6 +145,7 @@ describe('another policy for a disk whose guest writes', () => {
 
   it('makes no component for a lost copy that can not be replaced before the disk has its other stripes', async () => {
     cluster = new Cluster({ hosts: 5, timings: { repairDelayMs: 10_000 } });
+    cluster.hideHoles();
     await cluster.start();
     await cluster.runWeb({ disks: [{ sizeBytes: 64 * MiB }] });
     const away = [...dataHosts(disk())].find((host) => host !== 'host-1') as string;

@@ -11,6 +11,7 @@ const policy = { failuresToTolerate: 0, stripes: 1, thick: true, deviceClass: 'f
 /** Only the device of host-4 has room, and not for two copies. */
 async function start(mayBeAnywhere: boolean) {
   const cluster = new Cluster({ hosts: 4, devices, timings: { repairDelayMs: 20_000 } });
+  cluster.hideHoles();
   await cluster.start();
   for (const name of mayBeAnywhere ? ['host-1', 'host-2', 'host-3'] : ['host-2', 'host-3'])
     cluster.machine(name).virtual.device('nvme').disk.capacityBytes = 20 * MiB;

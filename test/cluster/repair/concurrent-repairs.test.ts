@@ -50,6 +50,7 @@ it('replaces the votes of the host on which a VM ran that HA can not start', asy
 
 it('goes on with the copy of a VM that HA can not start after the repairing daemon was restarted', async () => {
   const cluster = new Cluster({ hosts: 5, timings: { repairDelayMs } });
+  cluster.hideHoles();
   await cluster.start();
   const affinity = { hosts: on(1), required: true };
   await cluster.runWeb({ disks: [{ sizeBytes: 64 * MiB }], affinity });
@@ -100,6 +101,7 @@ it('makes a copy anew at another site than that of the other copy', async () => 
 it('replaces the vote of a host that is gone while its thick copy is being made, however long that takes', async () => {
   const devices = [{ name: 'nvme', class: 'fast', diskBytes: 1024 * MiB }] as const;
   const cluster = new Cluster({ hosts: 6, devices, timings: { repairDelayMs } });
+  cluster.hideHoles();
   await cluster.start();
   const policy = { failuresToTolerate: 1, stripes: 1, thick: true, deviceClass: 'fast' } as const;
   await cluster.runWeb({ disks: [{ sizeBytes: 200 * MiB }], policy });
@@ -123,6 +125,7 @@ it('replaces the vote of a host that is gone while its thick copy is being made,
 it('repairs a thin disk beside thick ones whose copies take hours to make', async () => {
   const devices = [{ name: 'nvme', class: 'fast', diskBytes: 2048 * MiB }] as const;
   const cluster = new Cluster({ hosts: 6, devices, timings: { repairDelayMs } });
+  cluster.hideHoles();
   await cluster.start();
   const { manager } = cluster.machine('host-1');
   const policy = { failuresToTolerate: 1, stripes: 1, thick: true, deviceClass: 'fast' } as const;
@@ -145,6 +148,7 @@ it('repairs a thin disk beside thick ones whose copies take hours to make', asyn
 it('does not go on to fill what is removed when a disk that gets thick is opened anew', async () => {
   const devices = [{ name: 'nvme', class: 'fast', diskBytes: 400 * MiB }] as const;
   const cluster = new Cluster({ hosts: 3, devices });
+  cluster.hideHoles();
   await cluster.start();
   const policy = { failuresToTolerate: 1, stripes: 1, deviceClass: 'fast' } as const;
   await cluster.runWeb({ disks: [{ sizeBytes: 300 * MiB }], policy });

@@ -6,6 +6,7 @@ const MiB = 2 ** 20;
 
 it('a small disk of a VM that is off gets its copy back while large ones are being copied', async () => {
   const cluster = new Cluster({ hosts: 4, timings: { repairDelayMs: 20_000 } });
+  cluster.hideHoles();
   await cluster.start();
   const { manager } = cluster.machine('host-1');
   const hosts = ['host-1', 'host-2', 'host-3'].map(hostId);

@@ -12,6 +12,7 @@ it('has two copies on two hosts again', async () => {
     witnesses: ['host-4', 'host-5'],
     timings: { repairDelayMs: 20_000 },
   });
+  cluster.hideHoles();
   await cluster.start();
   const policy = { failuresToTolerate: 1, stripes: 2 } as const;
   const hosts = ['host-1', 'host-2', 'host-4'].map(hostId);

@@ -11,6 +11,7 @@ it.each([[[30_000, 160_000]]])(
   async (stallsAtMs) => {
     const devices = [{ name: 'nvme', class: 'fast', diskBytes: 1000 * MiB }] as const;
     const cluster = new Cluster({ hosts: 5, devices, timings: { repairDelayMs: 100_000 } });
+    cluster.hideHoles();
     await cluster.start();
     const policy = { failuresToTolerate: 1, stripes: 1, deviceClass: 'fast' } as const;
     await cluster.runWeb({ disks: [{ sizeBytes: 300 * MiB }], policy });

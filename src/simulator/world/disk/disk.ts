@@ -42,6 +42,9 @@ export class VirtualDisk implements Device {
   syncsAtMs = 0;
   /** No space is left, whatever the capacity. */
   isFull = false;
+  /** False: the file system cannot tell where the holes of a file are, so copying a disk takes time even if it is
+   * empty. */
+  reportsHoles = true;
   /** The device is gone: every operation fails. */
   isFailed = false;
   /** The device was taken out, and nothing is in its place. */

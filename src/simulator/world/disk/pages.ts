@@ -112,6 +112,15 @@ export class Pages {
     this.sizeBytes = from.sizeBytes;
   }
 
+  /** The first offset from this one on that lies in an allocated page; Infinity if there is none. */
+  nextData(offset: number): number {
+    const first = Math.floor(offset / pageBytes);
+    if (this.#pages.has(first)) return offset;
+    let next = Number.POSITIVE_INFINITY;
+    for (const index of this.#pages.keys()) if (index > first && index < next) next = index;
+    return next * pageBytes;
+  }
+
   indices(): Iterable<number> {
     return this.#pages.keys();
   }

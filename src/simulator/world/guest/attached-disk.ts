@@ -29,6 +29,7 @@ export interface Device {
   readonly usedBytes: number;
   readonly isFull: boolean;
   readonly isFailed: boolean;
+  readonly reportsHoles: boolean;
   readonly crc32: (bytes: Uint8Array) => number;
   isRun(run: number): boolean;
   perform(
@@ -145,6 +146,13 @@ class AttachedFile implements DiskFile {
       if (error === null) this.#file.content.read(offset, target);
       done(error);
     });
+  }
+
+  nextData(offset: number, done: (next: number) => void): void {
+    if (!this.#device.reportsHoles) return done(offset);
+    this.#perform('read', (error) =>
+      done(error === null ? this.#file.content.nextData(offset) : offset),
+    );
   }
 
   write(

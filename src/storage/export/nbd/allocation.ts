@@ -1,10 +1,11 @@
-// Finds out by reading which parts of a disk are data (NBD's `base:allocation`): a run of zeros is reported as a hole.
-// That is exact whatever the replicas hold, and true of every one of them. The holes in the file of one replica would
-// be neither. The price is a read that never leaves the storage network.
+// Finds out which parts of a disk are data (NBD's `base:allocation`). Ranges that the disk knows to be empty are
+// reported as holes without being read. The rest is read, and its runs of zeros are reported as holes too. The map thus
+// depends only on the content, although replicas with the same content can have different holes in their files.
 
 import type { HoldfastError } from '../../../model/errors.ts';
 import type { BlockDevice } from '../../block/block-device.ts';
-import { zeroRuns } from '../../block/zero-runs.ts';
+import { HoleSkipper } from '../../block/hole-skipper.ts';
+import { grainBytes, zeroRuns } from '../../block/zero-runs.ts';
 import { commandFlag } from './wire.ts';
 
 export interface Extent {
@@ -12,8 +13,12 @@ export interface Extent {
   readonly isZero: boolean;
 }
 
-/** Bytes that are read for one request. The client continues where the answer ends. */
+/** The most bytes that are read for one request. The client continues where the answer ends. */
 export const statusScanBytes = 8 * 1024 * 1024;
+/** The most bytes in one read, so that a scan does not run far into a hole. */
+const maxPieceBytes = 1024 * 1024;
+/** The most reads and skips for one request. */
+const maxSteps = 64;
 
 /** Passes on the extents from `offset` on. There is at least one, and they cover a beginning of the range. */
 export function readExtents(
@@ -21,10 +26,50 @@ export function readExtents(
   request: { readonly offset: number; readonly length: number; readonly flags: number },
   done: (error: HoldfastError | null, extents: readonly Extent[]) => void,
 ): void {
-  const length = Math.min(request.length, statusScanBytes);
-  device.read(request.offset, length, (error, bytes) => {
-    if (error !== null) return done(error, []);
-    const runs = zeroRuns(bytes, request.offset);
-    done(null, (request.flags & commandFlag.reqOne) === 0 ? runs : runs.slice(0, 1));
-  });
+  const end = request.offset + request.length;
+  const wantsOne = (request.flags & commandFlag.reqOne) !== 0;
+  const holes = new HoleSkipper((offset, length, found) =>
+    device.emptyBytes(offset, length, found),
+  );
+  const extents: Extent[] = [];
+  let at = request.offset;
+  let readBytes = 0;
+  let steps = 0;
+
+  function add(length: number, isZero: boolean): void {
+    const before = extents.at(-1)?.isZero === isZero ? extents.pop() : undefined;
+    extents.push({ length: (before?.length ?? 0) + length, isZero });
+    at += length;
+  }
+
+  function step(): void {
+    if (wantsOne && extents.length > 1) return done(null, extents.slice(0, 1));
+    const isSpent = readBytes + grainBytes > statusScanBytes || steps === maxSteps;
+    if (at === end || isSpent) return done(null, extents);
+    steps += 1;
+    if (extents.at(-1)?.isZero === false) return read();
+    holes.skip(at, end - at, (bytes) => {
+      if (bytes === 0) return read();
+      add(bytes, true);
+      step();
+    });
+  }
+
+  function read(): void {
+    // What lies behind the first extent is wasted on a client that wants one, as QEMU does. So the reads start small
+    // and double, and together they are at most about twice as long as the extent.
+    const wanted = wantsOne ? Math.max(grainBytes, readBytes) : maxPieceBytes;
+    const most = Math.min(wanted, maxPieceBytes, statusScanBytes - readBytes);
+    const from = at;
+    const length = Math.min(end - from, most - ((from + most) % grainBytes));
+    device.read(from, length, (error, bytes) => {
+      // If some extents are known, the error is left to the request that starts behind them.
+      if (error !== null) return done(extents.length === 0 ? error : null, extents);
+      readBytes += length;
+      for (const run of zeroRuns(bytes, from)) add(run.length, run.isZero);
+      step();
+    });
+  }
+
+  step();
 }

@@ -1,0 +1,57 @@
+import { expect, it } from 'vitest';
+import { SeededRandom } from '../../../test/support/seeded-random.ts';
+import { HoleSkipper } from './hole-skipper.ts';
+import { allRegions, RegionSet } from './region-set.ts';
+
+const MiB = 2 ** 20;
+
+/** Walks over a disk whose regions below `dataRegions` hold data. */
+function walk(sizeBytes: number, dataRegions: number) {
+  const work = { queries: 0, pieces: 0, skippedBytes: 0 };
+  const holes = new HoleSkipper((offset, length, done) => {
+    work.queries += 1;
+    done(offset < dataRegions * MiB ? 4096 : length);
+  });
+  const regions = new RegionSet(allRegions(sizeBytes));
+  for (let region = 0; regions.has(region); ) {
+    holes.skipRegions(regions, region, sizeBytes, (count, bytes) => {
+      work.skippedBytes += bytes;
+      if (count === 0) work.pieces += 1;
+      region += Math.max(1, count);
+    });
+  }
+  return work;
+}
+
+it('skips an empty disk in a few queries, up to its last byte', () => {
+  const sizeBytes = 10 * 2 ** 40 - 512;
+  expect(walk(sizeBytes, 0)).toEqual({ queries: 160, pieces: 0, skippedBytes: sizeBytes });
+});
+
+it('rarely asks within dense data, and does not run far into the hole behind it', () => {
+  for (const dataRegions of [1, 2, 5, 100, 10_000]) {
+    const { queries, pieces } = walk(20_000 * MiB, dataRegions);
+    expect(pieces).toBeGreaterThanOrEqual(dataRegions);
+    expect(pieces).toBeLessThanOrEqual(dataRegions + Math.min(dataRegions, 256));
+    expect(queries).toBeLessThan(12 + dataRegions / 256);
+  }
+});
+
+it('works on ranges of a region set as on their single regions', () => {
+  const random = new SeededRandom(1);
+  const set = new RegionSet();
+  const plain = new Set<number>();
+  for (let step = 0; step < 500; step += 1) {
+    const first = random.below(100);
+    const end = first + random.below(40) - 3;
+    const isAdded = random.chance(0.5);
+    set[isAdded ? 'addRange' : 'deleteRange'](first, end);
+    for (let region = first; region < end; region += 1) plain[isAdded ? 'add' : 'delete'](region);
+    expect([...set]).toEqual([...plain].sort((a, b) => a - b));
+    expect(set.size).toBe(plain.size);
+    const from = random.below(100);
+    let run = 0;
+    while (run < 20 && plain.has(from + run)) run += 1;
+    expect(set.runLength(from, 20)).toBe(run);
+  }
+});
