@@ -14,6 +14,7 @@ import {
 import { durationSyntax, formatDuration, sizeSyntax } from '../model/quantities.ts';
 import { logLevels } from '../platform/log.ts';
 import { nameSyntax } from '../platform/net/identity.ts';
+import { defaultOvercommitRatio } from '../storage/devices/fullness.ts';
 
 const text = (expected: string) => Type.String({ description: expected, minLength: 1 });
 const path = text('a path');
@@ -124,6 +125,11 @@ const capacity = group({
     percent,
     'Utilisation from which a device takes no new objects. Existing ones can grow to the last byte.',
     `\`${limits.fullAtPercent}\``,
+  ),
+  overcommitRatio: optional(
+    Type.Number({ minimum: 1, maximum: 1_000_000, description: 'a number from 1 to 1000000' }),
+    'Multiple of its capacity up to which a device is provisioned with new disks. Within it, a thin disk may exceed the free space.',
+    `\`${defaultOvercommitRatio}\`, and disks that fit into the free space are accepted beyond it`,
   ),
 });
 

@@ -73,6 +73,7 @@ export interface HostConfig {
      * takes no new objects. */
     readonly nearFullAtPercent: number;
     readonly fullAtPercent: number;
+    readonly overcommitRatio: number | null;
   };
   /** Data devices, besides the main one. */
   readonly devices: readonly DeviceConfig[];
@@ -249,6 +250,7 @@ function interpret(settings: ConfigSettings, file: string, complain: Complain): 
       diskClass: settings.capacity?.diskClass ?? defaultDeviceClass,
       nearFullAtPercent,
       fullAtPercent,
+      overcommitRatio: settings.capacity?.overcommitRatio ?? null,
     },
     devices,
     hypervisor: {

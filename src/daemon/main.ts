@@ -24,6 +24,7 @@ import { createProcessDriver } from '../process-guest/driver.ts';
 import type { BootImage } from '../qemu/command-line.ts';
 import { createGuestConsoles } from '../qemu/console/consoles.ts';
 import { createQemuDriver } from '../qemu/driver.ts';
+import { defaultOvercommitRatio } from '../storage/devices/fullness.ts';
 import {
   type DeviceConfig,
   diskSocket,
@@ -170,6 +171,10 @@ async function runOnce(configFile: string): Promise<'stopped' | 'again'> {
       thresholds: {
         nearFullAtPercent: config.capacity.nearFullAtPercent,
         fullAtPercent: config.capacity.fullAtPercent,
+        overcommit: {
+          ratio: config.capacity.overcommitRatio ?? defaultOvercommitRatio,
+          isStrict: config.capacity.overcommitRatio !== null,
+        },
       },
     });
     const end = await serveUntilStopped({

@@ -135,6 +135,8 @@ export interface DiskRecord extends RecordBase {
    * opening makes it void. Nobody reads from it (docs/internals/protocols/policy.md). */
   readonly next?: Blueprint;
   readonly inSync: readonly ComponentId[];
+  /** The disk was larger than the free space when it was created, and its later replicas may be too. */
+  readonly overcommitted?: true;
   readonly fence: Fence;
 }
 

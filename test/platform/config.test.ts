@@ -78,6 +78,7 @@ describe('a configuration', () => {
         diskClass: 'large',
         nearFullAtPercent: 85,
         fullAtPercent: 95,
+        overcommitRatio: null,
       },
       devices: [],
       hypervisor: { driver: 'qemu', accelerator: 'auto', images: {} },
@@ -114,6 +115,7 @@ log: {level: debug, file: host.log}
         diskBytes: 1048576,
         nearFullAtPercent: 70,
         fullAtPercent: 95,
+        overcommitRatio: null,
       },
       timings: {
         ...timings,

@@ -38,6 +38,11 @@ const Device = closed({
   probeMs: field(nullable(Type.Number()), 'Duration of a test write, corrected for load.'),
   slow: field(Type.Boolean(), 'It is much slower than the other devices of its class.'),
   components: integer('Number of components on it.'),
+  provisionedBytes: number('What its components may grow to.'),
+  overcommitRatio: field(
+    nullable(Type.Number()),
+    'The multiple of its capacity up to which it takes thin disks that exceed its free space; null if it takes none.',
+  ),
 });
 
 const Quarantine = closed({

@@ -71,7 +71,7 @@ export function hostText(io: Io, host: HostReply): string {
       device.problem ?? deviceWarnings(io, device),
     ]),
   );
-  return `${overview}\n${devices}`;
+  return `${overview}\n${devices}${provisionedText(io, host)}`;
 }
 
 function linkRows(io: Io, host: HostReply): [string, string][] {
@@ -101,6 +101,20 @@ function deviceWarnings(io: Io, { slow, probeMs, fill }: Device): string {
   return [slow ? io.style('yellow', text) : '', fullnessText(io, fill)]
     .filter((one) => one !== '')
     .join('; ');
+}
+
+/** A line for each device, such as `main: 150 GiB provisioned, 1.50x its capacity`. A daemon of an older
+ * release reports none. */
+function provisionedText(io: Io, { devices }: HostReply): string {
+  const lines = devices
+    .filter(({ provisionedBytes, totalBytes }) => provisionedBytes > 0 && totalBytes > 0)
+    .map(({ name, provisionedBytes, totalBytes, overcommitRatio }) => {
+      const ratio = (provisionedBytes / totalBytes).toFixed(2);
+      const limit = overcommitRatio === null ? '' : ` (overcommit ratio ${overcommitRatio})`;
+      const text = `${name}: ${roundSize(provisionedBytes)} provisioned, ${ratio}x its capacity${limit}`;
+      return `${provisionedBytes > totalBytes ? io.style('yellow', text) : text}\n`;
+    });
+  return lines.length === 0 ? '' : `\n${lines.join('')}`;
 }
 
 function capabilityRows({ capabilities }: HostReply): [string, string][] {

@@ -69,6 +69,10 @@ export interface DeviceView {
   readonly probeMs: number | null;
   /** The device is much slower than its peers. */
   readonly slow: boolean;
+  /** What the components on the device may grow to, by the directory. */
+  readonly provisionedBytes: number;
+  /** The multiple of its capacity up to which it is provisioned; null: it is not overcommitted. */
+  readonly overcommitRatio: number | null;
   /** Number of components on the device, by the directory. */
   readonly components: number;
 }

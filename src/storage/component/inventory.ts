@@ -2,6 +2,8 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { ComponentId, Epoch, HostId, ObjectId } from '../../model/ids.ts';
+import { roundSize } from '../../model/quantities.ts';
+import { DiskError } from '../../ports/disk.ts';
 import type { CreateComponent } from '../block/messages.ts';
 import { objectOf } from '../block/orphans.ts';
 import type { Device, DevicePool } from '../devices/pool.ts';
@@ -54,7 +56,8 @@ export class ComponentInventory {
     this.byObject.set(object, components.add(id));
   }
 
-  /** Rejects with `conflict`, `no-capacity` or the error of the device. */
+  /** Rejects with `conflict`, `no-capacity`, `policy-unsatisfiable` if the component is too large for a file, or the
+   * error of the device. */
   create(request: CreateComponent, device: Device, hooks: CreateHooks): Promise<void> {
     const id = request.component;
     const created = this.createFiles(request, device, hooks).finally(() =>
@@ -111,7 +114,12 @@ export class ComponentInventory {
         () => device.components.delete(id),
         hooks.onCleanupFailed,
       );
-      throw error;
+      const isTooLarge =
+        error instanceof DiskError &&
+        (error.cause as { code?: string } | undefined)?.code === 'EFBIG';
+      if (!isTooLarge) throw error;
+      const text = `the file system of device ${device.name} on ${self} cannot hold ${roundSize(request.sizeBytes)} and its checksums in one file`;
+      throw new HoldfastError('policy-unsatisfiable', text, { cause: error });
     }
   }
 

@@ -12,6 +12,8 @@ export interface SpaceReservationsOptions {
   /** Bytes free for new replicas, less what the replicas named in records may still allocate. May be negative. */
   readonly freeBytesOn: (store: StoreId | undefined) => number;
   readonly isNamed: (component: CreateComponent) => boolean;
+  /** The component is thin, and its disk may exceed the free space. Only placement limits those. */
+  readonly isOvercommitted?: (component: CreateComponent) => boolean;
 }
 
 export class SpaceReservations {
@@ -26,6 +28,7 @@ export class SpaceReservations {
   /** Reserves space for a replica. Throws `no-capacity` if there is not enough. */
   admit(request: CreateComponent): void {
     const { self, freeBytesOn, isNamed } = this.options;
+    if (this.options.isOvercommitted?.(request) === true) return;
     let neededBytes = isNamed(request) ? 0 : request.sizeBytes;
     for (const [id, other] of this.unnamed) {
       if (isNamed(other)) this.unnamed.delete(id);

@@ -58,6 +58,8 @@ export function createComponentStore(options: ComponentStoreOptions): ComponentS
   const reservations = new SpaceReservations({
     self,
     freeBytesOn: options.freeBytesForReplicas,
+    isOvercommitted: ({ object, thick }) =>
+      thick !== true && diskOf(object)?.overcommitted === true,
     isNamed({ object, component }) {
       const record = diskOf(object);
       return record !== null && allComponents(record).some(({ id }) => id === component);

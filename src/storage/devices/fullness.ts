@@ -11,6 +11,17 @@ export interface FullnessThresholds {
   readonly nearFullAtPercent: number;
   /** Used part from which on the device takes no new objects. */
   readonly fullAtPercent: number;
+  /** Absent: every replica must fit into the free space. */
+  readonly overcommit?: Overcommit;
+}
+
+export const defaultOvercommitRatio = 2;
+
+export interface Overcommit {
+  /** A thin replica may exceed the free space while the device is provisioned to at most this multiple of its capacity. */
+  readonly ratio: number;
+  /** The ratio also limits new disks that do fit into the free space. */
+  readonly isStrict: boolean;
 }
 
 export type Fullness = 'ok' | 'nearFull' | 'full';

@@ -13,6 +13,8 @@ export interface DeviceReport {
   readonly freeBytes: number;
   /** The part of `freeBytes` that replicas being built there may still take; absent: nothing. */
   readonly awaitedBytes?: number;
+  /** A configured capacity limits what is provisioned, so the device cannot be overcommitted. */
+  readonly isCapped?: true;
   /** Absent: the default class. */
   readonly class?: DeviceClass;
   /** Absent: the main device. */

@@ -12,5 +12,6 @@ it.each([
   ['a part, all of it promised', 800, 500, 500, 0, undefined],
 ] as const)('%s', (_, free, capacityBytes, totalBytes, freeBytes, awaitedBytes) => {
   const space = spaceOf({ totalBytes: 1000, freeBytes: free }, capacityBytes, usage);
-  expect(space).toEqual({ totalBytes, freeBytes, awaitedBytes });
+  const isCapped = capacityBytes === null ? undefined : true;
+  expect(space).toEqual({ totalBytes, freeBytes, awaitedBytes, isCapped });
 });

@@ -1,7 +1,7 @@
 // Creates the objects of a VM, in several steps under the VM's lock. The namespace object comes first and names all
 // disks, so whatever an interrupted creation leaves can be found and removed (janitor.ts). The VM becomes `ready` last.
 
-import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import { type VmId, vmId } from '../../model/ids.ts';
 import { components, type DiskRecord, type NamespaceRecord } from '../../model/record.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
@@ -15,6 +15,7 @@ import type { Directory } from '../directory/directory.ts';
 import type { Records } from '../directory/records.ts';
 import type { LeaseHolder } from '../lock/holder.ts';
 import type { Locks } from '../lock/locks.ts';
+import { needsMoreStripes } from '../placement/shortage.ts';
 import type { Sites } from '../placement/sites.ts';
 import { type PlanContext, planVm, type VmPlan } from './plan.ts';
 import { dropLease, type VmRemover } from './remove.ts';
@@ -136,7 +137,9 @@ export class VmCreator {
         const request = { component: id, object: disk.id, sizeBytes, store, ...thick };
         return peer.ask(host, 'component.create', request, createTimeoutMs);
       }),
-    );
+    ).catch((error: unknown) => {
+      throw isError(error, 'policy-unsatisfiable') ? needsMoreStripes(disk, error) : error;
+    });
   }
 
   /**

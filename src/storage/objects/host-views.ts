@@ -91,6 +91,8 @@ export class HostViews {
       probeMs: device.probeMs ?? null,
       slow: device.slow !== undefined,
       components: this.#usage.of(device.id).components,
+      provisionedBytes: this.#usage.of(device.id).placedBytes,
+      overcommitRatio: overcommitOn(device, report).overcommit?.ratio ?? null,
     };
   }
 
@@ -104,7 +106,15 @@ export class HostViews {
       if (id === null || problem !== null) return [];
       const what = { store: id, name: nameOf(device), class: classOf(device), fullAtPercent };
       const avoided = device.slow === undefined ? {} : { isAvoided: true };
-      return [{ ...what, ...avoided, ...this.#usage.of(id), ...spaceOn(device) }];
+      return [
+        {
+          ...what,
+          ...avoided,
+          ...this.#usage.of(id),
+          ...spaceOn(device),
+          ...overcommitOn(device, store),
+        },
+      ];
     });
     const what = { host, kind, site, store: store.id, fullAtPercent };
     return { ...what, ...this.#usage.of(store.id), ...spaceOn(store), devices };
@@ -116,6 +126,14 @@ function hostFullness(devices: readonly DeviceView[]): Fullness {
   const used = devices.filter(({ problem, name }) => problem === null || name === mainDeviceName);
   if (used.length > 0 && used.every(({ fill }) => fill === 'full')) return 'full';
   return used.every(({ fill }) => fill === 'ok') ? 'ok' : 'nearFull';
+}
+
+function overcommitOn(
+  device: DeviceReport,
+  { thresholds }: StoreReport,
+): Pick<PlacementDevice, 'overcommit'> {
+  const overcommit = device.isCapped === true ? undefined : thresholds?.overcommit;
+  return overcommit === undefined ? {} : { overcommit };
 }
 
 function spaceOn({ freeBytes, totalBytes, awaitedBytes = 0 }: DeviceReport) {

@@ -1,6 +1,7 @@
 // Plans the first records of a new VM: one disk object for each of its disks, and the namespace object. It chooses
 // their hosts and writes nothing.
 
+import { isError } from '../../model/errors.ts';
 import type { HostKind } from '../../model/host.ts';
 import {
   epoch,
@@ -20,6 +21,7 @@ import {
 import { objectDisks, pathDisks, type VmSpec } from '../../model/vm/vm.ts';
 import type { Random } from '../../ports/random.ts';
 import type { VmPlacement } from '../api/catalog.ts';
+import type { ReplicaShape } from '../placement/offers.ts';
 import { namespaceFailures, namespaceName, pinsOf, placePinned } from '../placement/pins.ts';
 import { blueprint, type Placed, type PlacementHost, placeObject } from '../placement/placement.ts';
 import { tooFewHosts } from '../placement/shortage.ts';
@@ -42,6 +44,13 @@ export interface PlanContext {
   /** Disks that are being created and are not in the directory yet. Their space counts as used, so that VMs created at
    * the same time are placed elsewhere. */
   readonly pendingDisks: readonly DiskRecord[];
+}
+
+/** What disks that are being created will take of a device. */
+interface Reservation {
+  readonly placedBytes: number;
+  /** The part that counts against the free space: that of disks that are not overcommitted. */
+  readonly usedBytes: number;
 }
 
 type ObjectDisk = ReturnType<typeof objectDisks>[number];
@@ -67,7 +76,7 @@ class Planner {
   readonly #wanted: readonly ObjectDisk[];
   readonly #pinOf: ReturnType<typeof pinsOf>;
   readonly #allowDegraded: boolean;
-  readonly #reserved = new Map<StoreId, number>();
+  readonly #reserved = new Map<StoreId, Reservation>();
   /** The voters of the first disk, which all further objects prefer. */
   #preferred: readonly HostId[] = [];
 
@@ -85,15 +94,16 @@ class Planner {
       placement,
       wanted.map((disk) => disk.name),
     );
-    for (const disk of context.pendingDisks) this.#reserve(disk.blueprint);
+    for (const disk of context.pendingDisks)
+      this.#reserve(disk.blueprint, disk.overcommitted === true);
   }
 
   disk({ name, policy, sizeBytes }: ObjectDisk): DiskRecord {
-    const placed = this.#place(name, policy, sizeBytes);
+    const { placed, isOvercommitted } = this.#placeDisk(name, policy, sizeBytes);
     if (this.#preferred.length === 0) this.#preferred = placed.voters.map((voter) => voter.host);
     const id = objectId(this.#context.random.id());
     const layout = blueprint(id, policy, sizeBytes, placed.dataHosts);
-    this.#reserve(layout);
+    this.#reserve(layout, isOvercommitted);
     return {
       kind: 'disk',
       id,
@@ -106,6 +116,7 @@ class Planner {
       blueprint: layout,
       inSync: components(layout).map((component) => component.id),
       fence: { epoch: epoch(0), open: 0 },
+      ...(isOvercommitted ? { overcommitted: true } : {}),
       ...this.#gathered(name, placed),
     };
   }
@@ -148,7 +159,23 @@ class Planner {
     };
   }
 
-  #place(name: string, policy: StoragePolicy, sizeBytes: number): Placed {
+  /** Overcommits only a thin disk that fits nowhere else. */
+  #placeDisk(
+    name: string,
+    policy: StoragePolicy,
+    sizeBytes: number,
+  ): { placed: Placed; isOvercommitted: boolean } {
+    const shape = { ...policy, isNew: true };
+    try {
+      return { placed: this.#place(name, shape, sizeBytes), isOvercommitted: false };
+    } catch (error) {
+      if (policy.thick === true || !isError(error, 'no-capacity')) throw error;
+      const placed = this.#place(name, { ...shape, mayOvercommit: true }, sizeBytes);
+      return { placed, isOvercommitted: true };
+    }
+  }
+
+  #place(name: string, policy: StoragePolicy & ReplicaShape, sizeBytes: number): Placed {
     const hosts = this.#context.hosts.map((host) => withReserved(host, this.#reserved));
     const pin = this.#pinOf(name);
     if (pin === null) {
@@ -164,9 +191,13 @@ class Planner {
     return placePinned(name, pin, policy, sizeBytes, hosts, this.#context.members);
   }
 
-  #reserve(layout: Blueprint): void {
+  #reserve(layout: Blueprint, isOvercommitted: boolean): void {
     for (const { store, sizeBytes } of components(layout)) {
-      this.#reserved.set(store, (this.#reserved.get(store) ?? 0) + sizeBytes);
+      const { placedBytes = 0, usedBytes = 0 } = this.#reserved.get(store) ?? {};
+      this.#reserved.set(store, {
+        placedBytes: placedBytes + sizeBytes,
+        usedBytes: usedBytes + (isOvercommitted ? 0 : sizeBytes),
+      });
     }
   }
 
@@ -188,13 +219,16 @@ function defaultFailures({ disks }: VmSpec, memberCount: number): number {
 }
 
 /** The host as it is when this many bytes are reserved on its devices. */
-function withReserved(host: PlacementHost, reserved: ReadonlyMap<StoreId, number>): PlacementHost {
+function withReserved(
+  host: PlacementHost,
+  reserved: ReadonlyMap<StoreId, Reservation>,
+): PlacementHost {
   const less = <Space extends Pick<PlacementHost, 'store' | 'freeBytes' | 'placedBytes'>>(
     space: Space,
   ): Space => {
-    const bytes = reserved.get(space.store) ?? 0;
+    const { placedBytes: bytes = 0, usedBytes = 0 } = reserved.get(space.store) ?? {};
     const { freeBytes, placedBytes = 0 } = space;
-    return { ...space, freeBytes: freeBytes - bytes, placedBytes: placedBytes + bytes };
+    return { ...space, freeBytes: freeBytes - usedBytes, placedBytes: placedBytes + bytes };
   };
   const { devices } = host;
   return { ...less(host), ...(devices === undefined ? {} : { devices: devices.map(less) }) };

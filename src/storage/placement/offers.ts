@@ -6,6 +6,8 @@ import type { HostKind } from '../../model/host.ts';
 import type { HostId, StoreId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import type { StoragePolicy } from '../../model/policy.ts';
+import type { DiskRecord } from '../../model/record.ts';
+import type { Overcommit } from '../devices/fullness.ts';
 
 /** A device with space for components. */
 export interface PlacementDevice {
@@ -16,6 +18,8 @@ export interface PlacementDevice {
   readonly totalBytes?: number;
   /** Used part from which on the device takes no new objects. */
   readonly fullAtPercent?: number;
+  /** Absent: every replica must fit into the free space. */
+  readonly overcommit?: Overcommit;
   /** What the components there may grow to, by the directory. */
   readonly placedBytes?: number;
   readonly components?: number;
@@ -42,7 +46,20 @@ export interface PlacementHost extends Omit<PlacementDevice, 'class' | 'name' | 
   readonly devices?: readonly PlacementDevice[];
 }
 
-export type ReplicaShape = Pick<StoragePolicy, 'stripes' | 'deviceClass'>;
+export interface ReplicaShape extends Pick<StoragePolicy, 'stripes' | 'deviceClass'> {
+  /** The replica is thin, and may exceed the free space of a device that allows it. */
+  readonly mayOvercommit?: boolean;
+  /** The replica belongs to a new disk. A strict ratio refuses those, but never a repair. */
+  readonly isNew?: boolean;
+}
+
+/** The policy of an existing disk, for placing more replicas. Only a disk that was overcommitted from the start may be
+ * so again: any other may be full of data, and its rebuild would fill the device under running guests. */
+export function shapeOf(record: DiskRecord, policy = record.policy): StoragePolicy & ReplicaShape {
+  return record.overcommitted === true && policy.thick !== true
+    ? { ...policy, mayOvercommit: true }
+    : policy;
+}
 
 /** A host with the devices on which it would put a replica. The space is that of all its devices of the class. */
 export interface Offer extends PlacementHost {
@@ -86,7 +103,7 @@ export function offerOf(host: PlacementHost, shape: ReplicaShape, sizeBytes: num
   for (const isAvoided of [false, true]) {
     for (const { devices, isSecondChoice } of offers) {
       const able = isAvoided ? devices : devices.filter((device) => device.isAvoided !== true);
-      const stores = spread(sizes, able);
+      const stores = spread(sizes, able, shape);
       if (stores !== null) return offer(host, devices, { stores, isSecondChoice, isAvoided });
     }
   }
@@ -99,7 +116,7 @@ export function offerOf(host: PlacementHost, shape: ReplicaShape, sizeBytes: num
 export function largestFit(
   host: PlacementHost,
   shape: ReplicaShape,
-  spaceOn: (device: PlacementDevice) => number = availableBytesOn,
+  spaceOn: (device: PlacementDevice) => number = (device) => roomOn(device, shape),
 ): number {
   const { stripes } = shape;
   const ofClasses = classesFor(shape).map((deviceClass) => {
@@ -136,10 +153,11 @@ function offer(
 function spread(
   sizes: readonly number[],
   devices: readonly PlacementDevice[],
+  shape: ReplicaShape,
 ): readonly StoreId[] | null {
   const left = devices.map((device) => ({
     store: device.store,
-    availableBytes: Math.max(0, availableBytesOn(device)),
+    availableBytes: Math.max(0, roomOn(device, shape)),
     count: 0,
   }));
   const stores: StoreId[] = [];
@@ -156,6 +174,16 @@ function spread(
     stores.push(best.store);
   }
   return stores;
+}
+
+/** How much more may be provisioned on the device for such a replica. A full device is never overcommitted. */
+function roomOn(device: PlacementDevice, { mayOvercommit, isNew }: ReplicaShape): number {
+  const { overcommit, totalBytes = 0, placedBytes = 0 } = device;
+  const freeBytes = availableBytesOn(device);
+  if (overcommit === undefined || freeBytes <= 0) return freeBytes;
+  const byRatio = overcommit.ratio * totalBytes - placedBytes;
+  const room = mayOvercommit === true ? Math.max(freeBytes, byRatio) : freeBytes;
+  return overcommit.isStrict && isNew === true ? Math.min(room, byRatio) : room;
 }
 
 /** Free space for new components; negative if the device is too full already. From `fullAtPercent` on a device takes no

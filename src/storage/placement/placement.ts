@@ -84,7 +84,7 @@ export function placeAnother(
   hosts: readonly PlacementHost[],
   taken: ReadonlySet<HostId>,
   replicaBytes: number | null,
-  { stripes = 1, deviceClass }: Partial<ReplicaShape> = {},
+  { stripes = 1, ...wanted }: Partial<ReplicaShape> = {},
   /** For a vote: hosts that the VM depends on already. They win over others if the sites are equally good and neither
    * host is full. */
   preferred: ReadonlySet<HostId> = new Set(),
@@ -103,7 +103,7 @@ export function placeAnother(
     if (best !== undefined) return { host: best.host, store: best.store, stores: [] };
     throw new HoldfastError('no-capacity', 'no other host is reachable that could be a voter');
   }
-  const shape: ReplicaShape = { stripes, ...(deviceClass === undefined ? {} : { deviceClass }) };
+  const shape: ReplicaShape = { stripes, ...wanted };
   const able = offersOf(others, shape, replicaBytes);
   const measures = [avoided, secondChoice, provisioned(replicaBytes), componentCount, lessFree];
   const [best] = roundRobin(1, able, present, measures);

@@ -5,6 +5,7 @@ import { HoldfastError } from '../../model/errors.ts';
 import { limits } from '../../model/limits.ts';
 import { hostsNeeded, type StoragePolicy } from '../../model/policy.ts';
 import { roundSize } from '../../model/quantities.ts';
+import type { DiskRecord } from '../../model/record.ts';
 import { devicesAt, largestFit, offerOf, type PlacementHost, type ReplicaShape } from './offers.ts';
 
 export function tooFewHosts(
@@ -65,6 +66,32 @@ export function pinnedShortage(
   return `${needs(name, sizeBytes, shape)} ${host.host}, which has ${has}`;
 }
 
+/** The largest stripe that fits on ext4, whose files end at 16 TiB, with some margin for the checksums. */
+const ext4StripeBytes = 15 * 2 ** 40;
+
+/** A host has refused a component of the disk, because each is one file and that would be too large. */
+export function needsMoreStripes(
+  { name, sizeBytes, policy }: Pick<DiskRecord, 'name' | 'sizeBytes' | 'policy'>,
+  cause: HoldfastError,
+): HoldfastError {
+  const forExt4 = Math.ceil(sizeBytes / ext4StripeBytes);
+  const stripes = Math.min(
+    limits.maxStripes,
+    forExt4 > policy.stripes ? forExt4 : 2 * policy.stripes,
+  );
+  const options = [
+    `--failures-to-tolerate ${policy.failuresToTolerate} --stripes ${stripes}`,
+    ...(policy.thick === true ? ['--thick'] : []),
+    ...(policy.deviceClass === undefined ? [] : [`--class ${policy.deviceClass}`]),
+  ];
+  const todo =
+    stripes > policy.stripes
+      ? `Stripe it over several files: run \`holdfast policy create striped ${options.join(' ')}\`, and give the disk \`policy=striped\`.`
+      : 'Use smaller disks, or a file system with larger files, such as XFS.';
+  const text = `${name} is too large for ${counted(policy.stripes, 'stripe')}: ${cause.message}`;
+  return new HoldfastError('policy-unsatisfiable', text, { cause, todo });
+}
+
 function needs(name: string, sizeBytes: number, { deviceClass }: ReplicaShape): string {
   const where = deviceClass === undefined ? 'on' : `on ${deviceClass} devices of`;
   return `${name} needs ${roundSize(sizeBytes)} free ${where}`;
@@ -72,6 +99,10 @@ function needs(name: string, sizeBytes: number, { deviceClass }: ReplicaShape): 
 
 /** Explains a refusal that the free space in `host list` would seem to contradict. */
 function reserveNote(host: PlacementHost, shape: ReplicaShape, sizeBytes: number): string {
+  const ratio = devicesAt(host).find(({ overcommit }) => overcommit !== undefined)?.overcommit
+    ?.ratio;
+  const byFreeSpace = largestFit(host, { ...shape, mayOvercommit: false, isNew: false });
+  if (largestFit(host, shape) !== byFreeSpace) return `, with capacity.overcommitRatio ${ratio}`;
   if (largestFit(host, shape, ({ freeBytes }) => freeBytes) < sizeBytes) return '';
   const [{ fullAtPercent = limits.fullAtPercent } = {}] = devicesAt(host);
   return `, because new disks may fill a device only to ${fullAtPercent}%`;

@@ -14,6 +14,7 @@ import {
 import { isOrphan } from '../block/orphans.ts';
 import type { Directory } from '../directory/directory.ts';
 import type { OpenDisk } from '../disk/open-disk.ts';
+import { shapeOf } from '../placement/offers.ts';
 import {
   blueprint,
   type PlacementHost,
@@ -157,12 +158,13 @@ class LayoutChanger implements LayoutChange {
   }
 
   /** Places one more mirror of the same shape as the others. */
-  private placeMirror({ id, blueprint: current, policy }: DiskRecord) {
+  private placeMirror(record: DiskRecord) {
+    const { id, blueprint: current } = record;
     const [model] = current.mirrors;
     if (model === undefined) throw new HoldfastError('internal', `${id} has no mirror`);
     const used = hostsOfOthers(current);
     const sizeBytes = model.stripes.reduce((sum, one) => sum + one.sizeBytes, 0);
-    const needs = { ...policy, stripes: model.stripes.length };
+    const needs = { ...shapeOf(record), stripes: model.stripes.length };
     return placeAnother(this.options.placementHosts(), used, sizeBytes, needs);
   }
 
@@ -204,7 +206,7 @@ class LayoutChanger implements LayoutChange {
   ): Promise<void> {
     const { policy, sizeBytes } = record;
     const currentHosts = new Set(components(record.blueprint).map(({ host }) => host));
-    const placed = placeObject(policy, sizeBytes, hosts, [...currentHosts]);
+    const placed = placeObject(shapeOf(record), sizeBytes, hosts, [...currentHosts]);
     const layout = blueprint(record.id, policy, sizeBytes, placed.dataHosts);
     const suffix = disk.newSuffix();
     const next: Blueprint = {

@@ -17,6 +17,7 @@ import { isPathDisk, objectDisks, pathDisks, specOf } from '../../model/vm/vm.ts
 import type { Directory } from '../directory/directory.ts';
 import { assertSupported } from '../directory/needs.ts';
 import type { Records } from '../directory/records.ts';
+import { shapeOf } from '../placement/offers.ts';
 import { hasSpace, type PlacementHost } from '../placement/placement.ts';
 import { tooFewHosts } from '../placement/shortage.ts';
 
@@ -53,7 +54,7 @@ export function createPolicyChange(options: {
       isMoved ? [] : components(record.blueprint).map((component) => component.host),
     );
     const able = hosts.filter(
-      (host) => has.has(host.host) || hasSpace(host, policy, record.sizeBytes),
+      (host) => has.has(host.host) || hasSpace(host, shapeOf(record, policy), record.sizeBytes),
     );
     const replicas = policy.failuresToTolerate + 1;
     if (able.length >= replicas) return;

@@ -191,6 +191,10 @@ function votersOfSiblings(
 
 /** A rebuilt component uses the device class of the current layout, not that of the policy: the two may differ, and the
  * policy's class may be full. */
-function requirementsOf({ blueprint: { deviceClass } }: DiskRecord): ReplicaShape {
-  return { stripes: 1, ...(deviceClass === undefined ? {} : { deviceClass }) };
+function requirementsOf({
+  blueprint: { deviceClass, thick },
+  overcommitted,
+}: DiskRecord): ReplicaShape {
+  const mayOvercommit = overcommitted === true && thick !== true;
+  return { stripes: 1, mayOvercommit, ...(deviceClass === undefined ? {} : { deviceClass }) };
 }
