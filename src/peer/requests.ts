@@ -12,6 +12,9 @@ import { type Frame, noPayload } from './frame.ts';
 import { bulkBytes, type Links } from './links.ts';
 import { Pending } from './pending.ts';
 
+/** A request gets one timeout for each this many bytes, because its receiver can send no keepalive before it has all. */
+const bytesPerTimeout = 8 * 1024 * 1024;
+
 interface Request extends Due {
   readonly requestId: number;
   readonly to: HostId;
@@ -52,7 +55,7 @@ export class Requests {
       requestId,
       to,
       type,
-      timeoutMs,
+      timeoutMs: timeoutMs * Math.max(1, Math.ceil(payload.length / bytesPerTimeout)),
       done,
       dueMs: 0,
       previous: null,
