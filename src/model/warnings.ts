@@ -5,6 +5,8 @@ export const warningCodes = [
   'no-master',
   'host-down',
   'host-partitioned',
+  'host-quarantined',
+  'path-black-hole',
   'host-emulating',
   'store-failed',
   'device-failed',

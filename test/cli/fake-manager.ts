@@ -79,6 +79,8 @@ export class FakeManager implements Manager {
       memoryBytes: 2 ** 31,
       diskTotalBytes: 2 ** 40,
       diskFreeBytes: 2 ** 39,
+      quarantine: null,
+      blackHoles: [],
       diskFill: 'nearFull',
       devices: [
         {

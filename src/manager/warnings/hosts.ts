@@ -1,6 +1,7 @@
 // Warnings about hosts, their networks and their devices.
 
 import type { HostId } from '../../model/ids.ts';
+import { blackHoleText } from '../../model/link-health.ts';
 import { roundSize } from '../../model/quantities.ts';
 import type { Warning } from '../../model/warnings.ts';
 import type { ClusterStatus, HostInfo } from '../api.ts';
@@ -16,6 +17,7 @@ export function hostWarnings({
       ? [down(host, answeredBy)]
       : [
           ...partitioned(host, answeredBy),
+          ...faultyLink(host),
           ...devices(host),
           ...slowDevices(host),
           ...emulating(host),
@@ -47,6 +49,17 @@ function partitioned({ name, state, storage }: HostInfo, self: HostId): Warning[
   }
   if (state === 'master' || state === 'connectedToMaster' || state === 'election') return [];
   return [{ code, text: `${name} is not connected to the HA master (${state})`, fix }];
+}
+
+function faultyLink({ name, quarantine, blackHoles }: HostInfo): Warning[] {
+  if (quarantine !== null) {
+    const text = `${name} is quarantined: ${quarantine.reason}`;
+    const fix = `Repair its storage link; \`holdfast host show ${name}\` shows when the quarantine ends.`;
+    return [{ code: 'host-quarantined', text, fix }];
+  }
+  if (blackHoles.length === 0) return [];
+  const fix = 'Give the storage ports of all hosts and switches the same MTU.';
+  return [{ code: 'path-black-hole', text: `${name}: ${blackHoleText(blackHoles)}`, fix }];
 }
 
 function devices(host: HostInfo): Warning[] {

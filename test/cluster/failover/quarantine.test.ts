@@ -162,6 +162,10 @@ describe('a port that drops large frames', () => {
       ['host-1', 'host-3'],
       ['host-2'],
     ]);
+    const { warnings } = cluster.machine('host-3').manager.status();
+    expect(
+      warnings.map(({ code }) => code).filter((code) => /quarantined|black/.test(code)),
+    ).toEqual(['path-black-hole', 'host-quarantined', 'path-black-hole']);
   });
 
   it('restarts nothing and evicts nothing if all ports do that', async () => {
