@@ -32,6 +32,8 @@ export interface DiskFile {
   dropCached(): Promise<void>;
   /** Cuts or extends (with zeros, sparse) the file. */
   resize(sizeBytes: number): Promise<void>;
+  /** When the file was last written, in Unix milliseconds. Absent if the device does not record that. */
+  modifiedAt?(): Promise<number | null>;
   close(): Promise<void>;
 }
 

@@ -26,7 +26,7 @@ beforeEach(async () => {
   server = await serveApi({
     socketPath: socket,
     manager,
-    hostCommands: { createToken },
+    hostCommands: { createToken, shareCaKey: async () => ({ added: [], holders: [] }) },
     log: silentLog,
   });
 });

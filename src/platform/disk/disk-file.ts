@@ -282,6 +282,14 @@ class NodeDiskFile implements DiskFile {
     this.sizeBytes = sizeBytes;
   }
 
+  async modifiedAt(): Promise<number> {
+    try {
+      return Math.floor((await this.#handle.stat()).mtimeMs);
+    } catch (error) {
+      throw toDiskError(error, `examining ${this.#name}`);
+    }
+  }
+
   close(): Promise<void> {
     this.#closed ??= this.#close();
     return this.#closed;

@@ -180,6 +180,10 @@ class MeasuredFile implements DiskFile {
     return this.#watch.attempt(this.#file.resize(sizeBytes));
   }
 
+  async modifiedAt(): Promise<number | null> {
+    return (await this.#file.modifiedAt?.()) ?? null;
+  }
+
   close(): Promise<void> {
     return this.#file.close();
   }

@@ -8,6 +8,7 @@ import { readFrom } from '../../ports/disk-calls.ts';
 import { bitmapBytes, RegionSet } from '../block/region-set.ts';
 import { BlockChecksums, PageCache } from '../component/block-checksums.ts';
 import { BlockReads, UnreadableError } from '../component/block-reads.ts';
+import { EmptyRanges } from '../component/empty-ranges.ts';
 import { dataPath, headerPath } from '../component/files.ts';
 import { type ComponentMeta, decodeSlots, slotBytes } from '../component/meta.ts';
 import type { WriteIntent } from '../component/write-intent.ts';
@@ -42,6 +43,7 @@ export async function withReader<T>(
 class ComponentReader {
   readonly #meta: ComponentMeta;
   readonly #header: DiskFile;
+  readonly #data: DiskFile;
   readonly #reads: BlockReads;
   readonly #sums: BlockChecksums;
   #unverifiedBytes = 0;
@@ -49,6 +51,7 @@ class ComponentReader {
   constructor(disk: LocalDisk, meta: ComponentMeta, header: DiskFile, data: DiskFile) {
     this.#meta = meta;
     this.#header = header;
+    this.#data = data;
     this.#reads = new BlockReads(disk, data, blockBytes, null);
     this.#sums = new BlockChecksums(
       data,
@@ -66,7 +69,7 @@ class ComponentReader {
     await readFrom(this.#header, bitmapOffset, bits);
     return {
       fence,
-      lastWriteAt: null,
+      lastWriteAt: (await this.#data.modifiedAt?.()) ?? null,
       isAllDirty: new RegionSet(bits).size >= Math.ceil(sizeBytes / limits.regionBytes),
     };
   }
@@ -74,7 +77,8 @@ class ComponentReader {
   /** See `SalvageRead`. */
   async piece(from: number, end: number): Promise<SalvagedPiece & { readonly bytes: Uint8Array }> {
     const limit = Math.min(end, this.#meta.sizeBytes);
-    const offset = from;
+    const empty = new EmptyRanges(this.#data, this.#sums, null);
+    const offset = from + (await empty.measure(from, limit - from));
     const bytes = new Uint8Array(Math.max(0, Math.min(maxPieceBytes, limit - offset)));
     if (bytes.length === 0) return { offset: end, bad: [], unverifiedBytes: 0, bytes };
     this.#unverifiedBytes = 0;
@@ -85,7 +89,9 @@ class ComponentReader {
 
   /** Returns the offsets of the bad blocks. */
   async #read(offset: number, target: Uint8Array): Promise<number[]> {
-    const error = await new Promise((resolve) => this.#reads.read(offset, target, resolve, true));
+    const error = await new Promise<DiskError | null>((resolve) =>
+      this.#reads.read(offset, target, resolve, true),
+    );
     if (error === null) return this.#verify(offset, target);
     if (!(error instanceof UnreadableError)) throw error;
     if (target.length === blockBytes) return [offset];

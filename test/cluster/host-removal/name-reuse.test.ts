@@ -9,7 +9,10 @@ it('all members agree, a lease after the removal, and with one issuer at a time'
   const cluster = new Cluster({ hosts: 4 });
   await cluster.start();
   const agree = (issuer: string) =>
-    cluster.wait(cluster.machine(issuer).host?.agreeOnReuse(hostId('host-4')) ?? Promise.reject());
+    cluster.wait(
+      cluster.machine(issuer).host?.agreeOnReuse(hostId('host-4')) ??
+        Promise.reject(new Error('down')),
+    );
   await expect(agree('host-1')).rejects.toThrow('it has host-4 as a member');
 
   cluster.machine('host-4').crash();
