@@ -135,7 +135,7 @@ function capabilityRows({ capabilities }: HostReply): [string, string][] {
 
 export function clusterText(io: Io, cluster: ClusterReply): string {
   const { vms } = cluster;
-  const { warnings = [] }: Partial<ClusterReply> = cluster; // an older daemon sends no warnings
+  const { warnings = [] } = cluster as Partial<ClusterReply>; // an older daemon sends no warnings
   const degraded = vms.degraded > 0 ? `, ${io.style('yellow', `${vms.degraded} degraded`)}` : '';
   const overview = pairs(io, [
     ['Cluster', cluster.cluster],
