@@ -198,6 +198,8 @@ it('gives back the space of a copy that was being made when the lost one came ba
   const { disk: nvme } = cluster.machine('host-3').virtual.device('nvme');
   const made = () => [...nvme.files.keys()].filter((file) => file.endsWith('.data'));
 
+  // host-4 has less free space, so the replica is rebuilt on host-3.
+  cluster.machine('host-4').virtual.device('nvme').disk.put('other', new Uint8Array(MiB).fill(1));
   cluster.machine('host-2').crash();
   nvme.slowerByMs = 1000;
   await cluster.until(() => made().length > 0, 60_000);
