@@ -83,7 +83,12 @@ export class ComponentServer {
 
   /** Takes no turn on the device: it makes one small call at a time, and a seek that waits would hold the turn. */
   private empty({ component, token, offset, length }: QueryEmpty, reply: TypedReply<number>): void {
-    this.usable(component, reply)?.emptyBytes(token, offset, length, (error, bytes) => {
+    const usable = this.usable(component, reply);
+    if (usable === null) return;
+    const { scheduler, pool } = this.options;
+    const ended = scheduler.began(pool.holding(component).disk, reply.working);
+    usable.emptyBytes(token, offset, length, (error, bytes) => {
+      ended(error === null);
       if (error === null) reply.ok(bytes);
       else reply.fail(error);
     });
