@@ -16,7 +16,13 @@ import type { CloudInit } from '../model/vm/cloud-init.ts';
 import type { DiskFormat } from '../model/vm/path-disk.ts';
 import type { Boot, BootDevice, HaRules, VmSpec } from '../model/vm/vm.ts';
 import type { Warning } from '../model/warnings.ts';
-import type { DeviceView, ObjectView, VmPlacement } from '../storage/api/storage.ts';
+import type {
+  DeviceView,
+  ObjectView,
+  SalvagedDisk,
+  SurvivingDisk,
+  VmPlacement,
+} from '../storage/api/storage.ts';
 import type { Consoles } from './console/consoles.ts';
 import type { DiskService, DiskServiceRequest } from './disk/export.ts';
 import type { Upgrade } from './settings/upgrade.ts';
@@ -24,7 +30,6 @@ import type { HardwareRequest } from './vm/hardware.ts';
 import type { VmImport } from './vm/import.ts';
 import type { VmInfo } from './vm/info.ts';
 import type { NicChanges, NicRequest } from './vm/nics.ts';
-import type { VmRecoverer } from './vm/recover.ts';
 
 export type { VmInfo };
 
@@ -181,6 +186,37 @@ export interface Policies {
   /** Returns the policy that a name stands for now. Rejects with `bad-request`, naming `key`, the key of the
    * request. */
   resolve(key: string, policy: string | StoragePolicy | undefined): Promise<StoragePolicy>;
+}
+
+/** What is left of a VM. */
+export interface VmSurvivors {
+  readonly vm: VmId;
+  readonly name: string;
+  /** Why the VM cannot be recovered, or needs no recovery; null: it can be. */
+  readonly refusal: string | null;
+  readonly disks: readonly SurvivingDisk[];
+  /** Disks on shared storage, which the new VM does not get: the original may still use them. */
+  readonly omittedPaths: readonly string[];
+}
+
+export interface RecoveryRequest {
+  /** Of the new VM. */
+  readonly name: string;
+  readonly acceptDataLoss: boolean;
+  /** Absent: each disk keeps its policy. */
+  readonly policy?: VmRequest['policy'];
+}
+
+export interface RecoveredVm {
+  readonly vm: VmInfo;
+  /** By their names in the original. */
+  readonly disks: readonly SalvagedDisk[];
+}
+
+export interface VmRecoverer {
+  survivors(nameOrId: string): Promise<VmSurvivors>;
+  /** Rejects with `conflict` if `survivors` has a refusal, and with `bad-request` without consent. */
+  recoverVm(nameOrId: string, request: RecoveryRequest): Promise<RecoveredVm>;
 }
 
 export interface Manager extends VmRecoverer {

@@ -3,44 +3,12 @@
 // its hosts come back, and the new VM is an ordinary import, which leaves nothing if it fails.
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
-import type { VmId } from '../../model/ids.ts';
 import { cdromOf, objectDisks, pathDisks, rulesOf, type VmSpec } from '../../model/vm/vm.ts';
 import type { SalvagedDisk, Storage, SurvivingDisk, VmView } from '../../storage/api/storage.ts';
-import type { VmInfo, VmRequest } from '../api.ts';
+import type { RecoveredVm, RecoveryRequest, VmRecoverer, VmRequest, VmSurvivors } from '../api.ts';
 import type { CreateVm } from './create.ts';
 import type { VmImports } from './import.ts';
 import type { VmViews } from './views.ts';
-
-/** What is left of a VM. */
-export interface VmSurvivors {
-  readonly vm: VmId;
-  readonly name: string;
-  /** Why the VM cannot be recovered, or needs no recovery; null: it can be. */
-  readonly refusal: string | null;
-  readonly disks: readonly SurvivingDisk[];
-  /** Disks on shared storage, which the new VM does not get: the original may still use them. */
-  readonly omittedPaths: readonly string[];
-}
-
-export interface RecoveryRequest {
-  /** Of the new VM. */
-  readonly name: string;
-  readonly acceptDataLoss: boolean;
-  /** Absent: each disk keeps its policy. */
-  readonly policy?: VmRequest['policy'];
-}
-
-export interface RecoveredVm {
-  readonly vm: VmInfo;
-  /** By their names in the original. */
-  readonly disks: readonly SalvagedDisk[];
-}
-
-export interface VmRecoverer {
-  survivors(nameOrId: string): Promise<VmSurvivors>;
-  /** Rejects with `conflict` if `survivors` has a refusal, and with `bad-request` without consent. */
-  recoverVm(nameOrId: string, request: RecoveryRequest): Promise<RecoveredVm>;
-}
 
 export function createVmRecoverer(options: {
   readonly storage: Storage;
