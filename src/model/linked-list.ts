@@ -24,7 +24,7 @@ export class LinkedList<Item extends ListNode> {
     return item.next as Item | null;
   }
 
-  /** Whether the item is in this line. Only valid for an item that is never in another line. */
+  /** Whether the item is in this list. Only valid for an item that is never in another list. */
   has(item: Item): boolean {
     return item.previous !== null;
   }

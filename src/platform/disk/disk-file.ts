@@ -146,8 +146,9 @@ class NodeDiskFile implements DiskFile {
     let found = offset;
     const ended = this.#asked('seeking in', () => done(found), this.#underWay.reads);
     if (ended === null) return;
-    // A seek that waits for a sync must not keep reads and writes waiting.
-    const limiter = this.#isSeekCheap ? this.#limiters.calls : this.#limiters.syncs;
+    const limiter = this.#isSeekCheap ? this.#limiters.calls : this.#limiters.slowSeeks;
+    // "Cannot tell" is a valid answer, and better than waiting for one sync after another.
+    if (!this.#isSeekCheap && limiter.isBusy) return void setImmediate(ended, null);
     limiter.run((over) =>
       nextData(this.#handle.fd, offset, (next) => {
         over();

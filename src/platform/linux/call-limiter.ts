@@ -59,6 +59,10 @@ export class CallLimiter {
     }
   }
 
+  get isBusy(): boolean {
+    return !this.#hasThread();
+  }
+
   #hasThread(): boolean {
     if (this.#running < this.#atOnce) return true;
     return this.#running < (this.#tuner?.depth ?? 0) && this.#spare.free > 0;
@@ -88,6 +92,9 @@ export class DeviceLimiters {
   readonly discards = new CallLimiter(Math.ceil(threadsOfDevice / 2));
   /** Syncs have their own limiter: one may have gigabytes to write, and must not block reads from the cache. */
   readonly syncs = new CallLimiter(threadsOfDevice, spareThreads);
+  /** Seeks that wait for a sync, as on ZFS. They have their own thread, so that a guest's TRIM keeps neither the
+   * flushes nor the reads of others waiting. */
+  readonly slowSeeks = new CallLimiter(1);
   /** Called when a sync begins. Returns a function to call when the sync has ended and its callers know how. */
   readonly syncBegan: () => (hasFailed: boolean) => void;
 

@@ -54,6 +54,16 @@ it('serves other components while the requests of one are stuck', async () => {
   expect(other.doneCost).toBeGreaterThan(900);
 });
 
+it('serves other components while stuck requests hold the whole depth', async () => {
+  const { clock, queue, load } = serialDevice(1);
+  for (const stuck of [{}, {}]) {
+    for (let count = 0; count < 1000; count += 1) queue.add(stuck, 1, () => {});
+  }
+  const other = load(10);
+  await clock.run(1000);
+  expect(other.doneCost).toBeGreaterThan(900);
+});
+
 it('starts any number of requests that end at once', () => {
   const queue = new FairQueue(new VirtualClock(), 250);
   const component = {};

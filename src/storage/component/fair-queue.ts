@@ -12,6 +12,9 @@ export const depthBounds = { min: 16, max: 96 } as const;
 const depthStep = 1 / 16;
 /** One component gets no more of the depth, so that its stuck requests do not block the others. */
 const maxShare = 3 / 4;
+/** While fewer components have requests at the device, any other may start one beyond the depth. Their stuck requests
+ * can hold the whole depth, because it shrinks after they were started. */
+const fewFlows = 8;
 /** A spinning disk transfers this much in about the time of a seek. */
 const bytesPerCost = 256 * 1024;
 const maxCost = 24;
@@ -48,6 +51,7 @@ export class FairQueue {
   private readonly targetMs: number;
   private depth: number = depthBounds.max;
   private runningCost = 0;
+  private runningFlows = 0;
   private readonly flows = new WeakMap<object, Flow>();
   /** Flows that have a request waiting and are within their share, the next one first. */
   private readonly turns = new LinkedList<Flow>();
@@ -87,12 +91,18 @@ export class FairQueue {
     if (this.isStarting) return;
     this.isStarting = true;
     try {
-      while (this.runningCost < this.depth && this.turns.first !== null) {
-        this.takeTurn(this.turns.first);
-      }
+      for (let flow = this.nextFlow(); flow !== null; flow = this.nextFlow()) this.takeTurn(flow);
     } finally {
       this.isStarting = false;
     }
+  }
+
+  private nextFlow(): Flow | null {
+    let flow = this.turns.first;
+    if (this.runningCost < this.depth) return flow;
+    if (this.runningFlows >= fewFlows) return null;
+    while (flow !== null && flow.runningCost > 0) flow = this.turns.after(flow);
+    return flow;
   }
 
   private takeTurn(flow: Flow): void {
@@ -103,6 +113,7 @@ export class FairQueue {
     if (flow.credit < cost) return this.turns.add(flow);
     flow.credit = 0;
     flow.waiting.remove(request);
+    if (flow.runningCost === 0) this.runningFlows += 1;
     flow.runningCost += cost;
     this.runningCost += cost;
     this.lineUp(flow);
@@ -116,6 +127,7 @@ export class FairQueue {
     this.depth = Math.max(depthBounds.min, Math.min(depthBounds.max, this.depth + change));
     flow.runningCost -= cost;
     this.runningCost -= cost;
+    if (flow.runningCost === 0) this.runningFlows -= 1;
     if (isIdle(flow)) this.activeComponents -= 1;
     else this.lineUp(flow);
     this.startWaiting();
