@@ -4,6 +4,7 @@
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { HoldfastError } from '../model/errors.ts';
+import type { HostId } from '../model/ids.ts';
 import { smallFile } from '../platform/disk/durable-file.ts';
 import { installationOf, type Members } from '../platform/net/members.ts';
 import { storeFolder } from '../storage/devices/open.ts';
@@ -24,6 +25,14 @@ export async function assertCurrentInstallation(
     });
   }
   if (installation > 1) await claimStore(statePaths(dataDir).store, name, installation);
+}
+
+/** Marks this host as removed, because `by` says that a later installation has its name. A removed host is not
+ * believed, and the transport drops what a former installation says. Returns whether the member list has changed. */
+export function noteSuperseded(members: Members, self: HostId, by: HostId): boolean {
+  const own = members.get(self);
+  if (own === undefined || members.get(by)?.removed) return false;
+  return members.mergeInBackground([{ ...own, removed: true }], by);
 }
 
 /** A store names its host, but not the installation. That of a removed host must stay out: the cluster has dropped

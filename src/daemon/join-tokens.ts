@@ -10,6 +10,7 @@
 
 import { readFile } from 'node:fs/promises';
 import { setTimeout as pause } from 'node:timers/promises';
+import type { ClaimName } from '../host/name-claims.ts';
 import { HoldfastError } from '../model/errors.ts';
 import { isLevel, type Levels } from '../model/feature-level.ts';
 import { wantedCaKeyHolders } from '../model/host.ts';
@@ -58,7 +59,7 @@ export interface IssuerHost {
   /** Resolves when all members have agreed that a new installation takes this name of a removed host. */
   agreeOnReuse(name: HostId): Promise<void>;
   /** Resolves when no other issuer can give out this new name for a while. */
-  claimName(name: HostId): Promise<void>;
+  readonly claimName: ClaimName;
   /** How long a host that has just started may take to become reachable. */
   readonly connectWithinMs: number;
 }
@@ -96,8 +97,7 @@ export function createJoinTokens(
 
   /** Rejects if an issuer in another partition might admit a host of the same name: both hosts would hold the same
    * locks. */
-  async function assertNoRivalIssuer(patienceMs = host?.connectWithinMs ?? 0): Promise<void> {
-    const there = reached();
+  async function assertNoRivalIssuer(patienceMs: number, there = reached()): Promise<void> {
     const known = members.list();
     const silent = known.filter(({ name }) => name !== config.name && !there.includes(name));
     if (2 * silent.length < known.length || !silent.some(({ issuer }) => issuer)) return;
@@ -121,8 +121,9 @@ export function createJoinTokens(
     const known = members.get(name);
     if (known === undefined) {
       // The host is not a member as far as is known here, but another issuer may have given its name since.
-      await assertNoRivalIssuer();
-      await host?.claimName(name);
+      await assertNoRivalIssuer(host?.connectWithinMs ?? 0);
+      // A host that was just cut off still seems reachable, so only those that answer count in the end.
+      await host?.claimName(name, (answered) => assertNoRivalIssuer(0, answered));
     } else if (known.removed === true) {
       if (host === null || version < 2) {
         const text = `The host "${name}" was removed from the cluster, and its name cannot be used again by this release. Upgrade Holdfast on the joining machine, or choose another name`;
@@ -164,6 +165,10 @@ export function createJoinTokens(
     const earlierUse = used[ticket.serial];
     if (earlierUse !== undefined && earlierUse.request !== asked) {
       throw new HoldfastError('unauthorized', 'This token has already been used');
+    }
+    if (earlierUse !== undefined && wasRemoved(earlierUse, members.get(name))) {
+      const text = `The host "${name}" was removed from the cluster after it had used this token. Join with a new token`;
+      throw new HoldfastError('name-in-use', text);
     }
     const installation = await claimName({ ...described.member, joinedWith: asked }, version);
     const known = members.get(name);
@@ -231,6 +236,11 @@ function readRequest(request: JsonValue) {
   }
   const version = typeof joinVersion === 'number' ? joinVersion : 1;
   return { member, csr, version, supportedLevel: isLevel(supportedLevel) ? supportedLevel : 0 };
+}
+
+/** Whether the installation that this use admitted has been removed since. Its token must not undo the removal. */
+function wasRemoved(use: UsedToken, known: Member | undefined): boolean {
+  return known?.removed === true && (use.installation ?? 1) <= installationOf(known);
 }
 
 /** Returns the last use of a token for this name. The host of an earlier use may never have received the reply. */

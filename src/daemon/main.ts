@@ -34,7 +34,7 @@ import {
 } from './config.ts';
 import { backOffAfterCrashLoop } from './crash-loop.ts';
 import { keepRunDir, removeOldLogs } from './guest-logs.ts';
-import { assertCurrentInstallation } from './installation.ts';
+import { assertCurrentInstallation, noteSuperseded } from './installation.ts';
 import { createJoinTokens } from './join-tokens.ts';
 import { openMemberPorts } from './member-ports.ts';
 import { probeLog } from './probe-log.ts';
@@ -96,7 +96,7 @@ async function runOnce(configFile: string): Promise<'stopped' | 'again'> {
   };
   const tokens = createJoinTokens(config, members, reached, () => started().levels(), {
     agreeOnReuse: (name) => started().agreeOnReuse(name),
-    claimName: (name) => started().claimName(name),
+    claimName: (name, assertEnough) => started().claimName(name, assertEnough),
     connectWithinMs: 2000,
   });
   let restart: (reason: string) => void = () => {};
@@ -116,10 +116,7 @@ async function runOnce(configFile: string): Promise<'stopped' | 'again'> {
       idleTimeoutMs: Math.max(2000, 4 * config.timings.heartbeatIntervalMs),
       installationOf: (other) => installationOf(members.get(other)),
       onSuperseded(by) {
-        const own = members.get(config.name);
-        if (own !== undefined && members.mergeInBackground([{ ...own, removed: true }], by)) {
-          host?.membersChanged();
-        }
+        if (noteSuperseded(members, config.name, by)) host?.membersChanged();
       },
       onJoin: async (request, ticket) => {
         const before = JSON.stringify(members.all());

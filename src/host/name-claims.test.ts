@@ -3,7 +3,7 @@ import { MemoryNetwork } from '../../test/support/memory-network.ts';
 import { SeededRandom } from '../../test/support/seeded-random.ts';
 import { SilentLog } from '../../test/support/silent-log.ts';
 import { VirtualClock } from '../../test/support/virtual-clock.ts';
-import { hostId } from '../model/ids.ts';
+import { type HostId, hostId } from '../model/ids.ts';
 import { createPeer } from '../peer/peer.ts';
 import { type ClaimName, createNameClaims } from './name-claims.ts';
 
@@ -12,23 +12,29 @@ async function issuers(isOld = false) {
   const clock = new VirtualClock();
   const network = new MemoryNetwork(clock, new SeededRandom(1), { maxDelayMs: 5, detectMs: 100 });
   const reaches = { a: ['b'], b: ['a', 'c'], c: ['b'] };
+  const failed = new Set<string>();
+  const transports = new Map<string, ReturnType<typeof network.attach>>();
   const [a, , c] = Object.entries(reaches).map(([name, names]) => {
     const self = hostId(name);
     const others = names.map(hostId);
+    const reachableHosts = (): HostId[] => others.filter((other) => !failed.has(other));
     const transport = network.attach(self);
     const peer = createPeer({ self, network: 'storage', transport, clock, log: new SilentLog() });
+    transports.set(name, transport);
     peer.start();
     transport.setPeers(new Map(others.map((other) => [other, ''])));
     if (isOld && name === 'b') return null;
-    return createNameClaims({ peer, clock, timeoutMs: 1000, reachableHosts: () => others });
+    return createNameClaims({ peer, clock, timeoutMs: 1000, reachableHosts });
   }) as [ClaimName, unknown, ClaimName];
   await clock.run(1000);
   const join = (issuer: ClaimName, name: string) =>
-    issuer(hostId(name)).then(
+    issuer(hostId(name), async (answered) => {
+      if (answered.length === 0) throw new Error('no majority');
+    }).then(
       () => 'admitted',
       (error: Error) => error.message,
     );
-  return { clock, a, c, join };
+  return { clock, a, c, join, failed, transports };
 }
 
 describe('a claim on a name', () => {
@@ -56,6 +62,22 @@ describe('a claim on a name', () => {
       expect(await clock.wait(join(c, 'new'))).toContain('through a');
     }
     await clock.run(11_000);
+    expect(await clock.wait(join(c, 'new'))).toBe('admitted');
+  });
+
+  it('is not granted by a host that fails before it answers', async () => {
+    const { clock, a, join, failed, transports } = await issuers();
+    await clock.wait(Promise.resolve(transports.get('b')?.stop()));
+    const outcome = join(a, 'new');
+    failed.add('b');
+    expect(await clock.wait(outcome)).toBe('no majority');
+  });
+
+  it('is released if too few hosts have answered', async () => {
+    const { clock, a, c, join } = await issuers();
+    const refused = a(hostId('new'), () => Promise.reject(new Error('too few')));
+    expect(await clock.wait(refused.catch((error: Error) => error.message))).toBe('too few');
+    await clock.run(100);
     expect(await clock.wait(join(c, 'new'))).toBe('admitted');
   });
 

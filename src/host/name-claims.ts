@@ -1,6 +1,6 @@
 // Keeps two hosts with the CA key from giving one new name to two machines, which would then hold the same locks. Before
-// a host admits a machine, it claims the name at every host that it reaches. It must reach a majority or all other
-// issuers, so two that try at once meet at some host, which refuses the second. The names of removed hosts need more:
+// a host admits a machine, it claims the name at every host that it reaches. A majority or all other issuers must
+// answer, so two that try at once meet at some host, which refuses the second. The names of removed hosts need more:
 // see name-reuse.ts.
 
 import { HoldfastError, isError } from '../model/errors.ts';
@@ -14,8 +14,18 @@ import type { MemberMessages } from './messages.ts';
 const claimMs = 60_000;
 
 /** Resolves when no other host can admit a machine of this name for a while; rejects with `conflict`. The calls of one
- * host do not exclude each other. */
-export type ClaimName = (name: HostId) => Promise<void>;
+ * host do not exclude each other. `assertEnough` gets the other hosts that have answered; if it rejects, the claim is
+ * released. */
+export type ClaimName = (
+  name: HostId,
+  assertEnough: (answered: readonly HostId[]) => Promise<void>,
+) => Promise<void>;
+
+interface Answer {
+  readonly host: HostId;
+  /** The other issuer that holds the claim there. */
+  readonly rival: HostId | null;
+}
 
 export function createNameClaims(options: {
   readonly peer: Peer;
@@ -43,24 +53,27 @@ export function createNameClaims(options: {
   peer.on('cluster.claimName', (from, { name }, _payload, reply) => reply.ok(grant(name, from)));
   peer.on('cluster.releaseName', (from, { name }) => release(name, from));
 
-  async function claimAt(host: HostId, name: HostId): Promise<HostId | null> {
+  /** Resolves to null if the host has failed meanwhile. */
+  async function claimAt(host: HostId, name: HostId): Promise<Answer | null> {
     try {
-      return await peer.ask(host, 'cluster.claimName', { name }, timeoutMs);
+      return { host, rival: await peer.ask(host, 'cluster.claimName', { name }, timeoutMs) };
     } catch (error) {
-      // Older releases keep no claims. A host that has failed meanwhile no longer counts as reached.
-      if (isError(error, 'bad-request') || !reachableHosts().includes(host)) return null;
+      // Older releases keep no claims.
+      if (isError(error, 'bad-request')) return { host, rival: null };
+      if (!reachableHosts().includes(host)) return null;
       const text = `${host} did not confirm that the name "${name}" is free. Try again`;
       throw new HoldfastError('conflict', text, { cause: error });
     }
   }
 
-  return async (name) => {
+  return async (name, assertEnough) => {
     const others = reachableHosts().filter((host) => host !== peer.self);
     try {
-      const rival =
-        grant(name, peer.self) ??
-        (await Promise.all(others.map((host) => claimAt(host, name)))).find((one) => one !== null);
-      if (rival === undefined) return;
+      const rivalHere = grant(name, peer.self);
+      const asked = rivalHere === null ? others.map((host) => claimAt(host, name)) : [];
+      const answers = (await Promise.all(asked)).filter((answer) => answer !== null);
+      const rival = rivalHere ?? answers.find((answer) => answer.rival !== null)?.rival;
+      if (rival === undefined) return await assertEnough(answers.map(({ host }) => host));
       // The advice is part of the message, because a joining host is sent no hints.
       const text = `Another machine is joining as "${name}" through ${rival}. Choose another name, or try again in a minute`;
       throw new HoldfastError('conflict', text);

@@ -8,7 +8,7 @@ import { createServer } from 'node:tls';
 import { afterEach, expect, it } from 'vitest';
 import { initCluster, joinCluster } from '../../src/daemon/cluster-init.ts';
 import { readConfig, statePaths } from '../../src/daemon/config.ts';
-import { createJoinTokens } from '../../src/daemon/join-tokens.ts';
+import { createJoinTokens, type IssuerHost } from '../../src/daemon/join-tokens.ts';
 import { correctOwnEntry } from '../../src/daemon/own-entry.ts';
 import { newClusterLevels } from '../../src/model/feature-level.ts';
 import { hostId } from '../../src/model/ids.ts';
@@ -19,8 +19,16 @@ import { cleanUp, clock, quietLog, temporaryFolder } from './fixture.ts';
 
 const all = ['host-1', 'host-3', 'host-4'].map(hostId);
 let reached = all;
+/** The hosts that answer a claim on a name; null: those that are reached. */
+let answering: typeof all | null = null;
+const host: IssuerHost = {
+  agreeOnReuse: async () => {},
+  claimName: (_name, assertEnough) => assertEnough(answering ?? reached),
+  connectWithinMs: 0,
+};
 afterEach(() => {
   reached = all;
+  answering = null;
 });
 const parked = { storageAddress: '127.0.0.1:1', haAddress: '127.0.0.1:2' };
 
@@ -48,6 +56,7 @@ async function run(
     dies === null ? members : dying,
     () => reached,
     () => newClusterLevels,
+    host,
   );
   const transport = createTlsTransport({
     ...{ self: config.name, network: 'storage', address, clock, random: createRandom() },
@@ -159,6 +168,38 @@ it('is not finished by an issuer that is cut off from one that may have given th
   const back = await run(files.first, dying.address);
   const again = joinCluster({ ...one, token: (await back.tokens.create()).token });
   await expect(again).rejects.toMatchObject({ code: 'conflict' });
+});
+
+it('a name is not given by an issuer that is cut off while it claims the name', async () => {
+  const folder = await temporaryFolder();
+  const files = await twoIssuers(folder);
+  const [issuer, other] = [await run(files.first), await run(files.second)];
+  await issuer.members.merge(other.members.all(), hostId('host-3'));
+  const { token } = await issuer.tokens.create();
+  const one = { ...parked, name: 'host-2', dir: join(folder, 'one'), token };
+  answering = [];
+  await expect(joinCluster(one)).rejects.toMatchObject({ code: 'conflict' });
+  expect(issuer.members.get(hostId('host-2'))).toBeUndefined();
+  answering = [hostId('host-4')];
+  await joinCluster(one);
+});
+
+it('a used token does not undo the removal of its host', async () => {
+  const folder = await temporaryFolder();
+  const dir = join(folder, 'first');
+  const { configFile } = await initCluster({ dir, cluster: 'lab', name: 'host-1', ...parked });
+  const dying = await run(configFile, undefined, 'after');
+  const name = hostId('host-2');
+  const one = { ...parked, name, dir: join(folder, 'one') };
+  const { token } = await dying.tokens.create();
+  await expect(joinCluster({ ...one, token })).rejects.toMatchObject({ code: 'outcome-unknown' });
+  const issuer = await run(configFile, dying.address);
+  await issuer.members.remove(name);
+  await expect(joinCluster({ ...one, token })).rejects.toMatchObject({ code: 'name-in-use' });
+  expect(issuer.members.get(name)?.removed).toBe(true);
+
+  await joinCluster({ ...one, token: (await issuer.tokens.create()).token });
+  expect(issuer.members.list()).toContainEqual(expect.objectContaining({ name, installation: 2 }));
 });
 
 it('who may have been taken in keeps its key, whatever it is answered when it asks again', async () => {

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { noteSuperseded } from '../../src/daemon/installation.ts';
 import { hostId } from '../../src/model/ids.ts';
 import { type Member, openMembers, readMembers } from '../../src/platform/net/members.ts';
 import { temporaryFolder } from './fixture.ts';
@@ -27,4 +28,19 @@ it('an installation that is no positive whole number is refused', () => {
   for (const installation of [0, 1.5, '2', null]) {
     expect(() => readMembers([{ ...first, installation }])).toThrow('not a valid member entry');
   }
+});
+
+it('a host believes a member that it is superseded, but not a removed host', async () => {
+  const members = await openMembers(join(await temporaryFolder(), 'members.json'));
+  const [member, removed] = [hostId('host-1'), hostId('host-3')];
+  await members.merge([
+    first,
+    { ...first, name: member },
+    { ...first, name: removed, removed: true },
+  ]);
+  expect(noteSuperseded(members, name, removed)).toBe(false);
+  expect(members.get(name)).toEqual(first);
+  expect(noteSuperseded(members, name, member)).toBe(true);
+  expect(members.get(name)?.removed).toBe(true);
+  await members.merge([]); // waits for the write in the background
 });
