@@ -5,7 +5,7 @@ import type { HostId } from '../../model/ids.ts';
 import { type Component, components, type DiskRecord } from '../../model/record.ts';
 import type { DeviceReport } from '../devices/report.ts';
 import { isMuchFaster } from '../devices/slow-devices.ts';
-import { devicesAt, type ReplicaShape } from '../placement/offers.ts';
+import { devicesAt, type ReplicaShape, shapeOf } from '../placement/offers.ts';
 import { hasSpace, type PlacementHost, placeAnother } from '../placement/placement.ts';
 import type { Sites } from '../placement/sites.ts';
 import type { Target } from './targets.ts';
@@ -39,7 +39,7 @@ export function planEvacuation(view: EvacuationView, record: DiskRecord): Evacua
 
 function planFor(view: EvacuationView, record: DiskRecord, slow: Component): Evacuation | null {
   const { sites, deviceOf } = view;
-  const { policy, blueprint, gathered } = record;
+  const { blueprint, gathered } = record;
   const from = slow.host;
   const slowDevice = deviceOf(slow) as DeviceReport;
   const hosts = view.placementHosts().map((host) => ({
@@ -57,7 +57,7 @@ function planFor(view: EvacuationView, record: DiskRecord, slow: Component): Eva
       : !sites.isBetter(from, [...staying, host]);
   const stripes = blueprint.mirrors[0]?.stripes ?? [];
   const sizeBytes = stripes.reduce((sum, one) => sum + one.sizeBytes, 0);
-  const shape: ReplicaShape = { ...policy, stripes: stripes.length };
+  const shape: ReplicaShape = { ...shapeOf(record), stripes: stripes.length };
   const able = hosts.filter((host) => hasSpace(host, shape, sizeBytes));
   const others = able.filter((host) => !current.has(host.host) && isAtGoodSite(host));
   if (others.length > 0) {

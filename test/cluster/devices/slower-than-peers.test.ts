@@ -2,6 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../src/model/ids.ts';
+import { defaultThresholds } from '../../../src/storage/devices/fullness.ts';
 import { Cluster } from '../../support/cluster.ts';
 
 const MiB = 2 ** 20;
@@ -97,4 +98,19 @@ it('loses the only replica of a disk to a faster one', async () => {
   await cluster.run(settleMs);
   expect(replicas(cluster)).toEqual(['host-2']);
   expect(cluster.boots('web')).toBe(1);
+});
+
+it('loses its replica of an overcommitted disk', async () => {
+  const cluster = new Cluster({ hosts: 3, timings: { slowDeviceAfterMs: 4000 } });
+  const overcommit = { ratio: 2, isStrict: false };
+  for (const { virtual } of cluster.machines) {
+    virtual.capacityOptions = { thresholds: { ...defaultThresholds, overcommit } };
+  }
+  await cluster.start();
+  for (const { disk } of cluster.machines) disk.capacityBytes = 32 * MiB;
+  await cluster.run(1000);
+  await cluster.runWeb({ disks: [{ sizeBytes: 48 * MiB }] });
+  cluster.machine('host-2').disk.slowerByMs = 150;
+  await cluster.run(settleMs);
+  expect(replicas(cluster)).toEqual(['host-1', 'host-3']);
 });
