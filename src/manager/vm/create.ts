@@ -14,7 +14,11 @@ import { changedNics, macOwners } from './nics.ts';
 import { assertBootOrder, assertNotMedium, assertRules } from './rules.ts';
 import { assertPathsFree, toSpec } from './spec.ts';
 
-export type CreateVm = (request: VmRequest, fill?: Creation['fill']) => Promise<VmId>;
+export type CreateVm = (
+  request: VmRequest,
+  fill?: Creation['fill'],
+  mayOvercommit?: Creation['mayOvercommit'],
+) => Promise<VmId>;
 
 /** What needs feature level 1, as an error names it. */
 const levelOneFeatures = {
@@ -53,7 +57,7 @@ export function createVmCreation(options: {
     return spec;
   }
 
-  return async (request, fill) => {
+  return async (request, fill, mayOvercommit = []) => {
     const hasNics = (request.nics?.length ?? 0) > 0;
     for (const [key, feature] of Object.entries(levelOneFeatures)) {
       const isUsed = key === 'nics' ? hasNics : request[key as keyof VmRequest] !== undefined;
@@ -68,7 +72,7 @@ export function createVmCreation(options: {
     const spec = upgrade.level >= 1 ? withDevices(base, request, id) : base;
     const vm = await storage.createVm(spec, request, {
       ...(id === undefined ? {} : { vm: id }),
-      ...(fill === undefined ? {} : { fill }),
+      ...(fill === undefined ? {} : { fill, mayOvercommit }),
     });
     emit('vm.created', `Created VM ${spec.name}`, { vm, name: spec.name });
     return vm;

@@ -4,7 +4,7 @@
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import { cdromOf, objectDisks, pathDisks, rulesOf, type VmSpec } from '../../model/vm/vm.ts';
-import type { SalvagedDisk, Storage, SurvivingDisk, VmView } from '../../storage/api/storage.ts';
+import type { SalvagedDisk, Storage, VmSurvey, VmView } from '../../storage/api/storage.ts';
 import type { RecoveredVm, RecoveryRequest, VmRecoverer, VmRequest, VmSurvivors } from '../api.ts';
 import type { CreateVm } from './create.ts';
 import type { VmImports } from './import.ts';
@@ -18,39 +18,47 @@ export function createVmRecoverer(options: {
 }): VmRecoverer {
   const { storage, views, imports, create } = options;
 
-  function refusalFor(view: VmView, disks: readonly SurvivingDisk[]): string | null {
+  function refusalFor(view: VmView, { disks, outdatedHosts }: VmSurvey): string | null {
     const { vm, name, lifecycle, accessible } = view;
     if (lifecycle !== 'ready') return `VM ${name} is being created or removed`;
     if (accessible.accessible && storage.objects(vm).every((one) => one.accessible.accessible)) {
       return `VM ${name} is accessible and needs no recovery`;
     }
     if (disks.length === 0) return `VM ${name} has only disks on shared storage`;
+    if (outdatedHosts.length > 0) {
+      return `Some data of VM ${name} is only on hosts whose release cannot recover disks; upgrade ${outdatedHosts.join(', ')}`;
+    }
     if (disks.some(({ state }) => state !== 'lost')) return null;
     return `No reachable host has any data of VM ${name}`;
   }
 
-  async function survivors(nameOrId: string): Promise<VmSurvivors> {
+  async function examine(nameOrId: string): Promise<{ survivors: VmSurvivors; survey: VmSurvey }> {
     await storage.caughtUp();
     const { vm } = views.find(nameOrId);
-    const disks = await storage.surveyDisks(vm);
+    const survey = await storage.surveyDisks(vm);
     const view = views.find(vm);
     const omittedPaths = pathDisks(view.spec.disks).map(({ path }) => path);
-    return { vm, name: view.name, refusal: refusalFor(view, disks), disks, omittedPaths };
+    const refusal = refusalFor(view, survey);
+    return {
+      survivors: { vm, name: view.name, refusal, disks: survey.disks, omittedPaths },
+      survey,
+    };
   }
 
   async function recoverVm(nameOrId: string, wanted: RecoveryRequest): Promise<RecoveredVm> {
-    const { vm, name, refusal } = await survivors(nameOrId);
+    const { survivors, survey } = await examine(nameOrId);
+    const { vm, name, refusal } = survivors;
     if (refusal !== null) throw new HoldfastError('conflict', refusal, { todo: '' });
     if (!wanted.acceptDataLoss) {
       const text = `acceptDataLoss: a recovered VM may lack writes that ${name} had flushed, so this must be true`;
       throw new HoldfastError('bad-request', text, { todo: '' });
     }
     const request = requestLike(views.find(vm).spec, wanted);
-    const work = await imports.begin((fill) => create(request, fill));
+    const work = await imports.begin((fill) => create(request, fill, survey.overcommitted));
     let isOver = false;
     let disks: readonly SalvagedDisk[] = [];
     storage
-      .salvageDisks(vm, work.vm, () => isOver)
+      .salvageDisks(vm, work.vm, survey.disks, () => isOver)
       .then(
         (salvaged) => {
           disks = salvaged;
@@ -64,7 +72,7 @@ export function createVmRecoverer(options: {
     return { vm: views.again(work.vm), disks };
   }
 
-  return { survivors, recoverVm };
+  return { survivors: async (nameOrId) => (await examine(nameOrId)).survivors, recoverVm };
 }
 
 /** The network cards get new MAC addresses, because the original still has its own. */

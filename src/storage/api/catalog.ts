@@ -53,6 +53,9 @@ export interface Creation {
   /** Writes the content of the new disks, under the lock of this epoch. The VM becomes `ready` only when this resolves,
    * and is removed if it rejects or this host fails. */
   readonly fill?: (vm: VmId, epoch: Epoch) => Promise<void>;
+  /** With `fill`: for each disk, whether it may exceed the free space. By default none may, because its content could
+   * fill the device under running guests. */
+  readonly mayOvercommit?: readonly boolean[];
 }
 
 /** Returns the changed specification, or throws to refuse. It may be called several times, must be pure and must keep

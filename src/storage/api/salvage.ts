@@ -39,11 +39,24 @@ export interface SalvagedDisk extends SurvivingDisk {
   readonly unverifiedBytes: number;
 }
 
+export interface VmSurvey {
+  readonly disks: readonly SurvivingDisk[];
+  /** For each disk, whether it was created larger than the free space. */
+  readonly overcommitted: readonly boolean[];
+  /** Hosts that have a component of a stripe without a source, and run a release that cannot read it for a recovery. */
+  readonly outdatedHosts: readonly HostId[];
+}
+
 export interface StorageSalvage {
   /** Examines the components of the VM's disk objects, in the order of the disks. */
-  surveyDisks(vm: VmId): Promise<SurvivingDisk[]>;
+  surveyDisks(vm: VmId): Promise<VmSurvey>;
   /** Copies what survives of each disk of `from` to the disk in the same position of `to`, whose disks are empty and open
-   * on this host. Rejects with `conflict` if a source was written or opened meanwhile, and with `stopped` soon after
-   * `isCancelled` becomes true. */
-  salvageDisks(from: VmId, to: VmId, isCancelled: () => boolean): Promise<SalvagedDisk[]>;
+   * on this host. Rejects with `conflict` if a stripe's source is worse than in `accepted`, the survey that the caller
+   * went by, or was written or opened meanwhile, and with `stopped` soon after `isCancelled` becomes true. */
+  salvageDisks(
+    from: VmId,
+    to: VmId,
+    accepted: readonly SurvivingDisk[],
+    isCancelled: () => boolean,
+  ): Promise<SalvagedDisk[]>;
 }

@@ -57,7 +57,7 @@ export class VmCreator {
     await this.#options.caughtUp(); // a host that has just started knows few names
     this.#assertNameFree(spec.name);
     const vm = creation.vm ?? vmId(random.id());
-    const { namespace, disks } = this.#plan(vm, spec, placement);
+    const { namespace, disks } = this.#plan(vm, spec, placement, creation);
     this.#names.add(spec.name);
     this.#disks.set(vm, disks);
     locks.busy(vm, true);
@@ -95,7 +95,7 @@ export class VmCreator {
     }
   }
 
-  #plan(vm: VmId, spec: VmSpec, placement: VmPlacement): VmPlan {
+  #plan(vm: VmId, spec: VmSpec, placement: VmPlacement, creation: Creation): VmPlan {
     const { peer, random, sites, directory, placementHosts, members } = this.#options;
     const context: PlanContext = {
       self: peer.self,
@@ -107,7 +107,7 @@ export class VmCreator {
         .flat()
         .filter(({ id }) => directory.disk(id) === null),
     };
-    return planVm(context, vm, spec, placement);
+    return planVm(context, vm, spec, placement, creation);
   }
 
   #assertNameFree(name: string): void {

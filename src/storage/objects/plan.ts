@@ -20,7 +20,7 @@ import {
 } from '../../model/record.ts';
 import { objectDisks, pathDisks, type VmSpec } from '../../model/vm/vm.ts';
 import type { Random } from '../../ports/random.ts';
-import type { VmPlacement } from '../api/catalog.ts';
+import type { Creation, VmPlacement } from '../api/catalog.ts';
 import type { ReplicaShape } from '../placement/offers.ts';
 import { namespaceFailures, namespaceName, pinsOf, placePinned } from '../placement/pins.ts';
 import { blueprint, type Placed, type PlacementHost, placeObject } from '../placement/placement.ts';
@@ -61,11 +61,14 @@ export function planVm(
   vm: VmId,
   spec: VmSpec,
   placement: VmPlacement,
+  { fill, mayOvercommit = [] }: Creation,
 ): VmPlan {
   // A disk at a path is no object. Its VM still has the namespace object, and with it lock and protection.
   const wanted = objectDisks(spec.disks);
   const planner = new Planner(context, vm, wanted, placement);
-  const disks = wanted.map((disk) => planner.disk(disk));
+  const disks = wanted.map((disk, index) =>
+    planner.disk(disk, fill === undefined || mayOvercommit[index] === true),
+  );
   return { namespace: planner.namespace(spec, disks), disks };
 }
 
@@ -98,8 +101,8 @@ class Planner {
       this.#reserve(disk.blueprint, disk.overcommitted === true);
   }
 
-  disk({ name, policy, sizeBytes }: ObjectDisk): DiskRecord {
-    const { placed, isOvercommitted } = this.#placeDisk(name, policy, sizeBytes);
+  disk({ name, policy, sizeBytes }: ObjectDisk, mayOvercommit: boolean): DiskRecord {
+    const { placed, isOvercommitted } = this.#placeDisk(name, policy, sizeBytes, mayOvercommit);
     if (this.#preferred.length === 0) this.#preferred = placed.voters.map((voter) => voter.host);
     const id = objectId(this.#context.random.id());
     const layout = blueprint(id, policy, sizeBytes, placed.dataHosts);
@@ -164,12 +167,13 @@ class Planner {
     name: string,
     policy: StoragePolicy,
     sizeBytes: number,
+    mayOvercommit: boolean,
   ): { placed: Placed; isOvercommitted: boolean } {
     const shape = { ...policy, isNew: true };
     try {
       return { placed: this.#place(name, shape, sizeBytes), isOvercommitted: false };
     } catch (error) {
-      if (policy.thick === true || !isError(error, 'no-capacity')) throw error;
+      if (!mayOvercommit || policy.thick === true || !isError(error, 'no-capacity')) throw error;
       const placed = this.#place(name, { ...shape, mayOvercommit: true }, sizeBytes);
       return { placed, isOvercommitted: true };
     }

@@ -67,10 +67,14 @@ class ComponentReader {
     const { fence, sizeBytes } = this.#meta;
     const bits = new Uint8Array(bitmapBytes(sizeBytes));
     await readFrom(this.#header, bitmapOffset, bits);
+    const dirty = new RegionSet(bits);
+    const regions = Math.ceil(sizeBytes / limits.regionBytes);
+    let tailStart = regions;
+    while (tailStart > 0 && dirty.has(tailStart - 1)) tailStart -= 1;
     return {
       fence,
       lastWriteAt: (await this.#data.modifiedAt?.()) ?? null,
-      isAllDirty: new RegionSet(bits).size >= Math.ceil(sizeBytes / limits.regionBytes),
+      dirtyTailRegions: regions - tailStart,
     };
   }
 

@@ -14,8 +14,9 @@ export interface ComponentFacts {
   readonly fence: Fence;
   /** Unix milliseconds; null if the device does not say. */
   readonly lastWriteAt: number | null;
-  /** All write-intent bits are set, as in a new replica that has not been filled. */
-  readonly isAllDirty: boolean;
+  /** How many regions at the end all have their write-intent bits set. A new replica starts with all bits set, and a
+   * resync clears them in ascending order, so what it has not reached yet lies within these regions. */
+  readonly dirtyTailRegions: number;
 }
 
 /** Asks for the first piece of a range of whole blocks that is not known to be empty. */

@@ -13,7 +13,15 @@ import type { BlockDevice } from '../block/block-device.ts';
 import { type Directory, requireVm } from '../directory/directory.ts';
 import { assertSupportedWithDisks } from '../directory/needs.ts';
 import type { SalvagedPiece, SalvageMessages } from './messages.ts';
-import { describe, inspect, type Survey, type Survivor, survey } from './survey.ts';
+import {
+  describe,
+  inspect,
+  outdatedHosts,
+  type Survey,
+  type Survivor,
+  setback,
+  survey,
+} from './survey.ts';
 
 const { blockBytes } = limits;
 /** A drive may take seconds for each block that it cannot read. */
@@ -61,9 +69,17 @@ export function createSalvage({ self, directory, openDisk, ...options }: Options
   }
 
   return {
-    surveyDisks: async (vm) => (await sourcesOf(vm)).map(({ view }) => view),
-    async salvageDisks(from, to, isCancelled) {
+    async surveyDisks(vm) {
+      const sources = await sourcesOf(vm);
+      return {
+        disks: sources.map(({ view }) => view),
+        overcommitted: sources.map(({ record }) => record?.overcommitted === true),
+        outdatedHosts: [...new Set(sources.flatMap(({ stripes }) => outdatedHosts(stripes)))],
+      };
+    },
+    async salvageDisks(from, to, accepted, isCancelled) {
       const sources = await sourcesOf(from);
+      assertNoWorse(accepted, sources);
       const salvaged: SalvagedDisk[] = [];
       for (const [index, source] of sources.entries()) {
         const copy = new DiskCopy(peer, source, targetOf(to, index), isCancelled);
@@ -73,6 +89,16 @@ export function createSalvage({ self, directory, openDisk, ...options }: Options
       return salvaged;
     },
   };
+}
+
+function assertNoWorse(accepted: readonly SurvivingDisk[], sources: readonly Source[]): void {
+  for (const [index, disk] of accepted.entries()) {
+    const problem = setback(disk, sources[index]?.stripes ?? []);
+    if (problem === null) continue;
+    throw new HoldfastError('conflict', problem, {
+      todo: 'Nothing was copied. Check the survivors with `holdfast vm recover`, and try again.',
+    });
+  }
 }
 
 async function assertUnchanged(

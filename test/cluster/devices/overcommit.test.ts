@@ -41,6 +41,28 @@ it('a configured ratio also limits disks that fit into the free space', async ()
   await create('two', [46]);
 });
 
+it('an import is not overcommitted', async () => {
+  const { cluster, manager } = await withRatio(3, false);
+  const request = { name: 'web', memoryBytes: GiB / 8, disks: [{ sizeBytes: 70 * GiB }] };
+  await expect(cluster.wait(manager.importVm(request))).rejects.toMatchObject({
+    code: 'no-capacity',
+  });
+});
+
+it('a recovery is overcommitted only if the original was', async () => {
+  const { cluster, create } = await withRatio(10, false);
+  await create('fitted', [50]);
+  await create('larger', [70]);
+  const { manager, disk } = cluster.machine('host-2');
+  disk.capacityBytes = 40 * GiB;
+  for (const host of ['host-1', 'host-3']) cluster.machine(host).crash();
+  await cluster.run(8000);
+  const recover = (vm: string) =>
+    cluster.wait(manager.recoverVm(vm, { name: `${vm}2`, acceptDataLoss: true }));
+  await expect(recover('fitted')).rejects.toMatchObject({ code: 'no-capacity' });
+  expect((await recover('larger')).disks).toMatchObject([{ state: 'current' }]);
+});
+
 it('a full device is not overcommitted', async () => {
   const { cluster, create } = await withRatio(1e6, false);
   for (const { disk } of cluster.machines) disk.capacityBytes = disk.usedBytes * 1.02;

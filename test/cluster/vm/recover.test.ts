@@ -1,8 +1,10 @@
 // A VM that has lost more hosts than its policy tolerates is recovered as a new one, and the original is left as it is.
 
 import { expect, it } from 'vitest';
+import { HoldfastError } from '../../../src/model/errors.ts';
+import { DiskError } from '../../../src/ports/disk.ts';
 import { NbdClient } from '../../../src/simulator/world/guest/nbd-client.ts';
-import type { Cluster, Machine } from '../../support/cluster.ts';
+import { Cluster, type Machine } from '../../support/cluster.ts';
 import { MiB, threeHosts } from './support.ts';
 
 const sizeBytes = 7 * MiB + 8192;
@@ -114,18 +116,31 @@ it.each([1, 3])(
   },
 );
 
-it('says that a replica is stale, and copies it as it was', async () => {
-  const { cluster, one, two, three } = await written(1);
-  await lose(cluster, two);
-  await write(cluster, one, 50);
-  await lose(cluster, one);
-  expect((await cluster.wait(three.manager.survivors('web'))).refusal).toContain('any data');
-  await two.boot();
-  await cluster.run(8000);
-  const { disks } = await cluster.wait(three.manager.recoverVm('web', consent));
-  expect(disks[0]?.state).toBe('stale');
-  expect(await holds(cluster, three, 'web2', image(10))).toBe(true);
-});
+it.each([
+  ['stale', 'fourth', 3 * MiB],
+  ['incomplete', 'last', sizeBytes - blockBytes],
+])(
+  'says that an old replica is %s if its %s region was written last, and copies it as it was',
+  async (state, _, at) => {
+    const { cluster, one, two, three } = await written(1);
+    const block = image(10).subarray(at, at + blockBytes);
+    await withDisk(
+      cluster,
+      one,
+      'web',
+      (client) => new Promise((done) => client.write(at, block, true, done)),
+    );
+    await lose(cluster, two);
+    await write(cluster, one, 50);
+    await lose(cluster, one);
+    expect((await cluster.wait(three.manager.survivors('web'))).refusal).toContain('any data');
+    await two.boot();
+    await cluster.run(8000);
+    const { disks } = await cluster.wait(three.manager.recoverVm('web', consent));
+    expect(disks[0]?.state).toBe(state);
+    expect(await holds(cluster, three, 'web2', image(10))).toBe(true);
+  },
+);
 
 it('reports corrupt blocks: zeros in general, and as they are in the region written last', async () => {
   const { cluster, one, two, three } = await written(1);
@@ -166,4 +181,90 @@ it('fails and leaves nothing if the original is used during the copy', async () 
   await cluster.wait(one.manager.startVm('web', { on: one.name }));
   await expect(cluster.wait(recovery)).rejects.toThrow('was used while it was being copied');
   expect(two.manager.vms().map(({ name }) => name)).toEqual(['web']);
+});
+
+it('prefers a complete, stale replica to one whose rebuild was interrupted after a checkpoint', async () => {
+  const cluster = new Cluster({ hosts: 6, timings: { repairDelayMs: 10_000 } });
+  await cluster.start();
+  await cluster.run(1000);
+  const [one, two, three, ...others] = cluster.machines as [
+    Machine,
+    Machine,
+    Machine,
+    ...Machine[],
+  ];
+  await cluster.makeWeb({
+    hosts: cluster.machines.slice(0, 5).map(({ name }) => name),
+    disks: [{ sizeBytes: 32 * MiB, policy: { failuresToTolerate: 2, stripes: 1 } }],
+  });
+  const block = new Uint8Array(blockBytes).fill(7);
+  const fill = async (client: NbdClient) => {
+    for (let at = 30 * MiB; at >= 0; at -= MiB) {
+      await new Promise((done) => client.write(at, block, true, done));
+    }
+  };
+  await withDisk(cluster, one, 'web', fill);
+  const { object } = one.manager.object('web/disk0');
+  let writes = 0;
+  for (const { disk } of others) {
+    disk.fault = (operation, file) => {
+      if (operation === 'write' && file.includes(object) && file.endsWith('.data')) {
+        writes += 1;
+        disk.slowerByMs = 200;
+      }
+      return null;
+    };
+  }
+  two.crash();
+  await cluster.until(() => writes > 0, 60_000);
+  three.crash();
+  await withDisk(
+    cluster,
+    one,
+    'web',
+    (client) => new Promise((done) => client.write(0, block, true, done)),
+  );
+  await lose(cluster, one);
+  await three.boot();
+  await cluster.run(8000);
+  const { disks } = await cluster.wait(three.manager.survivors('web'));
+  expect(disks[0]?.components).toMatchObject([
+    { host: 'host-3', state: 'stale', isSource: true },
+    { state: 'incomplete' },
+    { host: 'host-1', state: 'unavailable' },
+  ]);
+});
+
+it('fails and leaves nothing if a source that the survey found cannot be inspected again', async () => {
+  const { cluster, one, two, three } = await written(1);
+  await lose(cluster, one, three);
+  const { object } = two.manager.object('web/disk0');
+  let inspections = 0;
+  two.disk.fault = (operation, file) => {
+    if (operation !== 'open' || !file.includes(object) || !file.endsWith('.data')) return null;
+    inspections += 1;
+    return inspections === 2 ? new DiskError('failed', 'I/O error') : null;
+  };
+  const recovery = two.manager.recoverVm('web', consent);
+  await expect(cluster.wait(recovery)).rejects.toThrow('Cannot read disk0 on host-2');
+  expect(two.manager.vms().map(({ name }) => name)).toEqual(['web']);
+});
+
+it('is refused while a stripe is only on a host with an older release', async () => {
+  const { cluster, one, two, three } = await written(3);
+  await lose(cluster, one, three);
+  const { object } = two.manager.object('web/disk0');
+  // The inspection of one stripe gets the answer of a release that does not know the message.
+  two.disk.fault = (operation, file) => {
+    if (operation !== 'open' || !file.includes(object) || !file.includes('.s1')) return null;
+    throw new HoldfastError('bad-request', 'host-2 knows no message "salvage.inspect"');
+  };
+  const { refusal, disks } = await cluster.wait(two.manager.survivors('web'));
+  expect([disks[0]?.state, refusal]).toEqual([
+    'partial',
+    expect.stringContaining('upgrade host-2'),
+  ]);
+  await expect(cluster.wait(two.manager.recoverVm('web', consent))).rejects.toThrow(
+    'upgrade host-2',
+  );
 });
