@@ -116,6 +116,7 @@ function accessApi(parts: StoreParts): StorageAccess {
     accessibility: (vms, scope) => vmViews.accessibility(vms, scope),
     watchAccessibility: watches.onAccessible,
     linkHealth: () => link.health(),
+    dropsLargeFrames: () => link.paths.isOwnLinkFaulty(),
     reachableHosts: () => memberHosts().filter((host) => heartbeats.isReachable(host)),
   };
 }

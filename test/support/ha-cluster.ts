@@ -510,6 +510,7 @@ export class HaCluster {
       watchMetadata: (_service, listener) => void this.#watchers.get(host)?.metadata.push(listener),
       reachableHosts: () => this.#names.filter((it) => this.reaches(host, it)),
       linkHealth: () => healthyLink,
+      dropsLargeFrames: () => false,
       hosts: () => [],
       vms: () => [...this.#vms.values()].map((fake) => this.#view(host, fake)),
       vm: (vm) => {

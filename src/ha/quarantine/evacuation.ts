@@ -67,6 +67,8 @@ export class Evacuation {
       if (nowMs - Math.max(lapsedAtMs, offeredAtMs) >= retryMs) this.#histories.delete(vm);
     }
     if (quarantine === null) return;
+    // The quarantine outlasts the fault, and a guest on a repaired link is healthy.
+    if (quarantine.cause === 'mtu' && !storage.dropsLargeFrames()) return;
     const refuges = this.#refuges();
     const sinceOfferMs = (row: RunningVm) => nowMs - this.#history(row).offeredAtMs;
     const offered = runner.running().filter((row) => sinceOfferMs(row) < handoverMs);

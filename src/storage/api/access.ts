@@ -35,4 +35,6 @@ export interface StorageAccess {
   reachableHosts(): HostId[];
   /** Faults of this host's link to the storage network. */
   linkHealth(): LinkHealth;
+  /** Whether that link drops large frames, according to the latest probes. The quarantine for it lasts longer. */
+  dropsLargeFrames(): boolean;
 }

@@ -168,6 +168,28 @@ describe('a port that drops large frames', () => {
     ).toEqual(['path-black-hole', 'host-quarantined', 'path-black-hole']);
   });
 
+  it('restarts nothing on a host whose port is repaired later than the others', async () => {
+    const cluster = await clusterWithWeb();
+    for (const { name } of cluster.machines) cluster.world.dropLargeFrames('storage', name);
+    await cluster.run(40_000);
+    cluster.world.heal('storage');
+    cluster.world.dropLargeFrames('storage', 'host-1');
+    await cluster.run(30_000);
+    cluster.world.heal('storage');
+    await cluster.until(
+      () =>
+        quarantines(cluster)
+          .slice(1)
+          .every((one) => one === null),
+      120_000,
+    );
+    expect(quarantines(cluster)[0]?.cause).toBe('mtu');
+    await cluster.run(10_000);
+    expect(eventsOf(cluster, 'host-1')).not.toMatch(/paused for a restart/);
+    await expectWritesOn(cluster, ['host-1']);
+    expect(cluster.boots('web')).toBe(1);
+  });
+
   it('restarts nothing and evicts nothing if all ports do that', async () => {
     const cluster = await clusterWithWeb();
     for (const { name } of cluster.machines) cluster.world.dropLargeFrames('storage', name);
