@@ -444,7 +444,7 @@ describe('vm', () => {
     expect(manager.calls).toEqual([
       ['startVm', 'web', { on: 'host-2' }],
       ['stopVm', 'web', { force: true }],
-      ['removeVm', 'web'],
+      ['removeVm', 'id-web'],
     ]);
   });
 

@@ -92,10 +92,9 @@ export function vmCommands(open: OpenSession): Command {
       const session = open(command);
       const client = await session.client();
       const info = await client.vm(name);
-      const asks = yes !== true && isInteractive(session.io);
-      if (asks) await confirmRemoval(session.io, info);
-      // The name may belong to another VM by the time the user has confirmed.
-      await session.during(`removing ${name}`, client.removeVm(asks ? info.id : name));
+      if (yes !== true && isInteractive(session.io)) await confirmRemoval(session.io, info);
+      // The name may belong to another VM by now, and a host forwards no removal by a name that it does not know.
+      await session.during(`removing ${name}`, client.removeVm(info.id));
       const kept = pathsOf(info.spec);
       const rest = kept.length === 0 ? '' : ` Not deleted: ${kept.join(', ')}.`;
       session.print({ removed: name }, () => `Removed VM ${info.name}.${rest}\n`);

@@ -41,9 +41,18 @@ export function withForwarding<Local extends Manager>(
   ): Promise<Result<Name>> {
     const [name] = args;
     const search = proxies.routes([name]);
-    const route = (await (isRead(method) ? search : awake(search))).get(name);
-    if (route === undefined) return calls[method](...args);
-    return rpc.call(route.host, method, args.with(0, route.vm) as Arguments<Name>);
+    const { host, vm } = (await (isRead(method) ? search : awake(search)))(name);
+    const byId = args.with(0, vm) as Arguments<Name>;
+    return host === null ? calls[method](...byId) : rpc.call(host, method, byId);
+  }
+
+  /** Another host resolves a name only when the probe arrives, so it might name a VM that is newer than the request. */
+  async function removeUnknownVm(nameOrId: string): Promise<void> {
+    const { host, vm } = (await awake(proxies.routes([nameOrId])))(nameOrId);
+    if (host !== null && vm === nameOrId) return rpc.call(host, 'removeVm', [vm]);
+    throw new HoldfastError('unknown-vm', `There is no VM ${nameOrId}`, {
+      todo: `${host} knows a VM of this name. To remove it from here, use its id, ${vm}.`,
+    });
   }
 
   function routed<Name extends VmMethod>(method: Name) {
@@ -61,8 +70,9 @@ export function withForwarding<Local extends Manager>(
   }
 
   async function showVm(name: string): Promise<VmDetail> {
-    const route = proxies.mayHelp([name]) ? (await proxies.routes([name])).get(name) : undefined;
-    if (route === undefined) return local.showVm(name);
+    if (!proxies.mayHelp([name])) return local.showVm(name);
+    const route = (await proxies.routes([name]))(name);
+    if (route.host === null) return local.showVm(route.vm);
     const detail = await rpc.call(route.host, 'showVm', [route.vm]);
     const whose = `this is the view of ${route.host}, because ${peer.self} cannot reach its objects`;
     return { ...detail, note: detail.note === null ? whose : `${detail.note}; ${whose}` };
@@ -97,7 +107,10 @@ export function withForwarding<Local extends Manager>(
     setRequired: routed('setRequired'),
     setCdromEjected: routed('setCdromEjected'),
     setDiskPolicy: routed('setDiskPolicy'),
-    removeVm: routed('removeVm'),
+    removeVm: (name) =>
+      proxies.mayHelp([name]) && !proxies.knows(name)
+        ? removeUnknownVm(name)
+        : routed('removeVm')(name),
     async readMetadata(service, key, names) {
       if (names === undefined || !proxies.mayHelp(names)) {
         return local.readMetadata(service, key, names);
@@ -114,8 +127,8 @@ export function withForwarding<Local extends Manager>(
       local.serveDisk(name, request).catch(async (error: unknown) => {
         const isCutOff = isError(error, 'inaccessible') || isError(error, 'unknown-vm');
         if (!isCutOff || !proxies.mayHelp([name])) throw error;
-        const route = (await proxies.routes([name])).get(name);
-        throw route === undefined ? error : runThere(error, route.host);
+        const { host } = (await proxies.routes([name]))(name);
+        throw host === null ? error : runThere(error, host);
       }),
     importVm: (request) =>
       local.importVm(request).catch(async (error: HoldfastError) => {

@@ -1,10 +1,10 @@
 // Forwards metadata requests. One request may name VMs on several sides of a split, so it is divided by proxy.
 
 import { asHoldfastError } from '../../model/errors.ts';
-import type { HostId, VmId } from '../../model/ids.ts';
+import type { HostId } from '../../model/ids.ts';
 import type { MetadataOutcome, MetadataReply, MetadataRequest } from '../api.ts';
 import type { Calls } from './messages.ts';
-import type { Route } from './proxies.ts';
+import type { Route, Routes } from './proxies.ts';
 import type { ForwardRpc } from './rpc.ts';
 
 /** A value has up to 16 KiB, and heartbeats wait behind each message. */
@@ -13,27 +13,22 @@ const vmsAtOnce = 32;
 interface Routing {
   readonly local: Calls;
   readonly rpc: ForwardRpc;
-  readonly routes: ReadonlyMap<string, Route>;
+  readonly routes: Routes;
 }
 
 interface Batch<Item> {
   readonly host: HostId;
-  readonly items: { readonly item: Item; readonly vm: VmId }[];
+  readonly items: Item[];
 }
 
-/** Divides the items that have a route. Those of one host keep their order. */
-function batchesOf<Item>(
-  items: readonly Item[],
-  routeOf: (item: Item) => Route | undefined,
-): Batch<Item>[] {
+/** Divides the items that have a proxy. Those of one host keep their order. */
+function batchesOf<Item extends Route>(items: readonly Item[]): Batch<Item>[] {
   const batches: Batch<Item>[] = [];
   for (const item of items) {
-    const route = routeOf(item);
-    if (route === undefined) continue;
-    const entry = { item, vm: route.vm };
-    const open = batches.findLast(({ host }) => host === route.host);
-    if (open !== undefined && open.items.length < vmsAtOnce) open.items.push(entry);
-    else batches.push({ host: route.host, items: [entry] });
+    if (item.host === null) continue;
+    const open = batches.findLast(({ host }) => host === item.host);
+    if (open !== undefined && open.items.length < vmsAtOnce) open.items.push(item);
+    else batches.push({ host: item.host, items: [item] });
   }
   return batches;
 }
@@ -44,9 +39,10 @@ export async function readRouted(
   key: string,
   names: readonly string[],
 ): Promise<MetadataReply> {
-  const own = names.filter((name) => !routes.has(name));
+  const all = names.map((name) => routes(name));
+  const own = all.filter(({ host }) => host === null).map(({ vm }) => vm);
   const replies = [await local.readMetadata(service, key, own)];
-  for (const { host, items } of batchesOf(names, (name) => routes.get(name))) {
+  for (const { host, items } of batchesOf(all)) {
     replies.push(await rpc.call(host, 'readMetadata', [service, key, items.map(({ vm }) => vm)]));
   }
   return {
@@ -61,26 +57,34 @@ export async function setRouted(
   { local, rpc, routes }: Routing,
   changes: readonly MetadataRequest[],
 ): Promise<MetadataOutcome[]> {
-  const all = changes.map((change, index) => ({ change, index }));
   const outcomes: MetadataOutcome[] = [];
+  const failure = (error: unknown): Omit<MetadataOutcome, 'vm'> => {
+    const { code, message } = asHoldfastError(error);
+    return { done: false, code, message };
+  };
+  const all = changes.flatMap((change, index) => {
+    try {
+      return [{ ...routes(change.vm), change, index }];
+    } catch (error) {
+      outcomes[index] = { ...failure(error), vm: change.vm };
+      return [];
+    }
+  });
+  const byId = (sent: typeof all): MetadataRequest[] =>
+    sent.map(({ change, vm }) => ({ ...change, vm }));
   const record = (sent: typeof all, results: readonly Omit<MetadataOutcome, 'vm'>[]): void => {
     for (const [at, { change, index }] of sent.entries()) {
       const result = results[at];
       if (result !== undefined) outcomes[index] = { ...result, vm: change.vm };
     }
   };
-  for (const { host, items } of batchesOf(all, ({ change }) => routes.get(change.vm))) {
-    const byId = items.map(({ item, vm }) => ({ ...item.change, vm }));
-    const results = await rpc.call(host, 'setMetadata', [byId]).catch((error: unknown) => {
-      const { code, message } = asHoldfastError(error);
-      return items.map(() => ({ done: false, code, message }));
-    });
-    record(
-      items.map(({ item }) => item),
-      results,
-    );
+  for (const { host, items } of batchesOf(all)) {
+    const results = await rpc
+      .call(host, 'setMetadata', [byId(items)])
+      .catch((error: unknown) => items.map(() => failure(error)));
+    record(items, results);
   }
-  const own = all.filter(({ change }) => !routes.has(change.vm));
-  record(own, await local.setMetadata(own.map(({ change }) => change)));
+  const own = all.filter(({ host }) => host === null);
+  record(own, await local.setMetadata(byId(own)));
   return outcomes;
 }

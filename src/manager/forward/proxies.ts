@@ -7,12 +7,7 @@ import type { HostId, VmId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
-import type {
-  StorageAccess,
-  StorageCatalog,
-  StorageLocks,
-  VmPlacement,
-} from '../../storage/api/storage.ts';
+import type { StorageAccess, StorageLocks, VmPlacement } from '../../storage/api/storage.ts';
 import type { Upgrade } from '../settings/upgrade.ts';
 import { isOnHaNetwork, type VmViews } from '../vm/views.ts';
 import { access, type ForwardMessages, type Reach, type VmReach } from './messages.ts';
@@ -22,20 +17,22 @@ const probeTimeoutMs = 1000;
 export interface ProxiesOptions {
   /** This host's peer on the HA network. */
   readonly peer: Peer;
-  readonly storage: StorageAccess &
-    Pick<StorageCatalog, 'vmsNamed'> &
-    Pick<StorageLocks, 'hasStore'>;
+  readonly storage: StorageAccess & Pick<StorageLocks, 'hasStore'>;
   readonly ha: Ha;
   readonly upgrade: Pick<Upgrade, 'versionOf'>;
   readonly views: Pick<VmViews, 'find'>;
   readonly timings: Timings;
 }
 
-/** Where to send the requests about a VM. They name it by its id there. */
+/** Where to carry out a request about a VM. It names the VM by its id, because a name can pass to another VM. */
 export interface Route {
-  readonly host: HostId;
+  /** The proxy; null if no host does better than this one. */
+  readonly host: HostId | null;
   readonly vm: VmId;
 }
+
+/** Returns the route for one of the names that were looked up. Throws `unknown-vm` or `conflict`. */
+export type Routes = (name: string) => Route;
 
 type Offer = Reach & { readonly host: HostId };
 
@@ -61,24 +58,39 @@ export class Proxies {
     return this.#isCutOff() && names.some((name) => this.#reach(name)?.access !== access.all);
   }
 
-  /** Returns the routes of those VMs for which a proxy does better than this host, by the name or id given. */
-  async routes(names: readonly string[]): Promise<Map<string, Route>> {
-    const wanted = [...new Set(names)].filter((name) => this.#reach(name)?.access !== access.all);
-    const offers = await this.#probe(wanted);
-    const routes = new Map<string, Route>();
-    for (const [index, name] of wanted.entries()) {
-      const here = this.#reach(name);
-      if (here === null && this.#isAmbiguous(name)) continue;
-      let best = here?.access ?? access.none;
-      for (const { host, vms } of offers) {
+  knows(nameOrId: string): boolean {
+    return this.#reach(nameOrId) !== null;
+  }
+
+  /** Looks up VMs by name or id. What a name stands for on this host is fixed at once, before the probe. */
+  async routes(names: readonly string[]): Promise<Routes> {
+    const meant = new Map(names.map((name) => [name, this.#resolve(name)]));
+    const wanted = [...meant.keys()].filter((name) => this.#reach(name)?.access !== access.all);
+    const idOrName = (name: string): string => {
+      const vm = meant.get(name);
+      return typeof vm === 'string' ? vm : name;
+    };
+    const offers = await this.#probe(wanted.map(idOrName));
+    return (name) => {
+      const index = wanted.indexOf(name);
+      const found = offers.flatMap(({ host, vms }) => {
         const there = vms[index] ?? null;
-        // Each side of a split may have a VM of this name. The user means the one that this host lists.
-        if (there === null || there.access <= best || (here ?? there).vm !== there.vm) continue;
-        best = there.access;
-        routes.set(name, { host, vm: there.vm });
+        return there === null ? [] : [{ ...there, host }];
+      });
+      const vm = meant.get(name);
+      if (vm === undefined) throw new HoldfastError('internal', `VM ${name} was not looked up`);
+      if (typeof vm === 'string') return { vm, host: this.#best(vm, found) };
+      const [id, ...others] = new Set(found.map((one) => one.vm));
+      if (vm.code !== 'unknown-vm' || id === undefined) throw vm;
+      if (others.length > 0) {
+        const ids = [id, ...others].sort();
+        const text = `Other hosts know ${ids.length} VMs named ${name}: ${ids.join(', ')}`;
+        throw new HoldfastError('conflict', text, { todo: 'Use the id instead of the name.' });
       }
-    }
-    return routes;
+      const host = this.#best(id, found);
+      if (host === null) throw vm;
+      return { vm: id, host };
+    };
   }
 
   /** Returns a host that has a better chance to place a new VM's objects; null if there is none. */
@@ -112,8 +124,25 @@ export class Proxies {
     }
   }
 
-  #isAmbiguous(name: string): boolean {
-    return this.#options.storage.vmsNamed(name).length > 1;
+  #resolve(nameOrId: string): VmId | HoldfastError {
+    try {
+      return this.#options.views.find(nameOrId).vm;
+    } catch (error) {
+      if (error instanceof HoldfastError) return error;
+      throw error;
+    }
+  }
+
+  /** Returns the first host with the most access to the VM, if that is more than this host has. */
+  #best(vm: VmId, found: readonly (VmReach & { readonly host: HostId })[]): HostId | null {
+    let best: HostId | null = null;
+    let most = this.#reach(vm)?.access ?? access.none;
+    for (const there of found) {
+      if (there.vm !== vm || there.access <= most) continue;
+      best = there.host;
+      most = there.access;
+    }
+    return best;
   }
 
   /** Returns the answers of the hosts that could be proxies, those that reach the most hosts first. */

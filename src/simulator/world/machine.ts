@@ -13,7 +13,7 @@ import {
   newClusterLevels,
   thisBuild,
 } from '../../model/feature-level.ts';
-import { epoch, type HostId, type VmId } from '../../model/ids.ts';
+import { epoch, type HostId, type VmId, vmId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
 import type { HostCapabilities } from '../../model/vm/capabilities.ts';
 import { cpuModels } from '../../model/vm/hardware.ts';
@@ -45,7 +45,6 @@ export interface Surroundings {
   readonly haNetwork: VirtualNetwork;
   /** All hosts that have ever joined. */
   readonly members: readonly Member[];
-  readonly machines: readonly Machine[];
   readonly options: {
     readonly timings: Timings;
     readonly workload: Workload;
@@ -254,17 +253,13 @@ export class Machine {
     return {
       ...manager,
       removeVm: (nameOrId) => {
-        const known = (one?: Manager) =>
-          one?.vms().filter(({ id, name }) => id === nameOrId || name === nameOrId) ?? [];
-        // A host that does not know the name forwards the request to one that does.
-        const here = known(manager);
-        const meant =
-          here.length > 0 ? here : this.#world.machines.flatMap(({ host }) => known(host?.manager));
+        const found = manager.vms().find(({ id, name }) => id === nameOrId || name === nameOrId);
         let isAnswered = false;
         const answered = () => {
           isAnswered = true;
         };
-        for (const { id } of meant) this.#world.removing(id, () => !isAnswered && process.isAlive);
+        // A VM that this host does not know can be removed only by its id.
+        this.#world.removing(found?.id ?? vmId(nameOrId), () => !isAnswered && process.isAlive);
         const removal = manager.removeVm(nameOrId);
         removal.then(answered, answered);
         return removal;

@@ -41,7 +41,7 @@ it('carries out every request about a VM', async () => {
     spec: { boot: 'counter', disks: [{ required: false, policy: { failuresToTolerate: 0 } }] },
   });
   await cluster.run(5000);
-  await cluster.wait(manager.removeVm('www'));
+  await cluster.wait(manager.removeVm(started.id));
   await cluster.run(1000);
   expect(other.vms()).toEqual([]);
 });
@@ -130,4 +130,57 @@ it('leaves alone another VM that has the same name on the other side', async () 
     message: expect.not.stringContaining('Forwarded'),
   });
   expect(other.vms()).toHaveLength(1);
+});
+
+it('removes a VM that it does not know only by its id', async () => {
+  const { cluster, manager, other } = await split();
+  const { id } = await cluster.wait(other.createVm({ name: 'db', memoryBytes: 96 * MiB, disks }));
+  await cluster.run(1000);
+  await expect(cluster.wait(manager.removeVm('db'))).rejects.toMatchObject({
+    code: 'unknown-vm',
+    todo: expect.stringContaining(id),
+  });
+  await cluster.wait(manager.removeVm(id));
+  await cluster.run(1000);
+  expect(other.vms().map(({ name }) => name)).toEqual(['web']);
+});
+
+it('leaves alone a VM that gets the name during the probe', async () => {
+  const name = 'db';
+  const { cluster, manager } = await split();
+  await cluster.makeWeb(
+    { name: 'near', disks, policy: 'single', hosts: [hostId('host-4')] },
+    'host-4',
+  );
+  const { id } = manager.vm('near');
+  for (const host of far) cluster.world.block('ha', host, 'host-4'); // the probes take their full second
+  const change = { vm: name, service: 's', key: 'k', value: 'v', expected: null };
+  let isAnswered = false;
+  const requests = Promise.allSettled([
+    manager.setMetadata([change]).finally(() => (isAnswered = true)),
+    manager.setBoot(name, 'counter'),
+    manager.removeVm(name),
+  ]);
+  await cluster.wait(manager.changeVm(id, { name }));
+  expect(isAnswered).toBe(false);
+  const code = 'unknown-vm';
+  expect(await cluster.wait(requests)).toMatchObject([
+    { value: [{ vm: name, code }] },
+    { reason: { code } },
+    { reason: { code } },
+  ]);
+  expect(manager.vm(id).name).toBe(name);
+});
+
+it('refuses a name that stands for different VMs on other hosts', async () => {
+  const { cluster, manager } = await split();
+  cluster.world.partition('storage', [['host-1', 'host-2'], ['host-3'], ['host-4']]);
+  await cluster.run(4000);
+  for (const host of ['host-1', 'host-3']) {
+    await cluster.makeWeb({ name: 'db', disks, policy: 'single', hosts: [hostId(host)] }, host);
+  }
+  await expect(cluster.wait(manager.startVm('db', {}))).rejects.toMatchObject({
+    code: 'conflict',
+    message: expect.stringContaining('2 VMs named db'),
+  });
 });
