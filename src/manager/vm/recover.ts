@@ -12,7 +12,7 @@ import type { VmViews } from './views.ts';
 
 export function createVmRecoverer(options: {
   readonly storage: Storage;
-  readonly views: Pick<VmViews, 'find' | 'again'>;
+  readonly views: Pick<VmViews, 'find' | 'again' | 'running'>;
   readonly imports: VmImports;
   readonly create: CreateVm;
 }): VmRecoverer {
@@ -23,6 +23,10 @@ export function createVmRecoverer(options: {
     if (lifecycle !== 'ready') return `VM ${name} is being created or removed`;
     if (accessible.accessible && storage.objects(vm).every((one) => one.accessible.accessible)) {
       return `VM ${name} is accessible and needs no recovery`;
+    }
+    const place = views.running(view);
+    if (place?.guest.state === 'running') {
+      return `VM ${name} is running on ${place.host}, and a copy would duplicate it; stop it first`;
     }
     if (disks.length === 0) return `VM ${name} has only disks on shared storage`;
     if (outdatedHosts.length > 0) {

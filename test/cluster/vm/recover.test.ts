@@ -268,3 +268,14 @@ it('is refused while a stripe is only on a host with an older release', async ()
     'upgrade host-2',
   );
 });
+
+it('refuses a VM that runs on the other side of a storage partition', async () => {
+  const { cluster, one, two } = await written(1);
+  await cluster.wait(one.manager.startVm('web', { on: one.name }));
+  cluster.world.partition('storage', [['host-2'], ['host-1', 'host-3']]);
+  await cluster.run(10_000);
+  await expect(cluster.wait(two.manager.recoverVm('web', consent))).rejects.toThrow(
+    'VM web is running on host-1',
+  );
+  expect(two.manager.vms().map(({ name }) => name)).toEqual(['web']);
+});
