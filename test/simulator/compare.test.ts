@@ -9,11 +9,11 @@ import { readScenario } from '../../src/scenario/read.ts';
 import { type ComparisonRow, compare, ways } from '../../src/simulator/run/compare.ts';
 import { scenarioFiles } from './scenario-files.ts';
 
+const isFull = process.env['COMPARE'] === 'all';
 /** `make test-long` runs all the patent's scenarios; the default is those in which the strategies differ most. */
-const selected =
-  process.env['COMPARE'] === 'all'
-    ? /^(?:[234]-|compare\/|power-off-during)/
-    : /^(?:2-protection-(?:central|new)|3-failover-(?:namespace|accessible)|compare\/)/;
+const selected = isFull
+  ? /^(?:[234]-|compare\/|power-off-during)/
+  : /^(?:2-protection-(?:central|new)|3-failover-(?:namespace|accessible)|compare\/)/;
 
 /** An attempt fails, and is meant to: two masters reach for one lock; the storage goes in the middle. */
 const failsByIntent = new Set([
@@ -26,6 +26,12 @@ const scenarios = scenarioFiles()
   .map(([name, file]) => ({ name, scenario: readScenario(readFileSync(file, 'utf8')) }))
   // What waits for a capability of the product says nothing about its ways yet.
   .filter(({ name, scenario }) => selected.test(name) && scenario.pending === null);
+
+/** The scenario with many VMs is slow, so by default it runs only with the strategies that it is about. */
+const waysFor = (scenario: string) =>
+  isFull || !scenario.includes('many-vms')
+    ? ways
+    : ways.filter(({ name }) => ['product', 'central file', 'file per VM'].includes(name));
 
 const rows = new Map<string, Map<string, ComparisonRow>>();
 
@@ -40,7 +46,7 @@ const product = (scenario: string) => row(scenario, 'product');
 beforeAll(async () => {
   for (const { name, scenario } of scenarios) {
     const ofWay = new Map<string, ComparisonRow>();
-    for (const way of ways) {
+    for (const way of waysFor(name)) {
       const run = () =>
         compare(scenario, way, { settle: settlePromises(), crc32, realTime: () => 0, log: null });
       ofWay.set(way.name, await inOwnTurn(run));
@@ -62,12 +68,12 @@ describe.each(scenarios.map(({ name }) => name))('%s', (name) => {
 
   test('no other way restarts more VMs', () => {
     const { vmsRestarted } = product(name);
-    const more = ways.filter((way) => row(name, way.name).vmsRestarted > vmsRestarted);
+    const more = waysFor(name).filter((way) => row(name, way.name).vmsRestarted > vmsRestarted);
     expect(more.map((way) => way.name)).toEqual([]);
   });
 
   test('no way breaks an invariant: what they share is safe', () => {
-    const broken = ways.filter((way) => row(name, way.name).violations > 0);
+    const broken = waysFor(name).filter((way) => row(name, way.name).violations > 0);
     expect(broken.map((way) => way.name)).toEqual([]);
   });
 });
@@ -152,7 +158,9 @@ describe('known weaknesses', () => {
   });
 
   test('peers: several hosts reach for the same lock, and all but one fail', () => {
-    const failed = scenarios.map(({ name }) => row(name, 'peers without a master').attemptsFailed);
+    const failed = [...rows.values()].map(
+      (ofWay) => ofWay.get('peers without a master')?.attemptsFailed ?? 0,
+    );
     expect(Math.max(...failed)).toBeGreaterThan(0);
   });
 });
