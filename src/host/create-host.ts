@@ -34,7 +34,7 @@ export interface HostOptions {
   readonly name: HostId;
   readonly kind: HostKind;
   readonly members: MemberList;
-  /** Absent: the hosts have no certificates, as in the simulator. */
+  /** Absent: the hosts have no certificates. */
   readonly caKey?: CaKeyStore;
   /** Where this host keeps the named storage policies. */
   readonly policyFile: SmallFile;
@@ -50,7 +50,7 @@ export interface HostOptions {
   readonly capacityBytes: number | null;
   /** The utilisation at which a device is reported, and at which it takes no new objects; absent: the defaults. */
   readonly thresholds?: FullnessThresholds;
-  /** When the journal reserves its space on the main device. Absent: late, which spares short simulations the writes. */
+  /** When the journal reserves its space on the main device. Absent: late, which spares short-lived hosts the writes. */
   readonly spareAfterMs?: number;
 }
 

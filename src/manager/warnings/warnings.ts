@@ -11,7 +11,7 @@ import { vmWarnings } from './vms.ts';
 export interface ClusterFacts {
   readonly status: Omit<ClusterStatus, 'warnings'>;
   readonly vms: readonly VmInfo[];
-  /** Null: the cluster has no CA, as in the simulator. */
+  /** Null: the cluster has no CA. */
   readonly caKeyHolders: readonly HostId[] | null;
 }
 
