@@ -5,7 +5,7 @@ import { VirtualClock } from '../../test/support/virtual-clock.ts';
 import { HoldfastError } from '../model/errors.ts';
 import { watchFailedStore } from './failed-store.ts';
 
-it('a store that cannot be trusted is begun anew once somebody has emptied it, and not before', async () => {
+it('a damaged store is recreated only after its directory has been emptied', async () => {
   const clock = new VirtualClock();
   const disk = new MemoryDisk(clock).attach();
   const restarts: string[] = [];
