@@ -8,7 +8,7 @@ VITEST := node_modules/vitest/vitest.mjs run
 SANDBOX := $(NODE) scripts/sandbox.mjs
 SOURCES := $(shell find src -name '*.ts' -not -name '*.test.ts')
 
-.PHONY: reference build help setup demo check test lint test-unit test-e2e test-debian test-long golden planted-bugs
+.PHONY: reference build help setup demo check test lint test-unit test-e2e test-debian test-package test-long golden planted-bugs
 .PHONY: bench-sim bench-storage bench-failover bench-import soak explore crash-test format clean
 .PHONY: packages packages-debian packages-test node24 guest debian-image
 .DELETE_ON_ERROR:
@@ -40,6 +40,9 @@ test-e2e: packages-test build guest ## end-to-end tests, without Debian guests; 
 
 test-debian: packages-test build guest debian-image ## end-to-end tests with Debian guests; not part of `make test`
 	@$(SANDBOX) $(NODE) $(VITEST) --project e2e --maxWorkers=1 $(or $(ARGS),test/e2e/debian)
+
+test-package: packages-test build guest ## install the packages and use them; not part of `make test`; ARGS=npm
+	@$(SANDBOX) $(NODE) $(VITEST) --project package --maxWorkers=1 $(ARGS)
 
 test-long: node24 node_modules/.stamp ## property tests with more seeds, and every strategy on every patent scenario
 	@SEEDS=200 COMPARE=all $(NODE24) $(VITEST) --project virtual .property.test registers.test compare.test

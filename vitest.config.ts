@@ -4,15 +4,16 @@
 // machine  Unit tests that use real sockets, files and processes.
 // unit     Both of these on any supported Node, for editors and spot checks. Virtual time is much slower this way.
 // e2e      Real daemons, guests and clients, against the output of `make build guest`.
+// package  Installs the Debian package and the npm package, and uses them.
 // crash    The long kill -9 loop of `make crash-test`.
 
 import { defineConfig } from 'vitest/config';
 import { ClosingLine } from './scripts/closing-line.ts';
 import { LongestFirst } from './scripts/longest-first.ts';
-import { machineTests } from './scripts/test-groups.mjs';
+import { machineTests, packageTests } from './scripts/test-groups.mjs';
 
 const MINUTE_MS = 60_000;
-const unitTests = ['{src,test}/**/*.test.ts', '!test/e2e/**'];
+const unitTests = ['{src,test}/**/*.test.ts', '!test/e2e/**', `!${packageTests}**`];
 
 export default defineConfig({
   test: {
@@ -40,7 +41,7 @@ export default defineConfig({
       {
         test: {
           name: 'machine',
-          include: machineTests.map((folder) => `${folder}**/*.test.ts`),
+          include: [...machineTests.map((folder) => `${folder}**/*.test.ts`), `!${packageTests}**`],
           testTimeout: 30_000,
         },
       },
@@ -51,6 +52,14 @@ export default defineConfig({
           include: ['test/e2e/**/*.test.ts'],
           testTimeout: 5 * MINUTE_MS,
           hookTimeout: 2 * MINUTE_MS,
+        },
+      },
+      {
+        test: {
+          name: 'package',
+          include: [`${packageTests}**/*.test.ts`],
+          testTimeout: 15 * MINUTE_MS,
+          hookTimeout: 15 * MINUTE_MS,
         },
       },
       { test: { name: 'crash', include: ['test/crash/*.run.ts'] } },

@@ -1,5 +1,8 @@
 // Sorts the unit tests into groups, for vitest.config.ts, scripts/test.mjs and the import rules.
 
+/** Tests that install the packages. Only `make test-package` runs them. */
+export const packageTests = 'test/package/';
+
 /** Folders whose tests use the real machine: sockets, files, processes, the clock. All other unit tests run on virtual
  * time, so load slows them down but cannot change their result; `.dependency-cruiser.mjs` enforces that. */
 export const machineTests = [
@@ -10,6 +13,7 @@ export const machineTests = [
   'test/platform/',
   'test/process-guest/',
   'test/qemu/',
+  packageTests,
 ];
 
 /** Tests on virtual time that `make check` leaves to `make test`: the property tests, and the files that take more
