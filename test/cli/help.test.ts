@@ -63,7 +63,7 @@ describe.each(commandsOf(silentProgram()).map((one) => [fullName(one), one] as c
 it.each([
   ['holdfast vm lst', /unknown command/],
   ['holdfast vm start web --host h1', /unknown option/],
-  ['holdfast vm set web --memory 1G', /is invalid/],
+  ['holdfast vm set web --memory 1X', /is invalid/],
   ['holdfast host run', /required option/],
 ])('the check would reject `%s`', (line, error) => {
   expect(() => invocations(line).map(parse)).toThrow(error);
