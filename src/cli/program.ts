@@ -1,12 +1,7 @@
 // The command tree, the global options, and the mapping from outcomes to exit statuses. Nothing here exits the process,
 // so tests can call it.
 
-import {
-  Command,
-  CommanderError,
-  type CommandUnknownOpts,
-  Option,
-} from '@commander-js/extra-typings';
+import { Command, CommanderError, type CommandUnknownOpts } from '@commander-js/extra-typings';
 import { version } from '../model/version.ts';
 import { clusterCommands } from './commands/cluster.ts';
 import { diskCommands } from './commands/disk.ts';
@@ -15,6 +10,7 @@ import { hostCommands } from './commands/host.ts';
 import { objectCommands } from './commands/object.ts';
 import { policyCommands } from './commands/policy.ts';
 import { vmCommands } from './commands/vm.ts';
+import { addCompletion } from './completion/completion-command.ts';
 import { demoCommand } from './demo/demo-command.ts';
 import { labCommands } from './lab/lab-command.ts';
 import { sessions } from './shell/command.ts';
@@ -22,23 +18,26 @@ import { exitStatus, printFailure, UsageError } from './shell/failure.ts';
 import { examples, helpConfiguration } from './shell/help.ts';
 import type { Io } from './shell/io.ts';
 import { simCommands } from './sim/sim-command.ts';
+import { addAliases } from './syntax/aliases.ts';
+import { outputOption, withOutputFirst } from './syntax/output-option.ts';
+import { scanLine } from './syntax/scan-line.ts';
 
 /** Runs one command; resolves with its exit status and never rejects. */
 export async function runCli(args: readonly string[], io: Io): Promise<number> {
   const program = createProgram(io, args);
+  const { args: line, format } = withOutputFirst(program, args);
   try {
-    await program.parseAsync(args, { from: 'user' });
+    await program.parseAsync(line, { from: 'user' });
     return exitStatus.done;
   } catch (error) {
-    const json = wantsJson(args);
-    if (!(error instanceof CommanderError)) return printFailure(io, error, json);
+    if (!(error instanceof CommanderError)) return printFailure(io, error, format);
     // Commander reports help and version as errors, too. Unrequested help means that the command is missing.
     if (error.exitCode === 0) return exitStatus.done;
     if (error.code === 'commander.help') {
-      if (!json) return exitStatus.wrongUsage;
-      return printFailure(io, new UsageError('The command is missing.'), json);
+      if (format === 'table') return exitStatus.wrongUsage;
+      return printFailure(io, new UsageError('The command is missing.'), format);
     }
-    return printFailure(io, new UsageError(sentence(error.message)), json);
+    return printFailure(io, new UsageError(sentence(error.message)), format);
   }
 }
 
@@ -52,12 +51,8 @@ export function createProgram(io: Io, args: readonly string[] = []): Command {
       'file that lists the API sockets of hosts (default: $HOLDFAST_CONTEXT)',
     )
     .option('--socket <path>', 'API socket of one host, instead of a context file')
-    .addOption(
-      new Option('--output <format>', 'output format')
-        .choices(['table', 'json'] as const)
-        .default('table' as const),
-    )
-    .addHelpText('after', examples('holdfast cluster status', 'holdfast vm list --output json'));
+    .addOption(outputOption())
+    .addHelpText('after', examples('holdfast cluster status', 'holdfast vm list -o json'));
   const commands = [
     clusterCommands(open),
     hostCommands(open),
@@ -71,10 +66,10 @@ export function createProgram(io: Io, args: readonly string[] = []): Command {
     labCommands(open),
   ];
   for (const command of commands) program.addCommand(command);
-  // `disk serve` has its own `--socket`, so the global options must come before the command.
-  if (args.some((arg, index) => arg === 'disk' && args[index + 1] === 'serve')) {
-    program.enablePositionalOptions();
-  }
+  addCompletion(program, io);
+  addAliases(program);
+  // `disk serve` has its own `--socket`, so the other global options must come before the command.
+  if (scanLine(program, args).command.name() === 'serve') program.enablePositionalOptions();
   prepare(program, io);
   return program;
 }
@@ -88,13 +83,6 @@ function prepare(command: CommandUnknownOpts, io: Io): void {
     outputError: () => undefined,
   });
   for (const inner of command.commands) prepare(inner, io);
-}
-
-/** Whether JSON was asked for, even if the line could not be parsed. */
-function wantsJson(args: readonly string[]): boolean {
-  return args.some(
-    (arg, index) => arg === '--output=json' || (arg === '--output' && args[index + 1] === 'json'),
-  );
 }
 
 function sentence(message: string): string {

@@ -5,6 +5,7 @@ import type { HostId } from '../model/ids.ts';
 import type { Runner } from '../runner/api.ts';
 import type { StorageHostView, StorageInventory } from '../storage/api/storage.ts';
 import type { ClusterStatus, HostInfo, Manager } from './api.ts';
+import { byName } from './name-order.ts';
 import type { Upgrade } from './settings/upgrade.ts';
 import type { VmViews } from './vm/views.ts';
 import { clusterWarnings } from './warnings/warnings.ts';
@@ -55,7 +56,7 @@ export function createStatus(options: {
     return ha
       .hosts()
       .map((known) => hostInfo(known, stores.get(known.host)))
-      .sort((a, b) => (a.name < b.name ? -1 : 1));
+      .sort(byName);
   }
 
   function status(): ClusterStatus {

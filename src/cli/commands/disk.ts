@@ -1,4 +1,4 @@
-// `holdfast disk ...`: change a disk's policy, export it to a file, or serve it to NBD clients.
+// `holdfast disk ...`: list disks, change a disk's policy, export it to a file, or serve it to NBD clients.
 
 import { resolve } from 'node:path';
 import { Command, Option } from '@commander-js/extra-typings';
@@ -8,13 +8,17 @@ import { exportDisk } from '../images/export.ts';
 import { formatOfName, imageFormats } from '../images/qemu-img.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { UsageError } from '../shell/failure.ts';
+import { recordText } from '../shell/formats.ts';
 import { examples, note } from '../shell/help.ts';
 import { interruption } from '../shell/signals.ts';
+import { showView, watchOption } from '../shell/watch.ts';
+import { diskEntries, diskTable } from '../views/disk.ts';
 
 export function diskCommands(open: OpenSession): Command {
   const disk = new Command('disk')
-    .description('Export and serve VM disks, and change their storage policy')
+    .description('List, export and serve VM disks, and change their storage policy')
     .addHelpText('after', examples('holdfast disk export web/disk0 web.qcow2'));
+  addList(disk, open);
   disk
     .command('set-policy')
     .description("Change a disk's storage policy, also while its VM runs")
@@ -76,7 +80,7 @@ export function diskCommands(open: OpenSession): Command {
     .addHelpText(
       'after',
       note(
-        'The VM cannot start meanwhile. Global options must come before `disk`, because this command has its own --socket.',
+        'The VM cannot start meanwhile. --context and the global --socket must come before `disk`, because this command has its own --socket.',
       ),
     )
     .addHelpText(
@@ -100,7 +104,7 @@ export function diskCommands(open: OpenSession): Command {
           onServing: (reply) => {
             const url = `nbd+unix:///${reply.disk}?socket=${reply.socket}`;
             const mode = reply.readOnly ? ', read-only' : '';
-            if (session.json) session.io.out(`${JSON.stringify(reply)}\n`);
+            if (session.json) session.io.out(recordText(session.format, reply));
             else
               session.io.out(
                 `Serving ${reply.vm}/${reply.disk} at ${url}${mode}. Press Ctrl-C to stop.\n`,
@@ -113,6 +117,33 @@ export function diskCommands(open: OpenSession): Command {
       }
     });
   return disk;
+}
+
+function addList(disk: Command, open: OpenSession): void {
+  disk
+    .command('list')
+    .description('List the disks of VMs, with their replicas and state')
+    .argument('[vm]', 'only the disks of this VM')
+    .addOption(new Option('--vm <name>').hideHelp()) // as `object list` has it
+    .addOption(watchOption())
+    .addHelpText('after', examples('holdfast disk list', 'holdfast disk list web'))
+    .action(async (name, options, command) => {
+      if (name !== undefined && options.vm !== undefined) throw new UsageError('Name only one VM.');
+      const vm = name ?? options.vm;
+      const session = open(command);
+      await showView(session, {
+        watch: options.watch,
+        async load(client) {
+          // Objects first: that request waits until the host knows all VMs.
+          const objects = await client.objects(vm === undefined ? {} : { vm });
+          return diskEntries(
+            vm === undefined ? await client.vms() : [await client.vm(vm)],
+            objects,
+          );
+        },
+        text: (disks) => diskTable(session.io, disks),
+      });
+    });
 }
 
 function parseDiskName(name: string): { readonly vm: string; readonly disk: string } {

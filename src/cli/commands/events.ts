@@ -5,6 +5,7 @@ import { createClient } from '../../api/client/client.ts';
 import type { EventReply } from '../../api/schema/cluster.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { findContext } from '../shell/context.ts';
+import { recordText } from '../shell/formats.ts';
 import { examples } from '../shell/help.ts';
 import type { Io } from '../shell/io.ts';
 
@@ -26,7 +27,7 @@ export function eventCommand(open: OpenSession): Command {
         onLost: (reason) => io.err(`Lost the event stream (${reason}); reconnecting.\n`),
       });
       for await (const event of follow) {
-        io.out(json ? `${JSON.stringify(event)}\n` : eventLine(io, event));
+        io.out(json ? recordText(session.format, event) : eventLine(io, event));
       }
     });
   return events;

@@ -3,6 +3,7 @@
 import { Command } from '@commander-js/extra-typings';
 import type { OpenSession } from '../shell/command.ts';
 import { examples } from '../shell/help.ts';
+import { showView, watchOption } from '../shell/watch.ts';
 import { objectTable, objectText } from '../views/object.ts';
 
 export function objectCommands(open: OpenSession): Command {
@@ -19,14 +20,14 @@ export function objectCommands(open: OpenSession): Command {
       'after',
       examples('holdfast object list --vm web', 'holdfast object list --problems'),
     )
-    .action(async ({ vm, problems }, command) => {
+    .addOption(watchOption())
+    .action(async ({ vm, problems = false, watch }, command) => {
       const session = open(command);
-      const client = await session.client();
-      const objects = await client.objects({
-        ...(vm === undefined ? {} : { vm }),
-        problems: problems === true,
+      await showView(session, {
+        watch,
+        load: (client) => client.objects({ ...(vm === undefined ? {} : { vm }), problems }),
+        text: (objects) => objectTable(session.io, objects, problems),
       });
-      session.print(objects, () => objectTable(session.io, objects, problems === true));
     });
 
   object
@@ -37,10 +38,14 @@ export function objectCommands(open: OpenSession): Command {
       'VM/DISK, VM/namespace (the definition and lock of the VM), or an object id',
     )
     .addHelpText('after', examples('holdfast object show web/disk0'))
-    .action(async (name, _options, command) => {
+    .addOption(watchOption())
+    .action(async (name, { watch }, command) => {
       const session = open(command);
-      const found = await (await session.client()).object(name);
-      session.print(found, () => objectText(session.io, found));
+      await showView(session, {
+        watch,
+        load: (client) => client.object(name),
+        text: (found) => objectText(session.io, found),
+      });
     });
   return object;
 }

@@ -7,6 +7,7 @@ import type { OpenSession } from '../shell/command.ts';
 import { examples, note } from '../shell/help.ts';
 import type { Io } from '../shell/io.ts';
 import { columns, pairs } from '../shell/tables.ts';
+import { showView, watchOption } from '../shell/watch.ts';
 
 export function upgradeCommands(open: OpenSession): Command {
   const upgrade = new Command('upgrade')
@@ -17,10 +18,14 @@ export function upgradeCommands(open: OpenSession): Command {
     .command('status')
     .description("Show each host's version, the feature level and the next step")
     .addHelpText('after', examples('holdfast cluster upgrade status'))
-    .action(async (_options, command) => {
+    .addOption(watchOption())
+    .action(async ({ watch }, command) => {
       const session = open(command);
-      const status = await upgradeStatus(await session.client());
-      session.print(status, () => statusText(session.io, status));
+      await showView(session, {
+        watch,
+        load: upgradeStatus,
+        text: (status) => statusText(session.io, status),
+      });
     });
 
   upgrade

@@ -1,16 +1,17 @@
-// `holdfast vm ...`: the group, and its commands that start, stop, show and remove VMs.
+// `holdfast vm ...`: the group, and its commands that show, reboot and remove VMs.
 
 import { Command } from '@commander-js/extra-typings';
 import type { VmReply } from '../../api/schema/vm.ts';
 import { roundSize } from '../../model/quantities.ts';
+import { addPowerCommands, pathsOf } from '../power/power-commands.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { confirm, isInteractive } from '../shell/confirm.ts';
 import { Interrupted } from '../shell/failure.ts';
 import { examples, note } from '../shell/help.ts';
 import type { Io } from '../shell/io.ts';
+import { showView, watchOption } from '../shell/watch.ts';
 import { vmTable, vmText } from '../views/vm.ts';
 import { addConsoleCommands } from './console.ts';
-import { assertUnused } from './existing-disks.ts';
 import { metadataCommands } from './metadata.ts';
 import { addCreate } from './vm-create.ts';
 import { addRecover } from './vm-recover.ts';
@@ -22,59 +23,34 @@ export function vmCommands(open: OpenSession): Command {
     .addHelpText('after', examples('holdfast vm list'));
   addCreate(vm, open);
 
-  vm.command('start')
-    .description('Start a VM and wait until it runs')
-    .argument('<name>', 'name or id of the VM')
-    .option('--on <host>', 'host to start it on (default: chosen automatically)')
-    .addHelpText('after', examples('holdfast vm start web', 'holdfast vm start web --on h2'))
-    .action(async (name, { on }, command) => {
-      const session = open(command);
-      const client = await session.client();
-      const { power, spec } = await client.vm(name);
-      if (power === 'off') await assertUnused(pathsOf(spec));
-      const work = client.startVm(name, on === undefined ? {} : { on });
-      const info = await session.during(`starting ${name}`, work);
-      session.print(info, () => `VM ${info.name} is ${info.power} on ${info.host ?? 'no host'}.\n`);
-    });
-
-  vm.command('stop')
-    .description('Shut a VM down; HA does not restart it')
-    .argument('<name>', 'name or id of the VM')
-    .option('--force', 'kill the guest at once, like a power cut')
-    .addHelpText(
-      'after',
-      note(
-        'This presses the ACPI power button, and kills the guest if it still runs after 90 s (timings.powerOffGrace).',
-      ),
-    )
-    .addHelpText('after', examples('holdfast vm stop web'))
-    .action(async (name, { force }, command) => {
-      const session = open(command);
-      const client = await session.client();
-      const work = client.stopVm(name, force === undefined ? {} : { force });
-      const info = await session.during(`stopping ${name}`, work);
-      session.print(info, () => `VM ${info.name} is ${info.power}.\n`);
-    });
-
+  addPowerCommands(vm, open);
   addRestarts(vm, open);
 
   vm.command('list')
     .description('List the VMs')
-    .addHelpText('after', examples('holdfast vm list'))
-    .action(async (_options, command) => {
+    .addOption(watchOption())
+    .addHelpText('after', examples('holdfast vm list', 'holdfast vm ls --watch'))
+    .action(async ({ watch }, command) => {
       const session = open(command);
-      const vms = await (await session.client()).vms();
-      session.print(vms, () => vmTable(session.io, vms));
+      await showView(session, {
+        watch,
+        load: (client) => client.vms(),
+        text: (vms) => vmTable(session.io, vms),
+      });
     });
 
   vm.command('show')
     .description("Show a VM's state, settings and disks")
     .argument('<name>', 'name or id of the VM')
+    .addOption(watchOption())
     .addHelpText('after', examples('holdfast vm show web'))
-    .action(async (name, _options, command) => {
+    .action(async (name, { watch }, command) => {
       const session = open(command);
-      const detail = await (await session.client()).vm(name);
-      session.print(detail, () => vmText(session.io, detail));
+      await showView(session, {
+        watch,
+        load: (client) => client.vm(name),
+        text: (detail) => vmText(session.io, detail),
+      });
     });
 
   addSet(vm, open);
@@ -102,10 +78,6 @@ export function vmCommands(open: OpenSession): Command {
   addRecover(vm, open);
   return vm;
 }
-
-/** Paths of the VM's disks that are not objects. */
-const pathsOf = ({ disks }: VmReply['spec']): string[] =>
-  disks.flatMap((disk) => ('path' in disk ? [disk.path] : []));
 
 /** The host refuses to remove a running VM, so there is nothing to confirm then. */
 async function confirmRemoval(io: Io, { name, power, spec }: VmReply): Promise<void> {

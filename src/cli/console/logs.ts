@@ -2,6 +2,7 @@
 
 import { ConsoleClient, type LogRequest } from '../../api/client/console.ts';
 import type { LogReply } from '../../api/schema/console.ts';
+import { recordText } from '../shell/formats.ts';
 import type { Session } from '../shell/session.ts';
 import { followLog } from './follow.ts';
 import { writePaced } from './output.ts';
@@ -81,10 +82,10 @@ class LogPrinter {
   }
 
   async print({ host }: LogReply, bytes: Buffer): Promise<void> {
-    const { io, json } = this.#session;
+    const { io, json, format } = this.#session;
     const text = this.#plain.push(bytes);
     if (text === '') return;
-    await writePaced(io, json ? `${JSON.stringify({ host, text })}\n` : text, io.closed);
+    await writePaced(io, json ? recordText(format, { host, text }) : text, io.closed);
   }
 
   endLine(): void {

@@ -9,6 +9,7 @@ import type { Scenario } from '../../scenario/scenario.ts';
 import { wholeNumber } from '../shell/arguments.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { AlreadyReported } from '../shell/failure.ts';
+import { recordText } from '../shell/formats.ts';
 import { examples } from '../shell/help.ts';
 import type { Io } from '../shell/io.ts';
 import { startReaper } from '../shell/reaper.ts';
@@ -47,7 +48,7 @@ export function addRun(lab: Command, open: OpenSession): void {
       const { io } = session;
       const scenario = await readLabScenario(io, file);
       const show = (run: LabRun): void =>
-        io.out(json ? `${JSON.stringify(run.result)}\n` : report(io, run));
+        io.out(json ? recordText(session.format, run.result) : report(io, run));
       const { result } = await runAndRemove(scenario, {
         guestIntervalMs: options.guestInterval ?? null,
         expectHealthy: options.expectHealthy === true || options.endsWell === true,

@@ -4,6 +4,7 @@
 import { ApiError } from '../../api/client/client.ts';
 import type { ErrorReply } from '../../api/schema/common.ts';
 import { HoldfastError } from '../../model/errors.ts';
+import { type OutputFormat, recordText } from './formats.ts';
 import type { Io } from './io.ts';
 
 export const exitStatus = { done: 0, failed: 1, wrongUsage: 2 } as const;
@@ -54,16 +55,22 @@ export function describeError(error: unknown): ErrorReply {
   return { code: 'internal', message, todo: 'This is a bug in Holdfast.' };
 }
 
-export function printFailure(io: Io, error: unknown, json: boolean): number {
+export function printFailure(io: Io, error: unknown, format: OutputFormat): number {
   if (error instanceof AlreadyReported) return exitStatus.failed;
   const reply = describeError(error);
-  if (json) {
-    io.err(`${JSON.stringify({ error: reply })}\n`);
-  } else {
-    const hint = reply.todo === '' ? '' : `${oneLine(reply.todo)}\n`;
-    io.err(`error: ${oneLine(reply.message)}\n${hint}`);
-  }
+  io.err(format === 'table' ? errorText(reply) : recordText(format, { error: reply }));
   return error instanceof UsageError ? exitStatus.wrongUsage : exitStatus.failed;
+}
+
+/** For a command that acts on several VMs: not every message names its VM. */
+export function printVmFailure(io: Io, vm: string, error: unknown, format: OutputFormat): void {
+  const reply = describeError(error);
+  if (format !== 'table') io.err(recordText(format, { error: reply, vm }));
+  else io.err(errorText({ ...reply, message: `${vm}: ${reply.message}` }));
+}
+
+function errorText({ message, todo }: ErrorReply): string {
+  return `error: ${oneLine(message)}\n${todo === '' ? '' : `${oneLine(todo)}\n`}`;
 }
 
 /** Messages quote names and file content, which must not control the terminal. */

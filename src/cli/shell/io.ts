@@ -12,6 +12,8 @@ export interface Io {
   /** Aborted when nobody reads standard output any more. */
   readonly closed: AbortSignal;
   readonly errIsTerminal: boolean;
+  /** Absent unless standard output is a terminal that can do it. */
+  readonly clearScreen?: () => void;
   readonly env: Readonly<Record<string, string | undefined>>;
   style(format: Format, text: string): string;
 }
@@ -43,7 +45,9 @@ export function processIo(): Io {
     watch.unref();
   }
   const color = stdout.isTTY && !env['NO_COLOR'] && env['TERM'] !== 'dumb';
+  const canClear = stdout.isTTY && env['TERM'] !== 'dumb';
   return {
+    ...(canClear ? { clearScreen: () => void stdout.write('\u001b[H\u001b[J') } : {}),
     out: (text) => void (closed.signal.aborted || stdout.write(text)),
     err: (text) => void stderr.write(text),
     closed: closed.signal,

@@ -1,33 +1,38 @@
-// What every command works with: its output (tables or JSON), progress messages, and an API client for the hosts of the
+// What every command works with: its output (tables, JSON or YAML), progress messages, and an API client for the hosts of the
 // context.
 
 import { type ApiClient, createClient } from '../../api/client/client.ts';
 import { findContext } from './context.ts';
 import { UsageError } from './failure.ts';
+import { type OutputFormat, resultText } from './formats.ts';
 import type { Io } from './io.ts';
 
 /** Options that every command takes. */
 export interface GlobalOptions {
   readonly context?: string;
   readonly socket?: string;
-  readonly output?: 'table' | 'json';
+  readonly output?: OutputFormat;
 }
 
 export interface Session {
   readonly io: Io;
+  readonly format: OutputFormat;
+  /** The output is for programs: JSON, or the same fields as YAML. */
   readonly json: boolean;
   readonly options: GlobalOptions;
   client(): Promise<ApiClient>;
-  /** Prints the command's result: as JSON, or as the text that `human` returns. */
+  /** Prints the command's result: as JSON or YAML, or as the text that `human` returns. */
   print<Value>(value: Value, human: (value: Value) => string): void;
   /** Shows `text` on standard error until `work` settles. */
   during<Value>(text: string, work: Promise<Value>): Promise<Value>;
 }
 
 export function createSession(io: Io, options: GlobalOptions): Session {
-  const json = options.output === 'json';
+  const { output: format = 'table' } = options;
+  const json = format !== 'table';
   return {
     io,
+    format,
     json,
     options,
     async client() {
@@ -38,7 +43,7 @@ export function createSession(io: Io, options: GlobalOptions): Session {
       return createClient(sockets);
     },
     print(value, human) {
-      io.out(json ? `${JSON.stringify(value, null, 2)}\n` : human(value));
+      io.out(json ? resultText(format, value) : human(value));
     },
     async during(text, work) {
       if (json) return work;

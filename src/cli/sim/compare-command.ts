@@ -6,6 +6,7 @@ import type { Command } from '@commander-js/extra-typings';
 import { inOwnTurn, settlePromises } from '../../platform/promises.ts';
 import { type ComparisonRow, compare, ways } from '../../simulator/run/compare.ts';
 import type { OpenSession } from '../shell/command.ts';
+import { recordText } from '../shell/formats.ts';
 import { examples } from '../shell/help.ts';
 import type { Io } from '../shell/io.ts';
 import { columns } from '../shell/tables.ts';
@@ -41,7 +42,7 @@ export function addCompare(sim: Command, open: OpenSession): void {
         all.push({ scenario: scenario.name, rows });
         if (!json) session.io.out(`${scenario.name}\n${table(session.io, rows)}\n`);
       }
-      if (json) session.io.out(`${JSON.stringify(all)}\n`);
+      if (json) session.io.out(recordText(session.format, all));
     });
 }
 

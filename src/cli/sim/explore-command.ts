@@ -12,8 +12,9 @@ import { planOf } from '../../simulator/explore/plan.ts';
 import { wholeNumber } from '../shell/arguments.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { AlreadyReported, UsageError } from '../shell/failure.ts';
+import { recordText } from '../shell/formats.ts';
 import { examples } from '../shell/help.ts';
-import type { Io } from '../shell/io.ts';
+import type { Session } from '../shell/session.ts';
 import { explorePool, type PoolResult, type Progress } from './explore-pool.ts';
 import { type Finding, findingOf, runSeed } from './explore-seed.ts';
 
@@ -55,13 +56,13 @@ export function addExplore(sim: Command, open: OpenSession): void {
       const session = open(command);
       const json = session.json || options.json === true;
       if (options.seed !== undefined) {
-        if (!(await replay(session.io, options.seed, json))) throw new AlreadyReported();
+        if (!(await replay(session, options.seed, json))) throw new AlreadyReported();
         return;
       }
       const { from, seeds } = options;
       if (from + seeds > maxSeed)
         throw new UsageError(`--from plus --seeds exceeds the largest seed, ${maxSeed}.`);
-      const result = await run(session.io, {
+      const result = await run(session, {
         from,
         seeds,
         json,
@@ -75,7 +76,7 @@ export function addExplore(sim: Command, open: OpenSession): void {
     });
 }
 
-async function replay(io: Io, seed: number, json: boolean): Promise<boolean> {
+async function replay({ io, format }: Session, seed: number, json: boolean): Promise<boolean> {
   const plan = planOf(seed);
   const say = (line: string) => io.out(`${line}\n`);
   if (!json) {
@@ -94,7 +95,7 @@ async function replay(io: Io, seed: number, json: boolean): Promise<boolean> {
       struckAt,
     }));
     const { events, simulatedMs } = result;
-    io.out(`${JSON.stringify({ ok: found === null, seed, events, simulatedMs, faults, found })}\n`);
+    io.out(recordText(format, { ok: found === null, seed, events, simulatedMs, faults, found }));
   } else {
     say('');
     for (const { atMs, invariant, text } of result.violations) {
@@ -122,7 +123,8 @@ interface RunOptions {
   readonly json: boolean;
 }
 
-async function run(io: Io, options: RunOptions): Promise<PoolResult> {
+async function run(session: Session, options: RunOptions): Promise<PoolResult> {
+  const { io } = session;
   const startMs = performance.now();
   const seconds = () => (performance.now() - startMs) / 1000;
   const isLine = io.errIsTerminal && !options.json;
@@ -150,7 +152,7 @@ async function run(io: Io, options: RunOptions): Promise<PoolResult> {
   });
   if (isLine) io.err('\r\u001b[K');
   const files = options.out === null ? new Map() : await writeFound(options.out, result);
-  report(io, options, result, files, seconds());
+  report(session, options, result, files, seconds());
   return result;
 }
 
@@ -171,7 +173,7 @@ async function writeFound(folder: string, { shrunk }: PoolResult): Promise<Map<n
 }
 
 function report(
-  io: Io,
+  { io, format }: Session,
   options: RunOptions,
   result: PoolResult,
   files: ReadonlyMap<number, string>,
@@ -188,7 +190,7 @@ function report(
   if (options.json) {
     const sum = { ok: found.length === 0, from: options.from, seeds, events, faults };
     const time = { simulatedHours: simulatedMs / 3_600_000, wallMs: Math.round(seconds * 1000) };
-    io.out(`${JSON.stringify({ ...sum, ...time, found })}\n`);
+    io.out(recordText(format, { ...sum, ...time, found }));
     return;
   }
   for (const one of found) {

@@ -8,6 +8,7 @@ import { runScenario, type ScenarioRun } from '../../simulator/run/run.ts';
 import { wholeNumber } from '../shell/arguments.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { AlreadyReported } from '../shell/failure.ts';
+import { recordText } from '../shell/formats.ts';
 import { examples } from '../shell/help.ts';
 import type { Io } from '../shell/io.ts';
 import { readScenarioFile } from './scenario-file.ts';
@@ -50,7 +51,7 @@ export function addRun(sim: Command, open: OpenSession): void {
       for (const { atMs, invariant, text } of run.violations) {
         io.err(`${(atMs / 1000).toFixed(3)}s ${invariant}: ${text}\n`);
       }
-      if (json) io.out(`${JSON.stringify(run.result)}\n`);
+      if (json) io.out(recordText(session.format, run.result));
       else io.out(report(io, run));
       if (!run.result.ok) throw new AlreadyReported();
     });

@@ -16,6 +16,7 @@ import {
 } from '../../model/policy.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Policies, PolicyInfo } from '../api.ts';
+import { compareNames } from '../name-order.ts';
 import {
   chosenDefault,
   isUnsupported,
@@ -108,7 +109,7 @@ class NamedPolicies implements Policies {
 
   #names(): string[] {
     const created = policiesOf(this.#replica.map).map(([name]) => name);
-    return [...Object.keys(builtInPolicies), ...created.sort()];
+    return [...Object.keys(builtInPolicies), ...created.sort(compareNames)];
   }
 
   #defaultName(): string {

@@ -1,0 +1,43 @@
+// Asks the cluster for the names to complete. Someone waits at the keyboard, so this gives up quickly and in silence.
+
+import { type ApiClient, ApiError, createClient } from '../../api/client/client.ts';
+import { type ContextOptions, findContext } from '../shell/context.ts';
+import type { Io } from '../shell/io.ts';
+import type { NameKind } from './value-kinds.ts';
+
+const hostTimeoutMs = 500;
+/** No further host is tried after this time. */
+const searchTimeoutMs = 900;
+
+export async function clusterNames(
+  kind: NameKind,
+  options: ContextOptions,
+  env: Io['env'],
+): Promise<string[]> {
+  const { sockets } = await findContext(options, env).catch(() => ({ sockets: [] }));
+  const deadline = performance.now() + searchTimeoutMs;
+  for (const socket of sockets) {
+    try {
+      const names = await namesOf(
+        kind,
+        createClient([socket], { questionTimeoutMs: hostTimeoutMs }),
+      );
+      // The shell inserts them into the line unquoted.
+      return names.filter((name) => /^[\w./-]+$/.test(name));
+    } catch (error) {
+      if (!(error instanceof ApiError) || performance.now() > deadline) break;
+    }
+  }
+  return [];
+}
+
+async function namesOf(kind: NameKind, client: ApiClient): Promise<string[]> {
+  if (kind === 'host') return (await client.hosts()).map(({ name }) => name);
+  if (kind === 'policy') return (await client.policies()).map(({ name }) => name);
+  const vms = await client.vms();
+  if (kind === 'vm') return vms.map(({ name }) => name);
+  return vms.flatMap(({ name, spec }) => {
+    const disks = spec.disks.flatMap((disk) => ('path' in disk ? [] : [disk.name]));
+    return [...disks, ...(kind === 'object' ? ['namespace'] : [])].map((one) => `${name}/${one}`);
+  });
+}

@@ -1,0 +1,55 @@
+// What the value of an argument or an option names. This follows from its placeholder in the help, so a new command that
+// keeps to the usual placeholders is completed without more work.
+
+import type { Argument, CommandUnknownOpts, Option } from '@commander-js/extra-typings';
+
+/** Things that only the cluster knows. */
+export type NameKind = 'vm' | 'host' | 'disk' | 'object' | 'policy';
+
+export type ValueKind =
+  | { readonly choices: readonly string[] }
+  /** `isList`: several, separated by commas. */
+  | { readonly names: NameKind; readonly isList?: true }
+  | 'file'
+  | null;
+
+const pathPlaceholder = /^(files?|path|dir)$/;
+
+const argumentKinds: Readonly<Record<string, NameKind>> = {
+  vm: 'vm',
+  vms: 'vm',
+  host: 'host',
+  hosts: 'host',
+  disk: 'disk',
+  object: 'object',
+  policy: 'policy',
+};
+
+/** Groups whose `<name>` is one of their own. */
+const groupKinds: Readonly<Record<string, NameKind>> = { vm: 'vm', policy: 'policy' };
+
+export function argumentKind(command: CommandUnknownOpts, argument: Argument): ValueKind {
+  if (argument.argChoices !== undefined) return { choices: argument.argChoices };
+  const placeholder = argument.name();
+  if (pathPlaceholder.test(placeholder)) return 'file';
+  const group = groupOf(command);
+  if (group === 'lab' || command.name() === 'create') return null; // not in this cluster, or not yet
+  const names = placeholder === 'name' ? groupKinds[group] : argumentKinds[placeholder];
+  return names === undefined ? null : { names };
+}
+
+export function optionKind({ argChoices, flags, long }: Option): ValueKind {
+  if (argChoices !== undefined) return { choices: argChoices };
+  const [, placeholder = ''] = /<(.*?)(?:\.\.\.)?>/.exec(flags) ?? [];
+  if (placeholder.includes('|')) return { choices: placeholder.split('|') };
+  if (pathPlaceholder.test(placeholder)) return 'file';
+  if (placeholder === 'host') return { names: 'host' };
+  if (placeholder === 'hosts') return { names: 'host', isList: true };
+  if (placeholder === 'vms') return { names: 'vm', isList: true };
+  if (long === '--vm') return { names: 'vm' };
+  return long === '--policy' ? { names: 'policy' } : null;
+}
+
+function groupOf(command: CommandUnknownOpts): string {
+  return command.parent?.parent == null ? command.name() : groupOf(command.parent);
+}

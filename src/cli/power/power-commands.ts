@@ -1,0 +1,104 @@
+// `holdfast vm start|stop`, for one VM or several. The failure of one VM does not affect the others.
+
+import type { Command } from '@commander-js/extra-typings';
+import type { VmReply } from '../../api/schema/vm.ts';
+import { assertUnused } from '../commands/existing-disks.ts';
+import type { OpenSession } from '../shell/command.ts';
+import { AlreadyReported, printVmFailure } from '../shell/failure.ts';
+import { examples, note } from '../shell/help.ts';
+import type { Session } from '../shell/session.ts';
+
+/** A guest may take minutes to shut down, so stops overlap. */
+const concurrentStops = 32;
+
+export function addPowerCommands(vm: Command, open: OpenSession): void {
+  vm.command('start')
+    .description('Start VMs and wait until they run')
+    .argument('<name...>', 'names or ids of the VMs, which start in this order')
+    .option('--on <host>', 'host to start them on (default: chosen automatically)')
+    .addHelpText('after', examples('holdfast vm start db web', 'holdfast vm start web --on h2'))
+    .action(async (names, { on }, command) => {
+      const session = open(command);
+      const client = await session.client();
+      await forEachVm(session, names, {
+        doing: 'starting',
+        concurrency: 1, // each placement has to see the one before
+        async check(name) {
+          const { power, spec } = await client.vm(name);
+          if (power === 'off') await assertUnused(pathsOf(spec));
+        },
+        act: (name) => client.startVm(name, on === undefined ? {} : { on }),
+        text: ({ name, power, host }) => `VM ${name} is ${power} on ${host ?? 'no host'}.\n`,
+      });
+    });
+
+  vm.command('stop')
+    .description('Shut VMs down; HA does not restart them')
+    .argument('<name...>', 'names or ids of the VMs, which stop at the same time')
+    .option('--force', 'kill the guest at once, like a power cut')
+    .addHelpText(
+      'after',
+      note(
+        'This presses the ACPI power button, and kills the guest if it still runs after 90 s (timings.powerOffGrace).',
+      ),
+    )
+    .addHelpText('after', examples('holdfast vm stop web', 'holdfast vm stop web db --force'))
+    .action(async (names, { force }, command) => {
+      const session = open(command);
+      const client = await session.client();
+      await forEachVm(session, names, {
+        doing: 'stopping',
+        concurrency: concurrentStops,
+        act: (name) => client.stopVm(name, force === undefined ? {} : { force }),
+        text: ({ name, power }) => `VM ${name} is ${power}.\n`,
+      });
+    });
+}
+
+/** Paths of the VM's disks that are not objects. */
+export const pathsOf = ({ disks }: VmReply['spec']): string[] =>
+  disks.flatMap((disk) => ('path' in disk ? [disk.path] : []));
+
+interface PowerAction {
+  readonly doing: string;
+  readonly concurrency: number;
+  readonly check?: (name: string) => Promise<void>;
+  readonly act: (name: string) => Promise<VmReply>;
+  readonly text: (vm: VmReply) => string;
+}
+
+/** The result is the VM if one was named, and otherwise the list of those for which the action succeeded. */
+async function forEachVm(
+  session: Session,
+  names: readonly string[],
+  { doing, concurrency, check, act, text }: PowerAction,
+): Promise<void> {
+  const [only] = names;
+  if (only !== undefined && names.length === 1) {
+    await check?.(only);
+    return session.print(await session.during(`${doing} ${only}`, act(only)), text);
+  }
+  const { io, json, format } = session;
+  const distinct = [...new Set(names)];
+  const done = new Map<string, VmReply>();
+  const queue = distinct.values();
+  const work = async (): Promise<void> => {
+    for (const name of queue) {
+      try {
+        await check?.(name);
+        if (!json) io.err(`${doing} ${name} ...\n`);
+        const vm = await act(name);
+        done.set(name, vm);
+        if (!json) io.out(text(vm));
+      } catch (error) {
+        printVmFailure(io, name, error, format);
+      }
+    }
+  };
+  await Promise.all(Array.from({ length: concurrency }, work));
+  session.print(
+    distinct.flatMap((name) => done.get(name) ?? []),
+    () => '',
+  );
+  if (done.size < distinct.length) throw new AlreadyReported();
+}

@@ -1,0 +1,76 @@
+// The disks of VMs, for `disk list`: each VM's definition joined with the state of its objects.
+
+import type { ObjectReply } from '../../api/schema/storage.ts';
+import type { VmReply } from '../../api/schema/vm.ts';
+import { roundSize } from '../../model/quantities.ts';
+import type { Io } from '../shell/io.ts';
+import { columns } from '../shell/tables.ts';
+import { failures } from './policy.ts';
+
+/** What does not apply to a kind of disk is null. */
+export interface DiskEntry {
+  readonly vm: string;
+  readonly disk: string;
+  readonly kind: 'disk' | 'cdrom' | 'path';
+  readonly sizeBytes: number | null;
+  readonly policy: ObjectReply['policy'] | null;
+  readonly required: boolean;
+  /** The hosts with a replica. */
+  readonly hosts: readonly string[];
+  /** `unknown`: the answering host has no record of the disk. */
+  readonly state: 'ok' | 'degraded' | 'inaccessible' | 'unknown' | null;
+  readonly problems: readonly string[];
+  readonly path: string | null;
+  readonly format: string | null;
+}
+
+export function diskEntries(vms: readonly VmReply[], objects: readonly ObjectReply[]): DiskEntry[] {
+  const byDisk = new Map(objects.map((object) => [`${object.vm}/${object.label}`, object]));
+  return vms.flatMap(({ id, name: vm, spec }) =>
+    spec.disks.map((disk): DiskEntry => {
+      const object = byDisk.get(`${id}/${disk.name}`);
+      const isPath = 'path' in disk;
+      return {
+        vm,
+        disk: disk.name,
+        kind: isPath ? 'path' : (disk.media ?? 'disk'),
+        sizeBytes: isPath ? null : disk.sizeBytes,
+        policy: isPath ? null : (object ?? disk).policy,
+        required: isPath || disk.required !== false,
+        hosts: [...new Set(object?.components.map(({ host }) => host))],
+        state: isPath ? null : stateOf(object),
+        problems: object?.problems ?? [],
+        path: isPath ? disk.path : null,
+        format: isPath ? disk.format : null,
+      };
+    }),
+  );
+}
+
+function stateOf(object: ObjectReply | undefined): DiskEntry['state'] {
+  if (object === undefined) return 'unknown';
+  if (!object.accessible.accessible) return 'inaccessible';
+  return object.problems.length === 0 ? 'ok' : 'degraded';
+}
+
+export function diskTable(io: Io, disks: readonly DiskEntry[]): string {
+  if (disks.length === 0) return 'There are no disks.\n';
+  return columns(
+    io,
+    ['DISK', 'SIZE', 'TOLERATES', 'HOSTS', 'REQUIRED', 'STATE', 'NOTE'],
+    disks.map((disk) => [
+      `${disk.vm}/${disk.disk}`,
+      disk.sizeBytes === null ? '-' : roundSize(disk.sizeBytes),
+      disk.policy === null ? '-' : failures(disk.policy),
+      disk.hosts.join(',') || '-',
+      disk.required ? 'yes' : 'no',
+      stateText(io, disk),
+      disk.path === null ? disk.problems.join('; ') : `${disk.path} (${disk.format})`,
+    ]),
+  );
+}
+
+function stateText(io: Io, { state }: DiskEntry): string {
+  if (state === null || state === 'ok') return state ?? '-';
+  return io.style(state === 'inaccessible' ? 'red' : 'yellow', state);
+}
