@@ -1,7 +1,7 @@
 #!/bin/sh
 # Installs the Debian packages that are missing; silent if none is.
 #
-# Usage: scripts/setup.sh demo|debian|test|bench
+# Usage: scripts/setup.sh demo|debian|test|package|test-package|bench
 #
 # Root installs directly, other users through sudo. If neither is possible, the script prints the command to run.
 set -eu
@@ -13,6 +13,10 @@ demo='qemu-system-x86 qemu-utils gcc libc6-dev iproute2 xorriso'
 debian="$demo mmdebstrap debian-archive-keyring e2fsprogs dosfstools mtools fdisk syslinux syslinux-common openssh-client"
 # To test: independent NBD clients and servers, fincore for the page cache, nftables for the lab, and Btrfs.
 test="$debian libnbd-bin nbdkit fio util-linux-extra nftables btrfs-progs"
+# To build the Debian package.
+package="$demo build-essential debhelper"
+# To test the package: its checker, and containers that boot systemd.
+test_package="$test $package lintian systemd-container"
 # To benchmark: the systems that Holdfast is compared with.
 bench="$demo nbdkit fio etcd-server ceph-mon ceph-mgr ceph-osd ceph-common"
 
@@ -20,9 +24,11 @@ case ${1:-} in
 demo) packages=$demo ;;
 debian) packages=$debian ;;
 test) packages=$test ;;
+package) packages=$package ;;
+test-package) packages=$test_package ;;
 bench) packages=$bench ;;
 *)
-    echo 'usage: scripts/setup.sh demo|debian|test|bench' >&2
+    echo 'usage: scripts/setup.sh demo|debian|test|package|test-package|bench' >&2
     exit 2
     ;;
 esac

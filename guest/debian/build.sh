@@ -38,23 +38,6 @@ fail() {
     exit 1
 }
 
-# Prints the machine's sources that are Debian's own, as lines of a sources.list.
-debian_sources() {
-    local keyring=/usr/share/keyrings/debian-archive-keyring.gpg
-    apt-get indextargets --format "deb [signed-by=$keyring] \$(REPO_URI) \$(RELEASE) main" \
-        'Created-By: Packages' 'Origin: Debian' 'Component: main' "Codename: $1" | sort -u
-}
-
-write_sources() {
-    # apt knows the origin of a source only when it has the source's lists.
-    [ -n "$(debian_sources "$release")" ] || apt-get -qq update || true
-    for suite in "$release" "$release-updates" "$release-security"; do
-        debian_sources "$suite"
-    done >"$work/sources.list"
-    [ -s "$work/sources.list" ] || fail "apt has no Debian source for $release; the image is built on Debian only"
-    apt-config dump | grep -iE '^Acquire::https?::Proxy' >"$work/apt.conf" || true
-}
-
 # In a mount namespace of its own, so that /proc and /dev do not stay mounted in the tree if the build is killed.
 install_packages() {
     unshare --mount mmdebstrap --mode=root --variant=essential --include="$packages" --aptopt="$work/apt.conf" \
@@ -112,7 +95,7 @@ make_disk() {
 }
 
 build() {
-    write_sources
+    guest/debian/sources.sh "$release" "$work"
     install_packages
     configure
     make_boot_partition
