@@ -244,7 +244,7 @@ class RunningHost implements Host {
     this.#nameReuse = new NameReuse({
       ...membership,
       clock,
-      leaseDurationMs: timings.leaseDurationMs,
+      longestLeaseMs: () => store.longestLeaseMs(),
     });
     this.claimName = createNameClaims({
       peer: networks.storage,

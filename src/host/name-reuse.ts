@@ -27,7 +27,8 @@ interface Options {
   readonly peer: Peer;
   readonly clock: Clock;
   readonly members: Pick<MemberList, 'list' | 'removed' | 'isRemoved' | 'remove'>;
-  readonly leaseDurationMs: number;
+  /** The longest lease that this host may have granted: one for a planned restart exceeds the configured one. */
+  readonly longestLeaseMs: () => number;
 }
 
 export class NameReuse {
@@ -81,7 +82,7 @@ export class NameReuse {
 
   /** Returns how long the issuer has to wait. */
   async #confirm(host: HostId, issuer: HostId): Promise<number> {
-    const { members, clock, leaseDurationMs } = this.#options;
+    const { members, clock, longestLeaseMs } = this.#options;
     if (!members.isRemoved(host)) throw new HoldfastError('conflict', `it has ${host} as a member`);
     const other = this.#reserved.get(host);
     if (other !== undefined && other.issuer !== issuer && clock.now() < other.untilMs) {
@@ -90,6 +91,6 @@ export class NameReuse {
     this.#reserved.set(host, { issuer, untilMs: clock.now() + reservedForMs });
     await members.remove(host); // a removal that came by gossip is saved in the background
     const sinceMs = this.#removedSinceMs.get(host) ?? clock.now();
-    return Math.max(0, Math.ceil(sinceMs + leaseDurationMs - clock.now()));
+    return Math.max(0, Math.ceil(sinceMs + longestLeaseMs() - clock.now()));
   }
 }

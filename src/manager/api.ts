@@ -16,6 +16,7 @@ import type { CloudInit } from '../model/vm/cloud-init.ts';
 import type { DiskFormat } from '../model/vm/path-disk.ts';
 import type { Boot, BootDevice, HaRules, VmSpec } from '../model/vm/vm.ts';
 import type { Warning } from '../model/warnings.ts';
+import type { RestartPreparation } from '../runner/api.ts';
 import type {
   DeviceView,
   ObjectView,
@@ -229,6 +230,8 @@ export interface Manager extends VmRecoverer {
    * `unknown-host`, with `conflict` while the host answers, and, unless forced, with `last-copy` if VMs or disks would
    * be lost with it. */
   removeHost(name: string, options?: { readonly force?: boolean }): Promise<void>;
+  /** Gets a longer lease for the guests of this host, so that they run on for `forMs` without their daemon. */
+  prepareRestart(forMs: number): Promise<RestartPreparation>;
   vms(): VmInfo[];
   /** By name or id; throws `unknown-vm`. */
   vm(nameOrId: string): VmDetail;

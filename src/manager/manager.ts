@@ -169,6 +169,7 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
     ...createStatus({ ...options, self, views }),
     caughtUp: () => storage.caughtUp(),
     removeHost: createHostRemoval({ ...options, objects: () => objects({}), assertAwakeSince }),
+    prepareRestart: (forMs) => options.runner.prepareRestart(forMs),
     vms: () => infos().sort((a, b) => (a.name < b.name ? -1 : 1)),
     vm: detail,
     showVm: async (nameOrId) => detail(nameOrId),

@@ -106,6 +106,10 @@ export const limits = {
   /** Size of the block that one checksum covers. */
   blockBytes: 4096,
   maxNameLength: 63,
+  /** How long guests may run without their daemon after `host prepare-restart`: by default, at least and at most. */
+  defaultRestartMs: 30_000,
+  minRestartMs: 1000,
+  maxRestartMs: 300_000,
   /** Percentage of a host's device in use from which it is reported as nearly full, and (`fullAtPercent`) from which it
    * takes no new objects. */
   nearFullAtPercent: 85,

@@ -85,6 +85,10 @@ export interface Guest {
   pathActivity(): Promise<DiskActivity | null>;
   /** Sets a later deadline; never resumes a paused guest. */
   extend(deadlineMs: number): void;
+  /** Like `extend`. Resolves when the guard has the deadline and the guest is running, and rejects otherwise. */
+  extendAndConfirm(deadlineMs: number): Promise<void>;
+  /** The deadline that the guard had when this daemon connected to it; 0 if it has not, and the guest is being killed. */
+  readonly foundDeadlineMs: number;
   /** Stops the guest's processors at once (SIGSTOP); resolves when they have stopped. */
   pause(): Promise<void>;
   /** Resumes a paused guest until the deadline. */

@@ -43,7 +43,7 @@ export class Adopter {
     vms.add(entry);
     guestEvents.attach(entry, guest);
     // Adopt the lock even if the guest has exited. Until its exit is recorded, the lock must not be released as unused.
-    storage.adopt(vm, epoch);
+    storage.adopt(vm, epoch, guest.foundDeadlineMs);
     if (entry.isLost) return; // its VM was removed
     // The guest's `exited` event says how it exited. Recording that waits for the directory.
     if (guest.state === 'exited') return;

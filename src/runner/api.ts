@@ -1,7 +1,7 @@
 // The runner as the layers above see it. The runner starts and stops the VMs of one host. It knows nothing of HA: HA
 // calls it and subscribes to its events.
 
-import type { Epoch, VmId } from '../model/ids.ts';
+import type { Epoch, HostId, VmId } from '../model/ids.ts';
 import type { RestartReason } from '../model/restart.ts';
 import type { Offer } from '../model/vm/capabilities.ts';
 import type { Boot, GuestState } from '../model/vm/vm.ts';
@@ -69,9 +69,25 @@ export interface GuestControl {
 /** Asks other hosts to record a power-off. Resolves with whether it is recorded. */
 export type RecordElsewhere = (vm: VmId, epoch: Epoch) => Promise<boolean>;
 
+export interface RestartPreparation {
+  readonly host: HostId;
+  /** How long the guests may run without a daemon. */
+  readonly forMs: number;
+  /** How long the voters protect this host's locks, whatever happens to it. */
+  readonly leaseMs: number;
+  /** `problem`: why the VM has only its usual lease; null if it has the longer one. */
+  readonly vms: readonly {
+    readonly vm: VmId;
+    readonly name: string;
+    readonly problem: string | null;
+  }[];
+}
+
 export interface Runner extends VmRunner, GuestControl {
   /** Adopts the guests that an earlier daemon left. */
   adoptGuests(): Promise<void>;
+  /** Lets the guests run for `forMs` from now even if this daemon ends. */
+  prepareRestart(forMs: number): Promise<RestartPreparation>;
   /** Powers a VM off, whether it runs here or HA is trying to start it. Its protection ends in the same change of the
    * record that releases its lock. */
   stopVm(vm: VmId, options: { readonly force: boolean }): Promise<void>;

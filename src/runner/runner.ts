@@ -8,6 +8,7 @@
 //   guest-events         reacts to panics, hangs and exits
 //   start/, adopt        bring a new guest, or one of an earlier daemon, into the table
 //   power-off, guest-control   what users ask of a running guest
+//   prepare-restart      passes a longer lease to the guards before the daemon is restarted
 
 import { Adopter } from './adopt.ts';
 import type { PowerListener, Runner } from './api.ts';
@@ -20,6 +21,7 @@ import { GuestEvents } from './guest-events.ts';
 import { isSuperseded, LocalVms } from './local-vms.ts';
 import { PowerOff } from './power-off.ts';
 import { PowerOffRecorder } from './power-off-recorder.ts';
+import { prepareRestart } from './prepare-restart.ts';
 import { Admission } from './start/admission.ts';
 import { Starter } from './start/start.ts';
 import { Teardown } from './teardown.ts';
@@ -68,6 +70,7 @@ export function createRunner(context: RunnerContext): Runner {
     onPoweredOff: poweredOff.subscribe,
 
     adoptGuests: () => adopter.adoptAll(),
+    prepareRestart: (forMs) => prepareRestart(context, vms, forMs),
     leave: () => fencing.leave(),
     get hasLeft() {
       return fencing.hasLeft;

@@ -17,6 +17,7 @@ import { requireVm } from './directory/directory.ts';
 import { decodeEntries, encodeEntries } from './directory/messages.ts';
 import { assertSupported } from './directory/needs.ts';
 import { type Floor, floorOf } from './journal/floor.ts';
+import { leaseForRestart } from './lock/restart-lease.ts';
 import { changedSpec } from './objects/spec-change.ts';
 import { createSalvage } from './salvage/salvage.ts';
 import { serveSalvage } from './salvage/server.ts';
@@ -93,7 +94,8 @@ function metadataApi({ metadata, watches }: StoreParts): StorageMetadata {
   };
 }
 
-function locksApi({ journal, locks, holder }: StoreParts): StorageLocks {
+function locksApi(parts: StoreParts): StorageLocks {
+  const { journal, locks, holder, longestLease, timings } = parts;
   return {
     async lockStatus(vm) {
       const status = await locks.status(vm);
@@ -101,7 +103,12 @@ function locksApi({ journal, locks, holder }: StoreParts): StorageLocks {
       return status.use === 'repair' ? { ...status, remainingMs: 0 } : status;
     },
     lock: (vm, wanted) => locks.lock(vm, wanted),
-    adopt: (vm, epoch) => locks.adopt(vm, epoch),
+    adopt(vm, epoch, guardDeadlineMs) {
+      if (guardDeadlineMs !== undefined) holder.guardedUntil(guardDeadlineMs);
+      locks.adopt(vm, epoch);
+    },
+    leaseForRestart: (request) => leaseForRestart(parts, request),
+    longestLeaseMs: () => Math.max(longestLease?.ms ?? 0, timings.leaseDurationMs),
     unlock: (vm, epoch, protection) => locks.unlock(vm, epoch, protection),
     hasStore: () => !(journal instanceof HoldfastError),
     withhold: (vm, forMs) => holder.withhold(vm, forMs),

@@ -50,6 +50,10 @@ export class FakeManager implements Manager {
     await this.#act('removeHost', name);
   }
 
+  async prepareRestart(forMs: number) {
+    return { host: hostId('host-1'), forMs, leaseMs: forMs, vms: [] };
+  }
+
   status(): ClusterStatus {
     return {
       cluster: 'test',

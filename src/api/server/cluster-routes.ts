@@ -1,6 +1,7 @@
 // Routes for the cluster as a whole, its upgrade and its hosts.
 
 import type { Manager } from '../../manager/api.ts';
+import { limits } from '../../model/limits.ts';
 import {
   type CaKeyShareReply,
   CaKeyShareRequestSchema,
@@ -19,6 +20,11 @@ import {
   VmRecoverySchema,
 } from '../schema/cluster.ts';
 import { NothingSchema } from '../schema/common.ts';
+import {
+  type RestartPreparationReply,
+  RestartPreparationSchema,
+  RestartRequestSchema,
+} from '../schema/restart.ts';
 import { type UpgradeReply, UpgradeStatusSchema } from '../schema/upgrade.ts';
 import type { App } from './app.ts';
 
@@ -97,6 +103,19 @@ export function addHostRoutes(app: App, manager: Manager, commands: HostCommands
       },
     },
     (request): Promise<CaKeyShareReply> => commands.shareCaKey(request.body.hosts ?? []),
+  );
+  app.post(
+    '/v1/host/prepare-restart',
+    {
+      schema: {
+        summary: "Get a longer lease for this host's guests, before its daemon is restarted.",
+        details: 'The lease ends by itself. Check `problem` of each VM in the reply.',
+        body: RestartRequestSchema,
+        returns: RestartPreparationSchema,
+      },
+    },
+    (request): Promise<RestartPreparationReply> =>
+      manager.prepareRestart(request.body.forMs ?? limits.defaultRestartMs),
   );
   app.delete(
     '/v1/hosts/:host',

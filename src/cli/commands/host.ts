@@ -6,6 +6,7 @@ import { addDevice } from '../../daemon/add-device.ts';
 import { joinCluster } from '../../daemon/cluster-init.ts';
 import { deviceClasses } from '../../model/device.ts';
 import { HoldfastError } from '../../model/errors.ts';
+import { addPrepareRestart } from '../host/prepare-restart.ts';
 import { plainName } from '../shell/arguments.ts';
 import { builtInGuestSettings } from '../shell/built-in-guest.ts';
 import type { OpenSession } from '../shell/command.ts';
@@ -20,6 +21,7 @@ export function hostCommands(open: OpenSession): Command {
     .description('Run, join, inspect and remove hosts')
     .addHelpText('after', examples('holdfast host list'));
   addRun(host);
+  addPrepareRestart(host, open);
   addJoining(host, open);
   addShareCaKey(host, open);
   addInspection(host, open);
@@ -36,7 +38,7 @@ function addRun(host: Command): void {
     .addHelpText(
       'after',
       note(
-        'SIGTERM or Ctrl-C stops the daemon. Its guests survive a quick restart; with the default timings they are paused after 3 s without a daemon.',
+        'SIGTERM or Ctrl-C stops the daemon. Its guests survive a quick restart; with the default timings they are paused after 3 s without a daemon, unless you run `holdfast host prepare-restart` first.',
       ),
     )
     .addHelpText('after', examples('holdfast host run --config /var/lib/holdfast/config.yaml'))

@@ -44,8 +44,9 @@ export class LockWait {
     if (entry?.stage.name !== 'asking') return; // the answer is no longer needed
     if (!answer.ok) this.#queryFailed(entry, answer, nowMs);
     else if (!answer.status.isProtected) entries.dismiss(entry, 'it was powered off', nowMs);
-    else if (answer.status.remainingMs > 0) this.#leaseIsLive(entry, answer.status, nowMs);
-    else this.#lockIsFree(entry, answer.status, nowMs);
+    else if (answer.status.remainingMs <= 0) this.#lockIsFree(entry, answer.status, nowMs);
+    else if (answer.status.isForRestart === true) this.#awaitRestart(entry, answer.status, nowMs);
+    else this.#leaseIsLive(entry, answer.status, nowMs);
   }
 
   #queryFailed(entry: Entry, answer: Extract<LockAnswer, { ok: false }>, nowMs: number): void {
@@ -65,6 +66,18 @@ export class LockWait {
     this.#waitList.add(entry, { reason: 'storage', text: cause, notBeforeMs }, nowMs, { isSilent });
   }
 
+  /** The holder's silence was announced, and its guest may well be running. So no failure is reported yet. */
+  #awaitRestart(entry: Entry, { holder, remainingMs }: LockStatus, nowMs: number): void {
+    const text = `the lease of ${holder} was extended for a restart of its daemon`;
+    const queryAtMs = nowMs + this.#untilNextQueryMs(remainingMs);
+    this.#waitList.add(entry, { reason: 'lock', text, queryAtMs }, nowMs, { isSilent: true });
+  }
+
+  /** A longer lease than the usual one is not simply waited out, because its holder may list the VM as lapsed. */
+  #untilNextQueryMs(remainingMs: number): number {
+    return Math.max(Math.min(remainingMs, this.#context.leaseDurationMs), minPauseMs);
+  }
+
   #leaseIsLive(entry: Entry, status: LockStatus, nowMs: number): void {
     const { world, entries, leaseDurationMs } = this.#context;
     const lock = world.lock(entry.vm);
@@ -73,7 +86,7 @@ export class LockWait {
     const isFresh = 2 * status.remainingMs > leaseDurationMs; // otherwise its holder may be cut off
     const isHeld = isElsewhere && isFresh && entry.lock.liveAnswers > 1; // renewed since the first answer
     entry.lock.isHeldElsewhere = isHeld;
-    entry.lock.renewedAtMs = nowMs + status.remainingMs - leaseDurationMs;
+    entry.lock.renewedAtMs = nowMs + Math.min(status.remainingMs - leaseDurationMs, 0);
     if (lock?.holderIs === 'silent') this.#reportFailure(entry, nowMs);
     const holder = status.holder ?? 'its last holder';
     const text = isHeld
@@ -86,7 +99,7 @@ export class LockWait {
     const roundMs = (entries.size / haLimits.heldLockQueriesPerSecond) * 1000;
     const waitMs = isHeld
       ? Math.max(leaseDurationMs, roundMs)
-      : Math.max(status.remainingMs, minPauseMs);
+      : this.#untilNextQueryMs(status.remainingMs);
     const isSilent = isElsewhere && !isHeld;
     this.#waitList.add(entry, { reason: 'lock', text, queryAtMs: nowMs + waitMs }, nowMs, {
       isSilent,

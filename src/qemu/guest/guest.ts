@@ -164,6 +164,15 @@ export class QemuGuest implements Guest {
     this.#process.extend(deadlineMs);
   }
 
+  async extendAndConfirm(deadlineMs: number): Promise<void> {
+    const state = await this.#process.requireGuard().extend(deadlineMs);
+    if (state !== 'running') throw new HoldfastError('not-running', `its guest is ${state}`);
+  }
+
+  get foundDeadlineMs(): number {
+    return this.#process.foundDeadlineMs;
+  }
+
   pause(): Promise<void> {
     return this.#process.pause();
   }

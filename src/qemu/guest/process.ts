@@ -44,6 +44,7 @@ export class GuestProcess {
   /** Null until the guard has reported it. */
   #pid: number | null = null;
   #killing: Promise<boolean> | null = null;
+  #foundDeadlineMs = 0;
 
   constructor(options: GuestProcessOptions) {
     this.#options = options;
@@ -51,6 +52,11 @@ export class GuestProcess {
 
   get state(): Guest['state'] {
     return this.#state;
+  }
+
+  /** See `Guest.foundDeadlineMs`. */
+  get foundDeadlineMs(): number {
+    return this.#foundDeadlineMs;
   }
 
   /** Null while there is no connection. */
@@ -97,6 +103,7 @@ export class GuestProcess {
     if (isReleased()) guard.close();
     this.#guard = guard;
     this.#pid = status.pid;
+    this.#foundDeadlineMs = status.deadlineMs;
     // The guest may have exited right after the guard's reply. That exit has been reported by now, and is newer.
     if (this.#hasExited()) return status;
     this.#adopt(status, guard);

@@ -13,6 +13,8 @@ export interface LockStatus {
   readonly use?: LockUse;
   /** How long the voters still protect the lock; 0: it may be taken now. */
   readonly remainingMs: number;
+  /** The lease was extended for a planned restart of the holder's daemon. */
+  readonly isForRestart?: true;
 }
 
 export interface LockOptions {
@@ -39,14 +41,28 @@ export interface LeaseEvents {
   lost(vm: VmId): void;
 }
 
+export interface RestartLeaseRequest {
+  readonly vms: readonly VmId[];
+  /** How long the guests shall be able to run without a daemon. */
+  readonly forMs: number;
+  /** Called for each VM whose voters have granted that. The deadline must be sent to the guard within the call. */
+  readonly granted: (vm: VmId, deadlineMs: number) => void;
+}
+
 export interface StorageLocks {
   /** Asks the voters; rejects with `inaccessible`. */
   lockStatus(vm: VmId): Promise<LockStatus>;
   /** Takes the VM's lock for this host and begins to hold its lease. Rejects with `lock-held`,
    * `not-protected`, `inaccessible`, `outcome-unknown`. */
   lock(vm: VmId, options?: LockOptions): Promise<Epoch>;
-  /** Keeps a lock that an earlier daemon of this host took and whose guest still exists. */
-  adopt(vm: VmId, epoch: Epoch): void;
+  /** Keeps a lock that an earlier daemon of this host took and whose guest still exists. `guardDeadlineMs`: the
+   * deadline that that daemon left with the guest's guard. */
+  adopt(vm: VmId, epoch: Epoch, guardDeadlineMs?: number): void;
+  /** Asks for a longer lease, once. It changes neither `leaseDeadline` nor the lease events. Resolves within seconds,
+   * with the time for which the voters were asked to protect this host's locks. */
+  leaseForRestart(request: RestartLeaseRequest): Promise<number>;
+  /** No promise that this host has given as a voter lasts longer than this after the heartbeat that asked for it. */
+  longestLeaseMs(): number;
   /** Releases the lock and, if given, changes the protection record in the same step. The guest must be gone. If the
    * object is inaccessible, rejects and keeps trying in the background. */
   unlock(vm: VmId, epoch: Epoch, protection?: JsonValue): Promise<void>;

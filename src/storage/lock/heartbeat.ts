@@ -9,6 +9,7 @@ import { typedPeer } from '../../peer/typed-peer.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 import { haveSameDevices, type StoreReport } from '../devices/report.ts';
 import type { LeaseHolder } from './holder.ts';
+import type { Ack } from './lease.ts';
 import type { Heartbeat, LockMessages } from './messages.ts';
 import type { LeaseVoter } from './voter.ts';
 
@@ -27,11 +28,19 @@ interface KnownHost extends LastHeartbeat {
   suspectAfterMs: number;
 }
 
+/** What an extra heartbeat asks for, and who gets its acknowledgements. */
+interface RestartLease {
+  readonly leaseMs: number;
+  readonly onAck: (voter: HostId, ack: Ack) => void;
+}
+
 export interface Heartbeats {
   start(): void;
   stop(): void;
   /** Sends these hosts a heartbeat soon, in addition to the regular one. */
   beatNow(hosts: readonly HostId[]): void;
+  /** Sends all hosts an extra heartbeat that asks for this lease instead of the configured one. */
+  beatForRestart(leaseMs: number, onAck: RestartLease['onAck']): void;
   /** Whether the host is connected and has sent a heartbeat within `suspectAfterMs`. */
   isReachable(host: HostId): boolean;
   reachableSince(host: HostId): number | null;
@@ -58,6 +67,8 @@ export function createHeartbeats(options: {
   const peer = typedPeer<LockMessages>(options.peer);
   const hosts = new Map<HostId, KnownHost>();
   const sentAt = new Map<number, number>();
+  /** The heartbeats in `sentAt` that are for a restart. */
+  const forRestart = new Map<number, RestartLease>();
   const listeners: (() => void)[] = [];
   let sequence = 0;
   let timer: Timer | null = null;
@@ -69,19 +80,25 @@ export function createHeartbeats(options: {
   function beat(): void {
     timer?.cancel();
     timer = clock.after(timings.heartbeatIntervalMs, beat);
-    send(new Set([peer.self, ...options.members()]));
+    send(everyone());
   }
 
-  function send(receivers: ReadonlySet<HostId>): void {
+  const everyone = () => new Set([peer.self, ...options.members()]);
+
+  function send(receivers: ReadonlySet<HostId>, restart?: RestartLease): void {
     sequence += 1;
     sentAt.set(sequence, clock.now());
+    if (restart !== undefined) forRestart.set(sequence, restart);
     for (const [old, at] of sentAt) {
-      if (clock.now() - at > timings.leaseDurationMs) sentAt.delete(old);
+      if (clock.now() - at <= timings.leaseDurationMs) break;
+      sentAt.delete(old);
+      forRestart.delete(old);
     }
     const heartbeat: Heartbeat = {
       incarnation: options.incarnation,
       sequence,
-      leaseDurationMs: timings.leaseDurationMs,
+      leaseDurationMs: restart?.leaseMs ?? timings.leaseDurationMs,
+      ...(restart === undefined ? {} : { isForRestart: true }),
       suspectAfterMs: timings.suspectAfterMs,
       lapsed: holder.lapsedIn(sequence),
       store: options.store(),
@@ -154,6 +171,7 @@ export function createHeartbeats(options: {
     const sent = sentAt.get(sequence);
     if (incarnation !== options.incarnation || sent === undefined) return;
     holder.acknowledged(from, { incarnation, sequence, number }, sent);
+    forRestart.get(sequence)?.onAck(from, { sequence, sentAtMs: sent, number });
   });
 
   peer.onSession((host, up) => {
@@ -181,6 +199,9 @@ export function createHeartbeats(options: {
       timer = null;
     },
     beatNow,
+    beatForRestart(leaseMs, onAck) {
+      if (timer !== null) send(everyone(), { leaseMs, onAck });
+    },
     isReachable,
     reachableSince: (host) => (isReachable(host) ? (hosts.get(host)?.sinceMs ?? null) : null),
     lastFrom: (host) => hosts.get(host) ?? null,

@@ -16,9 +16,14 @@ import type { Clock, Timer } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Probe } from '../../ports/probe.ts';
 import type { LeaseEvents } from '../api/locks.ts';
-import { type Lease, votingKey } from './lease.ts';
+import { type Ack, type Lease, votingKey } from './lease.ts';
 import type { HeartbeatAck } from './messages.ts';
-import { hasResponsiveQuorum, LeaseQuorums, type VoterLinks } from './quorums.ts';
+import {
+  hasResponsiveQuorum,
+  LeaseQuorums,
+  oldestOfMajorityMs,
+  type VoterLinks,
+} from './quorums.ts';
 
 export interface LeaseHolderOptions extends VoterLinks {
   readonly clock: Clock;
@@ -36,6 +41,8 @@ export class LeaseHolder {
   readonly #disowned = new Set<VmId>();
   readonly #listeners: LeaseEvents[] = [];
   #lastSequence = 0;
+  /** The latest deadline that a guard may have apart from those of the leases: see `guardedUntil`. */
+  #guardedUntilMs = Number.NEGATIVE_INFINITY;
   /** One timer for all leases. It is set for the earliest deadline at that time, or earlier, and is not moved when a
    * heartbeat extends the deadlines. */
   #timer: Timer | null = null;
@@ -85,9 +92,23 @@ export class LeaseHolder {
   /** Whether a majority of each of these groups covers all deadlines that were given out. */
   isSettled(vm: VmId, voting: Voting): boolean {
     const lease = this.#leases.get(vm);
-    return (
-      lease?.state === 'valid' && lease.isSettled && votingKey(lease.voting) === votingKey(voting)
-    );
+    if (lease?.state !== 'valid' || lease.deadlineMs < this.#guardedUntilMs) return false;
+    return lease.isSettled && votingKey(lease.voting) === votingKey(voting);
+  }
+
+  /** Notes a deadline that a guard has from an earlier daemon, or gets for a planned restart. New voters have not
+   * promised that much, so no change of voters is completed until the usual leases reach as far. */
+  guardedUntil(deadlineMs: number): void {
+    this.#guardedUntilMs = Math.max(this.#guardedUntilMs, deadlineMs);
+  }
+
+  /** The send time from which these acknowledgements protect the VM's lock; null if they are no majority of its voters,
+   * or if its lease is not valid. */
+  promisedAtMs(vm: VmId, acks: ReadonlyMap<HostId, Ack>): number | null {
+    const lease = this.#leases.get(vm);
+    if (lease === undefined || this.deadline(vm) === null) return null;
+    const sentAtMs = oldestOfMajorityMs(lease, acks);
+    return Number.isFinite(sentAtMs) ? sentAtMs : null;
   }
 
   /** Ends the lease as if it had lapsed and does not reacquire it for `forMs`, because this host cannot serve the

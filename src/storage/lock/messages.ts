@@ -21,6 +21,8 @@ export interface Heartbeat {
   readonly sequence: number;
   /** How long the receiver shall protect the sender's locks. */
   readonly leaseDurationMs: number;
+  /** The lease is for a planned restart of the sender's daemon. This only explains the wait to users. */
+  readonly isForRestart?: true;
   /** Silence after which the sender would suspect another host. Its own heartbeats may be as far apart as its
    * configuration allows. Absent in heartbeats of older versions. */
   readonly suspectAfterMs?: number;
@@ -72,6 +74,8 @@ export interface StatusAnswer {
   readonly epoch: Epoch;
   readonly use?: LockUse;
   readonly remainingMs: number;
+  /** A lease that the holder asked for with `isForRestart` is still running. */
+  readonly isForRestart?: true;
   readonly revision: number;
   /** The voters of the record, which decide on the next one. */
   readonly voting: Voting;

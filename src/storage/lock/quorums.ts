@@ -222,6 +222,19 @@ export function hasResponsiveQuorum(lease: Lease, nowMs: number, withinMs: numbe
   });
 }
 
+/** Like `LeaseQuorums.oldestMs`, with only these acknowledgements, one per voter. Minus infinity without a majority. */
+export function oldestOfMajorityMs(lease: Lease, acks: ReadonlyMap<HostId, Ack>): number {
+  const ofGroups = lease.slots.map((slot) => {
+    const group = lease.seats.filter((seat) => seat.slot === slot);
+    const sent = group.flatMap((seat) => {
+      const ack = acks.get(seat.voter.host);
+      return ack !== undefined && counts(lease, seat, ack) ? [ack.sentAtMs] : [];
+    });
+    return sent.sort((a, b) => b - a)[majority(group.length) - 1] ?? Number.NEGATIVE_INFINITY;
+  });
+  return Math.min(...ofGroups);
+}
+
 function counts(lease: Lease, seat: Seat, ack: Ack): boolean {
   return ack.sequence >= lease.firstSequence && seat.confirmed === ack.number;
 }

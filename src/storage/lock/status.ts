@@ -43,6 +43,7 @@ export function serveLockStatus(
       epoch: record.lock.epoch,
       ...(record.lock.use === undefined ? {} : { use: record.lock.use }),
       remainingMs: Math.ceil(voter.remainingMs(record, from)),
+      ...(voter.expectsRestart(record.lock.holder) ? { isForRestart: true } : {}),
       revision: record.revision,
       voting: votingOf(record),
       isProtected: isProtected(record),
@@ -78,12 +79,16 @@ export async function queryLockStatus(
     const ofGroup = group.flatMap((voter) => answerOf(voter)?.remainingMs ?? []);
     return ofGroup.sort((a, b) => a - b)[majority(group.length) - 1] ?? 0;
   });
+  const isForRestart = [...answers.values()].some(
+    (answer) => answer.isForRestart === true && answer.holder === newest.holder,
+  );
   return {
     holder: newest.holder,
     epoch: newest.epoch,
     isProtected: newest.isProtected,
     ...(newest.use === undefined ? {} : { use: newest.use }),
     remainingMs: Math.max(...remaining),
+    ...(isForRestart ? { isForRestart } : {}),
   };
 }
 

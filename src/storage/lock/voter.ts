@@ -29,8 +29,8 @@ interface Grant {
   store: StoreId | null;
   incarnation: number;
   sequence: number;
-  /** Only moves forward. After a change of the configuration a heartbeat may name a shorter lease, while the guard of a
-   * guest still goes by the longer one. */
+  /** Only moves forward. After a planned restart or a change of the configuration a heartbeat names a shorter lease,
+   * while the guard of a guest still goes by the longer one. */
   untilMs: number;
   lapsed: ReadonlySet<VmId>;
 }
@@ -44,6 +44,8 @@ export interface LeaseVoter extends Admission {
   confirmed(record: NamespaceRecord): void;
   /** Milliseconds for which the lock in `record` is still protected if `from` wants to take it; 0 for a free lock. */
   remainingMs(record: NamespaceRecord, from?: HostId): number;
+  /** Whether a lease that this host asked for before a planned restart is still running. */
+  expectsRestart(holder: HostId | null): boolean;
   /** Notes that a committed record replaces the accepted one without a vote of this host. */
   learned(current: ObjectRecord | null, next: ObjectRecord): void;
 }
@@ -68,6 +70,7 @@ export function createLeaseVoter(options: {
   const endings = new Map<HostId, number>();
   /** For holders that have lost locks here: their numbers as text, so that no heartbeat has to format one. */
   const numbers = new Map<HostId, VoterNumber>();
+  const restartUntilMs = new Map<HostId, number>();
   const reliedOn = new Map<ObjectId, Lock>();
 
   const firstNumber: VoterNumber = `${options.incarnation}.0`;
@@ -134,6 +137,9 @@ export function createLeaseVoter(options: {
         return null;
       }
       const untilMs = clock.now() + heartbeat.leaseDurationMs;
+      if (heartbeat.isForRestart === true) {
+        restartUntilMs.set(from, Math.max(untilMs, restartUntilMs.get(from) ?? untilMs));
+      }
       const lapsed = heartbeat.lapsed.length === 0 ? none : new Set(heartbeat.lapsed);
       const { incarnation, sequence, store } = heartbeat;
       if (grant === undefined) {
@@ -150,6 +156,8 @@ export function createLeaseVoter(options: {
     number,
     confirmed: (record) => void reliedOn.set(record.id, record.lock),
     remainingMs,
+    expectsRestart: (holder) =>
+      holder !== null && clock.now() < (restartUntilMs.get(holder) ?? Number.NEGATIVE_INFINITY),
     admit(current, next, proposer) {
       const holder = endedHolder(current, next) ?? unseatedHolder(current, next, proposer);
       if (holder === null) return 0;

@@ -1,6 +1,7 @@
 // One daemon process's handle on a simulated guest. The guest outlives the daemon, and calls from a dead daemon have no
 // effect.
 
+import { HoldfastError } from '../../../model/errors.ts';
 import type { DiskActivity, Guest, GuestEvent, ServedDisk } from '../../../ports/guests.ts';
 import type { Process } from '../process.ts';
 import type { VirtualGuest } from './guest.ts';
@@ -8,10 +9,12 @@ import type { VirtualGuest } from './guest.ts';
 export class GuestHandle implements Guest {
   readonly #guest: VirtualGuest;
   readonly #daemon: Process;
+  readonly foundDeadlineMs: number;
 
   constructor(guest: VirtualGuest, daemon: Process) {
     this.#guest = guest;
     this.#daemon = daemon;
+    this.foundDeadlineMs = guest.deadlineMs;
   }
 
   get vm() {
@@ -46,6 +49,12 @@ export class GuestHandle implements Guest {
 
   extend(deadlineMs: number): void {
     if (this.#daemon.isAlive) this.#guest.extend(deadlineMs);
+  }
+
+  async extendAndConfirm(deadlineMs: number): Promise<void> {
+    this.extend(deadlineMs);
+    const { state } = this;
+    if (state !== 'running') throw new HoldfastError('not-running', `its guest is ${state}`);
   }
 
   async pause(): Promise<void> {

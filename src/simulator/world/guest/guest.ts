@@ -86,6 +86,10 @@ export class VirtualGuest implements DiskWriter {
     return this.#program.pathActivity;
   }
 
+  get deadlineMs(): number {
+    return this.#deadlineMs;
+  }
+
   extend(deadlineMs: number): void {
     this.#deadlineMs = Math.max(this.#deadlineMs, deadlineMs);
   }

@@ -1,0 +1,68 @@
+// `holdfast host prepare-restart`.
+
+import { type Command, InvalidArgumentError, Option } from '@commander-js/extra-typings';
+import { prepareRestart } from '../../api/client/restart.ts';
+import type { RestartPreparationReply } from '../../api/schema/restart.ts';
+import { limits } from '../../model/limits.ts';
+import { formatDuration, parseDuration } from '../../model/quantities.ts';
+import type { OpenSession } from '../shell/command.ts';
+import { findContext } from '../shell/context.ts';
+import { AlreadyReported, UsageError } from '../shell/failure.ts';
+import { examples, note } from '../shell/help.ts';
+import type { Io } from '../shell/io.ts';
+import { columns } from '../shell/tables.ts';
+
+export function addPrepareRestart(host: Command, open: OpenSession): void {
+  host
+    .command('prepare-restart')
+    .description("Let this host's guests keep running during a restart of its daemon")
+    .addOption(
+      new Option('--for <duration>', 'how long the guests may run without the daemon, from now on')
+        .argParser(restartDuration)
+        .default(limits.defaultRestartMs, formatDuration(limits.defaultRestartMs)),
+    )
+    .addHelpText(
+      'after',
+      note(
+        'The guests get a longer lease, which ends by itself. If the host fails meanwhile, its VMs are restarted only when that lease has ended. The exit status is 1 if some VM did not get it.',
+      ),
+    )
+    .addHelpText('after', examples('holdfast host prepare-restart && systemctl restart holdfast'))
+    .action(async (options, command) => {
+      const session = open(command);
+      const client = await session.client();
+      const { sockets } = await findContext(session.options, session.io.env);
+      if (sockets.length > 1) {
+        throw new UsageError(
+          `The context names ${sockets.length} hosts, and any of them may answer.`,
+          'Name the daemon that you will restart with --socket.',
+        );
+      }
+      const work = prepareRestart(client, options.for);
+      const prepared = await session.during('extending the leases', work);
+      session.print(prepared, () => preparationText(session.io, prepared));
+      if (prepared.vms.some(({ problem }) => problem !== null)) throw new AlreadyReported();
+    });
+}
+
+function restartDuration(text: string): number {
+  const { minRestartMs, maxRestartMs } = limits;
+  const ms = parseDuration(text);
+  if (ms !== null && ms >= minRestartMs && ms <= maxRestartMs) return ms;
+  throw new InvalidArgumentError(
+    `Expected a duration from ${formatDuration(minRestartMs)} to ${formatDuration(maxRestartMs)}, such as 30s.`,
+  );
+}
+
+function preparationText(io: Io, { host, forMs, leaseMs, vms }: RestartPreparationReply): string {
+  if (vms.length === 0) return `${host} runs no VMs. Its daemon can be restarted.\n`;
+  const failed = vms.flatMap(({ name, problem }) => (problem === null ? [] : [[name, problem]]));
+  const all = vms.length === 1 ? '1 VM' : `${vms.length} VMs`;
+  const count = failed.length === 0 ? all : `${vms.length - failed.length} of ${all}`;
+  const summary =
+    `${count} on ${host} can run without the daemon for the next ${formatDuration(forMs)}.\n` +
+    `If ${host} fails in that time, failover waits up to ${Math.ceil(leaseMs / 1000)} s.\n`;
+  if (failed.length === 0) return summary;
+  const table = columns(io, ['VM', 'PROBLEM'], failed);
+  return `${summary}\nA slow restart would pause these, and HA may restart them elsewhere:\n${table}`;
+}

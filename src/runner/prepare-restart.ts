@@ -1,0 +1,51 @@
+// Prepares a planned restart of the daemon: gets a longer lease for this host's guests, and passes it to their guards.
+
+import { asHoldfastError } from '../model/errors.ts';
+import type { VmId } from '../model/ids.ts';
+import type { RestartPreparation } from './api.ts';
+import type { RunnerContext } from './context.ts';
+import type { LocalVm, LocalVms } from './local-vms.ts';
+
+export async function prepareRestart(
+  { self, storage, emit }: RunnerContext,
+  vms: LocalVms,
+  forMs: number,
+): Promise<RestartPreparation> {
+  const hasGuest = (entry: LocalVm) => !entry.isLost && entry.guest?.state !== 'exited';
+  const asked = [...vms.all()].filter((entry) => hasGuest(entry) && entry.guest !== null);
+  const passed = new Map<VmId, Promise<string | null>>();
+  const leaseMs = await storage.leaseForRestart({
+    vms: asked.map(({ vm }) => vm),
+    forMs,
+    granted(vm, deadlineMs) {
+      // The lease belongs to the VM's present lock, which a guest that has lost its own must not get.
+      const entry = vms.get(vm);
+      if (entry === undefined || entry.guest === null || !hasGuest(entry)) return;
+      const refused = (error: unknown) => asHoldfastError(error).message;
+      passed.set(
+        vm,
+        entry.guest.extendAndConfirm(deadlineMs).then(() => null, refused),
+      );
+    },
+  });
+
+  function whyNot(entry: LocalVm): string {
+    if (!asked.includes(entry)) return 'it is still starting';
+    if (storage.leaseDeadline(entry.vm) === null) return 'it has no valid lease';
+    return 'a majority of its voters did not grant the lease in time';
+  }
+
+  const outcomes = await Promise.all(
+    [...vms.all()].filter(hasGuest).map(async (entry) => ({
+      vm: entry.vm,
+      name: entry.name,
+      problem: await (passed.get(entry.vm) ?? whyNot(entry)),
+    })),
+  );
+  if (outcomes.length > 0) {
+    const count = `${outcomes.filter(({ problem }) => problem === null).length} of ${outcomes.length}`;
+    const text = `${self} is prepared for a restart of its daemon: ${count} guests may run for ${forMs / 1000} s without it`;
+    emit('host.restartPrepared', text);
+  }
+  return { host: self, forMs, leaseMs, vms: outcomes };
+}
