@@ -106,8 +106,8 @@ node24: $(NODE24)
 $(NODE24):
 	@scripts/node24.sh
 
-dist/.built: $(SOURCES) tsconfig.json tsconfig.build.json scripts/bundle.mjs node_modules/.stamp
-	@npm run --silent build
+dist/.built: $(SOURCES) tsconfig.json tsconfig.build.json scripts/bundle.mjs bin/cache.mjs node_modules/.stamp
+	@npm run --silent compile
 	@touch $@
 
 # Renamed into place, because the old binary may be running.

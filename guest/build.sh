@@ -5,7 +5,7 @@
 # and no root is needed. Around it goes an initramfs with the drivers that a QEMU guest needs and one
 # program, guest/init.c. The unpacked kernel is kept in build/kernel, so that a change of init.c
 # needs no network. VERSION says what the guest was made from; while it still holds, nothing is done.
-# Remove build/kernel to take the archive's newest kernel.
+# Remove build/kernel to take the archive's newest kernel. With WERROR set to nothing, the compiler may warn.
 set -eu
 
 cd "$(dirname "$0")/.."
@@ -44,11 +44,14 @@ download_kernel() {
     fi
     echo "guest: fetching package lists into $build/apt"
     mkdir -p "$build/apt/lists/partial" "$build/apt/cache/archives/partial"
-    options="$options -o Dir::State::Lists=$PWD/$build/apt/lists -o Dir::Cache=$PWD/$build/apt/cache"
+    # In a file, because the path may contain spaces.
+    printf 'Dir::State::Lists "%s/lists";\nDir::Cache "%s/cache";\n' "$PWD/$build/apt" "$PWD/$build/apt" >"$build/apt/config"
+    export APT_CONFIG="$PWD/$build/apt/config"
     apt-get $options -qq update || fail "cannot fetch Debian's package lists"
     package=$(kernel_package "$options")
     [ -n "$package" ] || fail 'no package linux-image-cloud-amd64 in the sources of apt'
     (cd "$1" && apt-get $options -qq download "$package") || fail "cannot download $package"
+    unset APT_CONFIG
     rm -rf "$build/apt"
 }
 
@@ -101,7 +104,7 @@ fi
 new=$build/guest.new
 rm -rf "$new"
 mkdir -p "$new"
-gcc -static -Os -s -std=gnu11 -Wall -Wextra -Werror -o "$new/init" guest/init.c
+gcc -static -Os -s -std=gnu11 -Wall -Wextra ${WERROR--Werror} -o "$new/init" guest/init.c
 set -- dev/ proc/ sys/ modules/ modules/base/ modules/net/ modules/cdrom/ init="$new/init"
 for file in "$kernel"/*/*.ko; do
     set -- "$@" "modules/${file#"$kernel"/}=$file"

@@ -1,41 +1,73 @@
-// Last step of `npm run build`: bundles the compiled program and its packages into a few files in `dist/program`.
-// Loading the thousands of original files takes most of a CPU second for every command, and for every start of a
-// daemon, whose guests wait meanwhile.
+// Bundles the program and its packages into a few files in `dist/program`. Loading the thousands of original files
+// takes most of a CPU second for every command, and for every start of a daemon, whose guests wait meanwhile.
+//
+// Usage: node scripts/bundle.mjs                      the last step of `make build`, from the compiled files in dist/
+//        node scripts/bundle.mjs --from-sources DIR   the build on first use, from src/; DIR gets a checkout's layout
 
-import { cpSync, renameSync, rmSync } from 'node:fs';
-import { join, relative } from 'node:path';
+import { cpSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { basename, dirname, join, relative } from 'node:path';
+import { parseArgs } from 'node:util';
 import { rolldown } from 'rolldown';
+import { filesIn } from '../bin/cache.mjs';
 
 const root = join(import.meta.dirname, '..');
-const dist = join(root, 'dist');
+const target = parseArgs({ options: { 'from-sources': { type: 'string' } } }).values[
+  'from-sources'
+];
+const [modules, ending] = target === undefined ? ['dist', '.js'] : ['src', '.ts'];
+const dist = join(target ?? root, 'dist');
 const program = join(dist, 'program');
 /** Loads a native library from a sibling package, one per platform, and so cannot be bundled. */
 const native = 'koffi';
+
+const sources = filesIn(root, 'src', { recursive: true });
+/** Modules that run as a thread or process of their own, and are started by their path in dist/. A checkout has them
+ * there already. */
+const separate = (target === undefined ? [] : sources)
+  .filter((file) => /(-worker|\/poller)\.ts$/.test(file))
+  .map((file) => relative('src', file).slice(0, -'.ts'.length));
 
 /** Keeps `import.meta.url` at each module's place in dist/, from where the module finds other files. */
 const originalUrls = {
   name: 'original URLs',
   transform(code, id) {
-    if (!id.startsWith(dist)) return null;
-    const file = JSON.stringify(relative(program, id));
-    return code.replaceAll('import.meta.url', () => `new URL(${file}, import.meta.url).href`);
+    if (!id.startsWith(join(root, modules, '/'))) return null;
+    const place = join('..', relative(join(root, modules), id)).replace(/\.ts$/, '.js');
+    const url = `new URL(${JSON.stringify(place)}, import.meta.url).href`;
+    return code.replaceAll('import.meta.url', () => url);
   },
 };
 
 const bundle = await rolldown({
-  input: join(dist, 'cli/main.js'),
+  input: ['cli/main', ...separate].map((name) => join(root, modules, `${name}${ending}`)),
   platform: 'node',
   external: [native],
   plugins: [originalUrls],
+  ...(target === undefined ? {} : { tsconfig: join(root, 'tsconfig.json') }),
 });
 await bundle.write({ dir: `${program}.new`, cleanDir: true });
 await bundle.close();
 // Copied, because an upgrade reinstalls node_modules, and a daemon may have to start meanwhile.
+const packages = dirname(dirname(createRequire(import.meta.url).resolve(native)));
 for (const name of [native, '@koromix']) {
-  cpSync(join(root, 'node_modules', name), join(`${program}.new/node_modules`, name), {
+  cpSync(join(packages, name), join(`${program}.new/node_modules`, name), {
     recursive: true,
+    dereference: true,
   });
 }
 // Renamed into place, for the same reason.
 rmSync(program, { recursive: true, force: true });
 renameSync(`${program}.new`, program);
+
+if (target !== undefined) {
+  for (const name of separate) {
+    const file = join(dist, `${name}.js`);
+    mkdirSync(dirname(file), { recursive: true });
+    const bundled = relative(dirname(file), join(program, `${basename(name)}.js`));
+    writeFileSync(file, `import '${bundled}';\n`);
+  }
+  // The program takes the sources of its guard and guests along: an upgrade replaces the installation's while it runs.
+  const others = [...sources.filter((file) => !file.endsWith('.ts')), ...filesIn(root, 'guest')];
+  for (const file of ['package.json', ...others]) cpSync(join(root, file), join(target, file));
+}

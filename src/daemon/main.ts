@@ -4,7 +4,6 @@
 import { X509Certificate } from 'node:crypto';
 import { mkdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { createHost, type Host } from '../host/create-host.ts';
 import { HoldfastError } from '../model/errors.ts';
 import { createClock } from '../platform/clock.ts';
@@ -21,10 +20,10 @@ import type { DevicePort } from '../ports/device.ts';
 import type { GuestDriver } from '../ports/guests.ts';
 import type { Log } from '../ports/log.ts';
 import { createProcessDriver } from '../process-guest/driver.ts';
-import type { BootImage } from '../qemu/command-line.ts';
 import { createGuestConsoles } from '../qemu/console/consoles.ts';
 import { createQemuDriver } from '../qemu/driver.ts';
 import { defaultOvercommitRatio } from '../storage/devices/fullness.ts';
+import { openHostArtifacts } from './artifacts/host-artifacts.ts';
 import {
   type DeviceConfig,
   diskSocket,
@@ -254,32 +253,28 @@ async function openGuests(config: HostConfig, clock: Clock, log: Log): Promise<G
   await mkdir(join(config.runDir, 'disks'), { recursive: true, mode: 0o700 });
   const { cpus, memoryBytes } = config.capacity;
   const { driver, accelerator } = config.hypervisor;
-  const made = (program: string) => fileURLToPath(new URL(`../${program}`, import.meta.url));
+  const { guardPath, processGuestPath, bootImages, gate } = await openHostArtifacts(
+    config,
+    clock,
+    log,
+  );
   const options = {
     host: config.name,
     runDir: config.runDir,
-    guardPath: made('qemu/guard'),
+    guardPath,
     clock,
     log,
-    bootImages: bootImages(config),
+    bootImages,
     capacity: {
       ...(cpus === null ? {} : { cpus }),
       ...(memoryBytes === null ? {} : { memoryBytes }),
     },
   };
   if (driver === 'process') {
-    return createProcessDriver({ ...options, guestPath: made('process-guest/process-guest') });
+    return gate(await createProcessDriver({ ...options, guestPath: processGuestPath }));
   }
-  return createQemuDriver({ ...options, ...(accelerator === 'auto' ? {} : { accelerator }) });
-}
-
-function bootImages(config: HostConfig): Record<string, BootImage> {
-  const images = Object.entries(config.hypervisor.images);
-  return Object.fromEntries(
-    images.map(([name, { kernel, initrd, append }]) => [
-      name,
-      { kernel, append, ...(initrd === null ? {} : { initrd }) },
-    ]),
+  return gate(
+    await createQemuDriver({ ...options, ...(accelerator === 'auto' ? {} : { accelerator }) }),
   );
 }
 

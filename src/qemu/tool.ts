@@ -1,6 +1,7 @@
 // Runs one of the host's short-lived programs, such as `ip`, without a shell.
 
 import { execFile } from 'node:child_process';
+import { installCommand } from '../model/debian-packages.ts';
 
 export interface ToolOptions {
   readonly cwd?: string;
@@ -25,7 +26,9 @@ export function runTool(
     execFile(program, args, { ...options, ...limit }, (error, stdout, stderr) => {
       if (error === null) return resolve(stdout);
       const complaint = stderr.trim().replaceAll('\n', '; ') || error.message;
-      const why = error.code === 'ENOENT' ? 'it is not installed' : complaint;
+      const install = installCommand([program]);
+      const missing = `it is not installed${install === '' ? '' : ` (${install})`}`;
+      const why = error.code === 'ENOENT' ? missing : complaint;
       reject(new Error(`${program} failed: ${why}`, { cause: error }));
     });
   });

@@ -13,7 +13,7 @@ export function demoCommand(open: OpenSession): Command {
     )
     .option('--hosts <number>', 'Number of hosts', wholeNumber(3, 9), 3)
     .option('--vms <number>', 'Number of VMs (default: 2, or 1 with --debian)', wholeNumber(1, 20))
-    .option('--debian', 'Run Debian guests, from the image that `make debian-image` builds')
+    .option('--debian', 'Run Debian guests, from an image that is built in a source checkout')
     .option('--json', 'Print the result as one line of JSON, and progress to standard error')
     .option('--keep', 'Leave the cluster running afterwards')
     .option(

@@ -6,6 +6,7 @@ import { holdfast } from '../../lab/program.ts';
 import { waitUntil } from '../../lab/waiting.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { describeError, Interrupted } from '../shell/failure.ts';
+import { prepareMachine } from '../shell/first-use.ts';
 import { startReaper } from '../shell/reaper.ts';
 import type { Session } from '../shell/session.ts';
 import { type Interruption, interruption } from '../shell/signals.ts';
@@ -42,6 +43,7 @@ export interface DemoOptions {
 export async function runDemo(session: Session, options: DemoOptions): Promise<boolean> {
   const { io } = session;
   if (options.debian) assertDebianImage();
+  await prepare(session, options);
   const reporter = createReporter(io, options.json);
   const folder = await makeFolder(options.dir);
   const context = await writeContext(folder, socketsOf(folder, options.hosts));
@@ -88,6 +90,17 @@ export async function runDemo(session: Session, options: DemoOptions): Promise<b
   }
   if (options.json) io.out(`${JSON.stringify(failed(options, describeError(failure)))}\n`);
   throw failure;
+}
+
+async function prepare({ io }: Session, options: DemoOptions): Promise<void> {
+  const programs = ['qemu-system-x86_64', 'xorriso'];
+  if (options.debian) programs.push('qemu-img', 'ssh-keygen');
+  try {
+    await prepareMachine(io, 'The demo', programs, ['guard', 'guest']);
+  } catch (error) {
+    if (options.json) io.out(`${JSON.stringify(failed(options, describeError(error)))}\n`);
+    throw error;
+  }
 }
 
 /** The JSON result of a demo that did not come to its end. */

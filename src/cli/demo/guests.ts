@@ -4,9 +4,9 @@
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import type { ApiClient } from '../../api/client/client.ts';
 import type { VmReply } from '../../api/schema/vm.ts';
+import { debianImage, isCheckout } from '../../daemon/artifacts/artifacts.ts';
 import { run } from '../../lab/program.ts';
 import { createWithImages, planImport } from '../images/import.ts';
 import { builtInGuest } from '../shell/built-in-guest.ts';
@@ -15,7 +15,6 @@ import type { Session } from '../shell/session.ts';
 import type { GuestLink } from './network.ts';
 
 const MiB = 2 ** 20;
-const debianImage = fileURLToPath(new URL('../../../build/debian/debian.qcow2', import.meta.url));
 
 export interface GuestKind {
   /** Generous, because emulated guests boot slowly when several start at once on few processors. */
@@ -44,6 +43,12 @@ export const counterGuest: GuestKind = {
 
 export function assertDebianImage(): void {
   if (existsSync(debianImage)) return;
+  if (!isCheckout()) {
+    throw new UsageError(
+      "--debian needs an image that is built only in a checkout of Holdfast's sources.",
+      'Run `holdfast demo` without it to use the built-in guest.',
+    );
+  }
   throw new UsageError(`${debianImage} does not exist.`, 'Build it with `make debian-image`.');
 }
 

@@ -1,21 +1,39 @@
-// The built-in test guest (`guest/`, built by `make guest` into `build/guest`). It writes a counter to its disk, so
-// that a VM without an operating system has something to run and data to lose.
+// The built-in test guest, from `guest/`. It writes a counter to its disk, so that a VM without an operating system has
+// something to run and data to lose.
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { locate } from '../../daemon/artifacts/artifacts.ts';
 import type { OptionalSettings } from '../../daemon/cluster-init.ts';
+import { HoldfastError } from '../../model/errors.ts';
+import { prepareMachine } from './first-use.ts';
+import type { Io } from './io.ts';
 
 export const builtInGuest = 'counter';
-
-const folder = fileURLToPath(new URL('../../../build/guest/', import.meta.url));
 
 const kernelLine =
   'console=ttyS0 quiet panic=-1 nokaslr no_timer_check mitigations=off nopti ' +
   'random.trust_cpu=on audit=0';
 
+/** Builds the guest for a new host, unless it exists. A host works without it, so a failure is only a warning. */
+export async function buildBuiltInGuest(io: Io): Promise<void> {
+  try {
+    await prepareMachine(io, 'The built-in guest', [], ['guest']);
+  } catch (error) {
+    if (!(error instanceof HoldfastError)) throw error;
+    io.err(`${`warning: ${error.message} ${error.todo}`.trim()}\n`);
+  }
+}
+
 /** The configuration that registers the guest on a new host; empty if the guest has not been built. */
 export function builtInGuestSettings(): OptionalSettings {
+  let folder: string;
+  try {
+    ({ folder } = locate('guest'));
+  } catch (error) {
+    if (error instanceof HoldfastError) return {};
+    throw error;
+  }
   const kernel = join(folder, 'vmlinuz');
   const initrd = join(folder, 'initrd');
   if (!existsSync(kernel) || !existsSync(initrd)) return {};

@@ -1,0 +1,48 @@
+// How each artifact is built on first use. The Makefile builds the same for a checkout, with warnings as errors; here a
+// newer compiler's warning must not stop a user.
+
+export type ArtifactName = 'guard' | 'process-guest' | 'guest';
+
+interface ArtifactRecipe {
+  readonly what: string;
+  /** Where an installation that ships it has its `files`. */
+  readonly shippedIn: string;
+  readonly files: readonly string[];
+  readonly sourceFolders: readonly string[];
+  /** What `isInstalled` must find. */
+  readonly needs: readonly string[];
+  /** See `Recipe` in bin/cache.d.mts. */
+  readonly script: string;
+}
+
+export const recipes: Readonly<Record<ArtifactName, ArtifactRecipe>> = {
+  guard: {
+    what: 'the guard',
+    shippedIn: 'dist/qemu',
+    files: ['guard'],
+    sourceFolders: ['src/qemu/guard'],
+    needs: ['gcc', 'stdio.h'],
+    script: 'gcc -O2 -o "$out/guard" src/qemu/guard/*.c',
+  },
+  'process-guest': {
+    what: 'the process guest',
+    shippedIn: 'dist/process-guest',
+    files: ['process-guest'],
+    sourceFolders: ['src/process-guest', 'guest'],
+    needs: ['gcc', 'libc.a'],
+    script: 'gcc -O2 -static -pthread -o "$out/process-guest" src/process-guest/guest.c',
+  },
+  guest: {
+    what: 'the built-in guest',
+    shippedIn: 'build/guest',
+    files: ['vmlinuz', 'initrd'],
+    sourceFolders: ['guest'],
+    needs: ['gcc', 'libc.a', 'apt-get'],
+    // build.sh works beside its sources, so it runs in a copy of them.
+    script: `mkdir -p "$out/work/guest"
+cp guest/*.* "$out/work/guest"
+WERROR= sh "$out/work/guest/build.sh"
+mv "$out"/work/build/guest/* "$out"
+rm -rf "$out/work"`,
+  },
+};

@@ -1,0 +1,27 @@
+// The Debian package of each program or library that Holdfast uses, for messages about one that is missing.
+
+const debianPackages: Readonly<Record<string, string>> = {
+  'qemu-system-x86_64': 'qemu-system-x86',
+  'qemu-img': 'qemu-utils',
+  xorriso: 'xorriso',
+  gcc: 'gcc',
+  'libc.a': 'libc6-dev',
+  'stdio.h': 'libc6-dev',
+  ip: 'iproute2',
+  bridge: 'iproute2',
+  nft: 'nftables',
+  nsenter: 'util-linux',
+  'ssh-keygen': 'openssh-client',
+  xz: 'xz-utils',
+};
+
+/** Returns the command that installs those of `names` whose package is known; empty if there is none. */
+export function installCommand(names: readonly string[]): string {
+  const packages = new Set(names.flatMap((name) => debianPackages[name] ?? []));
+  return packages.size === 0 ? '' : `apt-get install ${[...packages].join(' ')}`;
+}
+
+export function installHint(names: readonly string[]): string {
+  const command = installCommand(names);
+  return command === '' ? '' : `As root, run: ${command}`;
+}
