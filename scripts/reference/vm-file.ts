@@ -1,7 +1,6 @@
 // docs/reference/vm-file.md: the YAML file of `vm create -f`.
 
-import { StoragePolicySchema } from '../../src/api/schema/vm-request.ts';
-import { VmFileSchema } from '../../src/cli/commands/vm-file-schema.ts';
+import { FilePolicySchema, VmFileSchema } from '../../src/cli/commands/vm-file-schema.ts';
 import { builtInPolicies, hostsNeeded } from '../../src/model/policy.ts';
 import { formerNamesTable, keysOf, keyTable, valueTypes } from './keys.ts';
 import { block, code, page, table } from './markdown.ts';
@@ -52,7 +51,7 @@ const sections: Readonly<Record<string, readonly string[]>> = {
 };
 
 export function vmFilePage(): string {
-  const named = { 'Storage policy': StoragePolicySchema };
+  const named = { 'Storage policy': FilePolicySchema };
   const keys = keysOf(VmFileSchema, named);
   const sectionOf = (path: string): string =>
     Object.keys(sections).find((title) => sections[title]?.includes(path.replace(/\W.*/, ''))) ??
@@ -62,7 +61,7 @@ export function vmFilePage(): string {
     ...[policy.failuresToTolerate, policy.failuresToTolerate + 1, hostsNeeded(policy)].map(String),
   ]);
   return page('VM file', 'src/cli/commands/vm-file-schema.ts', [
-    '`holdfast vm create -f web.yaml` creates a VM from a YAML file. A name on the command line overrides `name`. Unknown keys are refused. Relative paths start at the directory of the file, and `~/` is your home directory.',
+    '`holdfast vm create -f web.yaml` creates a VM from a YAML file. A name on the command line overrides `name`. [File syntax](file-syntax.md) has the rules for encodings, values, paths and errors.',
     block('yaml', exampleVmFile),
     `${valueTypes.name}\n${valueTypes.size}`,
     ...['Machine', ...Object.keys(sections)].flatMap((title) => [
@@ -75,7 +74,7 @@ export function vmFilePage(): string {
     "A guest's heartbeat is what it writes to its virtio port `org.holdfast.heartbeat`, or an answer of its QEMU guest agent, which is polled every 5 s. A guest with neither is never considered hung.",
     '## Storage policy',
     '`policy` is the name of a policy from `holdfast policy list`, or these keys:',
-    keyTable(keysOf(StoragePolicySchema)),
+    keyTable(keysOf(FilePolicySchema)),
     'Every cluster has these policies. `mirror` is the default until `holdfast policy default` sets another.',
     table(['Name', 'Failures tolerated', 'Replicas', 'Hosts needed'], builtIn),
     '## Former names',

@@ -4,7 +4,7 @@
 import { open, readFile, realpath, stat, statfs } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import { isMap, isSeq, parseDocument } from 'yaml';
+import { isMap, isSeq } from 'yaml';
 import type { DeviceClass } from '../model/device.ts';
 import { asHoldfastError, HoldfastError, isError } from '../model/errors.ts';
 import type { StoreId } from '../model/ids.ts';
@@ -14,12 +14,14 @@ import { flock } from '../platform/linux/flock.ts';
 import { createRandom } from '../platform/random.ts';
 import { identityFile } from '../ports/device.ts';
 import { DiskError } from '../ports/disk.ts';
+import { editableDocument } from '../reader/documents.ts';
+import { readYamlText } from '../reader/text-file.ts';
 import {
   type DeviceIdentity,
   initialiseDevice,
   readIdentity,
 } from '../storage/devices/identity.ts';
-import { type HostConfig, parseConfig, readConfig } from './config.ts';
+import { configFileKind, type HostConfig, parseConfig, readConfig } from './config.ts';
 
 const lockRetryMs = 100;
 
@@ -187,7 +189,7 @@ async function withDevice(
   { class: deviceClass, capacity }: NewDevice,
   id: StoreId | null,
 ): Promise<string> {
-  const document = parseDocument(await readFile(config.file, 'utf8'));
+  const document = editableDocument(await readYamlText(config.file, configFileKind));
   const entry = {
     ...{ path, class: deviceClass },
     ...(capacity === undefined ? {} : { capacity }),

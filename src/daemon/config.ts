@@ -1,32 +1,37 @@
 // The configuration of one host: read from YAML, validated in full, and turned into numbers, absolute paths and
 // defaults, so that no other module meets an unusable value.
 
-import { readFile } from 'node:fs/promises';
+import { existsSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { stringify } from 'yaml';
 import { parseAddress } from '../model/address.ts';
 import { type DeviceClass, defaultDeviceClass } from '../model/device.ts';
-import { HoldfastError } from '../model/errors.ts';
 import type { HostKind } from '../model/host.ts';
 import { type HostId, hostId, type StoreId, storeId, type VmId, vmId } from '../model/ids.ts';
 import {
   timings as defaultTimings,
   limits,
-  type TimingKey,
   type Timings,
   timingKey,
   timingNames,
   timingsProblem,
 } from '../model/limits.ts';
-import { durationSyntax, parseDuration, parseSize, sizeSyntax } from '../model/quantities.ts';
 import type { LogLevel } from '../platform/log.ts';
 import { isName, nameSyntax } from '../platform/net/identity.ts';
 import { maxSocketPathBytes } from '../platform/net/streams.ts';
 import { runFiles } from '../qemu/run-files.ts';
-import { type Complain, checkConfig, type Path } from './config-check.ts';
-import type { ConfigSettings } from './config-schema.ts';
+import { YamlFile } from '../reader/documents.ts';
+import type { Place } from '../reader/place.ts';
+import { durationAt, resolvePath, sizeAt } from '../reader/scalars.ts';
+import { readBySchema } from '../reader/schema.ts';
+import { readYamlText } from '../reader/text-file.ts';
+import { type ConfigSettings, configSchema } from './config-schema.ts';
 
 export type { ConfigSettings } from './config-schema.ts';
+
+export const configFileKind = { what: 'a configuration file', maxBytes: 2 ** 20 };
+
+type Path = readonly (string | number)[];
 
 /** A kernel that guests boot without firmware. */
 export interface BootImage {
@@ -123,14 +128,7 @@ function guestSocket(runDir: string): string {
 
 /** Rejects with `bad-request`, one line per error. */
 export async function readConfig(file: string): Promise<HostConfig> {
-  let text: string;
-  try {
-    text = await readFile(file, 'utf8');
-  } catch (cause) {
-    const why = cause instanceof Error ? cause.message : String(cause);
-    throw new HoldfastError('bad-request', `${file} cannot be read: ${why}`, { cause });
-  }
-  return parseConfig(text, file);
+  return parseConfig(await readYamlText(file, configFileKind), file);
 }
 
 /** Returns the text of a configuration file for `place`; throws `bad-request` if `readConfig` would not accept it
@@ -142,12 +140,19 @@ export function formatConfig(settings: ConfigSettings, place: string): string {
 }
 
 export function parseConfig(text: string, file: string): HostConfig {
-  return checkConfig(text, file, (settings, complain) => interpret(settings, file, complain));
+  const yaml = new YamlFile(text, file);
+  const root = yaml.onlyDocument();
+  const config = interpret(readBySchema(root, configSchema), file, root);
+  yaml.assertValid();
+  return config;
 }
 
-function interpret(settings: ConfigSettings, file: string, complain: Complain): HostConfig {
+function interpret(settings: ConfigSettings, file: string, root: Place): HostConfig {
   const folder = dirname(resolve(file));
-  const absolute = (path: string) => resolve(folder, path);
+  const complain = (path: Path, problem: string) => root.at(path).report(problem);
+  // Release 0.2.0 took `~` for a folder beside the file, so a host may have its data there.
+  const absolute = (path: string) =>
+    existsSync(join(folder, '~')) ? resolve(folder, path) : resolvePath(folder, path);
   const optional = (path: string | undefined) => (path === undefined ? null : absolute(path));
   const mismatch = (path: Path, expected: string, found: string | number) =>
     complain(path, `expected ${expected}, found ${JSON.stringify(found)}`);
@@ -161,11 +166,11 @@ function interpret(settings: ConfigSettings, file: string, complain: Complain): 
     if (parsed === null || parsed.port === 0) mismatch(path, '"ADDRESS:PORT"', found);
     return { address: found };
   }
-  function size(path: Path, found: string | number | undefined): number | null {
+  /** A bare number is bytes, so one below `leastBytes` has lost its unit. 0 offers nothing. */
+  function size(path: Path, found: string | number | undefined, leastBytes: number): number | null {
     if (found === undefined) return null;
-    const sizeBytes = parseSize(found);
-    if (sizeBytes === null) mismatch(path, sizeSyntax, found);
-    return sizeBytes;
+    const isBare = /^\s*0*[1-9]\d*\s*$/.test(String(found));
+    return sizeAt(root.at(path), { minBytes: isBare ? leastBytes : 0 }) ?? null;
   }
 
   const dataDir = absolute(settings.dataDir);
@@ -206,7 +211,7 @@ function interpret(settings: ConfigSettings, file: string, complain: Complain): 
     return {
       path,
       class: device.class,
-      capacityBytes: size([...at, 'capacity'], device.capacity),
+      capacityBytes: size([...at, 'capacity'], device.capacity, limits.minDiskBytes),
       id: device.id === undefined ? null : storeId(device.id),
     };
   });
@@ -245,8 +250,8 @@ function interpret(settings: ConfigSettings, file: string, complain: Complain): 
     api: { socket },
     capacity: {
       cpus,
-      memoryBytes: size(['capacity', 'memory'], settings.capacity?.memory),
-      diskBytes: size(['capacity', 'disk'], settings.capacity?.disk),
+      memoryBytes: size(['capacity', 'memory'], settings.capacity?.memory, limits.minMemoryBytes),
+      diskBytes: size(['capacity', 'disk'], settings.capacity?.disk, limits.minDiskBytes),
       diskClass: settings.capacity?.diskClass ?? defaultDeviceClass,
       nearFullAtPercent,
       fullAtPercent,
@@ -258,34 +263,21 @@ function interpret(settings: ConfigSettings, file: string, complain: Complain): 
       accelerator: settings.hypervisor?.accelerator ?? 'auto',
       images: Object.fromEntries(images),
     },
-    timings: interpretTimings(settings.timings ?? {}, complain),
+    timings: interpretTimings(root.child('timings')),
     log: { level: settings.log?.level ?? 'info', file: optional(settings.log?.file) },
   };
 }
 
-function interpretTimings(
-  settings: Readonly<Partial<Record<TimingKey, string>>>,
-  complain: Complain,
-): Timings {
+function interpretTimings(group: Place): Timings {
   const timings: { -readonly [key in keyof Timings]: number } = { ...defaultTimings };
-  let isValid = true;
   for (const name of timingNames) {
-    const current = timingKey(name);
-    const key = settings[current] === undefined ? name : current;
-    if (key !== name && settings[name] !== undefined) {
-      complain(['timings', name], `is the former name of ${key}; give only one`);
-    }
-    const found = settings[key];
-    if (found === undefined) continue;
-    const durationMs = parseDuration(found);
-    if (durationMs === null || durationMs === 0) {
-      isValid = false;
-      complain(['timings', key], `expected ${durationSyntax}, found ${JSON.stringify(found)}`);
-    } else {
-      timings[`${name}Ms`] = durationMs;
-    }
+    const key = [timingKey(name), name].find((one) => group.has(one));
+    if (key === undefined) continue;
+    const durationMs = durationAt(group.child(key));
+    if (durationMs === 0) group.child(key).expected('a duration of at least 1ms');
+    else if (durationMs !== undefined) timings[`${name}Ms`] = durationMs;
   }
-  const problem = isValid ? timingsProblem(timings) : null;
-  if (problem !== null) complain(['timings'], problem);
+  const problem = group.isFaulty ? null : timingsProblem(timings);
+  if (problem !== null) group.report(problem);
   return timings;
 }

@@ -197,8 +197,8 @@ function settingsOf(
   return {
     capacity: {
       cpus: host.cpus,
-      memory: host.memoryBytes,
-      ...(host.diskBytes === defaultHost.diskBytes ? {} : { disk: host.diskBytes }),
+      memory: `${host.memoryBytes}B`,
+      ...(host.diskBytes === defaultHost.diskBytes ? {} : { disk: `${host.diskBytes}B` }),
       ...(host.diskClass === undefined ? {} : { diskClass: host.diskClass }),
     },
     timings: Object.fromEntries(timings),

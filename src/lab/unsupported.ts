@@ -1,7 +1,7 @@
 // Lists what a scenario asks for that the lab does not support, one sentence per key. Running it without those parts
 // would make it pass falsely.
 
-import { parseDocument } from 'yaml';
+import { YamlFile } from '../reader/documents.ts';
 import type { Scenario, ScenarioVm, Step } from '../scenario/scenario.ts';
 
 /** The built-in guest does not boot with less memory. */
@@ -11,15 +11,11 @@ const leastQemuMiB = 96;
 export function unsupportedFeatures(text: string, scenario: Scenario): string[] {
   const { cluster, vms, steps } = scenario;
   const problems: string[] = [];
-  const named = parseDocument(text).toJS() as {
-    readonly seed?: unknown;
-    readonly strategies?: unknown;
-    readonly cluster?: { readonly drift?: unknown };
-  };
-  if (named.seed !== undefined) problems.push('seed: a run on real daemons cannot be seeded');
-  if (named.strategies !== undefined)
+  const root = new YamlFile(text, null).onlyDocument();
+  if (root.has('seed')) problems.push('seed: a run on real daemons cannot be seeded');
+  if (root.has('strategies'))
     problems.push('strategies: only the simulator has alternative strategies');
-  if (named.cluster?.drift !== undefined) {
+  if (root.child('cluster').has('drift')) {
     problems.push('cluster.drift: all lab hosts share one clock');
   }
   if (cluster.backend === 'ceph') problems.push('cluster.backend: ceph is not implemented');
@@ -35,7 +31,7 @@ function ofVm(vm: ScenarioVm, guest: Scenario['cluster']['guest']): string[] {
   const problems: string[] = [];
   if (guest === 'qemu' && vm.memoryBytes < leastQemuMiB * 2 ** 20) {
     problems.push(
-      `memoryMiB: a QEMU guest needs at least ${leastQemuMiB}; use more, or guest: process`,
+      `memory: a QEMU guest needs at least ${leastQemuMiB}MiB; use more, or guest: process`,
     );
   }
   return problems.map((problem) => `vms: ${vm.name}: ${problem}`);

@@ -3,7 +3,7 @@
 
 import type { ApiClient } from '../api/client/client.ts';
 import type { VmReply } from '../api/schema/vm.ts';
-import { haRulesOf, type Scenario, type ScenarioVm } from '../scenario/scenario.ts';
+import { haRulesOf, objectDisksOf, type Scenario, type ScenarioVm } from '../scenario/scenario.ts';
 import type { LabCluster } from './cluster.ts';
 import { sharedDisks } from './infra/shared-storage.ts';
 import type { Watch, WatchedVm } from './observe/watch.ts';
@@ -49,11 +49,7 @@ function requestOf(vm: ScenarioVm, disks: Disks): Request {
 
 function disksOf(vm: ScenarioVm, labFolder: string): Disks {
   if (vm.storage === 'shared') return { disks: sharedDisks(vm, labFolder) };
-  const disks = vm.disksBytes.map((sizeBytes, index) => ({
-    sizeBytes,
-    ...(vm.required === null || vm.required.includes(`disk${index}`) ? {} : { required: false }),
-  }));
-  return { disks, policy: vm.policy };
+  return { disks: objectDisksOf(vm), policy: vm.policy };
 }
 
 export async function startVms(cluster: LabCluster): Promise<void> {

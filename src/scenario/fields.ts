@@ -2,9 +2,9 @@
 // and returns undefined. Nothing from a file with problems is ever used, so passing undefined on is enough.
 
 import { limits } from '../model/limits.ts';
-import { durationSyntax, parseDuration, parseSize, sizeSyntax } from '../model/quantities.ts';
-import { hint, nearest } from './nearest.ts';
-import type { Place } from './source.ts';
+import { meantKey, nearest, unknownKey } from '../reader/nearest.ts';
+import type { Place } from '../reader/place.ts';
+import { booleanAt, durationAt, wordAt } from '../reader/scalars.ts';
 
 export type Field<T> = (place: Place) => T | undefined;
 
@@ -15,41 +15,33 @@ export const raw: Field<Place> = (place) => place;
 
 /** One line of text that is not blank. */
 export const line: Field<string> = (place) => {
-  const value = place.scalar();
+  const value = place.text();
   const isLine = typeof value === 'string' && value.trim() !== '' && !/\p{Cc}/u.test(value);
   return isLine ? value : place.expected('a line of text');
 };
 
 /** A DNS label, which the product requires of the names of hosts and VMs. */
 export const label: Field<string> = (place) => {
-  const value = place.scalar();
+  const value = place.text();
   const isLabel = typeof value === 'string' && /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/.test(value);
   return isLabel
     ? value
     : place.expected(`1 to ${limits.maxNameLength} lower-case letters, digits and inner hyphens`);
 };
 
-export const boolean: Field<boolean> = (place) => {
-  const value = place.scalar();
-  return typeof value === 'boolean' ? value : place.expected('true or false');
-};
+export const boolean: Field<boolean> = booleanAt;
 
 export function oneOf<const Values extends readonly string[]>(
   ...values: Values
 ): Field<Values[number]> {
-  return (place) => {
-    const value = place.scalar();
-    return values.find((one) => one === value) ?? place.expected(alternatives(values));
-  };
+  return (place) => wordAt(place, values) ?? place.expected(alternatives(values));
 }
 
 export function integer(min: number, max: number = Number.MAX_SAFE_INTEGER): Field<number> {
   const range = max === Number.MAX_SAFE_INTEGER ? `of at least ${min}` : `from ${min} to ${max}`;
   return (place) => {
-    const value = place.scalar();
-    const isGood = Number.isSafeInteger(value) && (value as number) >= min;
-    // Adding 0 turns YAML's -0, which is an integer too, into 0.
-    if (isGood && (value as number) <= max) return (value as number) + 0;
+    const value = place.number() ?? Number.NaN;
+    if (Number.isSafeInteger(value) && value >= min && value <= max) return value;
     return place.expected(`a whole number ${range}`);
   };
 }
@@ -58,24 +50,11 @@ export function integer(min: number, max: number = Number.MAX_SAFE_INTEGER): Fie
 export function amount(unitBytes: number, minBytes: number, maxBytes: number): Field<number> {
   const what = `a number from ${minBytes / unitBytes} to ${maxBytes / unitBytes}, in whole bytes`;
   return (place) => {
-    const value = place.scalar();
-    const bytes = typeof value === 'number' ? value * unitBytes : Number.NaN;
+    const bytes = (place.number() ?? Number.NaN) * unitBytes;
     const isGood = Number.isSafeInteger(bytes) && bytes >= minBytes && bytes <= maxBytes;
     return isGood ? bytes : place.expected(what);
   };
 }
-
-/** Text such as `8GiB`; returns bytes. */
-export const diskSize: Field<number> = (place) => {
-  const value = place.scalar();
-  const bytes = typeof value === 'string' || typeof value === 'number' ? parseSize(value) : null;
-  if (bytes === null) return place.expected(sizeSyntax);
-  const { minDiskBytes: min, maxDiskBytes: max, blockBytes: block } = limits;
-  const isGood = bytes >= min && bytes <= max && bytes % block === 0;
-  return isGood
-    ? bytes
-    : place.expected(`a multiple of ${block} bytes from ${min} (1MiB) to ${max} (62TiB)`);
-};
 
 /** Slightly less than the longest delay that Node's timers support (2^31 ms). */
 const maxDurationMs = 24 * 24 * 3_600_000;
@@ -83,9 +62,8 @@ const maxDurationMs = 24 * 24 * 3_600_000;
 /** Text such as `10s`; returns milliseconds. */
 export function duration(minMs = 0): Field<number> {
   return (place) => {
-    const value = place.scalar();
-    const ms = typeof value === 'string' ? parseDuration(value) : null;
-    if (ms === null) return place.expected(durationSyntax);
+    const ms = durationAt(place);
+    if (ms === undefined) return undefined;
     if (ms > maxDurationMs) return place.expected('at most 24 days');
     return ms >= minMs ? ms : place.expected(`at least ${minMs}ms`);
   };
@@ -95,7 +73,7 @@ export function duration(minMs = 0): Field<number> {
 export function percent(min: number, max: number): Field<number> {
   return (place) => {
     const value = place.scalar();
-    const digits = /^([+-]?\d+(?:\.\d+)?) ?%$/.exec(typeof value === 'string' ? value : '')?.[1];
+    const digits = /^([+-]?\d+(?:\.\d+)?)\s?%$/.exec(typeof value === 'string' ? value : '')?.[1];
     if (digits === undefined) return place.expected('a percentage such as 0.5%');
     const fraction = Number(`${digits}e-2`) + 0;
     const isGood = fraction >= min / 100 && fraction <= max / 100;
@@ -119,6 +97,7 @@ export function list<T>(field: Field<T>, min = 0, max = Number.MAX_SAFE_INTEGER)
 
 /** The entries of a list; undefined for bad ones. */
 export function each<T>(place: Place, field: Field<T>): (T | undefined)[] | undefined {
+  if (place.isEmpty) return [];
   return place.items()?.map(field) ?? place.expected('a list');
 }
 
@@ -145,8 +124,8 @@ export function distinctList(field: Field<string>, min = 0): Field<string[]> {
 export interface Entry<T> {
   readonly field: Field<T>;
   readonly absent: (() => T) | null;
-  /** An older name of the key, which is accepted and never suggested. */
-  readonly formerKey?: string;
+  /** Older names of the key, which are accepted and never suggested. */
+  readonly former?: Readonly<Record<string, Field<T>>>;
 }
 
 export type Shape = Readonly<Record<string, Entry<unknown>>>;
@@ -162,26 +141,48 @@ export const optional = <T>(field: Field<T>, value: NoInfer<T>): Entry<T> => ({
   absent: () => value,
 });
 
-/** Returns what can be read of a map; keys with bad values are missing. */
-export function parts<S extends Shape>(place: Place, shape: S): Partial<Read<S>> {
+export const renamed = <T>(entry: Entry<T>, former: Record<string, Field<T>>): Entry<T> => ({
+  ...entry,
+  former,
+});
+
+/** The place of whichever of a key's names the map has. */
+export function givenKey(place: Place, keys: readonly [string, ...string[]]): Place {
+  return place.child(keys.find((key) => place.has(key)) ?? keys[0]);
+}
+
+/** Returns what can be read of a map; keys with bad values are missing. The keys in `ignored` are skipped. */
+export function parts<S extends Shape>(
+  place: Place,
+  shape: S,
+  ignored: readonly string[] = [],
+): Partial<Read<S>> {
   const known = Object.keys(shape);
   const read: Record<string, unknown> = {};
-  if (!place.isMap) {
+  if (!place.isMap && !place.isEmpty) {
     place.expected(`a map with the keys ${known.join(', ')}`);
     return read as Partial<Read<S>>;
   }
-  const values = place.values();
-  for (const [key, value] of values) {
-    if (Object.hasOwn(shape, key)) continue;
-    const newKey = known.find((one) => shape[one]?.formerKey === key);
-    if (newKey === undefined) value.report(unknownKey(key, known));
-    else if (values.has(newKey)) value.report(`is the former name of ${newKey}; give only one`);
-  }
-  for (const [key, { field, absent, formerKey }] of Object.entries(shape)) {
-    const value = values.get(key) ?? values.get(formerKey ?? key);
-    if (value !== undefined) read[key] = field(value);
+  const spellings = Object.entries(shape).map(([key, entry]) => {
+    const fields = Object.entries({ [key]: entry.field, ...entry.former });
+    return { key, absent: entry.absent, given: fields.filter(([name]) => place.has(name)) };
+  });
+  const used = new Set([
+    ...ignored,
+    ...spellings.flatMap(({ given }) => given.map(([name]) => name)),
+  ]);
+  const unknown = place.keys().filter((key) => !used.has(key));
+  for (const key of unknown) place.child(key).report(unknownKey(key, known));
+  for (const { key, absent, given } of spellings) {
+    const [first, ...others] = given;
+    for (const [name] of others) {
+      place.child(name).report(`is the former name of ${key}; give only one`);
+    }
+    if (first !== undefined) read[key] = first[1](place.child(first[0]));
     else if (absent !== null) read[key] = absent();
-    else place.child(key).report('is missing');
+    else if (!unknown.some((one) => meantKey(one, known) === key)) {
+      place.child(key).report('is missing');
+    }
   }
   return read as Partial<Read<S>>;
 }
@@ -201,7 +202,7 @@ export function table<T>(
   field: Field<T>,
 ): Field<Readonly<Record<string, T>>> {
   return (place) => {
-    if (!place.isMap) return place.expected('a map');
+    if (!place.isMap && !place.isEmpty) return place.expected('a map');
     const read = [...place.values()].map(([key, value]): [string, T | undefined] => {
       const problem = problemOf(key);
       return [key, problem === null ? field(value) : value.report(problem)];
@@ -209,10 +210,6 @@ export function table<T>(
     const good = read.filter((pair): pair is [string, T] => pair[1] !== undefined);
     return good.length === read.length ? Object.fromEntries(good) : undefined;
   };
-}
-
-export function unknownKey(key: string, known: readonly string[]): string {
-  return `unknown key${hint(key, known) || `; expected one of ${known.join(', ')}`}`;
 }
 
 // --- maps of several forms -----------------------------------------------------------------------

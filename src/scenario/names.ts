@@ -2,9 +2,9 @@
 // itself bad, every name is accepted, so that one error does not cause a hundred.
 
 import { formatDuration } from '../model/quantities.ts';
+import { hint } from '../reader/nearest.ts';
 import { matching } from './check-text.ts';
 import { distinct, duration, type Field, label, list } from './fields.ts';
-import { hint } from './nearest.ts';
 import type { ScenarioHost } from './scenario.ts';
 
 export interface HostNames {
@@ -28,7 +28,7 @@ export function createHostNames(known: readonly ScenarioHost[] | null): HostName
   }
 
   const host: Field<string> = (place) => {
-    const name = place.scalar();
+    const name = place.text();
     if (typeof name !== 'string') return place.expected('the name of a host');
     const problem = problemOf(name);
     return problem === null ? name : place.report(problem);
@@ -83,7 +83,7 @@ export function createVmNames(
   };
 
   const dependency: Field<readonly string[]> = (place) => {
-    const name = place.scalar();
+    const name = place.text();
     const group = typeof name === 'string' ? groups.get(name) : undefined;
     if (group !== undefined && known?.has(name as string) !== true) return group;
     const one = vm(place);
@@ -97,7 +97,7 @@ export function createVmNames(
   }
 
   const pattern: VmNames['pattern'] = (place) => {
-    const text = place.scalar();
+    const text = place.text();
     if (typeof text !== 'string' || !/^[a-z0-9*-]+$/.test(text)) {
       return place.expected('a VM, or a pattern of VMs such as web-*');
     }

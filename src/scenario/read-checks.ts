@@ -1,5 +1,6 @@
 // Parses the checks of a scenario. Each form is one table row, with its keys and how they become a check.
 
+import type { Place } from '../reader/place.ts';
 import { checkText } from './check-text.ts';
 import {
   distinctList,
@@ -15,7 +16,6 @@ import {
 } from './fields.ts';
 import type { HostNames, VmNames } from './names.ts';
 import { type Check, type CheckKind, counterNames } from './scenario.ts';
-import type { Place } from './source.ts';
 
 /** Returns the checks in the order of the file, undefined for bad ones; `time` reads the time of a check. */
 export function readChecks(

@@ -2,6 +2,9 @@
 
 import { deviceClasses, mainDeviceName } from '../model/device.ts';
 import { limits, type Timings, timings, timingsProblem } from '../model/limits.ts';
+import { unknownKey } from '../reader/nearest.ts';
+import type { Place } from '../reader/place.ts';
+import { sizeAt } from '../reader/scalars.ts';
 import { defaultCluster, defaultHost, gibibyte, mebibyte, numberedHosts } from './defaults.ts';
 import {
   amount,
@@ -19,18 +22,20 @@ import {
   parts,
   percent,
   record,
+  renamed,
   required,
   table,
-  unknownKey,
 } from './fields.ts';
 import { createHostNames, type HostNames } from './names.ts';
 import { optionKey, optionName, optionNames } from './option-keys.ts';
 import type { ScenarioCluster, ScenarioDevice, ScenarioHost } from './scenario.ts';
-import type { Place } from './source.ts';
 
 const maxHosts = 64;
 const maxHostMemoryBytes = 64 * 2 ** 40;
 const maxHostDiskBytes = 2 ** 50;
+
+const hostMemory: Field<number> = (place) =>
+  sizeAt(place, { minBytes: mebibyte, maxBytes: maxHostMemoryBytes });
 
 const deviceShape = {
   name: required(label),
@@ -49,17 +54,24 @@ const hostShape = {
   name: required(label),
   kind: optional(oneOf('full', 'witness'), defaultHost.kind),
   cpus: optional(integer(1, 4096), defaultHost.cpus),
-  memoryMiB: optional(amount(mebibyte, mebibyte, maxHostMemoryBytes), defaultHost.memoryBytes),
+  memory: renamed(optional(hostMemory, defaultHost.memoryBytes), {
+    memoryMiB: amount(mebibyte, mebibyte, maxHostMemoryBytes),
+  }),
   diskGiB: optional(amount(gibibyte, 0, maxHostDiskBytes), defaultHost.diskBytes),
   site: orNull(line),
   diskClass: orNull(oneOf(...deviceClasses)),
   devices: orNull(list(deviceEntry, 1, limits.maxDevices)),
 };
 
+/** A name, or a map. */
 const hostEntry: Field<ScenarioHost> = (place) => {
+  if (place.text() !== undefined) {
+    const name = label(place);
+    return name === undefined ? undefined : { name, ...defaultHost };
+  }
   const read = record(hostShape)(place);
   if (read === undefined) return undefined;
-  const { memoryMiB: memoryBytes, diskGiB: diskBytes, diskClass, devices, ...host } = read;
+  const { memory: memoryBytes, diskGiB: diskBytes, diskClass, devices, ...host } = read;
   const names = (devices ?? []).map(({ name }) => name);
   const twice = names.find((name, index) => name === mainDeviceName || names.indexOf(name) < index);
   if (twice !== undefined) {
@@ -76,7 +88,7 @@ const hostEntry: Field<ScenarioHost> = (place) => {
 
 /** A number of equal hosts, or a list of hosts. */
 const hostList: Field<readonly ScenarioHost[]> = (place) => {
-  const count = place.scalar();
+  const count = place.number() ?? place.scalar();
   if (count !== undefined) {
     const isGood =
       Number.isInteger(count) && (count as number) >= 1 && (count as number) <= maxHosts;

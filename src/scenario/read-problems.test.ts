@@ -1,13 +1,14 @@
 import { describe, expect, it } from 'vitest';
-import { readScenario, ScenarioError } from './read.ts';
+import { InvalidFile } from '../reader/problems.ts';
+import { readScenario } from './read.ts';
 
 /** The message for a bad file. */
 function problemsOf(text: string): string[] {
   try {
     readScenario(text);
   } catch (error) {
-    expect(error).toBeInstanceOf(ScenarioError);
-    const { message, problems } = error as ScenarioError;
+    expect(error).toBeInstanceOf(InvalidFile);
+    const { message, problems } = error as InvalidFile;
     expect(problems).toHaveLength(message.split('\n').length);
     return message.split('\n');
   }
@@ -31,7 +32,7 @@ describe('no scenario at all', () => {
     ['name: a\ncluster: {hosts: 3\nvms: []', /^line 3: invalid YAML: /],
     ['name: *a\n', 'line 1: invalid YAML: the alias *a has no anchor &a above it'],
     ['name: !foo a\n', /^line 1: invalid YAML: Unresolved tag: !foo/],
-    ['name: a\n---\nname: b\n', /^line 2: a second YAML document begins here/],
+    ['name: a\ncluster: {hosts: 3}\n---\nname: b\n', /^line 4: a second YAML document begins here/],
   ])('%j', (text, problem) => {
     expect(problemsOf(text)[0]).toMatch(problem);
   });
@@ -50,13 +51,13 @@ describe('no scenario at all', () => {
       return `a${level}: &a${level} [${items}]`;
     });
     expect(problemsOf(levels.join('\n'))).toEqual([
-      'line 2: too many aliases: an anchor may be repeated 100 times, anchors in anchors multiply',
+      'line 7: too many aliases: they may repeat 1000000 values, and anchors in anchors multiply',
     ]);
   });
 
   it('a list inside of itself', () => {
     expect(problemsOf('name: &a [*a]\ncluster: {hosts: 3}')).toEqual([
-      'line 1: name: expected a line of text, found a list',
+      'line 1: invalid YAML: the alias *a is inside its own anchor',
     ]);
   });
 });
@@ -66,8 +67,8 @@ describe('keys', () => {
     ['nme: x', 'line 6: nme: unknown key, did you mean name?'],
     ['frobnicate: x', /^line 6: frobnicate: unknown key; expected one of name, seed, /],
     ['seed: 1\nseed: 2', 'line 7: seed: duplicate key'],
-    ['5: x', 'line 6: expected a text key, found 5'],
-    ['? [a]\n: x', 'line 6: expected a text key, found something else'],
+    ['5: x', 'line 6: 5: unknown key'],
+    ['? [a]\n: x', 'line 6: expected a text key, found a list'],
     ['steps: [{at: 1s, crsh: h1}]', 'line 6: steps[0].crsh: unknown key, did you mean crash?'],
     [
       'steps: [{at: 1s, crash: h1, on: h2}]',
@@ -82,7 +83,7 @@ describe('keys', () => {
       'line 6: steps[0]: a step takes only one of the keys crash and boot',
     ],
     ['steps: [crash]', 'line 6: steps[0]: expected a step: a map, found "crash"'],
-    ['steps:', 'line 6: steps: expected a list, found nothing'],
+    ['steps: 1', 'line 6: steps: expected a list, found 1'],
     ['strategies: {acces: trial}', 'line 6: strategies.acces: unknown key, did you mean access?'],
     ['strategies: {__proto__: x}', /^line 6: strategies\.__proto__: unknown key/],
   ])('%s', (text, problem) => {
@@ -136,7 +137,7 @@ describe('clusters', () => {
     ],
     [
       '{hosts: 3, options: {leaseDuration: 4}}',
-      'cluster.options.leaseDuration: expected a duration such as 500ms (ms, s, m or h), found 4',
+      'cluster.options.leaseDuration: expected a duration such as 500ms, 5min or 1h30m, found 4: the unit of 4 is missing',
     ],
     [
       '{hosts: 3, options: {leaseDuration: 2s}}',
@@ -179,13 +180,10 @@ describe('VMs', () => {
     ['{name: v, disks: []}', 'disks: expected a list of 1 to 16, found 0'],
     ['{name: v, disks: 8GiB}', 'disks: expected a list, found "8GiB"'],
     [
-      '{name: v, disks: [8GB]}',
-      'disks[0]: expected a size such as 96MiB (B, KiB, MiB, GiB, TiB, or bytes without a unit), found "8GB"',
+      '{name: v, disks: [8]}',
+      'disks[0]: expected a size from 1MiB to 62TiB, found 8: the unit is missing, so 8 means bytes',
     ],
-    [
-      '{name: v, disks: [1025KiB]}',
-      'disks[0]: expected a multiple of 4096 bytes from 1048576 (1MiB) to 68169720922112 (62TiB), found "1025KiB"',
-    ],
+    ['{name: v, disks: [1025KiB]}', 'disks[0]: expected a multiple of 4096 bytes, found "1025KiB"'],
     [
       '{name: v, policy: {failuresToTolerate: 4}}',
       'policy.failuresToTolerate: expected a whole number from 0 to 3, found 4',
@@ -216,8 +214,23 @@ describe('VMs', () => {
       '{name: v, storage: shared, components: [h1, h2, h3]}',
       'components: a VM on shared storage has no disk objects',
     ],
-    ['{name: v, protected: on}', 'protected: expected true or false, found "on"'],
-    ['{name: v, powered: true}', 'powered: expected on or off, found true'],
+    ['{name: v, powered: 1}', 'powered: expected yes or no (or on, off, true, false), found 1'],
+    [
+      '{name: v, memory: 1G, memoryMiB: 64}',
+      'memoryMiB: is the former name of memory; give only one',
+    ],
+    [
+      '{name: v, policy: gold}',
+      `policy: expected single, mirror, mirror-3, default or a policy's keys, found "gold"`,
+    ],
+    [
+      '{name: v, disks: [{path: /a}, 1G]}',
+      'disks[1]: in a scenario, either all disks of a VM are on shared storage or none is',
+    ],
+    [
+      '{name: v, disks: [1G, {size: 1G, policy: single}], storageHosts: [h1, h2, h3]}',
+      'storageHosts: expected the 1 hosts of failuresToTolerate 0 (1 with data, then 0 that only vote), found 3',
+    ],
     [
       '{name: v, priority: urgent}',
       'priority: expected highest, high, medium, low or lowest, found "urgent"',
@@ -278,7 +291,7 @@ describe('VMs', () => {
 describe('steps', () => {
   it.each([
     ['crash: h9', 'crash: there is no host "h9", did you mean h1?'],
-    ['crash: 1', 'crash: expected the name of a host, found 1'],
+    ['crash: [h1]', 'crash: expected the name of a host, found a list'],
     [
       'partition: foo, groups: [[h1], [h2]]',
       'partition: expected ha, storage or both, found "foo"',
@@ -300,14 +313,17 @@ describe('steps', () => {
     ['heal: both', 'heal: expected ha, storage or all, found "both"'],
     ['freeze: h1', 'for: is missing'],
     ['freeze: h1, for: 0s', 'for: expected at least 1ms, found "0s"'],
-    ['freeze: h1, for: 25d', 'for: expected a duration such as 500ms (ms, s, m or h), found "25d"'],
+    ['freeze: h1, for: 25d', 'for: expected at most 24 days, found "25d"'],
     ['freeze: h1, for: 1000h', 'for: expected at most 24 days, found "1000h"'],
     ['killGuest: web', 'killGuest: there is no VM "web"; web stands for 3 VMs, web-1 to web-3'],
     ['killGuest: web-4', 'killGuest: there is no VM "web-4", did you mean web-1?'],
     ['powerOn: db, via: h0', 'via: there is no host "h0", did you mean h1?'],
     ['migrate: db', 'to: is missing'],
-    ['slowDisk: h1, by: 5', 'by: expected a duration such as 500ms (ms, s, m or h), found 5'],
-    ['maintenance: h1, on: yes', 'on: expected true or false, found "yes"'],
+    [
+      'slowDisk: h1, by: 5',
+      'by: expected a duration such as 500ms, 5min or 1h30m, found 5: the unit of 5 is missing',
+    ],
+    ['maintenance: h1, on: h2', 'on: expected yes or no (or on, off, true, false), found "h2"'],
   ])('%s', (step, ...problems) => {
     const expected = problems.map((problem) => `line 7: steps[0].${problem}`);
     expect(problemsOf(withVms(`steps:\n  - {at: 1s, ${step}}`))).toEqual(expected);
@@ -320,7 +336,7 @@ describe('steps', () => {
     expect(problemsOf(text)).toEqual([
       'line 8: steps[0].at: 91s is after the end of the run (duration: 90s)',
       'line 9: steps[1].at: is missing',
-      'line 10: steps[2].at: expected a duration such as 500ms (ms, s, m or h), found "-1s"',
+      'line 10: steps[2].at: expected a duration such as 500ms, 5min or 1h30m, found "-1s": it cannot be negative',
     ]);
   });
 });
@@ -393,7 +409,7 @@ name: ""
     expect(problemsOf(text)).toEqual([
       'line 2: expect[0].vm: there is no VM "nobody"',
       'line 4: steps[0].crash: there is no host "h7", did you mean h1?',
-      'line 6: vms[0].prio: unknown key; expected one of name, count, on, cpus, memoryMiB, disks, policy, components, objects, required, storage, protected, priority, after, antiAffinity, readyWhen, affinity, isolationResponse, whenHung, powered',
+      'line 6: vms[0].prio: unknown key; expected one of name, count, on, cpus, memory, disks, policy, storageHosts, objectHosts, required, storage, protected, priority, after, antiAffinity, readyWhen, affinity, isolationResponse, whenHung, powered',
       'line 6: vms[0].cpus: expected a whole number from 1 to 288, found "many"',
       'line 7: cluster.colour: unknown key; expected one of hosts, networks, options, drift, loss, backend, guest',
       'line 7: cluster.drift.h4: there is no host "h4", did you mean h1?',

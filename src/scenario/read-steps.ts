@@ -1,5 +1,6 @@
 // Parses the steps of a scenario. Each kind is one table row, with its keys and how they become a step.
 
+import type { Place } from '../reader/place.ts';
 import {
   boolean,
   duration,
@@ -14,13 +15,11 @@ import {
   optional,
   orNull,
   percent,
-  record,
   required,
 } from './fields.ts';
 import type { HostNames, VmNames } from './names.ts';
-import { policyParts, withoutNull } from './read-vms.ts';
+import { policy } from './read-storage.ts';
 import type { Step } from './scenario.ts';
-import type { Place } from './source.ts';
 
 /** Returns the steps in the order of the file, undefined for bad ones; `time` reads the time of a step. */
 export function readSteps(
@@ -31,9 +30,6 @@ export function readSteps(
 ): readonly (Step | undefined)[] {
   return place === null ? [] : (each(place, stepField(time, hosts, vms)) ?? []);
 }
-
-const policyWithThick = record({ ...policyParts, thick: optional(boolean, false) });
-const policy = (place: Place) => withoutNull(policyWithThick(place));
 
 /** `disk0`, `disk1`, ... */
 const diskName: Field<string> = (place) => {
@@ -150,12 +146,12 @@ function stepField(
     setPolicy: form(
       vm,
       { at, disk: optional(diskName, 'disk0'), policy: required(policy), via: orNull(host) },
-      (vm, { at: atMs, disk, policy: { thick, ...rest }, via }) => ({
+      (vm, { at: atMs, disk, policy, via }) => ({
         atMs,
         kind: 'setPolicy',
         vm,
         disk,
-        policy: thick ? { ...rest, thick } : rest,
+        policy,
         via,
       }),
     ),

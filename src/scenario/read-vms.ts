@@ -1,16 +1,15 @@
 // Parses the VMs of a scenario. An entry with a count expands to that many VMs; they share its values, so that large
 // clusters take little memory.
 
-import { type DeviceClass, deviceClasses } from '../model/device.ts';
 import { limits } from '../model/limits.ts';
-import { hostsNeeded, type StoragePolicy } from '../model/policy.ts';
 import type { HostAffinity } from '../model/vm/vm.ts';
+import type { Place } from '../reader/place.ts';
+import { memorySizeAt } from '../reader/scalars.ts';
 import { defaultVm, mebibyte } from './defaults.ts';
 import {
   amount,
   boolean,
   complete,
-  diskSize,
   distinctList,
   type Field,
   integer,
@@ -24,40 +23,17 @@ import {
   type Read,
   raw,
   record,
+  renamed,
   required,
-  table,
 } from './fields.ts';
 import { createVmNames, type HostNames, type VmNames } from './names.ts';
-import { hint } from './nearest.ts';
+import { checkStorage, storageOf, storageShape } from './read-storage.ts';
 import type { ScenarioVm } from './scenario.ts';
-import type { Place } from './source.ts';
 
 const maxVms = 100_000;
 
-export const policyParts = {
-  failuresToTolerate: optional(
-    integer(0, limits.maxFailuresToTolerate),
-    defaultVm.policy.failuresToTolerate,
-  ),
-  stripes: optional(integer(1, limits.maxStripes), defaultVm.policy.stripes),
-  deviceClass: orNull(oneOf(...deviceClasses)),
-};
-
-const policy: Field<StoragePolicy> = (place) => withoutNull(record(policyParts)(place));
-
-/** Removes the device class from a policy if it was left out. */
-export function withoutNull<Read extends { readonly deviceClass: DeviceClass | null }>(
-  read: Read | undefined,
-): (Omit<Read, 'deviceClass'> & { readonly deviceClass?: DeviceClass }) | undefined {
-  if (read === undefined) return undefined;
-  const { deviceClass, ...rest } = read;
-  return deviceClass === null ? rest : { ...rest, deviceClass };
-}
-
-const powered: Field<boolean> = (place) => {
-  const value = oneOf('on', 'off')(place);
-  return value === undefined ? undefined : value === 'on';
-};
+/** Keys of a VM file that change nothing here: every guest is the built-in one, and every host can run it. */
+const hardwareKeys = ['boot', 'bootOrder', 'cdrom', 'cloudInit', 'cpuModel', 'machineType', 'nics'];
 
 function affinityOf(hosts: Field<readonly string[]>): Field<HostAffinity> {
   return (place) => {
@@ -88,29 +64,20 @@ function vmShape({ host, fullHost }: HostNames) {
     count: optional(integer(1, maxVms), 1),
     on: orNull(fullHost),
     cpus: optional(integer(1, limits.maxCpus), defaultVm.cpus),
-    memoryMiB: optional(
-      amount(mebibyte, limits.minMemoryBytes, limits.maxMemoryBytes),
-      defaultVm.memoryBytes,
-    ),
-    disks: optional(list(diskSize, 1, limits.maxDisks), [...defaultVm.disksBytes]),
-    policy: optional(policy, defaultVm.policy),
-    components: orNull(pinned),
-    objects: optional(
-      table(() => null, pinned),
-      {},
-    ),
-    required: orNull(distinctList(line, 1)),
-    storage: optional(oneOf('object', 'shared'), defaultVm.storage),
+    memory: renamed(optional(memorySizeAt, defaultVm.memoryBytes), {
+      memoryMiB: amount(mebibyte, limits.minMemoryBytes, limits.maxMemoryBytes),
+    }),
+    ...storageShape(pinned),
     protected: optional(boolean, defaultVm.protected),
     priority: optional(oneOf('highest', 'high', 'medium', 'low', 'lowest'), defaultVm.priority),
     // Read later, when the names of all VMs are known.
     after: orNull(raw),
-    antiAffinity: { ...orNull(line), formerKey: 'separate' },
+    antiAffinity: renamed(orNull(line), { separate: line }),
     readyWhen: orNull(readyWhen),
     affinity: orNull(affinityOf(pinned)),
     isolationResponse: orNull(oneOf('pause', 'kill')),
     whenHung: orNull(whenHung),
-    powered: optional(powered, defaultVm.powered),
+    powered: optional(boolean, defaultVm.powered),
   };
 }
 
@@ -128,10 +95,13 @@ export function readVms(
   place: Place | null,
   hosts: HostNames,
 ): { readonly vms: readonly ScenarioVm[] | undefined; readonly names: VmNames } {
-  const items = place === null ? [] : (place.items() ?? place.expected('a list of VMs') ?? null);
+  const items =
+    place === null || place.isEmpty
+      ? []
+      : (place.items() ?? place.expected('a list of VMs') ?? null);
   const shape = vmShape(hosts);
   const entries = (items ?? []).map((item): VmEntry => {
-    const read = parts(item, shape);
+    const read = parts(item, shape, hardwareKeys);
     checkStorage(item, read, hosts);
     return { place: item, read, names: namesOf(item, read) };
   });
@@ -177,56 +147,6 @@ function groupsOf(entries: readonly VmEntry[]): Map<string, readonly string[]> {
     if (read.name !== undefined && names !== null && names.length > 1) groups.set(read.name, names);
   }
   return groups;
-}
-
-// --- storage -------------------------------------------------------------------------------------
-
-function checkStorage(place: Place, read: VmEntry['read'], { hosts }: HostNames): void {
-  if (read.storage === 'shared') {
-    const given = place.keys();
-    for (const key of ['policy', 'components', 'objects', 'required']) {
-      if (given.includes(key))
-        place.child(key).report('a VM on shared storage has no disk objects');
-    }
-    return;
-  }
-  const objectNames = ['namespace', ...(read.disks ?? []).map((_, index) => `disk${index}`)];
-  const objects = Object.entries(read.objects ?? {});
-  for (const [index, name] of (read.required ?? []).entries()) {
-    checkObjectName(place.child('required').items()?.[index], name);
-  }
-  for (const [name] of objects) checkObjectName(place.child('objects').child(name), name);
-
-  if (read.policy === undefined || hosts === null) return;
-  const { failuresToTolerate } = read.policy;
-  const needed = hostsNeeded(read.policy);
-  const copies = failuresToTolerate + 1;
-  const full = [...hosts.values()].filter((host) => host.kind === 'full').length;
-  if (hosts.size < needed || full < copies) {
-    const want = `failuresToTolerate ${failuresToTolerate} needs ${needed} hosts, ${copies} of them full`;
-    place.child('policy').report(`${want}; the cluster has ${hosts.size}, ${full} of them full`);
-    return;
-  }
-  checkPinned(place.child('components'), read.components ?? null);
-  for (const [name, names] of objects) checkPinned(place.child('objects').child(name), names);
-
-  function checkPinned(at: Place, names: readonly string[] | null): void {
-    if (names === null) return;
-    if (names.length !== needed) {
-      const what = `${copies} with data, then ${failuresToTolerate} that only vote`;
-      at.report(
-        `expected the ${needed} hosts of failuresToTolerate ${failuresToTolerate} (${what}), found ${names.length}`,
-      );
-    }
-    const witness = names.slice(0, copies).find((name) => hosts?.get(name)?.kind === 'witness');
-    if (witness !== undefined) at.report(`${witness} is a witness, which cannot hold data`);
-  }
-
-  function checkObjectName(at: Place | undefined, name: string): void {
-    // The names of the objects follow from the disks, which could not be read.
-    if (read.disks === undefined || objectNames.includes(name)) return;
-    at?.report(`the VM has no object ${JSON.stringify(name)}${hint(name, objectNames)}`);
-  }
 }
 
 // --- what starts after what ----------------------------------------------------------------------
@@ -289,12 +209,11 @@ function expand(
 ): ScenarioVm[] | undefined {
   const whole = complete(read, shape);
   if (whole === undefined || names === null || after === undefined) return undefined;
-  const {
-    memoryMiB: memoryBytes,
-    disks: disksBytes,
-    antiAffinity: separate,
-    count: _,
-    ...rest
-  } = whole;
-  return names.map((name) => ({ ...rest, memoryBytes, disksBytes, separate, after, name }));
+  const { on, cpus, memory, priority, readyWhen, affinity, isolationResponse, whenHung } = whole;
+  const vm = {
+    ...{ on, cpus, memoryBytes: memory, ...storageOf(whole), protected: whole.protected },
+    ...{ priority, after, separate: whole.antiAffinity, readyWhen, affinity },
+    ...{ isolationResponse, whenHung, powered: whole.powered },
+  };
+  return names.map((name) => ({ name, ...vm }));
 }

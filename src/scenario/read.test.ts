@@ -1,7 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { readScenario } from './read.ts';
-import { productStrategies, type Scenario } from './scenario.ts';
+import { objectDisksOf, productStrategies, type Scenario } from './scenario.ts';
+import { writeScenario } from './write.ts';
 
 /** Every key of the format; as a whole it makes no sense, and a VM is missing. */
 const everyKey = `name: Storage network splits three to three, HA network whole
@@ -315,5 +316,35 @@ describe('former spellings', () => {
     expect(() => read('generationInterval: 2s, agingInterval: 3s', 'started')).toThrow(
       'agingInterval: duplicate of generationInterval',
     );
+  });
+});
+
+describe('a VM that is spelled as in a VM file', () => {
+  const withVm = (vm: string) =>
+    readScenario(`name: 1\ncluster: {hosts: [a, b, 003]}\nvms: [${vm}]\n---\n`);
+
+  it.each([
+    ['memory: 2G, policy: single', 'memoryMiB: 2048, policy: {failuresToTolerate: 0}'],
+    [
+      'disks: [{size: 2G}, {size: 1G, required: no}]',
+      'disks: [2GiB, 1GiB], required: [namespace, disk0]',
+    ],
+    [
+      'storageHosts: [a, b, 003], objectHosts: {disk0: [b, a, 003]}',
+      'components: [a, b, "003"], objects: {disk0: [b, a, "003"]}',
+    ],
+    ['disks: [{path: /mnt/a.img}]', 'storage: shared'],
+    ['nics: [{bridge: br0}], disks: [{from: a.qcow2}], protected: no', 'protected: false'],
+  ])('%s means %s', (current, former) => {
+    expect(withVm(`{name: 101, ${current}}`)).toEqual(withVm(`{name: "101", ${former}}`));
+  });
+
+  it('gives a disk its own policy, also when it is written and read again', () => {
+    const scenario = withVm('{name: v, disks: [1G, {size: 1G, policy: single}]}');
+    expect(scenario.vms.flatMap(objectDisksOf)).toEqual([
+      { sizeBytes: 2 ** 30 },
+      { sizeBytes: 2 ** 30, policy: { failuresToTolerate: 0, stripes: 1 } },
+    ]);
+    expect(readScenario(writeScenario(scenario))).toEqual(scenario);
   });
 });

@@ -1,6 +1,7 @@
 // Parses and validates a scenario file. Everything that can be found wrong without running it is an error here: unknown
 // keys, unknown hosts and VMs, times after the end. Otherwise a misspelt scenario would run, and pass falsely.
 
+import { YamlFile } from '../reader/documents.ts';
 import { defaultDurationMs, defaultSeed } from './defaults.ts';
 import {
   duration,
@@ -20,9 +21,6 @@ import { readCluster } from './read-cluster.ts';
 import { readSteps } from './read-steps.ts';
 import { readVms } from './read-vms.ts';
 import { productStrategies, type Scenario } from './scenario.ts';
-import { parseSource, ScenarioError } from './source.ts';
-
-export { ScenarioError } from './source.ts';
 
 const strategies = record({
   protection: optional(
@@ -49,12 +47,16 @@ const shape = {
 };
 
 /**
- * Reads the format of docs/reference/scenario-files.md, fills in every default and resolves every unit. Throws ScenarioError with all
- * problems of the file.
+ * Reads the format of docs/reference/scenario-files.md, fills in every default and resolves every unit. Throws
+ * InvalidFile with all problems of the text; `file` is its name there. `note` gets remarks on valid values.
  */
-export function readScenario(text: string): Scenario {
-  const root = parseSource(text);
-  const top = parts(root, shape);
+export function readScenario(
+  text: string,
+  file: string | null = null,
+  note: (text: string) => void = () => {},
+): Scenario {
+  const yaml = new YamlFile(text, file);
+  const top = parts(yaml.onlyDocument(), shape);
   const { cluster, names: hosts } = readCluster(top.cluster ?? null);
   const { vms, names } = readVms(top.vms ?? null, hosts);
   const time = timeBefore(top.duration ?? null);
@@ -65,8 +67,9 @@ export function readScenario(text: string): Scenario {
     (check) => check !== undefined,
   );
   const { name, seed, pending, duration: durationMs, strategies } = top;
+  yaml.assertValid();
+  for (const one of yaml.notes()) note(one);
   if (
-    root.problems.length > 0 ||
     name === undefined ||
     seed === undefined ||
     pending === undefined ||
@@ -74,7 +77,7 @@ export function readScenario(text: string): Scenario {
     cluster === undefined ||
     vms === undefined
   ) {
-    throw new ScenarioError(root.problems);
+    throw new Error('a part of the scenario is missing, and no problem was reported');
   }
   return {
     name,

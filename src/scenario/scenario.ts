@@ -89,6 +89,8 @@ export interface ScenarioVm {
   readonly memoryBytes: number;
   readonly disksBytes: readonly number[];
   readonly policy: StoragePolicy;
+  /** The policies of the disks that have their own, by `disk0`, ... */
+  readonly diskPolicies?: Readonly<Record<string, StoragePolicy>>;
   /** Hosts of each of its objects: those with data first, then those that only vote; null: the product places them. */
   readonly components: readonly string[] | null;
   /** Hosts of single objects, by `namespace`, `disk0`, ...; these take precedence over `components`. */
@@ -275,5 +277,17 @@ export function haRulesOf(vm: ScenarioVm): HaRules {
     ...(affinity === null ? {} : { affinity }),
     ...(isolationResponse === null ? {} : { isolationResponse }),
     ...(whenHung === null ? {} : { whenHung }),
+  });
+}
+
+/** The disks of a VM on the object store, as a request to create it has them. */
+export function objectDisksOf({ disksBytes, diskPolicies, required }: ScenarioVm) {
+  return disksBytes.map((sizeBytes, index) => {
+    const policy = diskPolicies?.[`disk${index}`];
+    return {
+      sizeBytes,
+      ...(policy === undefined ? {} : { policy }),
+      ...(required === null || required.includes(`disk${index}`) ? {} : { required: false }),
+    };
   });
 }

@@ -11,7 +11,6 @@ import {
   defaultSeed,
   defaultVm,
   gibibyte,
-  mebibyte,
   numberedHosts,
 } from './defaults.ts';
 import { optionKey } from './option-keys.ts';
@@ -86,7 +85,7 @@ function writeHost(host: ScenarioHost): Plain {
     name: host.name,
     kind: changed(kind, defaultHost.kind),
     cpus: changed(cpus, defaultHost.cpus),
-    memoryMiB: memoryBytes === defaultHost.memoryBytes ? undefined : memoryBytes / mebibyte,
+    memory: memoryBytes === defaultHost.memoryBytes ? undefined : formatSize(memoryBytes),
     diskGiB: diskBytes === defaultHost.diskBytes ? undefined : diskBytes / gibibyte,
     site: site ?? undefined,
     diskClass: host.diskClass,
@@ -131,17 +130,17 @@ function grouped(vms: readonly ScenarioVm[]): Plain[] {
 }
 
 function writeVm(vm: ScenarioVm, name: string, count: number): Plain {
-  const { memoryBytes, disksBytes, policy, objects, after, powered } = vm;
+  const { memoryBytes, policy, objects, after, powered } = vm;
   return without({
     name,
     count: changed(count, 1),
     on: vm.on ?? undefined,
     cpus: changed(vm.cpus, defaultVm.cpus),
-    memoryMiB: memoryBytes === defaultVm.memoryBytes ? undefined : memoryBytes / mebibyte,
-    disks: same(disksBytes, defaultVm.disksBytes) ? undefined : disksBytes.map(formatSize),
+    memory: memoryBytes === defaultVm.memoryBytes ? undefined : formatSize(memoryBytes),
+    disks: writeDisks(vm),
     policy: unlessEmpty(changes(policy, defaultVm.policy)),
-    components: vm.components ?? undefined,
-    objects: unlessEmpty(objects),
+    storageHosts: vm.components ?? undefined,
+    objectHosts: unlessEmpty(objects),
     required: vm.required ?? undefined,
     storage: changed(vm.storage, defaultVm.storage),
     protected: changed(vm.protected, defaultVm.protected),
@@ -153,6 +152,14 @@ function writeVm(vm: ScenarioVm, name: string, count: number): Plain {
     isolationResponse: vm.isolationResponse ?? undefined,
     whenHung: vm.whenHung === 'leave' ? 'ignore' : (vm.whenHung ?? undefined),
     powered: powered === defaultVm.powered ? undefined : powered ? 'on' : 'off',
+  });
+}
+
+function writeDisks({ disksBytes, diskPolicies }: ScenarioVm): PlainOrNot {
+  if (diskPolicies === undefined && same(disksBytes, defaultVm.disksBytes)) return undefined;
+  return disksBytes.map(formatSize).map((size, index) => {
+    const policy = diskPolicies?.[`disk${index}`];
+    return policy === undefined ? size : { size, policy: { ...policy } };
   });
 }
 

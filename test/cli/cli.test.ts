@@ -514,7 +514,7 @@ priority: high
     for (const wrong of ['path: /a\n    size: 1GiB', 'format: raw']) {
       const text = whole.replace('size: 1GiB', wrong);
       expect((await cli('vm', 'create', '-f', file('vm.yaml', text))).err).toMatch(
-        /line 7: `disks\[1\]`: expected `size` \(a new disk\), `from` .* or `path`/,
+        /:7: disks\[1\]: expected `size` \(a new disk\), `from` .* or `path`/,
       );
     }
   });
@@ -524,7 +524,7 @@ priority: high
     expect((await cli('vm', 'create', '-f', file('vm.yaml', placed))).status).toBe(0);
     expect(manager.calls[0]?.[1]).toMatchObject({ hosts: ['h1'], objectHosts: { disk1: ['h2'] } });
     const wrong = await cli('vm', 'create', '-f', file('vm.yaml', placed.replace('[h2]', 'h2')));
-    expect(wrong.err).toMatch(/line 14: `objectHosts.disk1` is "h2": expected a list of hosts/);
+    expect(wrong.err).toMatch(/:14: objectHosts.disk1: expected a list of hosts/);
   });
 
   it('under another name', async () => {
@@ -537,15 +537,15 @@ priority: high
       'an unknown key',
       'priority: high',
       'prority: high',
-      /line 11: unknown key `prority`: expected one/,
+      /:11: prority: unknown key, did you mean priority/,
     ],
-    ['an unknown key inside', 'size: 1GiB', 'sze: 1GiB', /line 7: unknown key `disks\[1\]\.sze`/],
-    ['a negative size', '96MiB', '-96MiB', /line 3: `memory` is "-96MiB": expected a size such as/],
-    ['a size out of bounds', '1GiB', '1B', /line 7: `disks\[1\]\.size` is 1: expected/],
-    ['a wrong policy', 'stripes: 2', 'stripes: 99', /line 8: `policy` is .*stripes \(1 to 12\)/],
-    ['no YAML', 'memory: 96MiB', 'memory: [', /line \d+: invalid YAML/],
-    ['a missing key', 'memory: 96MiB\n', '', /line 2: missing key `memory`: expected a size/],
-    ['a bad name', 'name: web', 'name: Web', /line 2: `name` is "Web": expected a name/],
+    ['an unknown key inside', 'size: 1GiB', 'sze: 1GiB', /:7: disks\[1\]\.sze: unknown key/],
+    ['a negative size', '96MiB', '-96MiB', /:3: memory: expected a size .*negative/],
+    ['a size out of bounds', '1GiB', '1B', /:7: disks\[1\]\.size: expected a size from/],
+    ['a wrong policy', 'stripes: 2', 'stripes: 99', /:10: policy.stripes: .* 1 to 12/],
+    ['no YAML', 'memory: 96MiB', 'memory: [', /:\d+: invalid YAML/],
+    ['a missing key', 'memory: 96MiB\n', '', /:2: memory: is missing; expected a size/],
+    ['a bad name', 'name: web', 'name: w b', /:2: name: expected a name/],
   ])('names key and line: %s', async (_what, from, to, message) => {
     const { status, err } = await cli(
       'vm',
@@ -554,7 +554,7 @@ priority: high
       file('vm.yaml', whole.replace(from, to)),
     );
     expect(err).toMatch(message);
-    expect(err).toMatch(/vm\.yaml, line /);
+    expect(err).toMatch(/^error: \S+vm\.yaml:\d+: /);
     expect(status).toBe(2);
     expect(manager.calls).toEqual([]);
   });

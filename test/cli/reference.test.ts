@@ -7,7 +7,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { exampleConfiguration } from '../../scripts/reference/configuration.ts';
 import { referencePages } from '../../scripts/reference/pages.ts';
 import { exampleVmFile } from '../../scripts/reference/vm-file.ts';
-import { readVmFile } from '../../src/cli/commands/vm-file.ts';
+import { readVmFiles } from '../../src/cli/commands/vm-file.ts';
 import { parseConfig } from '../../src/daemon/config.ts';
 
 it.each(Object.entries(referencePages))('docs/reference/%s matches the code', (name, page) => {
@@ -24,6 +24,7 @@ it('the example of a VM file is valid', async () => {
   onTestFinished(() => rmSync(folder, { recursive: true }));
   writeFileSync(join(folder, 'id_ed25519.pub'), `ssh-ed25519 ${'A'.repeat(68)}\n`);
   writeFileSync(join(folder, 'web.cloud-config'), '#cloud-config\n');
-  const vm = await readVmFile(exampleVmFile, join(folder, 'web.yaml'), undefined);
+  writeFileSync(join(folder, 'web.yaml'), exampleVmFile);
+  const [vm] = await readVmFiles([join(folder, 'web.yaml')]);
   expect(vm).toMatchObject({ name: 'web', separate: 'frontend', readyWhen: 'heard' });
 });

@@ -168,7 +168,7 @@ it('refuses a former name beside the current one, and never suggests it', async 
   const both = await cli(...create, '--anti-affinity', 'a', '--separate', 'b');
   expect(both).toMatchObject({ status: 2, err: expect.stringContaining('cannot be used with') });
   const inFile = await cli('vm', 'create', '-f', vmFile('antiAffinity: a\nseparate: b'));
-  expect(inFile.err).toMatch(/line 5: `separate` is the former name of `antiAffinity`/);
+  expect(inFile.err).toMatch(/:5: separate: is the former name of antiAffinity/);
   expect(manager.calls).toEqual([]);
   const suggestions = [
     (await cli('vm', 'create', '-f', vmFile('typo: 1'))).err,

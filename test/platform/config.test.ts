@@ -1,4 +1,7 @@
-import { describe, expect, it } from 'vitest';
+import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { homedir, tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import {
   type ConfigSettings,
   formatConfig,
@@ -158,12 +161,12 @@ devices:
     [
       'an unknown key',
       `${minimal}colour: red\n`,
-      'host.yaml:12: colour: unknown key; expected a group of keys: cluster, name,',
+      'host.yaml:12: colour: unknown key; expected one of cluster, name,',
     ],
     [
       'an unknown key inside',
       minimal.replace('storage:\n', 'storage:\n  adress: x\n'),
-      'host.yaml:5: storage.adress: unknown key; expected a group of keys: address',
+      'host.yaml:5: storage.adress: unknown key, did you mean address?',
     ],
     [
       'a missing key',
@@ -177,8 +180,8 @@ devices:
     ],
     [
       'a wrong type',
-      replaced('address', '  address: 12'),
-      'host.yaml:5: storage.address: expected "ADDRESS:PORT", found 12',
+      replaced('address', '  address: [12]'),
+      'host.yaml:5: storage.address: expected "ADDRESS:PORT", found a list',
     ],
     [
       'an address without a port',
@@ -217,8 +220,8 @@ devices:
     ],
     [
       'a unit that is none',
-      `${minimal}capacity:\n  cpus: 2\n  memory: 4GB\n`,
-      'host.yaml:14: capacity.memory: expected a size such as 96MiB',
+      `${minimal}capacity:\n  cpus: 2\n  memory: 4XB\n`,
+      'host.yaml:14: capacity.memory: expected a size such as',
     ],
     [
       'a negative size',
@@ -233,12 +236,12 @@ devices:
     [
       'a device without a class',
       `${minimal}devices:\n  - {path: /a, class: fast}\n  - {path: /b}\n`,
-      'host.yaml:14: devices.1.class: is missing; expected one of fast, large',
+      'host.yaml:14: devices[1].class: is missing; expected one of fast, large',
     ],
     [
       'a device twice',
       `${minimal}devices:\n  - {path: /a, class: fast}\n  - {path: /a, class: fast}\n`,
-      'host.yaml:14: devices.1.path: /a is already a device of this host',
+      'host.yaml:14: devices[1].path: /a is already a device of this host',
     ],
     [
       'devices of a witness',
@@ -253,7 +256,7 @@ devices:
     [
       'a duration without a unit',
       `${minimal}timings:\n  leaseDuration: 4\n`,
-      'host.yaml:13: timings.leaseDuration: expected a duration such as 500ms (ms, s, m or h), found 4',
+      'host.yaml:13: timings.leaseDuration: expected a duration such as 500ms, 5min or 1h30m, found 4: the unit',
     ],
     [
       'no duration',
@@ -285,14 +288,9 @@ devices:
       replaced('dataDir', `dataDir: /${'x'.repeat(100)}`),
       'host.yaml:3: dataDir: the path /xxx',
     ],
-    ['a key given twice', `${minimal}name: host-2\n`, 'host.yaml:12: Map keys must be unique'],
-    ['a broken file', 'cluster: [lab\n', 'host.yaml:2: Flow sequence'],
-    ['an empty file', '', 'host.yaml:1: expected a group of keys: cluster, name'],
-    [
-      'aliases without bound',
-      `a: &a [1,1,1,1,1,1,1,1,1,1]\nb: &b [${Array(10).fill('*a').join()}]\nc: &c [${Array(10).fill('*b').join()}]\n`,
-      'host.yaml:1: Excessive alias count',
-    ],
+    ['a key given twice', `${minimal}name: host-2\n`, 'host.yaml:12: name: duplicate key'],
+    ['a broken file', 'cluster: [lab\n', 'host.yaml:2: invalid YAML: Flow sequence'],
+    ['an empty file', '', 'host.yaml:1: the file is empty'],
   ])('with %s is refused', (_, text, start) => {
     const problems = problemsOf(text);
     expect(problems).toHaveLength(1);
@@ -308,6 +306,38 @@ devices:
       'host.yaml:2:',
       'host.yaml:5:',
     ]);
+  });
+
+  it('has mistakes of syntax, shape and meaning reported together', () => {
+    const text = minimal.replace('127.0.0.1:7400', '[::1]:7400').replace('  key: host.key\n', '');
+    expect(problemsOf(`${text}capacity: {memory: 65536, disk: "500", cpus: x}\nkind: 1\n`)).toEqual(
+      [
+        /:5: .*quote the address: "\[::1\]:7400"/,
+        /:8: tls.key: is missing/,
+        /:11: capacity.cpus: /,
+        /:11: capacity.memory: .*the unit is missing/,
+        /:11: capacity.disk: .*the unit is missing/,
+        /:12: kind: /,
+      ].map((pattern) => expect.stringMatching(pattern)),
+    );
+  });
+
+  it('keeps a bare number that is plausible as bytes, and takes the usual durations', () => {
+    const more = 'capacity: {memory: 0, disk: 1073741824}\ntimings: {repairDelay: 1h30m}\n---\n';
+    expect(parseConfig(minimal + more, 'host.yaml')).toMatchObject({
+      capacity: { memoryBytes: 0, diskBytes: 2 ** 30 },
+      timings: { repairDelayMs: 5_400_000 },
+    });
+  });
+
+  it('expands ~, unless an older release has made a folder of that name', () => {
+    const folder = mkdtempSync(join(tmpdir(), 'hf-config-'));
+    onTestFinished(() => rmSync(folder, { recursive: true }));
+    const logFile = () =>
+      parseConfig(`${minimal}log: {file: ~/hf.log}\n`, join(folder, 'host.yaml')).log.file;
+    expect(logFile()).toBe(join(homedir(), 'hf.log'));
+    mkdirSync(join(folder, '~'));
+    expect(logFile()).toBe(join(folder, '~/hf.log'));
   });
 
   it('that is not there is said to be so', async () => {

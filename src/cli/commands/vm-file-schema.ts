@@ -1,18 +1,46 @@
 // The schema of the VM file: the keys of the API's request, with sizes as text and with paths of local files.
 
 import { type Static, Type } from 'typebox';
-import { closed, field, formerName, optional } from '../../api/schema/common.ts';
+import { closed, field, formerName, type KeyNotes, optional } from '../../api/schema/common.ts';
 import { cloudInit } from '../../api/schema/devices.ts';
-import { bootMeaning, diskKeys, VmRequestSchema } from '../../api/schema/vm-request.ts';
+import {
+  bootMeaning,
+  diskKeys,
+  Policy,
+  policyKeys,
+  VmRequestSchema,
+} from '../../api/schema/vm-request.ts';
 import { limits } from '../../model/limits.ts';
+import { defaultPolicy } from '../../model/policy.ts';
 import { sizeSyntax } from '../../model/quantities.ts';
 import { imageFormats } from '../images/qemu-img.ts';
+
+const notesOf = (schema: object): KeyNotes => schema;
 
 const api = VmRequestSchema.properties;
 const Size = Type.Union([Type.String(), Type.Integer()], { description: sizeSyntax });
 const File = Type.String({ minLength: 1, description: 'the path of a file' });
 
-const Disk = closed({
+const withDefault = (key: 'failuresToTolerate' | 'stripes') =>
+  optional(policyKeys[key], notesOf(policyKeys[key]).meaning ?? '', `\`${defaultPolicy[key]}\``);
+
+export const FilePolicySchema = closed({
+  ...policyKeys,
+  failuresToTolerate: withDefault('failuresToTolerate'),
+  stripes: withDefault('stripes'),
+});
+
+const FilePolicy = Type.Union([Policy.anyOf[0], FilePolicySchema], {
+  description: 'the name of a storage policy, or its keys, such as failuresToTolerate',
+});
+
+/** The key `policy`, with what the API says about `like`. */
+function policyKey(like: object) {
+  const { meaning = '', defaultText } = notesOf(like);
+  return optional(FilePolicy, meaning, defaultText);
+}
+
+const DiskKeys = closed({
   size: optional(
     Size,
     'Size of a new disk: 1 MiB to 62 TiB, a multiple of 4 KiB. With `from`, it makes the disk larger than the image.',
@@ -25,8 +53,12 @@ const Disk = closed({
     'Format of `from`, or of `path` (raw or qcow2 only). Give `raw` for a raw image that an untrusted guest has written.',
     '`from`: by content. `path`: `qcow2` for `*.qcow2`, else `raw`',
   ),
-  policy: diskKeys.policy,
+  policy: policyKey(diskKeys.policy),
   required: diskKeys.required,
+});
+
+const Disk = Type.Union([Type.String(), Type.Integer(), DiskKeys], {
+  description: 'a size, or a map with a `size`, a `from` or a `path`',
 });
 
 const CloudInit = closed({
@@ -45,10 +77,14 @@ export const VmFileSchema = closed({
   cpus: api.cpus,
   memory: field(Size, 'Memory size: 16 MiB to 16 TiB.'),
   disks: field(
-    Type.Array(Disk, { description: 'a list of disks, each with a `size`, a `from` or a `path`' }),
-    `1 to ${limits.maxDisks} disks, named \`disk0\`, \`disk1\` and so on.`,
+    Type.Array(Disk, {
+      minItems: 1,
+      maxItems: limits.maxDisks,
+      description: 'a list of disks, each with a `size`, a `from` or a `path`',
+    }),
+    `1 to ${limits.maxDisks} disks, named \`disk0\`, \`disk1\` and so on. A plain size, such as \`20GiB\`, stands for \`{size: 20GiB}\`.`,
   ),
-  policy: api.policy,
+  policy: policyKey(api.policy),
   storageHosts: api.hosts,
   objectHosts: api.objectHosts,
   cdrom: optional(
@@ -89,8 +125,8 @@ export const VmFileSchema = closed({
 });
 export type VmFile = Static<typeof VmFileSchema>;
 
-/** Former and current names. */
-export const renamedKeys = [
-  ['separate', 'antiAffinity'],
-  ['hosts', 'storageHosts'],
-] as const;
+/** For a VM that is named on the command line. */
+export const RenamedVmFileSchema = closed({
+  ...VmFileSchema.properties,
+  name: Type.Optional(Type.String()),
+});

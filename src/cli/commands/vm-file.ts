@@ -1,102 +1,131 @@
-// Reads a VM from a YAML file (`vm create -f vm.yaml`). An error names the key and its line.
+// Reads the VMs of YAML files (`vm create -f vm.yaml`). A file holds one VM, a list of VMs, or several documents of
+// either kind. All mistakes of a file are reported together.
 
-import { dirname, resolve } from 'node:path';
-import { isMap, isNode, isPair, isScalar, LineCounter, type Node, parseDocument } from 'yaml';
+import { existsSync } from 'node:fs';
+import { dirname } from 'node:path';
 import type { CloudInitBody } from '../../api/schema/devices.ts';
-import { compileCheck, formatPath, type Problem } from '../../api/schema/problems.ts';
-import { VmRequestSchema } from '../../api/schema/vm-request.ts';
+import type { VmRequestBody } from '../../api/schema/vm-request.ts';
+import { OfflineCheck } from '../../manager/vm/offline-check.ts';
 import { limits } from '../../model/limits.ts';
-import { parseSize, sizeSyntax } from '../../model/quantities.ts';
-import type { VmSource } from '../images/import.ts';
+import { defaultPolicy } from '../../model/policy.ts';
+import { diskFormats } from '../../model/vm/path-disk.ts';
+import { YamlFile } from '../../reader/documents.ts';
+import type { Place } from '../../reader/place.ts';
+import { fileLabel } from '../../reader/problems.ts';
+import { diskSizeAt, memorySizeAt, resolvePath, withHome } from '../../reader/scalars.ts';
+import { readBySchema } from '../../reader/schema.ts';
+import { readYamlText } from '../../reader/text-file.ts';
+import type { DiskSource, VmSource } from '../images/import.ts';
 import { UsageError } from '../shell/failure.ts';
-import { defined, withHome } from '../shell/settings.ts';
+import { FileError, mistakesOf } from '../shell/input.ts';
+import { defined } from '../shell/settings.ts';
 import { readSshKeys, readUserData } from './cloud-init-files.ts';
 import { readyWhenValue, whenHungValue } from './restart-rules.ts';
-import { renamedKeys, type VmFile, VmFileSchema } from './vm-file-schema.ts';
+import { RenamedVmFileSchema, type VmFile, VmFileSchema } from './vm-file-schema.ts';
 
-const checkFile = compileCheck(VmFileSchema);
-const checkRequest = compileCheck(VmRequestSchema);
+const vmFileKind = { what: 'a VM file', maxBytes: 2 ** 20 };
 
-/** Parses `text`, the content of `file`. `name`, if given, overrides the name in it. Relative paths start at the file's
- * folder. */
-export async function readVmFile(
-  text: string,
-  file: string,
-  name: string | undefined,
-): Promise<VmSource> {
-  const lines = new LineCounter();
-  const document = parseDocument(text, { lineCounter: lines, prettyErrors: false });
-  const broken = document.errors[0];
-  if (broken !== undefined) {
-    throw wrong(file, lines.linePos(broken.pos[0]).line, `invalid YAML: ${broken.message}`);
-  }
-  const lineOf = (path: readonly string[]): number => {
-    const offset = offsetOf(document.contents, path);
-    return offset === null ? 1 : lines.linePos(offset).line;
-  };
-  const content: unknown = document.toJS();
-  const value =
-    name !== undefined && typeof content === 'object' && content !== null
-      ? { ...content, name }
-      : content;
-  failOn(checkFile(value), (path) => path);
-  const spec = value as VmFile;
-  for (const [former, current] of renamedKeys) {
-    if (spec[former] === undefined || spec[current] === undefined) continue;
-    throw wrong(
-      file,
-      lineOf([former]),
-      `\`${former}\` is the former name of \`${current}\`: give only one`,
-    );
-  }
+export interface VmFileOptions {
+  /** Overrides the name in the file, which must then have only one VM. */
+  readonly name?: string | undefined;
+  /** Whether an image or ISO file that does not exist is a mistake. A VM that exists does not need them any more. */
+  readonly needsImages?: boolean;
+  /** Gets remarks on valid values, such as which size `2GB` was taken for. */
+  readonly note?: (text: string) => void;
+}
 
-  const sizeOf = (size: string | number, path: readonly string[]): number => {
-    const bytes = parseSize(size);
-    if (bytes !== null) return bytes;
-    const text = `\`${formatPath(path)}\` is ${JSON.stringify(size)}: expected ${sizeSyntax}`;
-    throw wrong(file, lineOf(path), text);
-  };
-  const near = (path: string): string => resolve(dirname(file), withHome(path));
-  const { memory, disks: described, cdrom, cloudInit: seed, ...rest } = withApiNames(spec);
-  const disks = described.map(({ size, from, ...disk }, index) => {
-    const path = ['disks', String(index)];
-    if (((size ?? from) === undefined) === (disk.path === undefined)) {
-      const text = `\`${formatPath(path)}\`: expected \`size\` (a new disk), \`from\` (an image to import) or \`path\` (a disk on shared storage)`;
-      throw wrong(file, lineOf(path), text);
+/** What the VMs of one command share. */
+interface Batch extends VmFileOptions {
+  readonly check: OfflineCheck;
+  /** Where each name was first seen. */
+  readonly names: Map<string, string>;
+}
+
+/** Returns all VMs of the files in their order; `-` is standard input. Relative paths start at a file's folder. Throws
+ * UsageError. */
+export async function readVmFiles(
+  files: readonly string[],
+  options: VmFileOptions = {},
+): Promise<VmSource[]> {
+  const batch: Batch = { ...options, check: new OfflineCheck(), names: new Map() };
+  const vms: VmSource[] = [];
+  const mistakes: string[] = [];
+  for (const file of new Set(files)) {
+    try {
+      vms.push(...(await vmsOf(await readYamlText(file, vmFileKind), file, batch)));
+    } catch (error) {
+      mistakes.push(...mistakesOf(error));
     }
-    const sized = size === undefined ? {} : { sizeBytes: sizeOf(size, [...path, 'size']) };
-    if (from === undefined) return { ...disk, ...sized };
-    const { format, ...settings } = disk;
-    return { ...settings, ...sized, image: { file: near(from), ...defined({ format }) } };
-  });
-  const request = { ...rest, memoryBytes: sizeOf(memory, ['memory']), disks };
-  // An image's size is not known yet.
-  const sizedDisks = disks.map((disk) => {
-    if (!('image' in disk)) return disk;
-    const { image: _, ...plain } = disk;
-    return { sizeBytes: limits.minDiskBytes, ...plain };
-  });
-  failOn(checkRequest({ ...request, disks: sizedDisks }), (path) =>
-    path.map((step) => ({ memoryBytes: 'memory', sizeBytes: 'size' })[step] ?? step),
+  }
+  if (mistakes.length > 0) throw new FileError(mistakes, '');
+  if (options.name === undefined || vms.length === 1) return vms;
+  throw new UsageError(
+    `The name ${options.name} can stand for only one VM, and there are ${vms.length}.`,
+    'Leave the name out.',
   );
-  if (seed?.userData !== undefined && seed.userDataFile !== undefined) {
-    const text = '`userData` and `userDataFile` exclude each other';
-    throw wrong(file, lineOf(['cloudInit', 'userDataFile']), text);
-  }
-  return {
-    ...(request as VmSource), // `checkRequest` has checked the formats of disks at paths
-    ...defined({ cdrom: cdrom && near(cdrom), cloudInit: seed && (await withFiles(seed, near)) }),
-  };
+}
 
-  function failOn(
-    problems: readonly Problem[],
-    inFile: (path: readonly string[]) => string[] | readonly string[],
-  ): void {
-    const first = problems[0];
-    if (first === undefined) return;
-    const text = first.text.replace('memoryBytes', 'memory').replace('sizeBytes', 'size');
-    throw wrong(file, lineOf(inFile(first.path)), text);
+/** Returns the one VM of `text`, the content of `file`. */
+export async function readVmFile(text: string, file: string, name?: string): Promise<VmSource> {
+  const batch: Batch = { name, check: new OfflineCheck(), names: new Map() };
+  const [vm, second] = await vmsOf(text, file, batch).catch((error: unknown) => {
+    throw new FileError(mistakesOf(error), '');
+  });
+  if (vm !== undefined && second === undefined) return vm;
+  throw new UsageError(`${fileLabel(file)} has several VMs.`, 'Use `holdfast apply -f`.');
+}
+
+async function vmsOf(text: string, file: string, batch: Batch): Promise<VmSource[]> {
+  const yaml = new YamlFile(text, file);
+  const vms: VmSource[] = [];
+  for (const place of yaml.documents.flatMap(vmPlaces)) vms.push(await readVm(place, file, batch));
+  yaml.assertValid();
+  for (const note of yaml.notes()) batch.note?.(note);
+  return vms;
+}
+
+/** A list of VMs may stand under `vms`, as in a scenario. */
+function vmPlaces(root: Place): Place[] {
+  const list = root.keys().join() === 'vms' ? root.child('vms') : root;
+  const items = list.items() ?? [list];
+  if (items.length === 0) list.report('the list has no VM');
+  return items;
+}
+
+/** The result is usable only if no problem was reported. */
+async function readVm(place: Place, file: string, batch: Batch): Promise<VmSource> {
+  const schema = batch.name === undefined ? VmFileSchema : RenamedVmFileSchema;
+  const spec = readBySchema(place, schema) as VmFile;
+  const near = (path: string): string => resolvePath(dirname(file), path);
+  const image = (at: Place, path: string): string => {
+    if (batch.needsImages && !existsSync(near(path))) at.report(`there is no file ${near(path)}`);
+    return near(path);
+  };
+  const { memory: _, disks, cdrom, cloudInit, policy, ...rest } = withApiNames(spec);
+  const vm: VmSource = {
+    ...rest,
+    name: batch.name ?? spec.name,
+    memoryBytes: memorySizeAt(place.child('memory')) ?? limits.minMemoryBytes,
+    disks: disks.map((disk, index) => readDisk(place.at(['disks', index]), disk, image)),
+    ...defined({
+      policy: wholePolicy(policy),
+      cdrom: cdrom && image(place.child('cdrom'), cdrom),
+      cloudInit: cloudInit && (await withFiles(place.child('cloudInit'), cloudInit, near)),
+    }),
+  };
+  const first = batch.names.get(vm.name);
+  if (first === undefined) batch.names.set(vm.name, `${fileLabel(file)}:${place.line}`);
+  else if (batch.name === undefined) {
+    place.child('name').report(`duplicate VM name ${vm.name}; the first is at ${first}`);
   }
+  for (const { path, message } of await batch.check.problemsOf(withoutFiles(vm))) {
+    // A value that was left out as invalid may cause a refusal of the values around it.
+    const at = place.at(path);
+    const around = place.at(path[0] === 'policy' ? ['disks'] : path.slice(0, 2));
+    const follows = at.isFaulty || around.isFaulty;
+    if (!follows) at.report(message);
+  }
+  return vm;
 }
 
 /** The API, like the stored definition, keeps the names and values of the first release. */
@@ -112,40 +141,67 @@ function withApiNames({ antiAffinity, storageHosts, readyWhen, whenHung, ...rest
   };
 }
 
+function wholePolicy(policy: VmFile['policy']): VmRequestBody['policy'] {
+  return typeof policy === 'object' ? { ...defaultPolicy, ...policy } : policy;
+}
+
+function readDisk(
+  place: Place,
+  disk: VmFile['disks'][number],
+  image: (at: Place, path: string) => string,
+): DiskSource {
+  const sized = (at: Place) => ({ sizeBytes: diskSizeAt(at) ?? limits.minDiskBytes });
+  if (typeof disk !== 'object') return sized(place);
+  const { size, from, path, format, policy, required } = disk;
+  if ((place.has('size') || place.has('from')) === place.has('path') && !place.isFaulty) {
+    place.report(
+      'expected `size` (a new disk), `from` (an image to import) or `path` (a disk on shared storage)',
+    );
+    place.reject();
+  }
+  const common = {
+    ...(size === undefined ? {} : sized(place.child('size'))),
+    ...defined({ path: path && withHome(path), policy: wholePolicy(policy), required }),
+  };
+  if (from !== undefined) {
+    return { ...common, image: { file: image(place.child('from'), from), ...defined({ format }) } };
+  }
+  const stored = diskFormats.find((one) => one === format);
+  if (stored !== format) {
+    place.child('format').expected(diskFormats.join(' or '), 'import such an image with `from`');
+  }
+  return { ...common, ...defined({ format: stored }) };
+}
+
+/** The sizes of images are not known yet. */
+function withoutFiles({ disks, cdrom, ...rest }: VmSource): VmRequestBody {
+  const least = { sizeBytes: limits.minDiskBytes };
+  return {
+    ...rest,
+    disks: disks.map(({ image, ...disk }) => (image === undefined ? disk : { ...least, ...disk })),
+    ...(cdrom === undefined ? {} : { cdrom: least }),
+  };
+}
+
 async function withFiles(
+  place: Place,
   seed: NonNullable<VmFile['cloudInit']>,
   near: (path: string) => string,
 ): Promise<CloudInitBody> {
   const { sshKeyFiles = [], userDataFile, ...plain } = seed;
-  const read = await Promise.all(sshKeyFiles.map((path) => readSshKeys(near(path))));
-  const sshKeys = [...(plain.sshKeys ?? []).map((key) => key.trim()), ...read.flat()];
-  return {
-    ...plain,
-    ...(sshKeys.length === 0 ? {} : { sshKeys }),
-    ...(userDataFile === undefined ? {} : { userData: await readUserData(near(userDataFile)) }),
+  const reportAt = (at: Place) => (error: unknown) => {
+    if (!(error instanceof UsageError)) throw error;
+    return at.report(`${error.message} ${error.todo}`.trim());
   };
-}
-
-function wrong(file: string, line: number, text: string): UsageError {
-  return new UsageError(`${file}, line ${line}: ${text}.`, '');
-}
-
-/** The offset of a key in the text; for a missing key, that of the place where it would be. */
-function offsetOf(root: Node | null, path: readonly string[]): number | null {
-  let node: unknown = root;
-  let offset = isNode(root) ? (root.range?.[0] ?? null) : null;
-  for (const step of path) {
-    if (isMap(node)) {
-      const pair = node.items.find(
-        (item) => isPair(item) && isScalar(item.key) && String(item.key.value) === step,
-      );
-      if (pair === undefined) return offset;
-      offset = (pair.key as Node).range?.[0] ?? offset;
-      node = pair.value;
-    } else {
-      node = (node as { items?: readonly unknown[] } | null)?.items?.[Number(step)];
-      offset = isNode(node) ? (node.range?.[0] ?? offset) : offset;
-    }
+  const sshKeys = (plain.sshKeys ?? []).map((key) => key.trim());
+  for (const [index, path] of sshKeyFiles.entries()) {
+    const keys = await readSshKeys(near(path)).catch(reportAt(place.at(['sshKeyFiles', index])));
+    sshKeys.push(...(keys ?? []));
   }
-  return offset;
+  const at = place.child('userDataFile');
+  if (plain.userData !== undefined && userDataFile !== undefined) {
+    at.report('excludes userData; give only one');
+  }
+  const userData = userDataFile && (await readUserData(near(userDataFile)).catch(reportAt(at)));
+  return { ...plain, ...(sshKeys.length === 0 ? {} : { sshKeys }), ...defined({ userData }) };
 }

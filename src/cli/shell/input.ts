@@ -1,16 +1,29 @@
-// Reads a command's input from a file or from standard input.
+// Reads the files that a command line names. A file that cannot be used is wrong usage, like a wrong option.
 
-import { readFile } from 'node:fs/promises';
-import { text } from 'node:stream/consumers';
+import { isError } from '../../model/errors.ts';
+import { InvalidFile } from '../../reader/problems.ts';
+import { readText } from '../../reader/text-file.ts';
 import { UsageError } from './failure.ts';
 
-/** Reads a file, or standard input if `file` is `-`; that has no path that can be opened if it is a socket. `what`
- * names the file in the error. */
-export async function readInput(what: string, file: string): Promise<string> {
-  try {
-    return file === '-' ? await text(process.stdin) : await readFile(file, 'utf8');
-  } catch (error) {
-    const why = error instanceof Error ? error.message : String(error);
-    throw new UsageError(`${what} ${file} cannot be read: ${why}.`, '');
+/** Files are invalid. Each line of the message is one mistake. */
+export class FileError extends UsageError {
+  readonly lines: readonly string[];
+  constructor(lines: readonly string[], todo: string) {
+    super(lines.join('\n'), todo);
+    this.lines = lines;
   }
+}
+
+/** Returns what the reader says about a file, one mistake per line. Throws any other error again. */
+export function mistakesOf(error: unknown): readonly string[] {
+  if (error instanceof InvalidFile) return error.lines;
+  if (isError(error, 'bad-request')) return [error.message];
+  throw error;
+}
+
+/** Reads a short text from a file, or from standard input if `file` is `-`. `what` names it: `The token file`. */
+export function readInput(what: string, file: string): Promise<string> {
+  return readText(file, { what: what.toLowerCase(), maxBytes: 2 ** 20 }).catch((error: unknown) => {
+    throw new FileError(mistakesOf(error), '');
+  });
 }

@@ -1,14 +1,16 @@
-// Reads scenario files for commands. Prints each error on its own line, as a compiler does, then throws one usage
-// error.
+// Reads scenario files for commands.
 
-import { readFile } from 'node:fs/promises';
-import { readScenario, ScenarioError } from '../../scenario/read.ts';
+import { readYamlText } from '../../reader/text-file.ts';
+import { readScenario } from '../../scenario/read.ts';
 import type { Scenario } from '../../scenario/scenario.ts';
 import { unimplementedFeatures } from '../../simulator/run/set-up.ts';
 import { UsageError } from '../shell/failure.ts';
+import { FileError, mistakesOf } from '../shell/input.ts';
 import type { Io } from '../shell/io.ts';
 
-/** Throws UsageError, after it has printed the problems to standard error. */
+const scenarioKind = { what: 'a scenario', maxBytes: 8 * 2 ** 20 };
+
+/** Throws UsageError. */
 export async function readScenarioFile(io: Io, file: string): Promise<Scenario> {
   const scenario = parseScenario(io, file, await readText(file));
   const missing = unimplementedFeatures(scenario);
@@ -23,30 +25,18 @@ export async function readScenarioFile(io: Io, file: string): Promise<Scenario> 
 }
 
 /** Throws UsageError if the file cannot be read. */
-export async function readText(file: string): Promise<string> {
-  try {
-    return await readFile(file, 'utf8');
-  } catch (error) {
-    throw new UsageError(
-      `Cannot read ${file}: ${(error as Error).message}.`,
-      'See scenarios/ for example files.',
-    );
-  }
+export function readText(file: string): Promise<string> {
+  return readYamlText(file, scenarioKind).catch((error: unknown) => {
+    throw new FileError(mistakesOf(error), 'See scenarios/ for example files.');
+  });
 }
 
-/** Throws UsageError, after it has printed the mistakes in the text to standard error. */
+/** Throws UsageError with all mistakes in the text. */
 export function parseScenario(io: Io, file: string, text: string): Scenario {
   try {
-    return readScenario(text);
+    return readScenario(text, file, (note) => io.err(`note: ${note}\n`));
   } catch (error) {
-    if (!(error instanceof ScenarioError)) throw error;
-    const { problems } = error;
-    for (const { line, key, message } of problems) {
-      io.err(`${file}:${line}: ${key === '' ? '' : `${key}: `}${message}\n`);
-    }
-    throw new UsageError(
-      `${file} has ${problems.length === 1 ? '1 error' : `${problems.length} errors`}.`,
-      'The format is described in docs/reference/scenario-files.md.',
-    );
+    const todo = 'The format is described in docs/reference/scenario-files.md.';
+    throw new FileError(mistakesOf(error), todo);
   }
 }

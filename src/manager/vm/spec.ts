@@ -20,7 +20,9 @@ import type { VmView } from '../../storage/api/storage.ts';
 import type { DiskRequest, Policies, VmRequest } from '../api.ts';
 import { refused } from './refused.ts';
 
-export async function toSpec(request: VmRequest, policies: Policies): Promise<VmSpec> {
+type PolicyResolver = Pick<Policies, 'resolve'>;
+
+export async function toSpec(request: VmRequest, policies: PolicyResolver): Promise<VmSpec> {
   assertName(request.name);
   withinSize('memoryBytes', request.memoryBytes, limits.minMemoryBytes, limits.maxMemoryBytes);
   within('cpus', request.cpus ?? 1, 1, limits.maxCpus);
@@ -66,11 +68,11 @@ function toCdrom(imageBytes: number, policy: StoragePolicy): DiskSpec {
   return { name: cdromName, sizeBytes, policy, required: false, media: 'cdrom' };
 }
 
-async function toDisk(
+export async function toDisk(
   { sizeBytes, policy, required, path, format }: DiskRequest,
   index: number,
   common: StoragePolicy,
-  policies: Policies,
+  policies: PolicyResolver,
 ): Promise<DiskSpec> {
   const key = `disks[${index}]`;
   const name = `disk${index}`;

@@ -5,7 +5,12 @@ import type { HostParts } from '../../host/create-host.ts';
 import type { VmRequest } from '../../manager/api.ts';
 import { type HostId, hostId } from '../../model/ids.ts';
 import { type Timings, timings } from '../../model/limits.ts';
-import { haRulesOf, type Scenario, type ScenarioVm } from '../../scenario/scenario.ts';
+import {
+  haRulesOf,
+  objectDisksOf,
+  type Scenario,
+  type ScenarioVm,
+} from '../../scenario/scenario.ts';
 import { hiddenVms } from '../strategies/hidden-vms.ts';
 import type { Workload } from '../world/guest/program.ts';
 import type { Machine } from '../world/machine.ts';
@@ -139,17 +144,12 @@ export function requestOf(vm: ScenarioVm): VmRequest {
   };
 }
 
-function disksOf({ name, storage, disksBytes, policy, required }: ScenarioVm): OwnDisks {
+function disksOf(vm: ScenarioVm): OwnDisks {
+  const { name, storage, disksBytes, policy } = vm;
   if (storage === 'shared') {
     return { disks: disksBytes.map((_, index) => ({ path: `/shared/${name}/disk${index}` })) };
   }
-  return {
-    disks: disksBytes.map((sizeBytes, index) => ({
-      sizeBytes,
-      ...(required === null || required.includes(`disk${index}`) ? {} : { required: false }),
-    })),
-    policy,
-  };
+  return { disks: objectDisksOf(vm), policy };
 }
 
 async function startVm(vm: ScenarioVm, via: Machine): Promise<void> {

@@ -1,5 +1,7 @@
 // "Did you mean": finds the known name closest to a mistyped one.
 
+import { missingColon } from './syntax.ts';
+
 /** Comparing with more names than this takes longer than a guess is worth. */
 const maxCandidates = 1000;
 
@@ -24,6 +26,19 @@ export function nearest(text: string, candidates: Iterable<string>): string | nu
 export function hint(text: string, candidates: Iterable<string>): string {
   const meant = nearest(text, candidates);
   return meant === null ? '' : `, did you mean ${meant}?`;
+}
+
+/** Returns the known key that an unknown one was meant as: mistyped, or with a unit or a value attached. */
+export function meantKey(key: string, known: readonly string[]): string | null {
+  const stem = key.replace(/(Bytes|[KMGT]i?B|Ms|Seconds|[:=].*)$/, '');
+  return nearest(key, known) ?? nearest(stem, known);
+}
+
+export function unknownKey(key: string, known: readonly string[]): string {
+  const cause = missingColon(key);
+  if (cause !== null) return `unknown key: ${cause}`;
+  const meant = meantKey(key, known);
+  return `unknown key${meant === null ? `; expected one of ${known.join(', ')}` : `, did you mean ${meant}?`}`;
 }
 
 /** The Levenshtein distance: the number of letters to insert, remove or replace. */

@@ -1,0 +1,69 @@
+// Creates the VMs of `vm create -f` when there are several. What can be known beforehand is checked for all of them
+// before the first is created. A later failure, such as a full device, leaves the VMs that were created complete.
+
+import { type ApiClient, ApiError } from '../../api/client/client.ts';
+import type { VmReply } from '../../api/schema/vm.ts';
+import type { VmRequestBody } from '../../api/schema/vm-request.ts';
+import { type ErrorCode, HoldfastError } from '../../model/errors.ts';
+import { defaultPolicyName } from '../../model/policy.ts';
+import type { ImportPlan } from '../images/import.ts';
+import { describeError, Interrupted } from '../shell/failure.ts';
+
+/** Returns the VMs in the order of `plans`. */
+export async function createSeveral(
+  client: ApiClient,
+  plans: readonly ImportPlan[],
+  create: (plan: ImportPlan) => Promise<VmReply>,
+): Promise<VmReply[]> {
+  await assertPossible(
+    client,
+    plans.map(({ body }) => body),
+  );
+  const created: VmReply[] = [];
+  for (const plan of plans) {
+    try {
+      created.push(await create(plan));
+    } catch (error) {
+      throw stoppedAt(plan.body.name, created, error);
+    }
+  }
+  return created;
+}
+
+async function assertPossible(client: ApiClient, bodies: readonly VmRequestBody[]): Promise<void> {
+  const namesOf = (all: readonly { name: string }[]) => new Set(all.map(({ name }) => name));
+  const [vms, hosts, policies] = await Promise.all([
+    client.vms().then(namesOf),
+    client.hosts().then(namesOf),
+    client.policies().then(namesOf),
+  ]);
+  policies.add(defaultPolicyName);
+  const refusals: [ErrorCode, string][] = [];
+  for (const { name, policy, disks, affinity, objectHosts = {}, hosts: pinned = [] } of bodies) {
+    if (vms.has(name)) refusals.push(['name-in-use', `VM ${name} exists already`]);
+    for (const one of new Set([policy, ...disks.map((disk) => disk.policy)])) {
+      if (typeof one !== 'string' || policies.has(one)) continue;
+      refusals.push(['bad-request', `${name}: there is no storage policy ${one}`]);
+    }
+    const named = [...pinned, ...(affinity?.hosts ?? []), ...Object.values(objectHosts).flat()];
+    for (const host of new Set(named)) {
+      if (!hosts.has(host)) refusals.push(['bad-request', `${name}: there is no host ${host}`]);
+    }
+  }
+  const [code] = refusals[0] ?? [];
+  if (code === undefined) return;
+  const message = `${refusals.map(([, text]) => text).join('; ')}. No VM was created.`;
+  const todo = code === 'name-in-use' ? '`holdfast apply -f` also updates VMs that exist.' : '';
+  throw new HoldfastError(code, message, { todo });
+}
+
+/** Adds to an error which VMs exist now. */
+function stoppedAt(name: string, created: readonly VmReply[], cause: unknown): Error {
+  const { code, message, todo } = describeError(cause);
+  const names = created.map((vm) => vm.name).join(', ');
+  const done = names === '' ? '' : ` Created before it: ${names}.`;
+  const text = `${name}: ${message.replace(/\.?$/, '.')}${done}`;
+  const next = names === '' ? todo : `${todo} \`holdfast apply -f\` creates the rest.`.trim();
+  if (cause instanceof Interrupted) return new Interrupted(text, next);
+  return new ApiError({ code, message: text, todo: next }, { cause });
+}

@@ -1,0 +1,80 @@
+// Runs those checks of VM creation that need no cluster, so that a client can find the mistakes of several requests
+// before it sends the first.
+
+import { HoldfastError } from '../../model/errors.ts';
+import { vmId } from '../../model/ids.ts';
+import { defaultPolicy } from '../../model/policy.ts';
+import type { Nic } from '../../model/vm/nic.ts';
+import type { VmRequest } from '../api.ts';
+import { assertCloudInit } from './cloud-init.ts';
+import { changedNics } from './nics.ts';
+import { assertBootOrder, assertRules } from './rules.ts';
+import { toDisk, toSpec } from './spec.ts';
+
+export interface RequestProblem {
+  /** From the request's root to the key. */
+  readonly path: readonly (string | number)[];
+  readonly message: string;
+}
+
+const anyPolicy = { resolve: async () => defaultPolicy };
+
+type Path = RequestProblem['path'];
+
+/** Checks requests one after the other, and each against those before it. */
+export class OfflineCheck {
+  readonly #macOwners = new Map<string, string>();
+  readonly #pathUsers = new Map<string, string>();
+
+  async problemsOf(
+    request: Omit<VmRequest, 'hosts' | 'objectHosts'>,
+  ): Promise<readonly RequestProblem[]> {
+    const problems: RequestProblem[] = [];
+    /** A refusal begins with its key; `path` overrides that. */
+    const attempt = async (path: Path | null, check: () => unknown): Promise<void> => {
+      try {
+        await check();
+      } catch (error) {
+        if (!(error instanceof HoldfastError)) throw error;
+        const [, key = '', text = error.message] = /^([^:]+): (.*)$/s.exec(error.message) ?? [];
+        problems.push({ path: path ?? pathOf(key), message: text });
+      }
+    };
+    const { name, after = [], boot = 'disk', bootOrder, cloudInit = {}, disks } = request;
+    const requested = request.nics ?? [];
+    const nics = requested.map((_, index) => ({ name: `nic${index}` }) as Nic); // only their names matter here
+    for (const [index, disk] of disks.entries()) {
+      await attempt(null, () => toDisk(disk, index, defaultPolicy, anyPolicy));
+    }
+    // The whole definition would be refused for the same disk again.
+    if (problems.length === 0) {
+      await attempt(null, async () => {
+        const spec = await toSpec({ ...request, name: 'any' }, anyPolicy); // the schema checks names
+        assertBootOrder({ ...spec, boot, nics, ...(bootOrder === undefined ? {} : { bootOrder }) });
+      });
+    }
+    await attempt(null, () => assertRules({ name, after }, []));
+    for (const [index, nic] of requested.entries()) {
+      await attempt(['nics', index], () => {
+        const [card] = changedNics(vmId(name), [], { addNics: [nic] }, this.#macOwners);
+        if (card === undefined || nic.mac === undefined) return;
+        this.#macOwners.set(card.mac, `nic${index} of VM ${name}`);
+      });
+    }
+    for (const [key, value] of Object.entries(cloudInit)) {
+      await attempt(['cloudInit', key], () => assertCloudInit({ [key]: value }, nics));
+    }
+    for (const [index, { path }] of disks.entries()) {
+      if (path === undefined) continue;
+      const user = this.#pathUsers.get(path);
+      if (user === undefined) this.#pathUsers.set(path, `disk${index} of VM ${name}`);
+      else problems.push({ path: ['disks', index, 'path'], message: `is already used by ${user}` });
+    }
+    return problems;
+  }
+}
+
+/** `['disks', 0, 'path']` for `disks[0].path`. */
+function pathOf(key: string): Path {
+  return (key.match(/\w+/g) ?? []).map((step) => (/^\d+$/.test(step) ? Number(step) : step));
+}
