@@ -22,7 +22,7 @@ const natural = fc.oneof(
 );
 
 describe('sizes', () => {
-  it.each([
+  it.each<readonly [string | number, number]>([
     ['96MiB', 96 * 2 ** 20],
     ['1GiB', 2 ** 30],
     ['1.5GiB', 1.5 * 2 ** 30],

@@ -7,6 +7,7 @@ import { dirname } from 'node:path';
 import { promisify } from 'node:util';
 import koffi from 'koffi';
 import { type DestinationStream, type Logger, pino, stdTimeFunctions } from 'pino';
+import { printableLines } from '../model/text/printable.ts';
 import type { Log, LogFields } from '../ports/log.ts';
 
 export const logLevels = ['debug', 'info', 'warn', 'error'] as const;
@@ -30,6 +31,8 @@ export function createLog(options: {
       timestamp: stdTimeFunctions.isoTime,
       messageKey: 'message',
       formatters: { level: (label) => ({ level: label }) },
+      // JSON leaves C1 and bidirectional controls as they are, and logs are read at terminals.
+      hooks: { streamWrite: printableLines },
       mixin: () => (output.dropped === 0 ? {} : { linesDropped: output.dropped }),
     },
     output,

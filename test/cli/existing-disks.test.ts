@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { gzipSync } from 'node:zlib';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { assertFormats, assertUnused } from '../../src/cli/commands/existing-disks.ts';
 
@@ -21,6 +22,33 @@ it('an image is not taken for another format than it has, unless its user says s
     { path: join(folder, 'elsewhere') },
     { sizeBytes: 4096 },
   ]);
+  writeFileSync(path, 'raw');
+  await assertFormats([{ path }]);
+});
+
+it.each([
+  ['vmdk', 'VMDK', []],
+  ['vmdk', 'VMDK', ['-o', 'subformat=monolithicFlat']],
+  ['vhdx', 'VHDX', []],
+  ['vdi', 'VDI', []],
+  ['vpc', 'VHD', []],
+  ['qed', 'QED', []],
+  ['qcow', 'qcow', []],
+])(
+  'a %s image is refused whatever its name, unless its user calls it raw',
+  async (format, name, options) => {
+    const path = join(folder, 'disk.img');
+    execFileSync('qemu-img', ['create', '-q', '-f', format, ...options, path, '1M']);
+    await expect(assertFormats([{ path }])).rejects.toThrow(`is a ${name} image`);
+    await expect(assertFormats([{ path, format: 'qcow2' }])).rejects.toThrow(`is a ${name} image`);
+    await assertFormats([{ path, format: 'raw' }]);
+  },
+);
+
+it('a compressed image is refused, a raw file with the name of an image is not', async () => {
+  const path = join(folder, 'web-flat.vmdk');
+  writeFileSync(path, gzipSync('raw'));
+  await expect(assertFormats([{ path }])).rejects.toThrow('is an archive (gzip)');
   writeFileSync(path, 'raw');
   await assertFormats([{ path }]);
 });

@@ -17,7 +17,7 @@ import { gzipSync } from 'node:zlib';
 import { afterAll, expect, it } from 'vitest';
 import { planImport } from '../../src/cli/images/import.ts';
 import { inspectDiskImage, inspectIso } from '../../src/cli/images/inspect.ts';
-import { diskArguments } from '../../src/cli/shell/arguments.ts';
+import { diskArguments } from '../../src/cli/values/disk-argument.ts';
 
 const MiB = 2 ** 20;
 const folder = mkdtempSync(join(tmpdir(), 'hf-images-'));

@@ -32,12 +32,13 @@ it('a log line is JSON with the host, the room and the fields, from its level on
   log.info('started');
   log.child('storage').child('register').warn('slow', { object: 'o1', ms: 12 });
   await logged(file, 'slow');
-  createLog({ host: 'host-a', level: 'error', file }).error('again', { room: 'x' });
+  createLog({ host: 'host-a', level: 'error', file }).error('again', { room: 'x\u009b\u202e' });
   const lines = (await logged(file, 'again'))
     .trim()
     .split('\n')
     .map((line) => JSON.parse(line) as Line);
   expect(lines).toHaveLength(3);
+  expect(await logged(file, 'again')).toContain('x\\u009b\\u202e');
   expect(lines[0]).toMatchObject({ level: 'info', host: 'host-a', message: 'started' });
   expect(lines[1]).toMatchObject({ level: 'warn', room: 'storage/register', object: 'o1', ms: 12 });
   expect(Date.parse(String(lines[1]?.['time']))).not.toBeNaN();

@@ -173,6 +173,7 @@ export const CapabilitiesReply = closed({
   ),
   machineTypes: texts('Machine types that its QEMU has.'),
   cpuModels: texts('CPU models that it can run.'),
+  bootImages: optional(Type.Array(Type.String()), 'Boot images in its configuration.'),
   features: optional(Type.Array(Type.String()), 'Optional VM features that its release supports.'),
 });
 

@@ -15,6 +15,7 @@ import type { Log } from '../../ports/log.ts';
 import type { ErrorReply } from '../schema/common.ts';
 import { compileCheck, problemsText } from '../schema/problems.ts';
 import { errorReply } from './error-replies.ts';
+import { parseJsonExactly } from './json-body.ts';
 
 declare module 'fastify' {
   /** docs/reference/api.md is generated from these. */
@@ -45,6 +46,7 @@ export function createApp(log: Log, keepAliveMs = 5000): App {
     http: { maxHeaderSize: maxHeaderBytes },
     routerOptions: { maxParamLength: 256 },
   }).withTypeProvider<TypeBoxTypeProvider>();
+  parseJsonExactly(app);
   app.setValidatorCompiler(({ schema }) => {
     const check = compileCheck(schema);
     return (value: unknown) => {

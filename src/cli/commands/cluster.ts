@@ -10,6 +10,7 @@ import { builtInGuestSettings } from '../shell/built-in-guest.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { AlreadyReported, UsageError } from '../shell/failure.ts';
 import { examples, note } from '../shell/help.ts';
+import { accumulated } from '../values/option-rules.ts';
 import { clusterText } from '../views/host.ts';
 import { newHostOptions, nextSteps } from './new-host.ts';
 import { upgradeCommands } from './upgrade.ts';
@@ -64,7 +65,11 @@ export function clusterCommands(open: OpenSession): Command {
     .command('status')
     .description('Show the master, the hosts, and what needs attention')
     .option('--check', 'exit with status 1 if there is a warning')
-    .option('--ignore <codes>', 'warnings that --check accepts, separated by commas', knownCodes)
+    .option(
+      '--ignore <codes>',
+      'warnings that --check accepts, separated by commas',
+      accumulated(knownCodes),
+    )
     .addHelpText(
       'after',
       examples(

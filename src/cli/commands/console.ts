@@ -1,8 +1,7 @@
 // `holdfast vm console|logs|screenshot|vnc`.
 
-import { type Command, InvalidArgumentError, Option } from '@commander-js/extra-typings';
+import { type Command, Option } from '@commander-js/extra-typings';
 import { defaultLogLines, maxLogLines } from '../../api/schema/console.ts';
-import { durationSyntax, parseDuration } from '../../model/quantities.ts';
 import { attachConsole } from '../console/attach.ts';
 import { defaultEscapeKey, parseEscapeKey } from '../console/escape-key.ts';
 import { printLog } from '../console/logs.ts';
@@ -12,6 +11,7 @@ import { plainName, wholeNumber } from '../shell/arguments.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { UsageError } from '../shell/failure.ts';
 import { examples, note } from '../shell/help.ts';
+import { durationUpTo } from '../values/quantity-arguments.ts';
 
 const maxLingerMs = 24 * 3_600_000;
 
@@ -35,7 +35,7 @@ function addConsole(vm: Command, open: OpenSession): void {
     )
     .addOption(
       new Option('--linger <duration>', 'how long to show output after piped input has ended')
-        .argParser(linger)
+        .argParser(durationUpTo(maxLingerMs))
         .default(2000, '2s'),
     )
     .addHelpText(
@@ -99,10 +99,4 @@ function addVnc(vm: Command, open: OpenSession): void {
 
 function lineCount(text: string): number {
   return text === 'all' ? maxLogLines : wholeNumber(0, maxLogLines)(text);
-}
-
-function linger(text: string): number {
-  const durationMs = parseDuration(text);
-  if (durationMs !== null && durationMs <= maxLingerMs) return durationMs;
-  throw new InvalidArgumentError(`Expected ${durationSyntax}, at most 24h.`);
 }

@@ -5,8 +5,9 @@ import type { NicRequestBody } from '../../api/schema/devices.ts';
 import type { IpConfig } from '../../model/vm/cloud-init.ts';
 import { nicModels } from '../../model/vm/nic.ts';
 import { type BootDevice, bootDevices } from '../../model/vm/vm.ts';
-import { wholeNumber, yesOrNo } from '../shell/arguments.ts';
+import { wholeNumber } from '../shell/arguments.ts';
 import { oneOf, Settings } from '../shell/settings.ts';
+import { yesOrNo } from '../values/quantity-arguments.ts';
 
 const port = wholeNumber(1, 65_535);
 

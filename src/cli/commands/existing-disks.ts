@@ -1,20 +1,16 @@
 // Checks on existing disks that a user takes over from another product. They run on this machine before the request is
-// sent, because the hosts do not repeat them.
+// sent. The host repeats only the check of the format.
 
 import { execFile } from 'node:child_process';
+import { constants } from 'node:fs';
 import { open } from 'node:fs/promises';
 import type { VmRequestBody } from '../../api/schema/vm-request.ts';
 import { HoldfastError } from '../../model/errors.ts';
-import { formatOf } from '../../model/vm/path-disk.ts';
+import { formatProblem, signatureBytes } from '../../model/vm/image-signature.ts';
 import { UsageError } from '../shell/failure.ts';
 
-const qcow2 = 'QFI\u00fb';
-
-/** The part of a qcow2 header that is read here (https://www.qemu.org/docs/master/interop/qcow2.html). */
-const headerBytes = 80;
-
 /**
- * Throws if no format was given and the default is not that of the content: a guest would find no system, or format the
+ * Throws if the content has another format than the disk would be opened with: a guest would find no system, or format the
  * disk. Also throws for a qcow2 image that names other files: QEMU would open them as root, and the guest could read or
  * write them.
  */
@@ -22,13 +18,9 @@ export async function assertFormats(disks: VmRequestBody['disks']): Promise<void
   for (const { path, format } of disks) {
     if (path === undefined || format === 'raw') continue;
     const header = await headerOf(path);
-    if (header.toString('latin1', 0, 4) !== qcow2) continue;
-    if ((format ?? formatOf(path)) !== 'qcow2') {
-      throw new UsageError(
-        `${path} contains a qcow2 image, but its name does not end in .qcow2.`,
-        'Add `,format=qcow2` or `,format=raw`.',
-      );
-    }
+    if (header === null) continue;
+    const problem = formatProblem(path, format, header);
+    if (problem !== null) throw new UsageError(`${problem.text}.`, problem.todo);
     if (!namesOtherFiles(header)) continue;
     throw new UsageError(
       `${path} has a backing file or an external data file.`,
@@ -37,22 +29,28 @@ export async function assertFormats(disks: VmRequestBody['disks']): Promise<void
   }
 }
 
-/** True for a backing file or an external data file (version 3 only). */
+/** True for a qcow2 image with a backing file or an external data file (version 3 only):
+ * https://www.qemu.org/docs/master/interop/qcow2.html. */
 function namesOtherFiles(header: Buffer): boolean {
+  if (header.toString('latin1', 0, 4) !== 'QFI\xfb') return false;
   const hasDataFile = header.readUInt32BE(4) >= 3 && (header.readUInt32BE(76) & 4) !== 0;
   return header.readBigUInt64BE(8) !== 0n || hasDataFile;
 }
 
-async function headerOf(path: string): Promise<Buffer> {
-  const header = Buffer.alloc(headerBytes);
-  const file = await open(path).catch(() => null); // it may exist on other hosts only
-  if (file === null) return header;
+/** Null if it cannot be read: it may exist on other hosts only, or be readable only by the daemon. */
+async function headerOf(path: string): Promise<Buffer | null> {
+  const header = Buffer.alloc(signatureBytes);
+  // Opening a FIFO would wait for its writer.
+  const file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK).catch(() => null);
+  if (file === null) return null;
   try {
-    await file.read(header, 0, headerBytes, 0);
+    await file.read(header, 0, signatureBytes, 0);
+    return header;
+  } catch {
+    return null;
   } finally {
     await file.close();
   }
-  return header;
 }
 
 /**

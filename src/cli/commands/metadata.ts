@@ -2,6 +2,7 @@
 
 import { Command, InvalidArgumentError } from '@commander-js/extra-typings';
 import type { MetadataOutcomeReply, MetadataValuesReply } from '../../api/schema/storage.ts';
+import { inexactNumber } from '../../model/text/exact-json.ts';
 import { wholeNumber } from '../shell/arguments.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { AlreadyReported } from '../shell/failure.ts';
@@ -78,11 +79,15 @@ export function metadataCommands(open: OpenSession): Command {
 
 /** Returns the value in an object, because null is a value, too. */
 function json(text: string): { readonly json: unknown } {
+  let value: unknown;
   try {
-    return { json: JSON.parse(text) as unknown };
+    value = JSON.parse(text);
   } catch {
     throw new InvalidArgumentError('Expected JSON, such as 3, \'"text"\' or {"a":1}.');
   }
+  const problem = inexactNumber(text);
+  if (problem === null) return { json: value };
+  throw new InvalidArgumentError(`${problem}. Put it in double quotes to store it as a string.`);
 }
 
 function valuesText(io: Io, { values, without, inaccessible }: MetadataValuesReply): string {

@@ -4,6 +4,7 @@
 import { InvalidArgumentError, Option } from '@commander-js/extra-typings';
 import { type HaRules, restartPriorities } from '../../model/vm/vm.ts';
 import { vmNames } from '../shell/arguments.ts';
+import { accumulated } from '../values/option-rules.ts';
 
 export function readyWhenValue(word: string): NonNullable<HaRules['readyWhen']> {
   if (word === 'started') return word;
@@ -23,7 +24,7 @@ export const ruleOptions = {
   after: new Option(
     '--after <vms>',
     'VMs that must run before HA restarts this one, such as db,dns',
-  ).argParser(vmNames),
+  ).argParser(accumulated(vmNames)),
   antiAffinity: new Option(
     '--anti-affinity <group>',
     'place VMs of this group on different hosts where possible',

@@ -15,13 +15,7 @@ import {
   planImport,
   type VmSource,
 } from '../images/import.ts';
-import {
-  diskArguments,
-  hostNames,
-  memorySize,
-  plainName,
-  wholeNumber,
-} from '../shell/arguments.ts';
+import { hostNames, plainName, wholeNumber } from '../shell/arguments.ts';
 import { builtInGuest } from '../shell/built-in-guest.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { UsageError } from '../shell/failure.ts';
@@ -30,6 +24,9 @@ import { readInput } from '../shell/input.ts';
 import type { Session } from '../shell/session.ts';
 import { defined, withHome } from '../shell/settings.ts';
 import { interruption } from '../shell/signals.ts';
+import { diskArguments } from '../values/disk-argument.ts';
+import { accumulated } from '../values/option-rules.ts';
+import { memorySize } from '../values/quantity-arguments.ts';
 import { readSshKeys, readUserData } from './cloud-init-files.ts';
 import {
   bootArgument,
@@ -50,6 +47,7 @@ Disks:
                                           image; also takes policy= and required=
   path=PATH[,format=raw|qcow2]            a file or device on shared storage
   With required=no, the VM starts even if the disk is inaccessible.
+  Write a comma in a file name as two commas.
 
 Network cards:
   bridge=NAME[,vlan=N]                    attach to a Linux bridge
@@ -101,7 +99,7 @@ export function addCreate(vm: Command, open: OpenSession): void {
     .option(
       '--boot-order <devices>',
       'boot order of disk, cdrom and net (default: disk,cdrom)',
-      bootOrderArgument,
+      accumulated(bootOrderArgument),
     )
     .addOption(
       new Option(
@@ -116,10 +114,13 @@ export function addCreate(vm: Command, open: OpenSession): void {
     .option(
       '--storage-hosts <hosts>',
       'hosts that store its disks, replicas first and then witnesses, such as h1,h2,h3 (default: by site and free space)',
-      hostNames,
+      accumulated(hostNames),
     )
     .addOption(
-      new Option('--hosts <hosts>').argParser(hostNames).hideHelp().conflicts('storageHosts'),
+      new Option('--hosts <hosts>')
+        .argParser(accumulated(hostNames))
+        .hideHelp()
+        .conflicts('storageHosts'),
     )
     // No `choices` here: the host refuses a wrong value, and scripts rely on that exit status.
     .option('--priority <priority>', `HA restart priority: ${restartPriorities.join(', ')}`)

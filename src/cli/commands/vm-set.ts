@@ -7,12 +7,14 @@ import type { VmChangeBody } from '../../api/schema/vm-change.ts';
 import { limits } from '../../model/limits.ts';
 import { cpuModels } from '../../model/vm/hardware.ts';
 import type { HostAffinity } from '../../model/vm/vm.ts';
-import { hostNames, memorySize, plainName, wholeNumber, yesOrNo } from '../shell/arguments.ts';
+import { hostNames, plainName, wholeNumber } from '../shell/arguments.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { UsageError } from '../shell/failure.ts';
 import { examples, note } from '../shell/help.ts';
 import type { Session } from '../shell/session.ts';
 import { defined, oneOf } from '../shell/settings.ts';
+import { accumulated } from '../values/option-rules.ts';
+import { memorySize, yesOrNo } from '../values/quantity-arguments.ts';
 import { pendingLines } from '../views/vm-devices.ts';
 import { bootArgument, bootOrderArgument, each, nicArgument } from './device-arguments.ts';
 import { warnIfOneHost } from './failover-warning.ts';
@@ -50,7 +52,11 @@ export function addSet(vm: Command, open: OpenSession): void {
       '`disk`, or the name of a kernel in the host configuration',
       bootArgument,
     )
-    .option('--boot-order <devices>', 'boot order, such as cdrom,disk', bootOrderArgument)
+    .option(
+      '--boot-order <devices>',
+      'boot order, such as cdrom,disk',
+      accumulated(bootOrderArgument),
+    )
     .addOption(new Option('--cpu-model <model>', 'CPU model').choices(cpuModels))
     .option('--machine-type <type>', 'QEMU machine type, such as pc-q35-7.2')
     .option('--protected <yes|no>', 'whether HA restarts it after a failure', yesOrNo)
@@ -69,7 +75,7 @@ export function addSet(vm: Command, open: OpenSession): void {
     .option(
       '--affinity <hosts>',
       'preferred hosts, such as h1,h2; with ,required=yes the only ones',
-      affinity,
+      each(affinityArgument),
     )
     .addOption(
       new Option(
@@ -121,11 +127,12 @@ export function addSet(vm: Command, open: OpenSession): void {
         removeNic = [],
         unset = [],
         antiAffinity,
+        affinity,
         ...plain
       } = options;
       const change: VmChangeBody = {
         ...defined({ ...plain, memoryBytes: memory, addNics: addNic }),
-        ...defined({ separate: antiAffinity }),
+        ...defined({ separate: antiAffinity, affinity: affinity?.reduce(joinedAffinity) }),
         ...nicChanges(nic, removeNic),
       };
       const both = unset.find((option) => removable[option] in change);
@@ -184,7 +191,14 @@ function nicChanges(replaced: readonly NamedNic[], removed: readonly string[]): 
   return entries.length === 0 ? {} : { nics: Object.fromEntries(entries) };
 }
 
-function affinity(text: string): HostAffinity {
+function joinedAffinity(earlier: HostAffinity, next: HostAffinity): HostAffinity {
+  if (earlier.required !== next.required) {
+    throw new UsageError('--affinity is given both with and without required=yes.', '');
+  }
+  return { ...next, hosts: [...new Set([...earlier.hosts, ...next.hosts])] };
+}
+
+function affinityArgument(text: string): HostAffinity {
   const [, hosts = '', required] = /^(.*?)(?:,required=([^,]*))?$/s.exec(text) ?? [];
   if (hosts.includes('=')) throw new InvalidArgumentError('Expected HOST,HOST[,required=yes].');
   return {

@@ -4,6 +4,7 @@
 import { open, stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { roundSize } from '../../model/quantities.ts';
+import { archiveProblem } from '../../model/vm/image-signature.ts';
 import { UsageError } from '../shell/failure.ts';
 import { compressedEnd } from './qcow2-end.ts';
 import { formatOfName, type ImageFormat, imageFormats, qemuImg } from './qemu-img.ts';
@@ -41,16 +42,6 @@ const isoBlockBytes = 2048;
 const volumeOffset = 16 * isoBlockBytes;
 const headBytes = volumeOffset + isoBlockBytes;
 const copyAgain = 'Download or copy it again.';
-
-const archives: readonly (readonly [offset: number, magic: string, name: string, tool: string])[] =
-  [
-    [0, '\xfd7zXZ', 'xz', 'unxz'],
-    [0, '\x1f\x8b\x08', 'gzip', 'gunzip'],
-    [0, '\x28\xb5\x2f\xfd', 'zstd', 'unzstd'],
-    [0, 'BZh', 'bzip2', 'bunzip2'],
-    [0, 'PK\x03\x04', 'zip', 'unzip'],
-    [257, 'ustar', 'tar or OVA', 'tar xf'],
-  ];
 
 /** `format`: what the user says that it is. */
 export async function inspectDiskImage(file: string, format?: ImageFormat): Promise<Image> {
@@ -114,10 +105,8 @@ function isIso(head: Buffer): boolean {
 }
 
 function assertNoArchive(path: string, head: Buffer): void {
-  const [, , name, tool] = archives.find(([offset, magic]) => has(head, offset, magic)) ?? [];
-  if (name === undefined) return;
-  const todo = `Unpack it first (\`${tool} FILE\`), and name the image that is in it.`;
-  throw new UsageError(`${path} is an archive (${name}), not an image.`, todo);
+  const problem = archiveProblem(path, head);
+  if (problem !== null) throw new UsageError(`${problem.text}.`, problem.todo);
 }
 
 async function readInfo(path: string, format?: ImageFormat): Promise<Info> {

@@ -7,12 +7,12 @@ import { inHost } from '../../lab/infra/namespaces.ts';
 import { isCreatorRunning, type LabRecord, labs, registerLab, remove } from '../../lab/labs.ts';
 import { bringUp, contextOf, socketOf } from '../../lab/persistent-lab.ts';
 import { holdfast } from '../../lab/program.ts';
-import { wholeNumber } from '../shell/arguments.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { AlreadyReported, UsageError } from '../shell/failure.ts';
 import { examples } from '../shell/help.ts';
 import { startReaper } from '../shell/reaper.ts';
 import { interruption } from '../shell/signals.ts';
+import { millisecondsUpTo } from '../values/quantity-arguments.ts';
 import { readLabScenario } from './lab-scenario.ts';
 
 export function addUp(command: Command, open: OpenSession): void {
@@ -23,7 +23,7 @@ export function addUp(command: Command, open: OpenSession): void {
     .option(
       '--guest-interval <ms>',
       "Milliseconds between a guest's writes; 0 for no pause",
-      wholeNumber(0, 3_600_000),
+      millisecondsUpTo(3_600_000),
     )
     .addHelpText('after', examples('holdfast lab up scenarios/3-failover-a-host-dies.yaml'))
     .action(async (file, options, called) => {

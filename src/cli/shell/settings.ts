@@ -53,7 +53,11 @@ export function oneOf<const Word extends string>(words: readonly Word[]): (text:
 
 /** Expands `~/`, which a shell leaves alone in the middle of a word, as in `from=~/a.img`. */
 export function withHome(path: string): string {
-  return path.startsWith('~/') ? homedir() + path.slice(1) : path;
+  if (/^~(\/|$)/.test(path)) return homedir() + path.slice(1);
+  if (!/^~[^/]+\//.test(path)) return path;
+  throw new InvalidArgumentError(
+    `Only ~/ is expanded: write ${path} as an absolute path, or start it with ./ if ~ is part of the name.`,
+  );
 }
 
 /** Drops the keys whose value is undefined. */

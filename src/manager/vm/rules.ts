@@ -38,9 +38,12 @@ export function assertBootOrder(spec: VmSpec): void {
   }
 }
 
-/** Throws if `boot` names an ISO file or a boot device, and no boot image. */
+/** Throws if `boot` names an ISO file, a boot device or a misspelled `disk`, and no boot image. */
 export async function assertNotMedium(boot: Boot, runner: Runner): Promise<void> {
-  if (!/\.iso$|^cdrom$|^net$/i.test(boot) || (await runner.bootProblem(boot)) === null) return;
-  const todo = 'Attach an ISO with `--cdrom FILE`, and choose what boots with `--boot-order`.';
+  if (boot === 'disk' || !/\.iso$|^(cdrom|net|disk)$/i.test(boot)) return;
+  if ((await runner.bootProblem(boot)) === null) return;
+  const todo = /^disk$/i.test(boot)
+    ? 'Write `disk` in lower case.'
+    : 'Attach an ISO with `--cdrom FILE`, and choose what boots with `--boot-order`.';
   throw refused('boot', `expected \`disk\` or the name of a boot image, found "${boot}"`, todo);
 }

@@ -13,6 +13,8 @@ export type HostCapabilities = {
   /** Versioned q35 machine types. Empty if the host's guests are not virtual machines. */
   readonly machineTypes: readonly string[];
   readonly cpuModels: readonly string[];
+  /** The names of its boot images. Only for warnings: release 0.2.0 does not announce them. */
+  readonly bootImages?: readonly string[];
 };
 
 export type Requirements = {

@@ -92,6 +92,9 @@ describe('SET', () => {
       /a key name must have 1 to 128 characters; "k+" has 129/,
     );
     await expect(wait(store(1).setMetadata(vm(0), '', 'k', 1))).rejects.toThrow(/a service name/);
+    await expect(wait(store(1).setMetadata(vm(0), 'backup', '__proto__', 1))).rejects.toThrow(
+      '__proto__ is not allowed as a key name',
+    );
     await expect(set(1, 0, JSON.parse('{"limit":[1e999]}') as JsonValue)).rejects.toThrow(
       /a number in the value is too large/,
     );

@@ -176,7 +176,10 @@ function isFinite(value: JsonValue): boolean {
 
 function assertName(what: string, name: string): void {
   const bound = limits.maxMetadataNameLength;
-  if (name.length > 0 && name.length <= bound && name !== '__proto__') return;
+  if (name === '__proto__') {
+    throw new HoldfastError('bad-request', `metadata: __proto__ is not allowed as a ${what} name`);
+  }
+  if (name.length > 0 && name.length <= bound) return;
   throw new HoldfastError(
     'bad-request',
     `metadata: a ${what} name must have 1 to ${bound} characters; ${JSON.stringify(name.slice(0, 80))} has ${name.length}`,

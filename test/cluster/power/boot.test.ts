@@ -13,6 +13,10 @@ it('counts from the next start on', async () => {
   expect(spec).toEqual({ ...manager.vm('web').spec, boot: 'disk' });
   cluster.machine('host-1').virtual.bootProblem = 'this host has no boot image countr';
   await expect(cluster.wait(manager.setBoot('web', 'countr'))).rejects.toThrow(/no boot image/);
+  const disks = [{ sizeBytes: 4 * 2 ** 20 }];
+  await expect(cluster.makeWeb({ name: 'db', disks, boot: 'Disk' })).rejects.toMatchObject({
+    todo: 'Write `disk` in lower case.',
+  });
 });
 
 it('does not come from a disk that the VM can do without', async () => {

@@ -1,0 +1,95 @@
+// The value of `vm create --disk`: a size, `from=FILE` or `path=PATH`, with options separated by commas. As in QEMU,
+// `,,` is a comma in a file name. A single comma is one too, unless what follows it looks like an option.
+
+import { InvalidArgumentError } from '@commander-js/extra-typings';
+import { limits } from '../../model/limits.ts';
+import { diskFormats, isPlainPath } from '../../model/vm/path-disk.ts';
+import type { DiskSource } from '../images/import.ts';
+import { imageFormats } from '../images/qemu-img.ts';
+import { oneOf, Settings, withHome } from '../shell/settings.ts';
+import { diskSize, yesOrNo } from './quantity-arguments.ts';
+
+/** Ours, and those of QEMU and Proxmox that people may copy. */
+const knownOption =
+  /^\s*(path|from|size|format|policy|required|file|backing|cache|aio|discard|if|media|serial|read-?only|ro|rw|shared|raw|qcow2)(=|$)/i;
+const anyOption = /^\s*[a-z][\w.-]*\s*=/i;
+const imageName = /\.(qcow2|raw|img|vmdk|vhdx|vdi)$/i;
+
+/** Once for each disk. */
+export function diskArguments(text: string, earlier: readonly DiskSource[] = []): DiskSource[] {
+  const parts = partsOf(text);
+  const has = (key: string): boolean => parts.some((part) => part.trim().startsWith(`${key}=`));
+  if (has('path')) return [...earlier, pathDisk(parts)];
+  const [first = '', ...rest] = parts;
+  if (/^\d+,\d/.test(text)) diskSize(text); // throws: that comma is part of the number
+  const named = first.includes('=') ? parts : [`size=${first}`, ...rest];
+  if (!first.includes('=')) diskSize(first); // its error must not quote a `size=` that nobody typed
+  return [...earlier, objectDisk(named)];
+}
+
+/** The sizes in a value, as they were typed. */
+export function diskSizeTexts(text: string): string[] {
+  return partsOf(text).map((part) => part.trim().replace(/^size=/, ''));
+}
+
+function partsOf(text: string): string[] {
+  const pieces = [...text.matchAll(/(?:^|,)((?:[^,]|,,)*)/g)].map(([, piece = '']) =>
+    piece.replaceAll(',,', ','),
+  );
+  const parts: string[] = [];
+  for (const [index, piece] of pieces.entries()) {
+    const last = parts.at(-1) ?? '';
+    const isInName = /^\s*(path|from)=/.test(last) && !startsOption(last, pieces.slice(index));
+    if (isInName) parts[parts.length - 1] = `${last},${piece}`;
+    else parts.push(piece);
+  }
+  return parts;
+}
+
+/** A directory's name may look like an option, as in `/run/gvfs/smb-share:server=nas,share=vms/web.img`. */
+function startsOption(name: string, [next = '', ...later]: readonly string[]): boolean {
+  if (next === '' || knownOption.test(next)) return true;
+  if (!anyOption.test(next)) return imageName.test(name) && !/[/.]/.test(next);
+  return imageName.test(name) || ![next, ...later].some((piece) => piece.includes('/'));
+}
+
+function pathDisk(parts: readonly string[]): DiskSource {
+  const other = parts.find((part) => !/^\s*(path|format)=/.test(part));
+  if (other !== undefined) {
+    throw new InvalidArgumentError(
+      `${JSON.stringify(other)}: a disk with path= takes only format=. Write a comma in a file name as ,, (two commas).`,
+    );
+  }
+  const settings = new Settings(parts, ['path', 'format']);
+  // `Settings` trims, but a file name may end in a space.
+  const typed = parts.find((part) => /^\s*path=/.test(part)) ?? '';
+  const path = withHome(typed.slice(typed.indexOf('=') + 1));
+  if (!isPlainPath(path)) {
+    throw new InvalidArgumentError(
+      `Expected an absolute path of at most ${limits.maxPathLength} characters without \`.\`, \`..\`, \`//\` or control characters.`,
+    );
+  }
+  return { path, ...settings.field('format', pathFormat, 'format') };
+}
+
+function pathFormat(text: string): (typeof diskFormats)[number] {
+  if (!['vmdk', 'vhdx', 'vdi'].includes(text)) return oneOf(diskFormats)(text);
+  throw new InvalidArgumentError(
+    `Expected ${diskFormats.join(' or ')}. Import the image with from=FILE, or convert it with qemu-img.`,
+  );
+}
+
+function objectDisk(parts: readonly string[]): DiskSource {
+  const settings = new Settings(parts, ['size', 'from', 'format', 'policy', 'required']);
+  const [file] = settings.all('from');
+  const format = settings.field('format', oneOf(imageFormats), 'format');
+  const disk = {
+    ...settings.field('size', diskSize, 'sizeBytes'),
+    ...settings.field('policy', String, 'policy'),
+    ...settings.field('required', yesOrNo, 'required'),
+  };
+  if (file !== undefined) return { image: { file: withHome(file), ...format }, ...disk };
+  if (format.format !== undefined) throw new InvalidArgumentError('format= needs from= or path=.');
+  if (disk.sizeBytes !== undefined) return disk;
+  throw new InvalidArgumentError('Expected a size, from=FILE or path=PATH.');
+}

@@ -1,0 +1,57 @@
+// Sizes, durations and booleans as option values.
+
+import { InvalidArgumentError } from '@commander-js/extra-typings';
+import { limits } from '../../model/limits.ts';
+import {
+  booleanSyntax,
+  formatDuration,
+  formatSize,
+  parseBoolean,
+  type Reading,
+  readDuration,
+  readSize,
+} from '../../model/quantities.ts';
+
+export function memorySize(text: string): number {
+  return orThrow(
+    readSize(text, { minBytes: limits.minMemoryBytes, maxBytes: limits.maxMemoryBytes }),
+  );
+}
+
+export function diskSize(text: string): number {
+  const bytes = orThrow(
+    readSize(text, { minBytes: limits.minDiskBytes, maxBytes: limits.maxDiskBytes }),
+  );
+  if (bytes % limits.blockBytes === 0) return bytes;
+  throw new InvalidArgumentError(`Expected a multiple of ${limits.blockBytes} bytes.`);
+}
+
+/** Returns the spelling that every release reads, because it is written to the configuration. */
+export function deviceCapacity(text: string): string {
+  return formatSize(orThrow(readSize(text, { minBytes: limits.minDiskBytes })));
+}
+
+/** Returns milliseconds. */
+export function durationUpTo(maxMs: number): (text: string) => number {
+  return (text) => {
+    const durationMs = orThrow(readDuration(text));
+    if (durationMs <= maxMs) return durationMs;
+    throw new InvalidArgumentError(`Expected at most ${formatDuration(maxMs)}.`);
+  };
+}
+
+/** For an option whose bare number has always meant milliseconds. */
+export function millisecondsUpTo(maxMs: number): (text: string) => number {
+  return (text) => durationUpTo(maxMs)(/^\d+$/.test(text) ? `${text}ms` : text);
+}
+
+export function yesOrNo(text: string): boolean {
+  const value = parseBoolean(text);
+  if (value !== null) return value;
+  throw new InvalidArgumentError(`Expected ${booleanSyntax}.`);
+}
+
+function orThrow({ value, problem }: Reading): number {
+  if (problem === null) return value;
+  throw new InvalidArgumentError(`${problem.replace(/^e/, 'E')}.`);
+}

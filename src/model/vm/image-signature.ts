@@ -1,0 +1,87 @@
+// Recognises image files that a guest cannot use in place. This only refuses a disk when its VM is created. It never
+// chooses a format and never runs at a start, because the guest of a raw disk can write any header.
+
+import { type DiskFormat, formatOf } from './path-disk.ts';
+
+/** How much of a file's start the signatures need. */
+export const signatureBytes = 512;
+
+type Signature = readonly [offset: number, magic: string, name: string];
+
+/** LUKS is not among them: a guest may encrypt its whole raw disk. */
+const images: readonly Signature[] = [
+  [0, 'QFI\xfb\0\0\0\x01', 'qcow'],
+  [0, 'QFI\xfb', 'qcow2'],
+  [0, 'KDMV', 'VMDK'],
+  [0, 'COWD', 'VMDK'],
+  [0, '# Disk DescriptorFile', 'VMDK'],
+  [0, '\xbe\xba\xfe\xca\0\0\0\0', 'VMDK'],
+  [0, 'vhdxfile', 'VHDX'],
+  [0, 'conectix', 'VHD'],
+  [64, '\x7f\x10\xda\xbe', 'VDI'],
+  [0, 'QED\0', 'QED'],
+  [0, 'WithoutFreeSpace', 'Parallels'],
+  [0, 'WithouFreSpacExt', 'Parallels'],
+  [0, 'Bochs Virtual HD Image', 'Bochs'],
+];
+
+const archives: readonly (readonly [...Signature, tool: string])[] = [
+  [0, '\xfd7zXZ', 'xz', 'unxz'],
+  [0, '\x1f\x8b\x08', 'gzip', 'gunzip'],
+  [0, '\x28\xb5\x2f\xfd', 'zstd', 'unzstd'],
+  [0, 'BZh', 'bzip2', 'bunzip2'],
+  [0, 'PK\x03\x04', 'zip', 'unzip'],
+  [257, 'ustar', 'tar or OVA', 'tar xf'],
+];
+
+export interface FormatProblem {
+  readonly text: string;
+  readonly todo: string;
+}
+
+/** Returns null if the file is no archive. */
+export function archiveProblem(path: string, head: Uint8Array): FormatProblem | null {
+  const [, , name, tool] = archives.find(([offset, magic]) => has(head, offset, magic)) ?? [];
+  if (name === undefined) return null;
+  const todo = `Unpack it first (\`${tool} FILE\`), and name the image that is in it.`;
+  return { text: `${path} is an archive (${name}), not an image`, todo };
+}
+
+/** Returns why the file cannot be a disk at a path, or null. `format` is what the user gave. `head` is the start of the
+ * file; if it is null, because the file cannot be read here, the name decides. */
+export function formatProblem(
+  path: string,
+  format: DiskFormat | undefined,
+  head: Uint8Array | null,
+): FormatProblem | null {
+  if (format === 'raw') return null;
+  if (head === null) {
+    const named = format === undefined ? imageOfName(path) : undefined;
+    return named === undefined ? null : foreign(`${path} is named like a ${named} image`);
+  }
+  const [, , found] = images.find(([offset, magic]) => has(head, offset, magic)) ?? [];
+  if (found === undefined) return archiveProblem(path, head);
+  if (found !== 'qcow2') return foreign(`${path} is a ${found} image`);
+  if ((format ?? formatOf(path)) === 'qcow2') return null;
+  return {
+    text: `${path} contains a qcow2 image, but its name does not end in .qcow2`,
+    todo: 'Add `,format=qcow2` or `,format=raw`.',
+  };
+}
+
+/** The data file of a flat VMDK is raw, and so is a fixed VHD but for its footer. */
+function imageOfName(path: string): string | undefined {
+  if (/-flat\.vmdk$/i.test(path)) return undefined;
+  return /\.(vmdk|vhdx|vdi|qed)$/i.exec(path)?.[1]?.toUpperCase();
+}
+
+function foreign(text: string): FormatProblem {
+  return {
+    text: `${text}; a disk at a path must be raw or qcow2`,
+    todo: 'Convert it with `qemu-img convert -O qcow2 FILE NEW.qcow2`. If it really is a raw disk, add `,format=raw`.',
+  };
+}
+
+function has(head: Uint8Array, offset: number, magic: string): boolean {
+  return String.fromCharCode(...head.subarray(offset, offset + magic.length)) === magic;
+}
