@@ -13,6 +13,7 @@ import { vmCommands } from './commands/vm.ts';
 import { addCompletion } from './completion/completion-command.ts';
 import { demoCommand } from './demo/demo-command.ts';
 import { labCommands } from './lab/lab-command.ts';
+import { doctorCommand } from './setup/doctor-command.ts';
 import { sessions } from './shell/command.ts';
 import { exitStatus, printFailure, UsageError } from './shell/failure.ts';
 import { examples, helpConfiguration } from './shell/help.ts';
@@ -61,6 +62,7 @@ export function createProgram(io: Io, args: readonly string[] = []): Command {
     objectCommands(open),
     policyCommands(open),
     eventCommand(open),
+    doctorCommand(open),
     demoCommand(open),
     simCommands(open),
     labCommands(open),

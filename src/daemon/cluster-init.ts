@@ -1,5 +1,4 @@
-// Creates a host: the first of a new cluster, or one that joins with a token. Its directory is built beside its final
-// place and then renamed, so a failure or a crash leaves that place absent or empty.
+// Creates a host: the first of a new cluster, or one that joins with a token.
 //
 // The directory holds config.yaml, ca.crt, host.crt, host.key, ca.key on the first host, data/ with the member list, the
 // feature level and perhaps a copy of the CA key, and context.yaml for the CLI. Paths in the configuration are relative
@@ -7,7 +6,7 @@
 
 import { lookup } from 'node:dns/promises';
 import { once } from 'node:events';
-import { mkdir, mkdtemp, readdir, rename, rm, rmdir, stat } from 'node:fs/promises';
+import { mkdir, rm } from 'node:fs/promises';
 import { createServer, isIP } from 'node:net';
 import { basename, dirname, join, relative, resolve } from 'node:path';
 import { stringify } from 'yaml';
@@ -24,7 +23,7 @@ import {
 import type { HostKind } from '../model/host.ts';
 import { hostId } from '../model/ids.ts';
 import type { JsonValue } from '../model/json.ts';
-import { smallFile, syncFolder, writeFileDurably } from '../platform/disk/durable-file.ts';
+import { smallFile, writeFileDurably } from '../platform/disk/durable-file.ts';
 import { joinVersion, requestJoin } from '../platform/net/join-channel.ts';
 import { type Member, openMembers, readMembers } from '../platform/net/members.ts';
 import {
@@ -39,6 +38,7 @@ import {
 import { isCaKey, sharedCaKeyPath } from './ca-key.ts';
 import { type ConfigSettings, formatConfig, parseConfig, statePaths } from './config.ts';
 import { isWildcard } from './own-entry.ts';
+import { makeFolder } from './setup/host-folder.ts';
 
 /** What a new cluster and a join both need to know of the new host. */
 export interface NewHost {
@@ -210,7 +210,7 @@ async function assertOthersFindNames({ storageAddress, haAddress }: NewHost): Pr
 }
 
 /** Rejects with `bad-request` for an address that this machine cannot listen at. */
-async function assertOwn(address: string): Promise<void> {
+export async function assertOwn(address: string): Promise<void> {
   const server = createServer();
   try {
     const { host, port } = parseAddress(address) ?? {};
@@ -301,67 +301,4 @@ async function writeHost(draft: string, dir: string, files: HostFiles): Promise<
   if (files.levels.floor > 0) {
     await writeFileDurably(statePaths(data).level, formatLevelFile(files.levels));
   }
-}
-
-/** Fills a draft of the folder and moves it to its place. */
-async function makeFolder<T>(dir: string, fill: (draft: string) => Promise<T>): Promise<T> {
-  const place = resolve(dir);
-  await refuseContent(place);
-  const made = await mkdir(dirname(place), { recursive: true }).catch((error: unknown) => {
-    throw cannotCreate(place, error);
-  });
-  let draft: string | null = null;
-  try {
-    draft = await mkdtemp(join(dirname(place), `.${basename(place)}.`)); // mode 0700
-    const result = await fill(draft);
-    await syncFolder(draft);
-    await rename(draft, place); // also over an empty folder, and over nothing else
-    await syncFolder(dirname(place));
-    return result;
-  } catch (error) {
-    if (draft !== null) await rm(draft, { recursive: true, force: true });
-    if (made !== undefined) await removeEmpty(dirname(place), made);
-    const { code } = error as NodeJS.ErrnoException;
-    if (code === 'ENOTEMPTY' || code === 'EEXIST') throw notEmpty(place);
-    if (draft === null) throw cannotCreate(place, error);
-    throw asHoldfastError(error);
-  }
-}
-
-/** Removes the folders from `path` up to `last` again, unless others use them by now. */
-async function removeEmpty(path: string, last: string): Promise<void> {
-  try {
-    for (let folder = path; folder.length >= last.length; folder = dirname(folder)) {
-      await rmdir(folder);
-    }
-  } catch {
-    // Not empty: no longer ours.
-  }
-}
-
-/** Rejects if the folder has content, or is a mount point, which nothing can be moved to. */
-async function refuseContent(place: string): Promise<void> {
-  try {
-    const isMounted = (await stat(place)).dev !== (await stat(dirname(place))).dev;
-    if (isMounted) {
-      const text = `${place} is a mount point: use a directory inside it, such as ${join(place, 'host')}`;
-      throw new HoldfastError('bad-request', text);
-    }
-    if ((await readdir(place)).length > 0) throw notEmpty(place);
-  } catch (error) {
-    const { code, message } = error as NodeJS.ErrnoException;
-    if (error instanceof HoldfastError) throw error;
-    if (code !== 'ENOENT') throw new HoldfastError('disk-error', message, { cause: error });
-  }
-}
-
-function cannotCreate(place: string, cause: unknown): HoldfastError {
-  const why = cause instanceof Error ? cause.message : String(cause);
-  return new HoldfastError('bad-request', `Cannot create the directory ${place}: ${why}`, {
-    cause,
-  });
-}
-
-function notEmpty(place: string): HoldfastError {
-  return new HoldfastError('conflict', `${place} exists and is not empty`);
 }

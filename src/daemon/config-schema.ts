@@ -2,6 +2,7 @@
 
 import Type, { type Static, type TString } from 'typebox';
 import { currentKeys, field, formerName, optional } from '../api/schema/common.ts';
+import { addressSyntax, defaultPorts } from '../model/address.ts';
 import { defaultDeviceClass, deviceClasses } from '../model/device.ts';
 import {
   limits,
@@ -18,7 +19,7 @@ import { defaultOvercommitRatio } from '../storage/devices/fullness.ts';
 
 const text = (expected: string) => Type.String({ description: expected, minLength: 1 });
 const path = text('a path');
-const address = text('"ADDRESS:PORT"');
+const address = text(addressSyntax);
 const size = Type.Union([Type.String(), Type.Integer({ minimum: 0 })], { description: sizeSyntax });
 const percent = Type.Integer({
   minimum: 1,
@@ -189,11 +190,16 @@ export const configSchema = group({
     'Directory of sockets and guest logs. It should be in memory, so that a hung device cannot stall guests; for a host under `/var/lib/NAME`, `cluster init` and `host join` write `/run/NAME`. A change takes effect when the daemon starts with no guest running.',
     '`DATADIR/run`',
   ),
-  storage: group({ address: field(address, `Address on the storage network. ${addressAdvice}`) }),
+  storage: group({
+    address: field(
+      address,
+      `Address on the storage network; the default port is ${defaultPorts.storage}. ${addressAdvice}`,
+    ),
+  }),
   ha: group({
     address: field(
       address,
-      'Address on the HA network. It must differ from `storage.address`, at least in the port.',
+      `Address on the HA network; the default port is ${defaultPorts.ha}. It must differ from \`storage.address\`, at least in the port.`,
     ),
   }),
   tls,

@@ -4,7 +4,7 @@
 import { existsSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { stringify } from 'yaml';
-import { parseAddress } from '../model/address.ts';
+import { type NetworkName, readAddress } from '../model/address.ts';
 import { type DeviceClass, defaultDeviceClass } from '../model/device.ts';
 import type { HostKind } from '../model/host.ts';
 import { type HostId, hostId, type StoreId, storeId, type VmId, vmId } from '../model/ids.ts';
@@ -161,9 +161,11 @@ function interpret(settings: ConfigSettings, file: string, root: Place): HostCon
     if (!isName(found)) mismatch(path, nameSyntax, found);
     return found;
   }
-  function address(path: Path, found: string): { address: string } {
-    const parsed = parseAddress(found);
-    if (parsed === null || parsed.port === 0) mismatch(path, '"ADDRESS:PORT"', found);
+  function address(network: NetworkName): { address: string } {
+    const found = settings[network].address;
+    const reading = readAddress(found, network);
+    if ('address' in reading) return reading;
+    complain([network, 'address'], reading.problem);
     return { address: found };
   }
   /** A bare number is bytes, so one below `leastBytes` has lost its unit. 0 offers nothing. */
@@ -195,7 +197,8 @@ function interpret(settings: ConfigSettings, file: string, root: Place): HostCon
       return [key, { kernel: absolute(image.kernel), initrd, append: image.append ?? '' }];
     },
   );
-  if (settings.storage.address === settings.ha.address) {
+  const [storage, ha] = [address('storage'), address('ha')];
+  if (storage.address === ha.address) {
     complain(
       ['ha', 'address'],
       'expected another address than storage.address; the port may differ',
@@ -239,8 +242,8 @@ function interpret(settings: ConfigSettings, file: string, root: Place): HostCon
     site: settings.site === undefined ? null : name(['site'], settings.site),
     dataDir,
     runDir,
-    storage: address(['storage', 'address'], settings.storage.address),
-    ha: address(['ha', 'address'], settings.ha.address),
+    storage,
+    ha,
     tls: {
       ca: absolute(settings.tls.ca),
       certificate: absolute(settings.tls.certificate),

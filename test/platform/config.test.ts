@@ -34,6 +34,13 @@ function problemsOf(text: string): string[] {
   }
 }
 
+it('gives addresses without a port the default ones', () => {
+  expect(parseConfig(minimal.replaceAll(/:740\d/g, ''), 'host.yaml')).toMatchObject({
+    storage: { address: '127.0.0.1:7440' },
+    ha: { address: '127.0.0.1:7441' },
+  });
+});
+
 describe('a renamed timing', () => {
   it.each([
     ['generationInterval', 'agingInterval', 'agingIntervalMs'],
@@ -181,22 +188,22 @@ devices:
     [
       'a wrong type',
       replaced('address', '  address: [12]'),
-      'host.yaml:5: storage.address: expected "ADDRESS:PORT", found a list',
+      'host.yaml:5: storage.address: expected an IP address or a host name, with an optional port, found a list',
     ],
     [
-      'an address without a port',
-      replaced('address', '  address: localhost'),
-      'host.yaml:5: storage.address: expected "ADDRESS:PORT", found "localhost"',
+      'an impossible address',
+      replaced('address', '  address: 127.0.9.300:7440'),
+      'host.yaml:5: storage.address: 127.0.9.300 is not an IPv4 address',
     ],
     [
       'port 0',
       replaced('address', '  address: 127.0.0.1:0'),
-      'host.yaml:5: storage.address: expected "ADDRESS:PORT"',
+      'host.yaml:5: storage.address: the port must be from 1 to 65535',
     ],
     [
       'port 70000',
       replaced('address', '  address: 127.0.0.1:70000'),
-      'host.yaml:5: storage.address: expected "ADDRESS:PORT"',
+      'host.yaml:5: storage.address: the port must be from 1 to 65535',
     ],
     [
       'the same address twice',
@@ -300,7 +307,7 @@ devices:
 
   it('is told all its mistakes at once, in the order of their lines', () => {
     const problems = problemsOf(
-      minimal.replace('127.0.0.1:7400', 'nowhere').replace('host-1', 'Host-1'),
+      minimal.replace('127.0.0.1:7400', 'no where').replace('host-1', 'Host-1'),
     );
     expect(problems.map((problem) => problem.slice(0, 12))).toEqual([
       'host.yaml:2:',

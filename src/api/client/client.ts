@@ -46,6 +46,8 @@ export interface ClientOptions {
   readonly questionTimeoutMs?: number;
   /** How long a host may be silent while it carries out a command. */
   readonly commandTimeoutMs?: number;
+  /** The hint if no host answers. */
+  readonly noAnswerTodo?: string;
 }
 
 export interface ObjectQuery {
@@ -124,7 +126,7 @@ export function createClient(sockets: readonly string[], options: ClientOptions 
         preferred = null;
       }
     }
-    throw noHostAnswers(failures);
+    throw noHostAnswers(failures, options);
   }
 
   const ask = async <Reply>(path: string): Promise<Reply> => (await askAny(path)).reply as Reply;
@@ -136,7 +138,7 @@ export function createClient(sockets: readonly string[], options: ClientOptions 
       return (await exchange(socket, method, path, body, commandTimeoutMs)) as Reply;
     } catch (error) {
       if (!(error instanceof NoAnswer)) throw error;
-      if (!error.maybeSent) throw noHostAnswers([`${socket}: ${error.message}`]);
+      if (!error.maybeSent) throw noHostAnswers([`${socket}: ${error.message}`], options);
       throw new ApiError(
         {
           code: 'outcome-unknown',
@@ -161,7 +163,7 @@ export function createClient(sockets: readonly string[], options: ClientOptions 
         else refusal = error as Error;
       }
     }
-    throw refusal ?? noHostAnswers(failures);
+    throw refusal ?? noHostAnswers(failures, options);
   }
 
   const policyPath = (name: string): string => `/v1/policies/${encodeURIComponent(name)}`;
@@ -311,18 +313,24 @@ async function readText(response: IncomingMessage): Promise<string> {
   return text;
 }
 
-function noHostAnswers(failures: readonly string[]): ApiError {
+const denied = 'permission denied';
+
+function noHostAnswers(failures: readonly string[], { noAnswerTodo }: ClientOptions): ApiError {
+  const todo = failures.some((failure) => failure.endsWith(denied))
+    ? "Only the daemon's user may use its socket. Run the command as root, for example with sudo."
+    : noAnswerTodo;
   return new ApiError({
     code: 'unreachable',
     message: `No host answers (${failures.join('; ') || 'no socket is known'}).`,
-    todo: 'Start a host with `holdfast host run`, or name another socket with --socket or --context.',
+    todo:
+      todo ??
+      'Start a host with `holdfast host run`, or name another socket with --socket or --context.',
   });
 }
 
 function connectionErrorText(error: NodeJS.ErrnoException): string {
   if (error.code === 'ENOENT') return 'there is no such socket';
   if (error.code === 'ECONNREFUSED') return 'no daemon is listening';
-  if (error.code === 'EACCES')
-    return "permission denied; run the command as the daemon's user or as root";
+  if (error.code === 'EACCES') return denied;
   return error.message;
 }

@@ -9,6 +9,7 @@ import { type Static, Type } from 'typebox';
 import { parse } from 'yaml';
 import { closed, field, optional } from '../../api/schema/common.ts';
 import { compileCheck, problemsText } from '../../api/schema/problems.ts';
+import { localContext } from '../setup/local-host.ts';
 import { UsageError } from './failure.ts';
 
 export const ContextSchema = closed({
@@ -37,7 +38,7 @@ export interface ContextOptions {
 export async function findContext(
   options: ContextOptions,
   env: Readonly<Record<string, string | undefined>>,
-): Promise<Context> {
+): Promise<Context & { readonly todo?: string }> {
   if (options.socket !== undefined) return { sockets: [resolve(options.socket)] };
   const named = options.context ?? env['HOLDFAST_CONTEXT'];
   if (named !== undefined && named !== '') return readContext(named);
@@ -46,7 +47,7 @@ export async function findContext(
     'holdfast',
     'context',
   );
-  return existsSync(usual) ? readContext(usual) : { sockets: [defaultSocket] };
+  return existsSync(usual) ? readContext(usual) : localContext(defaultSocket);
 }
 
 /** Reads a context file; relative paths in it start at the file's folder. Throws UsageError if it cannot be used. */

@@ -12,6 +12,8 @@ export interface Io {
   /** Aborted when nobody reads standard output any more. */
   readonly closed: AbortSignal;
   readonly errIsTerminal: boolean;
+  /** Absent: it is not. */
+  readonly outIsTerminal?: boolean;
   /** Absent unless standard output is a terminal that can do it. */
   readonly clearScreen?: () => void;
   readonly env: Readonly<Record<string, string | undefined>>;
@@ -52,6 +54,7 @@ export function processIo(): Io {
     err: (text) => void stderr.write(text),
     closed: closed.signal,
     errIsTerminal: stderr.isTTY === true,
+    outIsTerminal: stdout.isTTY === true,
     env,
     style: (format, text) => (color ? styleText(format, text) : text),
   };

@@ -39,8 +39,8 @@ export function createSession(io: Io, options: GlobalOptions): Session {
       if (options.socket !== undefined && options.context !== undefined) {
         throw new UsageError('--socket and --context exclude each other.');
       }
-      const { sockets } = await findContext(options, io.env);
-      return createClient(sockets);
+      const { sockets, todo } = await findContext(options, io.env);
+      return createClient(sockets, todo === undefined ? {} : { noAnswerTodo: todo });
     },
     print(value, human) {
       io.out(json ? resultText(format, value) : human(value));

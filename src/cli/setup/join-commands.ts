@@ -1,0 +1,160 @@
+// `holdfast host token|join|install-service`: bring a further machine into the cluster.
+
+import { type Command, Option } from '@commander-js/extra-typings';
+import { joinCluster } from '../../daemon/cluster-init.ts';
+import { configFileIn, defaultHostDir, findHost } from '../../daemon/setup/default-host.ts';
+import { systemdRuns } from '../../daemon/setup/service.ts';
+import { HoldfastError, isError } from '../../model/errors.ts';
+import { readJoinToken } from '../../platform/net/pki.ts';
+import { plainName } from '../shell/arguments.ts';
+import type { OpenSession } from '../shell/command.ts';
+import { UsageError } from '../shell/failure.ts';
+import { examples, note } from '../shell/help.ts';
+import { readInput } from '../shell/input.ts';
+import { defaultHostName, freeDefaultDir, joiningAddresses } from './defaults.ts';
+import { finishNewHost, guestSettings, machineNetwork, newHostOptions } from './new-host.ts';
+import { startedText, startHost } from './start-host.ts';
+
+export function addJoining(host: Command, open: OpenSession): void {
+  addToken(host, open);
+  addJoin(host, open);
+  addInstallService(host, open);
+}
+
+function addToken(host: Command, open: OpenSession): void {
+  host
+    .command('token')
+    .description('Create a token with which one host can join within an hour')
+    .addHelpText(
+      'after',
+      note(
+        'At a terminal this prints the whole join command, and otherwise only the token. Only a host with the key of the cluster CA (ca.key) can do this; by default the first three hosts have it.',
+      ),
+    )
+    .addHelpText('after', examples('holdfast host token', 'holdfast host token > join.token'))
+    .action(async (_options, command) => {
+      const session = open(command);
+      const token = await (await session.client()).createToken();
+      session.print({ token }, () =>
+        session.io.outIsTerminal === true
+          ? `Run this as root on the new host. It is valid once, for an hour.\n\nholdfast host join --token ${token}\n`
+          : `${token}\n`,
+      );
+    });
+}
+
+function addJoin(host: Command, open: OpenSession): void {
+  host
+    .command('join')
+    .description('Join this machine to an existing cluster')
+    .option('--token <token>', 'the token itself; other users can see it in the process list')
+    .option(
+      '--token-file <file>',
+      'file with the token, or - for standard input (this or --token is required)',
+    )
+    .option('--name <name>', "name of this host (default: the machine's short name)", plainName)
+    .addOption(newHostOptions.address)
+    .addOption(newHostOptions.storageAddress)
+    .addOption(newHostOptions.haAddress)
+    .addOption(newHostOptions.site)
+    .addOption(
+      new Option('--kind <kind>', 'a witness only votes in quorums; it has no data and no VMs')
+        .choices(['full', 'witness'] as const)
+        .default('full' as const),
+    )
+    .addOption(newHostOptions.dir)
+    .addHelpText(
+      'after',
+      note(
+        'The host takes the addresses from which it reaches the cluster, and starts holdfast.service if systemd runs. If the command is interrupted, run it again. A reinstalled machine can take its old name after `holdfast host remove`, while all other hosts are online.',
+      ),
+    )
+    .addHelpText(
+      'after',
+      examples(
+        'holdfast host join --token-file join.token',
+        'holdfast host join --token-file join.token --name witness --kind witness',
+      ),
+    )
+    .action(async (options, command) => {
+      const session = open(command);
+      const { site, kind } = options;
+      const token = await readToken(options.token, options.tokenFile);
+      const issuer = readJoinToken(token).addresses;
+      const name = options.name ?? defaultHostName('--name');
+      const dir = options.dir ?? (await freeDefaultDir());
+      const addresses = await joiningAddresses(options, issuer, machineNetwork);
+      const work = joinCluster({
+        dir,
+        name,
+        kind,
+        storageAddress: addresses.storage,
+        haAddress: addresses.ha,
+        ...(site === undefined ? {} : { site }),
+        token,
+        settings: await guestSettings(session.io, options),
+      });
+      const made = await session.during('joining the cluster', work).catch((error: unknown) => {
+        throw withJoinHint(error, options.name === undefined);
+      });
+      const { cluster, hasCaKey } = made;
+      await finishNewHost(session, {
+        ...{ made, name, addresses, options, fields: { hasCaKey } },
+        headline: `Host ${name} joined cluster ${cluster}${hasCaKey ? ', and has a copy of its CA key' : ''}.`,
+        next: '',
+      });
+    });
+}
+
+function withJoinHint(error: unknown, isMachineName: boolean): unknown {
+  const hinted = ({ code, message }: HoldfastError, todo: string): HoldfastError =>
+    new HoldfastError(code, message, { cause: error, todo });
+  if (isError(error, 'name-in-use') && isMachineName) {
+    return hinted(error, "That is this machine's name. To join under another, add --name NAME.");
+  }
+  if (isError(error, 'unreachable')) {
+    return hinted(error, 'Check that the daemon runs there, and that firewalls allow this port.');
+  }
+  return error;
+}
+
+function addInstallService(host: Command, open: OpenSession): void {
+  host
+    .command('install-service')
+    .description(`Run the host in ${defaultHostDir} as a systemd service`)
+    .addHelpText(
+      'after',
+      note(
+        'This installs holdfast.service unless systemd has it, enables and starts it, and waits for the daemon. `cluster init` and `host join` do the same unless --dir is given.',
+      ),
+    )
+    .addHelpText('after', examples('holdfast host install-service'))
+    .action(async (_options, command) => {
+      const session = open(command);
+      const config = configFileIn(defaultHostDir);
+      if (process.geteuid?.() !== 0) {
+        throw new UsageError('Only root can install the service.', 'Run the command with sudo.');
+      }
+      const found = await findHost();
+      if (found.kind !== 'found' || found.configFile !== config) {
+        const todo = 'Run `holdfast cluster init` or `holdfast host join` first.';
+        throw new HoldfastError('conflict', `There is no ${config}`, { todo });
+      }
+      if (!systemdRuns()) {
+        const todo = `Have your init system run \`holdfast host run --config ${config}\`.`;
+        throw new HoldfastError('conflict', 'systemd does not run here', { todo });
+      }
+      const started = await startHost(session, config);
+      const { installedUnit } = started;
+      session.print({ config, installedUnit, started: true }, () => startedText(started));
+    });
+}
+
+async function readToken(token: string | undefined, file: string | undefined): Promise<string> {
+  if ((token === undefined) === (file === undefined)) {
+    const todo = 'Run `holdfast host token` on a host of the cluster; it prints the whole command.';
+    throw new UsageError('Either --token or --token-file is required.', todo);
+  }
+  if (token !== undefined) return token.trim();
+  return (await readInput('The token file', file as string)).trim();
+}

@@ -1,0 +1,63 @@
+// What `holdfast doctor` reports, and what its checks know of the host.
+
+import type { ClusterReply } from '../../api/schema/cluster.ts';
+import { installCommand } from '../../model/debian-packages.ts';
+import type { HostConfig } from '../config.ts';
+
+export type CheckName =
+  | 'daemon'
+  | 'kvm'
+  | 'qemu'
+  | 'bridges'
+  | 'file-system'
+  | 'fsync'
+  | 'ports'
+  | 'round-trip'
+  | 'mtu';
+
+export interface Finding {
+  readonly check: CheckName;
+  /** `failed`: the host cannot do its work. `warning`: it can, with a drawback. */
+  readonly status: 'ok' | 'warning' | 'failed' | 'skipped';
+  readonly text: string;
+  /** What to do, with the command in backticks; null if there is nothing to do. */
+  readonly fix: string | null;
+}
+
+export interface Subject {
+  /** The host's directory, which may not exist yet. */
+  readonly dir: string;
+  /** Null: the machine is no host yet, or the configuration cannot be read. */
+  readonly config: HostConfig | null;
+  /** There is a host, but `config` is null. */
+  readonly isUnknown: boolean;
+  /** The view of the host's own daemon; null if it does not answer. */
+  readonly status: ClusterReply | null;
+  /** The kernel for the test of KVM; null: the firmware. */
+  readonly kernel: string | null;
+}
+
+/** A problem always comes with its fix. */
+interface Findings {
+  readonly ok: (text: string, fix?: string | null) => Finding;
+  readonly skipped: (text: string, fix?: string) => Finding;
+  readonly warning: (text: string, fix: string) => Finding;
+  readonly failed: (text: string, fix: string) => Finding;
+}
+
+export function findingsOf(check: CheckName): Findings {
+  const as =
+    (status: Finding['status']) =>
+    (text: string, fix: string | null = null): Finding => ({ check, status, text, fix });
+  return { ok: as('ok'), skipped: as('skipped'), warning: as('warning'), failed: as('failed') };
+}
+
+export const installFix = (program: string): string => `Run \`${installCommand([program])}\`.`;
+
+export function formatMs(durationMs: number): string {
+  return `${durationMs.toFixed(durationMs < 10 ? 1 : 0)} ms`;
+}
+
+export function median(values: readonly number[]): number {
+  return [...values].sort((a, b) => a - b)[Math.floor(values.length / 2)] ?? Number.NaN;
+}

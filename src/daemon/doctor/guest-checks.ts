@@ -1,0 +1,117 @@
+// Checks what guests need of the machine: KVM, QEMU with its tools, and bridges.
+
+import { devNull } from 'node:os';
+import { createClock } from '../../platform/clock.ts';
+import { probeAccelerator } from '../../qemu/accelerator.ts';
+import { qemuFeatures } from '../../qemu/qemu-features.ts';
+import { runTool } from '../../qemu/tool.ts';
+import { isInstalled } from '../artifacts/prerequisites.ts';
+import { type IpInterface, machineLocal } from '../setup/machine-network.ts';
+import { type Finding, findingsOf, installFix, type Subject } from './finding.ts';
+
+const qemu = 'qemu-system-x86_64';
+
+const helpers = [
+  { program: 'qemu-img', purpose: 'importing and exporting images' },
+  { program: 'xorriso', purpose: 'cloud-init' },
+];
+
+/** Takes the daemon's verdict if it has one, and otherwise runs the daemon's test. */
+export async function checkKvm({ config, status, kernel }: Subject): Promise<Finding[]> {
+  const { ok, warning, failed } = findingsOf('kvm');
+  const configured = config?.hypervisor.accelerator ?? 'auto';
+  if (config !== null && configured === 'tcg') {
+    const fix = `Remove \`hypervisor.accelerator\` from ${config.file} and restart the daemon.`;
+    return [warning('KVM is turned off; guests are emulated, and many times slower', fix)];
+  }
+  const own = status?.hosts.find(({ name }) => name === status.answeredBy)?.capabilities;
+  if (configured === 'auto' && own?.accelerator === 'kvm') return [ok('The daemon uses KVM')];
+  let reason = own?.fallbackReason;
+  if (reason === undefined) {
+    const clock = createClock();
+    const result = await probeAccelerator({ qemu, kernel, clock }).finally(() => clock.stop());
+    if (result.accelerator === 'kvm') return [ok('A test guest booted with KVM')];
+    reason = result.reason;
+  }
+  return configured === 'kvm'
+    ? [failed(`The configuration requires KVM: ${reason}`, kvmFix(reason))]
+    : [warning(`Guests are emulated, and many times slower: ${reason}`, kvmFix(reason))];
+}
+
+function kvmFix(reason: string): string {
+  if (reason.startsWith('no access')) return 'Run as root, or as a member of the group `kvm`.';
+  const nested = 'If this machine is a VM, give it nested virtualisation.';
+  return reason.startsWith('there is no')
+    ? `Enable VT-x or AMD-V in the firmware, and run \`modprobe kvm_intel\` or \`modprobe kvm_amd\`. ${nested}`
+    : `Check QEMU, and \`dmesg\` for errors of KVM. ${nested}`;
+}
+
+export async function checkQemu(): Promise<Finding[]> {
+  const { warning } = findingsOf('qemu');
+  const findings = [await checkEmulator()];
+  for (const { program, purpose } of helpers) {
+    if (isInstalled(program)) continue;
+    const text = `${program} is not installed; it is needed for ${purpose}`;
+    findings.push(warning(text, installFix(program)));
+  }
+  return findings;
+}
+
+async function checkEmulator(): Promise<Finding> {
+  const { ok, failed } = findingsOf('qemu');
+  const fix = installFix(qemu);
+  if (!isInstalled(qemu)) return failed(`${qemu} is not installed`, fix);
+  try {
+    const version = /version (\S+)/.exec(await runTool(qemu, ['--version']))?.[1] ?? '';
+    const [newest] = (await qemuFeatures(qemu, 'tcg', devNull)).machineTypes;
+    if (newest === undefined) return failed(`QEMU ${version} is older than 6.1`, fix);
+    return ok(`QEMU ${version}, machine types up to ${newest}`);
+  } catch (error) {
+    return failed((error as Error).message, fix);
+  }
+}
+
+export function checkBridges({ status }: Subject, interfaces: readonly IpInterface[]): Finding[] {
+  const { warning } = findingsOf('bridges');
+  const bridges = interfaces.filter(
+    ({ ifname, linkinfo }) => linkinfo?.info_kind === 'bridge' && !machineLocal.test(ifname),
+  );
+  const findings = bridges.map((bridge) => judgeBridge(bridge, interfaces));
+  const missing = new Map<string, string[]>();
+  for (const { name, capabilities } of status?.hosts ?? []) {
+    if (name === status?.answeredBy) continue;
+    for (const bridge of capabilities?.bridges ?? []) {
+      if (machineLocal.test(bridge) || bridges.some(({ ifname }) => ifname === bridge)) continue;
+      missing.set(bridge, [...(missing.get(bridge) ?? []), name]);
+    }
+  }
+  const how = 'in /etc/network/interfaces, with the network card under `bridge_ports`';
+  for (const [bridge, hosts] of missing) {
+    const text = `${bridge} is on ${hosts.join(', ')} but not here; VMs that use it cannot fail over to this host`;
+    findings.push(warning(text, `Create ${bridge} ${how}.`));
+  }
+  if (findings.length > 0) return findings;
+  return [warning('There is no bridge; VMs can have only `--nic user`', `Create br0 ${how}.`)];
+}
+
+function judgeBridge(bridge: IpInterface, interfaces: readonly IpInterface[]): Finding {
+  const { ok, warning } = findingsOf('bridges');
+  const { ifname: name, mtu, flags, linkinfo } = bridge;
+  const uplinks = interfaces.filter(
+    (one) => one.master === name && one.linkinfo?.info_kind !== 'tun',
+  );
+  const names = uplinks.map(({ ifname }) => ifname).join(', ');
+  if (!flags.includes('UP')) return warning(`${name} is down`, `Run \`ip link set ${name} up\`.`);
+  if (uplinks.length === 0) {
+    const fix = 'Add a network card to its `bridge_ports`, or use another bridge for VMs.';
+    return warning(`${name} has no uplink; its VMs cannot reach other machines`, fix);
+  }
+  if (!uplinks.some((one) => one.flags.includes('LOWER_UP'))) {
+    return warning(`${name} has no carrier on ${names}`, 'Check the cable and the switch port.');
+  }
+  if ((linkinfo?.info_data?.stp_state ?? 0) !== 0) {
+    const fix = `Run \`ip link set ${name} type bridge stp_state 0\`, and set \`bridge_stp off\`.`;
+    return warning(`${name} runs STP, which blocks a restarted VM for up to 30 s`, fix);
+  }
+  return ok(`${name} with uplink ${names}, MTU ${mtu}`);
+}

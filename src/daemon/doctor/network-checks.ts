@@ -1,0 +1,159 @@
+// Checks this host's ports, and its paths to the other hosts. Only addresses of the member list are contacted.
+
+import { lookup } from 'node:dns/promises';
+import { once } from 'node:events';
+import { createServer } from 'node:net';
+import {
+  type Address,
+  defaultPorts,
+  formatAddress,
+  type NetworkName,
+  parseAddress,
+} from '../../model/address.ts';
+import type { Member } from '../../platform/net/members.ts';
+import {
+  chooseAddress,
+  findOwnAddress,
+  type MachineNetwork,
+  routeTo,
+} from '../setup/machine-network.ts';
+import { type Finding, findingsOf, formatMs, type Subject } from './finding.ts';
+import { type Handshake, probeTcp } from './tcp-probe.ts';
+
+const networks = ['storage', 'ha'] as const;
+const networkTitles = { storage: 'storage', ha: 'HA' } as const;
+/** Half of the time that a host allows for a TCP connect. */
+const maxRoundTripMs = 200;
+/** From here on, the network rather than an SSD decides how long a write takes. */
+const slowStorageMs = 10;
+const handshakes = 5;
+
+const addressOf = (member: Member, network: NetworkName): Address =>
+  parseAddress(network === 'ha' ? member.haAddress : member.storageAddress) as Address;
+
+export async function checkPorts(subject: Subject, machine: MachineNetwork): Promise<Finding[]> {
+  const { config } = subject;
+  const wanted =
+    config === null
+      ? chooseAddress(machine).best.flatMap(({ address: host }) =>
+          networks.map((network) => ({ host, port: defaultPorts[network] })),
+        )
+      : networks.map((network) => parseAddress(config[network].address) as Address);
+  if (wanted.length === 0) {
+    const text = 'This machine has no address that other hosts could reach';
+    return [findingsOf('ports').failed(text, 'Give a network card a static address.')];
+  }
+  return Promise.all(wanted.map((address) => checkPort(address, subject, machine)));
+}
+
+async function checkPort(
+  address: Address,
+  subject: Subject,
+  machine: MachineNetwork,
+): Promise<Finding> {
+  const { ok, warning, failed } = findingsOf('ports');
+  const text = formatAddress(address);
+  if (!(await isOwn(address.host))) {
+    const fix = 'Bring up its interface, or correct the address in the configuration.';
+    return failed(`${text} is not an address of this machine`, fix);
+  }
+  // Binding the port to test it could make a daemon fail that is just starting.
+  const isOpen = (await probeTcp(address)).outcome === 'accepted';
+  if (isOpen && subject.status === null) {
+    const fix = `Find the program with \`ss -ltnp 'sport = ${address.port}'\`. Stop it, or choose another port.`;
+    return failed(`${text} is in use, but no daemon answers`, fix);
+  }
+  if (!isOpen && subject.status !== null) {
+    const fix = 'Restart the daemon if you have changed its address; otherwise check the firewall.';
+    return failed(`The daemon cannot be reached at ${text}`, fix);
+  }
+  if (findOwnAddress(machine, address.host)?.isDynamic === true) {
+    const fix = 'Make the address static, or reserve it in the DHCP server.';
+    return warning(`${text} is a dynamic address; if it changes, the host is cut off`, fix);
+  }
+  return ok(isOpen ? `The daemon listens on ${text}` : `${text} is free`);
+}
+
+async function isOwn(host: string): Promise<boolean> {
+  const server = createServer();
+  try {
+    await once(server.listen({ host, port: 0 }), 'listening');
+    return true;
+  } catch {
+    return false;
+  } finally {
+    server.close();
+  }
+}
+
+export async function checkRoundTrips(peers: readonly Member[]): Promise<Finding[]> {
+  const paths = peers.flatMap((peer) =>
+    networks.map((network) => ({ host: peer.name, network, address: addressOf(peer, network) })),
+  );
+  // The timeouts of dead hosts pass together. The others are timed one by one, or they would wait for each other here.
+  const first = await Promise.all(paths.map(({ address }) => probeTcp(address)));
+  const findings: Finding[] = [];
+  for (const [index, { host, network, address }] of paths.entries()) {
+    const known = first[index];
+    const result = known?.outcome === 'silent' ? known : await probeTcp(address, handshakes);
+    findings.push(judgeRoundTrip(host, network, address, result));
+  }
+  return findings;
+}
+
+export function judgeRoundTrip(
+  host: string,
+  network: NetworkName,
+  address: Address,
+  result: Handshake,
+): Finding {
+  const { ok, warning, failed } = findingsOf('round-trip');
+  const path = `${host}, ${networkTitles[network]} (${formatAddress(address)})`;
+  const firewall = `that firewalls allow TCP port ${address.port}`;
+  if (result.outcome === 'silent') {
+    return failed(`${path}: ${result.why}`, `Check that ${host} is up, and ${firewall}.`);
+  }
+  const text = `${path}: ${formatMs(result.roundTripMs)}`;
+  if (result.outcome === 'refused') {
+    const fix = `Run \`holdfast doctor\` on ${host}, and check ${firewall}.`;
+    return failed(`${text}, but the connection is refused`, fix);
+  }
+  const fix = 'Look for a congested link, or use a network with a shorter path.';
+  if (result.roundTripMs >= maxRoundTripMs) {
+    return failed(`${text}; hosts need less than ${maxRoundTripMs} ms`, fix);
+  }
+  const isSlow = network === 'storage' && result.roundTripMs > slowStorageMs;
+  return isSlow ? warning(`${text}; every write of a guest waits for this`, fix) : ok(text);
+}
+
+/** Reports the verdict of the daemon's link probes. A probe that is dropped costs its session, so none is added. */
+export async function checkMtu(
+  { status }: Subject,
+  peers: readonly Member[],
+  machine: MachineNetwork,
+): Promise<Finding[]> {
+  const { ok, skipped, failed } = findingsOf('mtu');
+  const info = (host: string) => status?.hosts.find(({ name }) => name === host);
+  const check = async (peer: Member): Promise<Finding> => {
+    const target = await lookup(addressOf(peer, 'storage').host).catch(() => null);
+    const route = target === null ? null : await routeTo(machine, target.address);
+    if (target === null || route === null) return skipped(`${peer.name}: no route to it`);
+    const path = `${peer.name}: MTU ${route.mtu} on ${route.device}`;
+    const headerBytes = target.family === 6 ? 48 : 28;
+    const ping = `\`ping -M do -s ${route.mtu - headerBytes} ${target.address}\``;
+    const own = status === null ? undefined : info(status.answeredBy);
+    if (own?.blackHoles === undefined) {
+      return skipped(`${path}; no daemon probes the path`, `Test it with ${ping}.`);
+    }
+    const other = info(peer.name);
+    if (own.blackHoles.includes(peer.name) || other?.blackHoles?.includes(own.name) === true) {
+      const fix = `Give both hosts and the switches between them the same MTU, and test it with ${ping}.`;
+      return failed(`${path}, but large frames are dropped`, fix);
+    }
+    if (other === undefined || other.storage === 'unreachable') {
+      return skipped(`${path}; the daemon has no session to probe`, `Test it with ${ping}.`);
+    }
+    return ok(`${path}; the daemon's probes have found no loss of large frames`);
+  };
+  return Promise.all(peers.map(check));
+}

@@ -1,0 +1,83 @@
+// Runs the daemon of the default host as a systemd service. The Debian package ships the unit. For any other
+// installation the same unit is installed with the path of this program.
+
+import { existsSync } from 'node:fs';
+import { readFile, realpath } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { HoldfastError } from '../../model/errors.ts';
+import { writeFileDurably } from '../../platform/disk/durable-file.ts';
+import { runTool } from '../../qemu/tool.ts';
+
+const unit = 'holdfast.service';
+const installedUnit = `/etc/systemd/system/${unit}`;
+/** Relative to the installation. */
+const packagedUnit = `packaging/debian/${unit}`;
+const packagedProgram = '/usr/bin/holdfast';
+const systemdPath = ['/usr/local/sbin', '/usr/local/bin', '/usr/sbin', '/usr/bin'];
+
+export interface ServiceState {
+  readonly isInstalled: boolean;
+  readonly isEnabled: boolean;
+  /** How often systemd has restarted the daemon after an exit. */
+  readonly restarts: number;
+  /** The daemon has exited, and no other runs yet. */
+  readonly hasFailed: boolean;
+}
+
+/** The test of sd_booted(3). */
+export const systemdRuns = (): boolean => existsSync('/run/systemd/system');
+
+export async function serviceState(): Promise<ServiceState> {
+  const properties = '--property=LoadState,UnitFileState,NRestarts,ActiveState,SubState';
+  const text = await runTool('systemctl', ['show', properties, unit]);
+  const value = (key: string): string => new RegExp(`^${key}=(.*)$`, 'm').exec(text)?.[1] ?? '';
+  return {
+    isInstalled: value('LoadState') !== 'not-found',
+    isEnabled: value('UnitFileState') === 'enabled',
+    restarts: Number(value('NRestarts')),
+    hasFailed: value('ActiveState') === 'failed' || value('SubState') === 'auto-restart',
+  };
+}
+
+/** Enables and starts the service. Returns the path of the unit if it had to be installed; an existing one is kept. */
+export async function startService(): Promise<string | null> {
+  try {
+    const { isInstalled } = await serviceState();
+    if (!isInstalled) {
+      const program = await realpath(process.argv[1] ?? '');
+      const packaged = await readFile(join(program, '../..', packagedUnit), 'utf8');
+      await writeFileDurably(installedUnit, unitFor(packaged, program, process.execPath), 0o644);
+      await runTool('systemctl', ['daemon-reload']);
+    }
+    await runTool('systemctl', ['enable', unit]);
+    // Without --no-block this would wait for network-online.target, which can take minutes.
+    await runTool('systemctl', ['start', '--no-block', unit]);
+    return isInstalled ? null : installedUnit;
+  } catch (cause) {
+    throw new HoldfastError('conflict', `Cannot start ${unit}: ${(cause as Error).message}`, {
+      cause,
+      todo: 'The host is set up. Correct this, then run `holdfast host install-service`.',
+    });
+  }
+}
+
+/** Returns the packaged unit for a program at another path, which finds this Node first. */
+export function unitFor(packaged: string, program: string, node: string): string {
+  const path = [...new Set([dirname(node), ...systemdPath])].join(':');
+  const environment = `Environment=${quoted(`PATH=${path}`)}`;
+  return packaged
+    .replaceAll(packagedProgram, () => quoted(program))
+    .replace(/^\[Service\]$/m, (section) => `${section}\n${environment}`);
+}
+
+/** See "Quoting" in systemd.syntax(7); `%` begins a specifier. */
+function quoted(word: string): string {
+  return /^[\w/.:=@+-]+$/.test(word) ? word : JSON.stringify(word).replaceAll('%', '%%');
+}
+
+/** Returns the daemon's last error in the journal, or null. */
+export async function lastServiceError(): Promise<string | null> {
+  const args = ['--unit', unit, '--lines', '30', '--since=-2min', '--output', 'cat'];
+  const lines = (await runTool('journalctl', args).catch(() => '')).split('\n');
+  return lines.findLast((line) => line.startsWith('error: '))?.slice('error: '.length) ?? null;
+}
