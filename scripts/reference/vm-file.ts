@@ -33,6 +33,12 @@ antiAffinity: frontend
 affinity: {hosts: [h1, h2], required: true}
 `;
 
+const exampleVmList = `
+- &web {name: web-1, memory: 2G, disks: [20G], after: [db]}
+- {<<: *web, name: web-2}
+- {name: db, memory: 8G, disks: [20G, {size: 200G, policy: mirror-3}]}
+`;
+
 /** A key that is in none of these is listed under "Machine". */
 const sections: Readonly<Record<string, readonly string[]>> = {
   Disks: ['disks', 'policy', 'storageHosts', 'objectHosts', 'cdrom'],
@@ -72,6 +78,10 @@ export function vmFilePage(): string {
       ),
     ]),
     "A guest's heartbeat is what it writes to its virtio port `org.holdfast.heartbeat`, or an answer of its QEMU guest agent, which is polled every 5 s. A guest with neither is never considered hung.",
+    '## Several VMs',
+    'A file can hold several VMs: as documents separated by `---`, as a list, or as a list under `vms`. `-f` can also be repeated.',
+    block('yaml', exampleVmList),
+    'Before it creates the first VM, the command checks all definitions and images, that the names are free, and that the hosts and policies exist. If a VM still cannot be created, such as for lack of space, the command stops and names the VMs that it has created; they are kept. With several VMs, `--output json` prints an array.',
     '## Storage policy',
     '`policy` is the name of a policy from `holdfast policy list`, or these keys:',
     keyTable(keysOf(FilePolicySchema)),

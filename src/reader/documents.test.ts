@@ -79,10 +79,12 @@ describe('a value', () => {
 });
 
 describe('a document', () => {
-  it.each(['---\nname: a\n---\n', '---\n# c\n---\nname: a\n...\n', 'name: a\n---\n# end\n---'])(
-    'may stand between markers: %j',
-    (text) => expect(read(text)).toEqual({ name: 'a' }),
-  );
+  it.each([
+    '---\nname: a\n---\n',
+    '---\n# c\n---\nname: a\n...\n',
+    'name: a\n---\n# end\n---',
+    '```yaml\nname: a\n```\n',
+  ])('may stand between markers: %j', (text) => expect(read(text)).toEqual({ name: 'a' }));
 
   it('merges maps: its own keys win, then the earlier merge', () => {
     const items = '- &a {size: 1, kind: ssd}\n- &b {size: 2, <<: *a}\n- {<<: [*b, *a], kind: hdd}';
@@ -133,7 +135,10 @@ describe('a mistake', () => {
     ['name: [fd00::1]', 'found a list: quote the address: "[fd00::1]"'],
     ['name: a: b', 'contains a colon and a space'],
     ['name: a\n  on: yes', 'f:1: invalid YAML: the next line is indented too far'],
-    ['name: a\nitems:\n\t- {size: 1}', 'f:3: invalid YAML: indent with spaces'],
+    [
+      'name: a\nitems:\n\t- size: 1\n    kind: ssd\n  - size: 2\n    kind: hdd',
+      'f:3: invalid YAML: indent with spaces',
+    ],
     ['name: a\non:yes\nitems: []', 'f:2: invalid YAML: a space is missing after "on:"'],
     ['name: a\nitems: [{size:1}]', 'a space is missing after "size:"'],
     ['name = a', 'write "name: VALUE"'],

@@ -18,7 +18,7 @@ export const nestedTooDeeply = 'invalid YAML: nested too deeply';
 const bareIpv6 = /(?<=[:,[-] +)\[[0-9a-f.]*:[0-9a-f:.]*\]:\d+/gi;
 
 export function parseYaml(given: string): ParsedYaml {
-  const first = parse(withPlainSpaces(given));
+  const first = parse(withPlainSpaces(withoutFence(given)));
   // Continue with the addresses in quotes, so that the file's other mistakes are found in the same run.
   const broken = new Set(first.problems.map(({ line }) => line));
   if (broken.size === 0) return first;
@@ -56,6 +56,9 @@ function parse(text: string): ParsedYaml {
 
 /** A tag such as `!include` is only a warning to the parser, which then takes the text behind it as the value. */
 function errorsOf({ errors, warnings }: Document.Parsed): YAMLError[] {
+  // A tab misplaces all the lines below it.
+  const tabs = errors.filter(({ code }) => code === 'TAB_AS_INDENT');
+  if (tabs.length > 0) return tabs;
   return [...errors, ...warnings.filter(({ code }) => code === 'TAG_RESOLVE_FAILED')];
 }
 
@@ -82,6 +85,11 @@ export function missingColon(line: string): string | null {
   return separator === ':'
     ? `a space is missing after "${key}:"`
     : `write "${key}: VALUE", not "${key}=VALUE"`;
+}
+
+/** Empties the lines of a Markdown code fence that was copied with the text. */
+function withoutFence(text: string): string {
+  return text.trimStart().startsWith('```') ? text.replace(/^```\w* *$/gm, '') : text;
 }
 
 /** Spaces other than U+0020, such as the no-break spaces of text that was copied from a web page. */

@@ -527,6 +527,43 @@ priority: high
     expect(wrong.err).toMatch(/:14: objectHosts.disk1: expected a list of hosts/);
   });
 
+  describe('with several VMs', () => {
+    const vm = (name: string, more = '') =>
+      `---\n{name: ${name}, memory: 1G, disks: [1G], ${more}}\n`;
+    const createFrom = (text: string, ...more: string[]) =>
+      cli('vm', 'create', '-f', file('vms.yaml', text), ...more);
+
+    it('creates all, from several files too, and prints an array for programs', async () => {
+      const other = ['-f', file('c.yaml', vm('c')), '--output', 'json'];
+      const { out } = await createFrom(vm('a') + vm('b'), ...other);
+      expect(JSON.parse(out)).toMatchObject([{ name: 'a' }, { name: 'b' }, { name: 'c' }]);
+      const one = await createFrom(vm('d'), '--output', 'json');
+      expect(JSON.parse(one.out)).toMatchObject({ name: 'd' });
+    });
+
+    it('creates none if one is invalid, or does not fit the cluster', async () => {
+      const invalid = await createFrom(vm('a') + vm('b', 'cpus: 0') + vm('c', 'prio: 1'));
+      expect(invalid.err).toMatch(/^error: \S+:4: cpus: .*\nerror: \S+:6: prio: .*\n$/);
+      manager.add('b');
+      const unfit = await createFrom(
+        vm('a') + vm('b') + vm('c', 'policy: gold, storageHosts: [h9]'),
+      );
+      expect(unfit.err).toMatch(/VM b exists already; c: .* policy gold; c: there is no host h9/);
+      expect([invalid.status, unfit.status, manager.calls]).toEqual([2, 1, []]);
+    });
+
+    it('says which were created if a later one fails', async () => {
+      const createVm = manager.createVm.bind(manager);
+      manager.createVm = async (request) => {
+        if (request.name === 'b') throw new HoldfastError('no-capacity', 'No space');
+        return createVm(request);
+      };
+      const { status, err } = await createFrom(vm('a') + vm('b') + vm('c'));
+      expect(err).toContain('error: b: No space. Created before it: a.\n');
+      expect([status, [...manager.known.keys()]]).toEqual([1, ['a']]);
+    });
+  });
+
   it('under another name', async () => {
     await cli('vm', 'create', 'other', '-f', file('vm.yaml', whole));
     expect(manager.calls[0]?.[1]).toMatchObject({ name: 'other' });

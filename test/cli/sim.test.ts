@@ -94,7 +94,7 @@ describe('sim run', () => {
       /scenario\.yaml:3: cluster\.netwroks: unknown key, did you mean networks\?/,
     );
     expect(err).toMatch(/scenario\.yaml:5: steps\[0\]\.crash: there is no host "h7"/);
-    expect(err.match(/scenario\.yaml:/g)).toHaveLength(2);
+    expect(err.match(/^error: /gm)).toHaveLength(2);
   });
 
   it('refuses what can not be had yet', async () => {

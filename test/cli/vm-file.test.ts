@@ -5,7 +5,7 @@ import { homedir, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { readVmFiles, type VmFileOptions } from '../../src/cli/commands/vm-file.ts';
-import { FileError } from '../../src/cli/shell/input.ts';
+import { FileError } from '../../src/cli/shell/failure.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'hf-vm-file-'));
 const path = join(folder, 'vm.yaml');

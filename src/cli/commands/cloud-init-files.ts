@@ -3,8 +3,8 @@
 import { parseDocument } from 'yaml';
 import { isPublicKey, maxUserDataBytes } from '../../model/vm/cloud-init.ts';
 import { readText as readTextFile } from '../../reader/text-file.ts';
-import { UsageError } from '../shell/failure.ts';
-import { FileError, mistakesOf } from '../shell/input.ts';
+import { FileError, UsageError } from '../shell/failure.ts';
+import { mistakesOf } from '../shell/input.ts';
 import { withHome } from '../shell/settings.ts';
 
 /** UTF-16 with CRLF takes up to four times the bytes. The hosts check the exact limit. */

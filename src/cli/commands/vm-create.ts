@@ -8,6 +8,7 @@ import { limits } from '../../model/limits.ts';
 import type { IpConfig } from '../../model/vm/cloud-init.ts';
 import { type CpuModel, cpuModels } from '../../model/vm/hardware.ts';
 import { type BootDevice, type RestartPriority, restartPriorities } from '../../model/vm/vm.ts';
+import { createEach, planEach } from '../create/several-vms.ts';
 import {
   createWithImages,
   type DiskSource,
@@ -20,7 +21,6 @@ import { builtInGuest } from '../shell/built-in-guest.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { UsageError } from '../shell/failure.ts';
 import { examples } from '../shell/help.ts';
-import { readInput } from '../shell/input.ts';
 import type { Session } from '../shell/session.ts';
 import { defined, withHome } from '../shell/settings.ts';
 import { interruption } from '../shell/signals.ts';
@@ -38,7 +38,7 @@ import {
 import { assertFormats } from './existing-disks.ts';
 import { warnIfOneHost } from './failover-warning.ts';
 import { ruleOptions } from './restart-rules.ts';
-import { readVmFile } from './vm-file.ts';
+import { readVmFiles } from './vm-file.ts';
 
 const syntax = `
 Disks:
@@ -65,7 +65,8 @@ export function addCreate(vm: Command, open: OpenSession): void {
     )
     .option(
       '-f, --file <file>',
-      'read the VM from this YAML file, or - for standard input; excludes the other options but --allow-degraded',
+      'create the VMs in this YAML file, or - for standard input (repeatable); excludes the other options but --allow-degraded',
+      each(String),
     )
     .option('--memory <size>', 'memory size, such as 1GiB (required without --file)', memorySize)
     .option(
@@ -147,17 +148,34 @@ export function addCreate(vm: Command, open: OpenSession): void {
     )
     .action(async (name, { allowDegraded, ...options }, command) => {
       const session = open(command);
-      const source = { ...(await sourceOf(name, options)), ...defined({ allowDegraded }) };
-      await assertFormats(source.disks);
-      const plan = await planImport({ ...source, boot: source.boot ?? defaultBoot(source) });
+      const sources = await sourcesOf(session, name, options);
+      const plans = await planEach(
+        sources.map((source) => ({ ...source, ...defined({ allowDegraded }) })),
+        planCreation,
+      );
       const client = await session.client();
-      const info = await create(session, client, plan);
-      session.print(info, () => `Created VM ${info.name} (id ${info.id}). It is powered off.\n`);
-      await warnIfOneHost(session, client, info);
+      const created = await createEach(client, plans, async (plan) => {
+        const info = await createPlanned(session, client, plan);
+        if (!session.json)
+          session.io.out(`Created VM ${info.name} (id ${info.id}). It is powered off.\n`);
+        await warnIfOneHost(session, client, info);
+        return info;
+      });
+      session.print(created.length === 1 ? created[0] : created, () => '');
     });
 }
 
-async function create(session: Session, client: ApiClient, plan: ImportPlan): Promise<VmReply> {
+/** Examines the VM's disks and images on this machine. */
+export async function planCreation(source: VmSource): Promise<ImportPlan> {
+  await assertFormats(source.disks);
+  return planImport({ ...source, boot: source.boot ?? defaultBoot(source) });
+}
+
+export async function createPlanned(
+  session: Session,
+  client: ApiClient,
+  plan: ImportPlan,
+): Promise<VmReply> {
   const { body, images } = plan;
   if (images.size === 0) {
     const vm = await session.during(`creating ${body.name}`, client.createVm(body));
@@ -190,7 +208,7 @@ function defaultBoot({ disks, cdrom, bootOrder }: VmSource): string {
 }
 
 interface CreateOptions {
-  readonly file?: string | undefined;
+  readonly file?: readonly string[] | undefined;
   readonly memory?: number | undefined;
   readonly disk?: readonly DiskSource[] | undefined;
   readonly cpus?: number | undefined;
@@ -213,13 +231,19 @@ interface CreateOptions {
   readonly unprotected?: true | undefined;
 }
 
+async function sourcesOf(
+  session: Session,
+  name: string | undefined,
+  { file, ...others }: CreateOptions,
+): Promise<VmSource[]> {
+  if (file === undefined) return [await sourceOf(name, others)];
+  const extra = Object.keys(others)[0]?.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
+  if (extra !== undefined) throw new UsageError(`--file and --${extra} exclude each other.`);
+  const note = (text: string): void => void (session.json || session.io.err(`note: ${text}.\n`));
+  return readVmFiles(file, { name, needsImages: true, note });
+}
+
 async function sourceOf(name: string | undefined, options: CreateOptions): Promise<VmSource> {
-  const { file, ...others } = options;
-  if (file !== undefined) {
-    const extra = Object.keys(others)[0]?.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
-    if (extra !== undefined) throw new UsageError(`--file and --${extra} exclude each other.`);
-    return readVmFile(await readInput('The file', file), file, name);
-  }
   const { memory, disk, cpus, nic, cdrom, policy, boot, bootOrder, cpuModel, machineType } =
     options;
   const { after, unprotected } = options;

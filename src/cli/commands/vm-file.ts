@@ -7,6 +7,7 @@ import type { CloudInitBody } from '../../api/schema/devices.ts';
 import type { VmRequestBody } from '../../api/schema/vm-request.ts';
 import { OfflineCheck } from '../../manager/vm/offline-check.ts';
 import { limits } from '../../model/limits.ts';
+import { foldName } from '../../model/names.ts';
 import { defaultPolicy } from '../../model/policy.ts';
 import { diskFormats } from '../../model/vm/path-disk.ts';
 import { YamlFile } from '../../reader/documents.ts';
@@ -16,8 +17,8 @@ import { diskSizeAt, memorySizeAt, resolvePath, withHome } from '../../reader/sc
 import { readBySchema } from '../../reader/schema.ts';
 import { readYamlText } from '../../reader/text-file.ts';
 import type { DiskSource, VmSource } from '../images/import.ts';
-import { UsageError } from '../shell/failure.ts';
-import { FileError, mistakesOf } from '../shell/input.ts';
+import { FileError, UsageError } from '../shell/failure.ts';
+import { mistakesOf } from '../shell/input.ts';
 import { defined } from '../shell/settings.ts';
 import { readSshKeys, readUserData } from './cloud-init-files.ts';
 import { readyWhenValue, whenHungValue } from './restart-rules.ts';
@@ -52,7 +53,7 @@ export async function readVmFiles(
   const mistakes: string[] = [];
   for (const file of new Set(files)) {
     try {
-      vms.push(...(await vmsOf(await readYamlText(file, vmFileKind), file, batch)));
+      vms.push(...(await vmsOf(file, batch)));
     } catch (error) {
       mistakes.push(...mistakesOf(error));
     }
@@ -65,18 +66,8 @@ export async function readVmFiles(
   );
 }
 
-/** Returns the one VM of `text`, the content of `file`. */
-export async function readVmFile(text: string, file: string, name?: string): Promise<VmSource> {
-  const batch: Batch = { name, check: new OfflineCheck(), names: new Map() };
-  const [vm, second] = await vmsOf(text, file, batch).catch((error: unknown) => {
-    throw new FileError(mistakesOf(error), '');
-  });
-  if (vm !== undefined && second === undefined) return vm;
-  throw new UsageError(`${fileLabel(file)} has several VMs.`, 'Use `holdfast apply -f`.');
-}
-
-async function vmsOf(text: string, file: string, batch: Batch): Promise<VmSource[]> {
-  const yaml = new YamlFile(text, file);
+async function vmsOf(file: string, batch: Batch): Promise<VmSource[]> {
+  const yaml = new YamlFile(await readYamlText(file, vmFileKind), file);
   const vms: VmSource[] = [];
   for (const place of yaml.documents.flatMap(vmPlaces)) vms.push(await readVm(place, file, batch));
   yaml.assertValid();
@@ -113,8 +104,8 @@ async function readVm(place: Place, file: string, batch: Batch): Promise<VmSourc
       cloudInit: cloudInit && (await withFiles(place.child('cloudInit'), cloudInit, near)),
     }),
   };
-  const first = batch.names.get(vm.name);
-  if (first === undefined) batch.names.set(vm.name, `${fileLabel(file)}:${place.line}`);
+  const first = batch.names.get(foldName(vm.name));
+  if (first === undefined) batch.names.set(foldName(vm.name), `${fileLabel(file)}:${place.line}`);
   else if (batch.name === undefined) {
     place.child('name').report(`duplicate VM name ${vm.name}; the first is at ${first}`);
   }

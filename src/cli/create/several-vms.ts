@@ -1,20 +1,41 @@
-// Creates the VMs of `vm create -f` when there are several. What can be known beforehand is checked for all of them
+// Creates the VMs of `vm create`. If a file has several, what can be known beforehand is checked for all of them
 // before the first is created. A later failure, such as a full device, leaves the VMs that were created complete.
 
 import { type ApiClient, ApiError } from '../../api/client/client.ts';
 import type { VmReply } from '../../api/schema/vm.ts';
 import type { VmRequestBody } from '../../api/schema/vm-request.ts';
 import { type ErrorCode, HoldfastError } from '../../model/errors.ts';
+import { foldName } from '../../model/names.ts';
 import { defaultPolicyName } from '../../model/policy.ts';
-import type { ImportPlan } from '../images/import.ts';
-import { describeError, Interrupted } from '../shell/failure.ts';
+import type { ImportPlan, VmSource } from '../images/import.ts';
+import { describeError, FileError, Interrupted, UsageError } from '../shell/failure.ts';
+
+/** Of several VMs, reports the mistakes of all. */
+export async function planEach(
+  sources: readonly VmSource[],
+  plan: (source: VmSource) => Promise<ImportPlan>,
+): Promise<ImportPlan[]> {
+  const plans: ImportPlan[] = [];
+  const mistakes: string[] = [];
+  for (const source of sources) {
+    try {
+      plans.push(await plan(source));
+    } catch (error) {
+      if (sources.length === 1 || !(error instanceof UsageError)) throw error;
+      mistakes.push(`${source.name}: ${error.message} ${error.todo}`);
+    }
+  }
+  if (mistakes.length > 0) throw new FileError(mistakes, 'No VM was created.');
+  return plans;
+}
 
 /** Returns the VMs in the order of `plans`. */
-export async function createSeveral(
+export async function createEach(
   client: ApiClient,
   plans: readonly ImportPlan[],
   create: (plan: ImportPlan) => Promise<VmReply>,
 ): Promise<VmReply[]> {
+  if (plans.length === 1) return Promise.all(plans.map(create));
   await assertPossible(
     client,
     plans.map(({ body }) => body),
@@ -33,14 +54,14 @@ export async function createSeveral(
 async function assertPossible(client: ApiClient, bodies: readonly VmRequestBody[]): Promise<void> {
   const namesOf = (all: readonly { name: string }[]) => new Set(all.map(({ name }) => name));
   const [vms, hosts, policies] = await Promise.all([
-    client.vms().then(namesOf),
+    client.vms().then((all) => new Set(all.map(({ name }) => foldName(name)))),
     client.hosts().then(namesOf),
     client.policies().then(namesOf),
   ]);
   policies.add(defaultPolicyName);
   const refusals: [ErrorCode, string][] = [];
   for (const { name, policy, disks, affinity, objectHosts = {}, hosts: pinned = [] } of bodies) {
-    if (vms.has(name)) refusals.push(['name-in-use', `VM ${name} exists already`]);
+    if (vms.has(foldName(name))) refusals.push(['name-in-use', `VM ${name} exists already`]);
     for (const one of new Set([policy, ...disks.map((disk) => disk.policy)])) {
       if (typeof one !== 'string' || policies.has(one)) continue;
       refusals.push(['bad-request', `${name}: there is no storage policy ${one}`]);

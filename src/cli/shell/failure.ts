@@ -4,6 +4,7 @@
 import { ApiError } from '../../api/client/client.ts';
 import type { ErrorReply } from '../../api/schema/common.ts';
 import { HoldfastError } from '../../model/errors.ts';
+import { InvalidFile } from '../../reader/problems.ts';
 import { type OutputFormat, recordText } from './formats.ts';
 import type { Io } from './io.ts';
 
@@ -22,6 +23,15 @@ export class UsageError extends Error {
     super(message);
     this.name = 'UsageError';
     this.todo = todo;
+  }
+}
+
+/** Files are invalid. Each line of the message is one mistake. */
+export class FileError extends UsageError {
+  readonly lines: readonly string[];
+  constructor(lines: readonly string[], todo: string) {
+    super(lines.join('\n'), todo);
+    this.lines = lines;
   }
 }
 
@@ -58,7 +68,9 @@ export function describeError(error: unknown): ErrorReply {
 export function printFailure(io: Io, error: unknown, format: OutputFormat): number {
   if (error instanceof AlreadyReported) return exitStatus.failed;
   const reply = describeError(error);
-  io.err(format === 'table' ? errorText(reply) : recordText(format, { error: reply }));
+  const lines =
+    error instanceof FileError || error instanceof InvalidFile ? error.lines : undefined;
+  io.err(format === 'table' ? errorText(reply, lines) : recordText(format, { error: reply }));
   return error instanceof UsageError ? exitStatus.wrongUsage : exitStatus.failed;
 }
 
@@ -69,8 +81,9 @@ export function printVmFailure(io: Io, vm: string, error: unknown, format: Outpu
   else io.err(errorText({ ...reply, message: `${vm}: ${reply.message}` }));
 }
 
-function errorText({ message, todo }: ErrorReply): string {
-  return `error: ${oneLine(message)}\n${todo === '' ? '' : `${oneLine(todo)}\n`}`;
+function errorText({ message, todo }: ErrorReply, lines: readonly string[] = [message]): string {
+  const errors = lines.map((line) => `error: ${oneLine(line)}\n`).join('');
+  return `${errors}${todo === '' ? '' : `${oneLine(todo)}\n`}`;
 }
 
 /** Messages quote names and file content, which must not control the terminal. */

@@ -3,16 +3,7 @@
 import { isError } from '../../model/errors.ts';
 import { InvalidFile } from '../../reader/problems.ts';
 import { readText } from '../../reader/text-file.ts';
-import { UsageError } from './failure.ts';
-
-/** Files are invalid. Each line of the message is one mistake. */
-export class FileError extends UsageError {
-  readonly lines: readonly string[];
-  constructor(lines: readonly string[], todo: string) {
-    super(lines.join('\n'), todo);
-    this.lines = lines;
-  }
-}
+import { FileError } from './failure.ts';
 
 /** Returns what the reader says about a file, one mistake per line. Throws any other error again. */
 export function mistakesOf(error: unknown): readonly string[] {

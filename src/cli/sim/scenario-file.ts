@@ -4,8 +4,8 @@ import { readYamlText } from '../../reader/text-file.ts';
 import { readScenario } from '../../scenario/read.ts';
 import type { Scenario } from '../../scenario/scenario.ts';
 import { unimplementedFeatures } from '../../simulator/run/set-up.ts';
-import { UsageError } from '../shell/failure.ts';
-import { FileError, mistakesOf } from '../shell/input.ts';
+import { FileError, UsageError } from '../shell/failure.ts';
+import { mistakesOf } from '../shell/input.ts';
 import type { Io } from '../shell/io.ts';
 
 const scenarioKind = { what: 'a scenario', maxBytes: 8 * 2 ** 20 };
