@@ -96,11 +96,13 @@ export function createJoinTokens(
   }
 
   /** Rejects if an issuer in another partition might admit a host of the same name: both hosts would hold the same
-   * locks. */
+   * locks. A majority is enough only once the other issuers know of this one: until then they admit without it. */
   async function assertNoRivalIssuer(patienceMs: number, there = reached()): Promise<void> {
     const known = members.list();
     const silent = known.filter(({ name }) => name !== config.name && !there.includes(name));
-    if (2 * silent.length < known.length || !silent.some(({ issuer }) => issuer)) return;
+    const isConfirmed = members.get(config.name)?.caKeyUnconfirmed !== true;
+    if ((isConfirmed && 2 * silent.length < known.length) || !silent.some(({ issuer }) => issuer))
+      return;
     if (patienceMs > 0) return pause(100).then(() => assertNoRivalIssuer(patienceMs - 100));
     const names = silent.map(({ name }) => name).join(', ');
     const text = `${config.name} cannot reach ${names}, where a host of the same name could join meanwhile. Join when they are back, or remove those that are permanently lost`;
@@ -225,6 +227,7 @@ function readRequest(request: JsonValue) {
     // The issuer decides these.
     installation: _installation,
     caKeySent: _caKeySent,
+    caKeyUnconfirmed: _caKeyUnconfirmed,
     ...described
   } = (request ?? {}) as { [key: string]: JsonValue };
   if (typeof csr !== 'string')

@@ -6,7 +6,7 @@ import { HoldfastError } from '../model/errors.ts';
 import { type Member, type Members, readMembers } from '../platform/net/members.ts';
 import { readCaKey, saveCaKey } from './ca-key.ts';
 import type { HostConfig } from './config.ts';
-import { correctOwnEntry } from './own-entry.ts';
+import { confirmCaKey, correctOwnEntry } from './own-entry.ts';
 
 /** Corrects this host's entry at once, so call it only when the host listens on its addresses. */
 export async function openMemberPorts(
@@ -31,8 +31,10 @@ export async function openMemberPorts(
       isLastIssuer: (host) => holders().length === 1 && holders().includes(host),
       remove: (host) => members.remove(host),
       merge(entries, sender) {
-        const hasChanged = members.mergeInBackground(readMembers(entries), sender);
-        return correct() || hasChanged;
+        const list = readMembers(entries);
+        const hasChanged = members.mergeInBackground(list, sender);
+        const wasCorrected = correct();
+        return confirmCaKey(config.name, members, sender, list) || wasCorrected || hasChanged;
       },
     },
     caKey: {

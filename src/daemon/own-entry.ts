@@ -3,7 +3,8 @@
 // restored from an old image, the others may hold a newer entry than its own; that one is corrected too.
 
 import { formatAddress, parseAddress } from '../model/address.ts';
-import { changed, type Member, type Members } from '../platform/net/members.ts';
+import type { HostId } from '../model/ids.ts';
+import { changed, installationOf, type Member, type Members } from '../platform/net/members.ts';
 import type { HostConfig } from './config.ts';
 
 /** Corrects this host's own entry in the list of members. Returns whether that was necessary. */
@@ -17,6 +18,26 @@ export function correctOwnEntry(
     own !== undefined &&
     members.mergeInBackground([changed(own, configured(config, own, hasCaKey))], own.name)
   );
+}
+
+/** Clears `caKeyUnconfirmed` in this host's entry if the list of `sender`, itself a confirmed holder of the CA key,
+ * names this host as a holder, or if no other holder is left. Returns whether it did. */
+export function confirmCaKey(
+  self: HostId,
+  members: Members,
+  sender: HostId,
+  senderList: readonly Member[],
+): boolean {
+  const own = members.get(self);
+  if (own?.caKeyUnconfirmed !== true) return false;
+  const entry = (host: HostId) => senderList.find(({ name }) => name === host);
+  const isHolder = entry(sender)?.issuer === true && entry(sender)?.caKeyUnconfirmed !== true;
+  const isKnown =
+    entry(self)?.issuer === true && installationOf(entry(self)) === installationOf(own);
+  const isAlone = members.list().every(({ name, issuer }) => name === self || !issuer);
+  if (!(isHolder && isKnown) && !isAlone) return false;
+  const { caKeyUnconfirmed: _, ...confirmed } = own;
+  return members.mergeInBackground([changed(own, confirmed)], self);
 }
 
 /** Returns the host's own entry as the configuration wants it. */
@@ -33,6 +54,7 @@ function configured(config: HostConfig, own: Member, hasCaKey: boolean): Member 
     storageAddress: advertisedAddress(config.storage.address, own.storageAddress),
     haAddress: advertisedAddress(config.ha.address, own.haAddress),
     issuer: hasCaKey,
+    ...(hasCaKey && !own.issuer ? { caKeyUnconfirmed: true } : {}),
     ...(config.site === null ? {} : { site: config.site }),
   };
 }

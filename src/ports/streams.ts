@@ -9,6 +9,8 @@ export interface Stream {
   /** `pause` stops delivering what the peer sends, which then waits at the peer; `resume` starts again. */
   pause(): void;
   resume(): void;
+  /** Whether the peer has closed its end. `closed` follows only after all that it had sent has been delivered. */
+  isPeerGone?(): boolean;
   /** Ends the stream after what was written has gone out. */
   end(): void;
   /** Breaks the stream at once. */

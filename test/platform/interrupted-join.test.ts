@@ -9,7 +9,7 @@ import { afterEach, expect, it } from 'vitest';
 import { initCluster, joinCluster } from '../../src/daemon/cluster-init.ts';
 import { readConfig, statePaths } from '../../src/daemon/config.ts';
 import { createJoinTokens, type IssuerHost } from '../../src/daemon/join-tokens.ts';
-import { correctOwnEntry } from '../../src/daemon/own-entry.ts';
+import { confirmCaKey, correctOwnEntry } from '../../src/daemon/own-entry.ts';
 import { newClusterLevels } from '../../src/model/feature-level.ts';
 import { hostId } from '../../src/model/ids.ts';
 import { type Members, openMembers } from '../../src/platform/net/members.ts';
@@ -181,6 +181,31 @@ it('a name is not given by an issuer that is cut off while it claims the name', 
   await expect(joinCluster(one)).rejects.toMatchObject({ code: 'conflict' });
   expect(issuer.members.get(hostId('host-2'))).toBeUndefined();
   answering = [hostId('host-4')];
+  await joinCluster(one);
+});
+
+it('a new issuer does not admit by majority before an earlier one knows of it', async () => {
+  const folder = await temporaryFolder();
+  const files = await twoIssuers(folder);
+  const [first, second, third] = all;
+  const issuer = await run(files.second);
+  const earlier = await run(files.first);
+  const { token } = await issuer.tokens.create();
+  const one = { ...parked, name: 'host-2', dir: join(folder, 'one'), token };
+  await issuer.members.merge(earlier.members.all(), first);
+  reached = [second, third];
+  // host-4 has first started in the same partition, so its word does not count.
+  const cutOff = issuer.members
+    .all()
+    .map((member) =>
+      member.name === third ? { ...member, issuer: true, caKeyUnconfirmed: true } : member,
+    );
+  expect(confirmCaKey(second, issuer.members, third, cutOff)).toBe(false);
+  expect(confirmCaKey(second, issuer.members, first, earlier.members.all())).toBe(false);
+  await expect(joinCluster(one)).rejects.toMatchObject({ code: 'conflict' });
+
+  await earlier.members.merge(issuer.members.all(), second);
+  expect(confirmCaKey(second, issuer.members, first, earlier.members.all())).toBe(true);
   await joinCluster(one);
 });
 

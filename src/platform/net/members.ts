@@ -24,6 +24,8 @@ export type Member = {
   readonly issuer: boolean;
   /** The host was sent the key when it joined, and has not yet announced that it has it. */
   readonly caKeySent?: true;
+  /** The host has got the key, and has not yet seen that the other holders know. */
+  readonly caKeyUnconfirmed?: true;
   /** Counts the hosts that have had this name; absent: 1. The host's certificate has the same number. */
   readonly installation?: number;
   /** The failure domain, such as a building or a server room. */

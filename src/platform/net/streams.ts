@@ -1,7 +1,7 @@
 // The `Streams` port on Unix sockets. A socket file is accessible only to its owner, even between its creation and the
 // chmod. Writes made in one turn of the event loop go out in one system call.
 
-import { chmodSync, lstatSync, unlinkSync } from 'node:fs';
+import { chmodSync, lstatSync, unlinkSync, writeSync } from 'node:fs';
 import { createConnection, createServer, type Server, type Socket } from 'node:net';
 import { HoldfastError } from '../../model/errors.ts';
 import type { Stream, Streams } from '../../ports/streams.ts';
@@ -89,6 +89,22 @@ function answers(path: string): Promise<boolean> {
   });
 }
 
+const nothing = new Uint8Array(0);
+
+/** On a Unix socket whose peer has closed, even an empty write fails. Node has no public way to the descriptor. */
+function isPeerGone(socket: Socket): boolean {
+  const fd = (socket as { _handle?: { fd: number } | null })._handle?.fd;
+  if (fd === undefined) return true;
+  // Once this side has ended, the write fails in any case.
+  if (socket.writableEnded) return false;
+  try {
+    writeSync(fd, nothing);
+    return false;
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === 'EPIPE';
+  }
+}
+
 function makeStream(socket: Socket): Stream {
   let corked = false;
   const uncork = () => {
@@ -112,6 +128,7 @@ function makeStream(socket: Socket): Stream {
     },
     pause: () => void socket.pause(),
     resume: () => void socket.resume(),
+    isPeerGone: () => isPeerGone(socket),
     end: () => void socket.end(),
     destroy: () => void socket.destroy(),
     handle(events) {

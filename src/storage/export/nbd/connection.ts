@@ -39,6 +39,8 @@ export interface ConnectionOptions {
   readonly disk: NbdExport;
   readonly log: Log;
   readonly onClosed: () => void;
+  /** Called before a change that has just been received begins. */
+  readonly beforeChange: () => void;
   /** Totals of all clients of the disk. */
   readonly shared: { inFlightBytes: number; requests: number };
   /** Called when the client takes its answers more slowly than they come. */
@@ -51,12 +53,17 @@ export class Connection {
   readonly #log: Log;
   readonly #onClosed: () => void;
   readonly #onUnsent: () => void;
+  readonly #beforeChange: () => void;
   readonly #shared: { inFlightBytes: number; requests: number };
   readonly #protocol: NbdProtocol;
   readonly #replies = new Replies();
   /** Changes that wait for those of earlier clients, which may have disconnected: what the device still does for them
    * must not undo these changes. Null once there is no need to wait. */
   #early: NbdRequest[] | null = [];
+  /** Number of waits for the device that have not ended. */
+  #barriers = 0;
+  /** Whether input has arrived since `beforeChange` was last called. */
+  #hasNewInput = false;
   #inFlightRequests = 0;
   #inFlightBytes = 0;
   /** Bytes written since the stream said that its peer is slow, taken by now or not; 0 while it does not say so. */
@@ -77,6 +84,7 @@ export class Connection {
     this.#log = options.log;
     this.#onClosed = options.onClosed;
     this.#onUnsent = options.onUnsent;
+    this.#beforeChange = options.beforeChange;
     this.#shared = options.shared;
     this.#protocol = new NbdProtocol(options.disk);
   }
@@ -104,15 +112,29 @@ export class Connection {
       },
       closed: () => this.#close(),
     });
+    this.awaitEarlierChanges();
+    this.#pump();
+  }
+
+  /** Holds this client's further changes back until nothing that the device has begun can land after them. */
+  awaitEarlierChanges(): void {
+    this.#early ??= [];
+    this.#barriers += 1;
     this.#device.settled(() => {
+      this.#barriers -= 1;
+      if (this.#barriers > 0) return;
       const early = this.#early ?? [];
       this.#early = null;
       for (const request of early) {
         if (this.#closed) this.#finish(request, null, null);
-        else this.#perform(request);
+        else this.#change(request);
       }
     });
-    this.#pump();
+  }
+
+  /** Disconnects if the client has exited, so that the requests that it has left in its socket never begin. */
+  destroyIfGone(): void {
+    if (this.#stream.isPeerGone?.() === true) this.destroy();
   }
 
   /** Called when another client connects: reads on, even if the stream was paused. If this client is gone, the stream
@@ -133,6 +155,7 @@ export class Connection {
   #received(bytes: Uint8Array): void {
     if (this.#closed || this.#ending) return;
     this.#protocol.push(bytes);
+    this.#hasNewInput = true;
     this.#pump();
     if (this.#protocol.backlogBytes > connectionBounds.maxBacklogBytes) {
       this.drop('more requests than can be held');
@@ -202,8 +225,15 @@ export class Connection {
     this.#inFlightRequests += 1;
     this.#shared.requests += 1;
     this.#hold(heldBytes(request));
-    if (this.#early !== null && changing.has(request.command)) this.#early.push(request);
-    else this.#perform(request);
+    if (!changing.has(request.command)) return this.#perform(request);
+    if (this.#hasNewInput) this.#beforeChange();
+    this.#hasNewInput = false;
+    this.#change(request);
+  }
+
+  #change(request: NbdRequest): void {
+    if (this.#early === null) this.#perform(request);
+    else this.#early.push(request);
   }
 
   #perform(request: NbdRequest): void {

@@ -92,8 +92,15 @@ export async function serveNbd(options: NbdServerOptions): Promise<NbdServer> {
       log,
       shared,
       onUnsent: lookAtUnsent,
+      beforeChange: () => {
+        if (connections.size === 1) return;
+        for (const one of connections) if (one !== connection) one.destroyIfGone();
+      },
       onClosed: () => {
         connections.delete(connection);
+        if (closing === null && connection.inFlight > 0) {
+          for (const one of connections) one.awaitEarlierChanges();
+        }
         if (connections.size < maxConnections / 2) full = false;
       },
     });
