@@ -33,13 +33,15 @@ export const slowVirtualTests = [
 ];
 
 /** Unit tests that also run on the machine's own Node if that is older than 24, because they depend on its version: on
- * how V8 settles promises (docs/internals/decisions/0007), or on its file, socket and TLS calls. The end-to-end tests
- * always run on the machine's Node. */
+ * how V8 settles promises (docs/internals/decisions/0007), or on its file, socket and TLS calls. */
 export const olderNodeSample = [
   'test/platform/disk.test.ts',
   'test/platform/streams.test.ts',
   'test/platform/tls-transport.test.ts',
 ];
+
+/** End-to-end tests that run on the older Node instead of Node 24. */
+export const olderNodeEndToEnd = ['test/e2e/cluster.test.ts'];
 
 /** The scenarios that run on the older Node too, as a pattern of test names: failovers and partitions. */
 export const olderNodeScenarios = '^3-failover-a|^4-1-|the same seed';

@@ -12,7 +12,13 @@
 // boot and for timeouts. The lane `compute` runs at the lowest priority and takes the CPU time that they leave.
 
 import { spawn } from 'node:child_process';
-import { olderNodeSample, olderNodeScenarios, slowVirtualTests } from './test-groups.mjs';
+import { resolve as absolute, delimiter, dirname } from 'node:path';
+import {
+  olderNodeEndToEnd,
+  olderNodeSample,
+  olderNodeScenarios,
+  slowVirtualTests,
+} from './test-groups.mjs';
 
 const MINUTE_MS = 60_000;
 const node = process.execPath;
@@ -26,6 +32,7 @@ const exploreTest = 'test/e2e/explore.test.ts';
  * @property {'set-up' | 'check' | 'tests'} kind  `tests` end with a count of their own.
  * @property {string[]} command
  * @property {string[]} needs  Names of the set-up steps that must have succeeded.
+ * @property {string} [runtime]  The Node that `node` names for the programs that the step starts.
  * @property {boolean} [isLive]  Output is shown as it comes, not when the step ends.
  * @property {boolean} [isLowPriority]
  * @property {boolean} [isSample]  The tests that it skips run in another step, and are not counted as skipped.
@@ -48,12 +55,13 @@ function tests(name, runtime, project, options, needs = []) {
   return {
     name,
     kind: 'tests',
+    runtime,
     command: [node, 'scripts/sandbox.mjs', ...vitest, ...options],
     needs: ['npm packages', ...(runtime === node24 ? ['Node 24'] : []), ...needs],
   };
 }
 
-const tool = (name, program, ...args) => check(name, node, `node_modules/${program}`, ...args);
+const tool = (name, program, ...args) => check(name, node24, `node_modules/${program}`, ...args);
 const excluding = (patterns) => patterns.map((pattern) => `--exclude=${pattern}`);
 const live = (step) => ({ ...step, isLive: true });
 const lowPriority = (step) => ({ ...step, isLowPriority: true });
@@ -76,8 +84,8 @@ const virtualTests = (...options) =>
   tests('unit tests on virtual time', node24, 'virtual', ['--maxWorkers=100%', ...options]);
 
 function wholeSuite() {
-  const e2e = excluding([exploreTest, 'test/e2e/debian*']);
-  const daemons = [live(tests('end-to-end tests', node, 'e2e', e2e, built))];
+  const elsewhere = [exploreTest, 'test/e2e/debian*', ...(hasOlderNode ? olderNodeEndToEnd : [])];
+  const daemons = [live(tests('end-to-end tests', node24, 'e2e', excluding(elsewhere), built))];
   const machine = [tests('unit tests on the machine', node24, 'machine', [], built)];
   const compute = [
     ...staticChecks,
@@ -88,7 +96,10 @@ function wholeSuite() {
     const scenarios = ['test/simulator/scenarios.test.ts', `--testTimeout=${10 * MINUTE_MS}`];
     const onOlderNode = (what, ...rest) =>
       tests(`${what} on Node ${process.version}`, node, ...rest);
-    machine.push(onOlderNode('files and sockets', 'machine', olderNodeSample, ['build']));
+    machine.push(
+      onOlderNode('files and sockets', 'unit', olderNodeSample, ['build']),
+      onOlderNode('a real cluster', 'e2e', olderNodeEndToEnd, built),
+    );
     const sample = onOlderNode('scenarios', 'unit', [...scenarios, '-t', olderNodeScenarios]);
     compute.splice(staticChecks.length, 0, { ...sample, isSample: true });
   }
@@ -129,12 +140,18 @@ process.stdout.on('error', () => undefined);
  * @param {Step} step
  * @returns {Promise<{ ok: boolean, output: string }>}
  */
-function run({ kind, command, isLive, isLowPriority }) {
+function run({ kind, command, runtime, isLive, isLowPriority }) {
   const [program, ...args] = isLowPriority ? ['nice', '-n', '19', ...command] : command;
   // The sandbox ends the processes of tests. They stay in this session, because Linux's autogroup scheduling applies
   // `nice` only within one. Any other step gets a process group, so that one signal reaches all of it.
   const detached = kind !== 'tests';
-  const env = { ...process.env, ...(process.stdout.isTTY ? {} : { NO_COLOR: '1' }) };
+  const env = {
+    ...process.env,
+    ...(process.stdout.isTTY ? {} : { NO_COLOR: '1' }),
+    PATH: [...(runtime ? [dirname(absolute(runtime))] : []), process.env.PATH].join(delimiter),
+    // The tests start hundreds of processes that load the same code.
+    NODE_COMPILE_CACHE: absolute('build/compile-cache'),
+  };
   const child = spawn(program, args, { detached, env, stdio: ['ignore', 'pipe', 'pipe'] });
   const stop = () => {
     const { pid } = child;

@@ -228,12 +228,12 @@ describe('the deadline', () => {
 
   test('a resumed guest is stopped again at its new deadline', async () => {
     const started = await start(ticking, 200);
+    await until(() => stateOf(started.guest) === 'T');
     const client = new RawClient(started.socket);
     for (let round = 0; round < 3; round += 1) {
+      expect(await client.ask(`resume ${bootMs() + 300}`)).toMatch(/^ok state=running/);
       expect(await client.next()).toBe('paused deadline');
-      expect(await client.ask(`resume ${bootMs() + 100}`)).toMatch(/^ok state=running/);
     }
-    expect(await client.next()).toBe('paused deadline');
   });
 
   test('is kept without any client', async () => {

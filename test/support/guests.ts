@@ -8,13 +8,12 @@ import { epoch, vmId } from '../../src/model/ids.ts';
 import { createClock } from '../../src/platform/clock.ts';
 import type { Guest, GuestEvent, GuestLaunch } from '../../src/ports/guests.ts';
 import type { Log } from '../../src/ports/log.ts';
+import { testKernelLine } from '../../src/qemu/guest/test-kernel-line.ts';
 import { processesWith, run, until } from '../qemu/support.ts';
 
 const image = (name: string): string =>
   new URL(`../../build/guest/${name}`, import.meta.url).pathname;
-const append =
-  'console=ttyS0 quiet panic=-1 nokaslr no_timer_check mitigations=off nopti random.trust_cpu=on audit=0 ' +
-  'cryptomgr.notests holdfast.interval_ms=200';
+const append = `${testKernelLine} holdfast.interval_ms=200`;
 export const kernel = image('vmlinuz');
 export const bootImages = {
   counter: { kernel, initrd: image('initrd'), append },

@@ -5,19 +5,16 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { OptionalSettings } from '../../daemon/cluster-init.ts';
+import { testKernelLine } from '../../qemu/guest/test-kernel-line.ts';
 
 export const builtInGuest = 'counter';
 
 const folder = fileURLToPath(new URL('../../../build/guest/', import.meta.url));
-
-const kernelLine =
-  'console=ttyS0 quiet panic=-1 nokaslr no_timer_check mitigations=off nopti ' +
-  'random.trust_cpu=on audit=0';
 
 /** The configuration that registers the guest on a new host; empty if the guest has not been built. */
 export function builtInGuestSettings(): OptionalSettings {
   const kernel = join(folder, 'vmlinuz');
   const initrd = join(folder, 'initrd');
   if (!existsSync(kernel) || !existsSync(initrd)) return {};
-  return { hypervisor: { images: { [builtInGuest]: { kernel, initrd, append: kernelLine } } } };
+  return { hypervisor: { images: { [builtInGuest]: { kernel, initrd, append: testKernelLine } } } };
 }

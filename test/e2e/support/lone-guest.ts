@@ -8,10 +8,7 @@ import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
-
-const kernelLine =
-  'console=ttyS0 quiet panic=-1 nokaslr no_timer_check mitigations=off nopti random.trust_cpu=on audit=0 ' +
-  'cryptomgr.notests';
+import { testKernelLine } from '../../../src/qemu/guest/test-kernel-line.ts';
 
 export interface LoneGuestOptions {
   /** Where the sockets are made. */
@@ -79,7 +76,7 @@ export class LoneGuest {
       spawn(
         'qemu-system-x86_64',
         [
-          ...['-M', 'q35', '-accel', 'tcg,tb-size=16', '-m', '96', '-nodefaults'],
+          ...['-M', 'q35', '-accel', 'tcg,tb-size=32', '-m', '96', '-nodefaults'],
           ...['-display', 'none', '-serial', 'stdio', '-no-reboot'],
           ...['-chardev', `socket,id=qmp,${socket('qmp')}`, '-mon', 'qmp,mode=control'],
           ...['-device', 'virtio-serial-pci'],
@@ -89,7 +86,7 @@ export class LoneGuest {
           ...options.disk,
           ...['-device', 'virtio-blk-pci,drive=disk,werror=report,rerror=report'],
           ...['-kernel', 'build/guest/vmlinuz', '-initrd', 'build/guest/initrd'],
-          ...['-append', `${kernelLine} ${options.kernelArguments ?? ''}`],
+          ...['-append', `${testKernelLine} ${options.kernelArguments ?? ''}`],
           ...(options.machine ?? []),
         ],
         { stdio: ['ignore', 'pipe', 'inherit'] },
