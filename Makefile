@@ -33,7 +33,7 @@ lint: ## the static checks: format, lint, types, import rules, unused code
 	@$(NODE) scripts/test.mjs lint
 
 test-unit: packages-test node24 build guest ## unit tests; ARGS=src/storage
-	@$(SANDBOX) $(NODE24) $(VITEST) --project virtual --project machine $(ARGS)
+	@$(SANDBOX) $(NODE24) $(VITEST) --project virtual --project 'machine*' $(ARGS)
 
 test-e2e: packages-test build guest ## end-to-end tests, without Debian guests; ARGS=demo
 	@$(SANDBOX) $(NODE) $(VITEST) --project e2e --exclude='test/e2e/debian*' $(ARGS)

@@ -1,11 +1,13 @@
 // The groups of tests. Use the make targets (`make help`): they pick the Node version and clean up afterwards.
 //
 // virtual  Unit tests on virtual time. Needs Node 24.
-// machine  Unit tests that use real sockets, files and processes.
+// machine  Unit tests that use real sockets, files and processes. Needs Node 24.
+//          Those that mock a module or change the process get a worker each, in the group machine-mocks.
 // unit     Both of these on any supported Node, for editors and spot checks. Virtual time is much slower this way.
 // e2e      Real daemons, guests and clients, against the output of `make build guest`.
 // crash    The long kill -9 loop of `make crash-test`.
 
+import { readdirSync, readFileSync } from 'node:fs';
 import { defineConfig } from 'vitest/config';
 import { ClosingLine } from './scripts/closing-line.ts';
 import { LongestFirst } from './scripts/longest-first.ts';
@@ -13,6 +15,16 @@ import { machineTests } from './scripts/test-groups.mjs';
 
 const MINUTE_MS = 60_000;
 const unitTests = ['{src,test}/**/*.test.ts', '!test/e2e/**'];
+const setupFiles = ['test/support/setup.ts'];
+const machineFiles = machineTests.flatMap((folder) =>
+  readdirSync(folder, { recursive: true, encoding: 'utf8' })
+    .filter((name) => name.endsWith('.test.ts'))
+    .map((name) => folder + name),
+);
+const needsIsolation = (file: string): boolean =>
+  /vi\.(mock|doMock|spyOn|stub\w+|useFakeTimers)\(|syncBuiltinESMExports|process\.(chdir|env\S* =)/.test(
+    readFileSync(file, 'utf8'),
+  );
 
 export default defineConfig({
   test: {
@@ -40,11 +52,22 @@ export default defineConfig({
       {
         test: {
           name: 'machine',
-          include: machineTests.map((folder) => `${folder}**/*.test.ts`),
+          include: machineFiles.filter((file) => !needsIsolation(file)),
+          experimental: { viteModuleRunner: false, nodeLoader: false },
+          isolate: false,
+          setupFiles,
           testTimeout: 30_000,
         },
       },
-      { test: { name: 'unit', include: unitTests, testTimeout: 30_000 } },
+      {
+        test: {
+          name: 'machine-mocks',
+          include: machineFiles.filter(needsIsolation),
+          setupFiles,
+          testTimeout: 30_000,
+        },
+      },
+      { test: { name: 'unit', include: unitTests, setupFiles, testTimeout: 30_000 } },
       {
         test: {
           name: 'e2e',

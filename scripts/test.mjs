@@ -86,7 +86,7 @@ const virtualTests = (...options) =>
 function wholeSuite() {
   const elsewhere = [exploreTest, 'test/e2e/debian*', ...(hasOlderNode ? olderNodeEndToEnd : [])];
   const daemons = [live(tests('end-to-end tests', node24, 'e2e', excluding(elsewhere), built))];
-  const machine = [tests('unit tests on the machine', node24, 'machine', [], built)];
+  const machine = [tests('unit tests on the machine', node24, 'machine*', [], built)];
   const compute = [
     ...staticChecks,
     virtualTests(),

@@ -6,7 +6,7 @@ import { mkdir, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promis
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { connect, type TLSSocket } from 'node:tls';
-import { afterEach, vi } from 'vitest';
+import { vi } from 'vitest';
 import { parseAddress } from '../../src/model/address.ts';
 import { type HostId, hostId } from '../../src/model/ids.ts';
 import { createClock } from '../../src/platform/clock.ts';
@@ -22,26 +22,9 @@ import {
 import { createTlsTransport, type TlsTransport } from '../../src/platform/net/tls-transport.ts';
 import { createRandom } from '../../src/platform/random.ts';
 import type { Log } from '../../src/ports/log.ts';
+import { cleanUp } from '../support/clean-up.ts';
 
-const cleanups: (() => unknown)[] = [];
-
-/** Runs after the test, last registered first. */
-export function cleanUp(action: () => unknown): void {
-  cleanups.push(action);
-}
-
-afterEach(async () => {
-  // One that fails leaves nothing of the others to the next test.
-  const errors: unknown[] = [];
-  while (cleanups.length > 0) {
-    try {
-      await cleanups.pop()?.();
-    } catch (error) {
-      errors.push(error);
-    }
-  }
-  if (errors.length > 0) throw new AggregateError(errors, 'cleaning up has failed');
-});
+export { cleanUp };
 
 export async function temporaryFolder(place = tmpdir()): Promise<string> {
   const folder = await mkdtemp(join(place, 'holdfast-test-'));

@@ -3,11 +3,14 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect, test } from 'vitest';
+import { afterAll, afterEach, describe, expect, test } from 'vitest';
 import { patience } from '../support/guest-conformance.ts';
 import { clock, farMs, launchOf } from '../support/guests.ts';
 import { qemuHost } from './hardware-support.ts';
-import { run, tempFolder, until } from './support.ts';
+import { cleanUp, removeFolders, run, tempFolder, until } from './support.ts';
+
+afterEach(cleanUp);
+afterAll(removeFolders);
 
 /** mov dx, 0x3f8; mov al, LETTER; out dx, al; hlt; jmp -3 */
 function bootCode(letter, bytes) {

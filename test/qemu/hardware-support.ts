@@ -1,19 +1,16 @@
 // What the tests of guest hardware share: a driver with real QEMU, and a view of the guest through its second monitor.
 
-import { afterAll, afterEach } from 'vitest';
+import { existsSync } from 'node:fs';
 import { createQemuDriver } from '../../src/qemu/driver.ts';
 import { QmpClient } from '../../src/qemu/qmp/qmp.ts';
 import { runFiles } from '../../src/qemu/run-files.ts';
 import { bootImages, clock, launchOf, log } from '../support/guests.ts';
-import { cleanUp, compileGuard, removeFolders, tempFolder } from './support.ts';
+import { compileGuard, tempFolder } from './support.ts';
 
-afterEach(cleanUp);
-afterAll(removeFolders);
-
-let guardPath;
+let guardPath = '';
 
 export async function qemuHost(runDir = tempFolder()) {
-  guardPath ??= compileGuard();
+  if (!existsSync(guardPath)) guardPath = compileGuard();
   const options = { host: 'host-1', runDir, guardPath, clock, log, bootImages };
   const driver = await createQemuDriver({ ...options, accelerator: 'tcg' });
   const files = runFiles(runDir, launchOf(null).vm);

@@ -5,11 +5,14 @@ import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import koffi from 'koffi';
-import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { patience } from '../support/guest-conformance.ts';
 import { clock, expectNothingLeft, farMs, guardPid, launchOf } from '../support/guests.ts';
 import { qemuHost } from './hardware-support.ts';
-import { until } from './support.ts';
+import { cleanUp, removeFolders, until } from './support.ts';
+
+afterEach(cleanUp);
+afterAll(removeFolders);
 
 const isRoot = process.getuid() === 0;
 const mac = '52:54:00:12:34:56';

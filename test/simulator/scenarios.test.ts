@@ -2,6 +2,7 @@
 // must equal its golden log. `make golden` rewrites the logs; read the difference before you commit it.
 
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { crc32 } from 'node:zlib';
 import { expect, test } from 'vitest';
 import { inOwnTurn, settlePromises } from '../../src/platform/promises.ts';
 import { readScenario } from '../../src/scenario/read.ts';
@@ -19,6 +20,7 @@ async function simulate(text: string) {
   const run = await inOwnTurn(() =>
     runScenario(scenario, {
       settle: settlePromises(),
+      crc32,
       realTime: () => 0,
       observer: transitions,
       log: (line) => {

@@ -91,9 +91,9 @@ export class BlockOracle {
     const { block, versionsThen } = reading;
     const now = losses === this.#losses ? this.#possible(block) : [...this.#versions(block)];
     const allowed = [...new Set([...reading.allowed, ...now])];
-    const bad = got.findIndex(
-      (byte, at) => !allowed.some((version) => version.content[at] === byte),
-    );
+    const bad = allowed.some(({ content }) => Buffer.compare(content, got) === 0)
+      ? -1
+      : got.findIndex((byte, at) => !allowed.some((version) => version.content[at] === byte));
     if (bad >= 0) {
       const values = allowed.map((one) => one.content[bad]).join(', ');
       this.problems.push(

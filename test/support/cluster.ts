@@ -1,6 +1,7 @@
 // The fixture of the cluster tests: a small simulated cluster of equal hosts, with calls that advance virtual time. A
 // test fails at its end if an invariant of the simulator was violated, unless it calls `allowViolation`.
 
+import { crc32 } from 'node:zlib';
 import { onTestFinished } from 'vitest';
 import type { Host } from '../../src/host/create-host.ts';
 import type { VmRequest } from '../../src/manager/api.ts';
@@ -65,6 +66,7 @@ export class Cluster {
       timings: { ...timings, ...options.timings },
       workload: this.workload,
       settle: settlePromises(),
+      crc32,
       log: (line) => this.log.push(line),
     });
     for (const machine of options.isFirstRelease === true ? this.world.machines : []) {

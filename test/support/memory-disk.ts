@@ -5,7 +5,7 @@
 // `MemoryDisk` is the device and outlives daemons. `attach()` returns one daemon's view of it, which ends with the
 // daemon.
 
-import { crc32 } from '../../src/model/crc32.ts';
+import { crc32 } from 'node:zlib';
 import type { Clock } from '../../src/ports/clock.ts';
 import {
   DiskError,

@@ -6,9 +6,9 @@
 
 import { crc32 } from '../../../model/crc32.ts';
 import { DiskError, type LocalDisk } from '../../../ports/disk.ts';
-import { AttachedDisk, type Device, type DiskOperation } from '../guest/attached-disk.ts';
 import type { SeededRandom } from '../random.ts';
 import type { Receiver, VirtualTime } from '../time.ts';
+import { AttachedDisk, type Device, type DiskOperation } from './attached-disk.ts';
 import type { Pages } from './pages.ts';
 import { apply, type Change, emptyFile, type StoredFile } from './stored-file.ts';
 

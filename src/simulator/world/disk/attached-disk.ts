@@ -7,8 +7,8 @@ import {
   type LocalDisk,
   type SuspectComponents,
 } from '../../../ports/disk.ts';
-import { apply, type Change, emptyFile, type StoredFile, supersede } from '../disk/stored-file.ts';
 import type { Receiver } from '../time.ts';
+import { apply, type Change, emptyFile, type StoredFile, supersede } from './stored-file.ts';
 
 export type DiskOperation =
   | 'read'

@@ -1,0 +1,6 @@
+// Runs before each test file. A hook in an imported module would apply only to the first file of a shared worker.
+
+import { afterEach } from 'vitest';
+import { runCleanUps } from './clean-up.ts';
+
+afterEach(runCleanUps);
