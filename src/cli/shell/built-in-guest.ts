@@ -6,14 +6,11 @@ import { join } from 'node:path';
 import { locate } from '../../daemon/artifacts/artifacts.ts';
 import type { OptionalSettings } from '../../daemon/cluster-init.ts';
 import { HoldfastError } from '../../model/errors.ts';
+import { testKernelLine } from '../../qemu/guest/test-kernel-line.ts';
 import { prepareMachine } from './first-use.ts';
 import type { Io } from './io.ts';
 
 export const builtInGuest = 'counter';
-
-const kernelLine =
-  'console=ttyS0 quiet panic=-1 nokaslr no_timer_check mitigations=off nopti ' +
-  'random.trust_cpu=on audit=0';
 
 /** Builds the guest for a new host, unless it exists. A host works without it, so a failure is only a warning. */
 export async function buildBuiltInGuest(io: Io): Promise<void> {
@@ -37,5 +34,5 @@ export function builtInGuestSettings(): OptionalSettings {
   const kernel = join(folder, 'vmlinuz');
   const initrd = join(folder, 'initrd');
   if (!existsSync(kernel) || !existsSync(initrd)) return {};
-  return { hypervisor: { images: { [builtInGuest]: { kernel, initrd, append: kernelLine } } } };
+  return { hypervisor: { images: { [builtInGuest]: { kernel, initrd, append: testKernelLine } } } };
 }
