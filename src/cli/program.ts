@@ -18,16 +18,21 @@ import { sessions } from './shell/command.ts';
 import { exitStatus, printFailure, UsageError } from './shell/failure.ts';
 import { examples, helpConfiguration } from './shell/help.ts';
 import type { Io } from './shell/io.ts';
+import { guarded } from './shell/terminal.ts';
 import { simCommands } from './sim/sim-command.ts';
 import { addAliases } from './syntax/aliases.ts';
 import { outputOption, withOutputFirst } from './syntax/output-option.ts';
 import { scanLine } from './syntax/scan-line.ts';
+import { assertUtf8 } from './values/encoding.ts';
+import { addOptionRules } from './values/option-rules.ts';
 
 /** Runs one command; resolves with its exit status and never rejects. */
-export async function runCli(args: readonly string[], io: Io): Promise<number> {
+export async function runCli(args: readonly string[], rawIo: Io): Promise<number> {
+  const io = guarded(rawIo);
   const program = createProgram(io, args);
   const { args: line, format } = withOutputFirst(program, args);
   try {
+    assertUtf8(args);
     await program.parseAsync(line, { from: 'user' });
     return exitStatus.done;
   } catch (error) {
@@ -78,6 +83,7 @@ export function createProgram(io: Io, args: readonly string[] = []): Command {
 
 /** Applies the settings that commander does not pass on to commands added with `addCommand`. */
 function prepare(command: CommandUnknownOpts, io: Io): void {
+  addOptionRules(command, io);
   command.configureHelp(helpConfiguration);
   command.exitOverride().configureOutput({
     writeOut: (text) => io.out(text),

@@ -45,8 +45,13 @@ export async function readYamlText(file: string, kind: FileKind): Promise<string
   }
 }
 
+let isStdinTaken = false;
+
 async function readBytes(file: string, { what, maxBytes }: FileKind): Promise<Buffer> {
   const limit = `${what} has at most ${roundSize(maxBytes)}`;
+  // A second reader would get nothing, or half of it.
+  if (file === '-' && isStdinTaken) throw new Error('it is named twice');
+  isStdinTaken ||= file === '-';
   if (file !== '-') {
     const status = await stat(file);
     if (status.isDirectory()) throw new Error('it is a directory');

@@ -98,6 +98,8 @@ export interface Runner extends VmRunner, GuestControl {
   isHere(vm: VmId): boolean;
   /** Returns why no guest can boot from `boot` on this host; null: it may. */
   bootProblem(boot: Boot): Promise<string | null>;
+  /** Returns the start of a disk at a path; null if this host cannot read it. */
+  pathHead(path: string): Promise<Uint8Array | null>;
   /** Kills all guests and refuses further starts, because this host was removed from the cluster. */
   leave(): void;
   readonly hasLeft: boolean;

@@ -65,6 +65,7 @@ export function createRunner(context: RunnerContext): Runner {
     offer,
     capacity: () => guests.capacity(),
     bootProblem: (boot) => guests.bootProblem(boot),
+    pathHead: async (path) => (await guests.pathHead?.(path)) ?? null,
     onChange: (listener) => vms.onChange(listener),
     onPoweredOn: poweredOn.subscribe,
     onPoweredOff: poweredOff.subscribe,

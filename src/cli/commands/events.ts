@@ -8,6 +8,7 @@ import { findContext } from '../shell/context.ts';
 import { recordText } from '../shell/formats.ts';
 import { examples } from '../shell/help.ts';
 import type { Io } from '../shell/io.ts';
+import { inline } from '../shell/terminal.ts';
 
 export function eventCommand(open: OpenSession): Command {
   const events = new Command('events')
@@ -35,5 +36,5 @@ export function eventCommand(open: OpenSession): Command {
 
 function eventLine(io: Io, event: EventReply): string {
   const time = new Date(event.at).toISOString().slice(0, 23).replace('T', ' ');
-  return `${time}  ${event.host.padEnd(10)}  ${io.style('cyan', event.type.padEnd(20))}  ${event.text}\n`;
+  return `${time}  ${event.host.padEnd(10)}  ${io.style('cyan', event.type.padEnd(20))}  ${inline(event.text)}\n`;
 }

@@ -13,6 +13,7 @@ import { UsageError } from '../shell/failure.ts';
 import { examples, note } from '../shell/help.ts';
 import type { Session } from '../shell/session.ts';
 import { defined, oneOf } from '../shell/settings.ts';
+import { inline } from '../shell/terminal.ts';
 import { accumulated } from '../values/option-rules.ts';
 import { memorySize, yesOrNo } from '../values/quantity-arguments.ts';
 import { pendingLines } from '../views/vm-devices.ts';
@@ -168,7 +169,7 @@ async function apply(session: Session, name: string, change: VmChangeBody): Prom
 }
 
 function changedText(vm: VmReply): string {
-  const pending = pendingLines(vm).map((line) => `  ${line}\n`);
+  const pending = pendingLines(vm).map((line) => `  ${inline(line)}\n`);
   if (pending.length === 0) return `Changed VM ${vm.name}.\n`;
   const until = `Pending until its next start (\`holdfast vm reboot ${vm.name}\`):`;
   return `Changed VM ${vm.name}. ${until}\n${pending.join('')}`;

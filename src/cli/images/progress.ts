@@ -1,6 +1,7 @@
 // Shows the progress of a copy on standard error: a bar on a terminal, otherwise a line for every 10%.
 
 import type { Session } from '../shell/session.ts';
+import { eraseToEnd, lineStart } from '../shell/terminal.ts';
 
 export interface ProgressBar {
   /** `part` is from 0 to 1. */
@@ -21,7 +22,7 @@ export function progressBar({ io, json }: Session, label: string): ProgressBar {
     if (io.errIsTerminal) {
       const bar = '#'.repeat(Math.round(part * barWidth)).padEnd(barWidth, '.');
       const seconds = Math.floor((Date.now() - begunMs) / 1000);
-      io.err(`\r${label} [${bar}] ${percent.padStart(4)}  ${seconds} s\u001b[K`);
+      io.err(`${lineStart}${label} [${bar}] ${percent.padStart(4)}  ${seconds} s${eraseToEnd}`);
     } else if (Math.floor(part * 10) > tenth) {
       tenth = Math.floor(part * 10);
       io.err(`${label} ... ${percent}\n`);
@@ -37,7 +38,7 @@ export function progressBar({ io, json }: Session, label: string): ProgressBar {
     },
     end() {
       clearInterval(timer);
-      if (io.errIsTerminal) io.err('\r\u001b[K');
+      if (io.errIsTerminal) io.err(lineStart + eraseToEnd);
     },
   };
 }

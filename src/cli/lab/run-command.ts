@@ -6,7 +6,6 @@ import { registerLab, remove } from '../../lab/labs.ts';
 import { holdfast } from '../../lab/program.ts';
 import { type LabRun, runLab } from '../../lab/run.ts';
 import type { Scenario } from '../../scenario/scenario.ts';
-import { wholeNumber } from '../shell/arguments.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { AlreadyReported } from '../shell/failure.ts';
 import { recordText } from '../shell/formats.ts';
@@ -16,6 +15,7 @@ import { startReaper } from '../shell/reaper.ts';
 import { interruption } from '../shell/signals.ts';
 import { resultLines } from '../sim/run-command.ts';
 import { noTrace, noTraceAlias, wantsTrace } from '../sim/trace-option.ts';
+import { millisecondsUpTo } from '../values/quantity-arguments.ts';
 import { readLabScenario } from './lab-scenario.ts';
 import { saveLogs } from './logs.ts';
 
@@ -30,7 +30,7 @@ export function addRun(lab: Command, open: OpenSession): void {
     .option(
       '--guest-interval <ms>',
       "Milliseconds between a guest's writes; 0 for no pause",
-      wholeNumber(0, 3_600_000),
+      millisecondsUpTo(3_600_000),
     )
     .option(
       '--expect-healthy',

@@ -1,6 +1,7 @@
 // The output formats. JSON and YAML carry the same fields.
 
-import { stringify } from 'yaml';
+import { Document, visit } from 'yaml';
+import { printableLines } from '../../model/text/printable.ts';
 
 export const outputFormats = ['table', 'json', 'yaml'] as const;
 export type OutputFormat = (typeof outputFormats)[number];
@@ -17,5 +18,13 @@ export function recordText(format: OutputFormat, value: unknown): string {
 
 /** Quotes what a YAML 1.1 reader, such as Ansible's, would misread: `power: off` would be false. */
 function yamlText(value: unknown): string {
-  return stringify(value, { compat: 'yaml-1.1', lineWidth: 0, aliasDuplicateObjects: false });
+  const document = new Document(value, { compat: 'yaml-1.1', aliasDuplicateObjects: false });
+  visit(document, {
+    // Control characters are escaped on output, and only double quotes give an escape its meaning.
+    Scalar(_key, node) {
+      const text = node.value;
+      if (typeof text === 'string' && printableLines(text) !== text) node.type = 'QUOTE_DOUBLE';
+    },
+  });
+  return document.toString({ lineWidth: 0 });
 }

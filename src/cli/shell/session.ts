@@ -6,6 +6,7 @@ import { findContext } from './context.ts';
 import { UsageError } from './failure.ts';
 import { type OutputFormat, resultText } from './formats.ts';
 import type { Io } from './io.ts';
+import { eraseToEnd, lineStart } from './terminal.ts';
 
 /** Options that every command takes. */
 export interface GlobalOptions {
@@ -54,7 +55,7 @@ export function createSession(io: Io, options: GlobalOptions): Session {
       const begun = Date.now();
       const show = (): void => {
         const seconds = Math.floor((Date.now() - begun) / 1000);
-        io.err(`\r${text} ...${seconds > 0 ? ` ${seconds} s` : ''}`);
+        io.err(`${lineStart}${text} ...${seconds > 0 ? ` ${seconds} s` : ''}`);
       };
       show();
       const timer = setInterval(show, 1000);
@@ -62,7 +63,7 @@ export function createSession(io: Io, options: GlobalOptions): Session {
         return await work;
       } finally {
         clearInterval(timer);
-        io.err('\r\u001b[K');
+        io.err(lineStart + eraseToEnd);
       }
     },
   };

@@ -2,6 +2,7 @@
 
 import Table from 'cli-table3';
 import type { Io } from './io.ts';
+import { inline } from './terminal.ts';
 
 type Cell = string | number;
 
@@ -15,7 +16,7 @@ export function columns(
     style: { head: [], border: [], 'padding-left': 0, 'padding-right': 2 },
     head: head.map((text) => io.style('bold', text)),
   });
-  table.push(...rows.map((row) => row.map(String)));
+  table.push(...rows.map((row) => row.map((cell) => inline(String(cell)))));
   return `${trimmed(table.toString())}\n`;
 }
 
@@ -23,7 +24,10 @@ export function columns(
 export function pairs(io: Io, rows: readonly (readonly [string, Cell])[]): string {
   const width = Math.max(...rows.map(([label]) => label.length)) + 2;
   return rows
-    .map(([label, value]) => `${io.style('bold', label.padEnd(width))}${value}\n`)
+    .map(
+      ([label, value]) =>
+        `${io.style('bold', inline(label).padEnd(width))}${inline(String(value))}\n`,
+    )
     .join('');
 }
 

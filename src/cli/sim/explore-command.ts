@@ -15,6 +15,7 @@ import { AlreadyReported, UsageError } from '../shell/failure.ts';
 import { recordText } from '../shell/formats.ts';
 import { examples } from '../shell/help.ts';
 import type { Session } from '../shell/session.ts';
+import { eraseToEnd, lineStart } from '../shell/terminal.ts';
 import { explorePool, type PoolResult, type Progress } from './explore-pool.ts';
 import { type Finding, findingOf, runSeed } from './explore-seed.ts';
 
@@ -134,10 +135,10 @@ async function run(session: Session, options: RunOptions): Promise<PoolResult> {
     if (now - saidMs < (isLine ? 200 : progressEachMs)) return;
     saidMs = now;
     const text = progressText(progress, options.seeds, seconds());
-    io.err(isLine ? `\r${text}\u001b[K` : `${text}\n`);
+    io.err(isLine ? lineStart + text + eraseToEnd : `${text}\n`);
   };
   const onFound = (finding: Finding): void => {
-    io.err(`${isLine ? '\r\u001b[K' : ''}${findingText(finding)}\n`);
+    io.err(`${isLine ? lineStart + eraseToEnd : ''}${findingText(finding)}\n`);
   };
   const result = await explorePool({
     seeds: numbers(options.from, options.seeds),
@@ -150,7 +151,7 @@ async function run(session: Session, options: RunOptions): Promise<PoolResult> {
     onProgress,
     onFound,
   });
-  if (isLine) io.err('\r\u001b[K');
+  if (isLine) io.err(lineStart + eraseToEnd);
   const files = options.out === null ? new Map() : await writeFound(options.out, result);
   report(session, options, result, files, seconds());
   return result;

@@ -69,7 +69,7 @@ function sizesIn({ flags }: Option, text: string): string[] {
 
 /** A shell leaves the `~` of `--dir=~/a` alone. */
 function expandPaths(command: CommandUnknownOpts, option: Option): void {
-  if (!/<(file|dir|path)>$/.test(option.flags)) return;
+  if (!/<(file|dir|path)(\.{3})?>$/.test(option.flags)) return;
   const key = option.attributeName();
   const value: unknown = command.getOptionValue(key);
   const expanded = (one: unknown): unknown => (typeof one === 'string' ? withHome(one) : one);

@@ -130,6 +130,7 @@ function capabilityRows({ capabilities }: HostReply): [string, string][] {
     ['Bridges', named.join(', ') || 'none'],
     ['CPU models', cpuModels.join(', ') || 'none'],
     ['Machine types', machineTypes.join(', ') || 'none'],
+    ['Boot images', (capabilities.bootImages ?? ['unknown']).join(', ') || 'none'],
   ];
 }
 

@@ -2,10 +2,14 @@
 
 import type { WarningReply } from '../../api/schema/cluster.ts';
 import type { Io } from '../shell/io.ts';
+import { inline } from '../shell/terminal.ts';
 
 /** Each warning has a line with its code, and an indented line with its fix. */
 export function warningsText(io: Io, warnings: readonly WarningReply[]): string {
   return warnings
-    .map(({ code, text, fix }) => `${io.style('yellow', `warning ${code}`)}: ${text}\n  ${fix}\n`)
+    .map(
+      ({ code, text, fix }) =>
+        `${io.style('yellow', `warning ${code}`)}: ${inline(text)}\n  ${inline(fix)}\n`,
+    )
     .join('');
 }

@@ -2,7 +2,7 @@
 
 import type { Ha } from '../../ha/api.ts';
 import type { VmId } from '../../model/ids.ts';
-import type { VmSpec } from '../../model/vm/vm.ts';
+import { pathDisks, type VmSpec } from '../../model/vm/vm.ts';
 import type { Runner } from '../../runner/api.ts';
 import type { Creation, StorageCatalog } from '../../storage/api/storage.ts';
 import type { Emit } from '../../telemetry/event-log.ts';
@@ -11,7 +11,7 @@ import type { Upgrade } from '../settings/upgrade.ts';
 import { assertCloudInit } from './cloud-init.ts';
 import { assertSomeHostCanRun, withNewHardware } from './hardware.ts';
 import { changedNics, macOwners } from './nics.ts';
-import { assertBootOrder, assertNotMedium, assertRules } from './rules.ts';
+import { assertBootOrder, assertNotMedium, assertPathFormats, assertRules } from './rules.ts';
 import { assertPathsFree, toSpec } from './spec.ts';
 
 export type CreateVm = (
@@ -65,6 +65,7 @@ export function createVmCreation(options: {
     }
     const base = await toSpec(request, policies);
     await assertNotMedium(base.boot, runner);
+    if (pathDisks(base.disks).length > 0) await assertPathFormats(request.disks, runner);
     if (hasNics) await storage.caughtUp(); // for the MAC addresses of other VMs
     assertRules(base, ha.hosts());
     assertPathsFree(base, () => storage.vms());

@@ -1,8 +1,10 @@
 // Checks of a VM's definition that creating and changing a VM share.
 
 import type { HaHostView } from '../../ha/api.ts';
+import { formatProblem } from '../../model/vm/image-signature.ts';
 import { type Boot, cdromOf, type VmSpec } from '../../model/vm/vm.ts';
 import type { Runner } from '../../runner/api.ts';
+import type { DiskRequest } from '../api.ts';
 import { refused } from './refused.ts';
 
 export function assertRules(
@@ -35,6 +37,24 @@ export function assertBootOrder(spec: VmSpec): void {
   }
   if (bootOrder.includes('net') && nics.length === 0) {
     throw refused('bootOrder', 'the VM has no network card', 'Add one with `--nic`.');
+  }
+}
+
+/** Throws for a file that has another format than it would be opened with. Only for a new VM: afterwards its guest may
+ * write any header. */
+export async function assertPathFormats(
+  disks: readonly DiskRequest[],
+  runner: Runner,
+): Promise<void> {
+  const problems = await Promise.all(
+    disks.map(async ({ path, format }) =>
+      path === undefined || format === 'raw'
+        ? null
+        : formatProblem(path, format, await runner.pathHead(path)),
+    ),
+  );
+  for (const [index, problem] of problems.entries()) {
+    if (problem !== null) throw refused(`disks[${index}].path`, problem.text, problem.todo);
   }
 }
 

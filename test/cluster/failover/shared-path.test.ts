@@ -40,6 +40,14 @@ async function writesOn(host: string): Promise<void> {
 }
 
 describe('a VM whose only disk is a path', () => {
+  it('is refused by the name of an image that the host cannot read, unless that may be raw', async () => {
+    const path = '/mnt/nfs/web.VMDK';
+    await expect(cluster.makeWeb({ disks: [{ path }] })).rejects.toThrow(
+      `disks[0].path: ${path} is named like a VMDK image`,
+    );
+    await cluster.makeWeb({ disks: [{ path, format: 'raw' }, { path: '/mnt/nfs/db-flat.vmdk' }] });
+  });
+
   it('has the namespace object alone, and is failed over with what it wrote', async () => {
     await run();
     expect(web().objects.map(({ kind }) => kind)).toEqual(['namespace']);
