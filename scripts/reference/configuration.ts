@@ -39,7 +39,7 @@ export function configurationPage(): string {
   const below = (group: string) => keyTable(keys.filter(({ path }) => top(path) === group));
   const grouped = [...Object.values(sections), 'timings'];
   return page('Configuration', 'src/daemon/config-schema.ts', [
-    'Each host has one YAML file, which `cluster init` or `host join` writes as `config.yaml` in its `--dir`. The daemon reads it when it starts. [File syntax](file-syntax.md) has the rules for encodings, values, paths and errors.',
+    'Each host has one YAML file, which `cluster init` or `host join` writes as `config.yaml` in `/var/lib/holdfast` or its `--dir`. The daemon reads it when it starts. [File syntax](file-syntax.md) has the rules for encodings, values, paths and errors.',
     block('yaml', exampleConfiguration),
     Object.values(valueTypes).join('\n'),
     '## Identity, paths and networks',

@@ -81,9 +81,17 @@ export async function joiningAddresses(
   const towards = async (target: string | undefined, network: NetworkName): Promise<string> => {
     if (address !== undefined) return onPort(address, network);
     if (target === undefined) throw new HoldfastError('bad-request', 'The token names no address');
-    const source = await sourceAddress(target).catch((cause: Error) => {
-      const text = `This machine has no route to the cluster at ${target}: ${cause.message}`;
-      const todo = 'Connect it to that network, then run the command again.';
+    const source = await sourceAddress(target).catch((cause: NodeJS.ErrnoException) => {
+      const [text, todo] =
+        cause.syscall === 'getaddrinfo'
+          ? [
+              `This machine cannot resolve ${target}, the cluster's address`,
+              'Add that name to /etc/hosts.',
+            ]
+          : [
+              `This machine has no route to the cluster at ${target}`,
+              'Connect it to that network.',
+            ];
       throw new HoldfastError('unreachable', text, { cause, todo });
     });
     return onPort(source.includes(':') ? stableAddress(await machine(), source) : source, network);

@@ -132,7 +132,7 @@ export async function checkMtu(
   peers: readonly Member[],
   machine: MachineNetwork,
 ): Promise<Finding[]> {
-  const { ok, skipped, failed } = findingsOf('mtu');
+  const { ok, skipped, warning, failed } = findingsOf('mtu');
   const info = (host: string) => status?.hosts.find(({ name }) => name === host);
   const check = async (peer: Member): Promise<Finding> => {
     const target = await lookup(addressOf(peer, 'storage').host).catch(() => null);
@@ -146,12 +146,16 @@ export async function checkMtu(
       return skipped(`${path}; no daemon probes the path`, `Test it with ${ping}.`);
     }
     const other = info(peer.name);
+    const fix = `Give both hosts and the switches between them the same MTU, and test it with ${ping}.`;
     if (own.blackHoles.includes(peer.name) || other?.blackHoles?.includes(own.name) === true) {
-      const fix = `Give both hosts and the switches between them the same MTU, and test it with ${ping}.`;
       return failed(`${path}, but large frames are dropped`, fix);
     }
     if (other === undefined || other.storage === 'unreachable') {
-      return skipped(`${path}; the daemon has no session to probe`, `Test it with ${ping}.`);
+      // A TLS handshake can be too large for the path already, and then no probe is ever sent.
+      const { outcome } = await probeTcp(addressOf(peer, 'storage'));
+      if (outcome !== 'accepted') return skipped(`${path}; the daemon has no session to probe`);
+      const text = `${path}; it accepts connections, but the daemons have no session`;
+      return warning(text, `${fix} If that passes, read the logs of both daemons.`);
     }
     return ok(`${path}; the daemon's probes have found no loss of large frames`);
   };

@@ -11,10 +11,10 @@ import {
   rmSync,
   writeFileSync,
 } from 'node:fs';
-import { createServer, type Server } from 'node:net';
+import { type AddressInfo, createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
 import { parseDocument } from 'yaml';
 import { statePaths } from '../../../src/daemon/config.ts';
 import type { Finding, Subject } from '../../../src/daemon/doctor/finding.ts';
@@ -107,6 +107,17 @@ it.each([
     { name: 'h2', blackHoles: other, storage },
   );
   expect(await checkMtu(subject, [h2], machine([link('lo')]))).toMatchObject([{ status }]);
+});
+
+it('the MTU is suspected if a host accepts connections, but has no session', async () => {
+  const server = createServer((socket) => socket.destroy()).listen(0, `${network}.3`);
+  onTestFinished(() => void server.close());
+  await once(server, 'listening');
+  const storageAddress = `${network}.3:${(server.address() as AddressInfo).port}`;
+  const subject = withHosts({ name: 'h1', blackHoles: [] }, { name: 'h2', storage: 'unreachable' });
+  expect(await checkMtu(subject, [{ ...h2, storageAddress }], machine([link('lo')]))).toMatchObject(
+    [{ status: 'warning', fix: expect.stringContaining('ping -M do -s 1472') }],
+  );
 });
 
 describe('bridges', () => {
