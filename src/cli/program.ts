@@ -3,6 +3,7 @@
 
 import { Command, CommanderError, type CommandUnknownOpts } from '@commander-js/extra-typings';
 import { version } from '../model/version.ts';
+import { applyCommand } from './apply/apply-command.ts';
 import { clusterCommands } from './commands/cluster.ts';
 import { diskCommands } from './commands/disk.ts';
 import { eventCommand } from './commands/events.ts';
@@ -63,6 +64,7 @@ export function createProgram(io: Io, args: readonly string[] = []): Command {
     clusterCommands(open),
     hostCommands(open),
     vmCommands(open),
+    applyCommand(open),
     diskCommands(open),
     objectCommands(open),
     policyCommands(open),

@@ -26,6 +26,7 @@ import type {
 } from '../storage/api/storage.ts';
 import type { Consoles } from './console/consoles.ts';
 import type { DiskService, DiskServiceRequest } from './disk/export.ts';
+import type { VmPlanOf } from './plan/vm-plan.ts';
 import type { Upgrade } from './settings/upgrade.ts';
 import type { HardwareRequest } from './vm/hardware.ts';
 import type { VmImport } from './vm/import.ts';
@@ -117,6 +118,13 @@ export type VmChange = Partial<Settable> & {
   readonly [Key in keyof Removable]?: NonNullable<Removable[Key]> | null;
 } & NicChanges &
   HardwareRequest;
+
+export interface VmDefinition extends VmRequest {
+  /** The caller will fill the disks, so they need all their space at once. */
+  readonly imports?: boolean;
+}
+
+export type VmPlan = VmPlanOf<VmChange>;
 
 export interface MetadataRequest {
   /** Name or id. */
@@ -248,6 +256,8 @@ export interface Manager extends VmRecoverer {
   createVm(request: VmRequest): Promise<VmInfo>;
   /** Begins to create a VM whose disks the caller fills. Resolves when they can be written. */
   importVm(request: VmRequest): Promise<VmImport>;
+  /** Checks definitions, and says what it takes to make the VMs match them. Changes nothing. */
+  planVms(definitions: readonly VmDefinition[]): Promise<VmPlan[]>;
   changeVm(nameOrId: string, change: VmChange): Promise<VmInfo>;
   /** Shuts the guest down and starts the VM again, so that pending changes take effect. */
   rebootVm(nameOrId: string): Promise<VmInfo>;

@@ -20,6 +20,8 @@ import type { DiskService, DiskServiceRequest, DiskServices } from './disk/expor
 import { createObjectViews } from './disk/objects.ts';
 import { withForwarding } from './forward/forwarding.ts';
 import { createHostRemoval } from './host/removal.ts';
+import { byName } from './name-order.ts';
+import { planVms } from './plan/planner.ts';
 import type { Upgrade } from './settings/upgrade.ts';
 import { createStatus } from './status.ts';
 import { createVmChanges } from './vm/change.ts';
@@ -65,7 +67,8 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
   const { find, running, info, again, infos } = views;
   const consoles = createConsoles({ ...options, views });
   const emit: Emit = (type, text, vm) => events.emit(type, text, vm);
-  const create = createVmCreation({ ...options, emit });
+  const creation = createVmCreation({ ...options, emit });
+  const { create } = creation;
   const changes = createVmChanges({ ...options, emit });
   const control = createVmControl({ ...options, views });
   const imports = createVmImports({ ...options, self });
@@ -170,12 +173,13 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
     caughtUp: () => storage.caughtUp(),
     removeHost: createHostRemoval({ ...options, objects: () => objects({}), assertAwakeSince }),
     prepareRestart: (forMs) => options.runner.prepareRestart(forMs),
-    vms: () => infos().sort((a, b) => (a.name < b.name ? -1 : 1)),
+    vms: () => infos().sort(byName),
     vm: detail,
     showVm: async (nameOrId) => detail(nameOrId),
     objects,
     object,
     createVm: async (request) => again(await create(request)),
+    planVms: (definitions) => planVms({ ...options, views, creation, changes }, definitions),
     importVm: (request) => imports.begin((fill) => create(request, fill)),
     ...createVmRecoverer({ storage, views, imports, create }),
     changeVm: (nameOrId, change) => after(nameOrId, (view) => changes.change(view, change)),

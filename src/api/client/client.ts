@@ -5,6 +5,7 @@
 
 import { type IncomingMessage, request } from 'node:http';
 import { errorCatalogue } from '../../model/errors.ts';
+import type { StoragePolicy } from '../../model/policy.ts';
 import type {
   ClusterReply,
   EventReply,
@@ -78,8 +79,12 @@ export interface ApiClient {
   setCdromEjected(nameOrId: string, ejected: boolean): Promise<VmReply>;
   setRequired(nameOrId: string, disk: string, required: boolean): Promise<VmReply>;
   setBoot(nameOrId: string, boot: string): Promise<VmReply>;
-  /** `policy` is the name of a storage policy. */
-  setDiskPolicy(nameOrId: string, disk: string, policy: string): Promise<ObjectReply>;
+  /** `policy` is the name of a storage policy, or its settings. */
+  setDiskPolicy(
+    nameOrId: string,
+    disk: string,
+    policy: string | StoragePolicy,
+  ): Promise<ObjectReply>;
   removeVm(nameOrId: string): Promise<void>;
   /** Returns the values for the VMs named, or for all that are accessible. */
   metadata(service: string, key: string, vms?: readonly string[]): Promise<MetadataValuesReply>;

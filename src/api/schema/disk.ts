@@ -13,6 +13,7 @@ import {
   text,
   VmNameOrId,
 } from './common.ts';
+import { Policy } from './vm-request.ts';
 
 export const DiskParamsSchema = closed({
   vm: VmNameOrId,
@@ -33,10 +34,7 @@ export const ServeRequestSchema = closed({
 export type ServeRequestBody = DeepReadonly<Static<typeof ServeRequestSchema>>;
 
 export const DiskPolicyRequestSchema = closed({
-  policy: field(
-    Type.String({ minLength: 1, maxLength: 128, description: 'the name of a policy' }),
-    'The new storage policy.',
-  ),
+  policy: field(Policy, 'The new storage policy: its name, or its settings.'),
 });
 
 /** The first line of the reply. */

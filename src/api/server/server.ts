@@ -13,6 +13,7 @@ import { addDiskRoutes } from './disk-routes.ts';
 import { addEventRoute, createEventStreams } from './event-stream.ts';
 import { addImportRoutes } from './import-routes.ts';
 import { listenPrivately } from './listen.ts';
+import { addPlanRoutes } from './plan-routes.ts';
 import { addRecoverRoutes } from './recover-routes.ts';
 import { addStorageRoutes } from './storage-routes.ts';
 import { addVmRoutes } from './vm-routes.ts';
@@ -74,6 +75,7 @@ export function addRoutes(
   addClusterRoutes(app, manager);
   addHostRoutes(app, manager, hostCommands);
   addVmRoutes(app, manager);
+  addPlanRoutes(app, manager);
   addRecoverRoutes(app, manager);
   const imports = addImportRoutes(app, manager);
   const consoles = addConsoleRoutes(app, manager);

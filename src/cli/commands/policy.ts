@@ -6,6 +6,7 @@ import { limits } from '../../model/limits.ts';
 import { plainName, wholeNumber } from '../shell/arguments.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { examples } from '../shell/help.ts';
+import { showView, watchOption } from '../shell/watch.ts';
 import { policyTable, policyText } from '../views/policy.ts';
 
 export function policyCommands(open: OpenSession): Command {
@@ -56,10 +57,14 @@ export function policyCommands(open: OpenSession): Command {
     .command('list')
     .description('List the storage policies')
     .addHelpText('after', examples('holdfast policy list'))
-    .action(async (_options, command) => {
+    .addOption(watchOption())
+    .action(async ({ watch }, command) => {
       const session = open(command);
-      const policies = await (await session.client()).policies();
-      session.print(policies, () => policyTable(session.io, policies));
+      await showView(session, {
+        watch,
+        load: (client) => client.policies(),
+        text: (policies) => policyTable(session.io, policies),
+      });
     });
 
   policy

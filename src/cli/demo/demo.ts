@@ -7,6 +7,7 @@ import { waitUntil } from '../../lab/waiting.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { describeError, Interrupted } from '../shell/failure.ts';
 import { prepareMachine } from '../shell/first-use.ts';
+import { recordText } from '../shell/formats.ts';
 import { startReaper } from '../shell/reaper.ts';
 import type { Session } from '../shell/session.ts';
 import { type Interruption, interruption } from '../shell/signals.ts';
@@ -85,10 +86,10 @@ export async function runDemo(session: Session, options: DemoOptions): Promise<b
   if (outcome !== null && failure === null) {
     const { result } = outcome;
     if (keep) reporter.say(keptText(outcome, context));
-    if (options.json) io.out(`${JSON.stringify(keep ? { ...result, context } : result)}\n`);
+    if (options.json) io.out(recordText(session.format, keep ? { ...result, context } : result));
     return result.ok;
   }
-  if (options.json) io.out(`${JSON.stringify(failed(options, describeError(failure)))}\n`);
+  if (options.json) io.out(recordText(session.format, failed(options, describeError(failure))));
   throw failure;
 }
 

@@ -4,6 +4,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Option } from '@commander-js/extra-typings';
 import { type ApiClient, ApiError } from '../../api/client/client.ts';
+import { HoldfastError } from '../../model/errors.ts';
 import { printFailure } from './failure.ts';
 import { recordText } from './formats.ts';
 import type { Session } from './session.ts';
@@ -52,7 +53,7 @@ async function watch<Value>(
       show(await view.load(client));
     } catch (error) {
       // People watch a cluster while its hosts fail and restart, so the watch goes on.
-      if (!(error instanceof ApiError)) throw error;
+      if (!(error instanceof ApiError || error instanceof HoldfastError)) throw error;
       if (shown === error.code) continue;
       clearScreen?.(); // what it shows may no longer be true
       printFailure(io, error, format);

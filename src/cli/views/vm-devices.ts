@@ -10,7 +10,7 @@ type Nic = NonNullable<Spec['nics']>[number];
 type Row = readonly [label: string, value: string];
 
 /** In the syntax of `--nic`, so that it can be copied into `vm set`. */
-function nicText({ bridge, vlan, mac, model, mtu, forwards = [], restrict }: Nic): string {
+export function nicText({ bridge, vlan, mac, model, mtu, forwards = [], restrict }: Nic): string {
   return [
     bridge === undefined ? 'user' : `bridge=${bridge}`,
     ...(vlan === undefined ? [] : [`vlan=${vlan}`]),

@@ -7,7 +7,7 @@ import type { VmId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import { cdromOf, type VmSpec } from '../../model/vm/vm.ts';
 import type { Runner } from '../../runner/api.ts';
-import type { StorageCatalog, VmView } from '../../storage/api/storage.ts';
+import type { SpecEditor, StorageCatalog, VmView } from '../../storage/api/storage.ts';
 import type { Emit } from '../../telemetry/event-log.ts';
 import type { VmChange } from '../api.ts';
 import type { Upgrade } from '../settings/upgrade.ts';
@@ -24,6 +24,8 @@ import { assertName, within, withinSize } from './spec.ts';
 
 export interface VmChanges {
   change(view: VmView, change: VmChange): Promise<void>;
+  /** Returns the definition that `change` would store, or rejects as it would. */
+  check(view: VmView, change: VmChange): Promise<VmSpec>;
   setBoot(view: VmView, boot: string): Promise<void>;
   setCdromEjected(view: VmView, ejected: boolean): Promise<void>;
 }
@@ -101,12 +103,16 @@ export function createVmChanges(options: {
     );
   }
 
-  async function change({ vm, name }: VmView, wanted: VmChange): Promise<void> {
+  async function checkedEditor(vm: VmId, wanted: VmChange): Promise<SpecEditor> {
     upgrade.require(1, "Changing a VM's definition");
     if (wanted.boot !== undefined) await assertBootable(wanted.boot);
     await storage.caughtUp(); // for the names and MAC addresses of other VMs
     assertValues(vm, wanted);
-    await storage.changeSpec(vm, editor(vm, wanted));
+    return editor(vm, wanted);
+  }
+
+  async function change({ vm, name }: VmView, wanted: VmChange): Promise<void> {
+    await storage.changeSpec(vm, await checkedEditor(vm, wanted));
     const now = wanted.name ?? name;
     const was = now === name ? '' : ` (formerly ${name})`;
     const fields = Object.keys(wanted).join(', ');
@@ -116,6 +122,7 @@ export function createVmChanges(options: {
 
   return {
     change,
+    check: async ({ vm, spec }, wanted) => (await checkedEditor(vm, wanted))(spec),
     async setBoot({ vm }, boot) {
       await assertBootable(boot);
       if (upgrade.level >= 1) await storage.changeSpec(vm, (spec) => ({ ...spec, boot }));

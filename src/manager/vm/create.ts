@@ -20,6 +20,12 @@ export type CreateVm = (
   mayOvercommit?: Creation['mayOvercommit'],
 ) => Promise<VmId>;
 
+export interface VmCreation {
+  readonly create: CreateVm;
+  /** Returns the definition that `create` would store, or rejects as it would before it places the objects. */
+  check(request: VmRequest): Promise<VmSpec>;
+}
+
 /** What needs feature level 1, as an error names it. */
 const levelOneFeatures = {
   nics: 'A network card',
@@ -37,7 +43,7 @@ export function createVmCreation(options: {
   readonly policies: Policies;
   readonly upgrade: Upgrade;
   readonly emit: Emit;
-}): CreateVm {
+}): VmCreation {
   const { storage, ha, runner, policies, upgrade, emit } = options;
 
   /** Adds what exists from feature level 1 on. `vm` is set if the VM has network cards. */
@@ -57,7 +63,7 @@ export function createVmCreation(options: {
     return spec;
   }
 
-  return async (request, fill, mayOvercommit = []) => {
+  async function define(request: VmRequest): Promise<{ spec: VmSpec; id: VmId | undefined }> {
     const hasNics = (request.nics?.length ?? 0) > 0;
     for (const [key, feature] of Object.entries(levelOneFeatures)) {
       const isUsed = key === 'nics' ? hasNics : request[key as keyof VmRequest] !== undefined;
@@ -70,7 +76,11 @@ export function createVmCreation(options: {
     assertRules(base, ha.hosts());
     assertPathsFree(base, () => storage.vms());
     const id = hasNics ? storage.newVmId() : undefined;
-    const spec = upgrade.level >= 1 ? withDevices(base, request, id) : base;
+    return { spec: upgrade.level >= 1 ? withDevices(base, request, id) : base, id };
+  }
+
+  const create: CreateVm = async (request, fill, mayOvercommit = []) => {
+    const { spec, id } = await define(request);
     const vm = await storage.createVm(spec, request, {
       ...(id === undefined ? {} : { vm: id }),
       ...(fill === undefined ? {} : { fill, mayOvercommit }),
@@ -78,4 +88,6 @@ export function createVmCreation(options: {
     emit('vm.created', `Created VM ${spec.name}`, { vm, name: spec.name });
     return vm;
   };
+
+  return { create, check: async (request) => (await define(request)).spec };
 }

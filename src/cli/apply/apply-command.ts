@@ -1,0 +1,96 @@
+// `holdfast apply`: makes the cluster's VMs match VM files. It plans everything first, and changes nothing unless every
+// definition is possible.
+
+import { Command } from '@commander-js/extra-typings';
+import { HoldfastError } from '../../model/errors.ts';
+import { readVmFiles } from '../commands/vm-file.ts';
+import type { OpenSession } from '../shell/command.ts';
+import { describeError, Interrupted, printVmFailure, UsageError } from '../shell/failure.ts';
+import { examples, note } from '../shell/help.ts';
+import type { Session } from '../shell/session.ts';
+import { defined } from '../shell/settings.ts';
+import { carryOut } from './carry-out.ts';
+import { withDirectoriesExpanded } from './files.ts';
+import { planText, summaryText } from './plan-text.ts';
+import { planSteps, type Step } from './steps.ts';
+
+export function applyCommand(open: OpenSession): Command {
+  const apply = new Command('apply')
+    .description('Create or update VMs from VM files')
+    .requiredOption(
+      '-f, --file <file...>',
+      'VM files, directories of them, or - for standard input',
+    )
+    .option('--dry-run', 'check the files and show the changes, without making them')
+    .option('--allow-degraded', 'as for `vm create`: create VMs even if hosts are down')
+    .addHelpText(
+      'after',
+      note(
+        'VMs are matched by name. If one definition is refused, nothing is changed. This never starts, stops or removes a VM, and never removes or overwrites a disk.',
+      ),
+    )
+    .addHelpText(
+      'after',
+      examples('holdfast apply -f vms/ --dry-run', 'holdfast apply -f db.yaml web.yaml'),
+    )
+    .action(async ({ file, dryRun = false, allowDegraded }, command) => {
+      const session = open(command);
+      const { io, json, format } = session;
+      const sources = await readVmFiles(await withDirectoriesExpanded(file), {
+        needsImages: false,
+        note: (text) => void (json || io.err(`note: ${text}\n`)),
+      });
+      const client = await session.client();
+      const steps = await planSteps(
+        client,
+        sources.map((source) => ({ ...source, ...defined({ allowDegraded }) })),
+      );
+      if (!json) io.out(planText(io, steps));
+      const refused = steps.filter(({ errors }) => errors.length > 0);
+      for (const { plan, errors } of refused) {
+        for (const error of errors) printVmFailure(io, plan.name, error, format);
+      }
+      if (refused.length > 0 || dryRun) {
+        printResult(session, steps, dryRun, refused.length === 0);
+        if (refused.length > 0) throw refusal(refused);
+        return;
+      }
+      for (const step of steps) {
+        await carryOut(session, client, step).catch((error: unknown) => {
+          if (error instanceof Interrupted) throw error;
+          step.errors.push(error);
+          printVmFailure(io, step.plan.name, error, format);
+        });
+      }
+      printResult(session, steps, dryRun, true);
+      const failed = steps.filter(({ errors }) => errors.length > 0);
+      if (failed.length === 0) return;
+      throw new HoldfastError('conflict', `Applying failed for ${namesOf(failed)}.`, {
+        todo: 'Run the command again when the cause is fixed; it does only what is left.',
+      });
+    });
+  return apply;
+}
+
+function printResult(
+  session: Session,
+  steps: readonly Step[],
+  dryRun: boolean,
+  isPossible: boolean,
+): void {
+  const vms = steps.map(({ plan: { name, id, action, differences, notes }, result, errors }) => ({
+    ...{ name, id: result?.id ?? id, action, differences, notes },
+    applied: result !== null,
+    errors: errors.map(describeError),
+  }));
+  session.print({ dryRun, vms }, () => (isPossible ? summaryText(steps, dryRun) : ''));
+}
+
+/** An image that cannot be imported is a mistake in a file; what the cluster refuses is not. */
+function refusal(refused: readonly Step[]): Error {
+  const text = `Nothing was changed, because ${namesOf(refused)} cannot be applied.`;
+  const isUsage = refused.some(({ errors }) => errors.some((one) => one instanceof UsageError));
+  return isUsage ? new UsageError(text, '') : new HoldfastError('conflict', text, { todo: '' });
+}
+
+const namesOf = (steps: readonly Step[]): string => steps.map(({ plan }) => plan.name).join(', ');

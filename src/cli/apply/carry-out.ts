@@ -1,0 +1,50 @@
+// Carries out the plan of one VM with the requests of `vm create`, `vm set` and `disk set-policy`.
+
+import type { ApiClient } from '../../api/client/client.ts';
+import type { VmPlanReply } from '../../api/schema/plan.ts';
+import type { VmReply } from '../../api/schema/vm.ts';
+import { warnIfOneHost } from '../commands/failover-warning.ts';
+import { createPlanned } from '../commands/vm-create.ts';
+import type { Session } from '../shell/session.ts';
+import { pendingLines } from '../views/vm-devices.ts';
+import type { Step } from './steps.ts';
+
+export async function carryOut(session: Session, client: ApiClient, step: Step): Promise<void> {
+  const { plan, request } = step;
+  if (plan.action === 'none') return;
+  const vm =
+    plan.id === null
+      ? await createPlanned(session, client, request)
+      : await session.during(`updating ${plan.name}`, update(client, plan.id, plan));
+  step.result = vm;
+  if (!session.json) session.io.out(plan.id === null ? createdText(vm) : updatedText(vm));
+  await warnIfOneHost(session, client, vm);
+}
+
+/** By id, because the name may belong to another VM by now. */
+async function update(
+  client: ApiClient,
+  id: string,
+  { change, disks }: VmPlanReply,
+): Promise<VmReply> {
+  // A disk has to be required before the VM boots from it, and until it no longer does.
+  for (const { disk, required } of disks) {
+    if (required === true) await client.setRequired(id, disk, required);
+  }
+  if (Object.keys(change).length > 0) await client.changeVm(id, change);
+  for (const { disk, required, policy } of disks) {
+    if (required === false) await client.setRequired(id, disk, required);
+    if (policy !== undefined) await client.setDiskPolicy(id, disk, policy);
+  }
+  return client.vm(id);
+}
+
+const createdText = ({ name, id }: VmReply): string =>
+  `Created VM ${name} (id ${id}). It is powered off.\n`;
+
+function updatedText(vm: VmReply): string {
+  const pending = pendingLines(vm).map((line) => line.slice(0, line.indexOf(':')));
+  if (pending.length === 0) return `Updated VM ${vm.name}.\n`;
+  const until = `Pending until its next start (\`holdfast vm reboot ${vm.name}\`)`;
+  return `Updated VM ${vm.name}. ${until}: ${pending.join(', ')}.\n`;
+}

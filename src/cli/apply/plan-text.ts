@@ -1,0 +1,75 @@
+// The plan of `apply` as text, with the keys and values of the VM file.
+
+import type { VmPlanReply } from '../../api/schema/plan.ts';
+import { policyText, type StoragePolicy } from '../../model/policy.ts';
+import { formatSize } from '../../model/quantities.ts';
+import type { HostAffinity } from '../../model/vm/vm.ts';
+import type { ImportPlan } from '../images/import.ts';
+import type { Io } from '../shell/io.ts';
+import { nicText } from '../views/vm-devices.ts';
+import type { Step } from './steps.ts';
+
+const actionWords = { create: 'create', update: 'update', none: 'unchanged', refuse: 'refused' };
+const actionColors = { create: 'green', update: 'yellow', none: 'reset', refuse: 'red' } as const;
+
+export function planText(io: Io, steps: readonly Step[]): string {
+  return steps
+    .map(({ plan: { name, action, differences, notes }, request }) => {
+      const lines = [
+        ...(action === 'create' ? creationLines(request) : differences.map(differenceLine)),
+        ...notes.map((note) => `note: ${note}`),
+      ];
+      const head = `VM ${name}: ${io.style(actionColors[action], actionWords[action])}`;
+      return `${[head, ...lines].join('\n  ')}\n`;
+    })
+    .join('');
+}
+
+export function summaryText(steps: readonly Step[], dryRun: boolean): string {
+  const fine = steps.filter(({ errors }) => errors.length === 0);
+  const [create, update, none] = ['create', 'update', 'none'].map(
+    (action) => fine.filter(({ plan }) => plan.action === action).length,
+  );
+  if (dryRun) return `Dry run: ${create} to create, ${update} to update, ${none} unchanged.\n`;
+  const failed = fine.length < steps.length ? `, ${steps.length - fine.length} failed` : '';
+  return `${create} created, ${update} updated, ${none} unchanged${failed}.\n`;
+}
+
+function creationLines({ body, images }: ImportPlan): string[] {
+  const from = (disk: string): string => {
+    const image = images.get(disk);
+    return image === undefined ? '' : ` from ${image.path}`;
+  };
+  return [
+    `cpus: ${body.cpus ?? 1}, memory: ${formatSize(body.memoryBytes)}, boot: ${body.boot}`,
+    ...body.disks.map(
+      ({ path, sizeBytes = 0 }, index) =>
+        `disk${index}: ${path ?? formatSize(sizeBytes)}${from(`disk${index}`)}`,
+    ),
+    ...(body.cdrom === undefined ? [] : [`cdrom:${from('cdrom')}`]),
+  ];
+}
+
+const fileKeys: Readonly<Record<string, string>> = {
+  memoryBytes: 'memory',
+  separate: 'antiAffinity',
+};
+
+function differenceLine({ key, from, to }: VmPlanReply['differences'][number]): string {
+  return `${fileKeys[key] ?? key}: ${valueText(key, from)} -> ${valueText(key, to)}`;
+}
+
+function valueText(key: string, value: unknown): string {
+  if (value === null) return 'none';
+  if (key === 'memoryBytes') return formatSize(value as number);
+  if (key === 'readyWhen' && value === 'heard') return 'heartbeat';
+  if (key === 'whenHung' && value === 'leave') return 'ignore';
+  if (key.endsWith('.policy')) return `{${policyText(value as StoragePolicy)}}`;
+  if (key.startsWith('nic')) return nicText(value as Parameters<typeof nicText>[0]);
+  if (key === 'affinity') {
+    const { hosts, required } = value as HostAffinity;
+    return `${hosts.join(',')}${required === true ? ' (required)' : ''}`;
+  }
+  if (Array.isArray(value)) return value.join(',');
+  return typeof value === 'string' ? value : JSON.stringify(value);
+}

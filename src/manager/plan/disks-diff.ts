@@ -1,0 +1,134 @@
+// Compares the disks, the CD-ROM and the cloud-init seed of a VM with those of its definition. Of all this only a disk's
+// policy and `required` can change; any other difference is refused, because closing it would take a new disk.
+
+import { limits } from '../../model/limits.ts';
+import type { StoragePolicy } from '../../model/policy.ts';
+import { formatSize } from '../../model/quantities.ts';
+import type { CloudInit } from '../../model/vm/cloud-init.ts';
+import { formatOf } from '../../model/vm/path-disk.ts';
+import {
+  cdromOf,
+  type DiskSpec,
+  isPathDisk,
+  type ObjectDisk,
+  type VmSpec,
+} from '../../model/vm/vm.ts';
+import type { ObjectView } from '../../storage/api/storage.ts';
+import type { DiskRequest, Policies, VmRequest } from '../api.ts';
+import { isSame } from './settings-diff.ts';
+import type { Difference, DiskChange } from './vm-plan.ts';
+
+export interface DisksDiff {
+  readonly differences: Difference[];
+  readonly disks: DiskChange[];
+  /** What differs and cannot be changed, each as a sentence. */
+  readonly immutable: string[];
+  readonly notes: string[];
+}
+
+/** A disk without a size, as one that was imported, may have any. One without a policy keeps its own, whatever the
+ * cluster's default is by now. Rejects if a policy is unknown. */
+export async function diffDisks(
+  spec: VmSpec,
+  objects: readonly ObjectView[],
+  request: VmRequest,
+  policies: Policies,
+): Promise<DisksDiff> {
+  const diff: DisksDiff = { differences: [], disks: [], immutable: [], notes: [] };
+  const cdrom = cdromOf(spec);
+  const current = spec.disks.filter((disk) => disk !== cdrom);
+  const common = request.policy && (await policies.resolve('policy', request.policy));
+
+  const compare = (disk: ObjectDisk, policy: StoragePolicy | undefined, required: boolean) => {
+    // The disk's own record is ahead of the VM's.
+    const present = objects.find((one) => one.kind === 'disk' && one.name === disk.name) ?? disk;
+    const from = { policy: canonical(present.policy), required: disk.required !== false };
+    const to = { policy: policy === undefined ? from.policy : canonical(policy), required };
+    for (const key of ['policy', 'required'] as const) {
+      if (isSame(from[key], to[key])) continue;
+      diff.differences.push({ key: `${disk.name}.${key}`, from: from[key], to: to[key] });
+      diff.disks.push({ disk: disk.name, [key]: to[key] });
+    }
+  };
+
+  for (const [index, wanted] of request.disks.entries()) {
+    const disk = current[index];
+    if (disk === undefined) {
+      diff.immutable.push(`disk${index} is new, and a disk cannot be added to an existing VM`);
+      continue;
+    }
+    const mismatch = mismatchOf(disk, wanted);
+    if (mismatch !== null) diff.immutable.push(mismatch);
+    if (mismatch !== null || isPathDisk(disk)) continue;
+    const own = wanted.policy && (await policies.resolve(`disks[${index}].policy`, wanted.policy));
+    compare(disk, own || common || undefined, wanted.required !== false);
+  }
+  for (const { name } of current.slice(request.disks.length)) {
+    diff.immutable.push(`${name} is missing from the definition, and a disk is never removed`);
+  }
+  if (cdrom === null && request.cdrom !== undefined) {
+    diff.immutable.push('cdrom is new, and a CD-ROM cannot be added to an existing VM');
+  }
+  if (cdrom !== null) compare(cdrom, common || undefined, cdrom.required !== false);
+  diff.immutable.push(...seedMismatches(spec, request));
+  diff.notes.push(...placementNotes(objects, request));
+  return diff;
+}
+
+function mismatchOf(disk: DiskSpec, wanted: DiskRequest): string | null {
+  const { name } = disk;
+  const { path, sizeBytes } = wanted;
+  if (isPathDisk(disk) || path !== undefined) {
+    const describe = (file: string | undefined, format: string | undefined): string =>
+      file === undefined ? 'a replicated disk' : `${file} (${format ?? formatOf(file)})`;
+    const is = isPathDisk(disk) ? describe(disk.path, disk.format) : describe(undefined, undefined);
+    const shallBe = describe(path, wanted.format);
+    if (is !== shallBe) return `${name} is ${is}, and cannot become ${shallBe}`;
+    const isPlain = (sizeBytes ?? wanted.policy ?? wanted.required) === undefined;
+    return isPlain ? null : `${name} is at a path, so it has no size, policy or \`required\``;
+  }
+  if (sizeBytes === undefined) return null;
+  if (Math.ceil(sizeBytes / limits.blockBytes) * limits.blockBytes === disk.sizeBytes) return null;
+  return `${name} has ${formatSize(disk.sizeBytes)}, and cannot be resized to ${formatSize(sizeBytes)}`;
+}
+
+function canonical({
+  failuresToTolerate,
+  stripes,
+  thick,
+  deviceClass,
+}: StoragePolicy): StoragePolicy {
+  return {
+    ...{ failuresToTolerate, stripes },
+    ...(thick === true ? { thick } : {}),
+    ...(deviceClass === undefined ? {} : { deviceClass }),
+  };
+}
+
+/** A definition without `cloudInit` leaves the seed alone. */
+function seedMismatches(
+  { cloudInit: current }: VmSpec,
+  { cloudInit: wanted }: VmRequest,
+): string[] {
+  if (wanted === undefined) return [];
+  if (current === undefined) return ['cloudInit is new, and cannot be added to an existing VM'];
+  const parts = ({ sshKeys = [], ip = {}, userData }: CloudInit) => ({
+    sshKeys: [...new Set(sshKeys)].sort(),
+    ip,
+    userData,
+  });
+  const [from, to] = [parts(current), parts(wanted)];
+  return (['sshKeys', 'ip', 'userData'] as const)
+    .filter((key) => !isSame(from[key], to[key]))
+    .map((key) => `cloudInit.${key} differs, and cannot be changed after the VM was created`);
+}
+
+/** Not a refusal: repair moves replicas, and the definition must still apply afterwards. */
+function placementNotes(objects: readonly ObjectView[], request: VmRequest): string[] {
+  return objects.flatMap(({ kind, name, voters }) => {
+    const label = kind === 'namespace' ? kind : name;
+    const wanted = request.objectHosts?.[label] ?? request.hosts;
+    if (wanted === undefined || isSame(wanted.toSorted(), voters.toSorted())) return [];
+    return [`${label} stays on ${voters.join(', ')}: storage hosts are chosen only at creation`];
+  });
+}

@@ -1,0 +1,135 @@
+// Plans a set of VM definitions against the cluster, for `holdfast apply`. It runs the checks of the real requests and
+// changes nothing. Like every answer from the directory, a plan may be out of date by the time it is carried out.
+
+import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import { foldName } from '../../model/names.ts';
+import { canBoot, pathDisks, type VmSpec } from '../../model/vm/vm.ts';
+import type { Storage, VmView } from '../../storage/api/storage.ts';
+import type { Policies, VmDefinition, VmPlan, VmRequest } from '../api.ts';
+import type { VmChanges } from '../vm/change.ts';
+import type { VmCreation } from '../vm/create.ts';
+import { assertAccessible } from '../vm/in-use.ts';
+import { refused } from '../vm/refused.ts';
+import type { VmViews } from '../vm/views.ts';
+import { diffDisks } from './disks-diff.ts';
+import { diffSettings } from './settings-diff.ts';
+import type { Refusal } from './vm-plan.ts';
+
+interface PlannerOptions {
+  readonly storage: Storage;
+  readonly policies: Policies;
+  readonly views: VmViews;
+  readonly creation: VmCreation;
+  readonly changes: VmChanges;
+}
+
+const nothing = { differences: [], change: {}, disks: [], notes: [], refusals: [] } as const;
+
+/** Returns one plan for each definition, in their order. */
+export async function planVms(
+  options: PlannerOptions,
+  definitions: readonly VmDefinition[],
+): Promise<VmPlan[]> {
+  await options.storage.caughtUp();
+  const planner = new Planner(options);
+  const plans: VmPlan[] = [];
+  for (const definition of definitions) plans.push(await planner.plan(definition));
+  return plans;
+}
+
+class Planner {
+  readonly #options: PlannerOptions;
+  /** The names, MAC addresses and paths of the definitions so far, with their VMs. */
+  readonly #taken = new Map<string, string>();
+
+  constructor(options: PlannerOptions) {
+    this.#options = options;
+  }
+
+  async plan(definition: VmDefinition): Promise<VmPlan> {
+    const { storage, views } = this.#options;
+    const { name } = definition;
+    let view: VmView | null = null;
+    try {
+      view = storage.vmsNamed(name).some((one) => one.name === name) ? views.find(name) : null;
+      this.#take(name, [`The name ${foldName(name)}`]);
+      return await (view === null ? this.#create(definition) : this.#update(view, definition));
+    } catch (error) {
+      const refusals = [refusalOf(error)];
+      return { name, id: view?.vm ?? null, action: 'refuse', ...nothing, refusals };
+    }
+  }
+
+  async #create({ imports: _, ...request }: VmDefinition): Promise<VmPlan> {
+    const spec = await this.#options.creation.check(request);
+    this.#takeDevices(spec);
+    return { name: spec.name, id: null, action: 'create', ...nothing };
+  }
+
+  async #update(view: VmView, request: VmRequest): Promise<VmPlan> {
+    const { storage, policies, changes } = this.#options;
+    const { vm: id, name, spec } = view;
+    assertCurrent(storage, view);
+    const settings = diffSettings(view, request);
+    const { disks, immutable, notes, ...diff } = await diffDisks(
+      spec,
+      storage.objects(id),
+      request,
+      policies,
+    );
+    const { change } = settings;
+    const differences = [...settings.differences, ...diff.differences];
+    const refusals = immutable.map((message): Refusal => ({ code: 'conflict', message, todo: '' }));
+    try {
+      if (change.boot === 'counter') {
+        const todo = `If that is intended: \`holdfast vm set ${name} --boot counter\`.`;
+        throw refused('boot', 'the built-in guest `counter` would overwrite the first disk', todo);
+      }
+      const changed = settings.differences.length === 0 ? spec : await changes.check(view, change);
+      if (changed !== spec) this.#takeDevices(changed);
+      const [first] = changed.disks;
+      const required = request.disks[0]?.required ?? true;
+      if (first !== undefined && !canBoot({ ...changed, disks: [{ ...first, required }] })) {
+        throw refused('disks[0].required', 'the VM boots from this disk, so it must be required');
+      }
+    } catch (error) {
+      refusals.push(refusalOf(error));
+    }
+    const action = refusals.length > 0 ? 'refuse' : differences.length > 0 ? 'update' : 'none';
+    return { name, id, action, differences, change, disks, notes, refusals };
+  }
+
+  /** The checks of a single request know only the VMs that exist. */
+  #takeDevices({ name, nics = [], disks }: VmSpec): void {
+    this.#take(name, [
+      ...nics.map(({ mac }) => `The MAC address ${mac}`),
+      ...pathDisks(disks).map(({ path }) => `The path ${path}`),
+    ]);
+  }
+
+  #take(vm: string, things: readonly string[]): void {
+    for (const thing of things) {
+      const owner = this.#taken.get(thing);
+      if (owner !== undefined) {
+        const text = `${thing} is also in the definition of VM ${owner}`;
+        throw new HoldfastError('name-in-use', text, { todo: '' });
+      }
+      this.#taken.set(thing, vm);
+    }
+  }
+}
+
+/** Throws unless this host can tell what the VM's definition is. */
+function assertCurrent(storage: Storage, view: VmView): void {
+  const { vm, name, lifecycle } = view;
+  if (lifecycle !== 'ready') {
+    const text = `VM ${name} is being ${lifecycle === 'creating' ? 'created' : 'removed'}`;
+    throw new HoldfastError('conflict', text, { todo: 'Try again when that is done.' });
+  }
+  if (storage.accessibility([vm], 'namespace').get(vm)?.accessible !== true) assertAccessible(view);
+}
+
+function refusalOf(error: unknown): Refusal {
+  const { code, message, todo } = asHoldfastError(error, 'internal');
+  return { code, message, todo };
+}

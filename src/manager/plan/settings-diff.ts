@@ -1,0 +1,83 @@
+// Compares the settings of a VM with those of its definition. An absent key means its default, as at creation, so that
+// deleting a line from a file undoes it. The exceptions are what was chosen for the VM when it was created: MAC
+// addresses, machine type, CPU model and `boot`, whose default could be the test guest that overwrites the first disk.
+
+import { type JsonValue, sameJson } from '../../model/json.ts';
+import type { VmView } from '../../storage/api/storage.ts';
+import type { VmChange, VmRequest } from '../api.ts';
+import { changedNics, type NicRequest, nicNames } from '../vm/nics.ts';
+import type { Difference } from './vm-plan.ts';
+
+export interface SettingsDiff {
+  readonly differences: readonly Difference[];
+  readonly change: VmChange;
+}
+
+export const isSame = (a: unknown, b: unknown): boolean => sameJson(a as JsonValue, b as JsonValue);
+
+/** Throws if a network card is invalid. */
+export function diffSettings(view: VmView, request: VmRequest): SettingsDiff {
+  const { spec } = view;
+  const chosen = {
+    boot: spec.boot,
+    machineType: spec.hardware?.machineType ?? null,
+    cpuModel: spec.hardware?.cpuModel ?? null,
+  };
+  const current: Readonly<Record<string, unknown>> = { ...withDefaults(spec), ...chosen };
+  const wanted = {
+    ...withDefaults(request),
+    boot: request.boot ?? chosen.boot,
+    machineType: request.machineType ?? chosen.machineType,
+    cpuModel: request.cpuModel ?? chosen.cpuModel,
+  };
+  const plain = Object.entries(wanted)
+    .map(([key, to]) => ({ key, from: current[key], to }))
+    .filter(({ from, to }) => !isSame(from, to));
+  const cards = diffNics(view, request.nics ?? []);
+  return {
+    differences: [...plain, ...cards.differences],
+    change: {
+      ...(Object.fromEntries(plain.map(({ key, to }) => [key, to])) as VmChange),
+      ...(cards.differences.length === 0 ? {} : { nics: cards.nics }),
+    },
+  };
+}
+
+/** One form for all spellings of a setting. Null removes it in a change. */
+function withDefaults(vm: VmRequest | VmView['spec']) {
+  const { after = [], affinity } = vm;
+  return {
+    cpus: vm.cpus ?? 1,
+    memoryBytes: vm.memoryBytes,
+    bootOrder: vm.bootOrder ?? null,
+    protected: vm.protected ?? true,
+    priority: vm.priority ?? 'medium',
+    after: after.length === 0 ? null : after,
+    readyWhen: vm.readyWhen ?? 'started',
+    separate: vm.separate ?? null,
+    affinity:
+      affinity === undefined
+        ? null
+        : { hosts: affinity.hosts, ...(affinity.required === true ? { required: true } : {}) },
+    isolationResponse: vm.isolationResponse ?? 'pause',
+    whenHung: vm.whenHung ?? 'restart',
+  };
+}
+
+/** Cards are matched by their position, which is their name. */
+function diffNics({ vm, spec }: VmView, requests: readonly NicRequest[]) {
+  const current = spec.nics ?? [];
+  const all = nicNames
+    .map((name, index) => [name, requests[index] ?? null] as const)
+    .filter(([name, request]) => request !== null || current.some((nic) => nic.name === name));
+  const target = changedNics(vm, current, { nics: Object.fromEntries(all) }, new Map());
+  const differences = all
+    .map(([key]) => ({
+      key,
+      from: current.find(({ name }) => name === key) ?? null,
+      to: target.find(({ name }) => name === key) ?? null,
+    }))
+    .filter(({ from, to }) => !isSame(from, to));
+  const changed = all.filter(([name]) => differences.some(({ key }) => key === name));
+  return { differences, nics: Object.fromEntries(changed) };
+}
