@@ -2,9 +2,10 @@
 // the background as they do in the simulator.
 
 import { setTimeout as delay } from 'node:timers/promises';
+import { prepareRestart } from '../api/client/restart.ts';
 import type { StoragePolicy } from '../model/policy.ts';
 import type { StepKind } from '../scenario/scenario.ts';
-import { stepText } from '../scenario/step-text.ts';
+import { preparedText, stepText } from '../scenario/step-text.ts';
 import type { LabCluster } from './cluster.ts';
 import type { LabHost } from './host.ts';
 import { signal as send } from './infra/processes.ts';
@@ -45,6 +46,11 @@ export async function apply(step: StepKind, world: World): Promise<void> {
     case 'restartDaemon':
       if (await cluster.host(step.host).endDaemon()) start(cluster.host(step.host), world);
       return;
+    case 'prepareRestart':
+      return void prepareRestart(cluster.host(step.host).client, step.forMs).then(
+        ({ vms }) => world.trace(`the administrator sees: ${preparedText(vms)}`),
+        (error: Error) => world.trace(`the administrator gets an error: ${error.message}`),
+      );
     case 'freeze':
       return freeze(cluster.host(step.host), step.forMs, world);
     case 'killGuest':

@@ -1,5 +1,6 @@
 // Parses the steps of a scenario. Each kind is one table row, with its keys and how they become a step.
 
+import { limits } from '../model/limits.ts';
 import type { Place } from '../reader/place.ts';
 import {
   boolean,
@@ -125,6 +126,11 @@ function stepField(
     stopDaemon: onHost('stopDaemon'),
     startDaemon: onHost('startDaemon'),
     restartDaemon: onHost('restartDaemon'),
+    prepareRestart: form(
+      host,
+      { at, for: optional(duration(limits.minRestartMs), limits.defaultRestartMs) },
+      (host, { at: atMs, for: forMs }) => ({ atMs, kind: 'prepareRestart', host, forMs }),
+    ),
     removeHost: form(host, { at, via: orNull(host) }, (host, { at: atMs, via }) => ({
       atMs,
       kind: 'removeHost',

@@ -135,6 +135,7 @@ export type StepKind =
   | { readonly kind: 'stopDaemon'; readonly host: string }
   | { readonly kind: 'startDaemon'; readonly host: string }
   | { readonly kind: 'restartDaemon'; readonly host: string }
+  | { readonly kind: 'prepareRestart'; readonly host: string; readonly forMs: number }
   /** Removes the host from the cluster permanently; `via`: the host that is asked. */
   | { readonly kind: 'removeHost'; readonly host: string; readonly via: string | null }
   | { readonly kind: 'freeze'; readonly host: string; readonly forMs: number }

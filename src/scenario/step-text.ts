@@ -28,6 +28,8 @@ export function stepText(step: StepKind | Step): string {
       return `the daemon of ${step.host} is started`;
     case 'restartDaemon':
       return `the daemon of ${step.host} is restarted`;
+    case 'prepareRestart':
+      return `an administrator prepares ${step.host} for ${step.forMs / 1000} s without its daemon`;
     case 'removeHost':
       return `an administrator removes ${step.host} from the cluster${at(step)}`;
     case 'freeze':
@@ -96,4 +98,14 @@ function verb(network: string, base: 'split' | 'carry'): string {
 
 function name(network: Network): string {
   return network === 'ha' ? 'HA' : network;
+}
+
+/** What the administrator sees after `prepareRestart`. */
+export function preparedText(
+  vms: readonly { readonly name: string; readonly problem: string | null }[],
+): string {
+  const texts = vms.map(({ name, problem }) =>
+    problem === null ? `${name} is prepared` : `${name} is not prepared: ${problem}`,
+  );
+  return texts.length === 0 ? 'there are no VMs' : texts.join('; ');
 }

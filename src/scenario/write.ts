@@ -180,6 +180,8 @@ function writeStep(step: Step): Plain {
       return { at, heal: step.network === 'both' ? 'all' : step.network };
     case 'freeze':
       return { at, freeze: step.host, for: timeText(step.forMs) };
+    case 'prepareRestart':
+      return { at, prepareRestart: step.host, for: timeText(step.forMs) };
     case 'slowDisk':
       return without({ at, slowDisk: step.host, device: step.device, by: timeText(step.byMs) });
     case 'flakyDisk':

@@ -311,6 +311,7 @@ function isDisturbance({ kind }: StepKind): boolean {
     'createVm',
     'serveDisk',
     'imageDisk',
+    'prepareRestart',
   ];
   return !mends.includes(kind);
 }

@@ -23,6 +23,7 @@ import { withLinkFaults } from './draw-links.ts';
 import { withLongTimes } from './draw-long-times.ts';
 import { drawPolicyChanges, possibleFailures } from './draw-policies.ts';
 import { drawHostRemovals, drawRemovals } from './draw-removals.ts';
+import { withPlannedRestarts } from './draw-restarts.ts';
 import { drawExports } from './draw-services.ts';
 import { drawSlowDevices } from './draw-slow-devices.ts';
 import {
@@ -118,7 +119,8 @@ export function planOf(seed: number): Plan {
     turnMs: random.stream('turns').pick([0, 0, 2, 10, 40]),
     abandoned: drawAbandoned(random.stream('core'), cluster.hosts),
   };
-  return withLongTimes(random.stream('long times'), plan);
+  const scenario = withPlannedRestarts(random.stream('planned restarts'), plan.scenario);
+  return withLongTimes(random.stream('long times'), { ...plan, scenario });
 }
 
 function drawCluster(random: SeededRandom): ScenarioCluster {

@@ -1,7 +1,7 @@
 // Applies steps to the simulated world. Each step of a scenario, and each fault of a plan, is one call of `apply`.
 
 import type { ScenarioVm, StepKind } from '../../scenario/scenario.ts';
-import { stepText } from '../../scenario/step-text.ts';
+import { preparedText, stepText } from '../../scenario/step-text.ts';
 import type { VirtualGuest } from '../world/guest/guest.ts';
 import type { Machine } from '../world/machine.ts';
 import type { World } from '../world/world.ts';
@@ -36,6 +36,8 @@ export function apply(world: World, step: StepKind, vms: readonly ScenarioVm[]):
       return asUser(world, step, vms);
     case 'removeHost':
       return removeHost(world, step.host, step.via);
+    case 'prepareRestart':
+      return prepareRestart(world, world.machine(step.host), step.forMs);
     case 'migrate':
     case 'maintenance':
       return world.tell(`there is no ${step.kind === 'migrate' ? 'migration' : 'maintenance'} yet`);
@@ -155,6 +157,13 @@ function removeHost(world: World, host: string, via: string | null): void {
     who,
     manager.removeHost(host).then(() => `${host} is removed`),
   );
+}
+
+function prepareRestart(world: World, { host, isFrozen }: Machine, forMs: number): void {
+  const who = 'the administrator';
+  if (host === null || isFrozen) return world.tell(`no host responds to ${who}`);
+  const call = host.manager.prepareRestart(forMs).then(({ vms }) => preparedText(vms));
+  answer(world, who, call);
 }
 
 function answer(world: World, who: string, call: Promise<string>): void {
