@@ -1,8 +1,8 @@
 // Flattens a schema into one row per key: path, type, default and meaning (see src/api/schema/common.ts).
 
 import type { KeyNotes } from '../../src/api/schema/common.ts';
+import { hostNameRule, labelRule, vmNameRule } from '../../src/model/names.ts';
 import { durationSyntax, sizeSyntax } from '../../src/model/quantities.ts';
-import { nameSyntax } from '../../src/platform/net/identity.ts';
 import { code, link, table } from './markdown.ts';
 
 export interface Schema extends KeyNotes {
@@ -77,7 +77,9 @@ function isCurrentValue({ description }: Schema, value: string): boolean {
 const shortTypes: Readonly<Record<string, string>> = {
   [sizeSyntax]: 'size',
   [durationSyntax]: 'duration',
-  [nameSyntax]: 'name',
+  [labelRule.syntax]: 'label',
+  [vmNameRule.syntax]: 'name',
+  [hostNameRule.syntax]: 'name',
 };
 
 function typeOf(schema: Schema, named: NamedTypes): string {
@@ -141,7 +143,7 @@ export function formerNamesTable(keys: readonly Key[]): string {
 }
 
 export const valueTypes = {
-  name: `A **name** has ${nameSyntax.replace('a name of ', '')}.`,
+  name: `A **name** has ${vmNameRule.syntax.replace('a name of ', '')}; that of a host must not be an IP address. A **label** has ${labelRule.syntax.replace('a name of ', '')}.`,
   size: 'A **size** has the unit `B`, `KiB`, `MiB`, `GiB` or `TiB`, as in `96MiB` or `1.5GiB`; a bare number is bytes.',
   duration: 'A **duration** has the unit `ms`, `s`, `m` or `h`, as in `500ms`.',
 };

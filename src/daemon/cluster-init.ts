@@ -23,6 +23,7 @@ import {
 import type { HostKind } from '../model/host.ts';
 import { hostId } from '../model/ids.ts';
 import type { JsonValue } from '../model/json.ts';
+import { levelForHostName } from '../model/names.ts';
 import { smallFile, writeFileDurably } from '../platform/disk/durable-file.ts';
 import { joinVersion, requestJoin } from '../platform/net/join-channel.ts';
 import { type Member, openMembers, readMembers } from '../platform/net/members.ts';
@@ -144,8 +145,19 @@ async function askWithOwnKey(
     return { ...own, ...(await askIssuer(token, request)) };
   } catch (error) {
     if (!isKnown && !isError(error, 'outcome-unknown')) await rm(path, { force: true });
-    throw error;
+    throw explainedRefusal(error, name, token);
   }
+}
+
+/** An issuer of a release that allows only DNS labels quotes the whole member entry as invalid. */
+function explainedRefusal(error: unknown, name: string, { issuer }: JoinToken): unknown {
+  const level = levelForHostName(name);
+  const isOfEntry = isError(error, 'bad-request') && error.message.includes(`"name":"${name}"`);
+  if (level === 0 || !isOfEntry) return error;
+  const text = `The host name "${name}" needs feature level ${level}, and ${issuer} runs an older release`;
+  const todo =
+    'Upgrade all hosts and run `holdfast cluster upgrade finish`, or join under a name of lower-case letters, digits and hyphens.';
+  return new HoldfastError('upgrade-required', text, { todo, cause: error });
 }
 
 interface KeptRequest extends HostRequest {

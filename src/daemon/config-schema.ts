@@ -12,9 +12,9 @@ import {
   timingNames,
   timings,
 } from '../model/limits.ts';
+import { hostNameRule, labelRule } from '../model/names.ts';
 import { durationSyntax, formatDuration, sizeSyntax } from '../model/quantities.ts';
 import { logLevels } from '../platform/log.ts';
-import { nameSyntax } from '../platform/net/identity.ts';
 import { defaultOvercommitRatio } from '../storage/devices/fullness.ts';
 
 const text = (expected: string) => Type.String({ description: expected, minLength: 1 });
@@ -27,7 +27,7 @@ const percent = Type.Integer({
   description: 'a whole number of percent, 1 to 100',
 });
 const duration = text(durationSyntax);
-const name = text(nameSyntax);
+const name = text(labelRule.syntax);
 
 function choice<const Values extends readonly string[]>(values: Values) {
   const description = `one of ${values.join(', ')}`;
@@ -174,7 +174,10 @@ const log = group({
 
 export const configSchema = group({
   cluster: field(name, 'Name of the cluster.'),
-  name: field(name, 'Name of this host. It must match its certificate, and cannot be changed.'),
+  name: field(
+    text(hostNameRule.syntax),
+    'Name of this host. It must match its certificate, and cannot be changed.',
+  ),
   kind: optional(
     choice(['full', 'witness']),
     'A `witness` only votes; it has no data and no VMs.',

@@ -16,8 +16,8 @@ import {
   timingNames,
   timingsProblem,
 } from '../model/limits.ts';
+import { hostNameRule, labelRule } from '../model/names.ts';
 import type { LogLevel } from '../platform/log.ts';
-import { isName, nameSyntax } from '../platform/net/identity.ts';
 import { maxSocketPathBytes } from '../platform/net/streams.ts';
 import { runFiles } from '../qemu/run-files.ts';
 import { YamlFile } from '../reader/documents.ts';
@@ -157,8 +157,8 @@ function interpret(settings: ConfigSettings, file: string, root: Place): HostCon
   const mismatch = (path: Path, expected: string, found: string | number) =>
     complain(path, `expected ${expected}, found ${JSON.stringify(found)}`);
 
-  function name(path: Path, found: string): string {
-    if (!isName(found)) mismatch(path, nameSyntax, found);
+  function name(path: Path, found: string, rule = labelRule): string {
+    if (!rule.allows(found)) mismatch(path, rule.syntax, found);
     return found;
   }
   function address(network: NetworkName): { address: string } {
@@ -237,7 +237,7 @@ function interpret(settings: ConfigSettings, file: string, root: Place): HostCon
   return {
     file: resolve(file),
     cluster: name(['cluster'], settings.cluster),
-    name: hostId(name(['name'], settings.name)),
+    name: hostId(name(['name'], settings.name, hostNameRule)),
     kind: settings.kind ?? 'full',
     site: settings.site === undefined ? null : name(['site'], settings.site),
     dataDir,

@@ -16,6 +16,7 @@ import { isLevel, type Levels } from '../model/feature-level.ts';
 import { wantedCaKeyHolders } from '../model/host.ts';
 import type { HostId } from '../model/ids.ts';
 import type { JsonValue } from '../model/json.ts';
+import { foldName, levelForHostName } from '../model/names.ts';
 import { writeFileDurably } from '../platform/disk/durable-file.ts';
 import type { JoinHandler, JoinTicket } from '../platform/net/join-channel.ts';
 import {
@@ -118,6 +119,22 @@ export function createJoinTokens(
     throw new HoldfastError('upgrade-required', text);
   }
 
+  /** Throws if some member may be unable to read this name, or if users could mistake it for that of a member. */
+  function assertUsableName(name: HostId): void {
+    const { level } = levels();
+    const needed = levelForHostName(name);
+    if (level < needed) {
+      // The advice is part of the message, because a joining host is sent no hints.
+      const text = `The host name "${name}" needs feature level ${needed}, and the cluster is at level ${level}. Upgrade all hosts and run \`holdfast cluster upgrade finish\`, or join under a name of lower-case letters, digits and hyphens`;
+      throw new HoldfastError('upgrade-required', text);
+    }
+    if (members.list().some((member) => member.name === name)) return;
+    const alike = members.list().find((other) => foldName(other.name) === foldName(name));
+    if (alike === undefined) return;
+    const text = `The cluster already has a host "${alike.name}", which differs from "${name}" only in case`;
+    throw new HoldfastError('name-in-use', text);
+  }
+
   /** Returns the number of the installation that gets the name. Rejects if the name is not free for this request. */
   async function claimName({ name, joinedWith }: Member, version: number): Promise<number> {
     const known = members.get(name);
@@ -161,6 +178,7 @@ export function createJoinTokens(
     }
     const { csr, supportedLevel, version, ...described } = readRequest(request);
     levelsFor(described.member.name, supportedLevel);
+    assertUsableName(described.member.name);
     const asked = fingerprint(JSON.stringify([described.member.name, csr]));
     const { name } = described.member;
     const used = await loadUsed(file);

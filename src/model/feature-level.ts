@@ -7,7 +7,7 @@ import type { ObjectRecord } from './record.ts';
 import { version } from './version.ts';
 
 /** The highest level that this build supports. */
-export const supportedLevel = 1;
+export const supportedLevel = 2;
 
 /** The entries of a record's `needs` that this build understands. */
 export const knownNeeds: readonly string[] = [];

@@ -1,7 +1,7 @@
 // Parser combinators for scenario files. A field takes a place in the file and returns its value, or reports a problem
 // and returns undefined. Nothing from a file with problems is ever used, so passing undefined on is enough.
 
-import { limits } from '../model/limits.ts';
+import { hostNameRule, labelRule, type NameRule, vmNameRule } from '../model/names.ts';
 import { meantKey, nearest, unknownKey } from '../reader/nearest.ts';
 import type { Place } from '../reader/place.ts';
 import { booleanAt, durationAt, wordAt } from '../reader/scalars.ts';
@@ -20,14 +20,16 @@ export const line: Field<string> = (place) => {
   return isLine ? value : place.expected('a line of text');
 };
 
-/** A DNS label, which the product requires of the names of hosts and VMs. */
-export const label: Field<string> = (place) => {
-  const value = place.text();
-  const isLabel = typeof value === 'string' && /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/.test(value);
-  return isLabel
-    ? value
-    : place.expected(`1 to ${limits.maxNameLength} lower-case letters, digits and inner hyphens`);
-};
+function nameOf(rule: NameRule): Field<string> {
+  return (place) => {
+    const value = place.text();
+    return typeof value === 'string' && rule.allows(value) ? value : place.expected(rule.syntax);
+  };
+}
+
+export const label = nameOf(labelRule);
+export const vmName = nameOf(vmNameRule);
+export const hostName = nameOf(hostNameRule);
 
 export const boolean: Field<boolean> = booleanAt;
 

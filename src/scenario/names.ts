@@ -4,7 +4,7 @@
 import { formatDuration } from '../model/quantities.ts';
 import { hint } from '../reader/nearest.ts';
 import { matching } from './check-text.ts';
-import { distinct, duration, type Field, label, list } from './fields.ts';
+import { distinct, duration, type Field, list, vmName } from './fields.ts';
 import type { ScenarioHost } from './scenario.ts';
 
 export interface HostNames {
@@ -77,7 +77,7 @@ export function createVmNames(
   }
 
   const vm: Field<string> = (place) => {
-    const name = label(place);
+    const name = vmName(place);
     const problem = name === undefined ? null : problemOf(name);
     return problem === null ? name : place.report(problem);
   };
@@ -98,7 +98,7 @@ export function createVmNames(
 
   const pattern: VmNames['pattern'] = (place) => {
     const text = place.text();
-    if (typeof text !== 'string' || !/^[a-z0-9*-]+$/.test(text)) {
+    if (typeof text !== 'string' || !/^[\w.*-]+$/.test(text)) {
       return place.expected('a VM, or a pattern of VMs such as web-*');
     }
     const vms = vmsOf(text);

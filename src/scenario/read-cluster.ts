@@ -12,6 +12,7 @@ import {
   duration,
   each,
   type Field,
+  hostName,
   integer,
   label,
   line,
@@ -51,7 +52,7 @@ const deviceEntry: Field<ScenarioDevice> = (place) => {
 };
 
 const hostShape = {
-  name: required(label),
+  name: required(hostName),
   kind: optional(oneOf('full', 'witness'), defaultHost.kind),
   cpus: optional(integer(1, 4096), defaultHost.cpus),
   memory: renamed(optional(hostMemory, defaultHost.memoryBytes), {
@@ -66,7 +67,7 @@ const hostShape = {
 /** A name, or a map. */
 const hostEntry: Field<ScenarioHost> = (place) => {
   if (place.text() !== undefined) {
-    const name = label(place);
+    const name = hostName(place);
     return name === undefined ? undefined : { name, ...defaultHost };
   }
   const read = record(hostShape)(place);

@@ -120,8 +120,8 @@ describe('clusters', () => {
       'cluster.hosts: at least one host must be of the kind full',
     ],
     [
-      '{hosts: [{name: A}]}',
-      'cluster.hosts[0].name: expected 1 to 63 lower-case letters, digits and inner hyphens, found "A"',
+      '{hosts: [{name: 10.0.0.1}]}',
+      'cluster.hosts[0].name: expected a name of 1 to 63 letters, digits and inner hyphens, dots or underscores that is not an IP address, found "10.0.0.1"',
     ],
     [
       '{hosts: [{name: a, kind: half}]}',
@@ -166,8 +166,8 @@ describe('VMs', () => {
 
   it.each([
     [
-      '{name: Web}',
-      'name: expected 1 to 63 lower-case letters, digits and inner hyphens, found "Web"',
+      '{name: web/1}',
+      'name: expected a name of 1 to 63 letters, digits and inner hyphens, dots or underscores, found "web/1"',
     ],
     ['{name: web-2}', 'name: duplicate VM name web-2'],
     ['{name: v, count: 0}', 'count: expected a whole number from 1 to 100000, found 0'],

@@ -13,7 +13,6 @@ import {
   distinctList,
   type Field,
   integer,
-  label,
   line,
   list,
   oneOf,
@@ -25,6 +24,7 @@ import {
   record,
   renamed,
   required,
+  vmName,
 } from './fields.ts';
 import { createVmNames, type HostNames, type VmNames } from './names.ts';
 import { checkStorage, storageOf, storageShape } from './read-storage.ts';
@@ -60,7 +60,7 @@ const whenHung: Field<'restart' | 'leave'> = (place) => {
 function vmShape({ host, fullHost }: HostNames) {
   const pinned = distinctList(host, 1);
   return {
-    name: required(label),
+    name: required(vmName),
     count: optional(integer(1, maxVms), 1),
     on: orNull(fullHost),
     cpus: optional(integer(1, limits.maxCpus), defaultVm.cpus),

@@ -126,7 +126,7 @@ describe('an upgrade from 0.1.0', () => {
       err: expect.stringMatching(/needs feature level 1.*cluster upgrade finish/s),
     });
     const finished = await cluster.json('host-2', 'cluster', 'upgrade', 'finish');
-    expect(finished).toMatchObject({ state: 'complete', hosts: hosts.map(() => ({ level: 1 })) });
+    expect(finished).toMatchObject({ state: 'complete', hosts: hosts.map(() => ({ level: 2 })) });
     await cluster.ask('host-3', ...createWithNic);
     await untilGuestWrites('host-1');
     expect(guest).not.toBeNull();
@@ -146,7 +146,7 @@ describe('an upgrade from 0.1.0', () => {
   });
 
   it('locks the old build out: from its store, from the network and from joining', async () => {
-    expect(await upgradeStatus(api('host-3'))).toMatchObject({ level: 1 });
+    expect(await upgradeStatus(api('host-3'))).toMatchObject({ level: 2 });
     await cluster.stopDaemon('host-3');
     const daemon = await cluster.using(oldProgram, async () => cluster.spawn('host-3'));
     await until('the old daemon exits', () => daemon.exitCode !== null);
@@ -184,7 +184,7 @@ describe('an upgrade from 0.1.0', () => {
     );
     expect(joined).toMatchObject({
       status: 1,
-      err: expect.stringContaining('requires feature level 1'),
+      err: expect.stringContaining('requires feature level 2'),
     });
   });
 });

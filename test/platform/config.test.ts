@@ -217,8 +217,8 @@ devices:
     ],
     [
       'an impossible name',
-      replaced('name', 'name: Host_1'),
-      'host.yaml:2: name: expected a name of 1 to 63 lower-case letters',
+      replaced('name', 'name: host/1'),
+      'host.yaml:2: name: expected a name of 1 to 63 letters',
     ],
     [
       'an impossible choice',
@@ -307,7 +307,7 @@ devices:
 
   it('is told all its mistakes at once, in the order of their lines', () => {
     const problems = problemsOf(
-      minimal.replace('127.0.0.1:7400', 'no where').replace('host-1', 'Host-1'),
+      minimal.replace('127.0.0.1:7400', 'no where').replace('host-1', 'a/b'),
     );
     expect(problems.map((problem) => problem.slice(0, 12))).toEqual([
       'host.yaml:2:',
@@ -368,7 +368,7 @@ devices:
     const config = parseConfig(formatConfig(settings, '/a/host.yaml'), '/a/host.yaml');
     expect(config.hypervisor.images['counter']?.append).toBe('a: b #c');
     expect(config.timings.leaseDurationMs).toBe(5000);
-    expect(() => formatConfig({ ...settings, name: 'No' }, '/a/host.yaml')).toThrow(
+    expect(() => formatConfig({ ...settings, name: 'no no' }, '/a/host.yaml')).toThrow(
       'name: expected',
     );
   });

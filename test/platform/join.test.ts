@@ -165,7 +165,7 @@ describe('a new cluster', () => {
     };
     for (const wrong of [
       { cluster: 'No!' },
-      { name: 'a.b' },
+      { name: 'a/b' },
       { haAddress: 'x' },
       { haAddress: parked.storageAddress },
     ]) {
@@ -520,9 +520,30 @@ describe('the feature level', () => {
     expect(first.members.get(hostId('host-4'))).not.toHaveProperty('supportedLevel');
   });
 
+  it('decides whether a host may have a name that is no DNS label', async () => {
+    const folder = await temporaryFolder();
+    const name = 'Pve_1.example.com';
+    const made = await initCluster({ dir: join(folder, 'first'), cluster: 'lab', name, ...parked });
+    const first = await run(made.configFile);
+    const joinAs = async (other: string) =>
+      joinCluster(joining(folder, other, (await first.tokens.create()).token));
+
+    first.cluster.levels = () => ({ floor: 2, level: 1 });
+    await expect(joinAs('pve2.example.com')).rejects.toMatchObject({
+      code: 'upgrade-required',
+      message: expect.stringMatching(/needs feature level 2.*cluster upgrade finish/),
+    });
+    expect(first.members.list()).toHaveLength(1);
+
+    first.cluster.levels = () => newClusterLevels;
+    await expect(joinAs(name.toLowerCase())).rejects.toThrow('only in case');
+    const second = await run((await joinAs('pve2.example.com')).configFile);
+    expect(second.members.list().map((one) => one.name)).toEqual([name, 'pve2.example.com']);
+  });
+
   it('keeps the first release from joining, except at level 0', async () => {
     const first = await newCluster(await temporaryFolder());
-    await expect(joinAsFirstRelease(first)).rejects.toThrow('requires feature level 1');
+    await expect(joinAsFirstRelease(first)).rejects.toThrow('requires feature level 2');
     expect(first.members.list()).toHaveLength(1);
     first.cluster.levels = () => noLevels;
     expect(await joinAsFirstRelease(first)).toHaveProperty('certificate');

@@ -31,6 +31,8 @@ test('names and keys stay text, and user data is passed on unchanged', () => {
   });
   expect(files['meta-data']).not.toMatch(/[\u0085\u2028]/);
   expect(files['user-data']).toBe(userData);
+  const named = seedFiles({ vm: '1234', name: 'db_2.example.com' }, {});
+  expect(read(named['meta-data'])['local-hostname']).toBe('db-2.example.com');
 });
 
 test('cards are matched by MAC address; without an entry only the first uses DHCP', () => {

@@ -5,7 +5,7 @@
 
 import { type Static, type TObject, type TProperties, type TSchema, Type } from 'typebox';
 import { deviceClasses } from '../../model/device.ts';
-import { limits } from '../../model/limits.ts';
+import { hostNameRule, labelRule, type NameRule, vmNameRule } from '../../model/names.ts';
 
 export type DeepReadonly<T> = T extends readonly (infer Item)[]
   ? readonly DeepReadonly<Item>[]
@@ -75,13 +75,11 @@ export const Flag = Type.Boolean({ description: 'true or false' });
 /** A flag in a query string. */
 export const QueryFlag = Type.Enum(['true', 'false'], { description: 'true or false' });
 
-/** A DNS label: VM names end up in host names, file names and sockets. */
-export const namePattern = '^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$';
+const nameOf = ({ pattern, syntax }: NameRule) => Type.String({ pattern, description: syntax });
 
-export const Name = Type.String({
-  pattern: namePattern,
-  description: `a name of 1 to ${limits.maxNameLength} lower-case letters, digits and inner hyphens`,
-});
+export const Name = nameOf(labelRule);
+export const VmName = nameOf(vmNameRule);
+export const HostName = nameOf(hostNameRule);
 
 export const VmNameOrId = Type.String({
   minLength: 1,

@@ -5,8 +5,8 @@ import {
   closed,
   type DeepReadonly,
   field,
+  HostName,
   integer,
-  Name,
   optional,
   QueryFlag,
   text,
@@ -40,7 +40,7 @@ export const LogQuerySchema = closed({
     'Wait up to 1 s for output, and report a host that cannot be read in `problem` instead of failing.',
     '`false`',
   ),
-  host: optional(Name, 'Read the log on this host.', 'where the VM ran last'),
+  host: optional(HostName, 'Read the log on this host.', 'where the VM ran last'),
 });
 
 export const ConsoleQuerySchema = closed({

@@ -8,13 +8,13 @@ import {
   Flag,
   field,
   integer,
-  Name,
   nullable,
   number,
   optional,
   text,
   textOrNull,
   texts,
+  VmName,
 } from './common.ts';
 import { VmInfoSchema } from './vm.ts';
 import { Policy } from './vm-request.ts';
@@ -54,7 +54,7 @@ export const VmSurvivorsSchema = closed({
 });
 
 export const RecoveryRequestSchema = closed({
-  name: field(Name, 'Name of the new VM.'),
+  name: field(VmName, 'Name of the new VM.'),
   acceptDataLoss: field(
     Flag,
     'Must be true: the new VM may lack writes that the original had flushed.',

@@ -11,8 +11,8 @@ import {
   DeviceClass,
   Flag,
   field,
-  Name,
   optional,
+  VmName,
   VmNameOrId,
 } from './common.ts';
 import { BootOrder, CloudInit, hardwareChoice, NicRequests } from './devices.ts';
@@ -44,12 +44,6 @@ export const Policy = Type.Union([Type.String({ minLength: 1 }), StoragePolicySc
 
 export const Priority = Type.Enum([...restartPriorities], {
   description: 'highest, high, medium, low or lowest',
-});
-
-const VmName = Type.String({
-  pattern: '^[a-z0-9]([a-z0-9-]*[a-z0-9])?$',
-  maxLength: limits.maxNameLength,
-  description: 'the name of a VM',
 });
 
 /** The restart rules; see `HaRules`. */
@@ -146,7 +140,7 @@ export const diskKeys = {
 };
 
 export const VmRequestSchema = closed({
-  name: field(Name, 'Name of the VM, unique in the cluster.'),
+  name: field(VmName, 'Name of the VM, unique in the cluster.'),
   cpus: optional(between(1, limits.maxCpus), 'Number of vCPUs.', '`1`'),
   memoryBytes: field(
     Type.Integer({

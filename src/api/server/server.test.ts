@@ -212,7 +212,7 @@ describe('bad requests are refused, with the key and what was expected', () => {
     ['no disk', { ...good, disks: [] }, /`disks` is \[\]: expected a list of 1 to 16 disks/],
     ['a text as number', { ...good, memoryBytes: '134217728' }, /`memoryBytes` is "134217728"/],
     ['half a processor', { ...good, cpus: 0.5 }, /`cpus` is 0.5: expected a whole number from 1/],
-    ['a bad name', { ...good, name: 'Web_1' }, /`name` is "Web_1": expected a name of 1 to 63/],
+    ['a bad name', { ...good, name: 'web 1' }, /`name` is "web 1": expected a name of 1 to 63/],
     ['a long name', { ...good, name: 'a'.repeat(64) }, /`name` is/],
     [
       'an unknown policy',

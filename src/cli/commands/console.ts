@@ -7,10 +7,11 @@ import { defaultEscapeKey, parseEscapeKey } from '../console/escape-key.ts';
 import { printLog } from '../console/logs.ts';
 import { saveScreenshot } from '../console/screenshot.ts';
 import { serveVnc } from '../console/vnc-proxy.ts';
-import { plainName, wholeNumber } from '../shell/arguments.ts';
+import { wholeNumber } from '../shell/arguments.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { UsageError } from '../shell/failure.ts';
 import { examples, note } from '../shell/help.ts';
+import { hostName } from '../shell/names.ts';
 import { durationUpTo } from '../values/quantity-arguments.ts';
 
 const maxLingerMs = 24 * 3_600_000;
@@ -60,11 +61,7 @@ function addLogs(vm: Command, open: OpenSession): void {
     .option('-f, --follow', 'keep printing new output, also across a failover')
     .option('-n, --lines <count>', 'lines to show, or "all"', lineCount, defaultLogLines)
     .option('--qemu', "print QEMU's own messages instead")
-    .option(
-      '--host <host>',
-      'read the log on this host (default: where the VM ran last)',
-      plainName,
-    )
+    .option('--host <host>', 'read the log on this host (default: where the VM ran last)', hostName)
     .addHelpText('after', examples('holdfast vm logs web -f', 'holdfast vm logs web --qemu -n 20'))
     .action(async (name, { follow = false, lines, qemu, host }, command) => {
       const source = qemu === true ? 'qemu' : 'serial';

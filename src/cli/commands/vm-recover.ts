@@ -3,11 +3,11 @@
 import type { Command } from '@commander-js/extra-typings';
 import { recoverVm, survivorsOf } from '../../api/client/recover.ts';
 import { HoldfastError } from '../../model/errors.ts';
-import { plainName } from '../shell/arguments.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { confirm, isInteractive } from '../shell/confirm.ts';
 import { Interrupted, UsageError } from '../shell/failure.ts';
 import { examples, note } from '../shell/help.ts';
+import { vmName } from '../shell/names.ts';
 import { defined } from '../shell/settings.ts';
 import { recoveredText, survivorsText } from '../views/survivors.ts';
 
@@ -15,11 +15,7 @@ export function addRecover(vm: Command, open: OpenSession): void {
   vm.command('recover')
     .description('Show what survives of an inaccessible VM, or create a new VM from it')
     .argument('<name>', 'name or id of the VM')
-    .option(
-      '--as <name>',
-      'create a VM with this name (default: only show what survives)',
-      plainName,
-    )
+    .option('--as <name>', 'create a VM with this name (default: only show what survives)', vmName)
     .option(
       '--accept-data-loss',
       'agree that the new VM may lack writes; required with --as, except at a terminal',

@@ -7,10 +7,11 @@ import type { VmChangeBody } from '../../api/schema/vm-change.ts';
 import { limits } from '../../model/limits.ts';
 import { cpuModels } from '../../model/vm/hardware.ts';
 import type { HostAffinity } from '../../model/vm/vm.ts';
-import { hostNames, plainName, wholeNumber } from '../shell/arguments.ts';
+import { hostNames, wholeNumber } from '../shell/arguments.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { UsageError } from '../shell/failure.ts';
 import { examples, note } from '../shell/help.ts';
+import { vmName } from '../shell/names.ts';
 import type { Session } from '../shell/session.ts';
 import { defined, oneOf } from '../shell/settings.ts';
 import { inline } from '../shell/terminal.ts';
@@ -38,7 +39,7 @@ export function addSet(vm: Command, open: OpenSession): void {
   vm.command('set')
     .description("Change a VM's name, size, network cards or HA settings")
     .argument('<name>', 'name or id of the VM')
-    .option('--name <name>', 'new name', plainName)
+    .option('--name <name>', 'new name', vmName)
     .option('--memory <size>', 'memory size, such as 2GiB', memorySize)
     .option('--cpus <number>', 'number of vCPUs', wholeNumber(1, limits.maxCpus))
     .option(

@@ -5,6 +5,7 @@ import { initCluster } from '../../daemon/cluster-init.ts';
 import { plainName } from '../shell/arguments.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { examples, note } from '../shell/help.ts';
+import { hostName } from '../shell/names.ts';
 import { defaultHostName, firstHostAddresses, freeDefaultDir } from './defaults.ts';
 import {
   assertCanListen,
@@ -19,7 +20,7 @@ export function addInit(cluster: Command, open: OpenSession): void {
     .command('init')
     .description('Create a cluster with this machine as its first host')
     .option('--name <name>', 'name of the cluster', plainName, 'holdfast')
-    .option('--host <name>', "name of this host (default: the machine's short name)", plainName)
+    .option('--host <name>', "name of this host (default: the machine's short name)", hostName)
     .addOption(newHostOptions.address)
     .addOption(newHostOptions.storageAddress)
     .addOption(newHostOptions.haAddress)

@@ -6,11 +6,11 @@ import { configFileIn, defaultHostDir, findHost } from '../../daemon/setup/defau
 import { systemdRuns } from '../../daemon/setup/service.ts';
 import { HoldfastError, isError } from '../../model/errors.ts';
 import { readJoinToken } from '../../platform/net/pki.ts';
-import { plainName } from '../shell/arguments.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { UsageError } from '../shell/failure.ts';
 import { examples, note } from '../shell/help.ts';
 import { readInput } from '../shell/input.ts';
+import { hostName } from '../shell/names.ts';
 import { defaultHostName, freeDefaultDir, joiningAddresses } from './defaults.ts';
 import { finishNewHost, guestSettings, machineNetwork, newHostOptions } from './new-host.ts';
 import { startedText, startHost } from './start-host.ts';
@@ -52,7 +52,7 @@ function addJoin(host: Command, open: OpenSession): void {
       '--token-file <file>',
       'file with the token, or - for standard input (this or --token is required)',
     )
-    .option('--name <name>', "name of this host (default: the machine's short name)", plainName)
+    .option('--name <name>', "name of this host (default: the machine's short name)", hostName)
     .addOption(newHostOptions.address)
     .addOption(newHostOptions.storageAddress)
     .addOption(newHostOptions.haAddress)

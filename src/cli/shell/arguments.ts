@@ -1,22 +1,17 @@
 // Parsers for option values. An invalid value is a usage error, and its message says what was expected.
 
 import { InvalidArgumentError } from '@commander-js/extra-typings';
-import { namePattern } from '../../api/schema/common.ts';
 import { parseAddress } from '../../model/address.ts';
-import { limits } from '../../model/limits.ts';
+import { labelRule } from '../../model/names.ts';
+import { parserOf, vmName } from './names.ts';
 
 export function address(text: string): string {
   if (parseAddress(text) !== null) return text;
   throw new InvalidArgumentError('Expected ADDRESS:PORT, such as 10.0.0.1:7440 or [fd00::1]:7440.');
 }
 
-/** The name of a host, a VM or a policy. */
-export function plainName(text: string): string {
-  if (new RegExp(namePattern).test(text)) return text;
-  throw new InvalidArgumentError(
-    `Expected 1 to ${limits.maxNameLength} lower-case letters, digits and inner hyphens.`,
-  );
-}
+/** The name of a cluster, a site or a policy. */
+export const plainName = parserOf(labelRule);
 
 /** `a,b,c`. */
 export function hostNames(text: string): string[] {
@@ -27,7 +22,7 @@ export function hostNames(text: string): string[] {
 
 /** `a,b,c`. */
 export function vmNames(text: string): string[] {
-  return text.split(',').map((name) => plainName(name.trim()));
+  return text.split(',').map((name) => vmName(name.trim()));
 }
 
 /** A whole number within bounds. */

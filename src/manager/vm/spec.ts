@@ -3,6 +3,7 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import { limits } from '../../model/limits.ts';
+import { vmNameRule } from '../../model/names.ts';
 import type { StoragePolicy } from '../../model/policy.ts';
 import { formatSize } from '../../model/quantities.ts';
 import { formatOf, isPlainPath } from '../../model/vm/path-disk.ts';
@@ -53,11 +54,8 @@ export async function toSpec(request: VmRequest, policies: PolicyResolver): Prom
 }
 
 export function assertName(name: string): void {
-  if (/^[a-z0-9]([a-z0-9-]*[a-z0-9])?$/.test(name) && name.length <= limits.maxNameLength) return;
-  throw refused(
-    'name',
-    `expected 1 to ${limits.maxNameLength} lower-case letters, digits and inner hyphens, found "${name}"`,
-  );
+  if (vmNameRule.allows(name)) return;
+  throw refused('name', `expected ${vmNameRule.syntax}, found "${name}"`);
 }
 
 /** The guest does not wait for its CD-ROM: a VM must restart even if its installer is lost. */

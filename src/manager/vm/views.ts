@@ -163,15 +163,19 @@ export function createVmViews(options: {
   }
 
   function find(nameOrId: string): VmView {
-    const named = storage.vmsNamed(nameOrId);
+    const alike = storage.vmsNamed(nameOrId);
+    const named = alike.filter(({ name }) => name === nameOrId);
     if (named.length > 1) {
       const ids = named.map(({ vm }) => vm).sort();
       const text = `There are ${ids.length} VMs named ${nameOrId}: ${ids.join(', ')}`;
       throw new HoldfastError('conflict', text, { todo: 'Use the id instead of the name.' });
     }
     const view = named[0] ?? storage.vm(nameOrId as VmId);
-    if (view === null) throw new HoldfastError('unknown-vm', `There is no VM ${nameOrId}`);
-    return view;
+    if (view !== null) return view;
+    const [other] = alike;
+    const hint =
+      other === undefined ? {} : { todo: `Names are case-sensitive: there is ${other.name}.` };
+    throw new HoldfastError('unknown-vm', `There is no VM ${nameOrId}`, hint);
   }
 
   function again(vm: VmId): VmInfo {

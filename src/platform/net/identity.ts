@@ -3,6 +3,7 @@
 
 import type { DetailedPeerCertificate, PeerCertificate } from 'node:tls';
 import { type HostId, hostId } from '../../model/ids.ts';
+import { hostNameRule } from '../../model/names.ts';
 
 export interface TlsCredentials {
   /** PEM texts: the authority's certificate, and this host's certificate and key. */
@@ -23,13 +24,6 @@ export type Identity =
   | { readonly role: 'host'; readonly name: HostId; readonly installation: number }
   | { readonly role: 'join'; readonly serial: string; readonly issuer: HostId };
 
-/** The names that hosts and clusters may have: lower-case DNS labels. */
-export const nameSyntax = 'a name of 1 to 63 lower-case letters, digits and inner hyphens';
-
-export function isName(text: string): boolean {
-  return /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/.test(text);
-}
-
 export function isInstallation(value: unknown): value is number {
   return Number.isSafeInteger(value) && (value as number) >= 1;
 }
@@ -49,11 +43,12 @@ export function readIdentity(
     const name: unknown = certificate.subject?.CN;
     const numbered = uris.find((uri) => uri.startsWith(installationUriPrefix));
     const installation = Number(numbered?.slice(installationUriPrefix.length) ?? 1);
-    if (typeof name !== 'string' || !isName(name) || !isInstallation(installation)) return null;
+    if (typeof name !== 'string' || !hostNameRule.allows(name) || !isInstallation(installation))
+      return null;
     return { role: 'host', name: hostId(name), installation };
   }
   const issuer = uris.find((uri) => uri.startsWith(issuerUriPrefix))?.slice(issuerUriPrefix.length);
-  if (issuer === undefined || !isName(issuer)) return null;
+  if (issuer === undefined || !hostNameRule.allows(issuer)) return null;
   return {
     role: 'join',
     serial: certificate.serialNumber.toLowerCase(),

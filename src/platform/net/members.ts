@@ -10,8 +10,9 @@ import { parseAddress } from '../../model/address.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
+import { hostNameRule, labelRule } from '../../model/names.ts';
 import { writeFileDurably } from '../disk/durable-file.ts';
-import { isInstallation, isName } from './identity.ts';
+import { isInstallation } from './identity.ts';
 
 // A type, not an interface: it is sent as JSON.
 export type Member = {
@@ -177,14 +178,14 @@ export function readMembers(value: JsonValue | undefined): Member[] {
     } = member ?? {};
     const valid =
       typeof name === 'string' &&
-      isName(name) &&
+      hostNameRule.allows(name) &&
       typeof kind === 'string' &&
       typeof storageAddress === 'string' &&
       parseAddress(storageAddress) !== null &&
       typeof haAddress === 'string' &&
       parseAddress(haAddress) !== null &&
       typeof issuer === 'boolean' &&
-      (site === undefined || (typeof site === 'string' && isName(site))) &&
+      (site === undefined || (typeof site === 'string' && labelRule.allows(site))) &&
       (joinedWith === undefined || typeof joinedWith === 'string') &&
       (changedAtMs === undefined || typeof changedAtMs === 'number') &&
       (otherFields.installation === undefined || isInstallation(otherFields.installation)) &&

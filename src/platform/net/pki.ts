@@ -11,13 +11,12 @@ import { createHash, webcrypto } from 'node:crypto';
 import * as x509 from '@peculiar/x509';
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
+import { hostNameRule, labelRule } from '../../model/names.ts';
 import {
   hostRoleUri,
   installationUriPrefix,
-  isName,
   issuerUriPrefix,
   joinRoleUri,
-  nameSyntax,
   type TlsCredentials,
 } from './identity.ts';
 
@@ -172,7 +171,8 @@ export function readJoinToken(text: string): JoinToken {
       string,
       string,
     ];
-    if (!isName(cluster) || !isName(issuer) || !Array.isArray(addresses)) throw new Error(problem);
+    const hasNames = labelRule.allows(cluster) && hostNameRule.allows(issuer);
+    if (!hasNames || !Array.isArray(addresses)) throw new Error(problem);
     const credentials = {
       ca: base64ToPem(ca, 'CERTIFICATE'),
       certificate: base64ToPem(certificate, 'CERTIFICATE'),
@@ -277,10 +277,11 @@ function base64ToPem(base64: string, label: string): string {
   return `-----BEGIN ${label}-----\n${lines}\n-----END ${label}-----\n`;
 }
 
-function checkName(name: string, kind: string): void {
-  if (isName(name)) return;
+function checkName(name: string, kind: 'cluster' | 'host'): void {
+  const rule = kind === 'host' ? hostNameRule : labelRule;
+  if (rule.allows(name)) return;
   throw new HoldfastError(
     'bad-request',
-    `"${name}" is not a valid ${kind} name: use ${nameSyntax}`,
+    `"${name}" is not a valid ${kind} name: use ${rule.syntax}`,
   );
 }

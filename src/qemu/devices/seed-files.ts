@@ -3,6 +3,7 @@
 
 import { isIPv6 } from 'node:net';
 import { stringify } from 'yaml';
+import { guestHostName } from '../../model/names.ts';
 import type { CloudInit, IpConfig } from '../../model/vm/cloud-init.ts';
 import type { Nic } from '../../model/vm/nic.ts';
 import type { GuestLaunch } from '../../ports/guests.ts';
@@ -55,7 +56,11 @@ export function seedFiles(
   // By default cloud-init configures the network only at an instance's first boot.
   const vendorData = { updates: { network: { when: ['boot-new-instance', 'boot'] } } };
   return {
-    'meta-data': yaml({ 'instance-id': `holdfast-${vm}`, 'local-hostname': name, ...keys }),
+    'meta-data': yaml({
+      'instance-id': `holdfast-${vm}`,
+      'local-hostname': guestHostName(name),
+      ...keys,
+    }),
     'network-config': yaml(networkConfig(nics, cloudInit)),
     'user-data': userData ?? '#cloud-config\n{}\n',
     'vendor-data': `#cloud-config\n${yaml(vendorData)}`,

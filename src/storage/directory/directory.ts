@@ -5,6 +5,7 @@
 import { type Ballot, compareBallots, formatBallot } from '../../model/ballot.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId, ObjectId, VmId } from '../../model/ids.ts';
+import { foldName } from '../../model/names.ts';
 import type { DiskRecord, NamespaceRecord, ObjectRecord } from '../../model/record.ts';
 
 export interface DirectoryEntry {
@@ -29,8 +30,8 @@ export interface Directory {
   exclude(excluded: Excluded): void;
   namespace(vm: VmId): NamespaceRecord | null;
   namespaces(): NamespaceRecord[];
-  /** The VMs with this name. There may be several: two hosts that did not know of each other may each have been asked
-   * for one. */
+  /** The VMs with this name, in any case. There may be several: two hosts that did not know of each other may each have
+   * been asked for one. */
   named(name: string): NamespaceRecord[];
   disk(object: ObjectId): DiskRecord | null;
   isDeleted(object: ObjectId): boolean;
@@ -50,7 +51,7 @@ export function createDirectory(): Directory {
   const entries = new Map<ObjectId, DirectoryEntry>();
   const namespaceOf = new Map<VmId, ObjectId>();
   const removed = new Set<VmId>();
-  /** The VMs by name. */
+  /** The VMs by their folded names. */
   const vmsNamed = new Map<string, Set<VmId>>();
   const listeners: ((record: ObjectRecord, previous: ObjectRecord | null) => void)[] = [];
   const digests = new Uint32Array(bucketCount);
@@ -78,8 +79,9 @@ export function createDirectory(): Directory {
       if (previous?.kind !== 'namespace') namespaceOf.set(record.vm, record.id);
       else if (previous.name === record.name) return;
       else unindexName(previous);
-      const vms = vmsNamed.get(record.name) ?? new Set();
-      vmsNamed.set(record.name, vms.add(record.vm));
+      const name = foldName(record.name);
+      const vms = vmsNamed.get(name) ?? new Set();
+      vmsNamed.set(name, vms.add(record.vm));
     } else if (previous?.kind === 'namespace') {
       if (namespaceOf.get(previous.vm) === record.id) namespaceOf.delete(previous.vm);
       unindexName(previous);
@@ -87,9 +89,9 @@ export function createDirectory(): Directory {
   }
 
   function unindexName({ name, vm }: NamespaceRecord): void {
-    const vms = vmsNamed.get(name);
+    const vms = vmsNamed.get(foldName(name));
     vms?.delete(vm);
-    if (vms?.size === 0) vmsNamed.delete(name);
+    if (vms?.size === 0) vmsNamed.delete(foldName(name));
   }
 
   return {
@@ -126,7 +128,7 @@ export function createDirectory(): Directory {
     },
     namespace,
     namespaces: () => [...namespaceOf.keys()].flatMap((vm) => namespace(vm) ?? []),
-    named: (name) => [...(vmsNamed.get(name) ?? [])].flatMap((vm) => namespace(vm) ?? []),
+    named: (name) => [...(vmsNamed.get(foldName(name)) ?? [])].flatMap((vm) => namespace(vm) ?? []),
     disk(object) {
       const record = entries.get(object)?.record;
       return record?.kind === 'disk' ? record : null;

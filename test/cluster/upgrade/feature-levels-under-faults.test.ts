@@ -1,5 +1,5 @@
 // `cluster upgrade finish` amid crashes, partitions, rollbacks and a join, at moments that a seed chooses. Checked
-// throughout: no host is at level 1 while the first release could open the store of any member.
+// throughout: no host is at the new level while the first release could open the store of any member.
 
 import { expect, it } from 'vitest';
 import { firstRelease, thisBuild } from '../../../src/model/feature-level.ts';
@@ -39,7 +39,7 @@ it.each(Array.from({ length: seeds }, (_, index) => index + 1))('seed %d', async
 
   let wasRaised = false;
   function assertInvariant(): void {
-    wasRaised ||= levelsOf(cluster).includes(1);
+    wasRaised ||= levelsOf(cluster).includes(thisBuild.supportedLevel);
     if (!wasRaised) return;
     for (const member of members) {
       expect(isLockedOut(member), `${member.name} can be rolled back`).toBe(true);
@@ -110,6 +110,8 @@ it.each(Array.from({ length: seeds }, (_, index) => index + 1))('seed %d', async
   expect(['ready', 'complete']).toContain(state);
   await cluster.wait(upgrade.finish());
   await run(100, 20);
-  expect(levelsOf(cluster).slice(0, members.length)).toEqual(members.map(() => 1));
+  expect(levelsOf(cluster).slice(0, members.length)).toEqual(
+    members.map(() => thisBuild.supportedLevel),
+  );
   cluster.assertSafe();
 });

@@ -12,29 +12,29 @@ const finish = (cluster: Cluster, on = 'host-1') =>
   cluster.wait(cluster.machine(on).manager.upgrade.finish());
 const status = (cluster: Cluster, on = 'host-1') =>
   cluster.wait(cluster.machine(on).manager.upgrade.status());
-const untilLevelOne = (cluster: Cluster) =>
-  cluster.until(() => levelsOf(cluster).every((level) => level === 1), 60_000);
+const untilNewestLevel = (cluster: Cluster) =>
+  cluster.until(() => levelsOf(cluster).every((level) => level === 2), 60_000);
 
-/** Starts the first release on a host, and returns whether its daemon came up. */
-async function rollBack(cluster: Cluster, name: string): Promise<boolean> {
+/** Starts an older release on a host, and returns whether its daemon came up. */
+async function rollBack(cluster: Cluster, name: string, build = firstRelease): Promise<boolean> {
   const machine = cluster.machine(name);
   machine.killDaemon();
-  machine.virtual.build = firstRelease;
+  machine.virtual.build = build;
   machine.virtual.startDaemon();
   await cluster.run(4000);
   return machine.host !== null;
 }
 
 describe('a new cluster', () => {
-  it('is at level 1 without a step, also on a lone host whose store is emptied', async () => {
+  it('is at the newest level without a step, also on a lone host whose store is emptied', async () => {
     const cluster = new Cluster({ hosts: 3 });
     await cluster.start();
-    expect(levelsOf(cluster)).toEqual([1, 1, 1]);
+    expect(levelsOf(cluster)).toEqual([2, 2, 2]);
     expect(await finish(cluster)).toMatchObject({ state: 'complete', nextStep: null });
     cluster.world.isolate('both', 'host-2');
     cluster.machine('host-2').virtual.replaceDisk();
     await cluster.machine('host-2').boot();
-    expect(levelsOf(cluster)).toEqual([1, 1, 1]);
+    expect(levelsOf(cluster)).toEqual([2, 2, 2]);
     expect(await rollBack(cluster, 'host-2')).toBe(false);
   });
 });
@@ -46,13 +46,17 @@ describe('before finish', () => {
     await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB }] });
     await install(cluster, 'host-1', thisBuild);
     const { manager } = cluster.machine('host-1');
-    expect(manager.hosts().map(({ version }) => version)).toEqual(['0.2.0', '0.1.0', '0.1.0']);
+    expect(manager.hosts().map(({ version }) => version)).toEqual([
+      thisBuild.version,
+      '0.1.0',
+      '0.1.0',
+    ]);
     expect(() => manager.upgrade.require(1, 'A network card')).toThrow(
       expect.objectContaining({
         code: 'upgrade-required',
         message:
           'A network card needs feature level 1, and the cluster is at level 0. Hosts still to upgrade: host-2 (0.1.0), host-3 (0.1.0)',
-        todo: 'Upgrade host-2, host-3 to 0.2.0. Then run `holdfast cluster upgrade finish`.',
+        todo: `Upgrade host-2, host-3 to ${thisBuild.version}. Then run \`holdfast cluster upgrade finish\`.`,
       }),
     );
     await expect(finish(cluster)).rejects.toThrow('host-2 runs 0.1.0; host-3 runs 0.1.0');
@@ -76,26 +80,45 @@ describe('before finish', () => {
   });
 });
 
+describe('a cluster at level 1', () => {
+  it('keeps its features and can be rolled back to 0.2.0, until it is raised to level 2', async () => {
+    const second = { version: '0.2.0', supportedLevel: 1 };
+    const cluster = new Cluster({ hosts: 3, isFirstRelease: true });
+    for (const { virtual } of cluster.machines) virtual.build = second;
+    await cluster.start();
+    await finish(cluster);
+    for (const { name } of cluster.machines) await install(cluster, name, thisBuild);
+    await install(cluster, 'host-3', second);
+    expect(levelsOf(cluster)).toEqual([1, 1, 1]);
+    await expect(finish(cluster)).rejects.toThrow('host-3 runs 0.2.0');
+
+    await install(cluster, 'host-3', thisBuild);
+    await finish(cluster);
+    expect(levelsOf(cluster)).toEqual([2, 2, 2]);
+    expect(await rollBack(cluster, 'host-3', second)).toBe(false);
+  });
+});
+
 describe('finish', () => {
   it('raises the level on every host, once, also when run twice and on two hosts', async () => {
     const cluster = await upgradedCluster();
     const both = ['host-1', 'host-3'].map((name) => cluster.machine(name).manager.upgrade.finish());
     await cluster.wait(Promise.all(both));
-    expect(levelsOf(cluster)).toEqual([1, 1, 1]);
+    expect(levelsOf(cluster)).toEqual([2, 2, 2]);
     expect(await finish(cluster, 'host-2')).toMatchObject({ state: 'complete' });
     for (const { events } of cluster.machines) {
-      expect(events.filter(({ text }) => text.includes('feature level 1'))).toHaveLength(1);
+      expect(events.filter(({ text }) => text.includes('feature level 2'))).toHaveLength(1);
     }
     for (const machine of cluster.machines) machine.crash();
     await cluster.machine('host-2').boot();
-    expect(cluster.machine('host-2').manager.upgrade.level).toBe(1);
+    expect(cluster.machine('host-2').manager.upgrade.level).toBe(2);
   });
 
   it.each(['storage', 'ha'] as const)('works with the %s network down', async (network) => {
     const cluster = await upgradedCluster();
     cluster.world.isolate(network, 'host-1');
     await finish(cluster);
-    expect(levelsOf(cluster)).toEqual([1, 1, 1]);
+    expect(levelsOf(cluster)).toEqual([2, 2, 2]);
   });
 
   it('changes nothing while a member is dead, and works once it is removed', async () => {
@@ -129,7 +152,7 @@ describe('finish', () => {
     broken.virtual.replaceDisk();
     await cluster.run(3000);
     await finish(cluster);
-    expect(levelsOf(cluster)).toEqual([1, 1, 1]);
+    expect(levelsOf(cluster)).toEqual([2, 2, 2]);
   });
 
   it('names a host that cannot write its level file, and completes when it can', async () => {
@@ -139,7 +162,7 @@ describe('finish', () => {
     await expect(finish(cluster)).rejects.toThrow(/not finished yet: host-2 .*no space/);
     expect(await status(cluster)).toMatchObject({ state: 'finishing', level: 0 });
     virtual.levelWriteFailure = null;
-    await untilLevelOne(cluster);
+    await untilNewestLevel(cluster);
   });
 
   it('waits for an old host that has just joined at another member', async () => {
@@ -149,7 +172,7 @@ describe('finish', () => {
     await expect(cluster.wait(finishing)).rejects.toThrow('host-4 does not answer');
     expect(levelsOf(cluster)).toEqual([0, 0, 0, 0]);
     await install(cluster, 'host-4', thisBuild);
-    await untilLevelOne(cluster);
+    await untilNewestLevel(cluster);
   });
 });
 
@@ -158,7 +181,7 @@ describe('after finish', () => {
     const cluster = await upgradedCluster();
     await finish(cluster);
     expect(await rollBack(cluster, 'host-2')).toBe(false);
-    expect(cluster.log.join('\n')).toContain('requires feature level 1, and Holdfast 0.1.0');
+    expect(cluster.log.join('\n')).toContain('requires feature level 2, and Holdfast 0.1.0');
 
     cluster.machine('host-2').virtual.replaceDisk();
     await cluster.run(10_000);
@@ -170,7 +193,7 @@ describe('after finish', () => {
     ]);
 
     await install(cluster, 'host-2', thisBuild);
-    expect(levelsOf(cluster)).toEqual([1, 1, 1]);
+    expect(levelsOf(cluster)).toEqual([2, 2, 2]);
     expect(await rollBack(cluster, 'host-2')).toBe(false);
   });
 
@@ -183,7 +206,7 @@ describe('after finish', () => {
       machine.virtual.levelFile = '{"floor":1,"lev';
     }
     await cluster.start();
-    await untilLevelOne(cluster);
+    await untilNewestLevel(cluster);
     for (const { virtual } of cluster.machines) expect(virtual.levelFile).toBe(whole);
   });
 });
