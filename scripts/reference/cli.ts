@@ -76,6 +76,7 @@ export function cliPage(): string {
       '2. the context file in `$HOLDFAST_CONTEXT`',
       '3. the context file `$XDG_CONFIG_HOME/holdfast/context`, by default in `~/.config`',
       `4. the socket ${code(defaultSocket)}`,
+      '5. the socket that the configuration in `/var/lib/holdfast` names',
     ].join('\n'),
     '## Exit status',
     exitStatusTable(),

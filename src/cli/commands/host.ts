@@ -3,18 +3,13 @@
 import { Command, Option } from '@commander-js/extra-typings';
 import { shareCaKey } from '../../api/client/ca-key.ts';
 import { addDevice } from '../../daemon/add-device.ts';
-import { joinCluster } from '../../daemon/cluster-init.ts';
 import { deviceClasses } from '../../model/device.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { addPrepareRestart } from '../host/prepare-restart.ts';
-import { plainName } from '../shell/arguments.ts';
-import { builtInGuestSettings } from '../shell/built-in-guest.ts';
+import { addJoining } from '../setup/join-commands.ts';
 import type { OpenSession } from '../shell/command.ts';
-import { UsageError } from '../shell/failure.ts';
 import { examples, note } from '../shell/help.ts';
-import { readInput } from '../shell/input.ts';
 import { hostTable, hostText } from '../views/host.ts';
-import { newHostOptions, nextSteps } from './new-host.ts';
 
 export function hostCommands(open: OpenSession): Command {
   const host = new Command('host')
@@ -46,78 +41,6 @@ function addRun(host: Command): void {
       // Imported here, because no other command needs the daemon's code, and loading it takes time.
       const { runDaemon } = await import('../../daemon/main.ts');
       await runDaemon(config);
-    });
-}
-
-function addJoining(host: Command, open: OpenSession): void {
-  host
-    .command('token')
-    .description('Create a token with which one host can join within an hour')
-    .addHelpText(
-      'after',
-      note(
-        'Only a host with the key of the cluster CA (ca.key) can do this; by default the first three hosts have it.',
-      ),
-    )
-    .addHelpText('after', examples('holdfast host token > join.token'))
-    .action(async (_options, command) => {
-      const session = open(command);
-      const token = await (await session.client()).createToken();
-      session.print({ token }, () => `${token}\n`);
-    });
-
-  host
-    .command('join')
-    .description('Join this machine to an existing cluster')
-    .option('--token <token>', 'the token itself; other users can see it in the process list')
-    .option(
-      '--token-file <file>',
-      'file with the token, or - for standard input (this or --token is required)',
-    )
-    .requiredOption('--name <name>', 'name of this host', plainName)
-    .addOption(newHostOptions.dir)
-    .addOption(newHostOptions.storageAddress)
-    .addOption(newHostOptions.haAddress)
-    .addOption(newHostOptions.site)
-    .addOption(
-      new Option('--kind <kind>', 'a witness only votes in quorums; it has no data and no VMs')
-        .choices(['full', 'witness'] as const)
-        .default('full' as const),
-    )
-    .addHelpText(
-      'after',
-      note(
-        'If the command is interrupted, run it again. Start the daemon afterwards with `holdfast host run`. A reinstalled machine can take its old name after `holdfast host remove`, while all other hosts are online.',
-      ),
-    )
-    .addHelpText(
-      'after',
-      examples(
-        'holdfast host join --token-file join.token --name h2 --dir /var/lib/holdfast \\',
-        '    --storage-address 10.0.0.2:7440 --ha-address 10.0.1.2:7441',
-      ),
-    )
-    .action(async (options, command) => {
-      const session = open(command);
-      const { name, dir, storageAddress, haAddress, site, kind } = options;
-      const token = await readToken(options.token, options.tokenFile);
-      const work = joinCluster({
-        dir,
-        name,
-        kind,
-        storageAddress,
-        haAddress,
-        ...(site === undefined ? {} : { site }),
-        token,
-        settings: builtInGuestSettings(),
-      });
-      const made = await session.during('joining the cluster', work);
-      const { configFile: config, contextFile: context } = made;
-      session.print(
-        { cluster: made.cluster, host: name, config, context, hasCaKey: made.hasCaKey },
-        () =>
-          `Host ${name} joined cluster ${made.cluster}${made.hasCaKey ? ', and has a copy of its CA key' : ''}.\n${nextSteps(made)}`,
-      );
     });
 }
 
@@ -225,12 +148,4 @@ function addRemove(host: Command, open: OpenSession): void {
       await (await session.client()).removeHost(name, { force });
       session.print({ removed: name }, () => `Removed host ${name} from the cluster.\n`);
     });
-}
-
-async function readToken(token: string | undefined, file: string | undefined): Promise<string> {
-  if ((token === undefined) === (file === undefined)) {
-    throw new UsageError('Either --token or --token-file is required.');
-  }
-  if (token !== undefined) return token.trim();
-  return (await readInput('The token file', file as string)).trim();
 }

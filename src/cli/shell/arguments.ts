@@ -1,14 +1,8 @@
 // Parsers for option values. An invalid value is a usage error, and its message says what was expected.
 
 import { InvalidArgumentError } from '@commander-js/extra-typings';
-import { parseAddress } from '../../model/address.ts';
 import { labelRule } from '../../model/names.ts';
 import { parserOf, vmName } from './names.ts';
-
-export function address(text: string): string {
-  if (parseAddress(text) !== null) return text;
-  throw new InvalidArgumentError('Expected ADDRESS:PORT, such as 10.0.0.1:7440 or [fd00::1]:7440.');
-}
 
 /** The name of a cluster, a site or a policy. */
 export const plainName = parserOf(labelRule);
