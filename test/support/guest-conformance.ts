@@ -142,6 +142,7 @@ export function guestConformance(open: OpenDriver): void {
       const pid = guestPid(runDir);
       expect(stateOf(pid)).toBe('T');
       guest.extend(clock.now() + farMs);
+      await expect(guest.extendAndConfirm(clock.now() + farMs)).rejects.toThrow('is paused');
       await expect(guest.resume(clock.now() - 1)).rejects.toMatchObject({ code: 'guest-failed' });
       expect(stateOf(pid)).toBe('T');
       await guest.kill();
@@ -157,6 +158,9 @@ export function guestConformance(open: OpenDriver): void {
       const before = await first.start(launchOf(socket));
       const seenBefore = events(before);
       await untilItCounts(seenBefore);
+      const longDeadlineMs = Math.floor(clock.now() + 2 * farMs);
+      await before.extendAndConfirm(longDeadlineMs);
+      before.extend(clock.now() + farMs);
       before.detach();
       const pid = guestPid(runDir);
 
@@ -164,6 +168,7 @@ export function guestConformance(open: OpenDriver): void {
       expect(others).toEqual([]);
       expect(running).toMatchObject({ vm: before.vm, name: 'vm-1', epoch: 4, state: 'running' });
       expect(running?.hasSentHeartbeat).toBe(true);
+      expect(running?.foundDeadlineMs).toBe(longDeadlineMs);
       const seen = events(running as Guest);
       await untilItCounts(seen);
       expect(numbers(seen)[0]).toBeGreaterThan(numbers(seenBefore).at(-1) as number);

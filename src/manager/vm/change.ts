@@ -53,8 +53,9 @@ export function createVmChanges(options: {
     if (cpus !== undefined) within('cpus', cpus, 1, limits.maxCpus);
     if (name === undefined) return;
     assertName(name);
-    if (storage.vmsNamed(name).every((other) => other.vm === vm)) return;
-    throw new HoldfastError('name-in-use', `There is a VM named ${name} already`);
+    const other = storage.vmsNamed(name).find((one) => one.vm !== vm);
+    if (other === undefined) return;
+    throw new HoldfastError('name-in-use', `There is a VM named ${other.name} already`);
   }
 
   /** Returns a pure function, because the register may call it several times. */
@@ -82,7 +83,7 @@ export function createVmChanges(options: {
 
   /** Other VMs name this one in `after`. Each has its own record, so these changes are separate. */
   async function followRename(from: string, to: string): Promise<void> {
-    if (storage.vmsNamed(from).length > 0) return;
+    if (storage.vmsNamed(from).some(({ name }) => name === from)) return;
     const rename = (spec: VmSpec): VmSpec => ({
       ...spec,
       after: (spec.after ?? []).map((name) => (name === from ? to : name)),

@@ -73,7 +73,7 @@ export type SpecPatch =
 export interface StorageCatalog {
   vms(): VmView[];
   vm(vm: VmId): VmView | null;
-  /** Returns more than one VM if hosts that could not reach each other each created one with this name. */
+  /** Ignores case. Returns more than one VM if hosts that could not reach each other each created one with this name. */
   vmsNamed(name: string): VmView[];
   /** Resolves once this host knows every VM and object that any host it can reach knows. */
   caughtUp(): Promise<void>;

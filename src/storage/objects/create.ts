@@ -3,6 +3,7 @@
 
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import { type VmId, vmId } from '../../model/ids.ts';
+import { foldName } from '../../model/names.ts';
 import { components, type DiskRecord, type NamespaceRecord } from '../../model/record.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
 import type { Peer } from '../../peer/peer.ts';
@@ -49,7 +50,7 @@ export class VmCreator {
   }
 
   isCreating(name: string): boolean {
-    return this.#names.has(name);
+    return this.#names.has(foldName(name));
   }
 
   async create(spec: VmSpec, placement: VmPlacement, creation: Creation): Promise<VmId> {
@@ -58,7 +59,7 @@ export class VmCreator {
     this.#assertNameFree(spec.name);
     const vm = creation.vm ?? vmId(random.id());
     const { namespace, disks } = this.#plan(vm, spec, placement, creation);
-    this.#names.add(spec.name);
+    this.#names.add(foldName(spec.name));
     this.#disks.set(vm, disks);
     locks.busy(vm, true);
     try {
@@ -89,7 +90,7 @@ export class VmCreator {
       log.warn(`VM ${spec.name} could not be created: ${asHoldfastError(error).message}`, { vm });
       throw error;
     } finally {
-      this.#names.delete(spec.name);
+      this.#names.delete(foldName(spec.name));
       this.#disks.delete(vm);
       locks.busy(vm, false);
     }
@@ -112,10 +113,13 @@ export class VmCreator {
 
   #assertNameFree(name: string): void {
     const [other] = this.#options.directory.named(name);
-    if (other === undefined && !this.#names.has(name)) return;
+    if (other === undefined && !this.#names.has(foldName(name))) return;
     const state =
       other === undefined || other.lifecycle === 'creating' ? ' (it is being created)' : '';
-    throw new HoldfastError('name-in-use', `There is a VM named ${name} already${state}`);
+    throw new HoldfastError(
+      'name-in-use',
+      `There is a VM named ${other?.name ?? name} already${state}`,
+    );
   }
 
   /** Another host may have been asked for a VM of this name at the same moment. One of the two aborts. */
