@@ -8,8 +8,8 @@ name: Five hosts split, and a central file would be on the wrong side
 duration: 90s
 cluster: { hosts: 5, networks: shared }
 vms:
-  - { name: moved, on: h1, components: [h3, h4, h5] }
-  - { name: web, count: 2, on: h4, components: [h3, h4, h5] }
+  - { name: moved, on: h1, storageHosts: [h3, h4, h5] }
+  - { name: web, count: 2, on: h4, storageHosts: [h3, h4, h5] }
 steps:
   - { at: 10s, partition: both, groups: [[h1, h2], [h3, h4, h5]] }
   - { at: 25s, crash: h4 }

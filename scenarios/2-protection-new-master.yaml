@@ -5,7 +5,7 @@
 name: A new master knows what the old one protected
 duration: 60s
 cluster: { hosts: 4 }
-vms: [{ name: web, count: 2, on: h3, components: [h2, h3, h4] }]
+vms: [{ name: web, count: 2, on: h3, storageHosts: [h2, h3, h4] }]
 steps:
   - { at: 10s, crash: h1 }
   - { at: 20s, crash: h3 }

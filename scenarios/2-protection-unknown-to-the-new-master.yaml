@@ -7,8 +7,8 @@ name: A VM that the new master has never heard of comes back
 duration: 100s
 cluster: { hosts: 5 }
 vms:
-  - { name: web, components: [h3, h4, h5], powered: "off" }
-  - { name: seen, on: h1, components: [h1, h4, h2] }
+  - { name: web, storageHosts: [h3, h4, h5], powered: "off" }
+  - { name: seen, on: h1, storageHosts: [h1, h4, h2] }
 steps:
   - { at: 2s, partition: both, groups: [[h2], [h1, h3, h4, h5]] }
   - { at: 5s, powerOn: web, via: h3 }

@@ -7,9 +7,9 @@ name: Accessibility returns VM by VM
 duration: 90s
 cluster: { hosts: 5 }
 vms:
-  - { name: first, on: h5, components: [h2, h5, h1] }
-  - { name: second, on: h5, components: [h3, h5, h1] }
-  - { name: third, on: h5, components: [h4, h5, h1] }
+  - { name: first, on: h5, storageHosts: [h2, h5, h1] }
+  - { name: second, on: h5, storageHosts: [h3, h5, h1] }
+  - { name: third, on: h5, storageHosts: [h4, h5, h1] }
 steps:
   - { at: 10s, crash: h2 }
   - { at: 10s, crash: h3 }

@@ -6,8 +6,8 @@ name: All hosts lose their power
 duration: 90s
 cluster: { hosts: 4 }
 vms:
-  - { name: far, on: h2, components: [h2, h3, h4] }
-  - { name: near, on: h1, components: [h1, h2, h3] }
+  - { name: far, on: h2, storageHosts: [h2, h3, h4] }
+  - { name: near, on: h1, storageHosts: [h1, h2, h3] }
 steps:
   - { at: 10s, crash: h1 }
   - { at: 10s, crash: h2 }

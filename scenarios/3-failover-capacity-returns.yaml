@@ -5,14 +5,14 @@ name: Capacity for a VM comes back with its host
 duration: 80s
 cluster:
   hosts:
-    - { name: h1, memoryMiB: 4096 }
-    - { name: h2, memoryMiB: 4096 }
-    - { name: h3, memoryMiB: 4096 }
+    - { name: h1, memory: 4096MiB }
+    - { name: h2, memory: 4096MiB }
+    - { name: h3, memory: 4096MiB }
 vms:
-  - { name: there, count: 2, on: h1, memoryMiB: 1024 }
-  - { name: here, count: 2, on: h3, memoryMiB: 1024 }
-  - { name: big, on: h2, memoryMiB: 2560, priority: high }
-  - { name: small, on: h2, memoryMiB: 512 }
+  - { name: there, count: 2, on: h1, memory: 1024MiB }
+  - { name: here, count: 2, on: h3, memory: 1024MiB }
+  - { name: big, on: h2, memory: 2560MiB, priority: high }
+  - { name: small, on: h2, memory: 512MiB }
 steps:
   - { at: 10s, crash: h2 }
   - { at: 40s, boot: h2 }

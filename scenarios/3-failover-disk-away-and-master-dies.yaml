@@ -10,8 +10,8 @@ vms:
   - name: db
     on: h4
     disks: [1GiB, 1GiB]
-    objects: { namespace: [h2, h3, h6], disk0: [h2, h3, h6], disk1: [h4, h5, h6] }
-  - { name: app, on: h4, components: [h2, h3, h6], after: [db] }
+    objectHosts: { namespace: [h2, h3, h6], disk0: [h2, h3, h6], disk1: [h4, h5, h6] }
+  - { name: app, on: h4, storageHosts: [h2, h3, h6], after: [db] }
 steps:
   - { at: 10s, crash: h4 }
   - { at: 10s, crash: h5 }

@@ -8,9 +8,9 @@ cluster:
   hosts:
     - { name: h1 }
     - { name: h2 }
-    - { name: h3, memoryMiB: 512 }
-    - { name: h4, memoryMiB: 512 }
-vms: [{ name: web, on: h2, components: [h2, h3, h4] }]
+    - { name: h3, memory: 512MiB }
+    - { name: h4, memory: 512MiB }
+vms: [{ name: web, on: h2, storageHosts: [h2, h3, h4] }]
 steps:
   - { at: 9s, slowDisk: h3, by: 300ms }
   - { at: 9s, slowDisk: h4, by: 300ms }

@@ -6,7 +6,7 @@
 name: The master dies together with the host of the VMs
 duration: 50s
 cluster: { hosts: 5 }
-vms: [{ name: web, count: 2, on: h2, components: [h2, h3, h4] }]
+vms: [{ name: web, count: 2, on: h2, storageHosts: [h2, h3, h4] }]
 steps:
   - { at: 10s, crash: h1 }
   - { at: 10s, crash: h2 }

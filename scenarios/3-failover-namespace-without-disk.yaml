@@ -9,7 +9,7 @@ vms:
   - name: db
     on: h4
     disks: [1GiB, 1GiB]
-    objects: { namespace: [h1, h2, h3], disk0: [h1, h2, h3], disk1: [h4, h5, h6] }
+    objectHosts: { namespace: [h1, h2, h3], disk0: [h1, h2, h3], disk1: [h4, h5, h6] }
 steps:
   - { at: 10s, crash: h4 }
   - { at: 10s, crash: h5 }

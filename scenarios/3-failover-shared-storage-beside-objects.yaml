@@ -7,7 +7,7 @@ duration: 80s
 cluster: { hosts: 4 }
 vms:
   - { name: plain, on: h4, storage: shared }
-  - { name: web, on: h4, components: [h3, h4, h1] }
+  - { name: web, on: h4, storageHosts: [h3, h4, h1] }
 steps:
   - { at: 10s, crash: h3 }
   - { at: 10s, crash: h4 }

@@ -6,7 +6,7 @@
 name: The HA network splits and a host dies; both masters try
 duration: 80s
 cluster: { hosts: 6 }
-vms: [{ name: web, count: 2, on: h2, components: [h3, h4, h5] }]
+vms: [{ name: web, count: 2, on: h2, storageHosts: [h3, h4, h5] }]
 steps:
   - { at: 10s, partition: ha, groups: [[h1, h2, h3], [h4, h5, h6]] }
   - { at: 30s, crash: h2 }

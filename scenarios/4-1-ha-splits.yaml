@@ -8,11 +8,11 @@ name: The HA network splits, the storage network does not
 duration: 80s
 cluster: { hosts: 6 }
 vms:
-  - { name: near, on: h2, components: [h1, h2, h3] }
-  - { name: far, on: h5, components: [h4, h5, h6] }
-  - { name: mixed, on: h3, components: [h3, h4, h5] }
-  - { name: new-near, components: [h4, h5, h6], powered: "off" }
-  - { name: new-far, components: [h1, h2, h3], powered: "off" }
+  - { name: near, on: h2, storageHosts: [h1, h2, h3] }
+  - { name: far, on: h5, storageHosts: [h4, h5, h6] }
+  - { name: mixed, on: h3, storageHosts: [h3, h4, h5] }
+  - { name: new-near, storageHosts: [h4, h5, h6], powered: "off" }
+  - { name: new-far, storageHosts: [h1, h2, h3], powered: "off" }
 steps:
   - { at: 10s, partition: ha, groups: [[h1, h2, h3], [h4, h5, h6]] }
   - { at: 25s, powerOn: new-near, via: h2 }

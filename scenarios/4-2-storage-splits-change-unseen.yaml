@@ -6,7 +6,7 @@
 name: Storage splits, HA does not; agents see what the master cannot
 duration: 90s
 cluster: { hosts: 6 }
-vms: [{ name: far, on: h5, components: [h5, h6, h4] }]
+vms: [{ name: far, on: h5, storageHosts: [h5, h6, h4] }]
 steps:
   - { at: 10s, partition: storage, groups: [[h1, h2, h3], [h4, h5, h6]] }
   - { at: 20s, crash: h5 }

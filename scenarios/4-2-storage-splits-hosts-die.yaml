@@ -6,8 +6,8 @@ name: Storage splits, HA does not; a host on each side dies
 duration: 80s
 cluster: { hosts: 6, networks: separate }
 vms:
-  - { name: near, count: 3, on: h2, components: [h1, h2, h3] }
-  - { name: far, count: 3, on: h5, components: [h4, h5, h6] }
+  - { name: near, count: 3, on: h2, storageHosts: [h1, h2, h3] }
+  - { name: far, count: 3, on: h5, storageHosts: [h4, h5, h6] }
 steps:
   - { at: 20s, partition: storage, groups: [[h1, h2, h3], [h4, h5, h6]] }
   - { at: 40s, crash: h2 }

@@ -7,8 +7,8 @@ name: Storage splits, HA does not; a new master learns through its agents
 duration: 60s
 cluster: { hosts: 6 }
 vms:
-  - { name: near, on: h1, components: [h1, h2, h3] }
-  - { name: far, on: h5, components: [h4, h5, h6] }
+  - { name: near, on: h1, storageHosts: [h1, h2, h3] }
+  - { name: far, on: h5, storageHosts: [h4, h5, h6] }
 steps:
   - { at: 10s, partition: storage, groups: [[h1, h2, h3], [h4, h5, h6]] }
   - { at: 20s, crash: h1 }

@@ -7,8 +7,8 @@ name: Storage splits, HA does not; a metadata write on the far side
 duration: 80s
 cluster: { hosts: 6 }
 vms:
-  - { name: late, components: [h4, h5, h6], powered: "off" }
-  - { name: brief, components: [h4, h5, h6], powered: "off" }
+  - { name: late, storageHosts: [h4, h5, h6], powered: "off" }
+  - { name: brief, storageHosts: [h4, h5, h6], powered: "off" }
 steps:
   - { at: 10s, partition: storage, groups: [[h1, h2, h3], [h4, h5, h6]] }
   - { at: 20s, powerOn: late, via: h5 }

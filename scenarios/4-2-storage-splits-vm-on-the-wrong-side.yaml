@@ -6,7 +6,7 @@
 name: Storage splits, HA does not; a VM is cut off from its objects
 duration: 80s
 cluster: { hosts: 6 }
-vms: [{ name: lost, on: h5, components: [h1, h2, h3] }]
+vms: [{ name: lost, on: h5, storageHosts: [h1, h2, h3] }]
 steps:
   - { at: 10s, partition: storage, groups: [[h1, h2, h3], [h4, h5, h6]] }
   - { at: 50s, heal: all }

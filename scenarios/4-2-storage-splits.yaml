@@ -7,8 +7,8 @@ name: Storage splits, HA does not; the master's side
 duration: 80s
 cluster: { hosts: 6 }
 vms:
-  - { name: near, count: 2, on: h2, components: [h1, h2, h3] }
-  - { name: far, on: h5, components: [h4, h5, h6] }
+  - { name: near, count: 2, on: h2, storageHosts: [h1, h2, h3] }
+  - { name: far, on: h5, storageHosts: [h4, h5, h6] }
 steps:
   - { at: 10s, partition: storage, groups: [[h1, h2, h3], [h4, h5, h6]] }
   - { at: 30s, crash: h2 }

@@ -7,9 +7,9 @@ name: Both networks split alike
 duration: 110s
 cluster: { hosts: 6 }
 vms:
-  - { name: near, on: h2, components: [h1, h2, h3] }
-  - { name: far, on: h5, components: [h4, h5, h6] }
-  - { name: moved, on: h6, components: [h1, h2, h3] }
+  - { name: near, on: h2, storageHosts: [h1, h2, h3] }
+  - { name: far, on: h5, storageHosts: [h4, h5, h6] }
+  - { name: moved, on: h6, storageHosts: [h1, h2, h3] }
 steps:
   - { at: 10s, partition: both, groups: [[h1, h2, h3], [h4, h5, h6]] }
   - { at: 40s, crash: h2 }

@@ -7,8 +7,8 @@ name: The one network splits two to four
 duration: 90s
 cluster: { hosts: 6, networks: shared }
 vms:
-  - { name: web, on: h2, components: [h2, h3, h4] }
-  - { name: left, on: h1, components: [h1, h2, h5] }
+  - { name: web, on: h2, storageHosts: [h2, h3, h4] }
+  - { name: left, on: h1, storageHosts: [h1, h2, h5] }
 steps:
   - { at: 10s, partition: both, groups: [[h1, h2], [h3, h4, h5, h6]] }
   - { at: 50s, heal: all }

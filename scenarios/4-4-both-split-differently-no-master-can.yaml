@@ -6,7 +6,7 @@
 name: Both networks split differently; only agents can
 duration: 80s
 cluster: { hosts: 6 }
-vms: [{ name: far, count: 2, on: h5, components: [h4, h5, h6] }]
+vms: [{ name: far, count: 2, on: h5, storageHosts: [h4, h5, h6] }]
 steps:
   - { at: 10s, partition: storage, groups: [[h1, h2, h3], [h4, h5, h6]] }
   - { at: 10s, partition: ha, groups: [[h1, h4], [h2, h3, h5, h6]] }

@@ -7,8 +7,8 @@ name: Both networks split differently; the other master can
 duration: 80s
 cluster: { hosts: 6 }
 vms:
-  - { name: far, count: 2, on: h4, components: [h4, h5, h6] }
-  - { name: near, on: h2, components: [h1, h2, h3] }
+  - { name: far, count: 2, on: h4, storageHosts: [h4, h5, h6] }
+  - { name: near, on: h2, storageHosts: [h1, h2, h3] }
 steps:
   - { at: 10s, partition: storage, groups: [[h1, h2, h3], [h4, h5, h6]] }
   - { at: 10s, partition: ha, groups: [[h1, h2, h3, h4], [h5, h6]] }

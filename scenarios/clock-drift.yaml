@@ -10,8 +10,8 @@ cluster:
   hosts: 4
   drift: { h2: -10%, h1: 10%, h3: 10%, h4: 10% }
 vms:
-  - { name: web, count: 2, on: h2, components: [h1, h3, h4] }
-  - { name: calm, on: h3, components: [h3, h4, h1] }
+  - { name: web, count: 2, on: h2, storageHosts: [h1, h3, h4] }
+  - { name: calm, on: h3, storageHosts: [h3, h4, h1] }
 steps:
   - { at: 20s, isolate: h2, network: both }
   - { at: 40s, heal: all }

@@ -7,7 +7,7 @@ name: A replica whose stripes end up on two hosts is consolidated
 duration: 90s
 cluster: { hosts: 5, options: { repairDelay: 20s } }
 vms:
-  - { name: web, on: h1, disks: [8MiB], components: [h2, h3, h4], policy: { stripes: 2 } }
+  - { name: web, on: h1, disks: [8MiB], storageHosts: [h2, h3, h4], policy: { stripes: 2 } }
 steps:
   - { at: 10s, crash: h3 }
   - { at: 32s, boot: h3 }

@@ -17,7 +17,7 @@ vms:
       count: 12,
       on: h1,
       disks: [1MiB],
-      components: [h2, h3, h1],
+      storageHosts: [h2, h3, h1],
       policy: { deviceClass: fast },
     }
 steps:

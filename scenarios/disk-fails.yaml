@@ -6,8 +6,8 @@ name: A disk fails under running VMs
 duration: 60s
 cluster: { hosts: 4 }
 vms:
-  - { name: local, on: h2, components: [h2, h3, h4] }
-  - { name: remote, on: h3, components: [h2, h3, h4] }
+  - { name: local, on: h2, storageHosts: [h2, h3, h4] }
+  - { name: remote, on: h3, storageHosts: [h2, h3, h4] }
 steps:
   - { at: 10s, failDisk: h2 }
 expect:

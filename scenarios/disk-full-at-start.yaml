@@ -6,8 +6,8 @@ name: A new disk that is full when the host starts
 duration: 60s
 cluster: { hosts: 4 }
 vms:
-  - { name: web, on: h1, disks: [1MiB], components: [h1, h3, h4] }
-  - { name: other, on: h2, disks: [1MiB], components: [h4, h3, h1] }
+  - { name: web, on: h1, disks: [1MiB], storageHosts: [h1, h3, h4] }
+  - { name: other, on: h2, disks: [1MiB], storageHosts: [h4, h3, h1] }
 steps:
   - { at: 5s, failDisk: h2 }
   - { at: 10s, repairDisk: h2 }

@@ -5,7 +5,7 @@
 name: A failed disk is replaced where no other host could take its place
 duration: 100s
 cluster: { hosts: 3 }
-vms: [{ name: web, on: h1, disks: [4MiB], components: [h1, h2, h3] }]
+vms: [{ name: web, on: h1, disks: [4MiB], storageHosts: [h1, h2, h3] }]
 steps:
   - { at: 10s, failDisk: h2 }
   - { at: 30s, repairDisk: h2 }

@@ -7,8 +7,8 @@ name: A failed disk is replaced by an empty one
 duration: 90s
 cluster: { hosts: 4 }
 vms:
-  - { name: local, on: h2, components: [h2, h3, h4] }
-  - { name: far, on: h2, components: [h1, h3, h4] }
+  - { name: local, on: h2, storageHosts: [h2, h3, h4] }
+  - { name: far, on: h2, storageHosts: [h1, h3, h4] }
 steps:
   - { at: 10s, failDisk: h2 }
   - { at: 30s, repairDisk: h2 }

@@ -7,12 +7,12 @@ name: Guests of a host that starts without a store
 duration: 80s
 cluster: { hosts: 4 }
 vms:
-  - { name: moves, on: h2, disks: [1MiB], components: [h1, h3, h4] }
+  - { name: moves, on: h2, disks: [1MiB], storageHosts: [h1, h3, h4] }
   - {
       name: stays,
       on: h2,
       disks: [1MiB],
-      components: [h3, h4, h1],
+      storageHosts: [h3, h4, h1],
       affinity: { hosts: [h2], required: true },
     }
   - { name: shared, on: h2, storage: shared }

@@ -7,7 +7,7 @@ name: A silent guest that waits for its storage is no guest that hangs
 duration: 110s
 cluster: { hosts: 3 }
 vms:
-  - { name: web, on: h2, policy: { failuresToTolerate: 0 }, components: [h3] }
+  - { name: web, on: h2, policy: { failuresToTolerate: 0 }, storageHosts: [h3] }
 steps:
   - { at: 10s, slowDisk: h3, by: 70s }
   - { at: 80s, slowDisk: h3, by: 0ms }

@@ -6,8 +6,8 @@ name: What becomes of guests whose leases lapse
 duration: 70s
 cluster: { hosts: 3 }
 vms:
-  - { name: patient, on: h2, components: [h1, h2, h3] }
-  - { name: hasty, on: h2, components: [h1, h2, h3], isolationResponse: kill }
+  - { name: patient, on: h2, storageHosts: [h1, h2, h3] }
+  - { name: hasty, on: h2, storageHosts: [h1, h2, h3], isolationResponse: kill }
 steps:
   - { at: 10s, partition: storage, groups: [[h1], [h2], [h3]] }
   - { at: 30s, heal: all }

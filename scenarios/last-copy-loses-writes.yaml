@@ -8,7 +8,7 @@ seed: 5
 duration: 100s
 cluster: { hosts: 4 }
 vms:
-  - { name: web, on: h1, disks: [4MiB, 4MiB], components: [h2, h3, h4] }
+  - { name: web, on: h1, disks: [4MiB, 4MiB], storageHosts: [h2, h3, h4] }
 steps:
   - { at: 5s, crash: h3 }
   - { at: 18500ms, crash: h2 }

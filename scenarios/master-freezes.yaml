@@ -7,8 +7,8 @@ name: The master stalls and continues
 duration: 90s
 cluster: { hosts: 4 }
 vms:
-  - { name: own, on: h1, components: [h1, h2, h4] }
-  - { name: web, on: h3, components: [h2, h3, h4] }
+  - { name: own, on: h1, storageHosts: [h1, h2, h4] }
+  - { name: web, on: h3, storageHosts: [h2, h3, h4] }
 steps:
   - { at: 10s, freeze: h1, for: 20s }
   - { at: 18s, crash: h3 }

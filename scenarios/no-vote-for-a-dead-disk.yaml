@@ -6,8 +6,8 @@ name: A vote does not go to a dead disk
 duration: 200s
 cluster: { hosts: 5, options: { repairDelay: 20s } }
 vms:
-  - { name: web, on: h1, disks: [4MiB], components: [h1, h2, h3] }
-  - { name: other, on: h4, disks: [4MiB], components: [h4, h1, h2] }
+  - { name: web, on: h1, disks: [4MiB], storageHosts: [h1, h2, h3] }
+  - { name: other, on: h4, disks: [4MiB], storageHosts: [h4, h1, h2] }
 steps:
   - { at: 10s, failDisk: h5 }
   - { at: 20s, crash: h3 }

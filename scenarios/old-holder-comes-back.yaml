@@ -12,10 +12,10 @@ vms:
   - {
       name: web,
       on: h5,
-      memoryMiB: 96,
+      memory: 96MiB,
       disks: [1MiB],
       policy: { failuresToTolerate: 2 },
-      components: [h5, h3, h7, h4, h1],
+      storageHosts: [h5, h3, h7, h4, h1],
     }
 steps:
   - { at: 7s, crash: h7 }

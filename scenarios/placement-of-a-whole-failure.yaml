@@ -8,16 +8,16 @@ name: The VMs of one failure are placed together
 duration: 22s
 cluster:
   hosts:
-    - { name: h1, memoryMiB: 32768 }
-    - { name: h2, memoryMiB: 8192 }
-    - { name: h3, memoryMiB: 4096 }
-    - { name: h4, memoryMiB: 2560 }
+    - { name: h1, memory: 32768MiB }
+    - { name: h2, memory: 8192MiB }
+    - { name: h3, memory: 4096MiB }
+    - { name: h4, memory: 2560MiB }
 vms:
-  - { name: near, count: 5, on: h1, memoryMiB: 512, affinity: { hosts: [h1, h4] } }
-  - { name: dns, on: h1, memoryMiB: 1024, components: [h1, h2, h3], priority: highest }
-  - { name: db, on: h1, memoryMiB: 7680, priority: highest, after: [dns] }
-  - { name: app, count: 2, on: h1, memoryMiB: 1024, components: [h1, h2, h3], whenHung: ignore }
-  - { name: scratch, on: h1, memoryMiB: 6144, priority: lowest }
+  - { name: near, count: 5, on: h1, memory: 512MiB, affinity: { hosts: [h1, h4] } }
+  - { name: dns, on: h1, memory: 1024MiB, storageHosts: [h1, h2, h3], priority: highest }
+  - { name: db, on: h1, memory: 7680MiB, priority: highest, after: [dns] }
+  - { name: app, count: 2, on: h1, memory: 1024MiB, storageHosts: [h1, h2, h3], whenHung: ignore }
+  - { name: scratch, on: h1, memory: 6144MiB, priority: lowest }
 steps:
   - { at: 5s, crash: h1 }
 expect:

@@ -6,7 +6,7 @@ name: Simultaneous starts of an anti-affinity group go to different hosts
 duration: 16s
 cluster: { hosts: 3 }
 vms:
-  - { name: web, count: 3, antiAffinity: web, powered: "off", components: [h1, h2, h3] }
+  - { name: web, count: 3, antiAffinity: web, powered: "off", storageHosts: [h1, h2, h3] }
   - { name: load, count: 3, on: h2 }
 steps:
   - { at: 2s, powerOn: web-1, via: h1 }

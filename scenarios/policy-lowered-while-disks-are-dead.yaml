@@ -12,7 +12,7 @@ vms:
       on: h4,
       disks: [4MiB],
       policy: { failuresToTolerate: 2 },
-      components: [h1, h2, h3, h4, h5],
+      storageHosts: [h1, h2, h3, h4, h5],
     }
 steps:
   - { at: 10s, failDisk: h1 }

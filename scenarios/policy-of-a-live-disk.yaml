@@ -7,7 +7,7 @@
 name: A disk gets another policy while its guest writes, and hosts die meanwhile
 cluster: { hosts: 5 }
 vms:
-  - { name: web, on: h1, disks: [16MiB], components: [h1, h2, h3] }
+  - { name: web, on: h1, disks: [16MiB], storageHosts: [h1, h2, h3] }
 steps:
   - { at: 5s, setPolicy: web, policy: { failuresToTolerate: 2 } }
   - { at: 20s, crash: h1 }

@@ -6,7 +6,7 @@ name: A policy that cannot be met does not keep back the repair of what is gone
 duration: 120s
 cluster: { hosts: 5, options: { repairDelay: 20s } }
 vms:
-  - { name: web, on: h1, disks: [4MiB], components: [h1, h2, h3] }
+  - { name: web, on: h1, disks: [4MiB], storageHosts: [h1, h2, h3] }
 steps:
   - { at: 5s, setPolicy: web, policy: { failuresToTolerate: 2 } }
   - { at: 5s, fillDisk: h3 }

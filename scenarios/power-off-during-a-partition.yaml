@@ -8,8 +8,8 @@ name: A user powers a VM off during a partition
 duration: 90s
 cluster: { hosts: 5 }
 vms:
-  - { name: web, on: h2, components: [h1, h2, h3] }
-  - { name: idle, on: h3, components: [h3, h4, h5] }
+  - { name: web, on: h2, storageHosts: [h1, h2, h3] }
+  - { name: idle, on: h3, storageHosts: [h3, h4, h5] }
 steps:
   - { at: 10s, partition: both, groups: [[h1, h2, h3], [h4, h5]] }
   - { at: 25s, powerOff: web, via: h1 }

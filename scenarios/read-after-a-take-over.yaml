@@ -12,10 +12,10 @@ vms:
       count: 30,
       on: h1,
       disks: [1MiB],
-      components: [h2],
+      storageHosts: [h2],
       policy: { failuresToTolerate: 0 },
     }
-  - { name: pair, count: 30, on: h1, disks: [1MiB], components: [h2, h3, h4] }
+  - { name: pair, count: 30, on: h1, disks: [1MiB], storageHosts: [h2, h3, h4] }
 steps:
   - { at: 10.0s, crash: h1 }
   - { at: 14.3s, crash: h2 }

@@ -7,7 +7,7 @@ name: A host that does not come back is replaced
 duration: 180s
 cluster: { hosts: 6, options: { repairDelay: 20s } }
 vms:
-  - { name: web, on: h2, disks: [4MiB], components: [h2, h3, h4] }
+  - { name: web, on: h2, disks: [4MiB], storageHosts: [h2, h3, h4] }
 steps:
   - { at: 10s, crash: h3 }
   - { at: 60s, crash: h2 }

@@ -6,7 +6,7 @@ name: A release that one voter missed, and the other voter is gone
 duration: 60s
 cluster: { hosts: 4 }
 vms:
-  - { name: web, on: h2, disks: [1MiB], components: [h2, h1, h3] }
+  - { name: web, on: h2, disks: [1MiB], storageHosts: [h2, h1, h3] }
 steps:
   - { at: 5s, isolate: h3, network: storage }
   - { at: 10s, powerOff: web }

@@ -7,7 +7,7 @@ name: A VM is removed and recreated while a host is down
 duration: 60s
 cluster: { hosts: 4 }
 vms:
-  - { name: web, on: h2, components: [h2, h3, h4] }
+  - { name: web, on: h2, storageHosts: [h2, h3, h4] }
 steps:
   - { at: 5s, crash: h3 }
   - { at: 10s, powerOff: web }

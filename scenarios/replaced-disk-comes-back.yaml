@@ -23,26 +23,26 @@ vms:
   - {
       name: vm1,
       on: h3,
-      memoryMiB: 96,
+      memory: 96MiB,
       disks: [2MiB, 2MiB],
-      components: [h4, h3, h2],
+      storageHosts: [h4, h3, h2],
       required: [disk0],
       priority: lowest,
     }
   - {
       name: vm2,
       on: h2,
-      memoryMiB: 96,
+      memory: 96MiB,
       disks: [1MiB, 2MiB],
-      components: [h1, h2, h4],
+      storageHosts: [h1, h2, h4],
       isolationResponse: kill,
     }
   - {
       name: vm3,
       on: h4,
-      memoryMiB: 96,
+      memory: 96MiB,
       disks: [2MiB, 2MiB],
-      components: [h2, h3, h1],
+      storageHosts: [h2, h3, h1],
       priority: lowest,
       isolationResponse: kill,
       powered: off,

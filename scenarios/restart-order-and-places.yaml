@@ -11,25 +11,25 @@ name: VMs that start after others, apart from others, and where they belong
 duration: 90s
 cluster:
   hosts:
-    - { name: h1, memoryMiB: 16384 }
-    - { name: h2, memoryMiB: 4096 }
-    - { name: h3, memoryMiB: 8192 }
-    - { name: h4, memoryMiB: 8192 }
+    - { name: h1, memory: 16384MiB }
+    - { name: h2, memory: 4096MiB }
+    - { name: h3, memory: 8192MiB }
+    - { name: h4, memory: 8192MiB }
 vms:
-  - { name: db, on: h1, components: [h1, h3, h2], readyWhen: heartbeat, priority: lowest }
-  - { name: app, on: h1, components: [h1, h3, h2], after: [db], priority: highest }
-  - { name: web, count: 2, on: h1, components: [h1, h3, h2], after: [app], separate: web }
-  - { name: lab, on: h1, components: [h1, h3, h2], affinity: { hosts: [h4] } }
+  - { name: db, on: h1, storageHosts: [h1, h3, h2], readyWhen: heartbeat, priority: lowest }
+  - { name: app, on: h1, storageHosts: [h1, h3, h2], after: [db], priority: highest }
+  - { name: web, count: 2, on: h1, storageHosts: [h1, h3, h2], after: [app], separate: web }
+  - { name: lab, on: h1, storageHosts: [h1, h3, h2], affinity: { hosts: [h4] } }
   - {
       name: tied,
       on: h1,
-      memoryMiB: 5120,
-      components: [h1, h3, h2],
+      memory: 5120MiB,
+      storageHosts: [h1, h3, h2],
       affinity: { hosts: [h1, h2], required: true },
     }
-  - { name: "off", on: h3, components: [h1, h3, h2] }
-  - { name: plain, on: h1, components: [h1, h3, h2], protected: false }
-  - { name: free, on: h1, components: [h1, h3, h2], after: ["off", plain] }
+  - { name: "off", on: h3, storageHosts: [h1, h3, h2] }
+  - { name: plain, on: h1, storageHosts: [h1, h3, h2], protected: false }
+  - { name: free, on: h1, storageHosts: [h1, h3, h2], after: ["off", plain] }
 steps:
   - { at: 5s, powerOff: "off" }
   - { at: 10s, crash: h1 }

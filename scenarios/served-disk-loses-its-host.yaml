@@ -7,7 +7,7 @@ name: The host that serves a disk dies, and another one is cut off
 duration: 90s
 cluster: { hosts: 4 }
 vms:
-  - { name: db, on: h1, components: [h1, h2, h3] }
+  - { name: db, on: h1, storageHosts: [h1, h2, h3] }
 steps:
   - { at: 1s, powerOff: db }
   - { at: 3s, serveDisk: db, for: 60s, via: h4 }

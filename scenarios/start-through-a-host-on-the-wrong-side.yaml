@@ -3,7 +3,7 @@
 name: A user starts and stops a VM through a host that cannot reach its objects
 duration: 30s
 cluster: { hosts: 6 }
-vms: [{ name: web, components: [h4, h5, h6], powered: "off" }]
+vms: [{ name: web, storageHosts: [h4, h5, h6], powered: "off" }]
 steps:
   - { at: 2s, partition: storage, groups: [[h1, h2, h3], [h4, h5, h6]] }
   - { at: 10s, powerOn: web, via: h2 }

@@ -5,7 +5,7 @@ name: The storage link of one host flaps
 duration: 45s
 cluster: { hosts: 3 }
 vms:
-  - { name: web, on: h1, components: [h1, h2, h3] }
+  - { name: web, on: h1, storageHosts: [h1, h2, h3] }
 steps:
   - { at: 2s, isolate: h1, network: storage }
   - { at: 7s, heal: all }

@@ -6,8 +6,8 @@ name: The storage port of one host drops large frames
 duration: 40s
 cluster: { hosts: 3 }
 vms:
-  - { name: web, on: h3, components: [h3, h1, h2] }
-  - { name: db, on: h2, components: [h2, h3, h1] }
+  - { name: web, on: h3, storageHosts: [h3, h1, h2] }
+  - { name: db, on: h2, storageHosts: [h2, h3, h1] }
 steps:
   - { at: 2s, dropLargeFrames: h3, network: storage }
 expect:

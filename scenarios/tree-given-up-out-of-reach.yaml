@@ -6,7 +6,7 @@
 name: A restriping is aborted while its record is unreachable
 duration: 90s
 cluster: { hosts: 4 }
-vms: [{ name: web, on: h1, disks: [16MiB], components: [h1, h2, h3], protected: false }]
+vms: [{ name: web, on: h1, disks: [16MiB], storageHosts: [h1, h2, h3], protected: false }]
 steps:
   - { at: 10s, setPolicy: web, policy: { failuresToTolerate: 1, stripes: 2 } }
   - { at: 10600ms, freeze: h2, for: 10s }

@@ -6,7 +6,7 @@
 name: Two masters reach for one lock
 duration: 30s
 cluster: { hosts: 3 }
-vms: [{ name: web, count: 8, on: h3, components: [h1, h2, h3] }]
+vms: [{ name: web, count: 8, on: h3, storageHosts: [h1, h2, h3] }]
 steps:
   - { at: 2s, partition: ha, groups: [[h1], [h2, h3]] }
   - { at: 14s, crash: h3 }

@@ -5,7 +5,7 @@ name: A voter whose disk takes nothing any more is replaced
 duration: 200s
 cluster: { hosts: 5, options: { repairDelay: 20s } }
 vms:
-  - { name: web, on: h1, disks: [4MiB], components: [h1, h2, h3] }
+  - { name: web, on: h1, disks: [4MiB], storageHosts: [h1, h2, h3] }
 steps:
   - { at: 10s, failDisk: h3 }
   - { at: 120s, crash: h1 }

@@ -6,7 +6,7 @@ name: A voter whose disk hangs is replaced
 duration: 800s
 cluster: { hosts: 5, options: { repairDelay: 20s } }
 vms:
-  - { name: web, on: h1, disks: [4MiB], components: [h1, h2, h3] }
+  - { name: web, on: h1, disks: [4MiB], storageHosts: [h1, h2, h3] }
 steps:
   - { at: 10s, slowDisk: h3, by: 100000s }
   - { at: 700s, crash: h1 }

@@ -6,7 +6,7 @@ name: A vote that cannot be replaced does not keep back another policy
 duration: 150s
 cluster: { hosts: 3, options: { repairDelay: 20s } }
 vms:
-  - { name: web, on: h1, disks: [4MiB], components: [h1, h2, h3] }
+  - { name: web, on: h1, disks: [4MiB], storageHosts: [h1, h2, h3] }
 steps:
   - { at: 10s, crash: h3 }
   - { at: 60s, setPolicy: web, policy: { failuresToTolerate: 0 }, via: h1 }

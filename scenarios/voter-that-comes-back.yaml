@@ -6,7 +6,7 @@
 name: A voter that comes back
 duration: 120s
 cluster: { hosts: 5, options: { repairDelay: 16s } }
-vms: [{ name: web, on: h1, disks: [16MiB], components: [h1, h2, h3] }]
+vms: [{ name: web, on: h1, disks: [16MiB], storageHosts: [h1, h2, h3] }]
 steps:
   - { at: 5s, setPolicy: web, policy: { failuresToTolerate: 2 } }
   - { at: 20s, setPolicy: web, policy: { failuresToTolerate: 1 } }

@@ -7,7 +7,7 @@
 name: A voter that became one while it was cut off, and is needed then
 duration: 90s
 cluster: { hosts: 4, options: { repairDelay: 16s } }
-vms: [{ name: web, on: h1, disks: [16MiB], components: [h1, h2, h3] }]
+vms: [{ name: web, on: h1, disks: [16MiB], storageHosts: [h1, h2, h3] }]
 steps:
   - { at: 10s, crash: h2 }
   - { at: 28500ms, isolate: h4, network: both }

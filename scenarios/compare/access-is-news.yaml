@@ -8,14 +8,14 @@ name: The disk of a VM comes back, and the master's host has no room
 duration: 70s
 cluster:
   hosts:
-    - { name: h1, memoryMiB: 1024 }
+    - { name: h1, memory: 1024MiB }
     - { name: h2 }
     - { name: h3 }
     - { name: h4 }
     - { name: h5 }
     - { name: h6 }
 vms:
-  - { name: db, on: h4, memoryMiB: 2048, objects: { namespace: [h1, h2, h3], disk0: [h4, h5, h6] } }
+  - { name: db, on: h4, memory: 2048MiB, objectHosts: { namespace: [h1, h2, h3], disk0: [h4, h5, h6] } }
 steps:
   - { at: 10s, crash: h4 }
   - { at: 10s, crash: h5 }

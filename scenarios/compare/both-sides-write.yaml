@@ -6,7 +6,7 @@
 name: Both sides of a partition write about the same VM
 duration: 80s
 cluster: { hosts: 5 }
-vms: [{ name: web, count: 2, on: h2, components: [h3, h4, h5] }]
+vms: [{ name: web, count: 2, on: h2, storageHosts: [h3, h4, h5] }]
 steps:
   - { at: 10s, partition: both, groups: [[h1, h2], [h3, h4, h5]] }
   - { at: 25s, powerOff: web-1, via: h2 }

@@ -7,8 +7,8 @@ name: A new master and sixty VMs
 duration: 40s
 cluster: { hosts: 4 }
 vms:
-  - { name: web, count: 4, on: h2, components: [h2, h3, h4] }
-  - { name: other, count: 56, on: h3, components: [h2, h3, h4] }
+  - { name: web, count: 4, on: h2, storageHosts: [h2, h3, h4] }
+  - { name: other, count: 56, on: h3, storageHosts: [h2, h3, h4] }
 steps:
   - { at: 10s, crash: h1 }
   - { at: 10s, crash: h2 }

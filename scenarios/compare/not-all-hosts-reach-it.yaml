@@ -7,15 +7,15 @@ name: The emptiest host cannot reach the VM
 duration: 60s
 cluster:
   hosts:
-    - { name: h1, memoryMiB: 8192 }
-    - { name: h2, memoryMiB: 65536 }
-    - { name: h3, memoryMiB: 8192 }
-    - { name: h4, memoryMiB: 8192 }
-    - { name: h5, memoryMiB: 1024 }
-    - { name: h6, memoryMiB: 1024 }
+    - { name: h1, memory: 8192MiB }
+    - { name: h2, memory: 65536MiB }
+    - { name: h3, memory: 8192MiB }
+    - { name: h4, memory: 8192MiB }
+    - { name: h5, memory: 1024MiB }
+    - { name: h6, memory: 1024MiB }
 vms:
-  - { name: web, on: h4, memoryMiB: 4096, components: [h4, h5, h6] }
-  - { name: near, on: h1, memoryMiB: 2048, components: [h1, h2, h3] }
+  - { name: web, on: h4, memory: 4096MiB, storageHosts: [h4, h5, h6] }
+  - { name: near, on: h1, memory: 2048MiB, storageHosts: [h1, h2, h3] }
 steps:
   - { at: 10s, block: storage, from: h2, to: h5 }
   - { at: 10s, block: storage, from: h5, to: h2 }

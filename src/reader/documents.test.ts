@@ -18,6 +18,7 @@ const Item = Type.Object(
 const Schema = Type.Object(
   {
     name: Type.String(),
+    file: Type.Optional(Type.String({ description: 'a path' })),
     on: Type.Optional(Type.Boolean()),
     items: Type.Optional(Type.Array(Item)),
     labels: Type.Optional(Type.Record(Type.String(), Type.String())),
@@ -144,6 +145,7 @@ describe('a mistake', () => {
     ['name = a', 'write "name: VALUE"'],
     ['name: "C:\\data"', 'use single quotes'],
     ['name: “a”', 'these quotes are typographic'],
+    ['name: a\nfile: ~bob/a', "another user's home is not expanded"],
     ['name: ~', 'YAML reads ~ as nothing'],
     ['name: false', 'f:1: name: expected text, found false'],
     ['name: a\non:', 'f:2: on: expected yes or no'],
@@ -164,12 +166,13 @@ describe('a mistake', () => {
   it('is counted and not shown after the first hundred', () => {
     const problems = problemsOf(`name: a\nitems: [${'1,'.repeat(150)}]`);
     expect([problems.length, problems.at(-1)]).toEqual([101, 'and 50 more errors']);
+    expect(problemsOf(`items: [${'1,'.repeat(1500)}]`).at(-1)).toBe('and at least 900 more errors');
   });
 
   it('is never an exception, and never a raw control character', () => {
     const tokens = ['name', 'items', ': ', '- ', '\n', '  ', '\t', '&a ', '*a', '<<', '? ', '---'];
     const more = [
-      ...'[]{},"\'|>#!%~\\\u001b\u009b\u00a0\u2028',
+      ...'[]{},"\'|>#!%~\\\u001b\u009b\u00a0\u2028'.split(''),
       '!!binary ',
       '!!set ',
       '!!omap ',

@@ -2,7 +2,7 @@
 
 import { type Document, isScalar, visit } from 'yaml';
 import { type Findings, Place } from './place.ts';
-import { InvalidFile, type Problem, problemText } from './problems.ts';
+import { InvalidFile, maxProblems, type Problem, problemText } from './problems.ts';
 import { nestedTooDeeply, parseYaml } from './syntax.ts';
 import { isBlank, TreeBuilder } from './tree.ts';
 
@@ -51,7 +51,10 @@ export class YamlFile {
   }
 
   #findings(): Findings {
-    return { problems: this.#problems, notes: this.#notes, rejected: new Set(), faulty: new Set() };
+    const add = (problem: Problem): void => {
+      if (this.#problems.push(problem) >= maxProblems) this.assertValid();
+    };
+    return { add, notes: this.#notes, rejected: new Set(), faulty: new Set() };
   }
 }
 

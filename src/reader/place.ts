@@ -7,8 +7,8 @@ import { type Entry, keyPath, nothing, type Plain, type Value } from './tree.ts'
 
 /** What all places of one document share. */
 export interface Findings {
-  /** Those of the whole file. */
-  readonly problems: Problem[];
+  /** Throws InvalidFile when the file has too many problems to go on. */
+  add(problem: Problem): void;
   /** Remarks on values that are valid. */
   readonly notes: Problem[];
   /** The keys that `reject` was called for. */
@@ -35,9 +35,9 @@ export class Place {
 
   /** Returns undefined, so that a reader of a bad value can return the result. */
   report(message: string): undefined {
-    const { problems, rejected, faulty } = this.#findings;
+    const { rejected, faulty } = this.#findings;
     if (this.#trail.some((key) => rejected.has(key))) return undefined;
-    problems.push({ line: this.line, key: this.key, message });
+    this.#findings.add({ line: this.line, key: this.key, message });
     for (const key of this.#trail) faulty.add(key);
     return undefined;
   }

@@ -10,8 +10,9 @@ export interface Problem {
   readonly message: string;
 }
 
-/** A file with more mistakes than this is some other kind of file. */
 const maxShown = 100;
+/** A file with this many mistakes is some other kind of file, and is not read to its end. */
+export const maxProblems = 1000;
 
 /** The message has one line per problem, in the order of the file. */
 export class InvalidFile extends HoldfastError {
@@ -23,7 +24,8 @@ export class InvalidFile extends HoldfastError {
   constructor(file: string | null, problems: readonly Problem[]) {
     const sorted = problems.toSorted((a, b) => a.line - b.line);
     const lines = sorted.slice(0, maxShown).map((problem) => problemText(file, problem));
-    if (sorted.length > maxShown) lines.push(`and ${sorted.length - maxShown} more errors`);
+    const more = `${sorted.length < maxProblems ? '' : 'at least '}${sorted.length - maxShown}`;
+    if (sorted.length > maxShown) lines.push(`and ${more} more errors`);
     super('bad-request', lines.join('\n'));
     this.problems = sorted;
     this.lines = lines;

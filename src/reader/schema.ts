@@ -29,7 +29,7 @@ interface Schema {
  * at such a value are dropped.
  */
 export function readBySchema<Type extends TSchema>(place: Place, schema: Type): Static<Type> {
-  return (read(place, schema as Schema) ?? standIn(schema as Schema)) as Static<Type>;
+  return (read(place, schema) ?? standIn(schema)) as Static<Type>;
 }
 
 function read(place: Place, schema: Schema): unknown {
@@ -45,13 +45,24 @@ function readAny(place: Place, schema: Schema): unknown {
   const branches = schema.anyOf ?? [schema];
   const map = branches.find(({ type }) => type === 'object');
   if (map !== undefined && place.isMap) return readMap(place, map);
-  if (!place.isQuoted && /^[“„‘«].*[”“’»]$/.test(place.text() ?? '')) {
-    return place.expected(expectation(schema), 'these quotes are typographic; use " instead');
-  }
+  const cause = misreading(place, schema);
+  if (cause !== null) return place.expected(expectation(schema), cause);
   const words = branches.flatMap((one) => one.enum ?? one.const ?? []);
   const meanings = [place.scalar(), place.text(), place.number(), wordAt(place, words)];
   const value = meanings.find((one) => one !== undefined && Check(schema as TSchema, one));
   return value ?? place.expected(expectation(schema));
+}
+
+/** Why a text that fits the schema is hardly what was meant; null if it may be. */
+function misreading(place: Place, { description = '' }: Schema): string | null {
+  const text = place.text() ?? '';
+  if (!place.isQuoted && /^[“„‘«].*[”“’»]$/.test(text)) {
+    return 'these quotes are typographic; use " instead';
+  }
+  if (/\bpath\b/.test(description) && /^~[^/]+\//.test(text)) {
+    return "another user's home is not expanded; write the full path, or start with ./";
+  }
+  return null;
 }
 
 function readList(place: Place, schema: Schema): unknown[] | undefined {

@@ -717,7 +717,7 @@ describe('cluster and hosts', () => {
 
 describe('the context', () => {
   it('is a file, by option or environment, with paths from its folder', async () => {
-    const context = file('context', 'sockets: [dead.sock, api.sock]\n');
+    const context = file('context', '\ufeffsockets: [dead.sock, api.sock]\r\n---\r\n');
     expect((await run(['host', 'list', '--context', context])).status).toBe(0);
     const env = { HOLDFAST_CONTEXT: context };
     expect((await run(['host', 'list'], { env })).status).toBe(0);
@@ -733,7 +733,7 @@ describe('the context', () => {
     const context = file('context', 'socket: api.sock\n');
     const { status, err } = await run(['host', 'list', '--context', context]);
     expect(status).toBe(2);
-    expect(err).toMatch(/unknown key `socket`: expected one of sockets, demo/);
+    expect(err).toMatch(/context:1: socket: unknown key, did you mean sockets/);
   });
 });
 

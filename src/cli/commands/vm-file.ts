@@ -86,7 +86,7 @@ function vmPlaces(root: Place): Place[] {
 /** The result is usable only if no problem was reported. */
 async function readVm(place: Place, file: string, batch: Batch): Promise<VmSource> {
   const schema = batch.name === undefined ? VmFileSchema : RenamedVmFileSchema;
-  const spec = readBySchema(place, schema) as VmFile;
+  const spec: VmFile = readBySchema(place, schema);
   const near = (path: string): string => resolvePath(dirname(file), path);
   const image = (at: Place, path: string): string => {
     if (batch.needsImages && !existsSync(near(path))) at.report(`there is no file ${near(path)}`);

@@ -2,15 +2,17 @@
 // when one of them is down.
 
 import { existsSync } from 'node:fs';
-import { readFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { type Static, Type } from 'typebox';
-import { parse } from 'yaml';
 import { closed, field, optional } from '../../api/schema/common.ts';
-import { compileCheck, problemsText } from '../../api/schema/problems.ts';
+import { YamlFile } from '../../reader/documents.ts';
+import { resolvePath } from '../../reader/scalars.ts';
+import { readBySchema } from '../../reader/schema.ts';
+import { readYamlText } from '../../reader/text-file.ts';
 import { localContext } from '../setup/local-host.ts';
-import { UsageError } from './failure.ts';
+import { FileError } from './failure.ts';
+import { mistakesOf } from './input.ts';
 
 export const ContextSchema = closed({
   sockets: field(
@@ -27,7 +29,7 @@ export const ContextSchema = closed({
 });
 export type Context = Static<typeof ContextSchema>;
 
-const checkContext = compileCheck(ContextSchema);
+const contextFileKind = { what: 'a context file', maxBytes: 2 ** 20 };
 export const defaultSocket = '/run/holdfast/api.sock';
 
 export interface ContextOptions {
@@ -52,20 +54,15 @@ export async function findContext(
 
 /** Reads a context file; relative paths in it start at the file's folder. Throws UsageError if it cannot be used. */
 export async function readContext(file: string): Promise<Context> {
-  let value: unknown;
   try {
-    value = parse(await readFile(file, 'utf8'));
+    const yaml = new YamlFile(await readYamlText(file, contextFileKind), file);
+    const context = readBySchema(yaml.onlyDocument(), ContextSchema);
+    yaml.assertValid();
+    const sockets = context.sockets.map((socket) => resolvePath(dirname(file), socket));
+    return { ...context, sockets };
   } catch (error) {
-    const text = error instanceof Error ? error.message : String(error);
-    throw new UsageError(`The context file ${file} cannot be read: ${text}`, contextTodo);
+    throw new FileError(mistakesOf(error), contextTodo);
   }
-  const problems = checkContext(value);
-  if (problems.length > 0) {
-    throw new UsageError(`The context file ${file}: ${problemsText(problems)}.`, contextTodo);
-  }
-  const context = value as Context;
-  const folder = dirname(resolve(file));
-  return { ...context, sockets: context.sockets.map((socket) => resolve(folder, socket)) };
 }
 
 const contextTodo =

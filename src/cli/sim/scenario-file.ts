@@ -8,7 +8,8 @@ import { FileError, UsageError } from '../shell/failure.ts';
 import { mistakesOf } from '../shell/input.ts';
 import type { Io } from '../shell/io.ts';
 
-const scenarioKind = { what: 'a scenario', maxBytes: 8 * 2 ** 20 };
+/** Parsing takes about 200 times a file's size in memory. Many VMs are written with `count`. */
+const scenarioKind = { what: 'a scenario', maxBytes: 2 * 2 ** 20 };
 
 /** Throws UsageError. */
 export async function readScenarioFile(io: Io, file: string): Promise<Scenario> {
