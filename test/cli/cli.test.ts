@@ -103,8 +103,8 @@ describe('exit status 2, one line what, one line what to do', () => {
     ],
     [
       'a bad name',
-      ['vm', 'create', 'A_b', '--memory', '96MiB', '--disk', '1GiB'],
-      /'A_b' is invalid/,
+      ['vm', 'create', 'a:b', '--memory', '96MiB', '--disk', '1GiB'],
+      /'a:b' is invalid/,
     ],
     ['no memory', ['vm', 'create', 'a', '--disk', '1GiB'], /--memory is missing/],
     [
@@ -169,7 +169,7 @@ describe('exit status 2, one line what, one line what to do', () => {
     const { status, out, err } = await run(['vm', 'create', '--help']);
     expect({ status, err }).toEqual({ status: 0, err: '' });
     expect(out).toMatch(/--memory <size>/);
-    expect(await run(['--version'])).toMatchObject({ status: 0, out: '0.2.0\n' });
+    expect(await run(['--version'])).toMatchObject({ status: 0, out: '0.3.0\n' });
   });
 });
 

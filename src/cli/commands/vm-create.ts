@@ -16,11 +16,12 @@ import {
   planImport,
   type VmSource,
 } from '../images/import.ts';
-import { hostNames, plainName, wholeNumber } from '../shell/arguments.ts';
+import { hostNames, wholeNumber } from '../shell/arguments.ts';
 import { builtInGuest } from '../shell/built-in-guest.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { UsageError } from '../shell/failure.ts';
 import { examples } from '../shell/help.ts';
+import { vmName } from '../shell/names.ts';
 import type { Session } from '../shell/session.ts';
 import { defined, withHome } from '../shell/settings.ts';
 import { interruption } from '../shell/signals.ts';
@@ -60,8 +61,8 @@ export function addCreate(vm: Command, open: OpenSession): void {
     .description('Create a VM, powered off')
     .argument(
       '[name]',
-      'name of the VM: lower-case letters, digits, hyphens (required without --file)',
-      plainName,
+      'name of the VM: letters, digits, hyphens, dots, underscores (required without --file)',
+      vmName,
     )
     .option(
       '-f, --file <file>',
