@@ -8,6 +8,7 @@ import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { parse } from 'yaml';
 import { type ApiServer, serveApi } from '../../src/api/server/server.ts';
+import type { HostInfo } from '../../src/manager/api.ts';
 import { FakeManager, silentLog } from './fake-manager.ts';
 import { runCaptured } from './run-cli.ts';
 
@@ -74,13 +75,14 @@ it('expands ~ where the shell does not', async () => {
 });
 
 it('warns of a boot image that no host has, but not if a host does not announce its images', async () => {
-  const [host] = manager.hosts();
+  const host = manager.hosts()[0] as HostInfo;
   const offer = {
     accelerator: 'kvm',
     bridges: [],
     vlanBridges: [],
     machineTypes: [],
     cpuModels: [],
+    features: [],
   };
   const known = { ...host, capabilities: { ...offer, bootImages: ['counter'] } };
   const hosts = vi.spyOn(manager, 'hosts').mockReturnValue([known, known]);

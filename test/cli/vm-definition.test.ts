@@ -107,7 +107,7 @@ it.each([
 
 it('does not let a file name control the terminal', async () => {
   const { err } = await cli(...create, '--ssh-key', '\u001b[2Jkey');
-  expect(err).toContain('\\x1b[2Jkey cannot be read');
+  expect(err).toContain('\\u001b[2Jkey cannot be read');
 });
 
 it('sends all changes of `vm set` as one, and shows what is pending', async () => {

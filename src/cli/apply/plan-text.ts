@@ -6,6 +6,7 @@ import { formatSize } from '../../model/quantities.ts';
 import type { HostAffinity } from '../../model/vm/vm.ts';
 import type { ImportPlan } from '../images/import.ts';
 import type { Io } from '../shell/io.ts';
+import { inline } from '../shell/terminal.ts';
 import { nicText } from '../views/vm-devices.ts';
 import type { Step } from './steps.ts';
 
@@ -20,7 +21,7 @@ export function planText(io: Io, steps: readonly Step[]): string {
         ...notes.map((note) => `note: ${note}`),
       ];
       const head = `VM ${name}: ${io.style(actionColors[action], actionWords[action])}`;
-      return `${[head, ...lines].join('\n  ')}\n`;
+      return `${[head, ...lines].map(inline).join('\n  ')}\n`;
     })
     .join('');
 }

@@ -87,7 +87,7 @@ function json(text: string): { readonly json: unknown } {
   }
   const problem = inexactNumber(text);
   if (problem === null) return { json: value };
-  throw new InvalidArgumentError(`${problem}. Put it in double quotes to store it as a string.`);
+  throw new InvalidArgumentError(`${problem}. Store it as a string, such as '"123"'.`);
 }
 
 function valuesText(io: Io, { values, without, inaccessible }: MetadataValuesReply): string {

@@ -86,12 +86,6 @@ function errorText({ message, todo }: ErrorReply, lines: readonly string[] = [me
   return `${errors}${todo === '' ? '' : `${oneLine(todo)}\n`}`;
 }
 
-/** Messages quote names and file content, which must not control the terminal. */
 function oneLine(text: string): string {
-  const escaped = (character: string): string =>
-    `\\x${character.charCodeAt(0).toString(16).padStart(2, '0')}`;
-  return text
-    .trim()
-    .replace(/\s*\n\s*/g, ' ')
-    .replace(/\p{Cc}/gu, escaped);
+  return text.trim().replace(/\s*\n\s*/g, ' ');
 }
