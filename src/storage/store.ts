@@ -74,6 +74,7 @@ function catalogApi(parts: StoreParts): StorageCatalog {
     },
     newVmId: () => vmId(random.id()),
     createVm: (spec, placement = {}, creation = {}) => creator.create(spec, placement, creation),
+    trialPlacement: () => creator.trial(),
     async changeSpec(vm, change) {
       await records.changeNamespace(vm, (current) => {
         assertSupported(current);
@@ -133,6 +134,8 @@ function disksApi({ self, directory, disks, policyChange }: StoreParts): Storage
     openDisks: async (vm, wanted) => disks.open(requireVm(directory, vm, self), wanted),
     setDiskPolicy: async (vm, disk, policy) =>
       policyChange.set(requireVm(directory, vm, self), disk, policy),
+    checkDiskPolicy: (vm, disk, policy) =>
+      policyChange.check(requireVm(directory, vm, self), disk, policy),
   };
 }
 

@@ -129,8 +129,10 @@ const impossible: [string, object, RegExp][] = [
   ['a CD-ROM', vm('old', { disks: two, cdrom: 'a.iso' }), /cdrom is new/],
   ['cloud-init', vm('old', { disks: two, cloudInit }), /cloudInit is new/],
   ['too much memory', vm('old', { disks: two, memory: '8TiB' }), /No host can run/],
+  ['too few hosts for a policy', vm('old', { disks: two, policy: 'mirror-3' }), /5 hosts/],
   ['an unknown policy', vm('new', { policy: 'gold' }), /"gold"/],
   ['an unknown bridge', vm('new', { nics: [{ bridge: 'br9' }] }), /no bridge br9/],
+  ['a disk that fits nowhere', vm('new', { disks: [{ size: '60TiB' }] }), /disk0 needs/],
   ['a missing image', vm('new', { disks: [{ from: 'none.qcow2' }] }), /none\.qcow2/],
 ];
 
@@ -139,11 +141,29 @@ it('changes nothing if one definition is impossible', async () => {
   const before = specs();
   for (const [what, definition, reason] of impossible) {
     const { status, err } = await apply([vm('fine'), definition]);
-    expect(err, what).toMatch(reason);
-    expect(err, what).toContain('Nothing was changed');
-    expect(status, what).toBe(what === 'a missing image' ? 2 : 1);
-    expect(specs(), what).toEqual(before);
+    expect({ what, status, err, specs: specs() }).toEqual({
+      what,
+      status: what === 'a missing image' ? 2 : 1,
+      err: expect.stringMatching(new RegExp(`${reason.source}.*Nothing was changed`, 's')),
+      specs: before,
+    });
   }
+});
+
+it('plans new VMs together: their space and their MAC addresses', async () => {
+  const freeBytes = Math.min(...manager.hosts().map((host) => host.diskFreeBytes));
+  const disks = [{ sizeBytes: Math.floor((freeBytes * 0.6) / 4096) * 4096 }];
+  const nics = [{ user: true, mac: '52:54:00:00:00:01' }];
+  const large = { memoryBytes: 2 ** 27, disks, imports: true };
+  const small = { memoryBytes: 2 ** 27, disks: [{ sizeBytes: 2 ** 20 }], nics };
+  const definitions = [large, large, small, small].map((one, index) => ({
+    ...one,
+    name: `a${index}`,
+  }));
+  const plans = await cluster.wait(manager.planVms(definitions));
+  expect(plans.map(({ action, refusals }) => refusals[0]?.code ?? action)).toEqual([
+    ...['create', 'no-capacity', 'create', 'name-in-use'],
+  ]);
 });
 
 it('goes on after a failure, and does the rest the next time', async () => {

@@ -492,6 +492,7 @@ export class HaCluster {
       caughtUp: async () => {},
       changeSpec: unused,
       newVmId: unused,
+      trialPlacement: unused,
       setMetadata: (vm, _service, key, value, condition) =>
         this.#set(host, vm, key, value, condition?.heldAtEpoch),
       getMetadata: (_service, key) => {

@@ -57,7 +57,10 @@ export async function planSteps(client: ApiClient, sources: readonly VmSource[])
 function withoutImages({ disks, cdrom, ...rest }: VmSource): ImportPlan {
   const body = {
     ...rest,
-    disks: disks.map(({ image: _, ...disk }) => disk),
+    disks: disks.map((source) => {
+      const { image: _, ...disk } = source;
+      return disk;
+    }),
     ...(cdrom === undefined ? {} : { cdrom: { sizeBytes: 1 } }), // only its presence is compared
   };
   return { body, images: new Map() };

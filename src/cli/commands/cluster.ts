@@ -8,6 +8,7 @@ import { addInit } from '../setup/init-command.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { AlreadyReported, UsageError } from '../shell/failure.ts';
 import { examples } from '../shell/help.ts';
+import { showView, watchOption } from '../shell/watch.ts';
 import { accumulated } from '../values/option-rules.ts';
 import { clusterText } from '../views/host.ts';
 import { upgradeCommands } from './upgrade.ts';
@@ -35,11 +36,15 @@ export function clusterCommands(open: OpenSession): Command {
         'holdfast cluster status --check --ignore vm-not-redundant',
       ),
     )
-    .action(async ({ check, ignore }, command) => {
+    .addOption(watchOption().conflicts('check'))
+    .action(async ({ check, ignore, watch }, command) => {
       if (ignore !== undefined && check !== true) throw new UsageError('--ignore needs --check.');
       const session = open(command);
-      const status = await (await session.client()).cluster();
-      session.print(status, () => clusterText(session.io, status));
+      const status = await showView(session, {
+        watch,
+        load: (client) => client.cluster(),
+        text: (found) => clusterText(session.io, found),
+      });
       if (check === true) assertHealthy(status, ignore ?? []);
     });
   cluster.addCommand(upgradeCommands(open));

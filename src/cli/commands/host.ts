@@ -9,6 +9,7 @@ import { addPrepareRestart } from '../host/prepare-restart.ts';
 import { addJoining } from '../setup/join-commands.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { examples, note } from '../shell/help.ts';
+import { showView, watchOption } from '../shell/watch.ts';
 import { hostTable, hostText } from '../views/host.ts';
 
 export function hostCommands(open: OpenSession): Command {
@@ -69,10 +70,14 @@ function addInspection(host: Command, open: OpenSession): void {
     .command('list')
     .description('List the hosts with their state and capacity')
     .addHelpText('after', examples('holdfast host list'))
-    .action(async (_options, command) => {
+    .addOption(watchOption())
+    .action(async ({ watch }, command) => {
       const session = open(command);
-      const hosts = await (await session.client()).hosts();
-      session.print(hosts, () => hostTable(session.io, hosts));
+      await showView(session, {
+        watch,
+        load: (client) => client.hosts(),
+        text: (hosts) => hostTable(session.io, hosts),
+      });
     });
 
   host
@@ -80,14 +85,18 @@ function addInspection(host: Command, open: OpenSession): void {
     .description('Show a host with its capabilities and storage devices')
     .argument('<host>', 'name of the host')
     .addHelpText('after', examples('holdfast host show h1'))
-    .action(async (name, _options, command) => {
+    .addOption(watchOption())
+    .action(async (name, { watch }, command) => {
       const session = open(command);
-      const hosts = await (await session.client()).hosts();
-      const found = hosts.find((one) => one.name === name);
-      if (found === undefined) {
-        throw new HoldfastError('unknown-host', `The cluster has no host ${name}`);
-      }
-      session.print(found, () => hostText(session.io, found));
+      await showView(session, {
+        watch,
+        async load(client) {
+          const found = (await client.hosts()).find((one) => one.name === name);
+          if (found !== undefined) return found;
+          throw new HoldfastError('unknown-host', `The cluster has no host ${name}`);
+        },
+        text: (found) => hostText(session.io, found),
+      });
     });
 }
 

@@ -17,7 +17,7 @@ export function withOutputFirst(
 ): { readonly args: string[]; readonly format: OutputFormat } {
   const { tokens } = scanLine(program, args);
   // `-o=json` is how kubectl's users write it.
-  const given = tokens.filter(isOutput).map(({ value = '' }) => value.replace(/^=/, ''));
+  const given = tokens.filter(isOutput).map(({ value }) => value.replace(/^=/, ''));
   const rest = tokens.filter((token) => !isOutput(token)).flatMap(wordsOf);
   return {
     args: [...given.map((format) => `--output=${format}`), ...rest],

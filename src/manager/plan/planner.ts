@@ -39,11 +39,13 @@ export async function planVms(
 
 class Planner {
   readonly #options: PlannerOptions;
+  readonly #place: ReturnType<Storage['trialPlacement']>;
   /** The names, MAC addresses and paths of the definitions so far, with their VMs. */
   readonly #taken = new Map<string, string>();
 
   constructor(options: PlannerOptions) {
     this.#options = options;
+    this.#place = options.storage.trialPlacement();
   }
 
   async plan(definition: VmDefinition): Promise<VmPlan> {
@@ -60,9 +62,10 @@ class Planner {
     }
   }
 
-  async #create({ imports: _, ...request }: VmDefinition): Promise<VmPlan> {
+  async #create({ imports = false, ...request }: VmDefinition): Promise<VmPlan> {
     const spec = await this.#options.creation.check(request);
     this.#takeDevices(spec);
+    this.#place(spec, request, imports);
     return { name: spec.name, id: null, action: 'create', ...nothing };
   }
 
@@ -87,6 +90,9 @@ class Planner {
       }
       const changed = settings.differences.length === 0 ? spec : await changes.check(view, change);
       if (changed !== spec) this.#takeDevices(changed);
+      for (const { disk, policy } of disks) {
+        if (policy !== undefined) storage.checkDiskPolicy(id, disk, policy);
+      }
       const [first] = changed.disks;
       const required = request.disks[0]?.required ?? true;
       if (first !== undefined && !canBoot({ ...changed, disks: [{ ...first, required }] })) {

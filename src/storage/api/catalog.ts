@@ -58,6 +58,10 @@ export interface Creation {
   readonly mayOvercommit?: readonly boolean[];
 }
 
+/** Places a VM in the space that the earlier ones of the trial have left, and throws what `createVm` would. `isFilled`:
+ * it will be created with `Creation.fill`. */
+export type TrialPlacement = (spec: VmSpec, placement: VmPlacement, isFilled: boolean) => void;
+
 /** Returns the changed specification, or throws to refuse. It may be called several times, must be pure and must keep
  * the list of disks. Needs feature level 1. */
 export type SpecEditor = (current: VmSpec) => VmSpec;
@@ -88,6 +92,8 @@ export interface StorageCatalog {
    * reached now. Hosts chosen in `placement` are taken or refused with `bad-request`, `policy-unsatisfiable` or
    * `no-capacity`, naming key and host. */
   createVm(spec: VmSpec, placement?: VmPlacement, creation?: Creation): Promise<VmId>;
+  /** Begins a trial of new VMs, which writes nothing. */
+  trialPlacement(): TrialPlacement;
   /** Changes a VM's specification; with an editor, also its protection state in the same step. Rejects as
    * `setMetadata` does. */
   changeSpec(vm: VmId, change: SpecEditor | SpecPatch): Promise<void>;

@@ -41,4 +41,6 @@ export interface StorageDisks {
    * moves in the background. Rejects with `unknown-object`, `policy-unsatisfiable`, `no-capacity`, and as
    * `setMetadata` does. */
   setDiskPolicy(vm: VmId, disk: string, policy: StoragePolicy): Promise<void>;
+  /** Throws if `setDiskPolicy` would be refused now. */
+  checkDiskPolicy(vm: VmId, disk: string, policy: StoragePolicy): void;
 }

@@ -10,7 +10,7 @@ import type { Peer } from '../../peer/peer.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Random } from '../../ports/random.ts';
-import type { Creation, VmPlacement } from '../api/catalog.ts';
+import type { Creation, TrialPlacement, VmPlacement } from '../api/catalog.ts';
 import type { ComponentMessages } from '../block/messages.ts';
 import type { Directory } from '../directory/directory.ts';
 import type { Records } from '../directory/records.ts';
@@ -96,7 +96,23 @@ export class VmCreator {
     }
   }
 
-  #plan(vm: VmId, spec: VmSpec, placement: VmPlacement, creation: Creation): VmPlan {
+  trial(): TrialPlacement {
+    const planned: DiskRecord[] = [];
+    return (spec, placement, isFilled) => {
+      this.#assertNameFree(spec.name);
+      const creation = isFilled ? { fill: () => Promise.resolve() } : {};
+      const vm = vmId(this.#options.random.id());
+      planned.push(...this.#plan(vm, spec, placement, creation, planned).disks);
+    };
+  }
+
+  #plan(
+    vm: VmId,
+    spec: VmSpec,
+    placement: VmPlacement,
+    creation: Creation,
+    planned: readonly DiskRecord[] = [],
+  ): VmPlan {
     const { peer, random, sites, directory, placementHosts, members } = this.#options;
     const context: PlanContext = {
       self: peer.self,
@@ -104,7 +120,7 @@ export class VmCreator {
       hosts: placementHosts(),
       members: members(),
       sites,
-      pendingDisks: [...this.#disks.values()]
+      pendingDisks: [...this.#disks.values(), planned]
         .flat()
         .filter(({ id }) => directory.disk(id) === null),
     };

@@ -25,6 +25,8 @@ export interface PolicyChange {
   /** Rejects with `unknown-object`, with `policy-unsatisfiable` or `no-capacity` if the reachable hosts do not allow
    * the policy now, and as changes of records do. */
   set(vm: NamespaceRecord, disk: string, policy: StoragePolicy): Promise<void>;
+  /** Throws if `set` would be refused now. */
+  check(vm: NamespaceRecord, disk: string, policy: StoragePolicy): void;
   /** Whether the namespace object tolerates what each disk of the VM does. */
   isAsTolerant(vm: NamespaceRecord): boolean;
   /** Whether the namespace object also says of the disks what their records say. */
@@ -65,6 +67,21 @@ export function createPolicyChange(options: {
     );
   }
 
+  function checkedDisk(vm: NamespaceRecord, name: string, policy: StoragePolicy): DiskRecord {
+    assertSupported(vm);
+    const disks = disksOf(vm);
+    const record = disks.find((one) => one.name === name);
+    if (record === undefined) {
+      const known = disks.map((one) => one.name).join(', ');
+      throw new HoldfastError(
+        'unknown-object',
+        `VM ${vm.name} has no disk "${name}"; its known disks are ${known}`,
+      );
+    }
+    assertPossible(record, policy);
+    return record;
+  }
+
   async function follow(vm: VmId, members?: number): Promise<void> {
     await records.changeNamespace(vm, (current) => {
       assertSupported(current);
@@ -73,18 +90,9 @@ export function createPolicyChange(options: {
   }
 
   return {
+    check: (vm, name, policy) => void checkedDisk(vm, name, policy),
     async set(vm, name, policy) {
-      assertSupported(vm);
-      const disks = disksOf(vm);
-      const record = disks.find((one) => one.name === name);
-      if (record === undefined) {
-        const known = disks.map((one) => one.name).join(', ');
-        throw new HoldfastError(
-          'unknown-object',
-          `VM ${vm.name} has no disk "${name}"; its known disks are ${known}`,
-        );
-      }
-      assertPossible(record, policy);
+      const record = checkedDisk(vm, name, policy);
       await records.changeDisk(record.id, (current) => withPolicy(current, policy));
       // If this fails, or repair is quicker, repair does it.
       await follow(vm.vm, options.members()).catch(() => undefined);
