@@ -112,7 +112,7 @@ dist/.built: $(SOURCES) tsconfig.json tsconfig.build.json scripts/bundle.mjs bin
 
 # Renamed into place, because the old binary may be running.
 # src/qemu/guard must hold no TypeScript: it would be compiled into a directory at this path.
-dist/qemu/guard: src/qemu/guard/guard.c | packages
+dist/qemu/guard: src/qemu/guard/guard.c $(wildcard src/qemu/guard/*.h) | packages
 	@mkdir -p $(@D)
 	@gcc -O2 -Wall -Wextra -Werror -o $@.new $<
 	@mv $@.new $@

@@ -34,8 +34,10 @@ import {
 import { backOffAfterCrashLoop } from './crash-loop.ts';
 import { keepRunDir, removeOldLogs } from './guest-logs.ts';
 import { assertCurrentInstallation, noteSuperseded } from './installation.ts';
+import { jailSettings } from './jail-settings.ts';
 import { createJoinTokens } from './join-tokens.ts';
 import { openMemberPorts } from './member-ports.ts';
+import { takePrecedence } from './precedence.ts';
 import { probeLog } from './probe-log.ts';
 import { runDirInUse } from './run-dir.ts';
 import { serveUntilStopped } from './serve.ts';
@@ -59,6 +61,7 @@ async function runOnce(configFile: string): Promise<'stopped' | 'again'> {
   const log = createLog({ host: configured.name, ...configured.log });
   const paths = statePaths(configured.dataDir);
   await assertOwnData(configured);
+  takePrecedence(configured.kind === 'full' && configured.hypervisor.driver === 'qemu', log);
   // Lock the store before anything is written: another daemon may be running, and would read those files when it
   // restarts.
   const notice = setTimeout(() => {
@@ -273,8 +276,13 @@ async function openGuests(config: HostConfig, clock: Clock, log: Log): Promise<G
   if (driver === 'process') {
     return gate(await createProcessDriver({ ...options, guestPath: processGuestPath }));
   }
+  const jail = jailSettings(config);
   return gate(
-    await createQemuDriver({ ...options, ...(accelerator === 'auto' ? {} : { accelerator }) }),
+    await createQemuDriver({
+      ...options,
+      jail,
+      ...(accelerator === 'auto' ? {} : { accelerator }),
+    }),
   );
 }
 

@@ -6,7 +6,7 @@
 import { spawn } from 'node:child_process';
 import { constants } from 'node:fs';
 import { access, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { getPriority, tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { epoch, vmId } from '../model/ids.ts';
 import { bootId } from '../platform/linux/boot-id.ts';
@@ -36,7 +36,8 @@ interface Boot {
 const kvmTimeLimitMs = 15_000;
 /** Limits for TCG, QEMU's own emulation, which is slow but works. */
 const patient = { seconds: 60, timeLimitMs: 120_000 };
-const limited = 'ulimit -c 0; ulimit -S -t "$1"; shift; exec "$@"';
+/** A test guest has no more precedence than any other, although it inherits the daemon's. */
+const limited = `ulimit -c 0; ulimit -S -t "$1"; shift; { echo 0 >/proc/self/oom_score_adj; } 2>&-; exec "$@"`;
 
 const probeLaunch: GuestLaunch = {
   ...{ vm: vmId('probe'), name: 'probe', epoch: epoch(1), cpus: 1, memoryBytes: 128 * 2 ** 20 },
@@ -89,7 +90,8 @@ function tryBoot(
   return new Promise((resolve) => {
     const { seconds, timeLimitMs } =
       accelerator === 'kvm' ? { seconds: boot.kvmSeconds, timeLimitMs: kvmTimeLimitMs } : patient;
-    const child = spawn('sh', ['-c', limited, 'sh', `${seconds}`, ...command], {
+    const nice = getPriority() < 0 ? ['nice', '-n', `${-getPriority()}`] : [];
+    const child = spawn('sh', ['-c', limited, 'sh', `${seconds}`, ...nice, ...command], {
       stdio: ['ignore', 'ignore', 'pipe'],
       cwd: folder,
     });

@@ -11,7 +11,7 @@ import type { GuestLaunch } from '../ports/guests.ts';
 import { type BootIndexes, bootIndexesOf } from './devices/boot-order.ts';
 import { cdromArguments } from './devices/cdrom.ts';
 import { type Accelerator, cpuOption } from './devices/cpu.ts';
-import { diskArguments, diskPortCount } from './devices/disks.ts';
+import { diskArguments, diskPortCount, type ImageLayer } from './devices/disks.ts';
 import { nicArguments } from './devices/nics.ts';
 import { device, escaped, optionValue, type Properties } from './devices/options.ts';
 import { fixedAddresses, hardwareOf, sparePorts } from './devices/pci.ts';
@@ -24,6 +24,14 @@ export interface BootImage {
   readonly initrd?: string;
   /** The kernel's command line. */
   readonly append?: string;
+}
+
+/** What QEMU inherits as open descriptors, instead of opening it. */
+export interface Inherited {
+  /** By the name of a disk at a path. */
+  readonly images: ReadonlyMap<string, ImageLayer>;
+  /** Descriptors by the name of a network card. */
+  readonly taps: ReadonlyMap<string, number>;
 }
 
 /** The virtio ports on which a guest reports: Holdfast's own, and that of the QEMU guest agent. */
@@ -126,6 +134,7 @@ export function commandLine(
   accelerator: Accelerator,
   image: BootImage | null,
   kinds: ReadonlyMap<string, PathKind> = new Map(),
+  inherited?: Inherited,
 ): string[] {
   const bootIndexes: BootIndexes = image === null ? bootIndexesOf(launch) : new Map();
   const hasSparePorts = launch.hardware !== undefined || (launch.nics ?? []).length > 0;
@@ -135,9 +144,9 @@ export function commandLine(
     ...consoleArguments(files),
     ...reportArguments(files),
     ...device('virtio-rng-pci', { addr: fixedAddresses.rng }),
-    ...diskArguments(launch, bootIndexes, kinds),
+    ...diskArguments(launch, bootIndexes, kinds, inherited?.images),
     ...(hasSparePorts ? sparePorts(diskPortCount(launch)) : []),
-    ...nicArguments(launch, files, bootIndexes),
+    ...nicArguments(launch, files, bootIndexes, inherited?.taps),
     ...cdromArguments(launch, bootIndexes),
     ...seedArguments(launch, files),
     // The firmware neither boots from nor initialises a device that has no boot index.

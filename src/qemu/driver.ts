@@ -22,7 +22,8 @@ import { tapsOf } from './devices/taps.ts';
 import { GuardClient, startGuard } from './guest/guard-client.ts';
 import { QemuGuest } from './guest/guest.ts';
 import { startTimeoutMs } from './guest/watchdog.ts';
-import type { GuestMachine } from './guest-machine.ts';
+import type { GuestCommand, GuestMachine } from './guest-machine.ts';
+import { refusedOpen } from './jail/jailed-command.ts';
 import { hasNoListener } from './line-socket.ts';
 import type { PathKind } from './path-kind.ts';
 import { PathProbes } from './path-probes.ts';
@@ -165,9 +166,13 @@ class QemuDriver implements GuestDriver {
     try {
       const image = await this.#bootImage(launch);
       const kinds = await this.#pathKinds(launch);
-      const argv = this.#machine.commandLine(launch, files, image, kinds);
-      const record = await this.#prepare(launch, files);
-      return await this.#launch(launch, files, record, argv);
+      const jailed = (await this.#machine.jailedCommand?.(launch, files, image, kinds)) ?? null;
+      const command = jailed ?? {
+        jailOptions: [],
+        argv: this.#machine.commandLine(launch, files, image, kinds),
+      };
+      const record = await this.#prepare(launch, files, jailed !== null);
+      return await this.#launch(launch, files, record, command);
     } catch (error) {
       throw asHoldfastError(error, 'guest-failed');
     } finally {
@@ -251,10 +256,12 @@ class QemuDriver implements GuestDriver {
 
   /** Removes what an earlier guest left behind, and writes the run files. Gives up if the run directory's device
    * hangs, because another host may be able to start the VM. */
-  async #prepare(launch: GuestLaunch, files: RunFiles): Promise<LaunchRecord> {
+  async #prepare(launch: GuestLaunch, files: RunFiles, isJailed: boolean): Promise<LaunchRecord> {
     const { vm } = launch;
     if (this.#clearing.has(vm)) throw deviceTimeout(launch.name, files);
-    const prepared = this.#clear(launch, files).then(() => this.#writeFiles(launch, files));
+    const prepared = this.#clear(launch, files).then(() =>
+      this.#writeFiles(launch, files, isJailed),
+    );
     if (await settlesWithin(prepared, this.#clock, startTimeoutMs)) return prepared;
     this.#clearLate(
       vm,
@@ -263,8 +270,12 @@ class QemuDriver implements GuestDriver {
     throw deviceTimeout(launch.name, files);
   }
 
-  async #writeFiles(launch: GuestLaunch, files: RunFiles): Promise<LaunchRecord> {
-    const record = await writeLaunch(files, launch, tapsOf(launch, files));
+  async #writeFiles(
+    launch: GuestLaunch,
+    files: RunFiles,
+    isJailed: boolean,
+  ): Promise<LaunchRecord> {
+    const record = await writeLaunch(files, launch, tapsOf(launch, files), isJailed);
     try {
       await this.#machine.prepare?.(launch, files);
     } catch (error) {
@@ -319,7 +330,7 @@ class QemuDriver implements GuestDriver {
     launch: GuestLaunch,
     files: RunFiles,
     record: LaunchRecord,
-    argv: readonly string[],
+    command: GuestCommand,
   ): Promise<QemuGuest> {
     const guest = this.#guestOf(launch, files, record);
     let tooLong: HoldfastError | null = null;
@@ -337,7 +348,8 @@ class QemuDriver implements GuestDriver {
         deadlineMs: launch.deadlineMs,
         log: files.guestLog,
         cwd: files.dir,
-        command: [this.#machine.program, ...argv],
+        jailOptions: command.jailOptions,
+        command: [this.#machine.program, ...command.argv],
       }).ready;
       const nowMs = this.#clock.now();
       const status = await guest.connectGuard();
@@ -347,7 +359,7 @@ class QemuDriver implements GuestDriver {
       await guest.waitUntilUp();
     } catch (error) {
       await this.#undo(guest);
-      throw await this.#startError(launch, files, record, tooLong ?? error);
+      throw await this.#startError(launch, files, record, command, tooLong ?? error);
     } finally {
       timer.cancel();
     }
@@ -374,6 +386,7 @@ class QemuDriver implements GuestDriver {
     launch: GuestLaunch,
     files: RunFiles,
     record: LaunchRecord,
+    command: GuestCommand,
     error: unknown,
   ): Promise<HoldfastError> {
     const said = await tailOf(files.guestLog, this.#clock, record.logOffset).catch(() => '');
@@ -381,7 +394,8 @@ class QemuDriver implements GuestDriver {
       return new HoldfastError('no-capacity', `VM ${launch.name}: ${said}`, { cause: error });
     }
     for (const disk of launch.disks) {
-      const why = 'path' in disk ? refusalOf(disk, said) : null;
+      const why =
+        'path' in disk ? (refusalOf(disk, said) ?? refusedOpen(disk, command, said)) : null;
       if ('path' in disk && why !== null) {
         return this.#unusable(launch, disk, `${why} (log: ${files.guestLog})`);
       }

@@ -6,6 +6,15 @@ import type { BootImage } from './command-line.ts';
 import type { PathKind } from './path-kind.ts';
 import type { RunFiles } from './run-files.ts';
 
+export interface GuestCommand {
+  /** The guard's options that confine the guest; none if it is not jailed. */
+  readonly jailOptions: readonly string[];
+  /** The program's arguments. */
+  readonly argv: readonly string[];
+  /** The files that the guard opens for each disk at a path, by the disk's name. */
+  readonly diskFiles?: ReadonlyMap<string, readonly string[]>;
+}
+
 export interface GuestMachine {
   /** Name of the accelerator, shown to users. */
   readonly accelerator: string;
@@ -25,4 +34,11 @@ export interface GuestMachine {
     image: BootImage | null,
     kinds: ReadonlyMap<string, PathKind>,
   ): string[];
+  /** Takes the place of `commandLine`, unless it resolves with null because this host does not jail its guests. */
+  jailedCommand?(
+    launch: GuestLaunch,
+    files: RunFiles,
+    image: BootImage | null,
+    kinds: ReadonlyMap<string, PathKind>,
+  ): Promise<GuestCommand | null>;
 }

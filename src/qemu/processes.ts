@@ -7,6 +7,7 @@ import type { VmId } from '../model/ids.ts';
 import { flock } from '../platform/linux/flock.ts';
 import { type Clock, pause } from '../ports/clock.ts';
 import { qmpChardev, vmOfQmpChardev } from './command-line.ts';
+import { isJailUid } from './jail/uids.ts';
 import type { RunFiles } from './run-files.ts';
 
 /** Time limit for reading a process's arguments. While a process maps a file on storage that hangs, the kernel blocks
@@ -63,15 +64,17 @@ async function processes(): Promise<{ readonly pid: number; readonly argv: strin
   return found;
 }
 
-/** True if this daemon's user started the process, and not in a container: there the same path is another folder. Any
- * user can start processes that have the arguments of a guest, and restart them whenever they are killed. (The owner of
- * `/proc/PID` does not tell: a process can make it root.) */
+/** True if the process is of this daemon's user or is a jailed guest, and not in a container: there the same path is
+ * another folder. Any user can start processes that have the arguments of a guest, and restart them whenever they are
+ * killed. (The owner of `/proc/PID` does not tell: a process can make it root.) */
 async function isOurs(pid: number): Promise<boolean> {
   const [own, theirs] = await Promise.all(['self', pid].map(pidNamespaceOf));
   if (theirs !== null && theirs !== own) return false;
   const status = await readFile(`/proc/${pid}/status`, 'utf8').catch(() => '');
   const startedBy = /^Uid:\s+(\d+)/m.exec(status)?.[1];
-  return startedBy === undefined || Number(startedBy) === process.getuid?.();
+  if (startedBy === undefined) return true;
+  const uid = process.getuid?.();
+  return Number(startedBy) === uid || (uid === 0 && isJailUid(Number(startedBy), pid));
 }
 
 const pidNamespaceOf = (pid: number | string): Promise<string | null> =>

@@ -14,7 +14,9 @@ import type { Accelerator } from './devices/cpu.ts';
 import { checkNics } from './devices/nic-problems.ts';
 import { writeSeed } from './devices/seed.ts';
 import { seedFiles } from './devices/seed-files.ts';
-import type { GuestMachine } from './guest-machine.ts';
+import type { GuestCommand, GuestMachine } from './guest-machine.ts';
+import { jailedCommand } from './jail/jailed-command.ts';
+import { Jailer, type JailSettings } from './jail/jailer.ts';
 import type { PathKind } from './path-kind.ts';
 import { vmsWithProcesses } from './processes.ts';
 import { type QemuFeatures, qemuFeatures } from './qemu-features.ts';
@@ -29,6 +31,8 @@ export interface QemuMachineOptions {
   /** Default: KVM if a test guest boots in it, else TCG. */
   readonly accelerator?: Accelerator;
   readonly qemuPath?: string;
+  readonly guardPath: string;
+  readonly jail?: JailSettings;
 }
 
 /** How long running guests wait for QEMU's features. If they are not cached, they may arrive after the start. */
@@ -41,6 +45,7 @@ export class QemuMachine implements GuestMachine {
   readonly hasAgentPort = true;
   readonly #options: QemuMachineOptions;
   readonly #bridges: BridgeWatch;
+  readonly #jailer: Jailer;
   #accelerator: Accelerator;
   #fallbackReason: string | null = null;
   #features: QemuFeatures = { machineTypes: [], cpuModels: [] };
@@ -49,6 +54,7 @@ export class QemuMachine implements GuestMachine {
   private constructor(options: QemuMachineOptions, bridges: BridgeWatch) {
     this.#options = options;
     this.#bridges = bridges;
+    this.#jailer = new Jailer(options.guardPath, options.jail ?? {}, options.log);
     this.program = options.qemuPath ?? 'qemu-system-x86_64';
     this.#accelerator = options.accelerator ?? 'tcg';
   }
@@ -102,6 +108,24 @@ export class QemuMachine implements GuestMachine {
     kinds: ReadonlyMap<string, PathKind>,
   ): string[] {
     return commandLine(launch, files, this.#accelerator, image, kinds);
+  }
+
+  async jailedCommand(
+    launch: GuestLaunch,
+    files: RunFiles,
+    image: BootImage | null,
+    kinds: ReadonlyMap<string, PathKind>,
+  ): Promise<GuestCommand | null> {
+    if (!(await this.#jailer.isUsed())) return null;
+    const { host, clock, jail: settings = {} } = this.#options;
+    const machine = {
+      host,
+      clock,
+      settings,
+      program: this.program,
+      accelerator: this.#accelerator,
+    };
+    return jailedCommand(machine, launch, files, image, kinds);
   }
 
   /** While the features are unknown, QEMU itself decides. */

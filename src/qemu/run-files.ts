@@ -28,6 +28,8 @@ export interface RunFiles {
   /** The cloud-init seed, and the folder from which it is made. */
   readonly seedImage: string;
   readonly seedFolder: string;
+  /** The only directory that a jailed guest can write. It sees it at `dir`. */
+  readonly jail: string;
   /** The launch record, for a restarted daemon. */
   readonly launch: string;
 }
@@ -47,6 +49,7 @@ export function runFiles(runDir: string, vm: VmId): RunFiles {
     guestLog: join(dir, 'guest.log'),
     seedImage: join(dir, 'seed.iso'),
     seedFolder: join(dir, 'seed'),
+    jail: join(dir, 'jail'),
     launch: join(dir, 'launch.json'),
   };
 }
@@ -91,6 +94,8 @@ export interface LaunchRecord {
   /** For disks that are attached later; absent: 512. */
   readonly physicalBlockBytes?: number;
   readonly taps?: readonly Tap[];
+  /** `RunFiles.jail`; absent if the guest is not jailed. */
+  readonly jail?: string;
   /** The state that the CD-ROM drive should have; absent if there is no drive. */
   readonly cdrom?: GuestLaunch['cdrom'];
   /** The guest has sent a heartbeat since its start or last reset; absent if not. */
@@ -114,6 +119,7 @@ export async function writeLaunch(
   files: RunFiles,
   launch: GuestLaunch,
   taps: readonly Tap[] = [],
+  isJailed = false,
 ): Promise<LaunchRecord> {
   const record: LaunchRecord = {
     vm: launch.vm,
@@ -124,6 +130,7 @@ export async function writeLaunch(
     disks: launch.disks.map((disk) => disk.name),
     physicalBlockBytes: launch.hardware?.physicalBlockBytes ?? 512,
     taps,
+    ...(isJailed ? { jail: files.jail } : {}),
     cdrom: launch.cdrom,
     logOffset: await sizeOf(files.guestLog),
     comesUp: true,
@@ -134,6 +141,10 @@ export async function writeLaunch(
       if (error.code !== 'EEXIST') throw error;
     });
   await withReservedSpace(dirname(files.dir), make);
+  if (isJailed) {
+    await rm(files.jail, { recursive: true, force: true });
+    await withReservedSpace(dirname(files.dir), () => mkdir(files.jail, { mode: 0o700 }));
+  }
   await writeRecord(files, record);
   return record;
 }
@@ -165,7 +176,8 @@ export async function removeRunFiles(files: RunFiles): Promise<void> {
   const { guardSocket, qmpSocket, heartbeatSocket, agentSocket } = files;
   const consoles = [files.serialSocket, files.vncSocket, files.screenSocket];
   const passing = [guardSocket, qmpSocket, heartbeatSocket, agentSocket, ...consoles];
-  await rm(files.seedFolder, { recursive: true, force: true });
+  for (const folder of [files.seedFolder, files.jail])
+    await rm(folder, { recursive: true, force: true });
   for (const path of [...passing, files.seedImage, files.launch, `${files.launch}.new`])
     await rm(path, { force: true });
 }

@@ -101,7 +101,10 @@ describe('QEMU', { timeout: patience }, () => {
 
   test('whose QEMU hangs while it ends is ended, and was switched off all the same', async () => {
     const runDir = tempFolder();
-    const driver = await driverIn(runDir, { qemuPath: hangingQemu(tempFolder()) });
+    const driver = await driverIn(runDir, {
+      qemuPath: hangingQemu(tempFolder()),
+      jail: { isEnabled: false },
+    });
     const guest = await driver.start(launchOf(null));
     expect(await exitOf(guest)).toMatchObject({ clean: true });
     await guest.kill();

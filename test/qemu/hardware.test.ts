@@ -42,7 +42,8 @@ async function layoutOf(launch, last) {
   const guest = await driver.start(launchOf(null, launch));
   const layout = await until(async () => {
     const found = addresses((await ask('query-pci'))[0].devices);
-    return last in found && found;
+    // The firmware first gives every bridge the bus number 255.
+    return last in found && !found[last].startsWith('255:') && found;
   });
   await guest.kill();
   return layout;

@@ -3,7 +3,7 @@
 import { execFileSync } from 'node:child_process';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
-import { createServer } from 'node:net';
+import { connect, createServer } from 'node:net';
 import koffi from 'koffi';
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { patience } from '../support/guest-conformance.ts';
@@ -111,6 +111,13 @@ describe('a user-mode card', { timeout: patience }, () => {
       restrict: true,
       forwards: [{ protocol, hostAddress, hostPort, guestPort: 22 }],
     });
+
+  test.runIf(isRoot)('forwards a port that only root may listen on', async () => {
+    await (await qemuHost()).driver.start({ ...forwarding('tcp', 22), boot: 'disk' });
+    const client = connect(22, hostAddress);
+    await expect(once(client, 'connect')).resolves.toEqual([]);
+    client.destroy();
+  });
 
   test.each(['tcp', 'udp'])('needs its %s port, and holds it', async (protocol) => {
     const other =

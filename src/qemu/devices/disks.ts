@@ -42,11 +42,38 @@ export function nbdNode({ name, socket }: ServedDisk): Readonly<Record<string, u
   };
 }
 
-function pathNode({ name, path, format }: PathDisk, kind: PathKind): object {
-  const driver = kind === 'device' ? 'host_device' : 'file';
-  const both = { cache: { direct: true }, discard: 'unmap' };
-  const file = { driver, filename: path, locking: 'off', aio: 'threads', ...both };
-  return { driver: format, 'node-name': name, ...both, file };
+export interface ImageFile {
+  readonly path: string;
+  readonly kind: PathKind;
+}
+
+/** An image with the files that it names. */
+export interface ImageLayer extends ImageFile {
+  readonly format: string;
+  /** Null: there is none. Absent: QEMU follows the image's header. */
+  readonly backing?: ImageLayer | null;
+  readonly dataFile?: ImageFile;
+}
+
+function imageNode(layer: ImageLayer, isBacking = false): object {
+  const { format, backing, dataFile } = layer;
+  const both = {
+    cache: { direct: true },
+    ...(isBacking ? { 'read-only': true } : { discard: 'unmap' }),
+  };
+  const fileNode = ({ path, kind }: ImageFile): object => {
+    const driver = kind === 'device' ? 'host_device' : 'file';
+    return { driver, filename: path, locking: 'off', aio: 'threads', ...both };
+  };
+  return {
+    ...{ driver: format, ...both, file: fileNode(layer) },
+    ...(backing === undefined ? {} : { backing: backing && imageNode(backing, true) }),
+    ...(dataFile === undefined ? {} : { 'data-file': fileNode(dataFile) }),
+  };
+}
+
+function pathNode({ name, path, format }: PathDisk, kind: PathKind, image?: ImageLayer): object {
+  return { 'node-name': name, ...imageNode(image ?? { path, kind, format }) };
 }
 
 /** The node of a placeholder: it passes everything on to `child`, which can be exchanged while the guest runs. */
@@ -82,12 +109,15 @@ function nodeArguments(
   name: string,
   disk: GuestDisk | undefined,
   kinds: ReadonlyMap<string, PathKind>,
+  image?: ImageLayer,
 ): string[] {
   if (disk === undefined) {
     const empty = { driver: 'null-co', 'node-name': emptyNodeName(name), size: 0 };
     return [...blockdev(empty), ...blockdev(placeholderNode(name, emptyNodeName(name)))];
   }
-  return blockdev('path' in disk ? pathNode(disk, kinds.get(disk.path) ?? 'file') : nbdNode(disk));
+  return blockdev(
+    'path' in disk ? pathNode(disk, kinds.get(disk.path) ?? 'file', image) : nbdNode(disk),
+  );
 }
 
 /** The name of the disk that gets an empty root port: the last one, if it is absent. */
@@ -102,11 +132,13 @@ export function diskPortCount(launch: GuestLaunch): number {
   return diskOrderOf(launch).filter(hasPort).length;
 }
 
-/** `kinds` tells for each disk's path whether a file or a device lies there. */
+/** `kinds` tells for each disk's path whether a file or a device lies there. `images` takes the place of the paths,
+ * by the names of the disks. */
 export function diskArguments(
   launch: GuestLaunch,
   bootIndexes: BootIndexes,
   kinds: ReadonlyMap<string, PathKind>,
+  images?: ReadonlyMap<string, ImageLayer>,
 ): string[] {
   const { physicalBlockBytes } = hardwareOf(launch);
   return diskOrderOf(launch).flatMap((name) => {
@@ -119,7 +151,7 @@ export function diskArguments(
       bootindex: bootIndexes.get(name),
     };
     return [
-      ...nodeArguments(name, disk, kinds),
+      ...nodeArguments(name, disk, kinds, images?.get(name)),
       ...pciDevice(name, place, [diskDriver, properties]),
     ];
   });

@@ -6,6 +6,7 @@ import { isError } from '../../model/errors.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 import type { ServedDisk } from '../../ports/guests.ts';
 import type { Log } from '../../ports/log.ts';
+import { importDisk } from '../jail/sockets.ts';
 import { plugIn } from '../qmp/hotplug.ts';
 import type { QmpClient } from '../qmp/qmp.ts';
 import { guestFailed, type LaunchRecord } from '../run-files.ts';
@@ -62,10 +63,12 @@ export class LiveDevices {
     });
   }
 
-  attachDisk(disk: ServedDisk): Promise<void> {
+  attachDisk(served: ServedDisk): Promise<void> {
     return this.#serially(async () => {
       const { record, save } = this.#options;
       const qmp = this.#options.qmp();
+      const jail = record()?.jail;
+      const disk = jail === undefined ? served : await importDisk(jail, served);
       const before = record()?.disks ?? [];
       await save({ disks: [...new Set([...before, disk.name])] });
       try {

@@ -61,7 +61,7 @@ export async function checkNics(launch: GuestLaunch, files: RunFiles, host: stri
   }
 }
 
-/** The error for a network card that QEMU has refused in `log`, or null. */
+/** The error for a network card that QEMU or its jail has refused in `log`, or null. */
 export function nicRefusal(
   launch: GuestLaunch,
   files: RunFiles,
@@ -72,8 +72,9 @@ export function nicRefusal(
     if (!log.includes(`host forwarding rule '${forwardRule(forward)}'`)) continue;
     return nicUnusable(launch.name, nic, host, forwardText(forward));
   }
-  const [, why] = /could not (?:open|configure) '?\/dev\/net\/tun.*: (.*)/i.exec(log) ?? [];
-  const tap = tapsOf(launch, files).find(({ name }) => log.includes(`ifname=${name}`));
+  const [, why] =
+    /(?:could not (?:open|configure) '?\/dev\/net\/tun|cannot create tap).*: (.*)/i.exec(log) ?? [];
+  const tap = tapsOf(launch, files).find(({ name }) => log.includes(name));
   if (why === undefined || tap === undefined) return null;
   const hint = /permi/i.test(why) ? '. Run the daemon as root, or use `--nic user`' : '';
   return nicUnusable(

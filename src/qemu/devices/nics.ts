@@ -27,13 +27,17 @@ function userBackend(nic: UserNic, index: number): string {
   return [backend, ...forwards].join(',');
 }
 
-function backends(launch: GuestLaunch, files: RunFiles): string[] {
+function backends(
+  launch: GuestLaunch,
+  files: RunFiles,
+  tapFds?: ReadonlyMap<string, number>,
+): string[] {
   const taps = tapsOf(launch, files).map(({ nic, name }) =>
     optionValue('tap', {
       id: netdevId(nic),
-      ifname: name,
-      script: 'no',
-      downscript: 'no',
+      ...(tapFds === undefined
+        ? { ifname: name, script: 'no', downscript: 'no' }
+        : { fd: tapFds.get(nic) }),
       vhost: false,
     }),
   );
@@ -55,14 +59,16 @@ function card(launch: GuestLaunch, nic: Nic, bootindex: number | undefined): str
     : pciDevice(nic.name, place, ['virtio-net-pci', { ...properties, host_mtu: nic.mtu }]);
 }
 
+/** `tapFds` has the descriptors of the taps by the names of their cards. Without it, QEMU creates the taps. */
 export function nicArguments(
   launch: GuestLaunch,
   files: RunFiles,
   bootIndexes: BootIndexes,
+  tapFds?: ReadonlyMap<string, number>,
 ): string[] {
   const { nics = [] } = launch;
   return [
-    ...backends(launch, files),
+    ...backends(launch, files, tapFds),
     ...gapPorts(nics.map(({ name }) => placeOf(launch, name))),
     ...nics.flatMap((nic) => card(launch, nic, bootIndexes.get(nic.name))),
   ];

@@ -1,6 +1,6 @@
-// The tap devices of bridged NICs. QEMU creates each tap, down and non-persistent, so the kernel removes it when QEMU
-// exits for any reason. The daemon then adds it to the bridge. Bringing it up is the last step: no frame passes before
-// the VLAN is set, and a tap that is up needs no more work.
+// The tap devices of bridged NICs. The guest's process creates each tap, down and non-persistent, so the kernel removes
+// it when QEMU exits for any reason. The daemon then adds it to the bridge. Bringing it up is the last step: no frame
+// passes before the VLAN is set, and a tap that is up needs no more work.
 
 import { createHash } from 'node:crypto';
 import { isBridged } from '../../model/vm/nic.ts';

@@ -16,6 +16,8 @@
  *   answered once the guest has stopped, a kill once no process of it is left.
  * - The guest dies with the guard (PR_SET_PDEATHSIG), even while it is stopped.
  *
+ * jail.h confines the guest, and linker.h passes sockets to and from a jailed guest. Both run in children of the guard.
+ *
  * The protocol is described in docs/internals/protocols/guard.md, the reasons in docs/internals/decisions/0002.
  */
 #define _GNU_SOURCE
@@ -46,12 +48,16 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "jail.h"
+#include "linker.h"
+
 #define MAX_CLIENTS 16
 #define IN_BYTES 256
 #define OUT_BYTES 4096
 #define LINE_BYTES 512
 #define WORD_BYTES 128
 #define MAX_NUMBER INT64_C(9007199254740991) /* what a JavaScript number holds exactly */
+#define MAX_PID 4194304 /* PID_MAX_LIMIT */
 
 /* ---- what is known of the guest ------------------------------------------------------------- */
 
@@ -77,6 +83,7 @@ static struct {
 } guest;
 
 static int listener = -1, timer = -1, signals = -1, exec_pipe = -1, log_file = -1;
+static pid_t linker; /* 0: there is none, or it has been reaped */
 static bool ending; /* SIGTERM: leave once the guest is gone */
 
 /* ---- clients -------------------------------------------------------------------------------- */
@@ -241,8 +248,12 @@ static void watch(void)
 			guest.exit_by_signal = info.si_code != CLD_EXITED;
 			guest.exit_number = info.si_status;
 			kill(-guest.pid, SIGKILL);
+			if (linker != 0)
+				kill(linker, SIGKILL);
 			guest.state = ENDING;
 		}
+		if (info.si_pid == linker)
+			linker = 0;
 		while (waitid(P_PID, (id_t)info.si_pid, &info, WEXITED) < 0 && errno == EINTR)
 			;
 	}
@@ -274,7 +285,8 @@ static void watch(void)
 	}
 	if (guest.state == ENDING) {
 		if (!none_left) {
-			kill_orphans();
+			if (linker == 0) /* else its end brings another turn */
+				kill_orphans();
 		} else {
 			char line[64];
 			guest.state = EXITED;
@@ -501,6 +513,12 @@ static bool is_word(const char *text)
 	return bytes > 0 && bytes <= WORD_BYTES;
 }
 
+static void read_first_uid(const char *text)
+{
+	if (!number_of(text, &jail.first_uid) || jail.first_uid == 0 || jail.first_uid > (int64_t)UINT32_MAX - MAX_PID)
+		refuse("the first uid must be a number from 1 to %u", UINT32_MAX - MAX_PID);
+}
+
 static char **read_arguments(int count, char **values)
 {
 	const char *epoch = NULL, *deadline = NULL;
@@ -514,11 +532,14 @@ static char **read_arguments(int count, char **values)
 		else if (strcmp(key, "--epoch") == 0) epoch = value;
 		else if (strcmp(key, "--deadline-ms") == 0) deadline = value;
 		else if (strcmp(key, "--log") == 0) guest.log_path = value;
-		else refuse("unknown option %s", key);
+		else if (strcmp(key, "--jail") == 0) read_first_uid(value);
+		else if (!read_jail_option(key, value)) refuse("unknown option %s", key);
 	}
 	if (at + 1 >= count || guest.socket_path == NULL || guest.log_path == NULL)
 		refuse("usage: guard --socket PATH --vm ID --name NAME --epoch N --deadline-ms MS --log FILE"
 		       " -- COMMAND...");
+	if (jail.first_uid == 0 ? jail.home != NULL || jail.grant_count > 0 : jail.home == NULL)
+		refuse("the options of a jail need --jail and --home");
 	if (!is_word(guest.vm) || !is_word(guest.name))
 		refuse("--vm and --name must be words of at most %d bytes", WORD_BYTES);
 	if (!number_of(epoch, &guest.epoch))
@@ -574,13 +595,66 @@ static void open_kernel_events(void)
 		refuse("cannot make a signal or timer descriptor: %s", strerror(errno));
 }
 
+/* Closes all descriptors but 0 to 2. */
+static void close_files(void)
+{
+#ifdef SYS_close_range
+	if (syscall(SYS_close_range, 3U, ~0U, 0U) == 0)
+		return;
+#endif
+	for (long fd = 3, end = sysconf(_SC_OPEN_MAX); fd < end && fd < 1048576; fd++)
+		close((int)fd);
+}
+
+static void die_with(pid_t parent)
+{
+	prctl(PR_SET_PDEATHSIG, SIGKILL);
+	if (getppid() != parent) /* the guard died before it could have been noticed */
+		_exit(127);
+}
+
+/* Lowering the score needs CAP_SYS_RESOURCE. */
+static void set_oom_score(const char *score)
+{
+	int fd = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
+	if (fd < 0)
+		return;
+	ssize_t ignored = write(fd, score, strlen(score));
+	(void)ignored;
+	close(fd);
+}
+
+/* The daemon's precedence over guests is inherited, and must not reach a guest. A disadvantage stays. */
+static void become_ordinary(void)
+{
+	char sign = '\0';
+	int fd = open("/proc/self/oom_score_adj", O_RDONLY | O_CLOEXEC), policy = sched_getscheduler(0);
+	if (read(fd, &sign, 1) == 1 && sign == '-')
+		set_oom_score("0");
+	close(fd);
+	if (policy == SCHED_FIFO || policy == SCHED_RR)
+		(void)sched_setscheduler(0, SCHED_OTHER, &(struct sched_param){ 0 });
+	if (getpriority(PRIO_PROCESS, 0) < 0)
+		(void)setpriority(PRIO_PROCESS, 0, 0);
+}
+
+/* Opening a disk can block for long, so the guest counts as started before that: its report pipe is closed here. */
+__attribute__((noreturn)) static void become_jailed_guest(char **arguments, pid_t parent)
+{
+	close_files();
+	import_first_sockets();
+	enter_jail();
+	die_with(parent);
+	execvp(arguments[0], arguments);
+	must(false, "start", arguments[0]);
+	_exit(127);
+}
+
 __attribute__((noreturn)) static void become_guest(char **arguments, pid_t parent, int report)
 {
 	sigset_t none;
 	int nothing = open("/dev/null", O_RDWR | O_CLOEXEC);
-	prctl(PR_SET_PDEATHSIG, SIGKILL);
-	if (getppid() != parent) /* the guard died before it could have been noticed */
-		_exit(127);
+	die_with(parent);
 	setsid();
 	dup2(nothing, 0);
 	dup2(log_file, 1);
@@ -592,6 +666,9 @@ __attribute__((noreturn)) static void become_guest(char **arguments, pid_t paren
 	/* No core dumps: the kernel reports the end of a process only when its core, with all of its memory, is written.
 	 * The limit is 1, because with 0 a program that takes cores would still be given one (core(5)). */
 	setrlimit(RLIMIT_CORE, &(struct rlimit){ 1, 1 });
+	become_ordinary();
+	if (jail.first_uid != 0)
+		become_jailed_guest(arguments, parent);
 	execvp(arguments[0], arguments);
 	int error = errno;
 	if (write(report, &error, sizeof error) < 0)
@@ -619,10 +696,49 @@ static void start_guest(char **arguments)
 	close(ends[1]);
 }
 
+/* The linker replaces its arguments with a title, so that it is not taken for the guard. */
+static void start_linker(int count, char **values)
+{
+	pid_t self = getpid();
+	linker = fork();
+	if (linker < 0) {
+		unlink(guest.socket_path);
+		refuse("cannot fork: %s", strerror(errno));
+	}
+	if (linker > 0)
+		return;
+	die_with(self);
+	char title[WORD_BYTES + 32];
+	size_t bytes = (size_t)(strchr(values[count - 1], '\0') - values[0]);
+	snprintf(title, sizeof title, "holdfast-linker %s", guest.name);
+	memset(values[0], 0, bytes);
+	snprintf(values[0], bytes, "%s", title);
+	prctl(PR_SET_NAME, "holdfast-linker");
+	int nothing = open("/dev/null", O_RDWR);
+	for (int fd = 0; fd < 3; fd++)
+		dup2(nothing, fd);
+	close_files();
+	set_oom_score("-1000");
+	link_sockets_forever(uid_of(guest.pid));
+}
+
+/* Exits with 0 if guests can be jailed here, also the one with the highest uid. */
+__attribute__((noreturn)) static void check_jail(const char *first_uid)
+{
+	read_first_uid(first_uid);
+	read_jail_option("--share", "/usr");
+	if (access("/dev/kvm", R_OK | W_OK) == 0)
+		read_jail_option("--device", "/dev/kvm");
+	jail.first_uid += MAX_PID - 1 - getpid();
+	enter_jail();
+	_exit(0);
+}
+
 /* Called after the fork, so that the guest does not inherit any of it. All of it helps, none of it is required. */
 static void become_urgent(void)
 {
 	struct sched_param lowest = { .sched_priority = 1 };
+	set_oom_score("-1000");
 	(void)mlockall(MCL_CURRENT | MCL_FUTURE);
 	(void)setpriority(PRIO_PROCESS, 0, -20);
 	(void)sched_setscheduler(0, SCHED_FIFO | SCHED_RESET_ON_FORK, &lowest);
@@ -666,10 +782,10 @@ int main(int count, char **values)
 {
 	for (struct client *client = clients; client < clients + MAX_CLIENTS; client++)
 		client->fd = -1;
+	if (count == 3 && strcmp(values[1], "--check-jail") == 0)
+		check_jail(values[2]);
 	char **arguments = read_arguments(count, values);
-#ifdef SYS_close_range
-	syscall(SYS_close_range, 3U, ~0U, 0U); /* no file of the daemon may stay open in the guest */
-#endif
+	close_files(); /* no file of the daemon may stay open in the guest */
 	/* Fails for the leader of a process group, which a shell's foreground job is: it may stay there. */
 	(void)setsid();
 	prctl(PR_SET_NAME, "holdfast-guard");
@@ -677,6 +793,8 @@ int main(int count, char **values)
 	open_kernel_events();
 	open_socket();
 	start_guest(arguments);
+	if (jail.first_uid != 0)
+		start_linker(count, values);
 	become_urgent();
 
 	for (;;) {

@@ -192,6 +192,8 @@ export interface GuardStart {
   readonly deadlineMs: number;
   readonly log: string;
   readonly cwd: string;
+  /** The guard's options that confine the guest. */
+  readonly jailOptions?: readonly string[];
   readonly command: readonly string[];
 }
 
@@ -210,7 +212,7 @@ export function startGuard(start: GuardStart): StartedGuard {
     [
       ...['--socket', start.socket, '--vm', start.vm, '--name', start.name],
       ...['--epoch', String(start.epoch), '--deadline-ms', String(Math.floor(start.deadlineMs))],
-      ...['--log', start.log, '--', ...start.command],
+      ...['--log', start.log, ...(start.jailOptions ?? []), '--', ...start.command],
     ],
     { detached: true, stdio: ['ignore', 'pipe', 'pipe'], cwd: start.cwd },
   );

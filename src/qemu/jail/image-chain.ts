@@ -1,0 +1,131 @@
+// Finds the files of a disk at a path: the image, its backing chain and external data files. A jailed QEMU cannot open
+// them, so its guard does, as root. The names come from headers that an earlier QEMU could write, so they are checked.
+// Files are touched only by child processes, because a dead NFS mount blocks forever.
+
+import { execFile } from 'node:child_process';
+import { dirname } from 'node:path';
+import type { PathDisk } from '../../model/vm/path-disk.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { ImageFile, ImageLayer } from '../devices/disks.ts';
+import { notResponding, type PathKind, pathKind } from '../path-kind.ts';
+import { settlesWithin } from '../run-files.ts';
+import { probedFormat, qcow2References } from './qcow2-header.ts';
+
+const timeoutMs = 3000;
+const maxBackingFiles = 64;
+const systemPaths = ['/etc', '/proc', '/sys'];
+/** Formats whose images can have a backing file. Only that of qcow2 is followed. */
+const chainedFormats = ['qcow2', 'qcow', 'qed', 'vmdk'];
+
+interface Search {
+  readonly clock: Clock;
+  readonly privatePaths: readonly string[];
+}
+
+async function inTime<T>(work: Promise<T>, clock: Clock): Promise<T> {
+  if (await settlesWithin(work, clock, timeoutMs)) return work;
+  throw new Error(notResponding);
+}
+
+function output(program: string, args: readonly string[], clock: Clock): Promise<Buffer> {
+  const env = { ...process.env, LC_ALL: 'C' };
+  const options = {
+    env,
+    encoding: 'buffer',
+    timeout: 2 * timeoutMs,
+    killSignal: 'SIGKILL',
+  } as const;
+  const done = new Promise<Buffer>((resolve, reject) => {
+    execFile(program, args, options, (error, out, said) => {
+      if (error === null) resolve(out);
+      else reject(new Error(said.toString().trim().split(': ').at(-1) || error.message));
+    });
+  });
+  return inTime(done, clock);
+}
+
+/** Bypasses the page cache, which does not know what another host has written to a shared device. */
+function startOf(path: string, { clock }: Search): Promise<Buffer> {
+  return output('dd', [`if=${path}`, 'iflag=direct', 'bs=64K', 'count=1', 'status=none'], clock);
+}
+
+async function realPaths(paths: readonly string[], { clock }: Search): Promise<string[]> {
+  const found = await output(
+    'realpath',
+    ['--canonicalize-missing', '--zero', '--', ...paths],
+    clock,
+  );
+  return found.toString().split('\0').slice(0, -1);
+}
+
+const isWithin = (path: string, folder: string): boolean =>
+  path === folder || path.startsWith(`${folder}/`);
+
+/** Like QEMU, takes a relative name from the directory in the image's path, without resolving links first. */
+const pathOf = (name: string, image: string): string =>
+  name.startsWith('/') ? name : `${dirname(image)}/${name}`;
+
+async function namedFile(path: string, search: Search): Promise<ImageFile> {
+  const [real = '', ...forbidden] = await realPaths(
+    [path, ...systemPaths, ...search.privatePaths],
+    search,
+  );
+  const within = forbidden.find((folder) => isWithin(real, folder));
+  if (within !== undefined) throw new Error(`guests get no access to ${within}`);
+  const kind = await inTime(pathKind(real), search.clock);
+  if (typeof kind !== 'string') throw new Error(kind.problem);
+  return { path: real, kind };
+}
+
+/** The guest can write a data file, so the image cannot name just any. */
+async function dataFileOf(path: string, image: string, search: Search): Promise<ImageFile> {
+  const file = await namedFile(path, search);
+  const [folder = ''] = await realPaths([dirname(image)], search);
+  if (file.kind === 'file' && dirname(file.path) === folder) return file;
+  throw new Error("it must be a file in the image's directory");
+}
+
+const about = (what: string) => (error: Error) => {
+  throw new Error(`${what}: ${error.message}`, { cause: error });
+};
+
+/** `named` is the path by which the image was reached. */
+async function layerOf(
+  file: ImageFile,
+  named: string,
+  format: string,
+  search: Search,
+  depth: number,
+): Promise<ImageLayer> {
+  const layer = { ...file, format, ...(chainedFormats.includes(format) ? { backing: null } : {}) };
+  if (format !== 'qcow2') return layer;
+  const { backingFile, backingFormat, dataFile } = qcow2References(
+    await startOf(file.path, search),
+  );
+  const data =
+    dataFile === null
+      ? {}
+      : {
+          dataFile: await dataFileOf(pathOf(dataFile, named), named, search).catch(
+            about(`data file ${dataFile}`),
+          ),
+        };
+  if (backingFile === null) return { ...layer, ...data };
+  if (depth === maxBackingFiles)
+    throw new Error(`it has more than ${maxBackingFiles} backing files`);
+  const path = pathOf(backingFile, named);
+  const failed = about(`backing file ${backingFile}`);
+  const below = await namedFile(path, search).catch(failed);
+  const belowFormat =
+    backingFormat ?? probedFormat(await startOf(below.path, search).catch(failed));
+  return { ...layer, ...data, backing: await layerOf(below, path, belowFormat, search, depth + 1) };
+}
+
+/** Rejects with the reason why the disk cannot be used. */
+export function imageChain(
+  { path, format }: PathDisk,
+  kind: PathKind,
+  search: Search,
+): Promise<ImageLayer> {
+  return layerOf({ path, kind }, path, format, search, 0);
+}

@@ -1,0 +1,29 @@
+// The sockets of a jailed guest's disks. The guest reaches them through hard links in its own directory, which its
+// guard's linker renews whenever a daemon creates a socket anew (src/qemu/guard/linker.h).
+
+import { lchown, link, rename, rm, stat } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import type { ServedDisk } from '../../ports/guests.ts';
+
+export const linkName = (disk: string): string => `${disk}.nbd`;
+
+/** The disk as the guest sees it. `jail` is `RunFiles.jail`. */
+export function diskInJail(jail: string, { name }: ServedDisk): ServedDisk {
+  return { name, socket: join(dirname(jail), linkName(name)) };
+}
+
+/** Links the socket of a disk that is about to be attached, because the linker may not have done so yet. */
+export async function importDisk(jail: string, disk: ServedDisk): Promise<ServedDisk> {
+  const { uid, gid } = await stat(jail);
+  const draft = join(dirname(jail), 'link.daemon');
+  await rm(draft, { force: true });
+  try {
+    await link(disk.socket, draft);
+    await lchown(draft, uid, gid);
+    await rename(draft, join(jail, linkName(disk.name)));
+  } finally {
+    // A rename onto another link to the same socket does nothing.
+    await rm(draft, { force: true });
+  }
+  return diskInJail(jail, disk);
+}
