@@ -15,6 +15,7 @@ import {
 import { hostNameRule, labelRule } from '../model/names.ts';
 import { durationSyntax, formatDuration, sizeSyntax } from '../model/quantities.ts';
 import { logLevels } from '../platform/log.ts';
+import { defaultFirstUid, firstUidRange, uidCount } from '../qemu/jail/uids.ts';
 import { defaultOvercommitRatio } from '../storage/devices/fullness.ts';
 
 const text = (expected: string) => Type.String({ description: expected, minLength: 1 });
@@ -160,6 +161,19 @@ const hypervisor = group({
     choice(['auto', 'kvm', 'tcg']),
     '`auto` uses KVM, and emulates (TCG) if KVM does not work.',
     '`auto`',
+  ),
+  jail: optional(
+    Type.Boolean({ description: 'true or false' }),
+    "Whether a daemon that is root runs each QEMU as an unprivileged user, with access only to its own VM's files.",
+    '`true`',
+  ),
+  firstUid: optional(
+    Type.Integer({
+      ...firstUidRange,
+      description: `a number from ${firstUidRange.minimum} to ${firstUidRange.maximum}`,
+    }),
+    `First of the ${uidCount} uids and gids of jailed guests, which nothing else may use. It must be a multiple of ${uidCount}.`,
+    `\`${defaultFirstUid}\``,
   ),
   images: optional(
     Type.Record(Type.String(), image, { description: 'boot images by their names' }),

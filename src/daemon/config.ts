@@ -19,6 +19,7 @@ import {
 import { hostNameRule, labelRule } from '../model/names.ts';
 import type { LogLevel } from '../platform/log.ts';
 import { maxSocketPathBytes } from '../platform/net/streams.ts';
+import { defaultFirstUid, uidCount } from '../qemu/jail/uids.ts';
 import { runFiles } from '../qemu/run-files.ts';
 import { YamlFile } from '../reader/documents.ts';
 import type { Place } from '../reader/place.ts';
@@ -86,6 +87,8 @@ export interface HostConfig {
     /** `process` is for labs: guests are processes that do what the built-in guest does. */
     readonly driver: 'qemu' | 'process';
     readonly accelerator: 'auto' | 'kvm' | 'tcg';
+    readonly jail: boolean;
+    readonly firstUid: number;
     readonly images: Readonly<Record<string, BootImage>>;
   };
   readonly timings: Timings;
@@ -225,6 +228,11 @@ function interpret(settings: ConfigSettings, file: string, root: Place): HostCon
   if (cpus !== null && cpus > limits.maxHostCpus) {
     mismatch(['capacity', 'cpus'], `at most ${limits.maxHostCpus} CPUs`, cpus);
   }
+  const firstUid = settings.hypervisor?.firstUid ?? defaultFirstUid;
+  if (firstUid % uidCount !== 0) {
+    const expected = `a multiple of ${uidCount}, such as ${firstUid - (firstUid % uidCount)}`;
+    mismatch(['hypervisor', 'firstUid'], expected, firstUid);
+  }
   const nearFullAtPercent = settings.capacity?.nearFullAtPercent ?? limits.nearFullAtPercent;
   const fullAtPercent = settings.capacity?.fullAtPercent ?? limits.fullAtPercent;
   if (nearFullAtPercent > fullAtPercent) {
@@ -264,6 +272,8 @@ function interpret(settings: ConfigSettings, file: string, root: Place): HostCon
     hypervisor: {
       driver: settings.hypervisor?.driver ?? 'qemu',
       accelerator: settings.hypervisor?.accelerator ?? 'auto',
+      jail: settings.hypervisor?.jail ?? true,
+      firstUid,
       images: Object.fromEntries(images),
     },
     timings: interpretTimings(root.child('timings')),

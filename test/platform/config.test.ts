@@ -91,7 +91,13 @@ describe('a configuration', () => {
         overcommitRatio: null,
       },
       devices: [],
-      hypervisor: { driver: 'qemu', accelerator: 'auto', images: {} },
+      hypervisor: {
+        driver: 'qemu',
+        accelerator: 'auto',
+        jail: true,
+        firstUid: 2113929216,
+        images: {},
+      },
       timings,
       log: { level: 'info', file: null },
     });
@@ -279,6 +285,11 @@ devices:
       'an image without a kernel',
       `${minimal}hypervisor:\n  images:\n    counter:\n      append: quiet\n`,
       'host.yaml:14: hypervisor.images.counter.kernel: is missing; expected a path',
+    ],
+    [
+      'a first uid within a range',
+      `${minimal}hypervisor: {jail: yes, firstUid: 2000000000}\n`,
+      'host.yaml:12: hypervisor.firstUid: expected a multiple of 4194304, such as 1996488704',
     ],
     [
       'an image named disk',

@@ -5,7 +5,7 @@ import { type Member, openMembers } from '../../platform/net/members.ts';
 import { statePaths } from '../config.ts';
 import { readMachineNetwork } from '../setup/machine-network.ts';
 import { type CheckName, type Finding, findingsOf, installFix, type Subject } from './finding.ts';
-import { checkBridges, checkKvm, checkQemu } from './guest-checks.ts';
+import { checkBridges, checkJail, checkKvm, checkQemu } from './guest-checks.ts';
 import { checkMtu, checkPorts, checkRoundTrips } from './network-checks.ts';
 import { checkStorage } from './storage-checks.ts';
 
@@ -38,7 +38,7 @@ export async function examine(subject: Subject): Promise<Finding[]> {
   ];
   const checks: [CheckName, Check][] = [
     forGuests('kvm', () => checkKvm(subject)),
-    forGuests('qemu', checkQemu),
+    forGuests('qemu', async () => [...(await checkQemu()), ...(await checkJail(subject))]),
     forGuests('bridges', async () => checkBridges(subject, (await machine()).interfaces)),
     ['file-system', () => checkStorage(subject)],
     [

@@ -1,11 +1,15 @@
 // Checks what guests need of the machine: KVM, QEMU with its tools, and bridges.
 
 import { devNull } from 'node:os';
+import { join } from 'node:path';
 import { createClock } from '../../platform/clock.ts';
 import { probeAccelerator } from '../../qemu/accelerator.ts';
+import { jailProblem } from '../../qemu/jail/jailer.ts';
 import { qemuFeatures } from '../../qemu/qemu-features.ts';
 import { runTool } from '../../qemu/tool.ts';
+import { locate } from '../artifacts/artifacts.ts';
 import { isInstalled } from '../artifacts/prerequisites.ts';
+import { jailSettings } from '../jail-settings.ts';
 import { type IpInterface, machineLocal } from '../setup/machine-network.ts';
 import { type Finding, findingsOf, installFix, type Subject } from './finding.ts';
 
@@ -55,6 +59,23 @@ export async function checkQemu(): Promise<Finding[]> {
     findings.push(warning(text, installFix(program)));
   }
   return findings;
+}
+
+/** Finds nothing if the guard is not built yet, or if this process is not root: the daemon may be. */
+export async function checkJail({ config }: Subject): Promise<Finding[]> {
+  const { warning } = findingsOf('qemu');
+  if (config?.hypervisor.jail === false) {
+    const fix = `Remove \`hypervisor.jail\` from ${config.file} and restart the daemon.`;
+    return [warning("The jail is turned off; QEMU runs as the daemon's user", fix)];
+  }
+  if (process.getuid?.() !== 0) return [];
+  const check = async (): Promise<string | null> =>
+    jailProblem(join(locate('guard').folder, 'guard'), config === null ? {} : jailSettings(config));
+  const problem = await check().catch(() => null);
+  if (problem === null) return [];
+  const fix =
+    'Run the daemon outside a container, or give the container all capabilities and all uids.';
+  return [warning(`QEMU runs as root: ${problem}`, fix)];
 }
 
 async function checkEmulator(): Promise<Finding> {
