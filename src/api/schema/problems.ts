@@ -64,7 +64,7 @@ export function problemsText(problems: readonly Problem[]): string {
 }
 
 /** `disks[0].sizeBytes` for `['disks', '0', 'sizeBytes']`. */
-export function formatPath(path: readonly string[]): string {
+function formatPath(path: readonly string[]): string {
   return path.reduce(
     (text, step) =>
       /^\d+$/.test(step) ? `${text}[${step}]` : text === '' ? step : `${text}.${step}`,
