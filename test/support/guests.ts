@@ -5,10 +5,10 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { epoch, vmId } from '../../src/model/ids.ts';
+import { testKernelLine } from '../../src/model/vm/test-kernel-line.ts';
 import { createClock } from '../../src/platform/clock.ts';
 import type { Guest, GuestEvent, GuestLaunch } from '../../src/ports/guests.ts';
 import type { Log } from '../../src/ports/log.ts';
-import { testKernelLine } from '../../src/qemu/guest/test-kernel-line.ts';
 import { processesWith, run, until } from '../qemu/support.ts';
 
 const image = (name: string): string =>

@@ -5,7 +5,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { OptionalSettings } from '../../daemon/cluster-init.ts';
-import { testKernelLine } from '../../qemu/guest/test-kernel-line.ts';
+import { testKernelLine } from '../../model/vm/test-kernel-line.ts';
 
 export const builtInGuest = 'counter';
 

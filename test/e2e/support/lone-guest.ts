@@ -8,7 +8,7 @@ import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { testKernelLine } from '../../../src/qemu/guest/test-kernel-line.ts';
+import { testKernelLine } from '../../../src/model/vm/test-kernel-line.ts';
 
 export interface LoneGuestOptions {
   /** Where the sockets are made. */
