@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { locate } from '../../daemon/artifacts/artifacts.ts';
 import type { OptionalSettings } from '../../daemon/cluster-init.ts';
 import { HoldfastError } from '../../model/errors.ts';
-import { testKernelLine } from '../../qemu/guest/test-kernel-line.ts';
+import { testKernelLine } from '../../model/vm/test-kernel-line.ts';
 import { prepareMachine } from './first-use.ts';
 import type { Io } from './io.ts';
 
