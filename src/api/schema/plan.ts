@@ -15,7 +15,7 @@ import {
 import type { VmChangeSchema } from './vm-change.ts';
 import { StoragePolicySchema, VmRequestSchema } from './vm-request.ts';
 
-export const maxPlannedVms = 1000;
+const maxPlannedVms = 1000;
 
 export const PlanRequestSchema = closed({
   vms: field(

@@ -2,7 +2,7 @@
 
 import type { CommandUnknownOpts } from '@commander-js/extra-typings';
 
-export const commandAliases: ReadonlyMap<string, readonly string[]> = new Map([
+const commandAliases: ReadonlyMap<string, readonly string[]> = new Map([
   ['list', ['ls']],
   ['remove', ['rm', 'delete']],
   ['reboot', ['restart']],
