@@ -1,15 +1,18 @@
 // Walks the CLI's command tree and reads back what its help says.
 
 import type { CommandUnknownOpts } from '@commander-js/extra-typings';
+import { loadGroups } from '../../src/cli/command-groups.ts';
 import { createProgram } from '../../src/cli/program.ts';
 
 export type AnyCommand = CommandUnknownOpts;
+
+const groups = await loadGroups();
 
 /** The real command tree, with its output discarded. */
 export function silentProgram(args: readonly string[] = []): AnyCommand {
   const closed = new AbortController().signal;
   const io = { out() {}, err() {}, closed, errIsTerminal: false, env: {} };
-  return createProgram({ ...io, style: (_format, text) => text }, args);
+  return createProgram({ ...io, style: (_format, text) => text }, groups, args);
 }
 
 /** The command and all visible commands below it, depth first. */

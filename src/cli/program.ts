@@ -3,24 +3,13 @@
 
 import { Command, CommanderError, type CommandUnknownOpts } from '@commander-js/extra-typings';
 import { version } from '../model/version.ts';
-import { applyCommand } from './apply/apply-command.ts';
-import { clusterCommands } from './commands/cluster.ts';
-import { diskCommands } from './commands/disk.ts';
-import { eventCommand } from './commands/events.ts';
-import { hostCommands } from './commands/host.ts';
-import { objectCommands } from './commands/object.ts';
-import { policyCommands } from './commands/policy.ts';
-import { vmCommands } from './commands/vm.ts';
+import { type CommandGroup, loadGroups } from './command-groups.ts';
 import { addCompletion } from './completion/completion-command.ts';
-import { demoCommand } from './demo/demo-command.ts';
-import { labCommands } from './lab/lab-command.ts';
-import { doctorCommand } from './setup/doctor-command.ts';
 import { sessions } from './shell/command.ts';
 import { exitStatus, printFailure, UsageError } from './shell/failure.ts';
 import { examples, helpConfiguration } from './shell/help.ts';
 import type { Io } from './shell/io.ts';
 import { guarded } from './shell/terminal.ts';
-import { simCommands } from './sim/sim-command.ts';
 import { addAliases } from './syntax/aliases.ts';
 import { outputOption, withOutputFirst } from './syntax/output-option.ts';
 import { scanLine } from './syntax/scan-line.ts';
@@ -30,7 +19,7 @@ import { addOptionRules } from './values/option-rules.ts';
 /** Runs one command; resolves with its exit status and never rejects. */
 export async function runCli(args: readonly string[], rawIo: Io): Promise<number> {
   const io = guarded(rawIo);
-  const program = createProgram(io, args);
+  const program = createProgram(io, await loadGroups(args), args);
   const { args: line, format } = withOutputFirst(program, args);
   try {
     assertUtf8(args);
@@ -48,7 +37,11 @@ export async function runCli(args: readonly string[], rawIo: Io): Promise<number
   }
 }
 
-export function createProgram(io: Io, args: readonly string[] = []): Command {
+export function createProgram(
+  io: Io,
+  groups: readonly CommandGroup[],
+  args: readonly string[] = [],
+): Command {
   const open = sessions(io);
   const program = new Command('holdfast')
     .description('Keeps virtual machines running when hosts, networks or disks fail.')
@@ -60,21 +53,7 @@ export function createProgram(io: Io, args: readonly string[] = []): Command {
     .option('--socket <path>', 'API socket of one host, instead of a context file')
     .addOption(outputOption())
     .addHelpText('after', examples('holdfast cluster status', 'holdfast vm list -o json'));
-  const commands = [
-    clusterCommands(open),
-    hostCommands(open),
-    vmCommands(open),
-    applyCommand(open),
-    diskCommands(open),
-    objectCommands(open),
-    policyCommands(open),
-    eventCommand(open),
-    doctorCommand(open),
-    demoCommand(open),
-    simCommands(open),
-    labCommands(open),
-  ];
-  for (const command of commands) program.addCommand(command);
+  for (const group of groups) program.addCommand(group(open));
   addCompletion(program, io);
   addAliases(program);
   // `disk serve` has its own `--socket`, so the other global options must come before the command.

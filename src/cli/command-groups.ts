@@ -1,0 +1,32 @@
+// The top-level commands, loaded on demand: `vm list` need not wait for the simulator or the certificate library.
+
+import type { CommandUnknownOpts } from '@commander-js/extra-typings';
+import type { OpenSession } from './shell/command.ts';
+
+export type CommandGroup = (open: OpenSession) => CommandUnknownOpts;
+
+/** By command name, in the order of the help. */
+const loaders = new Map<string, () => Promise<CommandGroup>>([
+  ['cluster', async () => (await import('./commands/cluster.ts')).clusterCommands],
+  ['host', async () => (await import('./commands/host.ts')).hostCommands],
+  ['vm', async () => (await import('./commands/vm.ts')).vmCommands],
+  ['apply', async () => (await import('./apply/apply-command.ts')).applyCommand],
+  ['disk', async () => (await import('./commands/disk.ts')).diskCommands],
+  ['object', async () => (await import('./commands/object.ts')).objectCommands],
+  ['policy', async () => (await import('./commands/policy.ts')).policyCommands],
+  ['events', async () => (await import('./commands/events.ts')).eventCommand],
+  ['doctor', async () => (await import('./setup/doctor-command.ts')).doctorCommand],
+  ['demo', async () => (await import('./demo/demo-command.ts')).demoCommand],
+  ['sim', async () => (await import('./sim/sim-command.ts')).simCommands],
+  ['lab', async () => (await import('./lab/lab-command.ts')).labCommands],
+]);
+
+const globalOptions = new Set(['--context', '--socket', '--output', '-o']);
+
+/** Loads the group that a command line names, or all groups if it names none. */
+export function loadGroups(args: readonly string[] = []): Promise<CommandGroup[]> {
+  let at = 0;
+  while (globalOptions.has(args[at] ?? '')) at += 2;
+  const named = loaders.get(args[at] ?? '');
+  return Promise.all((named === undefined ? [...loaders.values()] : [named]).map((load) => load()));
+}
