@@ -10,7 +10,7 @@ SOURCES := $(shell find src -name '*.ts' -not -name '*.test.ts')
 
 .PHONY: reference build help setup demo check test lint test-unit test-e2e test-debian test-package test-long golden planted-bugs
 .PHONY: bench-sim bench-storage bench-failover bench-import soak explore crash-test format clean
-.PHONY: packages packages-debian packages-test node24 guest debian-image
+.PHONY: packages packages-debian packages-test node24 guest debian-image package package-root
 .DELETE_ON_ERROR:
 
 build: dist/.built dist/qemu/guard dist/process-guest/process-guest ## compile the program into dist/
@@ -22,6 +22,10 @@ setup: packages-test node_modules/.stamp node24 ## install the Debian and npm pa
 
 demo: packages build guest $(if $(filter --debian,$(ARGS)),debian-image) ## show a failover with real daemons and guests; ARGS="--hosts 3 --vms 2", ARGS=--debian
 	@bin/holdfast demo $(ARGS)
+
+package: node24 build guest ## build the Debian package into build/package/; NODE_DIR=DIR ships that Node
+	@scripts/setup.sh package
+	@packaging/build.sh
 
 check: ## the everyday suite: static checks and most tests on virtual time
 	@$(NODE) scripts/test.mjs check
@@ -41,7 +45,7 @@ test-e2e: packages-test build guest ## end-to-end tests, without Debian guests; 
 test-debian: packages-test build guest debian-image ## end-to-end tests with Debian guests; not part of `make test`
 	@$(SANDBOX) $(NODE) $(VITEST) --project e2e --maxWorkers=1 $(or $(ARGS),test/e2e/debian)
 
-test-package: packages-test build guest ## install the packages and use them; not part of `make test`; ARGS=npm
+test-package: packages-test build guest $(if $(filter npm% checkout%,$(ARGS)),,package-root) ## install the packages and use them; not part of `make test`; ARGS=npm
 	@$(SANDBOX) $(NODE) $(VITEST) --project package --maxWorkers=1 $(ARGS)
 
 test-long: node24 node_modules/.stamp ## property tests with more seeds, and every strategy on every patent scenario
@@ -86,6 +90,11 @@ format: node_modules/.stamp ## format the code and sort the imports
 
 clean: ## remove dist/ and build/
 	rm -rf dist build coverage
+
+# The clean Debian into which `make test-package` installs the package.
+package-root: package
+	@scripts/setup.sh test-package
+	@test/package/support/debian-root.sh
 
 packages:
 	@scripts/setup.sh demo

@@ -1,0 +1,70 @@
+// The service on a machine with a kernel of its own: what containers cannot show, such as the boot and the OOM killer.
+// The steps build on each other.
+
+import { afterAll, describe, expect, it } from 'vitest';
+import { eventually } from './support/machine.ts';
+import { VirtualMachine } from './support/virtual-machine.ts';
+
+const machine = new VirtualMachine();
+/** Emulated, on a busy machine. */
+const timeout = 1_200_000;
+
+const pidOf = async (name: string) =>
+  Number(await machine.sh(`grep -ls '^${name}' /proc/[0-9]*/comm | cut -d / -f 3 | head -n 1`));
+const oomScore = async (pid: number) => Number(await machine.sh(`cat /proc/${pid}/oom_score_adj`));
+const untilDaemonAnswers = () =>
+  eventually('the daemon answers', () =>
+    machine.succeeds('until [ -S /run/holdfast/api.sock ]; do sleep 1; done; holdfast vm list'),
+  );
+
+afterAll(() => machine.remove());
+
+describe('a host that boots with systemd', { timeout }, () => {
+  it('is installed into an image, and starts its service with `cluster init`', async () => {
+    expect(await machine.install('solo')).toMatchObject({ status: 0 });
+    await machine.boot();
+    expect(await machine.sh('holdfast cluster init')).toContain('192.0.2.1');
+    const state = 'systemctl is-enabled holdfast; systemctl is-active holdfast';
+    expect(await machine.sh(state)).toBe('enabled\nactive');
+  });
+
+  it('protects the daemon and the guard from the OOM killer, and not the unprivileged guest', async () => {
+    await machine.relaxTimings(120);
+    await untilDaemonAnswers();
+    await machine.sh(`holdfast vm create web --memory 96M --disk 8M --policy single --boot disk
+      holdfast vm start web`);
+    const guest = await pidOf('holdfast:web');
+    expect(await oomScore(await machine.daemonPid())).toBeLessThan(0);
+    expect(await oomScore(await pidOf('holdfast-guard'))).toBeLessThan(0);
+    expect(await oomScore(guest)).toBeGreaterThanOrEqual(0);
+    expect(await machine.sh(`cat /proc/${guest}/status`)).toMatch(/^Uid:(\s+[1-9]\d*){4}$/m);
+  });
+
+  it('restarts a daemon that was killed, and leaves its guest running', async () => {
+    const [daemon, guest] = [await machine.daemonPid(), await pidOf('holdfast:web')];
+    await machine.sh(`kill -KILL ${daemon}`);
+    await untilDaemonAnswers();
+    expect([0, daemon]).not.toContain(await machine.daemonPid());
+    expect(await pidOf('holdfast:web')).toBe(guest);
+  });
+
+  it('keeps the daemon when the kernel kills a guest for lack of memory', async () => {
+    const [daemon, guest] = [await machine.daemonPid(), await pidOf('holdfast:web')];
+    await machine.sh('echo f >/proc/sysrq-trigger');
+    await eventually('the kernel has killed the guest', () =>
+      machine.succeeds(`dmesg | grep 'Killed process ${guest} '`),
+    );
+    await eventually(
+      'the guest runs again',
+      async () => ![0, guest].includes(await pidOf('holdfast:web')),
+    );
+    expect(await machine.daemonPid()).toBe(daemon);
+  });
+
+  it('starts the daemon at boot', async () => {
+    await machine.shutDown();
+    await machine.boot();
+    await untilDaemonAnswers();
+    expect(await machine.json('vm list')).toMatchObject([{ name: 'web' }]);
+  });
+});
