@@ -6,9 +6,10 @@ import { installCommand } from '../model/debian-packages.ts';
 export interface ToolOptions {
   readonly cwd?: string;
   readonly env?: Readonly<Record<string, string>>;
+  readonly timeoutMs?: number;
 }
 
-const timeoutMs = 10_000;
+const defaultTimeoutMs = 10_000;
 const maxOutputBytes = 64 * 1024 * 1024;
 /** Debian leaves these out of the PATH of users other than root. */
 const systemPath = '/usr/sbin:/sbin';
@@ -17,7 +18,7 @@ const systemPath = '/usr/sbin:/sbin';
 export function runTool(
   program: string,
   args: readonly string[],
-  { cwd, env }: ToolOptions = {},
+  { cwd, env, timeoutMs = defaultTimeoutMs }: ToolOptions = {},
 ): Promise<string> {
   const PATH = `${process.env['PATH'] ?? '/usr/bin:/bin'}:${systemPath}`;
   const options = { cwd, env: { PATH, LC_ALL: 'C', ...env }, maxBuffer: maxOutputBytes };
@@ -25,7 +26,9 @@ export function runTool(
     const limit = { timeout: timeoutMs, killSignal: 'SIGKILL' } as const;
     execFile(program, args, { ...options, ...limit }, (error, stdout, stderr) => {
       if (error === null) return resolve(stdout);
-      const complaint = stderr.trim().replaceAll('\n', '; ') || error.message;
+      const said = stderr.trim().replaceAll('\n', '; ') || error.message;
+      const isLate = error.killed === true && error.code === null;
+      const complaint = isLate ? `it did not finish within ${timeoutMs / 1000} s` : said;
       const install = installCommand([program]);
       const missing = `it is not installed${install === '' ? '' : ` (${install})`}`;
       const why = error.code === 'ENOENT' ? missing : complaint;

@@ -24,12 +24,16 @@ export interface ServiceState {
   readonly hasFailed: boolean;
 }
 
+/** Every call waits while systemd reloads its units, which can take long on a busy machine. */
+const systemctl = (args: readonly string[]): Promise<string> =>
+  runTool('systemctl', args, { timeoutMs: 120_000 });
+
 /** The test of sd_booted(3). */
 export const systemdRuns = (): boolean => existsSync('/run/systemd/system');
 
 export async function serviceState(): Promise<ServiceState> {
   const properties = '--property=LoadState,UnitFileState,NRestarts,ActiveState,SubState';
-  const text = await runTool('systemctl', ['show', properties, unit]);
+  const text = await systemctl(['show', properties, unit]);
   const value = (key: string): string => new RegExp(`^${key}=(.*)$`, 'm').exec(text)?.[1] ?? '';
   return {
     isInstalled: value('LoadState') !== 'not-found',
@@ -47,11 +51,11 @@ export async function startService(): Promise<string | null> {
       const program = await realpath(process.argv[1] ?? '');
       const packaged = await readFile(join(program, '../..', packagedUnit), 'utf8');
       await writeFileDurably(installedUnit, unitFor(packaged, program, process.execPath), 0o644);
-      await runTool('systemctl', ['daemon-reload']);
+      await systemctl(['daemon-reload']);
     }
-    await runTool('systemctl', ['enable', unit]);
+    await systemctl(['enable', unit]);
     // Without --no-block this would wait for network-online.target, which can take minutes.
-    await runTool('systemctl', ['start', '--no-block', unit]);
+    await systemctl(['start', '--no-block', unit]);
     return isInstalled ? null : installedUnit;
   } catch (cause) {
     throw new HoldfastError('conflict', `Cannot start ${unit}: ${(cause as Error).message}`, {
