@@ -10,7 +10,7 @@ import { mkdir, rm } from 'node:fs/promises';
 import { createServer, isIP } from 'node:net';
 import { basename, dirname, join, relative, resolve } from 'node:path';
 import { stringify } from 'yaml';
-import { parseAddress } from '../model/address.ts';
+import { type NetworkName, parseAddress, readAddress } from '../model/address.ts';
 import { asHoldfastError, HoldfastError, isError } from '../model/errors.ts';
 import {
   formatLevelFile,
@@ -71,8 +71,9 @@ export interface CreatedHost {
 /** Creates a cluster of one host. Rejects with `conflict` if the folder has content, and with
  * `bad-request` for an impossible name, address or setting. */
 export async function initCluster(
-  host: NewHost & { readonly cluster: string },
+  given: NewHost & { readonly cluster: string },
 ): Promise<CreatedHost> {
+  const host = withPorts(given);
   const config = configOf(host, host.cluster, true);
   await assertOthersFindNames(host);
   return makeFolder(host.dir, async (draft) => {
@@ -96,8 +97,9 @@ export async function initCluster(
 /** Joins the cluster that issued the token. Also rejects with `unauthorized` if the token
  * has expired or was used, `name-in-use`, and `unreachable` if its issuer cannot be reached. */
 export async function joinCluster(
-  host: NewHost & { readonly token: string },
+  given: NewHost & { readonly token: string },
 ): Promise<CreatedHost> {
+  const host = withPorts(given);
   const token = readJoinToken(host.token);
   // Report all local errors before the cluster admits the host.
   const config = configOf(host, token.cluster, false);
@@ -238,6 +240,17 @@ export async function assertOwn(address: string): Promise<void> {
   } finally {
     server.close();
   }
+}
+
+/** The member list needs the ports, and so does a configuration that an older release is to read. */
+function withPorts<Host extends NewHost>(host: Host): Host {
+  const read = (text: string, network: NetworkName): string => {
+    const reading = readAddress(text, network);
+    if ('address' in reading) return reading.address;
+    throw new HoldfastError('bad-request', `The address ${text} is invalid: ${reading.problem}`);
+  };
+  const storageAddress = read(host.storageAddress, 'storage');
+  return { ...host, storageAddress, haAddress: read(host.haAddress, 'ha') };
 }
 
 function describe(host: NewHost, issuer: boolean): Member {

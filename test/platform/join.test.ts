@@ -166,7 +166,7 @@ describe('a new cluster', () => {
     for (const wrong of [
       { cluster: 'No!' },
       { name: 'a/b' },
-      { haAddress: 'x' },
+      { haAddress: '127.0.9.300' },
       { haAddress: parked.storageAddress },
     ]) {
       await expect(initCluster({ ...options, ...wrong })).rejects.toMatchObject({

@@ -83,7 +83,10 @@ async function searchHost(place: Place, sockets: readonly string[]): Promise<Hos
   return usual;
 }
 
-function judgeDaemon({ answeredBy, cluster, hosts, warnings = [] }: ClusterReply): Finding {
+function judgeDaemon(status: ClusterReply): Finding {
+  const { answeredBy, cluster, hosts } = status;
+  // A daemon of an older release sends none.
+  const warnings = (status as Partial<ClusterReply>).warnings ?? [];
   const own = hosts.find(({ name }) => name === answeredBy);
   const text = `${answeredBy} of cluster ${cluster} answers`;
   const fix = 'Run `holdfast cluster status`.';
