@@ -124,9 +124,8 @@ export interface GuestDriver {
   /** Returns why no guest can use what is at this path on this machine now, or null if no reason is known. Never waits
    * long, even if the storage does not answer. */
   pathProblem(path: string): Promise<string | null>;
-  /** Returns the first `signatureBytes` at this path, or null if they cannot be read in time. Absent if the driver has no
-   * files. */
-  pathHead?(path: string): Promise<Uint8Array | null>;
+  /** Returns the first `signatureBytes` at this path, or null if they cannot be read in time. */
+  pathHead(path: string): Promise<Uint8Array | null>;
   /** Returns why no guest can boot from `boot` on this machine now, or null if no reason is known. */
   bootProblem(boot: GuestLaunch['boot']): Promise<string | null>;
   /** Starts a guest. Rejects with `guest-failed`, `path-unusable` or `no-capacity`, and then leaves no process

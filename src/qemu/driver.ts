@@ -25,6 +25,7 @@ import { startTimeoutMs } from './guest/watchdog.ts';
 import type { GuestCommand, GuestMachine } from './guest-machine.ts';
 import { refusedOpen } from './jail/jailed-command.ts';
 import { hasNoListener } from './line-socket.ts';
+import { pathHead } from './path-head.ts';
 import type { PathKind } from './path-kind.ts';
 import { PathProbes } from './path-probes.ts';
 import { killProcessesOf, vmsWithProcesses } from './processes.ts';
@@ -122,10 +123,11 @@ class QemuDriver implements GuestDriver {
   }
 
   capabilities(): HostCapabilities {
-    const current = this.#machine.capabilities?.() ?? {
+    const ofMachine = this.#machine.capabilities?.() ?? {
       ...{ accelerator: this.accelerator, bridges: [], vlanBridges: [] },
       ...{ machineTypes: [], cpuModels: [] },
     };
+    const current = { ...ofMachine, bootImages: Object.keys(this.#options.bootImages) };
     if (this.#capabilities === null || !isDeepStrictEqual(current, this.#capabilities)) {
       this.#capabilities = current;
     }
@@ -144,11 +146,16 @@ class QemuDriver implements GuestDriver {
     return typeof kind === 'string' ? null : kind.problem;
   }
 
+  async pathHead(path: string): Promise<Uint8Array | null> {
+    return (await this.pathProblem(path)) === null ? pathHead(path, this.#clock) : null;
+  }
+
   async bootProblem(boot: GuestLaunch['boot']): Promise<string | null> {
     if (boot === 'disk') return null;
-    const image = this.#options.bootImages[boot];
+    const { bootImages } = this.#options;
+    const image = Object.hasOwn(bootImages, boot) ? bootImages[boot] : undefined;
     if (image === undefined) {
-      const known = Object.keys(this.#options.bootImages).join(', ') || 'none';
+      const known = Object.keys(bootImages).join(', ') || 'none';
       return `this host has no boot image ${boot} (it has: ${known})`;
     }
     for (const path of [image.kernel, image.initrd]) {

@@ -65,7 +65,7 @@ export function createRunner(context: RunnerContext): Runner {
     offer,
     capacity: () => guests.capacity(),
     bootProblem: (boot) => guests.bootProblem(boot),
-    pathHead: async (path) => (await guests.pathHead?.(path)) ?? null,
+    pathHead: (path) => guests.pathHead(path),
     onChange: (listener) => vms.onChange(listener),
     onPoweredOn: poweredOn.subscribe,
     onPoweredOff: poweredOff.subscribe,

@@ -150,7 +150,7 @@ describe('metadata that would not be stored as given', () => {
       request(
         { socketPath: server.socketPath, method: 'PUT', path: '/v1/metadata', headers },
         (response) =>
-          text(response).then((said) => resolve(`${response.statusCode} ${said}`), reject),
+          void text(response).then((said) => resolve(`${response.statusCode} ${said}`), reject),
       )
         .on('error', reject)
         .end(Buffer.from(body, 'latin1'));

@@ -146,6 +146,10 @@ describe('QEMU', { timeout: patience }, () => {
       refused('Image is not in qcow2 format'),
     );
     expect(await driver.pathProblem(join(folder, 'text'))).toBeNull();
+    expect(await driver.pathHead(join(folder, 'text'))).toEqual(Buffer.from('x'.repeat(512)));
+    expect(await driver.pathHead(join(folder, 'none'))).toBeNull();
+    expect(await driver.bootProblem('constructor')).toContain('no boot image');
+    expect(driver.capabilities().bootImages).toContain('missing');
     await expectNothingLeft(runDir);
   });
 

@@ -10,6 +10,7 @@ import { addJoining } from '../setup/join-commands.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { examples, note } from '../shell/help.ts';
 import { showView, watchOption } from '../shell/watch.ts';
+import { deviceCapacity } from '../values/quantity-arguments.ts';
 import { hostTable, hostText } from '../views/host.ts';
 
 export function hostCommands(open: OpenSession): Command {
@@ -112,7 +113,11 @@ function addDeviceCommand(host: Command, open: OpenSession): void {
     .addOption(
       new Option('--class <class>', 'device class').choices(deviceClasses).makeOptionMandatory(),
     )
-    .option('--capacity <size>', 'use at most this much, such as 400GiB (default: all)')
+    .option(
+      '--capacity <size>',
+      'use at most this much, such as 400GiB (default: all)',
+      deviceCapacity,
+    )
     .option('--skip-mount-check', 'accept a directory that is not a mount point')
     .addOption(new Option('--shared').hideHelp().implies({ skipMountCheck: true }))
     .addHelpText(

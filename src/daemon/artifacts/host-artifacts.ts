@@ -51,6 +51,7 @@ export async function openHostArtifacts(
         return driver.accelerator;
       },
       pathProblem: (path) => driver.pathProblem(path),
+      pathHead: (path) => driver.pathHead(path),
       bootProblem: (boot) => driver.bootProblem(boot),
       recover: () => driver.recover(),
       capabilities: () => driver.capabilities(),

@@ -473,6 +473,7 @@ export class Machine {
         return [...this.guests.values()].map((guest) => new GuestHandle(guest, process));
       },
       bootProblem: async () => this.bootProblem,
+      pathHead: async () => null,
       pathProblem: async () => {
         if (this.pathLookMs > 0) await this.#pause(this.pathLookMs, process);
         return this.sharedStorageProblem;
