@@ -16,7 +16,7 @@ const repeatMs = 100;
 const timeoutMs = 5000;
 
 /** The lease that lets guests run for `forMs`. The safety margin grows with it, to cover the same drift of clocks. */
-export function restartLeaseMs(forMs: number, timings: Timings): number {
+function restartLeaseMs(forMs: number, timings: Timings): number {
   const { leaseDurationMs, safetyMarginMs } = timings;
   const scaledMs = Math.ceil((forMs * leaseDurationMs) / (leaseDurationMs - safetyMarginMs));
   return Math.max(leaseDurationMs, scaledMs);
