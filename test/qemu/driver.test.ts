@@ -65,9 +65,10 @@ describe('QEMU', { timeout: patience }, () => {
     const driver = await driverIn(runDir);
     const guest = await driver.start(launchOf(null));
     process.kill(guestPid(runDir), 'SIGTERM');
+    // The monitor's first queries are under way, so it may lose the connection before QEMU's event.
     expect(await exitOf(guest)).toMatchObject({
       clean: false,
-      detail: expect.stringContaining('host-signal'),
+      detail: expect.stringMatching(/host-signal|terminating on signal 15/),
     });
     await guest.kill();
     // The same without QMP's word, because no daemon listened: from the log alone.
