@@ -134,7 +134,7 @@ describe('the tarball', { timeout: timeoutMs }, () => {
     expect(holdfast.entries()).toEqual(['program']);
   });
 
-  it('names what the demo lacks, with the command that installs it', async () => {
+  it('names what the machine lacks, with the command that installs it', async () => {
     const bare = join(folder, 'bare');
     mkdirSync(bare);
     symlinkSync(process.execPath, join(bare, 'node'));
@@ -142,6 +142,9 @@ describe('the tarball', { timeout: timeoutMs }, () => {
     const { status, err } = await holdfast.run(['demo'], bare);
     expect(status).toBe(1);
     expect(err).toContain('apt-get install qemu-system-x86 xorriso gcc\n');
+    expect(
+      (await holdfast.run(['doctor', '--dir', join(holdfast.home, 'h1')], bare)).out,
+    ).toContain('apt-get install gcc');
     expect((await holdfast.run(['demo', '--debian'])).err).toMatch(/^(?!.*\bmake\b).*--debian/s);
   });
 

@@ -2,13 +2,14 @@
 
 import { devNull } from 'node:os';
 import { join } from 'node:path';
+import { HoldfastError } from '../../model/errors.ts';
 import { createClock } from '../../platform/clock.ts';
 import { probeAccelerator } from '../../qemu/accelerator.ts';
 import { jailProblem } from '../../qemu/jail/jailer.ts';
 import { qemuFeatures } from '../../qemu/qemu-features.ts';
 import { runTool } from '../../qemu/tool.ts';
 import { locate } from '../artifacts/artifacts.ts';
-import { isInstalled } from '../artifacts/prerequisites.ts';
+import { assertInstalled, isInstalled } from '../artifacts/prerequisites.ts';
 import { jailSettings } from '../jail-settings.ts';
 import { type IpInterface, machineLocal } from '../setup/machine-network.ts';
 import { type Finding, findingsOf, installFix, type Subject } from './finding.ts';
@@ -58,7 +59,18 @@ export async function checkQemu(): Promise<Finding[]> {
     const text = `${program} is not installed; it is needed for ${purpose}`;
     findings.push(warning(text, installFix(program)));
   }
-  return findings;
+  return [...findings, ...checkGuard()];
+}
+
+/** An installation that ships no guard must be able to build it. */
+function checkGuard(): Finding[] {
+  try {
+    assertInstalled('Building the guard', locate('guard').needs());
+    return [];
+  } catch (error) {
+    if (!(error instanceof HoldfastError)) throw error;
+    return [findingsOf('qemu').failed(error.message, error.todo)];
+  }
 }
 
 /** Finds nothing if the guard is not built yet, or if this process is not root: the daemon may be. */

@@ -1,6 +1,7 @@
 // Decides whether this host jails its guests, and says so. Guests run as the daemon's user only if that is configured
 // or a privilege is missing, never because a check has failed by chance.
 
+import { existsSync } from 'node:fs';
 import type { VmId } from '../../model/ids.ts';
 import type { Log } from '../../ports/log.ts';
 import { runTool } from '../tool.ts';
@@ -46,7 +47,8 @@ export class Jailer {
     this.#guardPath = guardPath;
     this.#settings = settings;
     this.#log = log;
-    void this.isUsed();
+    // A guard that is still being built is asked at the first start of a guest.
+    if (existsSync(guardPath)) void this.isUsed();
   }
 
   isUsed(): Promise<boolean> {
