@@ -99,7 +99,7 @@ class Installation {
 
   async expectDemoToPass(): Promise<void> {
     const { status, out, err } = await this.run(['demo', '--vms', '1', '--json']);
-    expect(status, err).toBe(0);
+    expect({ status, err }).toEqual({ status: 0, err });
     expect(JSON.parse(out)).toMatchObject({ ok: true, vms: [{ lost: 0 }] });
     expect(err).toContain(`building the built-in guest into ${this.cache}`);
     expect(this.entries()).toEqual(['guard', 'guest', 'program']);
@@ -153,7 +153,7 @@ describe('the tarball', { timeout: timeoutMs }, () => {
   it('runs the simulator in threads', async () => {
     const args = ['sim', 'explore', '--seeds', '2', '--jobs', '2'];
     const { status, err } = await holdfast.run(args);
-    expect(status, err).toBe(0);
+    expect({ status, err }).toEqual({ status: 0, err });
   });
 
   it('starts a daemon without waiting for the guard, and restores a cleared cache', async () => {
@@ -168,7 +168,7 @@ describe('the tarball', { timeout: timeoutMs }, () => {
       dir,
       ...addresses,
     ]);
-    expect(made.status, made.err).toBe(0);
+    expect(made).toEqual({ ...made, status: 0 });
     const config = join(dir, 'config.yaml');
     changeConfig(config, { runDir: 'run', api: { socket: 'api.sock' } });
     rmSync(holdfast.cache, { recursive: true });
@@ -185,12 +185,12 @@ describe('the tarball', { timeout: timeoutMs }, () => {
       `${slow}:${process.env['PATH']}`,
     );
     const socket = join(dir, 'api.sock');
-    await vi.waitFor(() => expect(existsSync(socket), log()).toBe(true), 120_000);
+    await vi.waitFor(() => expect(log()).toContain('the API is listening'), 120_000);
     expect((await holdfast.run(['--socket', socket, 'host', 'list'])).out).toContain('h1');
     expect(holdfast.entries()).not.toContain('guard');
     writeFileSync(join(slow, 'go'), '');
     const all = ['guard', 'guest', 'program'];
-    await vi.waitFor(() => expect(holdfast.entries(), log()).toEqual(all), 120_000);
+    await vi.waitFor(() => expect(holdfast.entries()).toEqual(all), 120_000);
   });
 });
 

@@ -71,7 +71,7 @@ function locateOrFailLater(name: ArtifactName): Artifact {
   try {
     return locate(name);
   } catch (error) {
-    return { folder: '', needs: () => [], ensure: () => Promise.reject(error as Error) };
+    return { folder: '', needs: () => [], ensure: () => Promise.reject(error) };
   }
 }
 
