@@ -65,6 +65,9 @@ export interface IssuerHost {
   readonly connectWithinMs: number;
 }
 
+/** Older releases cannot tell two installations of a name apart, so no host may be rolled back to them afterwards. */
+const levelForNameReuse = 2;
+
 /** Used tokens are remembered for longer than any token is valid, even if clocks are set back. */
 const rememberMs = 30 * 24 * 3_600_000 + tokenValidityMs;
 
@@ -147,6 +150,10 @@ export function createJoinTokens(
       if (host === null || version < 2) {
         const text = `The host "${name}" was removed from the cluster, and its name cannot be used again by this release. Upgrade Holdfast on the joining machine, or choose another name`;
         throw new HoldfastError('name-in-use', text);
+      }
+      if (levels().level < levelForNameReuse) {
+        const text = `The host "${name}" was removed from the cluster, and using its name again needs feature level ${levelForNameReuse}. Upgrade all hosts and run \`holdfast cluster upgrade finish\`, or choose another name`;
+        throw new HoldfastError('upgrade-required', text);
       }
       await host.agreeOnReuse(name);
     } else if (known.joinedWith !== joinedWith) {
