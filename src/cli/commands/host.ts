@@ -3,6 +3,7 @@
 import { Command, Option } from '@commander-js/extra-typings';
 import { shareCaKey } from '../../api/client/ca-key.ts';
 import { addDevice } from '../../daemon/add-device.ts';
+import { readConfig } from '../../daemon/config.ts';
 import { deviceClasses } from '../../model/device.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { addPrepareRestart } from '../host/prepare-restart.ts';
@@ -32,6 +33,7 @@ function addRun(host: Command): void {
     .command('run')
     .description('Run the host daemon in the foreground')
     .requiredOption('--config <file>', "the host's configuration file")
+    .option('--check', 'only check the file, and start nothing')
     .addHelpText(
       'after',
       note(
@@ -39,7 +41,8 @@ function addRun(host: Command): void {
       ),
     )
     .addHelpText('after', examples('holdfast host run --config /var/lib/holdfast/config.yaml'))
-    .action(async ({ config }) => {
+    .action(async ({ config, check }) => {
+      if (check) return void (await readConfig(config));
       // Imported here, because no other command needs the daemon's code, and loading it takes time.
       const { runDaemon } = await import('../../daemon/main.ts');
       await runDaemon(config);

@@ -12,7 +12,7 @@ import { defaultPolicy } from '../../model/policy.ts';
 import { diskFormats } from '../../model/vm/path-disk.ts';
 import { YamlFile } from '../../reader/documents.ts';
 import type { Place } from '../../reader/place.ts';
-import { fileLabel } from '../../reader/problems.ts';
+import { fileLabel, InvalidFile } from '../../reader/problems.ts';
 import { diskSizeAt, memorySizeAt, resolvePath, withHome } from '../../reader/scalars.ts';
 import { readBySchema } from '../../reader/schema.ts';
 import { readYamlText } from '../../reader/text-file.ts';
@@ -40,6 +40,8 @@ interface Batch extends VmFileOptions {
   readonly check: OfflineCheck;
   /** Where each name was first seen. */
   readonly names: Map<string, string>;
+  /** Number of mistakes that a host would have refused. */
+  refusals: number;
 }
 
 /** Returns all VMs of the files in their order; `-` is standard input. Relative paths start at a file's folder. Throws
@@ -48,13 +50,16 @@ export async function readVmFiles(
   files: readonly string[],
   options: VmFileOptions = {},
 ): Promise<VmSource[]> {
-  const batch: Batch = { ...options, check: new OfflineCheck(), names: new Map() };
+  const batch: Batch = { ...options, check: new OfflineCheck(), names: new Map(), refusals: 0 };
   const vms: VmSource[] = [];
   const mistakes: string[] = [];
   for (const file of new Set(files)) {
     try {
       vms.push(...(await vmsOf(file, batch)));
     } catch (error) {
+      // Scripts know the status of a host's refusal for a file that is only wrong in that way.
+      const isRefusal = error instanceof InvalidFile && error.problems.length === batch.refusals;
+      if (isRefusal && files.length === 1) throw error;
       mistakes.push(...mistakesOf(error));
     }
   }
@@ -104,6 +109,12 @@ async function readVm(place: Place, file: string, batch: Batch): Promise<VmSourc
       cloudInit: cloudInit && (await withFiles(place.child('cloudInit'), cloudInit, near)),
     }),
   };
+  for (const index of policy === undefined ? [] : disks.keys()) {
+    const own = place.at(['disks', index, 'policy']);
+    if (own.keys().length > 0 && !own.has('failuresToTolerate')) {
+      own.report("expected `failuresToTolerate`: a disk's policy takes nothing from its VM's");
+    }
+  }
   const first = batch.names.get(foldName(vm.name));
   if (first === undefined) batch.names.set(foldName(vm.name), `${fileLabel(file)}:${place.line}`);
   else if (batch.name === undefined) {
@@ -114,7 +125,9 @@ async function readVm(place: Place, file: string, batch: Batch): Promise<VmSourc
     const at = place.at(path);
     const around = place.at(path[0] === 'policy' ? ['disks'] : path.slice(0, 2));
     const follows = at.isFaulty || around.isFaulty;
-    if (!follows) at.report(message);
+    if (follows) continue;
+    at.report(message);
+    batch.refusals += 1;
   }
   return vm;
 }

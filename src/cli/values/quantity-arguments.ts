@@ -1,6 +1,7 @@
 // Sizes, durations and booleans as option values.
 
 import { InvalidArgumentError } from '@commander-js/extra-typings';
+import { HoldfastError } from '../../model/errors.ts';
 import { limits } from '../../model/limits.ts';
 import {
   booleanSyntax,
@@ -28,7 +29,13 @@ export function diskSize(text: string): number {
 
 /** Returns the spelling that every release reads, because it is written to the configuration. */
 export function deviceCapacity(text: string): string {
-  return formatSize(orThrow(readSize(text, { minBytes: limits.minDiskBytes })));
+  try {
+    return formatSize(orThrow(readSize(text, { minBytes: limits.minDiskBytes })));
+  } catch (cause) {
+    // Not a usage error: scripts know this status.
+    const { message } = cause as Error;
+    throw new HoldfastError('bad-request', `--capacity ${text}: ${message}`, { cause, todo: '' });
+  }
 }
 
 /** Returns milliseconds. */

@@ -1,7 +1,7 @@
 // Creates the directory of a new host. It is filled as a draft and then moved into place, so a failure or a crash
 // leaves no host that is half made.
 
-import { chmod, mkdir, mkdtemp, readdir, rename, rm, rmdir, stat } from 'node:fs/promises';
+import { chmod, lstat, mkdir, mkdtemp, readdir, readFile, realpath, rename, rm, rmdir, stat } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import { syncFolder } from '../../platform/disk/durable-file.ts';
@@ -70,13 +70,20 @@ async function removeEmpty(path: string, last: string): Promise<void> {
   }
 }
 
-/** Rejects if the folder has content. Returns whether it is a mount point. */
+/** Rejects if the folder has content. Returns whether it is a mount point or a link. */
 async function refuseContent(place: string): Promise<boolean> {
   try {
-    const isMounted = (await stat(place)).dev !== (await stat(dirname(place))).dev;
+    const isMounted = await isFixed(place);
     const isIgnored = (name: string): boolean =>
       isMounted && (name === 'lost+found' || name.startsWith(draftPrefix));
-    if (!(await readdir(place)).every(isIgnored)) throw notEmpty(place);
+    const names = await readdir(place);
+    if (!names.every(isIgnored)) {
+      const hasDraft = names.some((name) => name.startsWith(draftPrefix));
+      if (!hasDraft || names.includes(basename(configFileIn(place)))) throw notEmpty(place);
+      const todo = 'If no such command still runs, empty the directory and run this one again.';
+      const text = `${place} holds the files of an interrupted \`cluster init\` or \`host join\``;
+      throw new HoldfastError('conflict', text, { todo });
+    }
     return isMounted;
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
@@ -84,6 +91,16 @@ async function refuseContent(place: string): Promise<boolean> {
     if (code !== 'ENOENT') throw new HoldfastError('disk-error', message, { cause: error });
     return false;
   }
+}
+
+/** Whether a directory cannot be renamed over this one. A bind mount can be on its parent's device. */
+async function isFixed(place: string): Promise<boolean> {
+  if ((await stat(place)).dev !== (await stat(dirname(place))).dev) return true;
+  if ((await lstat(place)).isSymbolicLink()) return true;
+  const octal = (character: string) => `\\${character.charCodeAt(0).toString(8).padStart(3, '0')}`;
+  const listed = (await realpath(place)).replace(/[ \t\n\\]/g, octal);
+  const mounts = await readFile('/proc/self/mountinfo', 'utf8').catch(() => '');
+  return mounts.split('\n').some((line) => line.split(' ')[4] === listed);
 }
 
 function cannotCreate(place: string, cause: unknown): HoldfastError {
