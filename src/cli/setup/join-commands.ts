@@ -138,7 +138,9 @@ function addInstallService(host: Command, open: OpenSession): void {
       const found = await findHost();
       if (found.kind !== 'found' || found.configFile !== config) {
         const todo =
- found.kind === 'found' ? `Copy the unit holdfast.service, and have it use ${found.configFile}.` : 'Run `holdfast cluster init` or `holdfast host join` first.';
+          found.kind === 'found'
+            ? `Copy the unit holdfast.service, and have it use ${found.configFile}.`
+            : 'Run `holdfast cluster init` or `holdfast host join` first.';
         throw new HoldfastError('conflict', `There is no ${config}`, { todo });
       }
       if (!systemdRuns()) {

@@ -1,7 +1,19 @@
 // Creates the directory of a new host. It is filled as a draft and then moved into place, so a failure or a crash
 // leaves no host that is half made.
 
-import { chmod, lstat, mkdir, mkdtemp, readdir, readFile, realpath, rename, rm, rmdir, stat } from 'node:fs/promises';
+import {
+  chmod,
+  lstat,
+  mkdir,
+  mkdtemp,
+  readdir,
+  readFile,
+  realpath,
+  rename,
+  rm,
+  rmdir,
+  stat,
+} from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import { syncFolder } from '../../platform/disk/durable-file.ts';

@@ -708,6 +708,10 @@ static void start_linker(int count, char **values)
 	if (linker > 0)
 		return;
 	die_with(self);
+	/* Nothing would start it again, and the guest's disks could not reconnect. */
+	signal(SIGTERM, SIG_IGN);
+	signal(SIGINT, SIG_IGN);
+	signal(SIGHUP, SIG_IGN);
 	char title[WORD_BYTES + 32];
 	size_t bytes = (size_t)(strchr(values[count - 1], '\0') - values[0]);
 	snprintf(title, sizeof title, "holdfast-linker %s", guest.name);

@@ -9,13 +9,14 @@ import type { Clock } from '../../ports/clock.ts';
 import type { ImageFile, ImageLayer } from '../devices/disks.ts';
 import { notResponding, type PathKind, pathKind } from '../path-kind.ts';
 import { settlesWithin } from '../run-files.ts';
-import { probedFormat, qcow2References } from './qcow2-header.ts';
+import { hasForeignBacking, probedFormat, qcow2References } from './qcow2-header.ts';
 
 const timeoutMs = 3000;
 const maxBackingFiles = 64;
 const systemPaths = ['/etc', '/proc', '/sys'];
 /** Formats whose images can have a backing file. Only that of qcow2 is followed. */
 const chainedFormats = ['qcow2', 'qcow', 'qed', 'vmdk'];
+const convertOrUnjail = 'flatten the disk with qemu-img convert, or set hypervisor.jail to false';
 
 interface Search {
   readonly clock: Clock;
@@ -98,10 +99,14 @@ async function layerOf(
   depth: number,
 ): Promise<ImageLayer> {
   const layer = { ...file, format, ...(chainedFormats.includes(format) ? { backing: null } : {}) };
+  if (!chainedFormats.includes(format)) return layer;
+  const start = await startOf(file.path, search);
+  // Without its backing file the image would read as zeros where it has no data of its own.
+  if (hasForeignBacking(format, start)) {
+    throw new Error(`${named} is a ${format} image with a backing file; ${convertOrUnjail}`);
+  }
   if (format !== 'qcow2') return layer;
-  const { backingFile, backingFormat, dataFile } = qcow2References(
-    await startOf(file.path, search),
-  );
+  const { backingFile, backingFormat, dataFile } = qcow2References(start);
   const data =
     dataFile === null
       ? {}
@@ -113,6 +118,10 @@ async function layerOf(
   if (backingFile === null) return { ...layer, ...data };
   if (depth === maxBackingFiles)
     throw new Error(`it has more than ${maxBackingFiles} backing files`);
+  // QEMU takes what stands before a colon for a protocol, such as nbd or json.
+  if (/^[^/]*:/.test(backingFile)) {
+    throw new Error(`backing file ${backingFile} is not a plain path; ${convertOrUnjail}`);
+  }
   const path = pathOf(backingFile, named);
   const failed = about(`backing file ${backingFile}`);
   const below = await namedFile(path, search).catch(failed);

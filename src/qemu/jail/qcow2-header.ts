@@ -17,9 +17,14 @@ const signatures: readonly (readonly [string, number, string])[] = [
   ['qcow2', 0, 'QFI\xfb'],
   ['qed', 0, 'QED\0'],
   ['vmdk', 0, 'KDMV'],
+  ['vmdk', 0, 'COWD'],
   ['vmdk', 0, '# Disk DescriptorFile'],
   ['vhdx', 0, 'vhdxfile'],
   ['vpc', 0, 'conectix'],
+  ['parallels', 0, 'WithoutFreeSpace'],
+  ['parallels', 0, 'WithouFreSpacExt'],
+  ['luks', 0, 'LUKS\xba\xbe'],
+  ['bochs', 0, 'Bochs Virtual HD Image'],
   ['vdi', 64, '\x7f\x10\xda\xbe'],
 ];
 
@@ -28,6 +33,14 @@ export function probedFormat(start: Buffer): string {
     ([, offset, magic]) => start.toString('latin1', offset, offset + magic.length) === magic,
   );
   return found?.[0] ?? 'raw';
+}
+
+/** Whether an image in another format than qcow2 has a backing file. */
+export function hasForeignBacking(format: string, start: Buffer): boolean {
+  if (format === 'vmdk') return start.includes('parentFileNameHint');
+  if (start.length < 24) return false;
+  if (format === 'qcow') return start.readBigUInt64BE(8) !== 0n;
+  return format === 'qed' && (start.readUInt8(16) & 1) !== 0;
 }
 
 /** `start` is the beginning of the file. Anything but a qcow2 image has no references. Throws if the header is
