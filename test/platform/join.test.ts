@@ -526,7 +526,10 @@ describe('the feature level', () => {
     const made = await initCluster({ dir: join(folder, 'first'), cluster: 'lab', name, ...parked });
     const first = await run(made.configFile);
     const joinAs = async (other: string) =>
-      joinCluster(joining(folder, other, (await first.tokens.create()).token));
+      joinCluster({
+        ...joining(folder, other, (await first.tokens.create()).token),
+        dir: join(folder, 'next'),
+      });
 
     first.cluster.levels = () => ({ floor: 2, level: 1 });
     await expect(joinAs('pve2.example.com')).rejects.toMatchObject({

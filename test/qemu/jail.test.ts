@@ -192,15 +192,6 @@ describe.runIf(isRoot)('a jailed QEMU', { timeout: patience }, () => {
     bootDisk(raw);
     const device = execFileSync('losetup', ['--find', '--show', raw], { encoding: 'utf8' }).trim();
     onTestFinished(() => void spawnSync('losetup', ['--detach', device]));
-    overlay(image, 'nbd:unix:socket', 'raw');
-    await refused('is not a plain path');
-    for (const format of ['vmdk', 'qed', 'qcow']) {
-      const [base, middle] = ['base', 'middle'].map((name) => join(folder, `${name}.${format}`));
-      execFileSync('qemu-img', ['create', '-f', format, base, '1M']);
-      execFileSync('qemu-img', ['create', '-f', format, '-b', base, '-F', format, middle]);
-      overlay(image, middle, format);
-      await refused(`is a ${format} image with a backing file`);
-    }
     qcow2(image, '-o', `data_file=${join(folder, 'data')}`);
     const { driver } = await host({ bootImages: { own: { kernel: copy } } });
     const disks = [
@@ -225,6 +216,15 @@ describe.runIf(isRoot)('a jailed QEMU', { timeout: patience }, () => {
       });
     overlay(image, 'link', 'raw');
     await refused(`backing file link: guests get no access to ${secrets}`);
+    overlay(image, 'nbd:unix:socket', 'raw');
+    await refused('is not a plain path');
+    for (const format of ['vmdk', 'qed', 'qcow']) {
+      const [base, middle] = ['base', 'middle'].map((name) => join(folder, `${name}.${format}`));
+      execFileSync('qemu-img', ['create', '-f', format, base, '1M']);
+      execFileSync('qemu-img', ['create', '-f', format, '-b', base, '-F', format, middle]);
+      overlay(image, middle, format);
+      await refused(`is a ${format} image with a backing file`);
+    }
     overlay(image, 'missing', 'raw');
     await refused('backing file missing: No such file or directory');
     qcow2(image, '-o', `data_file=${join(tempFolder(), 'data')}`);
