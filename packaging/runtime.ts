@@ -24,6 +24,8 @@ interface CondaPackage {
   readonly extracted_package_dir: string;
 }
 
+const installedAt = '/usr/lib/holdfast/node';
+
 function fail(message: string): never {
   console.error(`packaging/runtime.ts: ${message}`);
   process.exit(1);
@@ -38,6 +40,15 @@ function librariesOf(installation: string): string[] {
   return [...listing.matchAll(/ => (\/.*) \(0x/g)]
     .map(([, path = '']) => relative(installation, path))
     .filter((path) => !path.startsWith('..'));
+}
+
+/** conda writes its prefix into OpenSSL, which loads its configuration and modules from there. Whoever could create
+ * the builder's path on a host could have the daemon run code as root. */
+function assertRelocated(file: string): void {
+  const [, folder] = /OPENSSLDIR: "(\/[^"]*)"/.exec(readFileSync(file, 'latin1')) ?? [];
+  if (folder === undefined || folder.startsWith(`${installedAt}/`)) return;
+  const fix = `create the environment with \`--relocate-prefix ${installedAt}\``;
+  fail(`${basename(file)} would load files from ${folder} on every host: ${fix}`);
 }
 
 function copyCondaLicenses(installation: string, files: readonly string[], target: string): void {
@@ -75,11 +86,7 @@ if (lts === '') fail(`${given} has Node ${version}, which is not an LTS release`
 
 const files = ['bin/node', ...librariesOf(installation)];
 for (const file of files) {
-  // Whoever could create that path on a host could have the daemon load code as root.
-  if (isConda && readFileSync(join(installation, file)).includes(`${installation}/`)) {
-    const fix = 'create the environment with `--relocate-prefix /usr/lib/holdfast/node`';
-    fail(`${basename(file)} would load files from ${installation} on every host: ${fix}`);
-  }
+  if (isConda) assertRelocated(join(installation, file));
   cpSync(realpathSync(join(installation, file)), join(target, file));
 }
 const licenses = join(target, 'licenses');

@@ -149,8 +149,8 @@ describe('the Debian package', () => {
         holdfast vm start other --on ${survivor.name}
         holdfast vm stop other --force`);
       expect(await survivor.daemonPid()).toBe(daemon);
-      const configured = await survivor.run('dpkg --configure holdfast');
-      expect(configured).toMatchObject({ status: 0, err: '' });
+      const said = await survivor.sh('dpkg --configure holdfast 2>&1');
+      expect(said).toContain(`1 VM on ${survivor.name} can run without the daemon`);
       await untilHealthy(survivor);
       await untilGuestWrites(survivor);
     });
