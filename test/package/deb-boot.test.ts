@@ -12,10 +12,13 @@ const timeout = 1_200_000;
 const pidOf = async (name: string) =>
   Number(await machine.sh(`grep -ls '^${name}' /proc/[0-9]*/comm | cut -d / -f 3 | head -n 1`));
 const oomScore = async (pid: number) => Number(await machine.sh(`cat /proc/${pid}/oom_score_adj`));
+/** Reads the journal, because each start of the command line takes many seconds under emulation. */
 const untilDaemonAnswers = () =>
-  eventually('the daemon answers', () =>
-    machine.succeeds('until [ -S /run/holdfast/api.sock ]; do sleep 1; done; holdfast vm list'),
-  );
+  machine.sh(`for attempt in $(seq 100); do
+      ! journalctl --boot _PID="$(systemctl show --value --property=MainPID holdfast)" | grep -q '"message":"ready"' || exit 0
+      sleep 8
+    done
+    journalctl --boot --unit holdfast; exit 1`);
 
 afterAll(() => machine.remove());
 

@@ -46,9 +46,10 @@ export abstract class Machine {
 
   /** Gives the host a lease that a busy test machine does not miss, and has it skip its test of KVM. */
   async relaxTimings(leaseSeconds: number): Promise<void> {
+    const marginSeconds = Math.ceil(leaseSeconds / 50);
     await this.sh(`cd /var/lib/holdfast
       sed -i 's/^hypervisor:/&\\n  accelerator: tcg/' config.yaml
-      printf 'timings:\\n  leaseDuration: ${leaseSeconds}s\\n' >>config.yaml
+      printf 'timings:\\n  leaseDuration: ${leaseSeconds}s\\n  safetyMargin: ${marginSeconds}s\\n' >>config.yaml
       systemctl restart holdfast`);
   }
 }
