@@ -15,7 +15,7 @@ it('has no lintian errors or warnings', async () => {
 
 it('owns nothing under /var or /etc that dpkg could delete', async () => {
   const paths = await here.sh(`dpkg-deb --fsys-tarfile "${packageFile}" | tar --list`);
-  const tops = new Set(paths.split('\n').map((path) => path.split('/')[1]));
+  const tops = new Set(paths.split('\n').map((path) => path.split('/')[1] ?? ''));
   expect([...tops].sort()).toEqual(['', 'lib', 'usr']);
 });
 
