@@ -48,7 +48,7 @@ describe('a host that boots with systemd', { timeout }, () => {
 
   it('restarts a daemon that was killed, and leaves its guest running', async () => {
     const [daemon, guest] = [await machine.daemonPid(), await pidOf('holdfast:web')];
-    await machine.sh(`kill -KILL ${daemon}`);
+    await machine.sh(`kill -KILL ${daemon}; while [ -d /proc/${daemon} ]; do sleep 1; done`);
     await untilDaemonAnswers();
     expect([0, daemon]).not.toContain(await machine.daemonPid());
     expect(await pidOf('holdfast:web')).toBe(guest);
