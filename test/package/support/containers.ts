@@ -119,6 +119,10 @@ export class Containers {
   }
 
   async bootAll(): Promise<void> {
+    // An interrupted run leaves its empty cgroups behind.
+    await here.run(`for old in ${ownCgroup()}/holdfast-test-*; do
+      ! grep -q 'populated 0' "$old/cgroup.events" || find "$old" -type d -delete
+    done`);
     await here.sh(`chmod 755 ${this.shared}
       ip netns add ${this.#switch}
       ip -n ${this.#switch} link add switch up type bridge`);
