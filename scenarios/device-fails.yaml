@@ -13,7 +13,13 @@ cluster:
     - { name: h3, devices: [{ name: nvme1, class: fast }] }
   options: { repairDelay: 30s }
 vms:
-  - { name: quick, on: h1, disks: [8MiB], storageHosts: [h2, h3, h1], policy: { deviceClass: fast } }
+  - {
+      name: quick,
+      on: h1,
+      disks: [8MiB],
+      storageHosts: [h2, h3, h1],
+      policy: { deviceClass: fast },
+    }
   - { name: usual, on: h1, disks: [8MiB], storageHosts: [h2, h3, h1] }
 steps:
   - { at: 10s, failDisk: h2, device: nvme1 }

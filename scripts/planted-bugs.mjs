@@ -21,7 +21,7 @@ function checkPatches() {
   const copy = mkdtempSync(join(tmpdir(), 'hf-planted-'));
   try {
     linkPackages(copy);
-    for (const name of ['src', 'tsconfig.json', 'tsconfig.build.json']) {
+    for (const name of ['src', 'bin', 'tsconfig.json', 'tsconfig.build.json']) {
       cpSync(name, join(copy, name), { recursive: true });
     }
     for (const bug of plantedBugs) {

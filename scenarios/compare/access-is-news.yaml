@@ -15,7 +15,12 @@ cluster:
     - { name: h5 }
     - { name: h6 }
 vms:
-  - { name: db, on: h4, memory: 2048MiB, objectHosts: { namespace: [h1, h2, h3], disk0: [h4, h5, h6] } }
+  - {
+      name: db,
+      on: h4,
+      memory: 2048MiB,
+      objectHosts: { namespace: [h1, h2, h3], disk0: [h4, h5, h6] },
+    }
 steps:
   - { at: 10s, crash: h4 }
   - { at: 10s, crash: h5 }
