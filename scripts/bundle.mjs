@@ -39,11 +39,23 @@ const originalUrls = {
   },
 };
 
+/** An `import` of a built-in module evaluates all of its exports. For `node:http` that loads a WebSocket client, which
+ * takes a fifth of a command's time. */
+const lazyBuiltIns = {
+  name: 'lazy built-ins',
+  resolveId: (id, _importer, { kind }) =>
+    kind === 'import-statement' && /^node:(http|crypto|util)$/.test(id) ? `\0${id}.cjs` : null,
+  load(id) {
+    const [, name] = /^\0(node:\w+)\.cjs$/.exec(id) ?? [];
+    return name === undefined ? null : `module.exports = process.getBuiltinModule('${name}');`;
+  },
+};
+
 const bundle = await rolldown({
   input: ['cli/main', ...separate].map((name) => join(root, modules, `${name}${ending}`)),
   platform: 'node',
   external: [native],
-  plugins: [originalUrls],
+  plugins: [originalUrls, lazyBuiltIns],
   ...(target === undefined ? {} : { tsconfig: join(root, 'tsconfig.json') }),
 });
 await bundle.write({ dir: `${program}.new`, cleanDir: true });

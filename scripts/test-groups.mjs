@@ -37,7 +37,7 @@ export const slowVirtualTests = [
 ];
 
 /** Unit tests that also run on the machine's own Node if that is older than 24, because they depend on its version: on
- * how V8 settles promises (docs/internals/decisions/0007), or on its file, socket and TLS calls. */
+ * its file, socket and TLS calls. */
 export const olderNodeSample = [
   'test/platform/disk.test.ts',
   'test/platform/streams.test.ts',
@@ -45,7 +45,4 @@ export const olderNodeSample = [
 ];
 
 /** End-to-end tests that run on the older Node instead of Node 24. */
-export const olderNodeEndToEnd = ['test/e2e/cluster.test.ts'];
-
-/** The scenarios that run on the older Node too, as a pattern of test names: failovers and partitions. */
-export const olderNodeScenarios = '^3-failover-a|^4-1-|the same seed';
+export const olderNodeEndToEnd = ['test/e2e/cluster.test.ts', 'test/e2e/older-node.test.ts'];

@@ -13,12 +13,7 @@
 
 import { spawn } from 'node:child_process';
 import { resolve as absolute, delimiter, dirname } from 'node:path';
-import {
-  olderNodeEndToEnd,
-  olderNodeSample,
-  olderNodeScenarios,
-  slowVirtualTests,
-} from './test-groups.mjs';
+import { olderNodeEndToEnd, olderNodeSample, slowVirtualTests } from './test-groups.mjs';
 
 const MINUTE_MS = 60_000;
 const node = process.execPath;
@@ -35,7 +30,6 @@ const exploreTest = 'test/e2e/explore.test.ts';
  * @property {string} [runtime]  The Node that `node` names for the programs that the step starts.
  * @property {boolean} [isLive]  Output is shown as it comes, not when the step ends.
  * @property {boolean} [isLowPriority]
- * @property {boolean} [isSample]  The tests that it skips run in another step, and are not counted as skipped.
  */
 
 /** @returns {Step} */
@@ -93,15 +87,12 @@ function wholeSuite() {
     tests('fault exploration', node24, 'e2e', [exploreTest], ['build']),
   ];
   if (hasOlderNode) {
-    const scenarios = ['test/simulator/scenarios.test.ts', `--testTimeout=${10 * MINUTE_MS}`];
     const onOlderNode = (what, ...rest) =>
       tests(`${what} on Node ${process.version}`, node, ...rest);
     machine.push(
       onOlderNode('files and sockets', 'unit', olderNodeSample, ['build']),
-      onOlderNode('a real cluster', 'e2e', olderNodeEndToEnd, built),
+      onOlderNode('end-to-end tests', 'e2e', olderNodeEndToEnd, built),
     );
-    const sample = onOlderNode('scenarios', 'unit', [...scenarios, '-t', olderNodeScenarios]);
-    compute.splice(staticChecks.length, 0, { ...sample, isSample: true });
   }
   return {
     first: [
@@ -197,7 +188,7 @@ const failures = new Map();
 
 /** @param {Step} step */
 async function perform(step) {
-  const { name, kind, needs, isLive, isSample } = step;
+  const { name, kind, needs, isLive } = step;
   const missing = needs.filter((need) => failures.has(need));
   if (missing.length > 0) {
     total.failed += 1;
@@ -216,7 +207,7 @@ async function perform(step) {
       : { passed: Number(result.ok), failed: Number(!result.ok), skipped: 0 };
   total.passed += passed;
   total.failed += failed;
-  total.skipped += isSample ? 0 : skipped;
+  total.skipped += skipped;
   if (failed > 0) failures.set(name, failed);
   if (!isLive && (kind === 'tests' || failed > 0)) {
     console.log(`----  ${name}\n${result.output.trimEnd()}`);

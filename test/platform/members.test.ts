@@ -69,7 +69,7 @@ it('a damaged list is said to be so, never taken for an empty one', async () => 
 
 it('a member in a message is checked', () => {
   const bad = [
-    { name: 'A' },
+    { name: 'a b' },
     { kind: 1 },
     { storageAddress: 'x' },
     { haAddress: 1 },

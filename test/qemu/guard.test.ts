@@ -57,7 +57,14 @@ async function start(
   child.stdout?.on('data', (bytes) => {
     said += bytes;
   });
-  const ready = await until(() => /^ready (\d+)\n/.exec(said));
+  let complaint = '';
+  child.stderr?.on('data', (bytes) => {
+    complaint += bytes;
+  });
+  await until(() => said.endsWith('\n') || complaint.includes('has passed'));
+  const ready = /^ready (\d+)\n/.exec(said);
+  // On a busy machine a short deadline can pass before the guard has started.
+  if (ready === null) return start(command, 2 * withinMs, dir);
   endWithItsGroup(Number(ready[1]));
   return {
     dir,

@@ -1,7 +1,6 @@
 // `holdfast cluster init`: makes this machine the first host of a new cluster.
 
 import type { Command } from '@commander-js/extra-typings';
-import { initCluster } from '../../daemon/cluster-init.ts';
 import { plainName } from '../shell/arguments.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { examples, note } from '../shell/help.ts';
@@ -47,6 +46,8 @@ export function addInit(cluster: Command, open: OpenSession): void {
       const addresses = await firstHostAddresses(session.io, options, machineNetwork);
       // With --dir, the host may be meant for another machine or for later.
       if (options.dir === undefined) await assertCanListen(addresses);
+      // Imported here, because the certificate library takes long to load.
+      const { initCluster } = await import('../../daemon/cluster-init.ts');
       const made = await initCluster({
         dir,
         cluster: options.name,

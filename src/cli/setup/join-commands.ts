@@ -1,11 +1,9 @@
 // `holdfast host token|join|install-service`: bring a further machine into the cluster.
 
 import { type Command, Option } from '@commander-js/extra-typings';
-import { joinCluster } from '../../daemon/cluster-init.ts';
 import { configFileIn, defaultHostDir, findHost } from '../../daemon/setup/default-host.ts';
 import { systemdRuns } from '../../daemon/setup/service.ts';
 import { HoldfastError, isError } from '../../model/errors.ts';
-import { readJoinToken } from '../../platform/net/pki.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { UsageError } from '../shell/failure.ts';
 import { examples, note } from '../shell/help.ts';
@@ -80,6 +78,9 @@ function addJoin(host: Command, open: OpenSession): void {
       const session = open(command);
       const { site, kind } = options;
       const token = await readToken(options.token, options.tokenFile);
+      // Imported here, because the certificate library takes long to load.
+      const { joinCluster } = await import('../../daemon/cluster-init.ts');
+      const { readJoinToken } = await import('../../platform/net/pki.ts');
       const issuer = readJoinToken(token).addresses;
       const name = options.name ?? defaultHostName('--name');
       const dir = options.dir ?? (await freeDefaultDir());

@@ -3,7 +3,7 @@
 import { dirname } from 'node:path';
 import { InvalidArgumentError, Option } from '@commander-js/extra-typings';
 import { isCheckout } from '../../daemon/artifacts/artifacts.ts';
-import { assertOwn, type CreatedHost, type OptionalSettings } from '../../daemon/cluster-init.ts';
+import type { CreatedHost, OptionalSettings } from '../../daemon/cluster-init.ts';
 import { defaultHostDir } from '../../daemon/setup/default-host.ts';
 import {
   chooseAddress,
@@ -70,6 +70,7 @@ export function machineNetwork(): Promise<MachineNetwork> {
 
 /** Rejects unless a daemon could listen on both addresses now. */
 export async function assertCanListen({ storage, ha }: Addresses): Promise<void> {
+  const { assertOwn } = await import('../../daemon/cluster-init.ts');
   for (const address of [storage, ha]) await assertOwn(address);
 }
 
