@@ -97,15 +97,14 @@ function wholeSuite() {
   return {
     first: [
       setUp('Debian packages', 'packages-test'),
-      ...nodeSetUp,
+      [...nodeSetUp, setUp('guest image', 'guest', ['Debian packages'])],
       setUp('build', 'build', ['npm packages', 'Debian packages']),
-      setUp('guest image', 'guest', ['Debian packages']),
     ],
     lanes: [daemons, machine, compute.map(lowPriority)],
   };
 }
 
-/** @type {Record<string, { first: Step[], lanes: Step[][] }>} */
+/** @type {Record<string, { first: (Step | Step[])[], lanes: Step[][] }>} */
 const suites = {
   test: wholeSuite(),
   check: {
@@ -215,9 +214,9 @@ async function perform(step) {
   console.log(`${failed > 0 ? 'FAIL' : 'ok  '}  ${name} (${seconds} s)`);
 }
 
-/** @param {Step[]} steps */
+/** @param {(Step | Step[])[]} steps  The steps of an inner list run side by side. */
 async function inOrder(steps) {
-  for (const step of steps) if (!isInterrupted) await perform(step);
+  for (const step of steps) if (!isInterrupted) await Promise.all([step].flat().map(perform));
 }
 
 const suite = suites[process.argv[2] ?? 'test'];

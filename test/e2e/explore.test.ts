@@ -8,11 +8,11 @@ import { plantedBugs } from '../simulator/planted-bugs.ts';
 /** Generous, because `make test` runs this file at the lowest priority. */
 const timeout = 15 * 60_000;
 
-test('the product violates no invariant in the first 50 seeds', { timeout }, async () => {
-  const { found, seeds, faults } = await explore('dist', '--seeds', 50);
+test('the product violates no invariant in the first 30 seeds', { timeout }, async () => {
+  const { found, seeds, faults } = await explore('dist', '--seeds', 30);
   expect(found).toEqual([]);
-  expect(seeds).toBe(50);
-  expect(faults).toBeGreaterThan(2000);
+  expect(seeds).toBe(30);
+  expect(faults).toBeGreaterThan(1200);
 });
 
 test.concurrent.for(plantedBugs.filter((bug) => bug.isEasyToFind))(

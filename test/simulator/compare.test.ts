@@ -27,11 +27,23 @@ const scenarios = scenarioFiles()
   // What waits for a capability of the product says nothing about its ways yet.
   .filter(({ name, scenario }) => selected.test(name) && scenario.pending === null);
 
-/** The scenario with many VMs is slow, so by default it runs only with the strategies that it is about. */
+/** By default a strategy runs only on the scenarios that show its weakness. */
+const showsWeakness = {
+  product: /./,
+  'central file': /^2-protection|many-vms/,
+  'file per VM': /many-vms/,
+  'one writer by witness': /central-file|both-sides/,
+  'file in segments': /both-sides/,
+  'conventional failover': /^3-failover/,
+  'namespace access only': /namespace-without-disk/,
+  'notified per object': /vm-by-vm/,
+  'notified on an interval': /namespace-without-disk/,
+  'access by publishing': /access-is-news/,
+  'access by trial': /not-all-hosts/,
+  'peers without a master': /central-file|not-all-hosts|namespace-without-disk/,
+};
 const waysFor = (scenario: string) =>
-  isFull || !scenario.includes('many-vms')
-    ? ways
-    : ways.filter(({ name }) => ['product', 'central file', 'file per VM'].includes(name));
+  ways.filter(({ name }) => isFull || showsWeakness[name].test(scenario));
 
 const rows = new Map<string, Map<string, ComparisonRow>>();
 

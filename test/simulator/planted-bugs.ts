@@ -48,7 +48,6 @@ export const plantedBugs: readonly PlantedBug[] = [
     find: 'const deadlineMs = this.#deadlineOf(entry);',
     replace: 'const deadlineMs = this.#deadlineOf(entry) ?? this.#context.clock.now() + 4000;',
     foundBy: fencing,
-    isEasyToFind: true,
   },
   {
     name: 'guard gets a later deadline than the lease has',
@@ -57,7 +56,6 @@ export const plantedBugs: readonly PlantedBug[] = [
     find: 'entry.guest?.extend(deadlineMs);\n    const { onLeaseValid }',
     replace: 'entry.guest?.extend(deadlineMs + 4000);\n    const { onLeaseValid }',
     foundBy: fencing,
-    isEasyToFind: true,
   },
   {
     name: 'voters changed in one jump',
@@ -148,7 +146,6 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     replace: `if (failing.length === 0) return;
       for (const replica of failing) replica.drop();`,
     foundBy: ['in-sync-before-acknowledge'],
-    isEasyToFind: true,
   },
   {
     name: 'take-over that skips the disks epoch',

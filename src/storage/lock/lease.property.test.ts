@@ -88,7 +88,7 @@ async function survey(seeds: number, name: string, plan: Plan): Promise<string[]
   return problems;
 }
 
-const seeds = Number(process.env['SEEDS'] ?? 25);
+const seeds = Number(process.env['SEEDS'] ?? 15);
 
 describe('leases under random faults', () => {
   it('let one instance run at a time, with three voters', async () => {

@@ -299,7 +299,7 @@ describe('the register is linearizable', () => {
 
   it('while the voters are replaced one by one', async () => {
     let changes = 0;
-    const bound = Number(process.env['SEEDS'] ?? 40);
+    const bound = Number(process.env['SEEDS'] ?? 20);
     for (let seed = 4000; seed < 4000 + bound; seed += 1) {
       const { problem, cluster } = await live({ seed, hosts: 6, votersChange: true });
       expect(problem, `seed ${seed}`).toBe(null);

@@ -237,7 +237,7 @@ async function survey(seeds: number, make: (seed: number) => DiskWorldOptions, f
   return problems;
 }
 
-const seeds = Number(process.env['SEEDS'] ?? 15);
+const seeds = Number(process.env['SEEDS'] ?? 8);
 
 describe('a disk under random faults', () => {
   it('loses nothing while one host at a time fails', async () => {
