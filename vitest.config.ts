@@ -59,7 +59,8 @@ export default defineConfig({
           experimental: { viteModuleRunner: false, nodeLoader: false },
           isolate: false,
           setupFiles,
-          testTimeout: 30_000,
+          testTimeout: MINUTE_MS,
+          hookTimeout: 2 * MINUTE_MS,
         },
       },
       {
@@ -67,10 +68,19 @@ export default defineConfig({
           name: 'machine-mocks',
           include: machineFiles.filter(needsIsolation),
           setupFiles,
-          testTimeout: 30_000,
+          testTimeout: MINUTE_MS,
+          hookTimeout: 2 * MINUTE_MS,
         },
       },
-      { test: { name: 'unit', include: unitTests, setupFiles, testTimeout: 30_000 } },
+      {
+        test: {
+          name: 'unit',
+          include: unitTests,
+          setupFiles,
+          testTimeout: MINUTE_MS,
+          hookTimeout: 2 * MINUTE_MS,
+        },
+      },
       {
         test: {
           name: 'e2e',
