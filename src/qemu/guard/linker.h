@@ -1,7 +1,7 @@
 /*
  * The linker: a second child of the guard, which passes Unix sockets between the host and a jailed guest as hard links.
  *
- * - Import: the daemon creates a disk's socket anew at each of its starts, for root only. The linker gives it to the
+ * - Import: the daemon creates a disk's socket again at each of its starts, for root only. The linker gives it to the
  *   guest's user and links it into the guest's directory. This is not left to the daemon, because after a rollback
  *   that is a release which knows nothing of jails.
  * - Export: each socket on which the guest listens is linked out of its directory, once. So the daemon never follows a
