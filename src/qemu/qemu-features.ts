@@ -33,7 +33,7 @@ async function query(qemu: string, accelerator: Accelerator): Promise<unknown[]>
   let complaint = '';
   child.on('error', (error) => (complaint = error.message));
   const closed = new Promise((done) => child.once('close', done));
-  child.stderr.on('data', (bytes: Buffer) => (complaint = bytes.toString('utf8').trim()));
+  child.stderr.setEncoding('utf8').on('data', (text: string) => (complaint += text));
   child.stdin.on('error', () => {});
   child.stdin.write(commands.map((command) => `${JSON.stringify(command)}\n`).join(''));
   const results: unknown[] = [];
@@ -48,7 +48,7 @@ async function query(qemu: string, accelerator: Accelerator): Promise<unknown[]>
     child.kill();
   }
   await closed;
-  throw new Error(complaint || 'QEMU did not respond');
+  throw new Error(complaint.trim() || 'QEMU did not respond');
 }
 
 const byVersion = (a: string, b: string): number => a.localeCompare(b, 'en', { numeric: true });

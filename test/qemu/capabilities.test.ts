@@ -49,6 +49,14 @@ test('a host that falls back to emulation says why', async () => {
   });
 });
 
+test('an error that QEMU prints in pieces is logged whole', async () => {
+  const qemuPath = join(tempFolder(), 'qemu');
+  const script = '#!/bin/sh\nprintf "no such " >&2; sleep 0.1; echo library >&2; exit 1';
+  writeFileSync(qemuPath, script, { mode: 0o755 });
+  await capabilitiesOf({ qemuPath, accelerator: 'tcg' });
+  expect(logged.join()).toContain('CPU models are unknown: no such library');
+});
+
 test('a host without QEMU offers no machine type, and logs that', async () => {
   const options = { qemuPath: '/nonexistent/qemu', accelerator: 'tcg' };
   expect(await capabilitiesOf(options)).toMatchObject({ machineTypes: [], cpuModels: [] });
