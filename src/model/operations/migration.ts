@@ -1,0 +1,76 @@
+// A live migration, as users and other hosts see it.
+
+import type { HostId, VmId } from '../ids.ts';
+
+export interface MigrationLimits {
+  /** Absent: no limit. */
+  readonly bandwidthBytesPerSecond?: number;
+  /** Whether the guest's processors are slowed down if it changes memory faster than it is sent; absent: true. */
+  readonly autoConverge?: boolean;
+}
+
+export interface TransferProgress {
+  readonly totalBytes: number;
+  readonly sentBytes: number;
+  readonly remainingBytes: number;
+  readonly bytesPerSecond: number;
+  /** By how much auto-converge slows the guest down. */
+  readonly throttlePercent: number;
+}
+
+export const migrationReasons = [
+  'user',
+  'maintenance',
+  'shutdown',
+  'rule',
+  'failback',
+  'balance',
+] as const;
+export type MigrationReason = (typeof migrationReasons)[number];
+
+/** The last four are final. After `failed` and `cancelled` the guest is still on its source, unless it ended there for
+ * another reason. After `lost` it is on neither host, and HA restarts the VM if it is protected. */
+export const migrationPhases = [
+  'queued',
+  'preparing',
+  'copying',
+  'switching',
+  'completed',
+  'failed',
+  'cancelled',
+  'lost',
+] as const;
+export type MigrationPhase = (typeof migrationPhases)[number];
+
+export interface MigrationOrder extends MigrationLimits {
+  /** Chosen by the host that orders the migration. A source carries out each id at most once. */
+  readonly id: string;
+  readonly vm: VmId;
+  readonly to: HostId;
+  readonly reason: MigrationReason;
+}
+
+export interface Migration extends MigrationOrder {
+  readonly name: string;
+  readonly from: HostId;
+  readonly phase: MigrationPhase;
+  readonly progress: TransferProgress | null;
+  /** Milliseconds since 1970; for people. */
+  readonly startedAt: number;
+  readonly endedAt: number | null;
+  /** How long the guest's processors stood still; null unless it has completed. */
+  readonly downtimeMs: number | null;
+  /** Why it did not complete. */
+  readonly error: string | null;
+}
+
+export interface MigrationRequest extends MigrationLimits {
+  /** Absent: the best other host. */
+  readonly to?: HostId;
+  /** Afterwards, move a replica of each disk to the target, so that reads are local. */
+  readonly moveReplicas?: boolean;
+}
+
+export function hasEnded({ phase }: Pick<Migration, 'phase'>): boolean {
+  return migrationPhases.indexOf(phase) >= migrationPhases.indexOf('completed');
+}

@@ -1,0 +1,51 @@
+// Cluster settings. Every host keeps a copy, and copies are merged without a quorum, so a setting informs decisions but
+// never grants the right to run a VM. See docs/internals/protocols/settings.md.
+
+import type { HostId } from '../ids.ts';
+
+/** The value of each kind of setting. Times are milliseconds since 1970. */
+export interface SettingValues {
+  /** By host. VMs leave the host and avoid it. */
+  readonly maintenance: {
+    readonly since: number;
+    /** Replicas and votes leave it too. */
+    readonly evacuateData: boolean;
+  };
+  /** HA restarts and moves nothing by itself. */
+  readonly disarmed: { readonly since: number; readonly until: number | null };
+  /** How many host failures the cluster keeps capacity for, and what becomes of a start that would use it. */
+  readonly admission: { readonly hostFailures: number; readonly action: 'warn' | 'refuse' };
+  readonly balancing: { readonly vms: boolean; readonly disks: boolean };
+  /** A `cluster shutdown` is under way. */
+  readonly shutdown: { readonly id: string; readonly since: number };
+}
+
+export type SettingKind = keyof SettingValues;
+
+export interface SettingWrite {
+  /** The hosts that have saved the change. */
+  readonly durableOn: readonly HostId[];
+  /** The members that have not. They get it when they are reached again. */
+  readonly pendingOn: readonly HostId[];
+}
+
+/** Kinds with one value for the whole cluster have no key. */
+export interface ClusterSettings {
+  /** Null: not set. */
+  get<Kind extends SettingKind>(kind: Kind, key?: string): SettingValues[Kind] | null;
+  /** The values of a kind, by key. */
+  all<Kind extends SettingKind>(kind: Kind): ReadonlyMap<string, SettingValues[Kind]>;
+  /** Sets a value, or with null removes it. Resolves when this host has saved it and the reachable ones have replied. */
+  set<Kind extends SettingKind>(
+    kind: Kind,
+    value: SettingValues[Kind] | null,
+    key?: string,
+  ): Promise<SettingWrite>;
+  /** Returns a function that removes the listener. */
+  onChange(listener: () => void): () => void;
+}
+
+export function isDisarmed(settings: Pick<ClusterSettings, 'get'>, wallTimeMs: number): boolean {
+  const disarmed = settings.get('disarmed');
+  return disarmed !== null && (disarmed.until === null || wallTimeMs < disarmed.until);
+}
