@@ -8,6 +8,14 @@ import type { Hardware } from '../model/vm/hardware.ts';
 import type { Nic } from '../model/vm/nic.ts';
 import type { PathDisk } from '../model/vm/path-disk.ts';
 import type { BootDevice } from '../model/vm/vm.ts';
+import type {
+  GuestUsage,
+  IncomingMigration,
+  IncomingRequest,
+  MachineState,
+  OutgoingMigration,
+  OutgoingRequest,
+} from './migration.ts';
 
 /** A disk object, which the host serves to the guest. */
 export interface ServedDisk {
@@ -113,6 +121,14 @@ export interface Guest {
   /** Kills the guest, paused or not, unless it has exited, and removes its files. Resolves when no process of the guest
    * is left. */
   kill(): Promise<void>;
+  /** Set from `startIncoming` until the guest is activated. */
+  readonly incoming?: IncomingMigration | null;
+  /** Rejects with `conflict`, and the reason, if this guest cannot be migrated. */
+  machineState?(): Promise<MachineState>;
+  /** Begins to send the guest to another host, while it runs. */
+  migrate?(request: OutgoingRequest): Promise<OutgoingMigration>;
+  /** Null if unknown at the moment. */
+  usage?(): Promise<GuestUsage | null>;
   handle(onEvent: (event: GuestEvent) => void): void;
   /** Releases the guest without touching it: the daemon stops, the guard continues. */
   detach(): void;
@@ -131,7 +147,10 @@ export interface GuestDriver {
   /** Starts a guest. Rejects with `guest-failed`, `path-unusable` or `no-capacity`, and then leaves no process
    * behind. */
   start(launch: GuestLaunch): Promise<Guest>;
-  /** Returns the guests that an earlier daemon left under their guards. */
+  /** Like `start`, for a guest that waits for its state from another host. The launch has the source's epoch. */
+  startIncoming?(launch: GuestLaunch, request: IncomingRequest): Promise<Guest>;
+  /** Returns the guests that an earlier daemon left under their guards. Incoming ones that were never activated are
+   * killed instead. */
   recover(): Promise<Guest[]>;
   /** Returns at once, and returns the same object until something has changed. */
   capabilities(): HostCapabilities;
