@@ -27,6 +27,8 @@ export interface Target {
   readonly offer?: Offer | undefined;
   /** Its storage link is faulty. */
   readonly isQuarantined?: boolean;
+  /** It is in maintenance or is shutting down, and takes no VMs. */
+  readonly isDraining?: boolean;
 }
 
 export interface Need {
@@ -73,6 +75,7 @@ export function fits(need: Need, target: Target): boolean {
 
 /** True if the target meets all hard constraints other than free memory. */
 export function isSuited(need: Need, target: Target): boolean {
+  if (target.isDraining === true) return false;
   const { affinity } = need;
   if (affinity?.required === true && !affinity.hosts.includes(target.host)) return false;
   if (unmetRequirement(need.requires, target.offer) !== null) return false;
