@@ -76,6 +76,9 @@ export const limits = {
   maxRecordBytes: 256 * 1024,
   /** Number of VMs that one VM can be started after. */
   maxDependencies: 16,
+  maxSeparateLabels: 16,
+  maxAffinityRank: 1000,
+  maxRestartLimit: 1000,
   maxMetadataValueBytes: 16 * 1024,
   /** Metadata of all services of one VM together. Applies only to what users write. */
   maxMetadataBytes: 128 * 1024,

@@ -29,8 +29,14 @@ export const VmChangeSchema = closed({
   bootOrder: removable(BootOrder, 'a list of disk, cdrom and net'),
   after: removable(haRules.after, 'a list of VM names'),
   readyWhen: removable(haRules.readyWhen, 'started, heard'),
-  separate: removable(haRules.separate, 'a group name'),
-  affinity: removable(haRules.affinity, '`hosts` and optionally `required`'),
+  separate: removable(haRules.separate, 'a group name, a list of them'),
+  separateRequired: removable(haRules.separateRequired, 'true, false'),
+  together: removable(haRules.together, 'a group name'),
+  maxRestarts: removable(haRules.maxRestarts, 'a whole number from 0 to 1000'),
+  affinity: removable(
+    haRules.affinity,
+    '`hosts` and optionally `required`, `ranks` and `failback`',
+  ),
   isolationResponse: removable(haRules.isolationResponse, 'pause, kill'),
   whenHung: removable(haRules.whenHung, 'restart, leave'),
   nics: optional(

@@ -46,6 +46,14 @@ export const Priority = Type.Enum([...restartPriorities], {
   description: 'highest, high, medium, low or lowest',
 });
 
+const GroupName = Type.String({
+  minLength: 1,
+  maxLength: limits.maxNameLength,
+  description: `a group name of 1 to ${limits.maxNameLength} characters`,
+});
+
+const GroupNames = Type.Array(GroupName, { minItems: 1, maxItems: limits.maxSeparateLabels });
+
 /** The restart rules; see `HaRules`. */
 export const haRules = {
   priority: optional(Priority, 'Order in which HA restarts VMs.', '`medium`'),
@@ -62,12 +70,19 @@ export const haRules = {
     '`started`',
   ),
   separate: optional(
-    Type.String({
-      minLength: 1,
-      maxLength: limits.maxNameLength,
-      description: `a group name of 1 to ${limits.maxNameLength} characters`,
+    Type.Union([GroupName, GroupNames], {
+      description: `a group name of 1 to ${limits.maxNameLength} characters, or a list of at most ${limits.maxSeparateLabels}`,
     }),
-    'Anti-affinity group: VMs of one group are placed on different hosts where possible.',
+    'Anti-affinity group, or several: VMs of one group are placed on different hosts where possible.',
+  ),
+  separateRequired: optional(
+    Flag,
+    'Never share a host with a VM of its anti-affinity groups: the VM waits instead.',
+    '`false`',
+  ),
+  together: optional(
+    GroupName,
+    'VMs with the same label run on one host. They fail over and migrate as one.',
   ),
   affinity: optional(
     closed({
@@ -76,8 +91,18 @@ export const haRules = {
         'Hosts that the VM prefers.',
       ),
       required: optional(Flag, 'Run the VM on no other host.', '`false`'),
+      ranks: optional(
+        Type.Record(Type.String(), between(0, limits.maxAffinityRank)),
+        'Ranks of some of these hosts, by name. A higher rank is preferred.',
+        '0 for each host',
+      ),
+      failback: optional(
+        Flag,
+        'Migrate the running VM to a host that it prefers, once that host is stable.',
+        '`false`',
+      ),
     }),
-    'Host affinity. Changing it does not move a running VM.',
+    'Host affinity.',
   ),
   isolationResponse: optional(
     Type.Enum(['pause', 'kill'], { description: 'pause or kill' }),
@@ -88,6 +113,11 @@ export const haRules = {
     Type.Enum(['restart', 'leave'], { description: 'restart or leave' }),
     'What happens to a guest that has stopped sending heartbeats and does no disk I/O.',
     '`restart`',
+  ),
+  maxRestarts: optional(
+    between(0, limits.maxRestartLimit),
+    'Restarts in a row that may fail, or end with a guest that exits, before HA leaves the VM in the error state.',
+    'no limit',
   ),
 };
 

@@ -2,6 +2,7 @@
 
 import type { VmDetailReply, VmReply } from '../../api/schema/vm.ts';
 import { roundSize } from '../../model/quantities.ts';
+import { separateLabels } from '../../model/vm/vm.ts';
 import type { Io } from '../shell/io.ts';
 import { columns, pairs } from '../shell/tables.ts';
 import { failures } from './policy.ts';
@@ -86,7 +87,7 @@ function rules({
   const rows: [string, string | undefined][] = [
     ['Starts after', after.length === 0 ? undefined : after.join(', ')],
     ['Ready when', readyWhen === 'heard' ? 'heartbeat' : readyWhen],
-    ['Anti-affinity', separate],
+    ['Anti-affinity', separateLabels({ separate: separate ?? [] }).join(', ') || undefined],
     [
       affinity?.required === true ? 'Required hosts' : 'Preferred hosts',
       affinity?.hosts.join(', '),

@@ -5,6 +5,7 @@
 // free memory differs from what the plan expects.
 
 import type { HostId } from '../../model/ids.ts';
+import { separateLabels } from '../../model/vm/vm.ts';
 import { isSuited } from '../placement/placement.ts';
 import { type Demand, type GroupCounts, Plan } from '../placement/plan.ts';
 import { type HostCapacity, isRuledOut, unlistedStarts } from './capacity.ts';
@@ -94,7 +95,8 @@ export class RestartPlan {
     entries.forEachInOrder((entry) => {
       const hosts = vms.get(entry)?.hosts;
       if (hosts === undefined) return;
-      const { vm, cpus, memoryBytes, prefer, affinity, separate: group } = entry.candidate;
+      const { vm, cpus, memoryBytes, prefer, affinity } = entry.candidate;
+      const [group] = separateLabels(entry.candidate);
       const history = { failedHosts: attempts.failedHosts(vm), dataHosts: world.dataHosts(vm) };
       demands.set(entry, { vm, cpus, memoryBytes, hosts, prefer, affinity, group, ...history });
     });
@@ -108,11 +110,12 @@ export class RestartPlan {
     const { world, entries } = this.#context;
     const groups = new Map<string, Map<HostId, number>>();
     for (const { candidate } of planned) {
-      if (candidate.separate === undefined || groups.has(candidate.separate)) continue;
-      groups.set(candidate.separate, new Map(world.antiAffinityCounts(candidate)));
+      const [label] = separateLabels(candidate);
+      if (label === undefined || groups.has(label)) continue;
+      groups.set(label, new Map(world.antiAffinityCounts(candidate)));
     }
     for (const [{ candidate }, { host }] of unlistedStarts(entries.all(), capacities)) {
-      const counts = candidate.separate === undefined ? undefined : groups.get(candidate.separate);
+      const counts = groups.get(separateLabels(candidate)[0] ?? '');
       counts?.set(host, (counts.get(host) ?? 0) + 1);
     }
     return groups;

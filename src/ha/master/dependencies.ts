@@ -3,7 +3,7 @@
 
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { ProtectionState } from '../../model/protection.ts';
-import type { HaRules } from '../../model/vm/vm.ts';
+import { type HaRules, separateLabels } from '../../model/vm/vm.ts';
 import type { RunningVm } from '../api.ts';
 
 /** The host that reports a VM, and what it reports. */
@@ -34,15 +34,15 @@ export class Dependencies {
     }
     if (before !== undefined) {
       if (this.#byName.get(before.name) === vm) this.#byName.delete(before.name);
-      this.#byLabel.get(before.separate ?? '')?.delete(vm);
+      for (const label of separateLabels(before)) this.#byLabel.get(label)?.delete(vm);
       this.#states.delete(vm);
     }
     if (state === null) return;
     this.#states.set(vm, state);
     this.#byName.set(state.name, vm);
-    if (state.separate === undefined) return;
-    const others = this.#byLabel.get(state.separate) ?? new Set();
-    this.#byLabel.set(state.separate, others.add(vm));
+    for (const label of separateLabels(state)) {
+      this.#byLabel.set(label, (this.#byLabel.get(label) ?? new Set()).add(vm));
+    }
   }
 
   /** Describes which of the VMs that must run before this one is not running yet; null if it need not wait. It does not

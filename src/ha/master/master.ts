@@ -6,6 +6,7 @@ import { asHoldfastError, isError } from '../../model/errors.ts';
 import type { EventType } from '../../model/events.ts';
 import type { HostId, Term, VmId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
+import { separateLabels } from '../../model/vm/vm.ts';
 import { noPayload } from '../../peer/frame.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
@@ -105,8 +106,8 @@ export class Master {
         condition: (host) => this.#condition(host),
         isStarting: (vm) => membership.vms.report(vm)?.row.state === 'starting',
         unmetDependency: (candidate) => this.#monitor.dependencies.unmet(candidate),
-        antiAffinityCounts: ({ separate, vm }) =>
-          this.#monitor.dependencies.antiAffinityCounts(separate, vm),
+        antiAffinityCounts: (candidate) =>
+          this.#monitor.dependencies.antiAffinityCounts(separateLabels(candidate)[0], candidate.vm),
       },
       options.timings.leaseDurationMs,
       random.stream('failover'),

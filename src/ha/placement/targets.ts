@@ -4,6 +4,7 @@
 import type { HostKind } from '../../model/host.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { restartFacts } from '../../model/protection.ts';
+import { separateLabels } from '../../model/vm/vm.ts';
 import type { VmRunner } from '../../runner/api.ts';
 import type { StorageAccess, StorageCatalog, StorageInventory } from '../../storage/api/storage.ts';
 import { haLimits } from '../limits.ts';
@@ -87,8 +88,8 @@ export class Targets {
     const able = this.list(nowMs)
       .map((target) => lessStarts(target, ordered))
       .filter((target) => fits(spec, target));
-    const { separate, affinity } = spec;
-    const antiAffinityCounts = this.#antiAffinityCounts(vm, separate, ordered);
+    const { affinity } = spec;
+    const antiAffinityCounts = this.#antiAffinityCounts(vm, separateLabels(spec)[0], ordered);
     const host = choose(able, {
       prefer: null,
       failedHosts: [],

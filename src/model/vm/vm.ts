@@ -93,13 +93,19 @@ export interface HaRules {
   readonly after?: readonly string[];
   /** When this VM counts as running for VMs that start after it; absent: `started`. */
   readonly readyWhen?: 'started' | 'heard';
-  /** VMs with the same label are placed on different hosts where possible. */
-  readonly separate?: string;
+  /** VMs that share a label are placed on different hosts where possible. A single label is stored as a string. */
+  readonly separate?: string | readonly string[];
+  /** The VM never shares a host with one that shares a `separate` label. This binds the other VM as well. */
+  readonly separateRequired?: boolean;
+  /** VMs with the same label run on one host, and the placement rules of each bind all. */
+  readonly together?: string;
   readonly affinity?: HostAffinity;
   /** What happens to the guest when its lease lapses; absent: `pause`. */
   readonly isolationResponse?: 'pause' | 'kill';
   /** What happens to the guest if it hangs; absent: `restart`. */
   readonly whenHung?: 'restart' | 'leave';
+  /** How often in a row HA tries to restart the VM before it leaves it in the error state; absent: without limit. */
+  readonly maxRestarts?: number;
 }
 
 export type HostAffinity = {
@@ -107,7 +113,22 @@ export type HostAffinity = {
   readonly hosts: readonly string[];
   /** HA starts the VM on no other host. */
   readonly required?: boolean;
+  /** By host of `hosts`: a higher rank is preferred; absent: 0. */
+  readonly ranks?: Readonly<Record<string, number>>;
+  /** The running VM is migrated to a host that it prefers, once that host is stable. */
+  readonly failback?: boolean;
 };
+
+export function separateLabels({ separate }: Pick<HaRules, 'separate'>): readonly string[] {
+  return typeof separate === 'string' ? [separate] : (separate ?? []);
+}
+
+/** How much the affinity prefers the host: 0 for a host that it does not name, and otherwise one more than its rank. */
+export function affinityScore(affinity: HostAffinity | undefined, host: string): number {
+  if (affinity?.hosts.includes(host) !== true) return 0;
+  const rank = affinity.ranks?.[host];
+  return typeof rank === 'number' ? 1 + rank : 1;
+}
 
 export interface VmSpec extends HaRules {
   readonly name: string;
@@ -168,14 +189,18 @@ export function requirementsOf(
 /** Returns only the HA rules of `from`. */
 export function rulesOf(from: HaRules): HaRules {
   const { priority, after, readyWhen, separate, affinity, isolationResponse, whenHung } = from;
+  const { separateRequired, together, maxRestarts } = from;
   return {
     priority,
     ...(after === undefined ? {} : { after }),
     ...(readyWhen === undefined ? {} : { readyWhen }),
     ...(separate === undefined ? {} : { separate }),
+    ...(separateRequired === undefined ? {} : { separateRequired }),
+    ...(together === undefined ? {} : { together }),
     ...(affinity === undefined ? {} : { affinity }),
     ...(isolationResponse === undefined ? {} : { isolationResponse }),
     ...(whenHung === undefined ? {} : { whenHung }),
+    ...(maxRestarts === undefined ? {} : { maxRestarts }),
   };
 }
 
