@@ -9,6 +9,7 @@ import type { ProtectionState, RestartFacts } from '../model/protection.ts';
 import type { Attempts, RestartReason } from '../model/restart.ts';
 import type { Offer } from '../model/vm/capabilities.ts';
 import type { Message } from '../peer/typed-peer.ts';
+import type { IncomingVm } from '../runner/api.ts';
 import type { LockStatus } from '../storage/api/storage.ts';
 import type { RunningVm, Waiting } from './api.ts';
 import type { HaState } from './view/protection-view.ts';
@@ -78,6 +79,8 @@ export interface VmList {
   readonly instance: string;
   readonly version: number;
   readonly vms: readonly RunningVm[];
+  /** VMs that are migrating to the sender; absent: none. */
+  readonly incoming?: readonly IncomingVm[];
   /** Hosts of the storage network that the sender reaches, itself included. */
   readonly reaches: readonly HostId[];
   readonly offer?: Offer;

@@ -21,6 +21,35 @@ export interface Probe {
  * `unknown`: it may have happened, or may still happen. */
 export type ChangeEnd = 'changed' | 'refused' | 'failed' | 'unknown';
 
+/** The steps of a live migration, in the order in which a successful one reaches them, and the host that does. */
+export const migrationSteps = {
+  /** The order is accepted; the target has not been asked. */
+  'migration.begun': 'source',
+  /** Memory is reserved and the disks are parked; there is no process yet. */
+  'migration.reserved': 'target',
+  /** The target waits for the stream, and the ticket is in the VM's record. */
+  'migration.prepared': 'source',
+  /** The stream has begun, while the guest runs. */
+  'migration.copying': 'source',
+  /** The guest's processors have stopped; the rest of its state has not been sent. */
+  'migration.converged': 'source',
+  /** The whole state is loaded; the source has not been told. */
+  'migration.received': 'target',
+  /** The target has confirmed the state, and the disks are flushed. The lease is still valid. */
+  'migration.sent': 'source',
+  /** The guard has paused the guest and the lease has lapsed; the target has not been told. */
+  'migration.yielded': 'source',
+  /** The target is about to propose its lock. */
+  'migration.taking': 'target',
+  /** The commit point has passed. The target has no lease yet. */
+  'migration.taken': 'target',
+  /** The guest runs; its disk requests may still be held. */
+  'migration.activated': 'target',
+  /** The disks are open; the source has not been told. */
+  'migration.opened': 'target',
+} as const;
+export type MigrationStep = keyof typeof migrationSteps;
+
 export type Point =
   // --- register, as proposer ---
   /** A change begins; none of its messages has been sent. `call` is unique within a run of this host. */
@@ -152,6 +181,15 @@ export type Point =
       readonly vm: VmId;
       readonly protected: boolean;
       readonly epoch: Epoch;
+    }
+  // --- live migration ---
+  /** `migration.revoking`: the source aborts after it has yielded, and is about to revoke the ticket.
+   * `migration.revoked`: that is committed, and the guest is still paused. */
+  | {
+      readonly at: MigrationStep | 'migration.revoking' | 'migration.revoked';
+      readonly vm: VmId;
+      readonly from: HostId;
+      readonly to: HostId;
     }
   // --- HA ---
   /** This host is the master of this term; it has not announced that yet. */

@@ -2,6 +2,7 @@
 // calls it and subscribes to its events.
 
 import type { Epoch, HostId, VmId } from '../model/ids.ts';
+import type { Migration, MigrationOrder } from '../model/operations/migration.ts';
 import type { RestartReason } from '../model/restart.ts';
 import type { Offer } from '../model/vm/capabilities.ts';
 import type { Boot, GuestState } from '../model/vm/vm.ts';
@@ -22,6 +23,30 @@ export interface RunningVm {
   readonly memoryBytes: number;
   /** IP addresses that its guest agent reports. */
   readonly addresses?: readonly string[];
+  /** The target of its live migration, from the order until the migration has ended. */
+  readonly migratingTo?: HostId;
+}
+
+/** A VM that is migrating to this host. It is listed until it appears among the running VMs, and never in both. */
+export interface IncomingVm {
+  readonly vm: VmId;
+  readonly name: string;
+  readonly from: HostId;
+  readonly cpus: number;
+  readonly memoryBytes: number;
+}
+
+/** The live migrations whose source is this host. */
+export interface Migrations {
+  /** Resolves when the migration has ended, in whatever phase. Rejects only if it did not begin: `not-running`,
+   * `conflict`, `bad-request`. A repeated order gets the outcome of the first. */
+  start(order: MigrationOrder): Promise<Migration>;
+  /** Resolves when the migration has ended. Rejects with `conflict` after the commit point, and if there is none. */
+  cancel(vm: VmId): Promise<void>;
+  /** Those under way and those that have ended recently, oldest first. */
+  list(): Migration[];
+  /** Calls the listener when a migration begins, makes progress or ends. */
+  onChange(listener: (migration: Migration) => void): void;
 }
 
 export interface StartOptions {
@@ -45,6 +70,9 @@ export interface VmRunner {
   killHung(vm: VmId, epoch: Epoch): Promise<void>;
   /** Guests of this host, including those that are starting or stopping. */
   running(): readonly RunningVm[];
+  /** VMs for which this host has reserved memory. `onChange` covers them too. */
+  incoming(): readonly IncomingVm[];
+  readonly migrations: Migrations;
   capacity(): { readonly cpus: number; readonly memoryBytes: number };
   /** What this host offers to guests; the same object until it changes. Undefined: it runs none. */
   offer(): Offer | undefined;

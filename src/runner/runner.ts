@@ -19,6 +19,7 @@ import { createGuestControl } from './guest-control.ts';
 import { GuestDisks } from './guest-disks.ts';
 import { GuestEvents } from './guest-events.ts';
 import { isSuperseded, LocalVms } from './local-vms.ts';
+import { noMigrations } from './migration/unavailable.ts';
 import { PowerOff } from './power-off.ts';
 import { PowerOffRecorder } from './power-off-recorder.ts';
 import { prepareRestart } from './prepare-restart.ts';
@@ -61,6 +62,8 @@ export function createRunner(context: RunnerContext): Runner {
     killHung: (vm, epoch) => guestEvents.killHung(vm, epoch),
 
     running: () => vms.rows(),
+    incoming: () => [],
+    migrations: noMigrations,
     isHere: (vm) => vms.has(vm),
     offer,
     capacity: () => guests.capacity(),

@@ -23,7 +23,14 @@ import type { RestartPriority } from '../../src/model/vm/vm.ts';
 import { createPeer, type Peer } from '../../src/peer/peer.ts';
 import type { Log } from '../../src/ports/log.ts';
 import { noProbe } from '../../src/ports/probe.ts';
-import type { PowerListener, RunningVm, StartOptions, VmRunner } from '../../src/runner/api.ts';
+import type {
+  IncomingVm,
+  Migrations,
+  PowerListener,
+  RunningVm,
+  StartOptions,
+  VmRunner,
+} from '../../src/runner/api.ts';
 import type { Accessibility, ValueOfVm, VmView } from '../../src/storage/api/storage.ts';
 import { MemoryNetwork } from './memory-network.ts';
 import { SeededRandom } from './seeded-random.ts';
@@ -87,6 +94,18 @@ export class FakeRunner implements VmRunner {
   constructor(host: HostId, cluster: HaCluster) {
     this.host = host;
     this.#cluster = cluster;
+  }
+
+  /** Its guests do not migrate. */
+  readonly migrations: Migrations = {
+    start: () => Promise.reject(new HoldfastError('conflict', 'This runner migrates no VMs')),
+    cancel: () => Promise.reject(new HoldfastError('conflict', 'This runner migrates no VMs')),
+    list: () => [],
+    onChange() {},
+  };
+
+  incoming(): readonly IncomingVm[] {
+    return [];
   }
 
   offer(): undefined {

@@ -100,9 +100,11 @@ export class HeartbeatSender {
     const version = this.#sent.version + 1;
     const vms = this.#runner.running();
     const offer = this.#runner.offer();
+    const incoming = this.#runner.incoming();
     this.#sent = {
       ...{ instance: this.#instance, version, vms, reaches: this.#reaches },
       ...(offer === undefined ? {} : { offer }),
+      ...(incoming.length === 0 ? {} : { incoming }),
     };
     this.sendList([...this.#membership.hosts()]);
   }

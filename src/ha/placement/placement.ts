@@ -20,7 +20,7 @@ export interface Target {
   readonly freeMemoryBytes: number;
   /** The sum of its VMs' CPUs, which may exceed `cpus`. */
   readonly usedCpus: number;
-  /** The VMs that it lists. */
+  /** The VMs that it lists, including those that are migrating to it. */
   readonly running: readonly Pick<RunningVm, 'vm'>[];
   /** How many hosts it reaches on the storage network. */
   readonly reachableHosts: number;
@@ -52,7 +52,7 @@ export interface Preferences {
 export function targetOf(
   host: HostId,
   capacity: { readonly cpus: number; readonly memoryBytes: number },
-  running: readonly RunningVm[],
+  running: readonly Pick<RunningVm, 'vm' | 'cpus' | 'memoryBytes'>[],
   offer: Offer | undefined,
   reachableHosts: number,
 ): Target {

@@ -58,16 +58,18 @@ export class Targets {
     if (this.#kind === 'full' && (master !== null || reachable.has(this.#self))) {
       const runner = this.#runner;
       const reaches = this.#storage.reachableHosts().length;
+      const vms = [...runner.running(), ...runner.incoming()];
       targets.push({
-        ...targetOf(this.#self, runner.capacity(), runner.running(), runner.offer(), reaches),
+        ...targetOf(this.#self, runner.capacity(), vms, runner.offer(), reaches),
         isQuarantined: this.#storage.linkHealth().quarantine !== null,
       });
     }
     for (const { host, condition, beat, list } of this.#membership.members()) {
       if (condition !== 'linked' || beat?.kind !== 'full' || list === null) continue;
       if (master === null ? !reachable.has(host) : beat.master !== master) continue;
+      const vms = list.incoming === undefined ? list.vms : [...list.vms, ...list.incoming];
       targets.push({
-        ...targetOf(host, beat, list.vms, list.offer, list.reaches.length),
+        ...targetOf(host, beat, vms, list.offer, list.reaches.length),
         isQuarantined: beat.link?.quarantine != null,
       });
     }

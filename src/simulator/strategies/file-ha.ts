@@ -118,6 +118,8 @@ function withoutGuard(runner: VmRunner, read: () => States | null, noted: () => 
     },
     killHung: (vm, epoch) => runner.killHung(vm, epoch),
     running: () => runner.running(),
+    incoming: () => runner.incoming(),
+    migrations: runner.migrations,
     offer: () => runner.offer(),
     capacity: () => runner.capacity(),
     onChange: (listener) => runner.onChange(listener),
