@@ -1,5 +1,7 @@
 // A VM's redundancy: how many more host failures its objects survive now, compared with what their policies ask for.
 
+import type { HostId } from './ids.ts';
+
 export const redundancyStates = ['redundant', 'degraded', 'none', 'inaccessible'] as const;
 
 export interface Redundancy {
@@ -10,4 +12,15 @@ export interface Redundancy {
   readonly tolerates: number;
   /** What is missing, and what one more failure would cost; null if the VM is `redundant`. */
   readonly text: string | null;
+}
+
+/** One condition of a VM's accessibility: a majority of an object's voters, or an in-sync replica of a stripe. */
+export interface Quorum {
+  /** The name of the disk; null for the namespace object. */
+  readonly disk: string | null;
+  readonly of: 'replicas' | 'voters';
+  /** The reachable hosts that provide it. */
+  readonly hosts: readonly HostId[];
+  /** How many of them may fail; negative if it is not met. */
+  readonly spare: number;
 }

@@ -6,6 +6,7 @@ import type { Migration, MigrationOrder } from '../model/operations/migration.ts
 import type { RestartReason } from '../model/restart.ts';
 import type { Offer } from '../model/vm/capabilities.ts';
 import type { Boot, GuestState } from '../model/vm/vm.ts';
+import type { GuestUsage } from '../ports/migration.ts';
 
 /** One row of a host's VM list. Hosts send these rows to each other. */
 export interface RunningVm {
@@ -124,6 +125,8 @@ export interface Runner extends VmRunner, GuestControl {
   /** Sets the fallback for a power-off that this host cannot record. */
   onUnrecorded(record: RecordElsewhere): void;
   isHere(vm: VmId): boolean;
+  /** What the VM's guest uses of this host; null if there is no guest, or its driver cannot tell. */
+  usage(vm: VmId): Promise<GuestUsage | null>;
   /** Returns why no guest can boot from `boot` on this host; null: it may. */
   bootProblem(boot: Boot): Promise<string | null>;
   /** Returns the start of a disk at a path; null if this host cannot read it. */

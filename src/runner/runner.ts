@@ -65,6 +65,7 @@ export function createRunner(context: RunnerContext): Runner {
     incoming: () => [],
     migrations: noMigrations,
     isHere: (vm) => vms.has(vm),
+    usage: async (vm) => (await vms.get(vm)?.guest?.usage?.()) ?? null,
     offer,
     capacity: () => guests.capacity(),
     bootProblem: (boot) => guests.bootProblem(boot),

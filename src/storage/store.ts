@@ -51,6 +51,7 @@ export async function createStore(options: StoreOptions): Promise<Store> {
     ...inventoryApi(parts),
     ...createSalvage({ ...parts, openDisk: parts.disks.openDisk }),
     redundancy: (vm) => parts.vmViews.redundancy(requireVm(parts.directory, vm, parts.self)),
+    quorums: (vm) => parts.vmViews.quorums(requireVm(parts.directory, vm, parts.self)),
     ...lifecycle(parts),
   };
 }

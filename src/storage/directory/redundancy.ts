@@ -3,18 +3,28 @@
 
 import type { HostId } from '../../model/ids.ts';
 import { type DiskRecord, groupsOf, majority, type NamespaceRecord } from '../../model/record.ts';
-import type { Redundancy } from '../../model/redundancy.ts';
+import type { Quorum, Redundancy } from '../../model/redundancy.ts';
 import { type StoreReachable, vmAccessibility } from './accessibility.ts';
 import type { Directory } from './directory.ts';
 
-/** The scarcest resource of an object. */
-interface Margin {
+interface Margin extends Omit<Quorum, 'disk'> {
   readonly record: NamespaceRecord | DiskRecord;
-  readonly of: 'replicas' | 'voters';
-  /** The reachable hosts that provide it. */
-  readonly hosts: readonly HostId[];
-  /** How many of them may fail; negative if the object is inaccessible. */
-  readonly spare: number;
+}
+
+export function vmQuorums(
+  directory: Directory,
+  namespace: NamespaceRecord,
+  reachable: StoreReachable,
+): Quorum[] {
+  const quorums: Quorum[] = [];
+  for (const object of [...namespace.disks, null]) {
+    const record = object === null ? namespace : directory.disk(object);
+    if (record === null || namespace.optional?.includes(record.id)) continue;
+    const disk = record.kind === 'disk' ? record.name : null;
+    for (const { of, hosts, spare } of marginsOf(record, reachable))
+      quorums.push({ disk, of, hosts, spare });
+  }
+  return quorums;
 }
 
 export function vmRedundancy(
@@ -24,7 +34,9 @@ export function vmRedundancy(
 ): Redundancy {
   const disks = namespace.disks.flatMap((object) => directory.disk(object) ?? []);
   // Disks come first, so that of equal margins the one that risks data is reported.
-  const margins = [...disks, namespace].map((record) => marginOf(record, reachable));
+  const margins = [...disks, namespace].map((record) =>
+    marginsOf(record, reachable).reduce(smaller),
+  );
   const isRequired = ({ record }: Margin): boolean => !namespace.optional?.includes(record.id);
   const weakest = margins.filter(isRequired).reduce(smaller);
   if (weakest.spare < 0 || disks.length < namespace.disks.length) {
@@ -50,13 +62,13 @@ export function vmRedundancy(
 /** Of equal margins, the first. */
 const smaller = (a: Margin, b: Margin): Margin => (b.spare < a.spare ? b : a);
 
-function marginOf(record: NamespaceRecord | DiskRecord, reachable: StoreReachable): Margin {
+function marginsOf(record: NamespaceRecord | DiskRecord, reachable: StoreReachable): Margin[] {
   const margins = record.kind === 'disk' ? stripeMargins(record, reachable) : [];
   for (const group of groupsOf(record)) {
     const hosts = group.filter(({ host, store }) => reachable(host, store)).map(({ host }) => host);
     margins.push({ record, of: 'voters', hosts, spare: hosts.length - majority(group.length) });
   }
-  return margins.reduce(smaller);
+  return margins;
 }
 
 function stripeMargins(record: DiskRecord, reachable: StoreReachable): Margin[] {

@@ -3,7 +3,7 @@
 
 import type { VmId } from '../../model/ids.ts';
 import type { Lock, NamespaceRecord } from '../../model/record.ts';
-import type { Redundancy } from '../../model/redundancy.ts';
+import type { Quorum, Redundancy } from '../../model/redundancy.ts';
 import { specOf, type VmSpec } from '../../model/vm/vm.ts';
 import type { Accessibility, AccessScope } from '../api/access.ts';
 import type { VmView } from '../api/catalog.ts';
@@ -16,7 +16,7 @@ import {
 } from '../directory/accessibility.ts';
 import type { AccessibleVms } from '../directory/accessible-vms.ts';
 import type { Directory } from '../directory/directory.ts';
-import { vmRedundancy } from '../directory/redundancy.ts';
+import { vmQuorums, vmRedundancy } from '../directory/redundancy.ts';
 import { detachedDisks } from './optional-disks.ts';
 import { activeSpec } from './spec-change.ts';
 
@@ -48,6 +48,10 @@ export class VmViews {
 
   redundancy(record: NamespaceRecord): Redundancy {
     return vmRedundancy(this.#directory, record, this.#isReachable);
+  }
+
+  quorums(record: NamespaceRecord): Quorum[] {
+    return vmQuorums(this.#directory, record, this.#isReachable);
   }
 
   /** The accessibility of these VMs, or of all. */
