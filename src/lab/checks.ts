@@ -9,6 +9,7 @@ import {
   counterVerdict,
   mastersVerdict,
   type ProtectionSaid,
+  placementVerdict,
   protectedVerdict,
   restartVerdict,
   type Seen,
@@ -56,7 +57,7 @@ export function vmState(vm: string, instances: Instances, answers: readonly Answ
 
 /** Evaluates a check of a moment; call it in that moment. */
 export function checkNow(
-  check: CheckOf<'state' | 'masters' | 'protected'>,
+  check: CheckOf<'state' | 'apart' | 'together' | 'masters' | 'protected'>,
   instances: Instances,
   answers: readonly Answer[],
 ): CheckResult {
@@ -64,6 +65,12 @@ export function checkNow(
     switch (check.kind) {
       case 'state':
         return statesVerdict(
+          check,
+          check.vms.map((vm) => vmState(vm, instances, answers)),
+        );
+      case 'apart':
+      case 'together':
+        return placementVerdict(
           check,
           check.vms.map((vm) => vmState(vm, instances, answers)),
         );

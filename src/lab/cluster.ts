@@ -116,7 +116,10 @@ export class LabCluster {
   async #make(host: LabHost, settings: HostSettings, token: string | null): Promise<void> {
     await host.make(settings, token);
     const { guestIntervalMs } = this.#options;
-    if (guestIntervalMs !== null) host.setGuestInterval(guestIntervalMs);
+    if (guestIntervalMs !== null) host.appendToGuests(`holdfast.interval_ms=${guestIntervalMs}`);
+    if (this.scenario.steps.some(({ kind }) => kind === 'setLoad' || kind === 'failStart')) {
+      host.appendToGuests(host.control.enable());
+    }
   }
 
   /** Makes the host's further devices, and a file system of its own for the main device if a step needs that. */

@@ -14,6 +14,7 @@ import { HoldfastError } from '../model/errors.ts';
 import type { Network, ScenarioDevice, ScenarioHost } from '../scenario/scenario.ts';
 import { changeConfig, type HostSettings } from './infra/config-file.ts';
 import { LabDevice } from './infra/devices.ts';
+import { GuestControl } from './infra/guest-control.ts';
 import {
   addressOf,
   besideHosts,
@@ -55,6 +56,7 @@ export class LabHost {
   readonly log: string;
   readonly inode: number;
   readonly client: ApiClient;
+  readonly control: GuestControl;
   /** Whether the daemon is frozen; then it is not asked anything. */
   isFrozen = false;
   readonly #options: HostOptions;
@@ -75,6 +77,7 @@ export class LabHost {
     this.socket = join(this.runDir, 'api.sock');
     this.log = join(labFolder, `${host.name}.log`);
     this.client = createClient([this.socket], { questionTimeoutMs });
+    this.control = new GuestControl(this.folder);
     const inode = inodeOf(namespaceOf(lab, host.name));
     if (inode === null) throw new Error(`there is no network namespace of ${host.name}`);
     this.inode = inode;
@@ -110,11 +113,10 @@ export class LabHost {
     changeConfig(this.configFile, settings);
   }
 
-  /** Sets how long the host's built-in guests pause between two numbers. Call it before its daemon runs for the first
-   * time. */
-  setGuestInterval(intervalMs: number): void {
+  /** Adds a word to the kernel line of the host's built-in guests. Call it before its daemon runs for the first time. */
+  appendToGuests(word: string): void {
     const config = parse(readFileSync(this.configFile, 'utf8')) as BuiltInGuest;
-    config.hypervisor.images.counter.append += ` holdfast.interval_ms=${intervalMs}`;
+    config.hypervisor.images.counter.append += ` ${word}`;
     writeFileSync(this.configFile, stringify(config));
   }
 

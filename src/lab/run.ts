@@ -4,7 +4,8 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { HoldfastError } from '../model/errors.ts';
 import { affectedHosts } from '../scenario/affected-hosts.ts';
-import type { Check, CheckResult, Scenario, ScenarioResult } from '../scenario/scenario.ts';
+import type { Check, CheckResult, Scenario, ScenarioResult, Step } from '../scenario/scenario.ts';
+import { type Reply, refusedVerdict } from '../scenario/verdicts.ts';
 import { askAll, checkNow, checkRecord, vmState } from './checks.ts';
 import { LabCluster } from './cluster.ts';
 import { healthProblems } from './health.ts';
@@ -12,8 +13,9 @@ import type { LabRecord } from './labs.ts';
 import { type Entry, HostLogs, isTraced } from './observe/host-logs.ts';
 import { type RunEvent, type RunRecord, recordOf } from './observe/record.ts';
 import { type Violation, Watch } from './observe/watch.ts';
-import { apply, guestsOf, type World } from './steps.ts';
+import { apply, guestsOf } from './steps.ts';
 import { makeVms, startVms, waitForVms } from './vms.ts';
+import type { World } from './world.ts';
 
 /** Below this rate, too much can happen between two samples of the processes. */
 const leastRateHz = 20;
@@ -65,6 +67,7 @@ class Run {
   readonly #violations: Violation[] = [];
   readonly #results = new Map<Check, CheckResult>();
   readonly #broken = new Map<Check, string>();
+  readonly #replies = new Map<Step, Reply | null>();
   /** For each scheduled time: when it was reached, and when all its steps were done. */
   readonly #moments = new Map<number, { readonly cameAt: number; readonly doneAt: number }>();
   /** Daemons that exited unexpectedly. */
@@ -149,6 +152,7 @@ class Run {
       signal,
       idOf: (vm) => this.#idOf.get(vm) ?? vm,
       trace: (text) => this.#trace(text),
+      replied: (step, reply) => this.#replies.set(step, reply),
     };
     const sampler = setInterval(() => void this.#sample(cluster, watch), sampleMs);
     try {
@@ -201,6 +205,7 @@ class Run {
       if (step.kind === 'powerOff') {
         this.#history.push({ what: 'switchedOff', at: Date.now(), vm: step.vm });
       }
+      this.#replies.set(step, null);
       await apply(step, world);
     }
   }
@@ -264,6 +269,9 @@ class Run {
   #resultOf(check: Check, { instances }: Watch, record: RunRecord): CheckResult {
     if (check.kind === 'restartedWithin' || check.kind === 'counter') {
       return checkRecord(check, record);
+    }
+    if (check.kind === 'refused') {
+      return { check: check.text, ...refusedVerdict(check, this.#replies) };
     }
     if (check.kind !== 'never') {
       const none = { check: check.text, ok: false, saw: 'the run ended before the check' };

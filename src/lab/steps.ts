@@ -4,23 +4,18 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { prepareRestart } from '../api/client/restart.ts';
 import type { StoragePolicy } from '../model/policy.ts';
-import type { StepKind } from '../scenario/scenario.ts';
+import { isOperation } from '../scenario/operations/step-kinds.ts';
+import type { Step } from '../scenario/scenario.ts';
 import { preparedText, stepText } from '../scenario/step-text.ts';
-import type { LabCluster } from './cluster.ts';
 import type { LabHost } from './host.ts';
 import { signal as send } from './infra/processes.ts';
+import { applyOperation } from './operations.ts';
+import { follow, type World } from './world.ts';
 
-export interface World {
-  readonly cluster: LabCluster;
-  readonly signal: AbortSignal;
-  /** The id of a VM. */
-  idOf(vm: string): string;
-  trace(text: string): void;
-}
-
-export async function apply(step: StepKind, world: World): Promise<void> {
+export async function apply(step: Step, world: World): Promise<void> {
   const { cluster } = world;
   world.trace(stepText(step));
+  if (isOperation(step)) return applyOperation(step, world);
   switch (step.kind) {
     case 'partition':
       cluster.linkFaults.partition(step.network, step.groups);
@@ -46,11 +41,15 @@ export async function apply(step: StepKind, world: World): Promise<void> {
     case 'restartDaemon':
       if (await cluster.host(step.host).endDaemon()) start(cluster.host(step.host), world);
       return;
-    case 'prepareRestart':
-      return void prepareRestart(cluster.host(step.host).client, step.forMs).then(
-        ({ vms }) => world.trace(`the administrator sees: ${preparedText(vms)}`),
-        (error: Error) => world.trace(`the administrator gets an error: ${error.message}`),
+    case 'prepareRestart': {
+      const call = prepareRestart(cluster.host(step.host).client, step.forMs);
+      return follow(
+        world,
+        step,
+        'the administrator',
+        call.then(({ vms }) => preparedText(vms)),
       );
+    }
     case 'freeze':
       return freeze(cluster.host(step.host), step.forMs, world);
     case 'killGuest':
@@ -114,10 +113,10 @@ export function guestsOf(vm: string, { cluster, idOf }: World): { pid: number; h
   });
 }
 
-type UserStep = Extract<StepKind, { readonly kind: 'powerOff' | 'powerOn' | 'setPolicy' }>;
+type UserStep = Extract<Step, { readonly kind: 'powerOff' | 'powerOn' | 'setPolicy' }>;
 
 function asUser(step: UserStep, world: World): void {
-  const { cluster, trace } = world;
+  const { cluster } = world;
   const client = step.via === null ? cluster.client : cluster.host(step.via).client;
   const ask = async (): Promise<string> => {
     if (step.kind === 'powerOn') return (await client.startVm(step.vm)).power;
@@ -130,13 +129,7 @@ function asUser(step: UserStep, world: World): void {
     const { problems } = await client.setDiskPolicy(step.vm, step.disk, name);
     return problems.length === 0 ? 'it complies' : problems.join('; ');
   };
-  ask().then(
-    (seen) => trace(`the user of ${step.vm} sees: ${seen}`),
-    (error: unknown) =>
-      trace(
-        `the user of ${step.vm} gets an error: ${error instanceof Error ? error.message : String(error)}`,
-      ),
-  );
+  follow(world, step, `the user of ${step.vm}`, ask());
 }
 
 /** The name of a policy for the lab, because users give policies to disks by name. */

@@ -43,6 +43,10 @@ const onlyWhole = 'lab devices fail only as a whole; use failDisk or pullDisk';
 function ofStep(step: Step, guest: Scenario['cluster']['guest']): string | null {
   switch (step.kind) {
     case 'migrate':
+    case 'cancelMigration':
+    case 'ha':
+    case 'shutdown':
+    case 'shutdownCluster':
     case 'maintenance':
       return 'not implemented';
     case 'flakyDisk':
@@ -57,6 +61,8 @@ function ofStep(step: Step, guest: Scenario['cluster']['guest']): string | null 
     case 'restoreDisk':
       return 'only the simulator supports this step';
     case 'hangGuest':
+    case 'setLoad':
+    case 'failStart':
       return guest === 'qemu' ? 'needs guest: process' : null;
     default:
       return null;

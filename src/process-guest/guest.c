@@ -27,6 +27,7 @@
 #include <time.h>
 
 #include "../../guest/counter.h"
+#include "control.h"
 
 #define DISKS_MAX 16
 #define NAME_BYTES 64
@@ -629,6 +630,7 @@ int main(int argc, char **argv)
 	char qmp[256] = "";
 	const char *port_path = NULL;
 
+	control_begin(argc, argv);
 	for (int i = 1; i < argc; i++) {
 		const char *option = argv[i], *value = i + 1 < argc ? argv[++i] : "";
 		if (strcmp(option, "--qmp") == 0) {

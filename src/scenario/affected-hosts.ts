@@ -9,6 +9,7 @@ export function affectedHosts(
 ): readonly string[] {
   switch (step.kind) {
     case 'crash':
+    case 'shutdown':
     case 'stopDaemon':
     case 'restartDaemon':
     case 'freeze':

@@ -8,6 +8,19 @@ export function timeText(ms: number): string {
   return ms % 1000 === 0 ? `${ms / 1000}s` : `${ms}ms`;
 }
 
+/** The decimal point is moved in the digits, as the reader does the other way round, so nothing is rounded. */
+export function percentText(fraction: number): string {
+  if (fraction === 0) return '0%';
+  const [mantissa = '', exponent = ''] = Math.abs(fraction).toExponential().split('e');
+  const digits = mantissa.replace('.', '');
+  const whole = Number(exponent) + 3;
+  const padded = digits.padStart(digits.length + Math.max(0, 1 - whole), '0').padEnd(whole, '0');
+  const point = Math.max(1, whole);
+  const decimals = padded.slice(point);
+  const sign = fraction < 0 ? '-' : '';
+  return `${sign}${padded.slice(0, point)}${decimals === '' ? '' : `.${decimals}`}%`;
+}
+
 /** `pattern` stands for the VMs of the check; checks that are not about VMs ignore it. */
 export function checkText(check: CheckKind, pattern: string): string {
   switch (check.kind) {
@@ -26,6 +39,13 @@ export function checkText(check: CheckKind, pattern: string): string {
     }
     case 'protected':
       return `at ${timeText(check.atMs)} protected ${pattern}`;
+    case 'apart':
+    case 'together':
+      return `at ${timeText(check.atMs)} ${check.kind} ${check.patterns.join(', ')}`;
+    case 'refused': {
+      const reason = check.reason === null ? '' : ` with "${check.reason}"`;
+      return `at ${timeText(check.stepAtMs)} ${check.step} is refused${reason}`;
+    }
     case 'restartedWithin':
       return `vm ${pattern} restartedWithin ${timeText(check.withinMs)}`;
     case 'counter': {

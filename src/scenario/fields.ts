@@ -97,6 +97,15 @@ export function list<T>(field: Field<T>, min = 0, max = Number.MAX_SAFE_INTEGER)
   };
 }
 
+/** One value, or a list of at least one. */
+export function oneOrList<T>(field: Field<T>): Field<T[]> {
+  return (place) => {
+    if (place.items() !== null) return list(field, 1)(place);
+    const value = field(place);
+    return value === undefined ? undefined : [value];
+  };
+}
+
 /** The entries of a list; undefined for bad ones. */
 export function each<T>(place: Place, field: Field<T>): (T | undefined)[] | undefined {
   if (place.isEmpty) return [];

@@ -1,7 +1,7 @@
 // Parses the checks of a scenario. Each form is one table row, with its keys and how they become a check.
 
 import type { Place } from '../reader/place.ts';
-import { checkText } from './check-text.ts';
+import { checkText, timeText } from './check-text.ts';
 import {
   distinctList,
   duration,
@@ -9,13 +9,16 @@ import {
   type Field,
   form,
   integer,
+  line,
   oneForm,
   oneOf,
+  oneOrList,
   orNull,
   required,
 } from './fields.ts';
 import type { HostNames, VmNames } from './names.ts';
-import { type Check, type CheckKind, counterNames } from './scenario.ts';
+import { requestKinds } from './operations/step-kinds.ts';
+import { type Check, type CheckKind, counterNames, type Step } from './scenario.ts';
 
 /** Returns the checks in the order of the file, undefined for bad ones; `time` reads the time of a check. */
 export function readChecks(
@@ -23,8 +26,9 @@ export function readChecks(
   time: Field<number>,
   hosts: HostNames,
   vms: VmNames,
+  steps: readonly (Step | undefined)[],
 ): readonly (Check | undefined)[] {
-  return place === null ? [] : (each(place, checkField(time, hosts, vms)) ?? []);
+  return place === null ? [] : (each(place, checkField(time, hosts, vms, steps)) ?? []);
 }
 
 const state = oneOf('running', 'off', 'waiting', 'paused');
@@ -38,10 +42,18 @@ function checkField(
   time: Field<number>,
   { fullHost, groups }: HostNames,
   { pattern }: VmNames,
+  steps: readonly (Step | undefined)[],
 ): Field<Check> {
   const at = required(time);
   const vm = required(pattern);
   const bound = orNull(integer(0));
+  const ofHosts = (kind: 'apart' | 'together') =>
+    form(oneOrList(pattern), { at }, (all, { at: atMs }, place) => {
+      const vms = [...new Set(all.flatMap((one) => one.vms))];
+      // No VM at all matches only if the VMs could not be read, which has been reported.
+      if (vms.length === 1) return place.child(kind).report('needs at least two VMs');
+      return withText({ kind, atMs, patterns: all.map((one) => one.pattern), vms });
+    });
 
   return oneForm<Check>('a check', {
     state: form(
@@ -68,6 +80,21 @@ function checkField(
     ),
     protected: form(pattern, { at }, ({ pattern, vms }, { at: atMs }) =>
       withText({ kind: 'protected', atMs, vms }, pattern),
+    ),
+    apart: ofHosts('apart'),
+    together: ofHosts('together'),
+    refused: form(
+      oneOf(...requestKinds),
+      { at, reason: orNull(line) },
+      (step, { at: stepAtMs, reason }, place) => {
+        // A step that could not be read may be the one that is meant.
+        if (
+          steps.some((one) => one === undefined || (one.kind === step && one.atMs === stepAtMs))
+        ) {
+          return withText({ kind: 'refused', stepAtMs, step, reason });
+        }
+        return place.child('at').report(`there is no ${step} step at ${timeText(stepAtMs)}`);
+      },
     ),
     restartedWithin: form(duration(1), { vm }, (withinMs, { vm }) =>
       withText({ kind: 'restartedWithin', vms: vm.vms, withinMs }, vm.pattern),

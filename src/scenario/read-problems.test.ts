@@ -76,7 +76,7 @@ describe('keys', () => {
     ],
     [
       'steps: [{at: 1s}]',
-      /^line 6: steps\[0\]: a step needs one of the keys partition, block, .* or maintenance$/,
+      /^line 6: steps\[0\]: a step needs one of the keys partition, block, .* or failStart$/,
     ],
     [
       'steps: [{at: 1s, crash: h1, boot: h1}]',
@@ -318,7 +318,10 @@ describe('steps', () => {
     ['killGuest: web', 'killGuest: there is no VM "web"; web stands for 3 VMs, web-1 to web-3'],
     ['killGuest: web-4', 'killGuest: there is no VM "web-4", did you mean web-1?'],
     ['powerOn: db, via: h0', 'via: there is no host "h0", did you mean h1?'],
-    ['migrate: db', 'to: is missing'],
+    ['migrate: db, to: h9', 'to: there is no host "h9", did you mean h1?'],
+    ['maintenance: h1, on: false, force: true', 'force: applies only with on: true'],
+    ['ha: arm, for: 5s', 'for: applies only to ha: disarm'],
+    ['setLoad: db, cpu: 120%', 'cpu: expected 0% to 100%, found "120%"'],
     [
       'slowDisk: h1, by: 5',
       'by: expected a duration such as 500ms, 5min or 1h30m, found 5: the unit of 5 is missing',
@@ -345,7 +348,7 @@ describe('checks', () => {
   it.each([
     [
       'at: 1s, vm: db',
-      ': a check needs one of the keys state, never, masters, protected, restartedWithin or counter',
+      ': a check needs one of the keys state, never, masters, protected, apart, together, refused, restartedWithin or counter',
     ],
     [
       'at: 1s, vm: db, state: running, never: off',
@@ -381,8 +384,11 @@ describe('checks', () => {
     ['vm: db, restartedWithin: 0s', '.restartedWithin: expected at least 1ms, found "0s"'],
     [
       'counter: restarts, max: 1',
-      /^\.counter: expected restartAttempts, .* or resumes, found "restarts"$/,
+      /^\.counter: expected restartAttempts, .* or migrationsFailed, found "restarts"$/,
     ],
+    ['at: 1s, apart: db', '.apart: needs at least two VMs'],
+    ['at: 1s, together: [db, "x-*"]', '.together[1]: no VM matches x-*'],
+    ['at: 1s, refused: migrate', '.at: there is no migrate step at 1s'],
     ['counter: elections', ': a counter needs min or max'],
     ['counter: elections, min: 2, max: 1', '.max: must not be less than min'],
     ['counter: elections, max: -1', '.max: expected a whole number of at least 0, found -1'],
@@ -409,7 +415,7 @@ name: ""
     expect(problemsOf(text)).toEqual([
       'line 2: expect[0].vm: there is no VM "nobody"',
       'line 4: steps[0].crash: there is no host "h7", did you mean h1?',
-      'line 6: vms[0].prio: unknown key; expected one of name, count, on, cpus, memory, disks, policy, storageHosts, objectHosts, required, storage, protected, priority, after, antiAffinity, readyWhen, affinity, isolationResponse, whenHung, powered',
+      'line 6: vms[0].prio: unknown key; expected one of name, count, on, cpus, memory, disks, policy, storageHosts, objectHosts, required, storage, protected, priority, after, antiAffinity, separateRequired, together, maxRestarts, readyWhen, affinity, isolationResponse, whenHung, powered',
       'line 6: vms[0].cpus: expected a whole number from 1 to 288, found "many"',
       'line 7: cluster.colour: unknown key; expected one of hosts, networks, options, drift, loss, backend, guest',
       'line 7: cluster.drift.h4: there is no host "h4", did you mean h1?',

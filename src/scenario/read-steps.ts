@@ -3,7 +3,6 @@
 import { limits } from '../model/limits.ts';
 import type { Place } from '../reader/place.ts';
 import {
-  boolean,
   duration,
   each,
   type Field,
@@ -19,6 +18,7 @@ import {
   required,
 } from './fields.ts';
 import type { HostNames, VmNames } from './names.ts';
+import { operationForms } from './operations/read.ts';
 import { policy } from './read-storage.ts';
 import type { Step } from './scenario.ts';
 
@@ -45,11 +45,9 @@ const healed = oneOf('ha', 'storage', 'all');
 type HostStepKind = 'crash' | 'boot' | 'stopDaemon' | 'startDaemon' | 'restartDaemon';
 type DiskStepKind = 'failDisk' | 'repairDisk' | 'fillDisk' | 'freeDisk' | 'imageDisk';
 
-function stepField(
-  time: Field<number>,
-  { hosts, host, fullHost, groups }: HostNames,
-  { vm }: VmNames,
-): Field<Step> {
+function stepField(time: Field<number>, hostNames: HostNames, vmNames: VmNames): Field<Step> {
+  const { hosts, host, groups } = hostNames;
+  const { vm } = vmNames;
   const at = required(time);
   const to = required(host);
 
@@ -209,17 +207,6 @@ function stepField(
     ),
     pullDisk: ofPart('pullDisk'),
     plugDisk: ofPart('plugDisk'),
-    migrate: form(vm, { at, to: required(fullHost) }, (vm, { at: atMs, to }) => ({
-      atMs,
-      kind: 'migrate',
-      vm,
-      to,
-    })),
-    maintenance: form(host, { at, on: required(boolean) }, (host, { at: atMs, on }) => ({
-      atMs,
-      kind: 'maintenance',
-      host,
-      on,
-    })),
+    ...operationForms(time, hostNames, vmNames),
   });
 }

@@ -10,12 +10,14 @@ import {
   amount,
   boolean,
   complete,
+  distinct,
   distinctList,
   type Field,
   integer,
   line,
   list,
   oneOf,
+  oneOrList,
   optional,
   orNull,
   parts,
@@ -24,6 +26,7 @@ import {
   record,
   renamed,
   required,
+  table,
   vmName,
 } from './fields.ts';
 import { createVmNames, type HostNames, type VmNames } from './names.ts';
@@ -36,12 +39,29 @@ const maxVms = 100_000;
 const hardwareKeys = ['boot', 'bootOrder', 'cdrom', 'cloudInit', 'cpuModel', 'machineType', 'nics'];
 
 function affinityOf(hosts: Field<readonly string[]>): Field<HostAffinity> {
+  const flag = optional(boolean, false);
   return (place) => {
-    const read = record({ hosts: required(hosts), required: optional(boolean, false) })(place);
+    const shape = { hosts: required(hosts), required: flag, ranks: orNull(raw), failback: flag };
+    const read = record(shape)(place);
     if (read === undefined) return undefined;
-    return { hosts: read.hosts, ...(read.required ? { required: true } : {}) };
+    const problemOf = (host: string) =>
+      read.hosts.includes(host) ? null : `${host} is not one of the hosts of this affinity`;
+    const ranks = read.ranks === null ? null : table(problemOf, integer(0))(read.ranks);
+    if (ranks === undefined) return undefined;
+    return {
+      hosts: read.hosts,
+      ...(read.required ? { required: true } : {}),
+      ...(ranks === null ? {} : { ranks }),
+      ...(read.failback ? { failback: true } : {}),
+    };
   };
 }
+
+/** One label stays a string, as in a VM's stored definition. */
+const labels: Field<string | readonly string[]> = (place) => {
+  const all = oneOrList(distinct(line, new Set()))(place);
+  return all?.length === 1 ? all[0] : all;
+};
 
 /** `heard` is the stored value, and a hidden alias of `heartbeat`. */
 const readyWhen: Field<'started' | 'heard'> = (place) => {
@@ -72,7 +92,10 @@ function vmShape({ host, fullHost }: HostNames) {
     priority: optional(oneOf('highest', 'high', 'medium', 'low', 'lowest'), defaultVm.priority),
     // Read later, when the names of all VMs are known.
     after: orNull(raw),
-    antiAffinity: renamed(orNull(line), { separate: line }),
+    antiAffinity: renamed(orNull(labels), { separate: labels }),
+    separateRequired: optional(boolean, false),
+    together: orNull(line),
+    maxRestarts: orNull(integer(0)),
     readyWhen: orNull(readyWhen),
     affinity: orNull(affinityOf(pinned)),
     isolationResponse: orNull(oneOf('pause', 'kill')),
@@ -103,6 +126,9 @@ export function readVms(
   const entries = (items ?? []).map((item): VmEntry => {
     const read = parts(item, shape, hardwareKeys);
     checkStorage(item, read, hosts);
+    if (read.separateRequired === true && read.antiAffinity === null) {
+      item.child('separateRequired').report('needs an antiAffinity group');
+    }
     return { place: item, read, names: namesOf(item, read) };
   });
   const all = items === null ? null : allNames(entries);
@@ -213,6 +239,9 @@ function expand(
   const vm = {
     ...{ on, cpus, memoryBytes: memory, ...storageOf(whole), protected: whole.protected },
     ...{ priority, after, separate: whole.antiAffinity, readyWhen, affinity },
+    ...(whole.separateRequired ? { separateRequired: true as const } : {}),
+    ...(whole.together === null ? {} : { together: whole.together }),
+    ...(whole.maxRestarts === null ? {} : { maxRestarts: whole.maxRestarts }),
     ...{ isolationResponse, whenHung, powered: whole.powered },
   };
   return names.map((name) => ({ name, ...vm }));

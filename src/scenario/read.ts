@@ -60,10 +60,9 @@ export function readScenario(
   const { cluster, names: hosts } = readCluster(top.cluster ?? null);
   const { vms, names } = readVms(top.vms ?? null, hosts);
   const time = timeBefore(top.duration ?? null);
-  const steps = readSteps(top.steps ?? null, time, hosts, names).filter(
-    (step) => step !== undefined,
-  );
-  const expect = readChecks(top.expect ?? null, time, hosts, names).filter(
+  const readOrNot = readSteps(top.steps ?? null, time, hosts, names);
+  const steps = readOrNot.filter((step) => step !== undefined);
+  const expect = readChecks(top.expect ?? null, time, hosts, names, readOrNot).filter(
     (check) => check !== undefined,
   );
   const { name, seed, pending, duration: durationMs, strategies } = top;

@@ -29,6 +29,12 @@ export const counterOf: Readonly<Record<string, CounterName>> = {
   'protection.set': 'metadataSets',
 };
 
+/** The counter of each event. */
+export const counterOfEvent: Readonly<Record<string, CounterName>> = {
+  'vm.migrated': 'migrations',
+  'vm.migrationFailed': 'migrationsFailed',
+};
+
 export const noCounts = (): Record<CounterName, number> => ({
   restartAttempts: 0,
   restartAttemptsFailed: 0,
@@ -38,4 +44,6 @@ export const noCounts = (): Record<CounterName, number> => ({
   elections: 0,
   pauses: 0,
   resumes: 0,
+  migrations: 0,
+  migrationsFailed: 0,
 });

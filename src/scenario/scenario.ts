@@ -6,6 +6,7 @@ import type { HostKind } from '../model/host.ts';
 import type { StoragePolicy } from '../model/policy.ts';
 import type { WaitReason } from '../model/recovery.ts';
 import { type HaRules, type HostAffinity, type RestartPriority, rulesOf } from '../model/vm/vm.ts';
+import type { OperationStep, RequestKind } from './operations/step-kinds.ts';
 
 export interface Scenario {
   readonly name: string;
@@ -102,7 +103,10 @@ export interface ScenarioVm {
   readonly priority: RestartPriority;
   /** Names of the VMs that must run first (with `count` expanded). */
   readonly after: readonly string[];
-  readonly separate: string | null;
+  readonly separate: NonNullable<HaRules['separate']> | null;
+  readonly separateRequired?: true;
+  readonly together?: string;
+  readonly maxRestarts?: number;
   readonly readyWhen: NonNullable<HaRules['readyWhen']> | null;
   readonly affinity: HostAffinity | null;
   readonly isolationResponse: NonNullable<HaRules['isolationResponse']> | null;
@@ -172,8 +176,7 @@ export type StepKind =
   | ({ readonly kind: 'restoreDisk'; readonly of: string } & OnDevice)
   | { readonly kind: 'pullDisk'; readonly host: string; readonly device: string }
   | { readonly kind: 'plugDisk'; readonly host: string; readonly device: string }
-  | { readonly kind: 'migrate'; readonly vm: string; readonly to: string }
-  | { readonly kind: 'maintenance'; readonly host: string; readonly on: boolean };
+  | OperationStep;
 
 /** Without the name of a device, the step affects the main one. */
 interface OnDevice {
@@ -208,6 +211,19 @@ export type CheckKind =
       readonly groups: readonly (readonly string[])[];
     }
   | { readonly kind: 'protected'; readonly atMs: number; readonly vms: readonly string[] }
+  | {
+      readonly kind: 'apart' | 'together';
+      readonly atMs: number;
+      readonly patterns: readonly string[];
+      readonly vms: readonly string[];
+    }
+  /** Each step of this kind and time gets an error, whose message contains `reason`. */
+  | {
+      readonly kind: 'refused';
+      readonly stepAtMs: number;
+      readonly step: RequestKind;
+      readonly reason: string | null;
+    }
   | { readonly kind: 'restartedWithin'; readonly vms: readonly string[]; readonly withinMs: number }
   | {
       readonly kind: 'counter';
@@ -226,6 +242,8 @@ export const counterNames = [
   'elections',
   'pauses',
   'resumes',
+  'migrations',
+  'migrationsFailed',
 ] as const;
 
 export type CounterName = (typeof counterNames)[number];
@@ -270,10 +288,14 @@ export interface RecoveryResult {
 /** The rules that HA follows for the VM, in the form in which a request to make the VM has them. */
 export function haRulesOf(vm: ScenarioVm): HaRules {
   const { priority, after, separate, readyWhen, affinity, isolationResponse, whenHung } = vm;
+  const { separateRequired, together, maxRestarts } = vm;
   return rulesOf({
     priority,
     ...(after.length === 0 ? {} : { after }),
     ...(separate === null ? {} : { separate }),
+    ...(separateRequired === undefined ? {} : { separateRequired }),
+    ...(together === undefined ? {} : { together }),
+    ...(maxRestarts === undefined ? {} : { maxRestarts }),
     ...(readyWhen === null ? {} : { readyWhen }),
     ...(affinity === null ? {} : { affinity }),
     ...(isolationResponse === null ? {} : { isolationResponse }),

@@ -1,6 +1,7 @@
 // The description of a step in the trace of a run.
 
 import { policyText } from '../model/policy.ts';
+import { operationText } from './operations/text.ts';
 import type { Network, NetworkChoice, Step, StepKind } from './scenario.ts';
 
 export function stepText(step: StepKind | Step): string {
@@ -78,10 +79,8 @@ export function stepText(step: StepKind | Step): string {
       return `${disk(step)} is unplugged`;
     case 'plugDisk':
       return `${disk(step)} is plugged back in`;
-    case 'migrate':
-      return `a user moves ${step.vm} to ${step.to}`;
-    case 'maintenance':
-      return `${step.host} ${step.on ? 'goes into' : 'leaves'} maintenance`;
+    default:
+      return operationText(step);
   }
 }
 

@@ -1,6 +1,6 @@
 // Compares observations with a check's expectation, and words the result. The simulator and the lab share these texts.
 
-import type { Check, CounterName, RecoveryResult, VmStateName } from './scenario.ts';
+import type { Check, CounterName, RecoveryResult, Step, VmStateName } from './scenario.ts';
 
 export type CheckOf<Kind extends Check['kind']> = Extract<Check, { readonly kind: Kind }>;
 export type Verdict = { readonly ok: boolean; readonly saw: string };
@@ -19,6 +19,39 @@ export function statesVerdict(check: CheckOf<'state'>, seen: readonly Seen[]): V
     (check.on === null || check.on.includes(detail)) &&
     (check.for === null || detail === check.for);
   return { ok: seen.every(fits), saw: summary(seen) };
+}
+
+/** `seen` has an entry for each of the check's VMs. */
+export function placementVerdict(
+  check: CheckOf<'apart' | 'together'>,
+  seen: readonly Seen[],
+): Verdict {
+  const hosts = new Set(seen.map(({ detail }) => detail)).size;
+  const areRunning = seen.every(({ state }) => state === 'running');
+  const wanted = check.kind === 'apart' ? seen.length : 1;
+  return { ok: areRunning && hosts === wanted, saw: summary(seen) };
+}
+
+/** How Holdfast answered the request of a step. */
+export interface Reply {
+  readonly isError: boolean;
+  readonly text: string;
+}
+
+/** `replies` has each step that is done, with null unless a host has answered it. */
+export function refusedVerdict(
+  check: CheckOf<'refused'>,
+  replies: ReadonlyMap<Step, Reply | null>,
+): Verdict {
+  const meant = [...replies].flatMap(([{ kind, atMs }, reply]) =>
+    kind === check.step && atMs === check.stepAtMs ? [reply] : [],
+  );
+  const fits = (reply: Reply | null) =>
+    reply?.isError === true && reply.text.includes(check.reason ?? '');
+  const texts = meant.map((reply) =>
+    reply === null ? 'no reply' : `${reply.isError ? 'refused' : 'accepted'}: ${reply.text}`,
+  );
+  return { ok: meant.length > 0 && meant.every(fits), saw: few(texts) };
 }
 
 /** `all`: the hosts that are masters. */

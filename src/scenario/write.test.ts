@@ -136,6 +136,8 @@ function drawVm(
     priority: draw(fc.constantFrom('highest', 'high', 'medium', 'low', 'lowest')),
     after: draw(fc.subarray(before.map((vm) => vm.name))),
     separate: draw(fc.option(text)),
+    ...(draw(fc.boolean()) ? { separate: ['a', 'b'], separateRequired: true as const } : {}),
+    ...(draw(fc.boolean()) ? { together: draw(text), maxRestarts: draw(fc.nat(5)) } : {}),
     readyWhen: draw(fc.option(fc.constantFrom('started', 'heard'))),
     affinity: draw(fc.option(drawAffinity(full))),
     isolationResponse: draw(fc.option(fc.constantFrom('pause', 'kill'))),
@@ -146,7 +148,11 @@ function drawVm(
 
 function drawAffinity(full: readonly string[]) {
   const hosts = fc.shuffledSubarray([...full], { minLength: 1 });
-  return fc.oneof(fc.record({ hosts }), fc.record({ hosts, required: fc.constant(true) }));
+  return fc.oneof(
+    fc.record({ hosts }),
+    fc.record({ hosts, required: fc.constant(true) }),
+    hosts.map((hosts) => ({ hosts, ranks: { [hosts[0] as string]: 2 }, failback: true })),
+  );
 }
 
 function drawVms(draw: Draw, hosts: readonly ScenarioHost[]): ScenarioVm[] {
@@ -207,7 +213,13 @@ function drawStep(draw: Draw, hosts: readonly ScenarioHost[], vms: readonly Scen
           { kind: 'powerOn', vm, via },
           { kind: 'removeVm', vm, via },
           { kind: 'createVm', vm, via },
-          { kind: 'migrate', vm, to },
+          { kind: 'migrate', vm, to, via },
+          { kind: 'migrate', vm, to: null, bandwidthBytesPerSecond: 2 ** 21, via },
+          { kind: 'cancelMigration', vm, via },
+          { kind: 'protect', vm, on: draw(fc.boolean()), via },
+          { kind: 'setLoad', vm, cpu: 0.35, memory: draw(fc.constantFrom(null, 1)) },
+          { kind: 'failStart', vm, on: [to], forMs: null },
+          { kind: 'failStart', vm, on: null, forMs: draw(time) + 1 },
           { kind: 'setPolicy', vm, disk: draw(diskName), policy: drawPolicy(draw), via },
           { kind: 'serveDisk', vm, disk: draw(diskName), forMs: draw(time) + 1, via },
         ];
@@ -227,7 +239,12 @@ function drawStep(draw: Draw, hosts: readonly ScenarioHost[], vms: readonly Scen
     { kind: 'removeHost', host, via },
     { kind: 'heal', network },
     { kind: 'freeze', host, forMs: draw(time) + 1 },
-    { kind: 'maintenance', host, on: draw(fc.boolean()) },
+    { kind: 'maintenance', host, on: draw(fc.boolean()), via },
+    { kind: 'maintenance', host, on: true, evacuateData: true, force: true, via },
+    { kind: 'ha', armed: draw(fc.boolean()), via },
+    { kind: 'ha', armed: false, forMs: draw(time) + 1, via },
+    { kind: 'shutdown', host },
+    { kind: 'shutdownCluster', via: host },
   ];
   return { atMs: draw(time), ...draw(fc.constantFrom(...kinds)) };
 }
@@ -260,6 +277,7 @@ function drawCheck(draw: Draw, hosts: readonly ScenarioHost[], names: readonly s
       { kind: 'never', fromMs: atMs, toMs: atMs + 1 + draw(time), vms, state: 'paused' },
       { kind: 'masters', atMs, groups: drawGroups(draw, hosts) },
       { kind: 'protected', atMs, vms },
+      ...(vms.length > 1 ? [{ kind: 'apart' as const, atMs, patterns: [pattern], vms }] : []),
       { kind: 'restartedWithin', vms, withinMs: draw(time) + 1 },
       { kind: 'counter', counter: draw(fc.constantFrom(...counterNames)), min, max },
     ),

@@ -3,7 +3,7 @@
 
 import { Document, isCollection, isMap, isSeq } from 'yaml';
 import { formatSize } from '../model/quantities.ts';
-import { checkText, matching, timeText } from './check-text.ts';
+import { checkText, matching, percentText, timeText } from './check-text.ts';
 import {
   defaultCluster,
   defaultDurationMs,
@@ -13,6 +13,8 @@ import {
   gibibyte,
   numberedHosts,
 } from './defaults.ts';
+import { isOperation } from './operations/step-kinds.ts';
+import { operationKeys } from './operations/write.ts';
 import { optionKey } from './option-keys.ts';
 import {
   type Check,
@@ -98,19 +100,6 @@ function writeDevice({ name, class: deviceClass, diskBytes }: ScenarioDevice): P
   return without({ name, class: deviceClass, diskGiB });
 }
 
-/** The decimal point is moved in the digits, as the reader does the other way round, so nothing is rounded. */
-function percentText(fraction: number): string {
-  if (fraction === 0) return '0%';
-  const [mantissa = '', exponent = ''] = Math.abs(fraction).toExponential().split('e');
-  const digits = mantissa.replace('.', '');
-  const whole = Number(exponent) + 3;
-  const padded = digits.padStart(digits.length + Math.max(0, 1 - whole), '0').padEnd(whole, '0');
-  const point = Math.max(1, whole);
-  const decimals = padded.slice(point);
-  const sign = fraction < 0 ? '-' : '';
-  return `${sign}${padded.slice(0, point)}${decimals === '' ? '' : `.${decimals}`}%`;
-}
-
 // --- VMs -----------------------------------------------------------------------------------------
 
 /** Makes one entry with a count of equal VMs `x-1`, `x-2`, ... that follow each other. */
@@ -147,6 +136,9 @@ function writeVm(vm: ScenarioVm, name: string, count: number): Plain {
     priority: changed(vm.priority, defaultVm.priority),
     after: unlessEmpty(after),
     antiAffinity: vm.separate ?? undefined,
+    separateRequired: vm.separateRequired,
+    together: vm.together,
+    maxRestarts: vm.maxRestarts,
     readyWhen: vm.readyWhen === 'heard' ? 'heartbeat' : (vm.readyWhen ?? undefined),
     affinity: vm.affinity ?? undefined,
     isolationResponse: vm.isolationResponse ?? undefined,
@@ -167,6 +159,7 @@ function writeDisks({ disksBytes, diskPolicies }: ScenarioVm): PlainOrNot {
 
 function writeStep(step: Step): Plain {
   const at = timeText(step.atMs);
+  if (isOperation(step)) return without({ at, ...operationKeys(step) });
   switch (step.kind) {
     case 'partition':
       return { at, partition: step.network, groups: step.groups };
@@ -239,10 +232,6 @@ function writeStep(step: Step): Plain {
         for: timeText(step.forMs),
         via: step.via ?? undefined,
       });
-    case 'migrate':
-      return { at, migrate: step.vm, to: step.to };
-    case 'maintenance':
-      return { at, maintenance: step.host, on: step.on };
     default:
       return { at, [step.kind]: step.host };
   }
@@ -255,6 +244,13 @@ function writeCheck(check: Check, names: readonly string[]): Plain[] {
     case 'counter': {
       const { counter, min, max } = check;
       return [without({ counter, min: min ?? undefined, max: max ?? undefined })];
+    }
+    case 'apart':
+    case 'together':
+      return [{ at: timeText(check.atMs), [check.kind]: check.patterns }];
+    case 'refused': {
+      const { stepAtMs, step, reason } = check;
+      return [without({ at: timeText(stepAtMs), refused: step, reason: reason ?? undefined })];
     }
     default:
       return patternsOf(check, names).map((vm) => {

@@ -4,6 +4,7 @@
 
 import {
   counterOf,
+  counterOfEvent,
   type Moments,
   momentOf,
   noCounts,
@@ -59,7 +60,7 @@ class Replay implements RunRecord {
 
   #onLogEntry({ event, point, vm, at }: Entry): void {
     if (at < this.#zero) return;
-    const counter = counterOf[point ?? ''];
+    const counter = counterOf[point ?? ''] ?? counterOfEvent[event ?? ''];
     if (counter !== undefined) this.counters[counter] += 1;
     if (event === null || vm === null) return;
     const atMs = Math.round(at - this.#zero);

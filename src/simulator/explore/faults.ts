@@ -63,7 +63,7 @@ export class Faults implements Observer {
     const admitted = this.#budget.admit(step);
     if (admitted === null) return;
     this.done.push({ atMs: this.#world.nowMs(), step: admitted, struckAt });
-    apply(this.#world, admitted, this.#vms);
+    void apply(this.#world, admitted, this.#vms);
   }
 
   reached(machine: Machine, point: Point): void {

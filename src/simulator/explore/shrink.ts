@@ -187,6 +187,9 @@ function stepsWithout(steps: readonly Step[], host: string): Step[] {
   return steps.flatMap((step): Step[] => {
     if ('host' in step) return step.host === host ? [] : [step];
     if (step.kind === 'block') return [step.from, step.to].includes(host) ? [] : [step];
+    if (step.kind === 'shutdownCluster') return step.via === host ? [] : [step];
+    if (step.kind === 'migrate' && step.to === host) return [];
+    if (step.kind === 'failStart' && step.on?.includes(host) === true) return [];
     if ('via' in step) return [step.via === host ? { ...step, via: null } : step];
     if (step.kind !== 'partition') return [step];
     const groups = step.groups

@@ -1,13 +1,16 @@
 // Evaluates a scenario's checks against the simulated world: the true state of the guests, and what the hosts would
 // report to a user.
 
-import type { Check, CheckResult } from '../../scenario/scenario.ts';
+import type { Check, CheckResult, Step } from '../../scenario/scenario.ts';
 import {
   type CheckOf,
   counterVerdict,
   mastersVerdict,
   type ProtectionSaid,
+  placementVerdict,
   protectedVerdict,
+  type Reply,
+  refusedVerdict,
   restartVerdict,
   type Seen,
   statesVerdict,
@@ -17,6 +20,7 @@ import type { VirtualGuest } from '../world/guest/guest.ts';
 import type { Machine } from '../world/machine.ts';
 import type { Observer, World } from '../world/world.ts';
 import type { RunRecord } from './record.ts';
+import type { Request } from './requests.ts';
 
 /** Collects the results of a run's checks. `now` makes a check of one moment; `results` returns them all at the end. */
 export class Checks implements Observer {
@@ -26,6 +30,7 @@ export class Checks implements Observer {
   readonly #results = new Map<Check, CheckResult>();
   readonly #begun: CheckOf<'never'>[] = [];
   readonly #broken = new Map<Check, string>();
+  readonly #replies = new Map<Step, Reply | null>();
 
   constructor(world: World, checks: readonly Check[], record: RunRecord) {
     this.#world = world;
@@ -37,6 +42,11 @@ export class Checks implements Observer {
   /** Makes a check of one moment, at that moment. */
   now(check: Check): void {
     this.#results.set(check, { check: check.text, ...this.#look(check) });
+  }
+
+  applied(step: Step, request: Request): void {
+    this.#replies.set(step, null);
+    void request?.then((reply) => this.#replies.set(step, reply));
   }
 
   /** Begins the `never` checks whose span starts now. Call it after the steps of that time: a VM whose host crashes
@@ -78,7 +88,7 @@ export class Checks implements Observer {
       if (check.kind === 'never') {
         const saw = this.#broken.get(check);
         this.#results.set(check, { check: check.text, ok: saw === undefined, saw: saw ?? 'never' });
-      } else if (check.kind === 'restartedWithin' || check.kind === 'counter') this.now(check);
+      } else if (!('atMs' in check)) this.now(check);
     }
     return this.#checks.map((check) => {
       const result = this.#results.get(check) ?? {
@@ -107,6 +117,14 @@ export class Checks implements Observer {
           check,
           check.vms.map((vm) => this.#stateOf(vm)),
         );
+      case 'apart':
+      case 'together':
+        return placementVerdict(
+          check,
+          check.vms.map((vm) => this.#stateOf(vm)),
+        );
+      case 'refused':
+        return refusedVerdict(check, this.#replies);
       case 'masters':
         return mastersVerdict(
           check,

@@ -5,6 +5,7 @@ import type { HostId } from '../../model/ids.ts';
 import type { Point } from '../../ports/probe.ts';
 import {
   counterOf,
+  counterOfEvent,
   type Moments,
   momentOf,
   noCounts,
@@ -59,6 +60,8 @@ export class RunRecord implements Observer {
   }
 
   emitted(_machine: Machine, event: ClusterEvent): void {
+    const counter = counterOfEvent[event.type];
+    if (this.#isOn && counter !== undefined) this.counters[counter] += 1;
     const name = event.vmName;
     if (name === undefined) return;
     const atMs = Math.round(this.#world.nowMs());

@@ -58,7 +58,7 @@ export function runScenario(scenario: Scenario, options: RunOptions): ScenarioRu
       if (step.atMs !== atMs) continue;
       record.fault(affectedHosts(step, hostsOfGuest));
       if (step.kind === 'powerOff') record.switchedOff(step.vm);
-      apply(world, step, scenario.vms);
+      checks.applied(step, apply(world, step, scenario.vms));
     }
     checks.beginSpans(atMs);
   }

@@ -1,15 +1,49 @@
 // Applies steps to the simulated world. Each step of a scenario, and each fault of a plan, is one call of `apply`.
 
+import {
+  isOperation,
+  type OperationStep,
+  type RequestKind,
+} from '../../scenario/operations/step-kinds.ts';
 import type { ScenarioVm, StepKind } from '../../scenario/scenario.ts';
 import { preparedText, stepText } from '../../scenario/step-text.ts';
 import type { VirtualGuest } from '../world/guest/guest.ts';
 import type { Machine } from '../world/machine.ts';
 import type { World } from '../world/world.ts';
+import { applyOperation } from './operations.ts';
+import { ask, type Request } from './requests.ts';
 import { requestOf } from './set-up.ts';
 
 /** Applies the step and writes it to the trace, with any error that its user gets. `vms`: the VMs of the scenario. */
-export function apply(world: World, step: StepKind, vms: readonly ScenarioVm[]): void {
+export function apply(world: World, step: StepKind, vms: readonly ScenarioVm[]): Request {
   world.tell(stepText(step));
+  if (isOperation(step)) return applyOperation(world, step);
+  switch (step.kind) {
+    case 'powerOff':
+    case 'powerOn':
+    case 'removeVm':
+    case 'createVm':
+    case 'setPolicy':
+    case 'serveDisk':
+      return asUser(world, step, vms);
+    case 'removeHost':
+      return ask(world, 'the administrator', step.via, async (manager) => {
+        await manager.removeHost(step.host);
+        return `${step.host} is removed`;
+      });
+    case 'prepareRestart':
+      return ask(world, 'the administrator', step.host, async (manager) =>
+        preparedText((await manager.prepareRestart(step.forMs)).vms),
+      );
+    default:
+      inject(world, step);
+      return null;
+  }
+}
+
+type Fault = Exclude<StepKind, OperationStep | { readonly kind: RequestKind }>;
+
+function inject(world: World, step: Fault): void {
   switch (step.kind) {
     case 'partition':
       return world.partition(step.network, step.groups);
@@ -27,26 +61,12 @@ export function apply(world: World, step: StepKind, vms: readonly ScenarioVm[]):
       return eachGuest(world, step.vm, (guest) => {
         guest.isHung = true;
       });
-    case 'powerOff':
-    case 'powerOn':
-    case 'removeVm':
-    case 'createVm':
-    case 'setPolicy':
-    case 'serveDisk':
-      return asUser(world, step, vms);
-    case 'removeHost':
-      return removeHost(world, step.host, step.via);
-    case 'prepareRestart':
-      return prepareRestart(world, world.machine(step.host), step.forMs);
-    case 'migrate':
-    case 'maintenance':
-      return world.tell(`there is no ${step.kind === 'migrate' ? 'migration' : 'maintenance'} yet`);
     default:
       return toMachine(world, world.machine(step.host), step);
   }
 }
 
-type MachineStep = Extract<StepKind, { readonly host: string }>;
+type MachineStep = Extract<Fault, { readonly host: string }>;
 
 function toMachine(world: World, machine: Machine, step: MachineStep): void {
   const device = 'device' in step ? machine.device(step.device) : null;
@@ -117,21 +137,21 @@ function eachGuest(world: World, vm: string, action: (guest: VirtualGuest) => vo
   for (const guest of guests) if (guest.state !== 'exited') action(guest);
 }
 
-type UserStep = Extract<StepKind, { readonly vm: string; readonly via: string | null }>;
+type UserStep = Extract<
+  Exclude<StepKind, OperationStep>,
+  { readonly vm: string; readonly via: string | null }
+>;
 
-function asUser(world: World, step: UserStep, vms: readonly ScenarioVm[]): void {
+function asUser(world: World, step: UserStep, vms: readonly ScenarioVm[]): Request {
   const { vm } = step;
-  const machine = world.answering(step.via);
-  const manager = machine?.host?.manager;
-  if (manager === undefined) return world.tell(`no host responds to the user of ${vm}`);
-  const call = async (): Promise<string> => {
+  return ask(world, `the user of ${vm}`, step.via, async (manager, machine) => {
     switch (step.kind) {
       case 'setPolicy': {
         const { problems } = await manager.setDiskPolicy(vm, step.disk, step.policy);
         return problems.length === 0 ? 'it complies' : problems.join('; ');
       }
       case 'serveDisk':
-        await machine?.useDisk(vm, step.disk, step.forMs);
+        await machine.useDisk(vm, step.disk, step.forMs);
         return `${step.disk} is served`;
       case 'removeVm':
         await manager.removeVm(vm);
@@ -144,32 +164,5 @@ function asUser(world: World, step: UserStep, vms: readonly ScenarioVm[]): void 
       case 'powerOn':
         return (await manager.startVm(vm, {})).power;
     }
-  };
-  answer(world, `the user of ${vm}`, call());
-}
-
-function removeHost(world: World, host: string, via: string | null): void {
-  const manager = world.manager(via);
-  const who = 'the administrator';
-  if (manager === null) return world.tell(`no host responds to ${who}`);
-  answer(
-    world,
-    who,
-    manager.removeHost(host).then(() => `${host} is removed`),
-  );
-}
-
-function prepareRestart(world: World, { host, isFrozen }: Machine, forMs: number): void {
-  const who = 'the administrator';
-  if (host === null || isFrozen) return world.tell(`no host responds to ${who}`);
-  const call = host.manager.prepareRestart(forMs).then(({ vms }) => preparedText(vms));
-  answer(world, who, call);
-}
-
-function answer(world: World, who: string, call: Promise<string>): void {
-  call.then(
-    (seen) => world.tell(`${who} sees: ${seen}`),
-    (error: unknown) =>
-      world.tell(`${who} gets an error: ${error instanceof Error ? error.message : String(error)}`),
-  );
+  });
 }

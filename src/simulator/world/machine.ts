@@ -102,6 +102,8 @@ export class Machine {
   memoryBytes: number;
   /** Why no guest can be started here; null: guests can be started. */
   startFailure: HoldfastError | null = null;
+  /** By VM name: until when, in true time, no process of that VM can start here. */
+  readonly startsFailUntilMs = new Map<string, number>();
   /** See `Workload`; infinite: QEMU hangs in the kernel, and can neither be stopped nor ended. */
   comesUpMs: number;
   /** What is wrong with the machine's boot images; null: nothing. */
@@ -486,6 +488,9 @@ export class Machine {
               const refuse = (why: string) =>
                 reject(new HoldfastError('guest-failed', `${launch.name} ${why}`));
               if (this.startFailure !== null) return reject(this.startFailure);
+              if (world.time.now() < (this.startsFailUntilMs.get(launch.name) ?? 0)) {
+                return refuse('exited while it was starting');
+              }
               const earlier = this.guests.get(launch.vm);
               if (earlier !== undefined && earlier.state !== 'exited') {
                 return refuse('has a guest here already');

@@ -1,0 +1,94 @@
+// Parses the steps of planned operations.
+
+import { sizeAt } from '../../reader/scalars.ts';
+import {
+  boolean,
+  distinctList,
+  duration,
+  type Field,
+  type Form,
+  form,
+  oneOf,
+  optional,
+  orNull,
+  percent,
+  required,
+} from '../fields.ts';
+import type { HostNames, VmNames } from '../names.ts';
+import type { OperationStep } from './step-kinds.ts';
+
+type Read = { readonly atMs: number } & OperationStep;
+
+/** Bytes per second. */
+const bandwidth: Field<number> = (place) => sizeAt(place, { minBytes: 2 ** 20 });
+
+export function operationForms(
+  time: Field<number>,
+  { host, fullHost }: HostNames,
+  { vm }: VmNames,
+): Readonly<Record<OperationStep['kind'], Form<Read>>> {
+  const at = required(time);
+  const via = orNull(host);
+  const flag = optional(boolean, false);
+  const share = orNull(percent(0, 100));
+  return {
+    migrate: form(
+      vm,
+      { at, to: orNull(fullHost), bandwidth: orNull(bandwidth), via },
+      (vm, { at: atMs, to, bandwidth, via }) => {
+        const limit = bandwidth === null ? {} : { bandwidthBytesPerSecond: bandwidth };
+        return { atMs, kind: 'migrate', vm, to, ...limit, via };
+      },
+    ),
+    cancelMigration: form(vm, { at, via }, (vm, { at: atMs, via }) => ({
+      atMs,
+      kind: 'cancelMigration',
+      vm,
+      via,
+    })),
+    maintenance: form(
+      host,
+      { at, on: required(boolean), evacuateData: flag, force: flag, via },
+      (host, { at: atMs, on, evacuateData, force, via }, place) => {
+        if (!on && (evacuateData || force)) {
+          return place.child(force ? 'force' : 'evacuateData').report('applies only with on: true');
+        }
+        const flags = { ...(evacuateData ? { evacuateData } : {}), ...(force ? { force } : {}) };
+        return { atMs, kind: 'maintenance', host, on, ...flags, via };
+      },
+    ),
+    ha: form(
+      oneOf('disarm', 'arm'),
+      { at, for: orNull(duration(1)), via },
+      (action, { at: atMs, for: forMs, via }, place) => {
+        const armed = action === 'arm';
+        if (forMs === null) return { atMs, kind: 'ha', armed, via };
+        if (armed) return place.child('for').report('applies only to ha: disarm');
+        return { atMs, kind: 'ha', armed, forMs, via };
+      },
+    ),
+    protect: form(vm, { at, on: optional(boolean, true), via }, (vm, { at: atMs, on, via }) => ({
+      atMs,
+      kind: 'protect',
+      vm,
+      on,
+      via,
+    })),
+    shutdown: form(host, { at }, (host, { at: atMs }) => ({ atMs, kind: 'shutdown', host })),
+    shutdownCluster: form(host, { at }, (via, { at: atMs }) => ({
+      atMs,
+      kind: 'shutdownCluster',
+      via,
+    })),
+    setLoad: form(vm, { at, cpu: share, memory: share }, (vm, { at: atMs, cpu, memory }, place) =>
+      cpu === null && memory === null
+        ? place.report('setLoad needs cpu or memory')
+        : { atMs, kind: 'setLoad', vm, cpu, memory },
+    ),
+    failStart: form(
+      vm,
+      { at, on: orNull(distinctList(fullHost, 1)), for: orNull(duration(1)) },
+      (vm, { at: atMs, on, for: forMs }) => ({ atMs, kind: 'failStart', vm, on, forMs }),
+    ),
+  };
+}

@@ -1,0 +1,80 @@
+// The steps of planned operations: migration, maintenance, shutdown and HA's settings, and the guest behaviour that
+// scenarios about them need.
+
+/** `via`: the host that receives the request; null: the first that responds. */
+export type OperationRequest = { readonly via: string | null } & (
+  | {
+      readonly kind: 'migrate';
+      readonly vm: string;
+      /** Null: Holdfast chooses. */
+      readonly to: string | null;
+      readonly bandwidthBytesPerSecond?: number;
+    }
+  | { readonly kind: 'cancelMigration'; readonly vm: string }
+  | {
+      readonly kind: 'maintenance';
+      readonly host: string;
+      readonly on: boolean;
+      readonly evacuateData?: true;
+      readonly force?: true;
+    }
+  | { readonly kind: 'ha'; readonly armed: boolean; readonly forMs?: number }
+  | { readonly kind: 'protect'; readonly vm: string; readonly on: boolean }
+);
+
+export type OperationStep =
+  | OperationRequest
+  /** The operating system shuts down: the host is drained, and then powers off. */
+  | { readonly kind: 'shutdown'; readonly host: string }
+  /** Stops all guests of the cluster. The hosts keep running. */
+  | { readonly kind: 'shutdownCluster'; readonly via: string }
+  /** The shares of its CPUs and of its memory that the VM uses from now on; null: as before. */
+  | {
+      readonly kind: 'setLoad';
+      readonly vm: string;
+      readonly cpu: number | null;
+      readonly memory: number | null;
+    }
+  /** No process of the VM can start on these hosts (null: on any) for this time (null: until the end). */
+  | {
+      readonly kind: 'failStart';
+      readonly vm: string;
+      readonly on: readonly string[] | null;
+      readonly forMs: number | null;
+    };
+
+const operationKinds: Readonly<Record<OperationStep['kind'], true>> = {
+  migrate: true,
+  cancelMigration: true,
+  maintenance: true,
+  ha: true,
+  protect: true,
+  shutdown: true,
+  shutdownCluster: true,
+  setLoad: true,
+  failStart: true,
+};
+
+export function isOperation(step: { readonly kind: string }): step is OperationStep {
+  return Object.hasOwn(operationKinds, step.kind);
+}
+
+/** The steps that ask Holdfast for something, and that it can therefore refuse. */
+export const requestKinds = [
+  'migrate',
+  'cancelMigration',
+  'maintenance',
+  'ha',
+  'protect',
+  'shutdownCluster',
+  'powerOn',
+  'powerOff',
+  'setPolicy',
+  'removeVm',
+  'createVm',
+  'serveDisk',
+  'removeHost',
+  'prepareRestart',
+] as const;
+
+export type RequestKind = (typeof requestKinds)[number];

@@ -1,0 +1,36 @@
+// The description of a planned operation in the trace of a run.
+
+import { formatSize } from '../../model/quantities.ts';
+import { percentText } from '../check-text.ts';
+import type { OperationStep } from './step-kinds.ts';
+
+export function operationText(step: OperationStep): string {
+  const at = 'via' in step && step.via !== null ? ` at ${step.via}` : '';
+  const during = (ms: number | null = null) => (ms === null ? '' : ` for ${ms / 1000} s`);
+  switch (step.kind) {
+    case 'migrate': {
+      const { vm, to, bandwidthBytesPerSecond: bytes } = step;
+      const limit = bytes === undefined ? '' : ` with at most ${formatSize(bytes)}/s`;
+      return `a user migrates ${vm}${to === null ? '' : ` to ${to}`}${limit}${at}`;
+    }
+    case 'cancelMigration':
+      return `a user cancels the migration of ${step.vm}${at}`;
+    case 'maintenance':
+      return `an administrator ${step.on ? 'begins' : 'ends'} maintenance of ${step.host}${at}`;
+    case 'ha':
+      return `an administrator ${step.armed ? 'arms' : 'disarms'} HA${during(step.forMs)}${at}`;
+    case 'protect':
+      return `a user turns the protection of ${step.vm} ${step.on ? 'on' : 'off'}${at}`;
+    case 'shutdown':
+      return `the operating system of ${step.host} shuts down`;
+    case 'shutdownCluster':
+      return `an administrator shuts the cluster down${at}`;
+    case 'setLoad': {
+      const cpu = step.cpu === null ? [] : [`${percentText(step.cpu)} of its CPUs`];
+      const memory = step.memory === null ? [] : [`${percentText(step.memory)} of its memory`];
+      return `${step.vm} uses ${[...cpu, ...memory].join(' and ')}`;
+    }
+    case 'failStart':
+      return `starts of ${step.vm} fail on ${step.on?.join(', ') ?? 'all hosts'}${during(step.forMs)}`;
+  }
+}
