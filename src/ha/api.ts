@@ -2,6 +2,7 @@
 
 import type { HostId, Term, VmId } from '../model/ids.ts';
 import type { LinkHealth } from '../model/link-health.ts';
+import type { DrainReason } from '../model/operations/drain.ts';
 import type { ProtectionStatus } from '../model/protection.ts';
 import type { VmRecovery, WaitReason } from '../model/recovery.ts';
 import type { Offer } from '../model/vm/capabilities.ts';
@@ -46,6 +47,8 @@ export interface HaHostView {
   readonly memoryBytes: number;
   /** Faults of its storage link; undefined if it reports none. */
   readonly link?: LinkHealth | undefined;
+  /** Why it takes no VMs, by its own report; undefined if it takes them, or has failed. */
+  readonly drain?: DrainReason | undefined;
 }
 
 export interface Waiting {

@@ -7,6 +7,7 @@ import type { ClusterEvent, EventType } from '../model/events.ts';
 import type { HostKind } from '../model/host.ts';
 import type { HostId, Term, VmId } from '../model/ids.ts';
 import { type Timings, timingsProblem } from '../model/limits.ts';
+import type { DrainReason } from '../model/operations/drain.ts';
 import { haService } from '../model/protection.ts';
 import { noPayload } from '../peer/frame.ts';
 import type { Peer } from '../peer/peer.ts';
@@ -90,6 +91,7 @@ class HaModule implements Ha {
   #timer: Timer | null = null;
   #nextBeatMs = 0;
   #isBeatDue = false;
+  #drain: DrainReason | null = null;
 
   #master: Master | null = null;
   #isProtectionDue = true;
@@ -122,6 +124,7 @@ class HaModule implements Ha {
       states: this.#states,
       log: this.#log,
       reachable: () => (storage.hasStore() ? storage.reachableHosts().length : 0),
+      isLeaving: () => runner.drain() === 'shutdown',
       onElected: (why) => this.#elected(why),
       onAbdicated: (why) => this.#abdicated(why),
       onChange: () => {
@@ -195,6 +198,7 @@ class HaModule implements Ha {
     const own = {
       ...{ host: this.#self, state: this.state, silentForMs: 0 },
       ...{ running, offer: runner.offer(), cpus, memoryBytes, link: storage.linkHealth() },
+      drain: runner.drain() ?? undefined,
     };
     const nowMs = this.#clock.now();
     const others = [...this.#membership.members()].map((member) =>
@@ -362,6 +366,9 @@ class HaModule implements Ha {
   }
 
   #runningChanged(): void {
+    const drain = this.#options.runner.drain();
+    if (drain !== this.#drain) this.#isBeatDue = true;
+    this.#drain = drain;
     this.#heartbeats.listChanged();
     this.#isProtectionDue = true;
     this.#membership.vms.update(this.#self, this.#options.runner.running(), this.#clock.now());

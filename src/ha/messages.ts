@@ -5,6 +5,7 @@ import type { ErrorCode } from '../model/errors.ts';
 import type { HostKind } from '../model/host.ts';
 import type { Epoch, HostId, Term, VmId } from '../model/ids.ts';
 import type { LinkHealth } from '../model/link-health.ts';
+import type { DrainReason } from '../model/operations/drain.ts';
 import type { ProtectionState, RestartFacts } from '../model/protection.ts';
 import type { Attempts, RestartReason } from '../model/restart.ts';
 import type { Offer } from '../model/vm/capabilities.ts';
@@ -72,6 +73,8 @@ export interface Heartbeat {
   readonly listVersion: number;
   /** Faults of the sender's storage link. Absent if it has none, and in heartbeats of older releases. */
   readonly link?: LinkHealth;
+  /** Why the sender takes no VMs. Absent if it does. */
+  readonly drain?: DrainReason;
 }
 
 /** All VMs that run on the sender. */

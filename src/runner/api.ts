@@ -2,6 +2,7 @@
 // calls it and subscribes to its events.
 
 import type { Epoch, HostId, VmId } from '../model/ids.ts';
+import type { DrainReason } from '../model/operations/drain.ts';
 import type { Migration, MigrationOrder } from '../model/operations/migration.ts';
 import type { RestartReason } from '../model/restart.ts';
 import type { Offer } from '../model/vm/capabilities.ts';
@@ -74,6 +75,8 @@ export interface VmRunner {
   /** VMs for which this host has reserved memory. `onChange` covers them too. */
   incoming(): readonly IncomingVm[];
   readonly migrations: Migrations;
+  /** Why this host takes no VMs; null if it does. `onChange` covers it too. */
+  drain(): DrainReason | null;
   capacity(): { readonly cpus: number; readonly memoryBytes: number };
   /** What this host offers to guests; the same object until it changes. Undefined: it runs none. */
   offer(): Offer | undefined;
@@ -120,6 +123,10 @@ export interface Runner extends VmRunner, GuestControl {
   /** Powers a VM off, whether it runs here or HA is trying to start it. Its protection ends in the same change of the
    * record that releases its lock. */
   stopVm(vm: VmId, options: { readonly force: boolean }): Promise<void>;
+  /** Shuts a guest of this host down, and kills it after `graceMs`. The VM stays protected, so HA starts it again. */
+  shutDownProtected(vm: VmId, graceMs: number): Promise<void>;
+  /** With a reason, the host refuses all starts and incoming migrations. */
+  setDrain(reason: DrainReason | null): void;
   /** Records that the VM was powered off, at this epoch, on another host that cannot record it. */
   keepOff(vm: VmId, epoch: Epoch): Promise<void>;
   /** Sets the fallback for a power-off that this host cannot record. */

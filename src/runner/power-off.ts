@@ -67,6 +67,18 @@ export class PowerOff {
     }
   }
 
+  /** Shuts the guest down because its host is going away, as for a reboot whose start is left to HA. */
+  async shutDownProtected(vm: VmId, graceMs: number): Promise<void> {
+    const entry = this.#parts.vms.get(vm);
+    if (entry === undefined || entry.life.is('stopping') || isSuperseded(entry)) return;
+    this.#reboots.add(entry);
+    try {
+      await this.#track(entry, this.#shutDownWithHost(entry, graceMs));
+    } finally {
+      this.#reboots.delete(entry);
+    }
+  }
+
   /** Keeps HA from starting a VM that is not running. This host takes the lock to record that, so that no other host
    * can start the VM meanwhile. */
   #keepOff(vm: VmId, options: LockOptions = lockToKeepOff): Promise<void> {
@@ -101,7 +113,6 @@ export class PowerOff {
   }
 
   async #shutDownAndRelease(entry: LocalVm): Promise<void> {
-    const { vms, teardown } = this.#parts;
     entry.life.become('stopping', 'reboot requested');
     // Both at once: the guest's exit must not be missed, and marking the reboot takes less time than any shutdown.
     const [, how] = await Promise.all([this.#markReboot(entry, true), this.#powerDown(entry)]);
@@ -110,6 +121,23 @@ export class PowerOff {
       const text = `VM ${entry.name} was killed for its reboot: it did not shut down`;
       this.#context.emit('vm.exited', text, entry);
     }
+    await this.#release(entry);
+  }
+
+  async #shutDownWithHost(entry: LocalVm, graceMs: number): Promise<void> {
+    const canShutDown = entry.life.is('running') && entry.disks !== null;
+    entry.life.become('stopping', 'its host is shutting down');
+    const ended = canShutDown ? this.#powerDown(entry, graceMs) : 'timedOut';
+    const [, how] = await Promise.all([this.#markReboot(entry, true), ended]);
+    if (!this.#reboots.has(entry)) return this.#finish(entry, how === 'timedOut');
+    const text = how === 'exited' ? 'was shut down' : 'did not shut down in time and was killed';
+    this.#context.emit('vm.shutDown', `VM ${entry.name} ${text}`, entry);
+    await this.#release(entry);
+  }
+
+  /** Releases the lock, and leaves the protection as it is. */
+  async #release(entry: LocalVm): Promise<void> {
+    const { vms, teardown } = this.#parts;
     await teardown.run(entry, entry.epoch).catch((error: unknown) => {
       vms.step(entry, 'teardown for a reboot', () => teardown.run(entry, entry.epoch));
       throw error;
@@ -156,12 +184,15 @@ export class PowerOff {
   }
 
   /** Presses the power button. Resolves when the guest has exited, or the grace period is over. */
-  #powerDown(entry: LocalVm): Promise<'exited' | 'timedOut'> {
-    const { clock, log, timings } = this.#context;
+  #powerDown(
+    entry: LocalVm,
+    graceMs = this.#context.timings.powerOffGraceMs,
+  ): Promise<'exited' | 'timedOut'> {
+    const { clock, log } = this.#context;
     const guest = entry.guest;
     if (guest === null) return Promise.resolve('exited');
     return new Promise((resolve) => {
-      const grace = clock.after(timings.powerOffGraceMs, () => {
+      const grace = clock.after(graceMs, () => {
         log.warn(`${entry.name} did not shut down in time; killing it`, { vm: entry.vm });
         resolve('timedOut');
       });

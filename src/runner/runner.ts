@@ -55,6 +55,16 @@ export function createRunner(context: RunnerContext): Runner {
       if (entry === undefined || !isSuperseded(entry)) await starter.pending(vm);
       await powerOff.stop(vm, force);
     },
+    async shutDownProtected(vm, graceMs) {
+      await starter.pending(vm);
+      await powerOff.shutDownProtected(vm, graceMs);
+    },
+    drain: () => admission.drain,
+    setDrain(reason) {
+      if (reason === admission.drain) return;
+      admission.drain = reason;
+      vms.notify();
+    },
     keepOff: (vm, epoch) => powerOff.recordForOtherHost(vm, epoch),
     onUnrecorded(record) {
       recorder.recordElsewhere = record;

@@ -189,6 +189,10 @@ export class FakeRunner implements VmRunner {
     if (row !== undefined) this.#set({ ...row, hung });
   }
 
+  drain(): null {
+    return null;
+  }
+
   async killHung(vm: VmId, at: Epoch): Promise<void> {
     const row = this.vms.get(vm);
     if (row?.hung !== true || row.epoch !== at) {

@@ -95,6 +95,7 @@ export class Master {
     const { vmAccess } = this;
     this.#monitor = new Monitor({
       ...{ self, vmAccess, membership },
+      isDraining: (host) => targets.isDraining(host),
       onAttempts: (vm, attempts) => this.#failover.attemptsRead(vm, attempts, clock.now()),
     });
     this.#failover = new Failover(

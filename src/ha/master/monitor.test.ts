@@ -19,7 +19,13 @@ test('a VM that was switched off and removed is forgotten', () => {
     vm: (vm: VmId) => (states.has(vm) ? { name: vm } : null),
   } as unknown as VmAccess;
   const membership = new Membership(self, timings);
-  const monitor = new Monitor({ self, vmAccess, membership, onAttempts: () => undefined });
+  const monitor = new Monitor({
+    self,
+    vmAccess,
+    membership,
+    isDraining: () => false,
+    onAttempts: () => undefined,
+  });
   monitor.readStates();
   monitor.compare(0);
   states.delete(vmId('removed'));

@@ -20,6 +20,7 @@ export class Monitor {
   readonly #self: HostId;
   readonly #vmAccess: VmAccess;
   readonly #membership: Membership;
+  readonly #isDraining: (host: HostId) => boolean;
   readonly #known = new Map<VmId, HaState>();
   /** VMs in `#known` whose namespace objects have been inaccessible ever since this master was elected. */
   readonly #lastKnownOnly = new Set<VmId>();
@@ -38,11 +39,13 @@ export class Monitor {
     readonly self: HostId;
     readonly vmAccess: VmAccess;
     readonly membership: Membership;
+    readonly isDraining: (host: HostId) => boolean;
     readonly onAttempts: (vm: VmId, attempts: Attempts) => void;
   }) {
     this.#self = options.self;
     this.#vmAccess = options.vmAccess;
     this.#membership = options.membership;
+    this.#isDraining = options.isDraining;
     this.#onAttempts = options.onAttempts;
     this.dependencies = new Dependencies(
       (vm) => options.membership.vms.report(vm),
@@ -217,7 +220,8 @@ export class Monitor {
     const isAlive = from === this.#self || member?.condition === 'linked';
     const goneAtMs = isLater ? null : (seen?.goneAtMs ?? null);
     if (goneAtMs !== null) {
-      const prefer = isAlive ? from : null;
+      // A host that is being emptied shuts its guests down: that is no crash of theirs.
+      const prefer = isAlive && !this.#isDraining(from) ? from : null;
       const { hasHung = false, hasLeaseLapsed = false } = seen ?? {};
       return { from, failedAtMs: goneAtMs, prefer, hasHung, hasLeaseLapsed };
     }

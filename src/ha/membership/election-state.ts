@@ -19,6 +19,8 @@ interface ElectionStateOptions {
   readonly log: Log;
   /** How many storage hosts this one reaches, itself included. */
   readonly reachable: () => number;
+  /** Whether this host is shutting down. */
+  readonly isLeaving: () => boolean;
   readonly onElected: (why: string) => void;
   readonly onAbdicated: (why: string) => void;
   /** Called when a heartbeat should announce a change soon. */
@@ -50,8 +52,9 @@ export class ElectionState {
   }
 
   claim(): Claim {
-    const { self, kind, reachable } = this.#options;
-    return { host: self, kind, role: this.#role, term: this.#term, reachable: reachable() };
+    const { self, kind, reachable, isLeaving } = this.#options;
+    const rank = { reachable: reachable(), isLeaving: isLeaving() };
+    return { host: self, kind, role: this.#role, term: this.#term, ...rank };
   }
 
   start(nowMs: number, waitMs: number): void {
@@ -86,7 +89,7 @@ export class ElectionState {
       case 'stay':
         return this.#stay();
       case 'elect':
-        return this.#enterElection(nowMs, decision.why);
+        return this.restart(nowMs, decision.why);
       case 'follow':
         if (this.#role === 'master') this.#options.onAbdicated(decision.why);
         this.#become('agent', decision.master, decision.why);
@@ -105,7 +108,7 @@ export class ElectionState {
    * other. That is nearly always so, and this check spares building the view of all hosts. */
   #isSettled(): boolean {
     const { membership } = this.#options;
-    if (this.#role === 'election') return false;
+    if (this.#role === 'election' || this.#options.isLeaving()) return false;
     if (this.#role === 'agent') {
       const master = this.#following === null ? undefined : membership.member(this.#following);
       return master?.condition === 'linked' && master.beat?.role === 'master';

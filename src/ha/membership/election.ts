@@ -15,6 +15,8 @@ export interface Claim {
   readonly role: Role;
   readonly term: Term;
   readonly reachable: number;
+  /** It is shutting down, and leaves the master's role to any host that is not. */
+  readonly isLeaving?: boolean;
 }
 
 export interface ElectionView {
@@ -40,9 +42,10 @@ const stay: Decision = { kind: 'stay' };
 
 /** Negative if `a` ranks higher. */
 export function compareRank(
-  a: Pick<Claim, 'reachable' | 'host'>,
-  b: Pick<Claim, 'reachable' | 'host'>,
+  a: Pick<Claim, 'reachable' | 'host' | 'isLeaving'>,
+  b: Pick<Claim, 'reachable' | 'host' | 'isLeaving'>,
 ): number {
+  if ((a.isLeaving === true) !== (b.isLeaving === true)) return a.isLeaving === true ? 1 : -1;
   if (a.reachable !== b.reachable) return b.reachable - a.reachable;
   return a.host < b.host ? -1 : a.host > b.host ? 1 : 0;
 }
@@ -52,6 +55,7 @@ export function decide(view: ElectionView): Decision {
   const best = masters.toSorted(compareRank)[0];
   switch (view.self.role) {
     case 'master':
+      if (hasSuccessor(view)) return { kind: 'elect', why: 'it is shutting down' };
       if (best === undefined || compareRank(view.self, best) < 0) return stay;
       return { kind: 'follow', master: best.host, why: `${best.host} ranks higher` };
     case 'agent':
@@ -69,8 +73,15 @@ export function decide(view: ElectionView): Decision {
   }
 }
 
+/** Whether this host is shutting down, and another could be master in its place. */
+function hasSuccessor({ self, linked }: ElectionView): boolean {
+  return (
+    self.isLeaving === true && linked.some((it) => it.kind === 'full' && it.isLeaving !== true)
+  );
+}
+
 function standing(view: ElectionView): Decision {
-  if (view.self.kind === 'witness') return stay;
+  if (view.self.kind === 'witness' || hasSuccessor(view)) return stay;
   const candidates = view.linked.filter((claim) => claim.role === 'election');
   const unanimous = candidates.length === view.others;
   if (!unanimous && view.inElectionMs < view.waitMs) return stay;

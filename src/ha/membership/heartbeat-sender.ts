@@ -54,6 +54,7 @@ export class HeartbeatSender {
   #beat(claim: Claim, master: HostId | null, hearsYou: boolean): Heartbeat {
     const { kind, role, term, reachable } = claim;
     const { cpus, memoryBytes } = kind === 'witness' ? noCapacity : this.#runner.capacity();
+    const drain = this.#runner.drain();
     return {
       instance: this.#instance,
       hearsYou,
@@ -66,6 +67,7 @@ export class HeartbeatSender {
       memoryBytes,
       listVersion: this.#sent.version,
       ...(this.#link === healthyLink ? {} : { link: this.#link }),
+      ...(drain === null ? {} : { drain }),
     };
   }
 

@@ -33,6 +33,7 @@ export function viewOf(member: Member, state: HostState, nowMs: number): HaHostV
     running: member.condition === 'failed' ? [] : (list?.vms ?? []),
     offer: list?.offer,
     link: member.condition === 'failed' ? undefined : beat?.link,
+    drain: member.condition === 'failed' ? undefined : beat?.drain,
     cpus: beat?.cpus ?? 0,
     memoryBytes: beat?.memoryBytes ?? 0,
   };
@@ -40,7 +41,8 @@ export function viewOf(member: Member, state: HostState, nowMs: number): HaHostV
 
 export function claimOf({ host, beat }: Member): Claim[] {
   if (beat === null) return [];
-  return [{ host, kind: beat.kind, role: beat.role, term: beat.term, reachable: beat.reachable }];
+  const { kind, role, term, reachable, drain } = beat;
+  return [{ host, kind, role, term, reachable, isLeaving: drain === 'shutdown' }];
 }
 
 /** Text for the log when a host's state changes. */

@@ -225,6 +225,7 @@ function saysTheSame(a: Heartbeat, b: Heartbeat): boolean {
     a.master === b.master &&
     a.term === b.term &&
     a.reachable === b.reachable &&
+    a.drain === b.drain &&
     a.cpus === b.cpus &&
     a.memoryBytes === b.memoryBytes &&
     a.instance === b.instance

@@ -62,6 +62,7 @@ export class Targets {
       targets.push({
         ...targetOf(this.#self, runner.capacity(), vms, runner.offer(), reaches),
         isQuarantined: this.#storage.linkHealth().quarantine !== null,
+        isDraining: this.isDraining(this.#self),
       });
     }
     for (const { host, condition, beat, list } of this.#membership.members()) {
@@ -71,12 +72,19 @@ export class Targets {
       targets.push({
         ...targetOf(host, beat, vms, list.offer, list.reaches.length),
         isQuarantined: beat.link?.quarantine != null,
+        isDraining: this.isDraining(host),
       });
     }
     for (const [vm, { untilMs }] of this.#placed) {
       if (untilMs <= nowMs || this.#membership.vms.runsOn(vm) !== null) this.#placed.delete(vm);
     }
     return targets.map((target) => lessStarts(target, this.#placed.values()));
+  }
+
+  /** Whether the host has reported that it takes no VMs. */
+  isDraining(host: HostId): boolean {
+    if (host === this.#self) return this.#runner.drain() !== null;
+    return this.#membership.member(host)?.beat?.drain !== undefined;
   }
 
   /** The best host for a VM that its user starts; null if there is none. `ordered`: the restarts under way. */

@@ -72,8 +72,9 @@ export class ProtectionView {
   status(vm: VmId, here: 'committed' | 'pending' | null): ProtectionStatus {
     const view = this.#storage.vm(vm);
     if (view === null) return unprotected('this host does not know the VM');
-    if (!view.spec.protected) return unprotected('HA is disabled for it');
+    // Also if HA is disabled for it: a cluster shutdown protects every VM until it runs again.
     if (this.of([vm]).current.get(vm)?.protected === true) return { status: 'protected' };
+    if (!view.spec.protected) return unprotected('HA is disabled for it');
     if (!view.accessible.accessible) {
       if (here === 'committed') return { status: 'protected' };
       const { text: reason } = view.accessible;

@@ -3,6 +3,7 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
+import { type DrainReason, drainText } from '../../model/operations/drain.ts';
 import { formatSize, roundSize } from '../../model/quantities.ts';
 import { type Offer, unmetRequirement } from '../../model/vm/capabilities.ts';
 import { unusableText } from '../../model/vm/path-disk.ts';
@@ -19,6 +20,8 @@ interface Parts {
 }
 
 export class Admission {
+  /** Why this host takes no VMs; null if it does. */
+  drain: DrainReason | null = null;
   readonly #context: RunnerContext;
   readonly #parts: Parts;
 
@@ -48,6 +51,7 @@ export class Admission {
       const text = `${self} was removed from the cluster and runs no VMs`;
       throw new HoldfastError('no-capacity', `VM ${view.name}: ${text}`);
     }
+    this.#assertNotDraining(view);
     this.#assertMemory(view, 0);
     if (!view.accessible.accessible) {
       throw new HoldfastError('inaccessible', `VM ${view.name}: ${view.accessible.text}`);
@@ -77,8 +81,16 @@ export class Admission {
 
   /** Throws if this host could not start a running VM again, as it is defined now. */
   async assertRestartable(entry: LocalVm, view: VmView): Promise<void> {
+    this.#assertNotDraining(view);
     this.#assertMemory(view, this.#parts.vms.spec(entry)?.memoryBytes ?? 0);
     await this.assertResources(view);
+  }
+
+  #assertNotDraining({ name }: VmView): void {
+    if (this.drain === null) return;
+    const text = `VM ${name}: ${this.#context.self} ${drainText(this.drain)} and takes no VMs`;
+    const todo = 'Run `holdfast host list` to see which hosts take VMs.';
+    throw new HoldfastError('no-capacity', text, { todo });
   }
 
   /** `ownBytes`: memory that the VM uses here now, and frees before it starts. */

@@ -116,6 +116,7 @@ function withoutGuard(runner: VmRunner, read: () => States | null, noted: () => 
       if (byHa) assertProtected(vm);
       return runner.start(vm, { byHa: false });
     },
+    drain: () => runner.drain(),
     killHung: (vm, epoch) => runner.killHung(vm, epoch),
     running: () => runner.running(),
     incoming: () => runner.incoming(),

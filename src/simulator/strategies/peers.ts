@@ -70,7 +70,13 @@ class PeersHa implements Ha {
     const vmAccess = ownVmAccess(storage, this.#view);
     // Each peer counts its own attempts only.
     const onAttempts = () => {};
-    this.#monitor = new Monitor({ self, vmAccess, membership, onAttempts });
+    this.#monitor = new Monitor({
+      self,
+      vmAccess,
+      membership,
+      isDraining: () => false,
+      onAttempts,
+    });
     const onSettled = () => this.#scheduleTurn();
     this.#protector = new Protector({ vmAccess, clock, random, log, probe, onSettled });
     this.#protection = new ProtectionAgent(
