@@ -101,6 +101,7 @@ export function statePaths(dataDir: string): {
   members: string;
   policies: string;
   level: string;
+  settings: string;
   usedTokens: string;
   runDir: string;
   starts: string;
@@ -110,6 +111,7 @@ export function statePaths(dataDir: string): {
     members: join(dataDir, 'members.json'),
     policies: join(dataDir, 'policies.json'),
     level: join(dataDir, 'level.json'),
+    settings: join(dataDir, 'settings.json'),
     usedTokens: join(dataDir, 'used-tokens.json'),
     runDir: join(dataDir, 'run-dir'),
     starts: join(dataDir, 'starts.json'),

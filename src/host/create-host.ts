@@ -14,6 +14,7 @@ import { type Build, type Levels, thisBuild } from '../model/feature-level.ts';
 import type { HostKind } from '../model/host.ts';
 import type { HostId, VmId } from '../model/ids.ts';
 import type { Timings } from '../model/limits.ts';
+import type { ClusterSettings } from '../model/operations/settings.ts';
 import type { Log } from '../ports/log.ts';
 import type { HostPorts } from '../ports/ports.ts';
 import type { SmallFile } from '../ports/small-file.ts';
@@ -28,6 +29,8 @@ import { gossipMembers, type MemberGossip, type MemberList } from './members.ts'
 import { type ClaimName, createNameClaims } from './name-claims.ts';
 import { NameReuse } from './name-reuse.ts';
 import { Networks } from './networks.ts';
+import { loadSettings } from './settings/local-copy.ts';
+import { GossipedSettings } from './settings/settings.ts';
 
 export interface HostOptions {
   readonly cluster: string;
@@ -40,6 +43,8 @@ export interface HostOptions {
   readonly policyFile: SmallFile;
   /** Where this host keeps the cluster's feature level. It must not be in the store, which may be emptied. */
   readonly levelFile: SmallFile;
+  /** Where this host keeps the cluster settings. Like the level, they are outside the store. */
+  readonly settingsFile?: SmallFile;
   /** The release that this host runs; absent: this one. */
   readonly build?: Build;
   readonly timings: Timings;
@@ -56,6 +61,7 @@ export interface HostOptions {
 
 export interface Host {
   readonly manager: Manager;
+  readonly settings: ClusterSettings;
   /** The cluster's feature level and floor, for hosts that join here. */
   levels(): Levels;
   /** Call this when a host has joined through this one. Changes that arrive by gossip need no call. */
@@ -86,7 +92,18 @@ export async function createHost(
   const events = createEventLog(self, ports.clock, log.child('events'));
   const loaded = await loadLevels(options.levelFile, build, log);
   const networks = new Networks(self, ports, members, log);
-  const base = { ports, options, build, log, events, loaded, networks };
+  const { settingsFile = { read: async () => null, write: async () => {} } } = options;
+  const settings = new GossipedSettings({
+    ...{ self, members },
+    peers: networks.peers,
+    file: settingsFile,
+    loaded: await loadSettings(settingsFile, log),
+    clock: ports.clock,
+    timings: options.timings,
+    log: log.child('settings'),
+    requireLevel: (): void => host.requireLevel(2, 'This setting'),
+  });
+  const base = { ports, options, build, log, events, loaded, networks, settings };
   const store = await openStore(base);
   const host = new RunningHost(base, store, parts);
   try {
@@ -97,6 +114,7 @@ export async function createHost(
   }
   return {
     manager: host.manager,
+    settings,
     levels: () => host.levels(),
     membersChanged: () => host.membersChanged(),
     shareCaKey: (hosts) => host.shareCaKey(hosts),
@@ -115,9 +133,11 @@ interface Base {
   readonly events: EventLog;
   readonly loaded: Awaited<ReturnType<typeof loadLevels>>;
   readonly networks: Networks;
+  readonly settings: GossipedSettings;
 }
 
-function openStore({ ports, options, build, log, events, loaded, networks }: Base): Promise<Store> {
+function openStore(base: Base): Promise<Store> {
+  const { ports, options, build, log, events, loaded, networks, settings } = base;
   const { clock, random, probe } = ports;
   const { timings, members } = options;
   return createStore({
@@ -135,6 +155,7 @@ function openStore({ ports, options, build, log, events, loaded, networks }: Bas
     members: () =>
       members.list().map(({ name, kind, site = null }) => ({ host: name, kind, site })),
     isRemoved: (host) => members.isRemoved(host),
+    settings,
     socketPath: options.socketPath,
     capacityBytes: options.capacityBytes,
     ...(options.thresholds === undefined ? {} : { thresholds: options.thresholds }),
@@ -152,6 +173,7 @@ function openStore({ ports, options, build, log, events, loaded, networks }: Bas
 class RunningHost implements Host {
   readonly manager: Manager & { stop(): Promise<void> };
   readonly claimName: ClaimName;
+  readonly settings: ClusterSettings;
   readonly #base: Base;
   readonly #store: Store;
   readonly #upgrade: ClusterUpgrade;
@@ -175,6 +197,7 @@ class RunningHost implements Host {
     const memberNames = () => members.list().map((member) => member.name);
     const { emit } = events;
     this.#base = base;
+    this.settings = base.settings;
     this.#store = store;
     this.#upgrade = new ClusterUpgrade({
       ...{ self, build, loaded, store, clock, emit },
@@ -200,6 +223,7 @@ class RunningHost implements Host {
       log: log.child('ha'),
       storage: store,
       runner: this.#runner,
+      ...{ settings: this.settings },
       emit: (event) => events.add(event),
     });
     this.#policies = createPolicies({
@@ -220,6 +244,7 @@ class RunningHost implements Host {
       policies: this.#policies,
       diskServices: this.#diskServices,
       upgrade: this.#upgrade,
+      settings: this.settings,
       removeHost: (host) => this.#removeHost(host),
       isLastIssuer: (host) => members.isLastIssuer(host),
       caKeyHolders: () => options.caKey?.holders() ?? null,
@@ -283,6 +308,7 @@ class RunningHost implements Host {
     this.#failedStore.stop();
     this.#upgrade.stop();
     this.#policies.stop();
+    this.#base.settings.stop();
     this.#ha.stop();
     await this.manager.stop();
     await this.#diskServices.stop();
@@ -293,6 +319,10 @@ class RunningHost implements Host {
 
   levels(): Levels {
     return this.#upgrade.levels;
+  }
+
+  requireLevel(level: number, feature: string): void {
+    this.#upgrade.require(level, feature);
   }
 
   membersChanged(): void {
@@ -330,6 +360,7 @@ class RunningHost implements Host {
     }
     networks.connect(this.#wasRemoved);
     this.#nameReuse.membersChanged();
+    this.#base.settings.membersChanged();
     this.#upgrade.checkUnanimity();
   }
 

@@ -19,6 +19,8 @@ export interface Member {
   readonly haAddress: string;
   /** The host's failure domain, such as a building or a room. */
   readonly site?: string;
+  /** Counts the hosts that have had this name; absent: 1. */
+  readonly installation?: number;
 }
 
 /** The durable list. */

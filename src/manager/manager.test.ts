@@ -1,6 +1,7 @@
 // What the list of all VMs costs in a large cluster.
 
 import { expect, it } from 'vitest';
+import { memorySettings } from '../../test/support/memory-settings.ts';
 import type { Ha } from '../ha/api.ts';
 import { epoch, hostId, vmId } from '../model/ids.ts';
 import { timings } from '../model/limits.ts';
@@ -37,6 +38,7 @@ it('asks HA once for the list of all VMs, and not for each of them', () => {
     ha: ha as unknown as Ha,
     runner: { onUnrecorded() {} },
     diskServices: { servedBy: () => null },
+    settings: memorySettings(),
     timings,
   } as unknown as Parameters<typeof createManager>[0]);
   const notes = manager.vms().flatMap(({ name, note }) => (note === null ? [] : [[name, note]]));

@@ -5,6 +5,7 @@ import type { Ha } from '../ha/api.ts';
 import { asHoldfastError, HoldfastError, isError } from '../model/errors.ts';
 import type { HostId } from '../model/ids.ts';
 import type { Timings } from '../model/limits.ts';
+import type { ClusterSettings } from '../model/operations/settings.ts';
 import { policyText, type StoragePolicy } from '../model/policy.ts';
 import { readRestartReason, restartKey } from '../model/restart.ts';
 import { runnerService } from '../model/vm/vm.ts';
@@ -53,6 +54,7 @@ interface ManagerOptions {
   /** This host's peer on the HA network. */
   readonly peer: Peer;
   readonly upgrade: Upgrade;
+  readonly settings: ClusterSettings;
   readonly guestConsoles: GuestConsoles | null;
   readonly clock: Clock;
   readonly timings: Timings;

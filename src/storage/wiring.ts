@@ -6,6 +6,7 @@ import { HoldfastError } from '../model/errors.ts';
 import type { EventType } from '../model/events.ts';
 import { incarnation as asIncarnation, type HostId, type VmId } from '../model/ids.ts';
 import type { Timings } from '../model/limits.ts';
+import type { ClusterSettings } from '../model/operations/settings.ts';
 import type { Peer } from '../peer/peer.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { Log } from '../ports/log.ts';
@@ -71,6 +72,8 @@ export interface StoreOptions extends DeviceOptions {
   readonly members: () => readonly StoreMember[];
   /** The host was a member and has been removed permanently. */
   readonly isRemoved: (host: HostId) => boolean;
+  /** Absent: nothing is set. */
+  readonly settings?: Pick<ClusterSettings, 'get' | 'all' | 'onChange'>;
   /** Path of the socket that serves a disk of a VM. */
   readonly socketPath: (vm: VmId, disk: string) => string;
   readonly emit: (

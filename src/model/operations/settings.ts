@@ -22,6 +22,18 @@ export interface SettingValues {
 
 export type SettingKind = keyof SettingValues;
 
+interface SettingRule {
+  /** The key names a host. The entry is dropped when that host is removed. */
+  readonly isByHost?: boolean;
+  /** A removed key can never be set again, not even by a host that has missed the removal. For revocations. */
+  readonly isRemovalFinal?: boolean;
+}
+
+/** The kinds that differ from a plain last-writer-wins entry. */
+export const settingRules: Readonly<Partial<Record<SettingKind, SettingRule>>> = {
+  maintenance: { isByHost: true },
+};
+
 export interface SettingWrite {
   /** The hosts that have saved the change. */
   readonly durableOn: readonly HostId[];
@@ -41,6 +53,8 @@ export interface ClusterSettings {
     value: SettingValues[Kind] | null,
     key?: string,
   ): Promise<SettingWrite>;
+  /** Whether this host's file was damaged, and no other host has refilled it yet. "Not set" then means "unknown". */
+  isDamaged(): boolean;
   /** Returns a function that removes the listener. */
   onChange(listener: () => void): () => void;
 }

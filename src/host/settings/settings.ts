@@ -1,0 +1,214 @@
+// The cluster settings as a last-writer-wins map, replicated by gossip. A writer sends its entry to every host that it
+// reaches. Hosts also compare digests, and fetch what they lack. See docs/internals/protocols/settings.md.
+
+import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import type { HostId } from '../../model/ids.ts';
+import type { JsonValue } from '../../model/json.ts';
+import type { Timings } from '../../model/limits.ts';
+import {
+  type ClusterSettings,
+  type SettingKind,
+  type SettingValues,
+  type SettingWrite,
+  settingRules,
+} from '../../model/operations/settings.ts';
+import type { Peer } from '../../peer/peer.ts';
+import { failing } from '../../peer/replies.ts';
+import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
+import type { Clock, Timer } from '../../ports/clock.ts';
+import type { Log } from '../../ports/log.ts';
+import { checksumOf, digestOf, type Entry, idOf, isEntry, nextCounter } from './entries.ts';
+import { LocalCopy, type LocalCopyOptions } from './local-copy.ts';
+import type { SettingMessages } from './messages.ts';
+
+const fetchTimeoutMs = 1000;
+const saveTimeoutMs = 3000;
+
+export interface SettingsOptions extends LocalCopyOptions {
+  readonly self: HostId;
+  /** This host's peers, one for each of its networks. */
+  readonly peers: readonly Peer[];
+  readonly clock: Clock;
+  readonly timings: Pick<Timings, 'directorySyncMs'>;
+  readonly log: Log;
+  /** Throws if the cluster's feature level is too low for settings. */
+  readonly requireLevel: () => void;
+}
+
+type SettingsPeer = TypedPeer<SettingMessages>;
+
+export class GossipedSettings implements ClusterSettings {
+  readonly #options: SettingsOptions;
+  readonly #peers: readonly SettingsPeer[];
+  readonly #copy: LocalCopy;
+  readonly #listeners = new Set<() => void>();
+  /** HA and placement read settings in their inner loops. */
+  readonly #byKind = new Map<string, ReadonlyMap<string, JsonValue>>();
+  #timer: Timer | null = null;
+  #saveError: string | null = null;
+  #isStopped = false;
+
+  constructor(options: SettingsOptions) {
+    this.#options = options;
+    this.#peers = options.peers.map((peer) => typedPeer<SettingMessages>(peer));
+    this.#copy = new LocalCopy(options, () => this.#changed());
+    for (const peer of this.#peers) this.#listen(peer);
+  }
+
+  get<Kind extends SettingKind>(kind: Kind, key = ''): SettingValues[Kind] | null {
+    return this.all(kind).get(key) ?? null;
+  }
+
+  all<Kind extends SettingKind>(kind: Kind): ReadonlyMap<string, SettingValues[Kind]> {
+    let values = this.#byKind.get(kind);
+    if (values === undefined) {
+      const entries = [...this.#copy.entries.values()].filter(
+        (entry) =>
+          entry.kind === kind &&
+          entry.value !== null &&
+          (entry.installation === undefined ||
+            entry.installation === this.#copy.installationOf(entry.key)),
+      );
+      entries.sort((a, b) => (a.key < b.key ? -1 : 1));
+      values = new Map(entries.map(({ key, value }) => [key, value]));
+      this.#byKind.set(kind, values);
+    }
+    return values as ReadonlyMap<string, SettingValues[Kind]>;
+  }
+
+  async set<Kind extends SettingKind>(
+    kind: Kind,
+    value: SettingValues[Kind] | null,
+    key = '',
+  ): Promise<SettingWrite> {
+    const { self, members, requireLevel } = this.#options;
+    requireLevel();
+    const others = members.list().flatMap(({ name }) => (name === self ? [] : [name]));
+    // The new version must exceed all that this host can learn of, even if it has just started or lost its file.
+    await Promise.all(
+      others.map((host) => this.#onAnyNetwork(host, (on) => this.#fetch(on, host))),
+    );
+    if (this.#isStopped) throw new HoldfastError('stopped', 'The daemon is stopping');
+    const entry = await this.#copy.add(() => this.#newEntry(kind, key, value));
+    const saved = await Promise.all(
+      others.map((host) =>
+        this.#onAnyNetwork(host, (on) => on.ask(host, 'settings.save', [entry], saveTimeoutMs)),
+      ),
+    );
+    return {
+      durableOn: [self, ...others.filter((_, index) => saved[index])].sort(),
+      pendingOn: others.filter((_, index) => !saved[index]).sort(),
+    };
+  }
+
+  isDamaged(): boolean {
+    return this.#copy.isIncomplete;
+  }
+
+  onChange(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => void this.#listeners.delete(listener);
+  }
+
+  /** Must be called at the start, and after each change of the member list. */
+  membersChanged(): void {
+    this.#copy.dropFormerHosts();
+    if (this.#copy.entries.size > 0 || this.#copy.isIncomplete) this.#changed();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#timer?.cancel();
+  }
+
+  #newEntry(kind: SettingKind, key: string, value: JsonValue): Entry {
+    const { isByHost = false, isRemovalFinal = false } = settingRules[kind] ?? {};
+    const installation = isByHost ? this.#copy.installationOf(key) : undefined;
+    if (installation === null) throw new HoldfastError('unknown-host', `There is no host ${key}`);
+    const entry: Entry = {
+      ...{ kind, key, value },
+      version: [nextCounter(this.#copy.entries), this.#options.self],
+      ...(installation === undefined ? {} : { installation }),
+      ...(isRemovalFinal && value === null ? { final: true } : {}),
+    };
+    if (value !== null && this.#copy.entries.get(idOf(entry))?.final) {
+      throw new HoldfastError('conflict', `${kind} ${key} was revoked permanently`);
+    }
+    return entry;
+  }
+
+  /** Resolves to true at the first success, and to false if the request fails on every network. */
+  #onAnyNetwork(host: HostId, ask: (peer: SettingsPeer) => Promise<unknown>): Promise<boolean> {
+    return Promise.any(this.#peers.filter((peer) => peer.isConnected(host)).map(ask)).then(
+      () => true,
+      () => false,
+    );
+  }
+
+  async #fetch(peer: SettingsPeer, host: HostId): Promise<void> {
+    const known = [...this.#copy.entries.values()].map(checksumOf);
+    const { entries, incomplete } = await peer.ask(host, 'settings.fetch', known, fetchTimeoutMs);
+    if (this.#isStopped) return;
+    const wasDamaged = this.isDamaged();
+    this.#copy.receive(entries.filter(isEntry), !incomplete);
+    if (wasDamaged && !incomplete) this.#options.log.info(`restored the settings from ${host}`);
+  }
+
+  #listen(peer: SettingsPeer): void {
+    peer.on('settings.digest', (from, digest) => {
+      // After a failure, the next digest leads to another attempt.
+      if (digest !== digestOf(this.#copy.entries)) this.#fetch(peer, from).catch(() => {});
+    });
+    peer.on('settings.fetch', (_from, checksums, _payload, reply) => {
+      const known = new Set(checksums);
+      const entries = [...this.#copy.entries.values()].filter((one) => !known.has(checksumOf(one)));
+      reply.ok({ entries, incomplete: this.isDamaged() });
+    });
+    peer.on('settings.save', (_from, entries, _payload, reply) => {
+      if (this.#isStopped) throw new HoldfastError('stopped', 'The daemon is stopping');
+      this.#copy.receive(entries.filter(isEntry));
+      this.#copy.save().then(() => reply.ok(null), failing(reply));
+    });
+    peer.onSession((host, isUp) => {
+      if (isUp) this.#compareWith(peer, [host]);
+    });
+  }
+
+  #compareWith(peer: SettingsPeer, hosts: readonly HostId[]): void {
+    if (this.#isStopped) return;
+    const others = hosts.filter((host) => host !== peer.self);
+    const { entries } = this.#copy;
+    if (entries.size > 0) peer.sendAll(others, 'settings.digest', digestOf(entries));
+    if (this.isDamaged()) for (const host of others) this.#fetch(peer, host).catch(() => {});
+  }
+
+  #changed(): void {
+    this.#byKind.clear();
+    if (this.#isStopped) return;
+    this.#gossip();
+    for (const listener of [...this.#listeners])
+      this.#options.clock.defer(() => this.#notify(listener));
+  }
+
+  #notify(listener: () => void): void {
+    if (!this.#isStopped && this.#listeners.has(listener)) listener();
+  }
+
+  /** No timer runs, and nothing is sent, in a cluster that has never had a setting. */
+  #gossip(): void {
+    const { clock, timings, log } = this.#options;
+    this.#timer?.cancel();
+    this.#timer = clock.after(timings.directorySyncMs, () => this.#gossip());
+    for (const peer of this.#peers) this.#compareWith(peer, peer.connected());
+    this.#copy.save().then(
+      () => {
+        this.#saveError = null;
+      },
+      (error: unknown) => {
+        const { message } = asHoldfastError(error);
+        if (message !== this.#saveError) log.error(`cannot save the settings: ${message}`);
+        this.#saveError = message;
+      },
+    );
+  }
+}
