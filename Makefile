@@ -127,7 +127,7 @@ dist/qemu/guard: src/qemu/guard/guard.c $(wildcard src/qemu/guard/*.h) | package
 	@mv $@.new $@
 
 # Linked statically, so that hundreds of them take little memory.
-dist/process-guest/process-guest: src/process-guest/guest.c src/process-guest/control.h guest/counter.h | packages
+dist/process-guest/process-guest: src/process-guest/guest.c $(wildcard src/process-guest/*.h) guest/counter.h | packages
 	@mkdir -p $(@D)
 	@gcc -O2 -Wall -Wextra -Werror -static -pthread -o $@.new $<
 	@mv $@.new $@

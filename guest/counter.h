@@ -368,6 +368,20 @@ static volatile struct progress {
 	uint64_t flushed; /* 0 until the first step of this boot is complete */
 } own_progress, *progress = &own_progress;
 
+static void count_from(struct disk *disk, uint64_t first, long interval_ms, uint64_t panic_after)
+{
+	for (uint64_t number = first;; number++) {
+		while (!disk_step(disk, number))
+			pause_ms(RETRY_MS);
+		report("wrote %llu", (unsigned long long)number);
+		progress->flushed = number;
+		disks_look(disk);
+		if (number == panic_after)
+			panic();
+		pause_ms(interval_ms);
+	}
+}
+
 static void count_for_ever(struct disk *disk, long interval_ms, uint64_t panic_after)
 {
 	while (disk_is_foreign(disk)) {
@@ -381,16 +395,7 @@ static void count_for_ever(struct disk *disk, long interval_ms, uint64_t panic_a
 
 	while (found.number > 0 && !disk_step(disk, found.number))
 		pause_ms(RETRY_MS);
-	for (uint64_t number = found.number + 1;; number++) {
-		while (!disk_step(disk, number))
-			pause_ms(RETRY_MS);
-		report("wrote %llu", (unsigned long long)number);
-		progress->flushed = number;
-		disks_look(disk);
-		if (number == panic_after)
-			panic();
-		pause_ms(interval_ms);
-	}
+	count_from(disk, found.number + 1, interval_ms, panic_after);
 }
 
 /* A value from a kernel command line, or the default. The line must begin with a space. */

@@ -12,6 +12,7 @@ import { smallFile } from '../platform/disk/durable-file.ts';
 import { createLog, leaveProcess } from '../platform/log.ts';
 import { readIdentity, type TlsCredentials } from '../platform/net/identity.ts';
 import { installationOf, type Members, openMembers } from '../platform/net/members.ts';
+import { TlsMigrationStreams } from '../platform/net/migration-streams.ts';
 import { createStreams } from '../platform/net/streams.ts';
 import { createTlsTransport } from '../platform/net/tls-transport.ts';
 import { createRandom } from '../platform/random.ts';
@@ -22,6 +23,7 @@ import type { Log } from '../ports/log.ts';
 import { createProcessDriver } from '../process-guest/driver.ts';
 import { createGuestConsoles } from '../qemu/console/consoles.ts';
 import { createQemuDriver } from '../qemu/driver.ts';
+import type { MigrationStreams } from '../qemu/migration/streams.ts';
 import { defaultOvercommitRatio } from '../storage/devices/fullness.ts';
 import { openHostArtifacts } from './artifacts/host-artifacts.ts';
 import {
@@ -105,6 +107,7 @@ async function runOnce(configFile: string): Promise<'stopped' | 'again'> {
   const restartWanted = new Promise<string>((resolve) => {
     restart = resolve;
   });
+  const migrations = new TlsMigrationStreams({ credentials, log, memberOf: members.get });
   const network = (name: string, address: string) =>
     createTlsTransport({
       self: config.name,
@@ -120,6 +123,7 @@ async function runOnce(configFile: string): Promise<'stopped' | 'again'> {
       onSuperseded(by) {
         if (noteSuperseded(members, config.name, by)) host?.membersChanged();
       },
+      ...(name === 'storage' ? { onMigrationStream: migrations.accept.bind(migrations) } : {}),
       onJoin: async (request, ticket) => {
         const before = JSON.stringify(members.all());
         try {
@@ -140,7 +144,7 @@ async function runOnce(configFile: string): Promise<'stopped' | 'again'> {
     await removeOldLogs(config.runDir).catch((error: unknown) => {
       log.warn('cannot remove old guest logs', { error: String(error) });
     });
-    const guests = await openGuests(config, clock, log);
+    const guests = await openGuests(config, clock, log, migrations);
     const ports = {
       clock,
       random,
@@ -252,7 +256,12 @@ function deviceOf({ path, class: deviceClass, capacityBytes, id }: DeviceConfig)
   };
 }
 
-async function openGuests(config: HostConfig, clock: Clock, log: Log): Promise<GuestDriver> {
+async function openGuests(
+  config: HostConfig,
+  clock: Clock,
+  log: Log,
+  streams: MigrationStreams,
+): Promise<GuestDriver> {
   await mkdir(join(config.runDir, 'disks'), { recursive: true, mode: 0o700 });
   const { cpus, memoryBytes } = config.capacity;
   const { driver, accelerator } = config.hypervisor;
@@ -268,6 +277,7 @@ async function openGuests(config: HostConfig, clock: Clock, log: Log): Promise<G
     clock,
     log,
     bootImages,
+    streams,
     capacity: {
       ...(cpus === null ? {} : { cpus }),
       ...(memoryBytes === null ? {} : { memoryBytes }),

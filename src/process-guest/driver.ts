@@ -5,6 +5,7 @@
 import type { GuestDisk, GuestDriver, GuestLaunch } from '../ports/guests.ts';
 import { type BootImage, qmpChardev } from '../qemu/command-line.ts';
 import { createGuestDriver, type GuestDriverOptions } from '../qemu/driver.ts';
+import type { MachineLaunch } from '../qemu/machine-launch.ts';
 import type { RunFiles } from '../qemu/run-files.ts';
 import { guestFailed } from '../qemu/run-files.ts';
 
@@ -22,7 +23,7 @@ export function createProcessDriver(options: ProcessDriverOptions): Promise<Gues
   });
 }
 
-function commandLine(launch: GuestLaunch, files: RunFiles, image: BootImage | null): string[] {
+function commandLine(launch: MachineLaunch, files: RunFiles, image: BootImage | null): string[] {
   if (image === null)
     throw guestFailed(`VM ${launch.name}: a process-guest cannot boot from a disk`);
   const lacking = unsupportedDevice(launch);
@@ -33,6 +34,7 @@ function commandLine(launch: GuestLaunch, files: RunFiles, image: BootImage | nu
     ...['--append', image.append ?? ''],
     ...launch.disks.flatMap((disk) => diskArguments(launch, disk)),
     ...launch.absentDisks.flatMap((name) => ['--slot', name]),
+    ...(launch.incoming === undefined ? [] : ['--incoming', files.receiveSocket]),
   ];
 }
 

@@ -10,7 +10,7 @@
  * both. SIGUSR1 makes it hang: nothing is written or reported any more, but QMP still answers.
  *
  * Usage: process-guest --qmp CHARDEV --port SOCKET --console FILE [--append KERNEL-LINE]
- *                      [--disk NAME SOCKET | --file NAME PATH]... [--slot NAME]...
+ *                      [--disk NAME SOCKET | --file NAME PATH]... [--slot NAME]... [--incoming SOCKET]
  * CHARDEV is written as for QEMU (socket,id=qmp,path=PATH,server=on,wait=off): the driver recognises its processes by
  * it.
  */
@@ -286,6 +286,8 @@ static bool disk_flush(struct disk *disk)
 	return true;
 }
 
+#include "migration.h"
+
 /* ---- what the counting thread needs -------------------------------------------------------------- */
 
 static void port_look(void)
@@ -312,8 +314,11 @@ static void power_off(void)
 
 static void stand_still(void)
 {
-	for (;;)
-		pause();
+	pthread_mutex_lock(&lock);
+	for (;;) {
+		stop_point();
+		pthread_cond_wait(&changed, &lock);
+	}
 }
 
 static struct timespec in_ms(long ms)
@@ -332,8 +337,9 @@ static void pause_ms(long ms)
 		long slice = port_greet() || ms < 20 ? ms : 20;
 		struct timespec until = in_ms(slice);
 		pthread_mutex_lock(&lock);
-		while (!button_pressed && !hangs && pthread_cond_timedwait(&changed, &lock, &until) == 0)
-			;
+		do
+			stop_point();
+		while (!button_pressed && !hangs && pthread_cond_timedwait(&changed, &lock, &until) == 0);
 		bool pressed = button_pressed;
 		pthread_mutex_unlock(&lock);
 		if (hangs)
@@ -460,6 +466,27 @@ static void qmp_refuse(long id, const char *why)
 	qmp_say("{\"id\": %ld, \"error\": {\"class\": \"GenericError\", \"desc\": \"%s\"}}", id, why);
 }
 
+/* Returns the result, or NULL if this is no command of migration or it is refused. Call with the lock held. */
+static const char *qmp_migration(const char *command, const char *line)
+{
+	char uri[200];
+	const char *bandwidth = strstr(line, "\"max-bandwidth\":");
+	value_of(line, "uri", uri, sizeof uri);
+	if (strcmp(command, "query-migrate") == 0)
+		return migration_info();
+	if (strcmp(command, "migrate") == 0)
+		return strncmp(uri, "unix:", 5) == 0 && migration_start(uri + 5) ? "{}" : NULL;
+	if (strcmp(command, "migrate-set-parameters") == 0 && bandwidth != NULL)
+		migration.bytes_per_second = atol(strchr(bandwidth, ':') + 1) ?: LONG_MAX;
+	else if (strcmp(command, "migrate-continue") == 0 && migration_is("pre-switchover"))
+		migration_set("device");
+	else if (strcmp(command, "migrate_cancel") == 0)
+		migration_cancel();
+	else if (strcmp(command, "migrate-set-capabilities") != 0)
+		return NULL;
+	return "{}";
+}
+
 /* Call with the lock held. */
 static void qmp_request(const char *line)
 {
@@ -470,13 +497,16 @@ static void qmp_request(const char *line)
 	if (strcmp(command, "qmp_capabilities") == 0) {
 		qmp_ready = true;
 	} else if (strcmp(command, "query-status") == 0) {
-		result = panicked           ? "{\"status\": \"guest-panicked\"}"
-			 : stopped_by_error ? "{\"status\": \"io-error\"}"
-					    : "{\"status\": \"running\"}";
+		const char *state = panicked ? "guest-panicked" : stopped_by_error ? "io-error" : "running";
+		snprintf(path, sizeof path, "{\"status\": \"%s\"}", migration.run_state ?: state);
+		result = path;
 	} else if (strcmp(command, "system_powerdown") == 0) {
 		button_pressed = true;
 		pthread_cond_broadcast(&changed);
 	} else if (strcmp(command, "cont") == 0) {
+		if (migration.run_state != NULL && !migration_is("completed"))
+			return qmp_refuse(id, "the migration has not ended");
+		migration.run_state = NULL;
 		stopped_by_error = false;
 		pthread_cond_broadcast(&changed);
 		qmp_event("RESUME", "{}");
@@ -510,8 +540,8 @@ static void qmp_request(const char *line)
 		one->has_device = true;
 	} else if (strcmp(command, "system_reset") == 0) {
 		return qmp_refuse(id, "a process-guest has no reset button");
-	} else {
-		return qmp_refuse(id, "no such command");
+	} else if ((result = qmp_migration(command, line)) == NULL) {
+		return qmp_refuse(id, "no such command, or not in this state");
 	}
 	qmp_say("{\"id\": %ld, \"return\": %s}", id, result);
 }
@@ -623,12 +653,23 @@ static void on_hang(int number)
 	hangs = 1;
 }
 
+/* Counts on from where the source stopped. The disk must have exactly that number: with a lower one a write is lost, and
+ * with a higher one the source has run again. */
+static void count_on(struct disk *disk, long interval_ms, uint64_t panic_after)
+{
+	uint64_t flushed = progress->flushed;
+	if (disk_find_number(disk).number != flushed)
+		report("verify bad %llu", (unsigned long long)flushed);
+	count_from(disk, flushed + 1, interval_ms, panic_after);
+}
+
 int main(int argc, char **argv)
 {
 	static struct listeners listeners;
 	char line[2048] = " ";
 	char qmp[256] = "";
 	const char *port_path = NULL;
+	int incoming = -1;
 
 	control_begin(argc, argv);
 	for (int i = 1; i < argc; i++) {
@@ -643,6 +684,9 @@ int main(int argc, char **argv)
 				fail("cannot open", value);
 		} else if (strcmp(option, "--append") == 0) {
 			snprintf(line, sizeof line, " %s", value);
+		} else if (strcmp(option, "--incoming") == 0) {
+			incoming = listen_at(value);
+			migration.run_state = "inmigrate";
 		} else if (strcmp(option, "--slot") == 0 && slots_count < DISKS_MAX) {
 			snprintf(slots[slots_count++], NAME_BYTES, "%s", value);
 		} else if ((strcmp(option, "--disk") == 0 || strcmp(option, "--file") == 0) && i + 1 < argc) {
@@ -669,15 +713,21 @@ int main(int argc, char **argv)
 	pthread_condattr_init(&attributes);
 	pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
 	pthread_cond_init(&changed, &attributes);
+	migration.carried.counts = disks_count > 0;
 	pthread_t listener;
 	if (pthread_create(&listener, NULL, listen_for_ever, &listeners) != 0)
 		fail("cannot start", "its second thread");
 
+	if (incoming >= 0) {
+		receive_guest(incoming);
+		pause_ms(0); /* it may have arrived hung, or with its button pressed */
+	}
 	/* A guest without a disk just runs, as a machine without one does. */
-	if (disks_count == 0)
+	if (!migration.carried.counts)
 		for (;;)
 			pause_ms(1000);
 	disks_look(&disks[0].disk);
-	count_for_ever(&disks[0].disk, (long)argument_of(line, "holdfast.interval_ms=", DEFAULT_INTERVAL_MS),
-		       argument_of(line, "holdfast.panic_after=", 0));
+	long interval_ms = (long)argument_of(line, "holdfast.interval_ms=", DEFAULT_INTERVAL_MS);
+	uint64_t panic_after = argument_of(line, "holdfast.panic_after=", 0);
+	(progress->flushed == 0 ? count_for_ever : count_on)(&disks[0].disk, interval_ms, panic_after);
 }

@@ -7,7 +7,6 @@
 
 import { basename, dirname } from 'node:path';
 import { type VmId, vmId } from '../model/ids.ts';
-import type { GuestLaunch } from '../ports/guests.ts';
 import { type BootIndexes, bootIndexesOf } from './devices/boot-order.ts';
 import { cdromArguments } from './devices/cdrom.ts';
 import { type Accelerator, cpuOption } from './devices/cpu.ts';
@@ -16,6 +15,7 @@ import { nicArguments } from './devices/nics.ts';
 import { device, escaped, optionValue, type Properties } from './devices/options.ts';
 import { fixedAddresses, hardwareOf, sparePorts } from './devices/pci.ts';
 import { seedArguments } from './devices/seed.ts';
+import { hasSparePorts, type MachineLaunch } from './machine-launch.ts';
 import type { PathKind } from './path-kind.ts';
 import { type RunFiles, runFiles } from './run-files.ts';
 
@@ -51,6 +51,14 @@ function acceleratorOption(accelerator: Accelerator, memoryBytes: number): strin
   return accelerator === 'kvm' ? 'kvm' : `tcg,thread=multi,tb-size=${cacheMebibytes}`;
 }
 
+/** Under TCG the guest gets 8 KiB more. If the size is a multiple of 256 KiB, QEMU 7.2 collects dirty pages by a fast
+ * path that does not reset TCG's TLBs. It then misses later writes, and a migration corrupts the guest's memory. */
+function memoryOption({ memoryBytes, incoming }: MachineLaunch, accelerator: Accelerator): string {
+  const wholeBytes = Math.ceil(memoryBytes / mebibyte) * mebibyte;
+  const bytes = incoming?.ramBytes ?? wholeBytes + (accelerator === 'tcg' ? 8192 : 0);
+  return bytes % mebibyte === 0 ? `${bytes / mebibyte}M` : `${bytes / 1024}K`;
+}
+
 /** The argument that names this guest's QMP socket. Only the guest and its guard have it in their command lines. */
 export function qmpChardev(files: RunFiles): string {
   return `socket,id=qmp,path=${escaped(files.qmpSocket)},server=on,wait=off`;
@@ -76,7 +84,7 @@ function socketChardev(id: string, path: string, more: Properties = {}): string[
   return ['-chardev', optionValue('socket', { id, path, server: true, wait: false, ...more })];
 }
 
-function machineArguments(launch: GuestLaunch, accelerator: Accelerator): string[] {
+function machineArguments(launch: MachineLaunch, accelerator: Accelerator): string[] {
   const { machineType, cpuModel } = hardwareOf(launch);
   const uuid = uuidOf(launch.vm);
   return [
@@ -84,7 +92,7 @@ function machineArguments(launch: GuestLaunch, accelerator: Accelerator): string
     ...(uuid === null ? [] : ['-uuid', uuid]),
     ...['-M', escaped(machineType), '-accel', acceleratorOption(accelerator, launch.memoryBytes)],
     ...['-cpu', cpuOption(cpuModel, accelerator)],
-    ...['-smp', String(launch.cpus), '-m', `${Math.ceil(launch.memoryBytes / mebibyte)}M`],
+    ...['-smp', String(launch.cpus), '-m', memoryOption(launch, accelerator)],
     ...['-nodefaults', '-no-user-config', '-display', 'none', '-rtc', 'base=utc'],
     ...['-sandbox', 'on,obsolete=deny,elevateprivileges=deny,spawn=deny,resourcecontrol=deny'],
     ...['-msg', 'timestamp=on'],
@@ -129,7 +137,7 @@ function imageArguments({ kernel, initrd, append }: BootImage): string[] {
 /** The arguments of QEMU, without the program's name. `image` is null to boot from a device; `kinds` tells for each
  * disk's path whether a file or a device lies there. */
 export function commandLine(
-  launch: GuestLaunch,
+  launch: MachineLaunch,
   files: RunFiles,
   accelerator: Accelerator,
   image: BootImage | null,
@@ -137,7 +145,6 @@ export function commandLine(
   inherited?: Inherited,
 ): string[] {
   const bootIndexes: BootIndexes = image === null ? bootIndexesOf(launch) : new Map();
-  const hasSparePorts = launch.hardware !== undefined || (launch.nics ?? []).length > 0;
   return [
     ...machineArguments(launch, accelerator),
     ...['-chardev', qmpChardev(files), '-qmp', 'chardev:qmp'],
@@ -145,12 +152,13 @@ export function commandLine(
     ...reportArguments(files),
     ...device('virtio-rng-pci', { addr: fixedAddresses.rng }),
     ...diskArguments(launch, bootIndexes, kinds, inherited?.images),
-    ...(hasSparePorts ? sparePorts(diskPortCount(launch)) : []),
+    ...(hasSparePorts(launch) ? sparePorts(diskPortCount(launch)) : []),
     ...nicArguments(launch, files, bootIndexes, inherited?.taps),
     ...cdromArguments(launch, bootIndexes),
     ...seedArguments(launch, files),
     // The firmware neither boots from nor initialises a device that has no boot index.
     ...['-boot', 'strict=on'],
     ...(image === null ? [] : imageArguments(image)),
+    ...(launch.incoming === undefined ? [] : ['-S', '-incoming', `unix:${files.receiveSocket}`]),
   ];
 }

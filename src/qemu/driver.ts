@@ -16,6 +16,7 @@ import { bootId } from '../platform/linux/boot-id.ts';
 import { type Clock, pause } from '../ports/clock.ts';
 import type { Guest, GuestDriver, GuestLaunch } from '../ports/guests.ts';
 import type { Log } from '../ports/log.ts';
+import type { IncomingRequest } from '../ports/migration.ts';
 import type { BootImage } from './command-line.ts';
 import { nicRefusal } from './devices/nic-problems.ts';
 import { tapsOf } from './devices/taps.ts';
@@ -25,6 +26,9 @@ import { startTimeoutMs } from './guest/watchdog.ts';
 import type { GuestCommand, GuestMachine } from './guest-machine.ts';
 import { refusedOpen } from './jail/jailed-command.ts';
 import { hasNoListener } from './line-socket.ts';
+import type { MachineLaunch } from './machine-launch.ts';
+import { incomingLaunch, readMachineState, startedMachine } from './migration/machine-state.ts';
+import type { MigrationStreams } from './migration/streams.ts';
 import { pathHead } from './path-head.ts';
 import type { PathKind } from './path-kind.ts';
 import { PathProbes } from './path-probes.ts';
@@ -59,6 +63,8 @@ export interface GuestDriverOptions {
   readonly bootImages: Readonly<Record<string, BootImage>>;
   /** What guests may use of this machine. Default: all processors and nine tenths of the memory. */
   readonly capacity?: { readonly cpus?: number; readonly memoryBytes?: number };
+  /** Absent: guests can neither leave nor arrive by migration. */
+  readonly streams?: MigrationStreams;
 }
 
 export type QemuDriverOptions = GuestDriverOptions & QemuMachineOptions;
@@ -165,7 +171,21 @@ class QemuDriver implements GuestDriver {
     return null;
   }
 
-  async start(launch: GuestLaunch): Promise<Guest> {
+  async startIncoming(launch: GuestLaunch, request: IncomingRequest): Promise<Guest> {
+    const { host } = this.#options;
+    const here = { host, accelerator: this.accelerator };
+    const machine = readMachineState(request.machine, launch.name, here);
+    const guest = await this.start(incomingLaunch(launch, machine, host));
+    try {
+      await guest.receive(request.source, machine);
+    } catch (error) {
+      await this.#undo(guest);
+      throw asHoldfastError(error, 'guest-failed');
+    }
+    return guest;
+  }
+
+  async start(launch: MachineLaunch): Promise<QemuGuest> {
     const files = runFiles(this.#options.runDir, launch.vm);
     this.#check(launch, files);
     // There must be no `await` between the check and this line, or two starts of the same VM could both pass the check.
@@ -263,7 +283,7 @@ class QemuDriver implements GuestDriver {
 
   /** Removes what an earlier guest left behind, and writes the run files. Gives up if the run directory's device
    * hangs, because another host may be able to start the VM. */
-  async #prepare(launch: GuestLaunch, files: RunFiles, isJailed: boolean): Promise<LaunchRecord> {
+  async #prepare(launch: MachineLaunch, files: RunFiles, isJailed: boolean): Promise<LaunchRecord> {
     const { vm } = launch;
     if (this.#clearing.has(vm)) throw deviceTimeout(launch.name, files);
     const prepared = this.#clear(launch, files).then(() =>
@@ -278,11 +298,12 @@ class QemuDriver implements GuestDriver {
   }
 
   async #writeFiles(
-    launch: GuestLaunch,
+    launch: MachineLaunch,
     files: RunFiles,
     isJailed: boolean,
   ): Promise<LaunchRecord> {
-    const record = await writeLaunch(files, launch, tapsOf(launch, files), isJailed);
+    const machine = startedMachine(launch, this.accelerator);
+    const record = await writeLaunch(files, launch, tapsOf(launch, files), isJailed, machine);
     try {
       await this.#machine.prepare?.(launch, files);
     } catch (error) {
@@ -422,7 +443,8 @@ class QemuDriver implements GuestDriver {
       clock: this.#clock,
       log: this.#log,
       launch,
-      hasAgentPort: this.#machine.hasAgentPort,
+      machine: this.#machine,
+      streams: this.#options.streams,
       gone: (guest, clearing) => {
         if (this.#guests.get(guest.vm) === guest) this.#guests.delete(guest.vm);
         if (clearing !== null) this.#clearLate(guest.vm, clearing);
@@ -433,6 +455,12 @@ class QemuDriver implements GuestDriver {
   async #recover(vm: VmId, hasProcesses: boolean): Promise<Guest | null> {
     const files = runFiles(this.#options.runDir, vm);
     const record = await readLaunch(files);
+    if (record?.migration === 'incoming') {
+      // Its processors have never run, so no lock has to be kept until it has ended.
+      this.#log.info('killing an incoming guest whose migration was interrupted', { vm });
+      await this.#clearAway(vm, files, record, hasProcesses);
+      return null;
+    }
     let probe: GuardClient | null = null;
     try {
       probe = await this.#connectGuard(files, answersAtStartMs);
@@ -441,6 +469,7 @@ class QemuDriver implements GuestDriver {
       const guest = this.#guestOf({ vm, name, epoch: epoch(number) }, files, record);
       guest.adopt();
       await guest.connectGuard();
+      await guest.pauseIfInterrupted(endsAtStartMs);
       this.#guests.set(vm, guest);
       return guest;
     } catch (error) {

@@ -3,7 +3,10 @@
 import type { HostCapabilities } from '../model/vm/capabilities.ts';
 import type { GuestLaunch } from '../ports/guests.ts';
 import type { BootImage } from './command-line.ts';
+import type { MachineLaunch, StartedMachine } from './machine-launch.ts';
+import type { MachineFacts } from './migration/machine-state.ts';
 import type { PathKind } from './path-kind.ts';
+import type { QmpClient } from './qmp/qmp.ts';
 import type { RunFiles } from './run-files.ts';
 
 export interface GuestCommand {
@@ -23,20 +26,22 @@ export interface GuestMachine {
   readonly hasAgentPort: boolean;
   /** Absent: the machine offers no bridges, machine types or CPU models. */
   capabilities?(): HostCapabilities;
+  /** Asks a running machine for what a migration's target must reproduce. */
+  facts?(qmp: QmpClient, started: StartedMachine): Promise<MachineFacts>;
   /** Checks that the host has what the guest needs, and writes the files that the command line names. No earlier guest
    * of the VM is left on this host by then. */
   prepare?(launch: GuestLaunch, files: RunFiles): Promise<void>;
   /** Returns the program's arguments, which must include `qmpChardev`. `image` is null to boot from a device; `kinds`
    * tells for each disk's path whether a file or a device lies there. */
   commandLine(
-    launch: GuestLaunch,
+    launch: MachineLaunch,
     files: RunFiles,
     image: BootImage | null,
     kinds: ReadonlyMap<string, PathKind>,
   ): string[];
   /** Takes the place of `commandLine`, unless it resolves with null because this host does not jail its guests. */
   jailedCommand?(
-    launch: GuestLaunch,
+    launch: MachineLaunch,
     files: RunFiles,
     image: BootImage | null,
     kinds: ReadonlyMap<string, PathKind>,

@@ -17,6 +17,8 @@ import { seedFiles } from './devices/seed-files.ts';
 import type { GuestCommand, GuestMachine } from './guest-machine.ts';
 import { jailedCommand } from './jail/jailed-command.ts';
 import { Jailer, type JailSettings } from './jail/jailer.ts';
+import type { MachineLaunch } from './machine-launch.ts';
+import { queryFacts } from './migration/machine-state.ts';
 import type { PathKind } from './path-kind.ts';
 import { vmsWithProcesses } from './processes.ts';
 import { type QemuFeatures, qemuFeatures } from './qemu-features.ts';
@@ -43,6 +45,7 @@ const featuresRefreshMs = 60_000;
 export class QemuMachine implements GuestMachine {
   readonly program: string;
   readonly hasAgentPort = true;
+  readonly facts = queryFacts;
   readonly #options: QemuMachineOptions;
   readonly #bridges: BridgeWatch;
   readonly #jailer: Jailer;
@@ -102,7 +105,7 @@ export class QemuMachine implements GuestMachine {
   }
 
   commandLine(
-    launch: GuestLaunch,
+    launch: MachineLaunch,
     files: RunFiles,
     image: BootImage | null,
     kinds: ReadonlyMap<string, PathKind>,
@@ -111,7 +114,7 @@ export class QemuMachine implements GuestMachine {
   }
 
   async jailedCommand(
-    launch: GuestLaunch,
+    launch: MachineLaunch,
     files: RunFiles,
     image: BootImage | null,
     kinds: ReadonlyMap<string, PathKind>,

@@ -8,6 +8,7 @@ import type { Epoch, VmId } from '../model/ids.ts';
 import { bootId } from '../platform/linux/boot-id.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { GuestLaunch } from '../ports/guests.ts';
+import type { MachineLaunch, StartedMachine } from './machine-launch.ts';
 import { withReservedSpace } from './reserved-space.ts';
 
 export interface RunFiles {
@@ -21,6 +22,9 @@ export interface RunFiles {
   readonly serialSocket: string;
   readonly vncSocket: string;
   readonly screenSocket: string;
+  /** For migrations: the daemon listens at the first on the source, and QEMU at the second on the target. */
+  readonly sendSocket: string;
+  readonly receiveSocket: string;
   /** Output of the guest's serial console, from all its starts on this host. */
   readonly serialLog: string;
   /** Output of QEMU and the guard. */
@@ -45,6 +49,8 @@ export function runFiles(runDir: string, vm: VmId): RunFiles {
     serialSocket: join(dir, 'serial.sock'),
     vncSocket: join(dir, 'vnc.sock'),
     screenSocket: join(dir, 'screen.sock'),
+    sendSocket: join(dir, 'send.sock'),
+    receiveSocket: join(dir, 'receive.sock'),
     serialLog: join(dir, 'serial.log'),
     guestLog: join(dir, 'guest.log'),
     seedImage: join(dir, 'seed.iso'),
@@ -110,6 +116,13 @@ export interface LaunchRecord {
   readonly comesUp?: boolean;
   /** QEMU has announced its shutdown, with this reason. */
   readonly ends?: string;
+  /** Absent if an older release started the guest. */
+  readonly machine?: StartedMachine | undefined;
+  /** `incoming`: the guest was started to receive a migration, and was never activated. `stopped`: a migration may have
+   * stopped its processors, or not have started them yet. */
+  readonly migration?: 'incoming' | 'stopped' | undefined;
+  /** The epoch of a guest that came by migration. Its guard only knows the source's. */
+  readonly activatedEpoch?: Epoch;
   /** Where in guest.log this start begins. */
   readonly logOffset: number;
 }
@@ -117,9 +130,10 @@ export interface LaunchRecord {
 /** Makes the folder and writes `launch.json`, whole or not at all. */
 export async function writeLaunch(
   files: RunFiles,
-  launch: GuestLaunch,
+  launch: MachineLaunch,
   taps: readonly Tap[] = [],
   isJailed = false,
+  machine?: StartedMachine,
 ): Promise<LaunchRecord> {
   const record: LaunchRecord = {
     vm: launch.vm,
@@ -132,6 +146,8 @@ export async function writeLaunch(
     taps,
     ...(isJailed ? { jail: files.jail } : {}),
     cdrom: launch.cdrom,
+    machine,
+    ...(launch.incoming === undefined ? {} : { migration: 'incoming' }),
     logOffset: await sizeOf(files.guestLog),
     comesUp: true,
   };
@@ -175,7 +191,8 @@ export async function readLaunch(files: RunFiles): Promise<LaunchRecord | null> 
 export async function removeRunFiles(files: RunFiles): Promise<void> {
   const { guardSocket, qmpSocket, heartbeatSocket, agentSocket } = files;
   const consoles = [files.serialSocket, files.vncSocket, files.screenSocket];
-  const passing = [guardSocket, qmpSocket, heartbeatSocket, agentSocket, ...consoles];
+  const streams = [files.sendSocket, files.receiveSocket];
+  const passing = [guardSocket, qmpSocket, heartbeatSocket, agentSocket, ...consoles, ...streams];
   for (const folder of [files.seedFolder, files.jail])
     await rm(folder, { recursive: true, force: true });
   for (const path of [...passing, files.seedImage, files.launch, `${files.launch}.new`])

@@ -55,7 +55,7 @@ test('a guest with a boot image', () => {
     -smp
     2
     -m
-    97M
+    99336K
     -nodefaults
     -no-user-config
     -display

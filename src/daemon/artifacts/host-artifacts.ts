@@ -42,6 +42,11 @@ export async function openHostArtifacts(
     await Promise.all([guard.ensure(progress), processGuest?.ensure(progress)]);
   };
   if (config.kind !== 'witness') prepare().catch((error: unknown) => log.warn(withHint(error)));
+  const ready = (): Promise<void> =>
+    prepare().catch((cause: unknown) => {
+      // In the message, because events and the reasons of HA have no hint.
+      throw new HoldfastError('path-unusable', withHint(cause), { cause });
+    });
   return {
     guardPath: join(guard.folder, 'guard'),
     processGuestPath: join(processGuest?.folder ?? '', 'process-guest'),
@@ -57,11 +62,13 @@ export async function openHostArtifacts(
       capabilities: () => driver.capabilities(),
       capacity: () => driver.capacity(),
       async start(launch) {
-        await prepare().catch((cause: unknown) => {
-          // In the message, because events and the reasons of HA have no hint.
-          throw new HoldfastError('path-unusable', withHint(cause), { cause });
-        });
+        await ready();
         return driver.start(launch);
+      },
+      async startIncoming(launch, request) {
+        await ready();
+        if (driver.startIncoming !== undefined) return driver.startIncoming(launch, request);
+        throw new HoldfastError('conflict', `${config.name} cannot receive migrating guests`);
       },
     }),
   };

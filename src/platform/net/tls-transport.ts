@@ -21,6 +21,7 @@ import { bindServer } from './bind.ts';
 import { readIdentity, type TlsCredentials } from './identity.ts';
 import { type JoinHandler, serveJoin } from './join-channel.ts';
 import { levelProtocols, negotiatedLevel } from './level-negotiation.ts';
+import { migrationProtocol } from './migration-streams.ts';
 import { TlsDialer } from './tls-dialer.ts';
 import { handshakeTimeoutMs, type SessionClose, TlsSession } from './tls-session.ts';
 
@@ -36,6 +37,8 @@ export interface TlsTransportOptions {
   readonly log: Log;
   /** Serves peers that present a join token. Default: they are refused. */
   readonly onJoin?: JoinHandler;
+  /** Takes the connections of hosts that send a migrating guest. Default: they are refused. */
+  readonly onMigrationStream?: (host: HostId, socket: TLSSocket) => void;
   /** The latest installation that is known of a host; earlier ones get no session. Default: 1. */
   readonly installationOf?: (host: HostId) => number;
   /** Another host has refused this one, because a later installation has its name. */
@@ -134,9 +137,10 @@ class MutualTlsTransport implements TlsTransport {
         return this.#openSession(host, socket);
       },
     });
+    const served = options.onMigrationStream ? [...protocols, migrationProtocol] : protocols;
     this.#server = createServer({
       ...tls,
-      ...(protocols.length > 0 ? { ALPNProtocols: protocols } : {}),
+      ...(protocols.length > 0 ? { ALPNProtocols: served } : {}),
       requestCert: true,
       rejectUnauthorized: true,
       handshakeTimeout: handshakeTimeoutMs,
@@ -243,6 +247,9 @@ class MutualTlsTransport implements TlsTransport {
     if (identity.role === 'host' && this.#isSuperseded(identity.name, identity.installation)) {
       this.#logRefusal(`${identity.name} at ${socket.remoteAddress}`, formerInstallation);
       return this.#openSession(identity.name, socket).greet(superseded);
+    }
+    if (identity.role === 'host' && socket.alpnProtocol === migrationProtocol) {
+      return this.#options.onMigrationStream?.(identity.name, socket);
     }
     if (identity.role !== 'join') return this.#acceptHost(identity.name, socket);
     const { onJoin } = this.#options;

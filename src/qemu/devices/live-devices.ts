@@ -2,7 +2,7 @@
 // written to the launch record first, and reconciled whenever the monitor connects. So a new daemon completes what an
 // earlier one was doing when it died.
 
-import { isError } from '../../model/errors.ts';
+import { HoldfastError, isError } from '../../model/errors.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 import type { ServedDisk } from '../../ports/guests.ts';
 import type { Log } from '../../ports/log.ts';
@@ -23,6 +23,7 @@ export interface LiveDevicesOptions {
   /** Throws if the guest is not running or its monitor is not connected. */
   qmp(): QmpClient;
   isRunning(): boolean;
+  isMigrating(): boolean;
   record(): LaunchRecord | null;
   save(change: Partial<LaunchRecord>): Promise<void>;
 }
@@ -53,7 +54,7 @@ export class LiveDevices {
     if (!isRunning()) return;
     // A failure to announce must not fail a start: the guest may have been paused meanwhile.
     this.#network = this.#serially(() => this.#attachTaps());
-    const announced = this.#network.then(() => this.#announce());
+    const announced = this.#network.then(() => this.announce());
     Promise.all([announced, this.#serially(() => this.#updateDrive())]).catch((error: unknown) => {
       if (!isRunning()) return;
       const level = isError(error, 'unreachable') ? 'debug' : 'warn';
@@ -67,6 +68,7 @@ export class LiveDevices {
     return this.#serially(async () => {
       const { record, save } = this.#options;
       const qmp = this.#options.qmp();
+      this.#refuseWhileMigrating();
       const jail = record()?.jail;
       const disk = jail === undefined ? served : await importDisk(jail, served);
       const before = record()?.disks ?? [];
@@ -89,11 +91,25 @@ export class LiveDevices {
       const cdrom = record()?.cdrom;
       if (cdrom === undefined && ejected) return;
       if (cdrom === undefined) throw guestFailed(`VM ${vm} was started without a CD-ROM drive`);
-      if (cdrom.ejected !== ejected) await save({ cdrom: { ...cdrom, ejected } });
+      if (cdrom.ejected !== ejected) {
+        this.#refuseWhileMigrating();
+        await save({ cdrom: { ...cdrom, ejected } });
+      }
       await this.#updateDrive().catch((error: unknown) => {
         if (!isError(error, 'not-running') && !isError(error, 'unreachable')) throw error;
       });
     });
+  }
+
+  /** Runs the task when no device is being changed. */
+  betweenChanges<T>(task: () => Promise<T>): Promise<T> {
+    return this.#serially(task);
+  }
+
+  #refuseWhileMigrating(): void {
+    const { vm, isMigrating } = this.#options;
+    if (!isMigrating()) return;
+    throw new HoldfastError('conflict', `The devices of VM ${vm} cannot change while it migrates`);
   }
 
   async #updateDrive(): Promise<void> {
@@ -111,13 +127,15 @@ export class LiveDevices {
     }
   }
 
-  async #announce(): Promise<void> {
+  /** Tells the network's switches where the guest's addresses are. */
+  async announce(): Promise<void> {
     const { record, qmp } = this.#options;
+    if (record()?.migration === 'incoming') return;
     if ((record()?.taps ?? []).length > 0) await qmp().execute('announce-self', announcement);
   }
 
   /** Each change takes several commands, which must not interleave with those of another. */
-  #serially(change: () => Promise<void>): Promise<void> {
+  #serially<T>(change: () => Promise<T>): Promise<T> {
     const done = this.#queue.then(change);
     this.#queue = done.catch(() => undefined);
     return done;

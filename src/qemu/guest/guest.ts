@@ -3,13 +3,24 @@
 // or the QEMU guest agent shows that the guest's OS is alive. Each connection is re-established if it breaks.
 
 import { HoldfastError, isError } from '../../model/errors.ts';
-import type { Epoch, VmId } from '../../model/ids.ts';
+import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { DiskActivity, Guest, GuestEvent, ServedDisk } from '../../ports/guests.ts';
 import type { Log } from '../../ports/log.ts';
+import type {
+  GuestUsage,
+  IncomingMigration,
+  MachineState,
+  OutgoingMigration,
+  OutgoingRequest,
+} from '../../ports/migration.ts';
 import { GuestAgent } from '../agent/guest-agent.ts';
 import { HeartbeatReader } from '../agent/heartbeat.ts';
 import { LiveDevices } from '../devices/live-devices.ts';
+import type { GuestMachine } from '../guest-machine.ts';
+import { GuestMigration } from '../migration/guest-migration.ts';
+import type { RunningMachine } from '../migration/machine-state.ts';
+import type { MigrationStreams } from '../migration/streams.ts';
 import { blockActivity } from '../qmp/block-activity.ts';
 import { Monitor } from '../qmp/monitor.ts';
 import type { QmpClient } from '../qmp/qmp.ts';
@@ -26,6 +37,7 @@ import { type Exited, exitEvent } from './exit.ts';
 import type { GuardStatus, GuestExit } from './guard-client.ts';
 import { type LaunchChange, LaunchFile } from './launch-file.ts';
 import { GuestProcess } from './process.ts';
+import { processUsage } from './usage.ts';
 import { QemuWatchdog } from './watchdog.ts';
 
 export interface GuestContext {
@@ -36,7 +48,8 @@ export interface GuestContext {
   readonly log: Log;
   /** How the guest was started; null if that record is lost. */
   readonly launch: LaunchRecord | null;
-  readonly hasAgentPort: boolean;
+  readonly machine: GuestMachine;
+  readonly streams: MigrationStreams | undefined;
   /** Called when the guest was killed or detached, and no longer belongs to the driver. `cleanup` is the removal of
    * its files if that is still in progress, else null. */
   gone(guest: QemuGuest, cleanup: Promise<unknown> | null): void;
@@ -46,6 +59,8 @@ const powerDownRepeatMs = 5000;
 /** How long stopping a guest may wait for its run files. The VM's lock is held until the guest has stopped, and
  * leftover files are no reason to hold it. */
 const filesTimeoutMs = 3000;
+/** QEMU reopens the ports of a migrated guest one by one, after its processors have started. */
+const portsReopenMs = 1000;
 
 /** `Promise.withResolvers`, which Node 20 lacks. */
 function deferred() {
@@ -61,7 +76,7 @@ function deferred() {
 export class QemuGuest implements Guest {
   readonly vm: VmId;
   readonly name: string;
-  readonly epoch: Epoch;
+  readonly #firstEpoch: Epoch;
   readonly #context: GuestContext;
   readonly #launch: LaunchFile;
   readonly #events: GuestEventQueue;
@@ -72,6 +87,9 @@ export class QemuGuest implements Guest {
   /** Null if the machine has no port for a guest agent. */
   readonly #agent: GuestAgent | null;
   readonly #devices: LiveDevices;
+  readonly #migration: GuestMigration;
+  /** Until then closed ports say nothing about the guest. */
+  #portsKnownAtMs = 0;
   /** Settles when QEMU first responds, or the guest is paused or exits. */
   readonly #up = deferred();
   /** Killed, powered off or detached: no more events, no more reconnects. */
@@ -82,7 +100,7 @@ export class QemuGuest implements Guest {
     const { files, clock, log } = context;
     this.vm = identity.vm;
     this.name = identity.name;
-    this.epoch = identity.epoch;
+    this.#firstEpoch = identity.epoch;
     this.#context = context;
     this.#launch = new LaunchFile(files, context.launch);
     this.#events = new GuestEventQueue(clock);
@@ -96,9 +114,18 @@ export class QemuGuest implements Guest {
       onLine: (line) => this.#onHeartbeat(line),
     });
     this.#monitor = this.#createMonitor(context);
-    this.#agent = context.hasAgentPort ? this.#createAgent(context) : null;
+    this.#agent = context.machine.hasAgentPort ? this.#createAgent(context) : null;
     this.#devices = this.#createDevices(context);
+    this.#migration = this.#createMigration(context);
     this.#up.promise.catch(() => {});
+  }
+
+  get epoch(): Epoch {
+    return this.#launch.record?.activatedEpoch ?? this.#firstEpoch;
+  }
+
+  get incoming(): IncomingMigration | null {
+    return this.#migration.incoming;
   }
 
   get state(): Guest['state'] {
@@ -143,6 +170,38 @@ export class QemuGuest implements Guest {
     if (record?.restarts === true) this.#repeatPowerDown();
   }
 
+  /** For an adopted guest whose processors a migration may have stopped. Only the holder of the lease may start them, so
+   * the guest is paused, and continues at its next `resume`. Never waits long. */
+  async pauseIfInterrupted(timeoutMs: number): Promise<void> {
+    if (this.#launch.record?.migration !== 'stopped' || this.state !== 'running') return;
+    const paused = this.pause();
+    if (await settlesWithin(paused, this.#context.clock, timeoutMs)) return;
+    paused.then(
+      () => this.#events.emit({ type: 'paused' }),
+      () => undefined, // the guard is connected again, and reports the pause
+    );
+  }
+
+  /** For a guest that was started to receive a migration: admits the source's stream. */
+  async receive(source: HostId, machine: RunningMachine): Promise<void> {
+    await this.#migration.receive(source, machine);
+    // Otherwise the guest would find its port disconnected when it arrives.
+    this.#heartbeat.start();
+  }
+
+  machineState(): Promise<MachineState> {
+    return this.#migration.machineState();
+  }
+
+  migrate(request: OutgoingRequest): Promise<OutgoingMigration> {
+    return this.#migration.send(request);
+  }
+
+  async usage(): Promise<GuestUsage | null> {
+    const { pid } = this.#process;
+    return pid === null ? null : processUsage(pid);
+  }
+
   /** See `GuestProcess.killUntilGone`. */
   killUntilGone(): void {
     void this.#process.killUntilGone();
@@ -152,7 +211,7 @@ export class QemuGuest implements Guest {
     this.#events.setHandler(onEvent);
     if (this.state === 'exited' || this.#isReleased) return;
     this.#heartbeat.start();
-    this.#agent?.start();
+    if (this.incoming === null) this.#agent?.start();
   }
 
   async pathActivity(): Promise<DiskActivity | null> {
@@ -178,12 +237,11 @@ export class QemuGuest implements Guest {
   }
 
   async resume(deadlineMs: number): Promise<void> {
-    await this.#process.requireGuard().resume(deadlineMs);
-    this.#process.markResumed();
-    this.#monitor.ensureConnected();
+    await this.#setDeadline(deadlineMs);
     // If the lease lapsed while QEMU was starting, `start` no longer waits for its first response, so a timer has to.
     this.#watchdog.watchStart();
     if (this.#monitor.client !== null) this.#devices.reconcile();
+    await this.#migration.resumed();
     await this.#monitor.continue();
   }
 
@@ -283,8 +341,24 @@ export class QemuGuest implements Guest {
     this.#context.gone(this, isClean ? null : cleanup);
   }
 
+  async #setDeadline(deadlineMs: number): Promise<void> {
+    await this.#process.requireGuard().resume(deadlineMs);
+    this.#process.markResumed();
+    this.#monitor.ensureConnected();
+  }
+
+  #onActivated(): void {
+    this.#portsKnownAtMs = this.#context.clock.now() + portsReopenMs;
+    if (this.#isReleased || this.state === 'exited') return;
+    this.#monitor.onHeartbeat();
+    if (this.#events.hasHandler) this.#agent?.start();
+    // QEMU announces a migrated guest by itself, but it may have spent its repeats while it waited.
+    this.#devices.announce().catch(() => undefined);
+  }
+
   #release(): void {
     this.#isReleased = true;
+    this.#migration.close('its guest was stopped');
     this.#events.close();
   }
 
@@ -353,6 +427,7 @@ export class QemuGuest implements Guest {
         ? { type: 'exited', clean: true, detail: 'a user powered it off' }
         : await exitEvent(exit, endReason, files, launch.record?.logOffset ?? 0, clock);
     this.#up.reject(guestFailed(`VM ${this.name}: ${event.detail}`));
+    this.#migration.close(event.detail);
     const isReboot = event.clean && launch.record?.restarts === true && launch.record.off !== true;
     this.#events.emit(
       isReboot ? { ...event, clean: false, detail: 'it shut down for a reboot' } : event,
@@ -368,6 +443,7 @@ export class QemuGuest implements Guest {
         connected: () => this.#monitor.ensureConnected(),
         paused: () => {
           this.#up.resolve();
+          this.#migration.paused();
           this.#events.emit({ type: 'paused' });
         },
         exited: (exit) => {
@@ -378,7 +454,8 @@ export class QemuGuest implements Guest {
     });
   }
 
-  #createMonitor({ files, clock, log, hasAgentPort }: GuestContext): Monitor {
+  #createMonitor({ files, clock, log, machine }: GuestContext): Monitor {
+    const { hasAgentPort } = machine;
     return new Monitor({
       ...{ path: files.qmpSocket, vm: this.name, clock, log, hasAgentPort },
       isWanted: () => !this.#isReleased && this.state === 'running',
@@ -391,6 +468,7 @@ export class QemuGuest implements Guest {
         },
         portsClosed: () => {
           if (!this.hasSentHeartbeat || this.hasAgentStopped) return;
+          if (this.#migration.isActive || clock.now() < this.#portsKnownAtMs) return;
           this.#save({ mute: true });
           this.#events.emit({ type: 'mute' });
         },
@@ -404,6 +482,7 @@ export class QemuGuest implements Guest {
           const disk = this.disks?.includes(node) ? node : 'unknown';
           this.#events.emit({ type: 'ioError', disk, detail });
         },
+        migration: (status) => this.#migration.report(status),
         shutdown: (ends) => {
           this.#save({ ends });
           this.#watchdog.watchExit();
@@ -421,11 +500,26 @@ export class QemuGuest implements Guest {
     });
   }
 
+  #createMigration({ host, files, clock, log, machine, streams }: GuestContext): GuestMigration {
+    return new GuestMigration({
+      ...{ vm: this.name, host, files, clock, log, machine, streams },
+      isRunning: () => !this.#isReleased && this.state === 'running',
+      qmp: () => this.#requireQmp(),
+      record: () => this.#launch.record,
+      save: (change) => (this.#isReleased ? Promise.resolve() : this.#saveOrThrow(change)),
+      betweenChanges: (task) => this.#devices.betweenChanges(task),
+      setDeadline: (deadlineMs) => this.#setDeadline(deadlineMs),
+      activated: () => this.#onActivated(),
+      crash: () => this.#process.requireGuard().kill(),
+    });
+  }
+
   #createDevices({ host, clock, log }: GuestContext): LiveDevices {
     return new LiveDevices({
       ...{ vm: this.name, host, clock, log },
       qmp: () => this.#requireQmp(),
       isRunning: () => !this.#isReleased && this.state === 'running',
+      isMigrating: () => this.#migration.isActive,
       record: () => this.#launch.record,
       save: (change) => (this.#isReleased ? Promise.resolve() : this.#launch.update(change)),
     });

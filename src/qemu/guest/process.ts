@@ -59,6 +59,11 @@ export class GuestProcess {
     return this.#foundDeadlineMs;
   }
 
+  /** Null until the guard has reported it, and after the exit. */
+  get pid(): number | null {
+    return this.#hasExited() ? null : this.#pid;
+  }
+
   /** Null while there is no connection. */
   get guard(): GuardClient | null {
     return this.#guard;

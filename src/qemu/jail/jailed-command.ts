@@ -13,6 +13,7 @@ import type { Accelerator } from '../devices/cpu.ts';
 import type { ImageFile, ImageLayer } from '../devices/disks.ts';
 import { tapsOf } from '../devices/taps.ts';
 import type { GuestCommand } from '../guest-machine.ts';
+import type { MachineLaunch } from '../machine-launch.ts';
 import type { PathKind } from '../path-kind.ts';
 import type { RunFiles } from '../run-files.ts';
 import { imageChain } from './image-chain.ts';
@@ -92,7 +93,7 @@ function installationOf(program: string): string[] {
 
 function grantSockets(
   grants: Grants,
-  launch: GuestLaunch,
+  launch: MachineLaunch,
   files: RunFiles,
   { diskSocket }: JailSettings,
 ): void {
@@ -103,6 +104,7 @@ function grantSockets(
     const socket = diskSocket?.(launch.vm, name);
     if (socket !== undefined) grants.add('--import-later', `${linkName(name)}=${socket}`);
   }
+  if (launch.incoming !== undefined) grants.add('--export', basename(files.receiveSocket));
   // The monitor is the last, so a guest that has answered has all its sockets.
   const { serialSocket, screenSocket, vncSocket, heartbeatSocket, agentSocket, qmpSocket } = files;
   const sockets = [serialSocket, screenSocket, vncSocket, heartbeatSocket, agentSocket, qmpSocket];
@@ -134,7 +136,7 @@ function filesOf({ path, dataFile, backing }: ImageLayer): string[] {
 /** Rejects with `path-unusable` if an image names a file that is missing or forbidden. */
 export async function jailedCommand(
   { host, clock, program, accelerator, settings }: JailedMachine,
-  launch: GuestLaunch,
+  launch: MachineLaunch,
   files: RunFiles,
   image: BootImage | null,
   kinds: ReadonlyMap<string, PathKind>,

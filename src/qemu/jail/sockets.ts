@@ -2,7 +2,7 @@
 // guard's linker renews whenever a daemon creates a socket again (src/qemu/guard/linker.h).
 
 import { lchown, link, rename, rm, stat } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import type { ServedDisk } from '../../ports/guests.ts';
 
 export const linkName = (disk: string): string => `${disk}.nbd`;
@@ -12,18 +12,27 @@ export function diskInJail(jail: string, { name }: ServedDisk): ServedDisk {
   return { name, socket: join(dirname(jail), linkName(name)) };
 }
 
-/** Links the socket of a disk that is about to be attached, because the linker may not have done so yet. */
-export async function importDisk(jail: string, disk: ServedDisk): Promise<ServedDisk> {
+/** Gives a socket of the daemon to the guest, under this name in its own directory. */
+export async function importSocket(
+  jail: string,
+  socket: string,
+  name = basename(socket),
+): Promise<void> {
   const { uid, gid } = await stat(jail);
   const draft = join(dirname(jail), 'link.daemon');
   await rm(draft, { force: true });
   try {
-    await link(disk.socket, draft);
+    await link(socket, draft);
     await lchown(draft, uid, gid);
-    await rename(draft, join(jail, linkName(disk.name)));
+    await rename(draft, join(jail, name));
   } finally {
     // A rename onto another link to the same socket does nothing.
     await rm(draft, { force: true });
   }
+}
+
+/** Links the socket of a disk that is about to be attached, because the linker may not have done so yet. */
+export async function importDisk(jail: string, disk: ServedDisk): Promise<ServedDisk> {
+  await importSocket(jail, disk.socket, linkName(disk.name));
   return diskInJail(jail, disk);
 }

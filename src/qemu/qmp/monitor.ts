@@ -28,6 +28,8 @@ export interface MonitorOptions {
     ioError(node: string, reason: string): void;
     /** QEMU has announced its shutdown. */
     shutdown(reason: string): void;
+    /** The status of a migration has changed. */
+    migration(status: string): void;
   };
 }
 
@@ -188,6 +190,8 @@ export class Monitor {
       this.#stopped();
     } else if (name === 'RESUME') {
       this.#isStoppedByError = false;
+    } else if (name === 'MIGRATION') {
+      on.migration(textOf(data['status'], 'none'));
     } else if (name === 'GUEST_PANICKED') {
       this.#panicked();
     } else if (name === 'BLOCK_IO_ERROR' && data['action'] !== 'report') {

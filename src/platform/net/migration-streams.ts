@@ -1,0 +1,139 @@
+// The connections that carry the memory of migrating guests. Each is a mutual TLS 1.3 connection of its own, so it never
+// queues ahead of heartbeats. It goes to the port of the storage network, which tells it from a session by its ALPN name.
+//
+// The source sends the one-time token that the target has issued for it. The target answers with one byte if it admits
+// the stream, and closes the connection if not. After that only the source sends.
+
+import { randomBytes } from 'node:crypto';
+import { connect, type TLSSocket } from 'node:tls';
+import { parseAddress } from '../../model/address.ts';
+import { HoldfastError } from '../../model/errors.ts';
+import type { HostId } from '../../model/ids.ts';
+import type { Log } from '../../ports/log.ts';
+import type { StreamEndpoint } from '../../ports/migration.ts';
+import { readIdentity, type TlsCredentials } from './identity.ts';
+import { installationOf, type Member } from './members.ts';
+
+export const migrationProtocol = 'holdfast-migration-1';
+
+const tokenBytes = 32;
+const admitted = Buffer.from('+');
+const admissionTimeoutMs = 5000;
+/** QEMU sends ten times a second, except while the guest's disks are flushed. */
+const idleTimeoutMs = 20_000;
+
+export interface MigrationStreamOptions {
+  readonly credentials: TlsCredentials;
+  readonly log: Log;
+  memberOf(host: HostId): Member | undefined;
+}
+
+interface Admission {
+  readonly source: HostId;
+  onStream(stream: TLSSocket): void;
+}
+
+/** Resolves with the next bytes; rejects if the connection ends or stays silent. */
+function readExactly(socket: TLSSocket, count: number): Promise<Buffer> {
+  return new Promise((resolve, reject) => {
+    const timer = setTimeout(() => socket.destroy(new Error('timed out')), admissionTimeoutMs);
+    const read = (): void => {
+      const bytes = socket.read(count) as Buffer | null;
+      if (bytes === null) return;
+      clearTimeout(timer);
+      socket.off('readable', read);
+      resolve(bytes);
+    };
+    socket.on('readable', read);
+    socket.on('error', reject);
+    socket.once('close', () => {
+      clearTimeout(timer);
+      reject(new Error('it closed the connection'));
+    });
+  });
+}
+
+function prepared(socket: TLSSocket): TLSSocket {
+  const silence = `nothing was transferred for ${idleTimeoutMs / 1000} s`;
+  socket.setTimeout(idleTimeoutMs, () => socket.destroy(new Error(silence)));
+  return socket.setNoDelay(true);
+}
+
+export class TlsMigrationStreams {
+  readonly #options: MigrationStreamOptions;
+  /** By token. */
+  readonly #admissions = new Map<string, Admission>();
+
+  constructor(options: MigrationStreamOptions) {
+    this.#options = options;
+  }
+
+  expect(
+    source: HostId,
+    onStream: Admission['onStream'],
+  ): { readonly endpoint: StreamEndpoint; cancel(): void } {
+    const token = randomBytes(tokenBytes).toString('hex');
+    this.#admissions.set(token, { source, onStream });
+    return { endpoint: { token }, cancel: () => void this.#admissions.delete(token) };
+  }
+
+  /** Takes a connection whose peer has proved that it is the current installation of this host. */
+  accept(host: HostId, socket: TLSSocket): void {
+    const admit = (bytes: Buffer): void => {
+      const token = bytes.toString('hex');
+      const admission = this.#admissions.get(token);
+      if (this.#member(host) === null) throw new Error('it is not a member of the cluster');
+      if (admission?.source !== host) throw new Error('no migration from it has this token');
+      this.#admissions.delete(token);
+      socket.write(admitted);
+      admission.onStream(prepared(socket));
+    };
+    readExactly(socket, tokenBytes)
+      .then(admit)
+      .catch((error: Error) => {
+        this.#options.log.warn(`refused a migration stream from ${host}: ${error.message}`);
+        socket.destroy();
+      });
+  }
+
+  /** Rejects with `unreachable`. */
+  async open(target: HostId, endpoint: StreamEndpoint): Promise<TLSSocket> {
+    let socket: TLSSocket | null = null;
+    try {
+      socket = this.#dial(target);
+      socket.write(Buffer.from((endpoint as { readonly token: string }).token, 'hex'));
+      const answer = await readExactly(socket, admitted.length);
+      if (socket.alpnProtocol === migrationProtocol && answer.equals(admitted)) {
+        return prepared(socket);
+      }
+      throw new Error('it speaks another protocol');
+    } catch (cause) {
+      socket?.destroy();
+      const text = `Cannot open a migration stream to ${target}: ${(cause as Error).message}`;
+      throw new HoldfastError('unreachable', text, { cause });
+    }
+  }
+
+  #member(host: HostId): Member | null {
+    const member = this.#options.memberOf(host);
+    return member === undefined || member.removed ? null : member;
+  }
+
+  #dial(target: HostId): TLSSocket {
+    const member = this.#member(target);
+    const address = member && parseAddress(member.storageAddress);
+    if (member === null || address === null) throw new Error('it is not a member of the cluster');
+    const { ca, certificate: cert, key } = this.#options.credentials;
+    return connect({
+      ...{ ...address, ca, cert, key },
+      minVersion: 'TLSv1.3',
+      ALPNProtocols: [migrationProtocol],
+      checkServerIdentity: (_, certificate) => {
+        const identity = readIdentity(certificate);
+        const isTarget = identity?.role === 'host' && identity.name === target;
+        if (isTarget && identity.installation >= installationOf(member)) return undefined;
+        return new Error(`the certificate at ${member.storageAddress} is not that of ${target}`);
+      },
+    });
+  }
+}

@@ -1,0 +1,283 @@
+// The migrations of one guest: at most one that brought it here, and any number of attempts to send it away, one at a
+// time. The phase is in the launch record before QEMU is told, so that a later daemon knows that the guest's processors
+// may have stopped. They are started only while the guard lets the guest run, so never without a lease.
+
+import { isDeepStrictEqual } from 'node:util';
+import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
+import type { Epoch, HostId } from '../../model/ids.ts';
+import { type Clock, pause } from '../../ports/clock.ts';
+import type { Log } from '../../ports/log.ts';
+import type {
+  IncomingMigration,
+  MachineState,
+  OutgoingMigration,
+  OutgoingRequest,
+} from '../../ports/migration.ts';
+import type { LaunchChange } from '../guest/launch-file.ts';
+import type { GuestMachine } from '../guest-machine.ts';
+import type { QmpClient } from '../qmp/qmp.ts';
+import { guestFailed, type LaunchRecord, type RunFiles } from '../run-files.ts';
+import { IncomingTransfer } from './incoming.ts';
+import {
+  attachedDisks,
+  cannotReceive,
+  type RunningMachine,
+  toMachineState,
+} from './machine-state.ts';
+import { OutgoingTransfer } from './outgoing.ts';
+import { tryToRun } from './processors.ts';
+import { MigrationStatus, setCapabilities } from './status.ts';
+import type { MigrationStreams } from './streams.ts';
+
+export interface GuestMigrationOptions {
+  /** Names of the VM and of this host, for messages. */
+  readonly vm: string;
+  readonly host: string;
+  readonly files: RunFiles;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly machine: GuestMachine;
+  readonly streams: MigrationStreams | undefined;
+  isRunning(): boolean;
+  /** Throws if the guest is not running or its monitor is not connected. */
+  qmp(): QmpClient;
+  record(): LaunchRecord | null;
+  save(change: LaunchChange): Promise<void>;
+  /** Runs the task when no device is being changed. */
+  betweenChanges<T>(task: () => Promise<T>): Promise<T>;
+  /** Replaces the guard's deadline, and lifts a pause. */
+  setDeadline(deadlineMs: number): Promise<void>;
+  /** The processors of an incoming guest have started. */
+  activated(): void;
+  /** Kills the guest in such a way that its exit is reported. */
+  crash(): Promise<void>;
+}
+
+const retryMs = 10;
+const monitorTimeoutMs = 2000;
+/** QEMU may refuse to start the processors, for example because it cannot read a disk image any more. */
+const refusalTimeoutMs = 10_000;
+
+export class GuestMigration {
+  readonly #options: GuestMigrationOptions;
+  #status: MigrationStatus | null = null;
+  #transfer: IncomingTransfer | OutgoingTransfer | null = null;
+  #incoming: IncomingMigration | null = null;
+  /** The machine that a target was last told to build. */
+  #described: RunningMachine | null = null;
+  /** The processors may have stopped, and are to run as soon as the guard permits. */
+  #shouldRun = false;
+  #running: Promise<void> | null = null;
+
+  constructor(options: GuestMigrationOptions) {
+    this.#options = options;
+  }
+
+  get incoming(): IncomingMigration | null {
+    return this.#incoming;
+  }
+
+  /** Devices must not change meanwhile: the machines on both hosts would differ. */
+  get isActive(): boolean {
+    return this.#status !== null || this.#options.record()?.migration !== undefined;
+  }
+
+  /** Takes the status of a MIGRATION event. */
+  report(status: string): void {
+    // The poll that follows has the reason.
+    if (status === 'failed') void this.#status?.progress().catch(() => undefined);
+    else this.#status?.report(status);
+  }
+
+  /** The guest has exited, or no longer belongs to this daemon. */
+  close(reason: string): void {
+    this.#status?.fail(reason);
+    this.#transfer?.close();
+  }
+
+  paused(): void {
+    if (this.#incoming === null || this.#status?.hasReached('completed')) return;
+    this.close('its state did not arrive in time');
+  }
+
+  /** To be called after each resume by the guard. */
+  async resumed(): Promise<void> {
+    const phase = this.#options.record()?.migration;
+    // A phase without a migration is that of an earlier daemon.
+    if (this.#status === null && phase === 'stopped') this.#shouldRun = true;
+    await this.#run();
+  }
+
+  async machineState(): Promise<MachineState> {
+    const { clock, isRunning } = this.#options;
+    // The monitor of a guest that was just adopted or resumed is still connecting.
+    const giveUpAtMs = clock.now() + monitorTimeoutMs;
+    while (isRunning() && this.#connectedQmp() === null && clock.now() < giveUpAtMs) {
+      await pause(clock, retryMs);
+    }
+    this.#described = await this.#options.betweenChanges(() => this.#describe());
+    return toMachineState(this.#described);
+  }
+
+  async send(request: OutgoingRequest): Promise<OutgoingMigration> {
+    const { vm, files, record, save, qmp, betweenChanges } = this.#options;
+    if (this.isActive) throw new HoldfastError('conflict', `VM ${vm} is being migrated already`);
+    const status = this.#newStatus();
+    const abort = (): Promise<void> => this.#abort(status);
+    try {
+      await betweenChanges(() => this.#assertUnchanged());
+      const stream = await this.#streams().open(request.target, request.endpoint);
+      const transfer = new OutgoingTransfer(status, stream);
+      this.#transfer = transfer;
+      await save({ migration: 'stopped' });
+      await transfer.begin(qmp(), { socket: files.sendSocket, jail: record()?.jail }, request);
+    } catch (error) {
+      await abort();
+      throw asHoldfastError(error, 'guest-failed');
+    }
+    return {
+      progress: () => status.progress(),
+      converged: () => status.until('pre-switchover'),
+      finish: async () => {
+        await status.until('pre-switchover');
+        await qmp()
+          .execute('migrate-continue', { state: 'pre-switchover' })
+          .catch((error: Error) => status.fail(error.message));
+        await status.until('completed');
+      },
+      abort,
+    };
+  }
+
+  /** For a guest that was started to receive this machine. Rejects if it turns out to be a different one. */
+  async receive(source: HostId, machine: RunningMachine): Promise<void> {
+    const { vm, host, files, qmp } = this.#options;
+    const { facts } = await this.#describe();
+    const wanted = machine.facts?.hostProcessor;
+    if (wanted !== facts?.hostProcessor) {
+      const why = `its CPU model is host, and the processors of ${source} and ${host} differ`;
+      throw cannotReceive(vm, host, why);
+    }
+    // Disk images stay untouched until the processors start: the source may still take the guest back.
+    await setCapabilities(qmp(), { events: true, 'late-block-activate': true });
+    const status = this.#newStatus();
+    const transfer = new IncomingTransfer(this.#streams(), source, files.receiveSocket);
+    this.#transfer = transfer;
+    this.#incoming = {
+      endpoint: transfer.endpoint,
+      received: () => status.until('completed'),
+      activate: (epoch, deadlineMs) => this.#activate(status, machine, epoch, deadlineMs),
+    };
+  }
+
+  async #activate(
+    status: MigrationStatus,
+    { hasSentHeartbeat: heard, hasAgentStopped: mute }: RunningMachine,
+    epoch: Epoch,
+    deadlineMs: number,
+  ): Promise<void> {
+    const { vm, save, setDeadline, activated } = this.#options;
+    status.assertAlive();
+    if (this.#status !== status || !status.hasReached('completed')) {
+      throw new HoldfastError('conflict', `VM ${vm} has no received state to activate`);
+    }
+    await setDeadline(deadlineMs);
+    await save({ migration: 'stopped', activatedEpoch: epoch, heard, mute });
+    this.#incoming = null;
+    this.#end();
+    await this.#run();
+    activated();
+  }
+
+  async #abort(status: MigrationStatus): Promise<void> {
+    if (this.#status === status) {
+      status.fail('it was aborted');
+      this.#end();
+    }
+    await this.#run();
+  }
+
+  #end(): void {
+    this.#transfer?.close();
+    this.#transfer = null;
+    this.#status = null;
+    this.#shouldRun = this.#options.record()?.migration === 'stopped';
+  }
+
+  /** Resolves when the processors run, or when the guest has been paused or has exited. */
+  async #run(): Promise<void> {
+    while (this.#shouldRun && this.#options.isRunning()) {
+      this.#running ??= this.#startProcessors().finally(() => {
+        this.#running = null;
+      });
+      await this.#running;
+    }
+  }
+
+  async #startProcessors(): Promise<void> {
+    const { vm, clock, log, isRunning, save, crash } = this.#options;
+    for (let refusedAtMs: number | null = null; isRunning(); await pause(clock, retryMs)) {
+      try {
+        if (!(await tryToRun(this.#options.qmp()))) continue;
+        this.#shouldRun = false;
+        // If the phase stays on disk, a later daemon merely repeats this.
+        void save({ migration: undefined }).catch(() => undefined);
+        return;
+      } catch (error) {
+        if (!isError(error, 'guest-failed')) continue;
+        refusedAtMs ??= clock.now();
+        if (clock.now() - refusedAtMs < refusalTimeoutMs) continue;
+        log.error('the guest cannot continue after a migration', { vm, error: String(error) });
+        await crash();
+        throw error;
+      }
+    }
+  }
+
+  async #describe(): Promise<RunningMachine> {
+    const { vm, machine, qmp } = this.#options;
+    const record = this.#options.record();
+    const started = record?.machine;
+    if (record === null || started === undefined) {
+      const why = record === null ? 'its launch record is lost' : 'an older release started it';
+      const text = `VM ${vm} cannot be migrated until it is restarted: ${why}`;
+      throw new HoldfastError('conflict', text, { todo: `Run \`holdfast vm reboot ${vm}\` once.` });
+    }
+    return {
+      ...{ format: 1, started, cdrom: record.cdrom },
+      disks: await attachedDisks(qmp(), record),
+      facts: await machine.facts?.(qmp(), started),
+      hasSentHeartbeat: record.heard === true,
+      hasAgentStopped: record.mute === true,
+    };
+  }
+
+  async #assertUnchanged(): Promise<void> {
+    const { vm, record, qmp } = this.#options;
+    const [before, now] = [this.#described, record()];
+    if (before !== null && now !== null && isDeepStrictEqual(before.cdrom, now.cdrom)) {
+      if (isDeepStrictEqual(before.disks, await attachedDisks(qmp(), now))) return;
+    }
+    throw new HoldfastError('conflict', `The devices of VM ${vm} changed as its migration began`);
+  }
+
+  #newStatus(): MigrationStatus {
+    const { vm, clock } = this.#options;
+    this.#status = new MigrationStatus({ vm, clock, qmp: () => this.#connectedQmp() });
+    return this.#status;
+  }
+
+  #connectedQmp(): QmpClient | null {
+    try {
+      return this.#options.qmp();
+    } catch {
+      return null;
+    }
+  }
+
+  #streams(): MigrationStreams {
+    const { host, streams } = this.#options;
+    if (streams === undefined) throw guestFailed(`${host} has no network for migrations`);
+    return streams;
+  }
+}

@@ -1,0 +1,145 @@
+// Describes the machine of a running guest, and builds the same one on a migration's target. QEMU loads a guest's state
+// only into a machine with the same devices at the same addresses, and with RAM of exactly the same size.
+
+import { createHash } from 'node:crypto';
+import { HoldfastError } from '../../model/errors.ts';
+import type { Hardware } from '../../model/vm/hardware.ts';
+import type { GuestLaunch } from '../../ports/guests.ts';
+import type { MachineState } from '../../ports/migration.ts';
+import { deviceId, emptyNodeName } from '../devices/disks.ts';
+import { diskOrderOf, hardwareOf } from '../devices/pci.ts';
+import { hasSparePorts, type MachineLaunch, type StartedMachine } from '../machine-launch.ts';
+import { type QmpClient, type QmpObject, textOf } from '../qmp/qmp.ts';
+import { blockNodes, deviceIds } from '../qmp/queries.ts';
+import type { LaunchRecord } from '../run-files.ts';
+
+/** What only a running QEMU knows. */
+export interface MachineFacts {
+  /** Never an alias such as `q35`. */
+  readonly machineType: string;
+  readonly ramBytes: number;
+  /** A digest of the processor's features, if the guest has those of its host. */
+  readonly hostProcessor?: string;
+}
+
+export interface RunningMachine {
+  readonly format: 1;
+  readonly started: StartedMachine;
+  /** The disks that it has now, in the order in which it got them. */
+  readonly disks: readonly string[];
+  readonly cdrom?: GuestLaunch['cdrom'];
+  /** Absent for a process guest. */
+  readonly facts?: MachineFacts | undefined;
+  readonly hasSentHeartbeat: boolean;
+  readonly hasAgentStopped: boolean;
+}
+
+export function startedMachine(launch: MachineLaunch, accelerator: string): StartedMachine {
+  const { cpus, memoryBytes, boot, absentDisks, hardware, nics, cloudInit, bootOrder } = launch;
+  return {
+    ...{ cpus, memoryBytes, boot, absentDisks, accelerator },
+    ...(hardware && { hardware }),
+    ...(nics && { nics }),
+    ...(cloudInit && { cloudInit }),
+    ...(bootOrder && { bootOrder }),
+    diskOrder: diskOrderOf(launch),
+    hasSparePorts: hasSparePorts(launch),
+  };
+}
+
+async function hostProcessor(qmp: QmpClient): Promise<string> {
+  const request = { type: 'full', model: { name: 'max' } };
+  const { model } = (await qmp.execute('query-cpu-model-expansion', request)) as QmpObject;
+  const { props } = model as { readonly props: QmpObject };
+  const flags = Object.keys(props).filter((name) => props[name] === true);
+  const text = [textOf(props['vendor'], ''), ...flags.sort()].join(' ');
+  return createHash('sha256').update(text).digest('hex');
+}
+
+export async function queryFacts(qmp: QmpClient, started: StartedMachine): Promise<MachineFacts> {
+  const type = await qmp.execute('qom-get', { path: '/machine', property: 'type' });
+  const memory = (await qmp.execute('query-memory-size-summary')) as QmpObject;
+  const isOfHost = (started.hardware?.cpuModel ?? 'host') === 'host';
+  return {
+    machineType: textOf(type, '').replace(/-machine$/, ''),
+    ramBytes: Number(memory['base-memory']),
+    ...(isOfHost ? { hostProcessor: await hostProcessor(qmp) } : {}),
+  };
+}
+
+/** The launch record also lists a disk whose attaching was interrupted, so QEMU is asked. */
+export async function attachedDisks(qmp: QmpClient, record: LaunchRecord): Promise<string[]> {
+  const late = record.disks.filter((name) => record.machine?.absentDisks.includes(name));
+  if (late.length === 0) return [...record.disks];
+  const nodes = await blockNodes(qmp);
+  const devices = await deviceIds(qmp);
+  const isAttached = (name: string): boolean =>
+    name === record.cdrom?.disk
+      ? nodes.has(name)
+      : devices.includes(deviceId(name)) && !nodes.has(emptyNodeName(name));
+  return record.disks.filter((name) => !late.includes(name) || isAttached(name));
+}
+
+export function toMachineState(machine: RunningMachine): MachineState {
+  return JSON.parse(JSON.stringify(machine)) as MachineState;
+}
+
+export function cannotReceive(vm: string, host: string, why: string): HoldfastError {
+  return new HoldfastError('conflict', `VM ${vm} cannot be migrated to ${host}: ${why}`);
+}
+
+/** Throws `conflict` if this host cannot build the machine. */
+export function readMachineState(
+  state: MachineState,
+  vm: string,
+  here: { readonly host: string; readonly accelerator: string },
+): RunningMachine {
+  const machine = state as Partial<RunningMachine> | null;
+  if (machine?.format !== 1 || machine.started === undefined) {
+    throw cannotReceive(vm, here.host, 'its machine is unknown to the release on that host');
+  }
+  const { accelerator } = machine.started;
+  if (accelerator !== here.accelerator) {
+    const why = `it runs with ${accelerator}, and ${here.host} has ${here.accelerator}`;
+    throw cannotReceive(vm, here.host, why);
+  }
+  return machine as RunningMachine;
+}
+
+/** The last disk is behind a root port if it was absent at the start, whatever the VM's definition says. */
+function exactHardware(launch: GuestLaunch, { started, facts }: RunningMachine): Hardware {
+  const hardware = hardwareOf(launch);
+  const last = started.diskOrder.at(-1) ?? '';
+  const place = started.absentDisks.includes(last) ? hardware.pci[last] : undefined;
+  return {
+    ...hardware,
+    machineType: facts?.machineType ?? hardware.machineType,
+    pci: { ...hardware.pci, ...(place && { [last]: { ...place, rootPort: true } }) },
+  };
+}
+
+/** Takes the identity, the deadline and the disks' locations from `launch`, and all else from `machine`. Throws
+ * `conflict` if a disk is missing. */
+export function incomingLaunch(
+  launch: GuestLaunch,
+  machine: RunningMachine,
+  host: string,
+): MachineLaunch {
+  const { vm, name, epoch, deadlineMs } = launch;
+  const { accelerator: _, hasSparePorts: spare, ...started } = machine.started;
+  const disks = machine.disks.map((wanted) => {
+    const disk = launch.disks.find((one) => one.name === wanted);
+    if (disk !== undefined) return disk;
+    throw cannotReceive(name, host, `its disk ${wanted} is not available there`);
+  });
+  const same: GuestLaunch = {
+    ...{ ...started, vm, name, epoch, deadlineMs, disks },
+    ...(machine.cdrom && { cdrom: machine.cdrom }),
+    absentDisks: started.absentDisks.filter((disk) => !machine.disks.includes(disk)),
+  };
+  return {
+    ...same,
+    hardware: exactHardware(same, machine),
+    incoming: { ramBytes: machine.facts?.ramBytes, hasSparePorts: spare },
+  };
+}
