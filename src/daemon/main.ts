@@ -165,6 +165,7 @@ async function runOnce(configFile: string): Promise<'stopped' | 'again'> {
       kind: config.kind,
       ...memberPorts,
       policyFile: smallFile(paths.policies),
+      settingsFile: smallFile(paths.settings),
       levelFile: smallFile(paths.level),
       timings: config.timings,
       socketPath: (vm, diskName) => diskSocket(config.runDir, vm, diskName),

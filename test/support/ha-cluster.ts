@@ -33,6 +33,7 @@ import type {
 } from '../../src/runner/api.ts';
 import type { Accessibility, ValueOfVm, VmView } from '../../src/storage/api/storage.ts';
 import { MemoryNetwork } from './memory-network.ts';
+import { memorySettings } from './memory-settings.ts';
 import { SeededRandom } from './seeded-random.ts';
 import { VirtualClock } from './virtual-clock.ts';
 
@@ -261,6 +262,7 @@ export class HaCluster {
   readonly halfOff = new Set<VmId>();
   gets = 0;
   readonly #vms = new Map<VmId, FakeVm>();
+  readonly settings = memorySettings();
   readonly #watchers = new Map<HostId, Watcher>();
   readonly #diedAt = new Map<HostId, number>();
   /** Hosts that are alive but cannot renew their leases, and since when. */
@@ -313,6 +315,7 @@ export class HaCluster {
       timings,
       storage: this.#storageOf(host),
       runner,
+      settings: this.settings,
       emit: (event) => void events.push(event),
     });
     peer.start();
