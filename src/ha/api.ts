@@ -68,7 +68,11 @@ export interface Ha {
   protectionStatus(vm: VmId): ProtectionStatus;
   /** Chooses the host on which to start a VM now, by capacity, access to its objects, its placement rules, data
    * locality and load. Null if no host can run it. */
-  place(vm: VmId): HostId | null;
+  place(vm: VmId, except?: readonly HostId[]): HostId | null;
+  /** Says which hard rules keep the VM off all hosts that have the capacity for it; null if rules are not the obstacle. */
+  ruleObstacle(vm: VmId): string | null;
+  /** The hard rule that forbids a user to start the VM on this host now; null if there is none. */
+  ruleRefusal(vm: VmId): string | null;
   /** Whether this host has stalled since then, or is just recovering from a stall. Requests from before must be
    * dropped: their callers got no response, and may have retried on another host. */
   hasStalledSince(atMs: number): boolean;

@@ -211,8 +211,16 @@ class HaModule implements Ha {
     return this.#view.status(vm, this.#protection.stateOf(vm));
   }
 
-  place(vm: VmId): HostId | null {
-    return this.#targets.place(vm, this.#master?.ordered() ?? [], this.#clock.now());
+  place(vm: VmId, except?: readonly HostId[]): HostId | null {
+    return this.#targets.place(vm, this.#master?.ordered() ?? [], this.#clock.now(), except);
+  }
+
+  ruleObstacle(vm: VmId): string | null {
+    return this.#targets.obstacle(vm, this.#master?.ordered() ?? [], this.#clock.now());
+  }
+
+  ruleRefusal(vm: VmId): string | null {
+    return this.#targets.refusalHere(vm, false, this.#clock.now());
   }
 
   hasStalledSince(atMs: number): boolean {
@@ -273,6 +281,7 @@ class HaModule implements Ha {
       storage,
       own: this.#own,
       reachability: this.#reachability,
+      ruleRefusal: (vm) => this.#targets.refusalHere(vm, true, this.#clock.now()),
       runner,
       log: this.#log,
       master: () => (this.#isListening(this.#clock.now()) ? this.master() : null),
@@ -324,6 +333,7 @@ class HaModule implements Ha {
   /** Most changes concern VMs of other hosts, and only the master cares about these. */
   #protectionChanged(vms: readonly VmId[]): void {
     this.#view.changed();
+    this.#targets.rulesChanged(vms);
     const concerned = vms.filter((vm) => this.#protection.isConcerned(vm));
     for (const vm of concerned) this.#changedVms.add(vm);
     if (concerned.length > 0) this.#isProtectionDue = true;

@@ -48,6 +48,10 @@ export const errorCatalogue = {
     meaning: 'Removing the host could lose the last good replica of an object.',
     todo: 'Bring the host back, or accept the loss with `holdfast host remove --force`.',
   },
+  'rule-violation': {
+    meaning: 'The operation would break a hard placement rule, or rules contradict each other.',
+    todo: 'See the rules with `holdfast vm show NAME`, and change them with `holdfast vm set`.',
+  },
   conflict: {
     meaning: 'The current state does not allow the operation, or changed during it.',
     todo: '',

@@ -14,6 +14,7 @@ const statuses: Partial<Record<ErrorCode, number>> = {
   'lock-held': 409,
   'not-protected': 409,
   'last-copy': 409,
+  'rule-violation': 409,
   conflict: 409,
   'upgrade-required': 409,
   'already-running': 409,

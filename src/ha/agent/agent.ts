@@ -18,6 +18,8 @@ export function serveMasterRequests(options: {
   readonly own: VmAccess;
   readonly reachability: ReachabilityReport;
   readonly runner: VmRunner;
+  /** The hard rule that keeps a VM off this host. A user may have started a rival here that the master has not seen. */
+  readonly ruleRefusal: (vm: VmId) => string | null;
   readonly log: Log;
   /** The master that this host follows; null if there is none, or if this module is stopped or has just stalled. */
   readonly master: () => HostId | null;
@@ -39,6 +41,8 @@ export function serveMasterRequests(options: {
 
   forMaster('ha.start', async ({ vm, proof }, from) => {
     log.debug(`starting ${storage.vm(vm)?.name ?? vm} for ${from}`, { vm });
+    const refusal = options.ruleRefusal(vm);
+    if (refusal !== null) throw new HoldfastError('no-capacity', refusal);
     return { epoch: await runner.start(vm, { byHa: true, proof }) };
   });
 

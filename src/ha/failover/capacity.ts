@@ -1,8 +1,6 @@
 // The capacity of the targets as the failover machine counts it: what they report, less the starts that it has ordered
 // there and that they do not list yet, and how many starts each target is working on.
 
-import { formatSize } from '../../model/quantities.ts';
-import { unmetRequirement, unmetText } from '../../model/vm/capabilities.ts';
 import { haLimits } from '../limits.ts';
 import { fits, type Target } from '../placement/placement.ts';
 import type { Entry } from './entry.ts';
@@ -35,7 +33,7 @@ export function capacitiesOf(
 }
 
 /** The VMs that were ordered to start and that their targets do not count yet, with these targets. */
-export function* unlistedStarts(
+function* unlistedStarts(
   entries: Iterable<Entry>,
   capacities: readonly HostCapacity[],
 ): Iterable<readonly [Entry, HostCapacity]> {
@@ -84,24 +82,4 @@ export function recordUnreached(entry: Entry, capacities: readonly HostCapacity[
   const intervalMs = Math.min(haLimits.slowPollMs, nextMs);
   placement.unreachedPoll = { hosts, intervalMs };
   return intervalMs;
-}
-
-/** Says why none of these hosts can take the VM. */
-export function noCapacityText(entry: Entry, capacities: readonly HostCapacity[]): string {
-  const { memoryBytes, cpus, affinity, requires } = entry.candidate;
-  const only = affinity?.required === true ? affinity.hosts : null;
-  const allowed = capacities.filter(({ host }) => only?.includes(host) ?? true);
-  if (only !== null && allowed.every(({ host }) => entry.placement.unreached.has(host))) {
-    const [is, does] = only.length === 1 ? ['is', 'does'] : ['are', 'do'];
-    const state =
-      allowed.length === 0 ? `${is} down or unavailable` : `${does} not reach its objects`;
-    return `its affinity allows only ${only.join(', ')}, which ${state}`;
-  }
-  const unmet = unmetText(requires, allowed);
-  const isMet = ({ offer }: HostCapacity): boolean => unmetRequirement(requires, offer) === null;
-  if (unmet !== null && !allowed.some(isMet)) return unmet;
-  const need = `${formatSize(memoryBytes)} of free memory and ${cpus} ${cpus === 1 ? 'CPU' : 'CPUs'}`;
-  if (unmet !== null) return `${unmet}, and no other host that reaches its objects has ${need}`;
-  if (only === null) return `no host that reaches its objects has ${need}`;
-  return `its affinity allows only ${only.join(', ')}, and none that reaches its objects has ${need}`;
 }

@@ -3,7 +3,7 @@
 // only way to make one. What must outlive a stage is grouped by subject: presence, lock and placement.
 
 import type { HostId, VmId } from '../../model/ids.ts';
-import type { RestartPriority } from '../../model/vm/vm.ts';
+import { restartPriorities } from '../../model/vm/vm.ts';
 import type { Log } from '../../ports/log.ts';
 import type { LockStatus } from '../../storage/api/storage.ts';
 import { haLimits } from '../limits.ts';
@@ -57,7 +57,8 @@ interface CapacityWait {
   readonly freeLock: LockStatus;
   /** The interval at which hosts that were ruled out are tried again, if it is not the usual one. */
   readonly pollMs?: number;
-  /** The VM would fit, but the plan reserves the memory for other VMs. It stays in the plan, which ends this wait. */
+  /** The VM would fit, but rules keep it away or the memory is reserved for other VMs. It stays in the plan, which ends
+   * this wait. */
   readonly isDisplaced?: boolean;
 }
 
@@ -111,8 +112,6 @@ const stages: Readonly<Record<Stage['name'], StageRow>> = {
     next: ['candidate', 'restart', 'waiting'],
   },
 };
-
-const byPriority: readonly RestartPriority[] = ['highest', 'high', 'medium', 'low', 'lowest'];
 
 /** What the hosts' VM lists say about the VM, as of the last comparison. */
 interface Presence {
@@ -221,7 +220,8 @@ export class Entry {
   get rank(): number {
     const { priority, prefer } = this.candidate;
     const keepsFailing = this.attempts >= haLimits.quickFailures;
-    const level = byPriority.indexOf(priority) + (keepsFailing ? byPriority.length : 0);
+    const level =
+      restartPriorities.indexOf(priority) + (keepsFailing ? restartPriorities.length : 0);
     return 4 * level + (this.attempts > 0 ? 2 : 0) + (prefer === null ? 1 : 0);
   }
 

@@ -12,6 +12,7 @@ import type { Accessibility } from '../../storage/api/storage.ts';
 import { haLimits } from '../limits.ts';
 import type { Condition } from '../membership/membership.ts';
 import type { Target } from '../placement/placement.ts';
+import { RuleCheck, type RuledVm } from '../placement/rule-check.ts';
 import type { AttemptsToSave } from './attempts.ts';
 import type { Candidate } from './candidate.ts';
 import { Failover } from './failover.ts';
@@ -44,13 +45,14 @@ class Bench implements World {
   /** Names of VMs that run. */
   up = new Set<string>();
   isProtected = true;
-  /** How many VMs with the label of any candidate each host runs. */
-  apart = new Map<HostId, number>();
+  /** VMs with rules that are not under failover. */
+  others: RuledVm[] = [];
   /** VMs that the host which lists them is still starting. */
   starting = new Set<VmId>();
   isStarting = (vm: VmId) => this.starting.has(vm);
   unmetDependency = ({ after = [] }: Candidate) => after.find((name) => !this.up.has(name)) ?? null;
-  antiAffinityCounts = () => this.apart;
+  rules: World['rules'] = (vms, locate) =>
+    new RuleCheck([...this.others, ...vms.map((it) => ({ ...it, hosts: locate(it.vm) ?? [] }))]);
   condition = (host: HostId) => this.conditions.get(host) ?? 'linked';
 
   #access(vm: VmId): Accessibility {
@@ -395,7 +397,7 @@ describe('VMs that are planned together', () => {
 
   test('it waits for a busy host rather than join its anti-affinity group', () => {
     const it = new Bench();
-    it.apart = new Map([[h1, 1]]);
+    it.others = [{ vm: vmId('o'), name: 'o', separate: 'x', hosts: [h1] }];
     it.want(...several(4, { affinity: { hosts: ['h2'] } }), candidate('w', { separate: 'x' }));
     expect(hostsOf(it.toStart())).toEqual([h2, h2, h2, h2]);
     it.machine.startAnswered(vmId('v0'), { ok: true }, 0);
@@ -892,7 +894,7 @@ describe('what it has to do with other VMs', () => {
   test('VMs of a label go to different hosts, those on their way included', () => {
     const it = new Bench();
     it.rooms = [room('h1'), room('h2'), room('h3')];
-    it.apart = new Map([[h1, 1]]);
+    it.others = [{ vm: vmId('o'), name: 'o', separate: 'web', hosts: [h1] }];
     it.want(candidate('a', { separate: 'web' }), candidate('b', { separate: 'web' })).toStart();
     const hosts = it.take('start').map((one) => one.host);
     expect(hosts.toSorted()).toEqual(['h2', 'h3']);

@@ -6,6 +6,7 @@ import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import type { Accessibility, LockStatus } from '../../storage/api/storage.ts';
 import type { Condition } from '../membership/membership.ts';
 import type { Target } from '../placement/placement.ts';
+import type { RuleCheck } from '../placement/rule-check.ts';
 import type { AttemptsToSave } from './attempts.ts';
 import type { Candidate } from './candidate.ts';
 
@@ -29,8 +30,8 @@ export interface World {
   isStarting(vm: VmId): boolean;
   /** Describes which VM the candidate starts after and must still wait for; null if there is none. */
   unmetDependency(candidate: Candidate): string | null;
-  /** How many other VMs with the candidate's `separate` label each host runs. */
-  antiAffinityCounts(candidate: Candidate): ReadonlyMap<HostId, number>;
+  /** The rules that bear on these VMs. `locate` overrides where the hosts' lists have a VM, unless it returns null. */
+  rules(vms: readonly Candidate[], locate: (vm: VmId) => readonly HostId[] | null): RuleCheck;
 }
 
 export type NoteType =

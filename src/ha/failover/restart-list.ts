@@ -5,13 +5,13 @@
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { LockStatus } from '../../storage/api/storage.ts';
 import { haLimits } from '../limits.ts';
+import { noHostText } from '../placement/no-host.ts';
 import type { Target } from '../placement/placement.ts';
 import type { Plan } from '../placement/plan.ts';
 import {
   capacitiesOf,
   type HostCapacity,
   isWorthTrying,
-  noCapacityText,
   recordUnreached,
   takeCapacity,
 } from './capacity.ts';
@@ -111,13 +111,17 @@ export class RestartList {
     nowMs: number,
   ): void {
     const targets = this.#context.world.targets();
+    const groups = this.#groups();
+    const isReached = (vm: VmId): boolean => [...answers.values()].some((vms) => vms.has(vm));
     for (const entry of this.#context.entries.all()) {
       const { stage } = entry;
       if (stage.name !== 'reaching' || stage.question !== question) continue;
       const paused = pausedOn(entry, targets);
-      const hosts = [...answers]
-        .filter(([host, vms]) => vms.has(entry.vm) && host !== paused)
-        .map(([host]) => host);
+      const own = [...answers].filter(([host, vms]) => vms.has(entry.vm) && host !== paused);
+      // The first member of a group to start decides for the others, which may not have asked yet.
+      const members = groups.get(entry.candidate.together)?.filter(isReached) ?? [];
+      const joint = own.filter(([, vms]) => members.every((vm) => vms.has(vm)));
+      const hosts = (joint.length > 0 ? joint : own).map(([host]) => host);
       const answered = new Set(answers.keys());
       entry.placement.reach = { atMs: nowMs, hosts: new Set(hosts), answered };
       entry.placement.unreached.clear();
@@ -126,13 +130,26 @@ export class RestartList {
     }
   }
 
+  /** The members under failover of each `together` group that has no member on a host. */
+  #groups(): ReadonlyMap<string | undefined, readonly VmId[]> {
+    const groups = new Map<string | undefined, VmId[]>();
+    for (const { vm, candidate } of this.#context.entries.all()) {
+      const { together } = candidate;
+      if (together === undefined || this.#plan.hasPlacedMember(vm)) continue;
+      groups.set(together, [...(groups.get(together) ?? []), vm]);
+    }
+    return groups;
+  }
+
   /** Asks all targets, in one question, which of these VMs they can reach. */
   #askReach(toAsk: readonly Listed[], capacities: readonly HostCapacity[]): void {
     const question = this.#nextQuestion++;
     for (const { entry, freeLock } of toAsk) {
       entry.enter({ name: 'reaching', freeLock, question }, 'asking the targets');
     }
-    const vms = toAsk.map(({ entry }) => entry.vm);
+    const groups = this.#groups();
+    const asked = toAsk.flatMap(({ entry }) => groups.get(entry.candidate.together) ?? [entry.vm]);
+    const vms = [...new Set(asked)];
     const hosts = capacities.map(({ host }) => host);
     const timeouts = Math.max(...toAsk.map(({ entry }) => entry.placement.reachTimeouts));
     const timeoutMs = Math.min(haLimits.reachTimeoutMaxMs, haLimits.reachTimeoutMs * 2 ** timeouts);
@@ -150,7 +167,11 @@ export class RestartList {
     // The throttle delays a start and does not override the VM's rules, unless the starts on that host do not succeed.
     const target = open.has(planned)
       ? planned
-      : plan.alternative(entry.vm, open, !this.#throttle.isFailing(planned));
+      : plan.alternative(
+          entry.vm,
+          this.#plan.allowedAmong(entry, open),
+          !this.#throttle.isFailing(planned),
+        );
     if (target === null) return; // it keeps its turn and its `reach`
     if (isFresh(entry.placement.reach, nowMs)) this.#orderStart(listed, target, round);
     else round.toAsk.push(listed);
@@ -191,8 +212,10 @@ export class RestartList {
         return void round.toAsk.push(listed);
       if (able.length === 0) return this.#notReached(listed, reach, worthTrying, round);
     }
-    if (stage.name !== 'restart' || !isReservedLong) return;
-    const text = 'the free memory is reserved for VMs that come before it in the restart order';
+    const reserved = 'the free memory is reserved for VMs that come before it in the restart order';
+    const isReserved = stage.name === 'restart' && isReservedLong;
+    const text = round.plan.obstacle(entry.vm, capacities) ?? (isReserved ? reserved : null);
+    if (text === null || (stage.name === 'waiting' && stage.wait.text === text)) return;
     const pollMs = recordUnreached(entry, capacities);
     this.#waitList.add(
       entry,
@@ -231,7 +254,7 @@ export class RestartList {
     if (pathError !== null) {
       return this.#waitList.retryStart(entry, null, { text: pathError, freeLock }, nowMs);
     }
-    const text = noCapacityText(entry, capacities);
+    const text = noHostText(entry.candidate, capacities, (it) => entry.placement.unreached.has(it));
     this.#waitList.add(entry, { reason: 'capacity', text, freeLock, pollMs }, nowMs);
   }
 }

@@ -2,29 +2,40 @@
 // failure become ready at different times, and the first must not take what the others need.
 //
 // A plan is kept while events follow it. It is made again when a VM joins or changes, a host comes or goes, or a host's
-// free memory differs from what the plan expects.
+// free memory differs from what the plan expects, or the rules allow a VM other hosts than the plan assumes.
 
-import type { HostId } from '../../model/ids.ts';
-import { separateLabels } from '../../model/vm/vm.ts';
-import { isSuited } from '../placement/placement.ts';
-import { type Demand, type GroupCounts, Plan } from '../placement/plan.ts';
-import { type HostCapacity, isRuledOut, unlistedStarts } from './capacity.ts';
+import type { HostId, VmId } from '../../model/ids.ts';
+import type { Demand } from '../placement/bundles.ts';
+import { suitedTargets } from '../placement/placement.ts';
+import { Plan } from '../placement/plan.ts';
+import { planOrder } from '../placement/plan-order.ts';
+import type { RuleCheck } from '../placement/rule-check.ts';
+import { hasLabels } from '../placement/rule-index.ts';
+import { type HostCapacity, isRuledOut } from './capacity.ts';
 import type { FailoverContext } from './context.ts';
 import { displacedWait, type Entry } from './entry.ts';
-import { planOrder } from './plan-order.ts';
 
 /** What a plan assumes about a VM, and may change while the VM waits. */
 interface Premises {
   readonly rank: number;
   readonly specVersion: number | undefined;
+  /** False for a VM that is only planned because another member of its group is. */
+  readonly isDue: boolean;
   readonly hosts: readonly HostId[];
+  /** Those of `hosts` that the hard rules between VMs allow. */
+  readonly allowed: readonly HostId[];
 }
 
 type PlannedVms = ReadonlyMap<Entry, Premises>;
 
 export class RestartPlan {
   readonly #context: FailoverContext;
-  #kept: { readonly plan: Plan; readonly vms: PlannedVms; readonly hosts: number } | null = null;
+  #kept: {
+    readonly plan: Plan;
+    readonly vms: PlannedVms;
+    readonly hosts: number;
+    readonly rules: RuleCheck;
+  } | null = null;
 
   constructor(context: FailoverContext) {
     this.#context = context;
@@ -32,9 +43,15 @@ export class RestartPlan {
 
   /** The plan for the present state. */
   current(capacities: readonly HostCapacity[], nowMs: number): Plan {
-    const vms = this.#vmsToPlan(capacities, nowMs);
-    const plan = this.#keptPlan(vms, capacities) ?? this.#newPlan(vms, capacities);
-    this.#kept = { plan, vms, hosts: capacities.length };
+    const { world, entries } = this.#context;
+    const labelled = entries
+      .inOrder()
+      .map(({ candidate }) => candidate)
+      .filter(hasLabels);
+    const rules = world.rules(labelled, (vm) => this.#locate(vm));
+    const vms = this.#vmsToPlan(capacities, rules, nowMs);
+    const plan = this.#keptPlan(vms, capacities) ?? this.#newPlan(vms, capacities, rules);
+    this.#kept = { plan, vms, hosts: capacities.length, rules };
     return plan;
   }
 
@@ -42,31 +59,57 @@ export class RestartPlan {
     this.#kept = null;
   }
 
-  #vmsToPlan(capacities: readonly HostCapacity[], nowMs: number): PlannedVms {
+  /** Those of the hosts on which the rules allow a VM of the current plan. */
+  allowedAmong(entry: Entry, hosts: ReadonlySet<HostId>): ReadonlySet<HostId> {
+    const premises = this.#kept?.vms.get(entry);
+    if (premises === undefined || premises.allowed === premises.hosts) return hosts;
+    return new Set(premises.allowed.filter((host) => hosts.has(host)));
+  }
+
+  /** Whether a member of the VM's group was on a host when the current plan was last checked. */
+  hasPlacedMember(vm: VmId): boolean {
+    return (this.#kept?.rules.unitOf(vm)?.hosts.size ?? 0) > 0;
+  }
+
+  /** Where a VM under failover is, whatever the hosts' lists say; null for any other VM. */
+  #locate(vm: VmId): readonly HostId[] | null {
+    const { world, entries } = this.#context;
+    const entry = entries.get(vm);
+    if (entry === undefined) return null;
+    const host = entry.target ?? (entry.lock.isHeldElsewhere ? world.lock(vm)?.holder : null);
+    return host == null ? [] : [host];
+  }
+
+  #vmsToPlan(capacities: readonly HostCapacity[], rules: RuleCheck, nowMs: number): PlannedVms {
+    const { entries } = this.#context;
     const vms = new Map<Entry, Premises>();
-    // After a large failure there are thousands of VMs, and few different needs.
-    const suitedByNeed = new Map<string, readonly HostCapacity[]>();
-    this.#context.entries.forEachInOrder((entry) => {
-      if (!this.#isDue(entry, nowMs)) return;
+    const suited = suitedTargets(capacities);
+    const dueGroups = new Set<string>();
+    for (const entry of entries.all()) {
+      const { together } = entry.candidate;
+      if (together !== undefined && this.#isDue(entry, nowMs)) dueGroups.add(together);
+    }
+    entries.forEachInOrder((entry) => {
       const { candidate, rank } = entry;
-      const { cpus, affinity, requires, specVersion } = candidate;
-      const need = JSON.stringify([cpus, affinity?.required === true && affinity.hosts, requires]);
-      const suited = suitedByNeed.get(need) ?? capacities.filter((it) => isSuited(candidate, it));
-      suitedByNeed.set(need, suited);
+      const { vm, specVersion, together } = candidate;
+      const isDue = this.#isDue(entry, nowMs);
+      // A member that is not ready does not hold up its group, which keeps memory for it.
+      const isAwaited = together !== undefined && dueGroups.has(together) && needsHost(entry);
+      if (!isDue && !isAwaited) return;
       const { reach } = entry.placement;
       const hosts: HostId[] = [];
-      for (const it of suited) {
+      for (const it of suited(candidate)) {
         if (!isRuledOut(entry, it) && reach?.hosts.has(it.host) !== false) hosts.push(it.host);
       }
-      vms.set(entry, { rank, specVersion, hosts });
+      vms.set(entry, { rank, specVersion, isDue, hosts, allowed: rules.allowedHosts(vm, hosts) });
     });
     return vms;
   }
 
   /** True if the VM is on the restart list, or will be without anything having to be repaired. */
-  #isDue({ stage, lock, createdMs }: Entry, nowMs: number): boolean {
-    if (lock.isHeldElsewhere || stage.name === 'starting' || stage.name === 'unsettled')
-      return false;
+  #isDue(entry: Entry, nowMs: number): boolean {
+    const { stage, createdMs } = entry;
+    if (!needsHost(entry)) return false;
     if (stage.name !== 'waiting') return true;
     if (stage.wait.reason === 'dependency' || displacedWait(stage) !== null) return true;
     const isRecent = nowMs - createdMs < 2 * this.#context.leaseDurationMs; // its lease must expire within this time
@@ -80,8 +123,10 @@ export class RestartPlan {
     const { plan } = kept;
     const plannedBytes = new Map<HostId | null, number>();
     for (const [entry, premises] of vms) {
-      if (!isSame(premises, kept.vms.get(entry))) return null;
+      const before = kept.vms.get(entry);
+      if (before === undefined || !isSame(premises, before)) return null;
       const host = plan.hostOf(entry.vm);
+      if (!keepsRules(host, premises, before)) return null;
       plannedBytes.set(host, (plannedBytes.get(host) ?? 0) + entry.candidate.memoryBytes);
     }
     const isAsExpected = ({ host, freeMemoryBytes }: HostCapacity): boolean =>
@@ -89,42 +134,45 @@ export class RestartPlan {
     return capacities.every(isAsExpected) ? plan : null;
   }
 
-  #newPlan(vms: PlannedVms, capacities: readonly HostCapacity[]): Plan {
+  #newPlan(vms: PlannedVms, capacities: readonly HostCapacity[], rules: RuleCheck): Plan {
     const { world, entries, attempts } = this.#context;
     const demands = new Map<Entry, Demand>();
     entries.forEachInOrder((entry) => {
       const hosts = vms.get(entry)?.hosts;
       if (hosts === undefined) return;
       const { vm, cpus, memoryBytes, prefer, affinity } = entry.candidate;
-      const [group] = separateLabels(entry.candidate);
       const history = { failedHosts: attempts.failedHosts(vm), dataHosts: world.dataHosts(vm) };
-      demands.set(entry, { vm, cpus, memoryBytes, hosts, prefer, affinity, group, ...history });
+      demands.set(entry, { vm, cpus, memoryBytes, hosts, prefer, affinity, ...history });
     });
-    const order = planOrder(new Set(demands.keys()), entries.inOrder());
-    const ordered = order.map((entry) => demands.get(entry) as Demand);
-    return new Plan(ordered, capacities, this.#groupCounts(order, capacities));
-  }
-
-  /** Counts the running VMs of these VMs' groups, and those whose starts are under way. */
-  #groupCounts(planned: readonly Entry[], capacities: readonly HostCapacity[]): GroupCounts {
-    const { world, entries } = this.#context;
-    const groups = new Map<string, Map<HostId, number>>();
-    for (const { candidate } of planned) {
-      const [label] = separateLabels(candidate);
-      if (label === undefined || groups.has(label)) continue;
-      groups.set(label, new Map(world.antiAffinityCounts(candidate)));
-    }
-    for (const [{ candidate }, { host }] of unlistedStarts(entries.all(), capacities)) {
-      const counts = groups.get(separateLabels(candidate)[0] ?? '');
-      counts?.set(host, (counts.get(host) ?? 0) + 1);
-    }
-    return groups;
+    const order = planOrder(
+      new Set(demands.keys()),
+      entries.inOrder(),
+      ({ candidate }) => candidate,
+      ({ rank }) => rank,
+    );
+    return new Plan(
+      order.map((entry) => demands.get(entry) as Demand),
+      capacities,
+      rules,
+    );
   }
 }
 
-function isSame(now: Premises, before: Premises | undefined): boolean {
+function needsHost({ lock, target }: Entry): boolean {
+  return !lock.isHeldElsewhere && target === null;
+}
+
+/** True if the rules still allow the planned host or, for a VM without one, allow no more hosts than before. */
+function keepsRules(planned: HostId | null, now: Premises, before: Premises): boolean {
+  if (now.allowed === now.hosts && before.allowed === before.hosts) return true;
+  if (planned !== null) return now.allowed.includes(planned);
+  return now.allowed.every((host) => before.allowed.includes(host));
+}
+
+function isSame(now: Premises, before: Premises): boolean {
   return (
-    now.rank === before?.rank &&
+    now.rank === before.rank &&
+    now.isDue === before.isDue &&
     now.specVersion === before.specVersion &&
     now.hosts.length === before.hosts.length &&
     now.hosts.every((host, index) => host === before.hosts[index])

@@ -86,26 +86,6 @@ describe('what a VM starts after', () => {
   });
 });
 
-test('hosts are counted by how many VMs of a label they have', () => {
-  const it = relations();
-  for (const name of ['a', 'b', 'c', 'd']) know(it, name, { separate: 'web' });
-  run('a');
-  run('b');
-  run('c', 'h2');
-  run('d', 'h3');
-  const crowd = (label: string | undefined) => [...it.antiAffinityCounts(label, vmId('d'))];
-  expect(crowd('web')).toEqual([
-    ['h1', 2],
-    ['h2', 1],
-  ]);
-  expect([crowd(undefined), crowd('other')]).toEqual([[], []]);
-  know(it, 'a', {});
-  expect(crowd('web')).toEqual([
-    ['h1', 1],
-    ['h2', 1],
-  ]);
-});
-
 test('what it takes to find out whether a VM must wait does not grow with what those before it wait for', () => {
   const it = relations();
   let reads = 0;

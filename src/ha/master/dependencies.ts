@@ -1,9 +1,9 @@
-// Restart dependencies between VMs: start order (`after`) and anti-affinity groups (`separate`). They are indexed from
-// the protection states that the master has read. What runs where is looked up when it is needed.
+// Restart dependencies between VMs: their start order (`after`). They are indexed from the protection states that the
+// master has read. What runs where is looked up when it is needed.
 
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { ProtectionState } from '../../model/protection.ts';
-import { type HaRules, separateLabels } from '../../model/vm/vm.ts';
+import type { HaRules } from '../../model/vm/vm.ts';
 import type { RunningVm } from '../api.ts';
 
 /** The host that reports a VM, and what it reports. */
@@ -12,7 +12,6 @@ export type Report = { readonly host: HostId; readonly row: RunningVm };
 export class Dependencies {
   readonly #states = new Map<VmId, ProtectionState>();
   readonly #byName = new Map<string, VmId>();
-  readonly #byLabel = new Map<string, Set<VmId>>();
   /** Names of VMs that neither are in a cycle nor start after one that is, even indirectly; null: to be computed
    * again. */
   #acyclic: ReadonlySet<string> | null = null;
@@ -34,15 +33,11 @@ export class Dependencies {
     }
     if (before !== undefined) {
       if (this.#byName.get(before.name) === vm) this.#byName.delete(before.name);
-      for (const label of separateLabels(before)) this.#byLabel.get(label)?.delete(vm);
       this.#states.delete(vm);
     }
     if (state === null) return;
     this.#states.set(vm, state);
     this.#byName.set(state.name, vm);
-    for (const label of separateLabels(state)) {
-      this.#byLabel.set(label, (this.#byLabel.get(label) ?? new Set()).add(vm));
-    }
   }
 
   /** Describes which of the VMs that must run before this one is not running yet; null if it need not wait. It does not
@@ -61,16 +56,6 @@ export class Dependencies {
       }
     }
     return null;
-  }
-
-  /** How many VMs with this label each host runs, not counting the VM `except`. */
-  antiAffinityCounts(label: string | undefined, except: VmId): Map<HostId, number> {
-    const counts = new Map<HostId, number>();
-    for (const vm of (label === undefined ? undefined : this.#byLabel.get(label)) ?? []) {
-      const host = vm === except ? undefined : this.#report(vm)?.host;
-      if (host !== undefined) counts.set(host, (counts.get(host) ?? 0) + 1);
-    }
-    return counts;
   }
 
   /** Whether `from` starts after `name`, directly or not. `name` starts after `from`, so that is a cycle, in which no

@@ -6,7 +6,6 @@ import { asHoldfastError, isError } from '../../model/errors.ts';
 import type { EventType } from '../../model/events.ts';
 import type { HostId, Term, VmId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
-import { separateLabels } from '../../model/vm/vm.ts';
 import { noPayload } from '../../peer/frame.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
@@ -107,8 +106,8 @@ export class Master {
         condition: (host) => this.#condition(host),
         isStarting: (vm) => membership.vms.report(vm)?.row.state === 'starting',
         unmetDependency: (candidate) => this.#monitor.dependencies.unmet(candidate),
-        antiAffinityCounts: (candidate) =>
-          this.#monitor.dependencies.antiAffinityCounts(separateLabels(candidate)[0], candidate.vm),
+        rules: (vms, locate) =>
+          targets.rules(vms, clock.now(), (vm) => locate(vm) ?? this.#inOtherPartition(vm)),
       },
       options.timings.leaseDurationMs,
       random.stream('failover'),
@@ -251,6 +250,12 @@ export class Master {
     if (holder === null) return { holder, epoch, holderIs: 'silent' };
     if (this.#condition(holder) !== 'failed') return { holder, epoch, holderIs: 'here' };
     return { holder, epoch, holderIs: this.vmAccess.reaches(holder) ? 'elsewhere' : 'silent' };
+  }
+
+  /** The host of another partition that holds the lock of a VM which no host of this one lists; otherwise null. */
+  #inOtherPartition(vm: VmId): HostId[] | null {
+    const lock = this.#options.membership.vms.runsOn(vm) === null ? this.#lock(vm) : null;
+    return lock?.holderIs === 'elsewhere' && lock.holder !== null ? [lock.holder] : null;
   }
 
   #act(action: Action): void {

@@ -1,12 +1,15 @@
 // Bin packing for the planner: an arrangement of items in bins which proves that they all fit. An item that fits
 // nowhere gets its space by moving others out of one bin, or else by a backtracking search that begins with best fit
 // decreasing. The problem is NP-hard, so both have a budget, counted in bins examined. When it is spent, the answer
-// "does not fit" may be wrong; the arrangement is always valid.
+// "does not fit" may be wrong; the arrangement is always valid. Rivals never share a bin.
+
+import { areRivals, LabelCounts, type Labels } from './label-counts.ts';
 
 export interface Item {
   readonly size: number;
   /** The indexes of the bins that may hold it. */
   readonly bins: readonly number[];
+  readonly labels: Labels;
 }
 
 /** One search can place 500 items in 64 bins, and all of them together exhaust 6 items in 4 bins. */
@@ -22,6 +25,9 @@ export class Packing {
   /** The items that may still be moved, by bin and with their bins. */
   readonly #contents: Set<Item>[];
   readonly #binOf = new Map<Item, number>();
+  /** The labels of all items, and of the pinned ones. */
+  readonly #labels = new LabelCounts<number>();
+  readonly #pinnedLabels = new LabelCounts<number>();
   #evictionSteps: number = budgets.eviction;
   #searchSteps: number = budgets.allSearches;
 
@@ -42,7 +48,8 @@ export class Packing {
     if (bin === undefined) {
       const possible = item.bins.filter((one) => (this.#sizes[one] as number) >= item.size);
       if (possible.length === 0 || sum(this.#free) < item.size) return false;
-      bin = possible.find((one) => this.#evict(one, item.size));
+      if (this.#labels.isSaturated(item.labels, this.#sizes.length)) return false;
+      bin = possible.find((one) => this.#evict(one, item));
     }
     if (bin === undefined) return this.#repack(item, this.#sizes);
     this.#put(item, bin);
@@ -52,12 +59,15 @@ export class Packing {
   /** Fixes an added item in this bin, if all others still fit then. It always succeeds for the item's present bin. */
   pin(item: Item, bin: number): boolean {
     const left = (this.#sizes[bin] as number) - item.size;
-    if (left < 0) return false;
+    if (left < 0 || this.#pinnedLabels.hasRival(item.labels, bin)) return false;
     const from = this.#take(item);
-    if (!this.#evict(bin, item.size) && !this.#repack(null, this.#sizes.with(bin, left))) {
+    this.#pinnedLabels.count(item.labels, bin, 1);
+    if (!this.#evict(bin, item) && !this.#repack(null, this.#sizes.with(bin, left))) {
+      this.#pinnedLabels.count(item.labels, bin, -1);
       this.#put(item, from);
       return false;
     }
+    this.#labels.count(item.labels, bin, 1);
     this.#sizes[bin] = left;
     this.#free[bin] = (this.#free[bin] as number) - item.size;
     return true;
@@ -66,6 +76,7 @@ export class Packing {
   #put(item: Item, bin: number): void {
     this.#binOf.set(item, bin);
     this.#contents[bin]?.add(item);
+    this.#labels.count(item.labels, bin, 1);
     this.#free[bin] = (this.#free[bin] as number) - item.size;
   }
 
@@ -74,6 +85,7 @@ export class Packing {
     const bin = this.#binOf.get(item) as number;
     this.#binOf.delete(item);
     this.#contents[bin]?.delete(item);
+    this.#labels.count(item.labels, bin, -1);
     this.#free[bin] = (this.#free[bin] as number) + item.size;
     return bin;
   }
@@ -83,25 +95,28 @@ export class Packing {
     this.#put(item, bin);
   }
 
-  /** The bin with the least free space that is enough for the item. */
-  #tightest({ size, bins }: Item, except: number | null): number | undefined {
+  /** The bin with the least free space that is enough for the item, and without a rival. */
+  #tightest({ size, bins, labels }: Item, except: number | null): number | undefined {
     let best: number | undefined;
     let least = Number.POSITIVE_INFINITY;
     for (const bin of bins) {
       const free = this.#free[bin] as number;
       if (bin === except || free < size || free >= least) continue;
+      if (this.#labels.hasRival(labels, bin)) continue;
       best = bin;
       least = free;
     }
     return best;
   }
 
-  /** Frees this much of a bin by moving its items to free space elsewhere. If that fails, nothing has moved. */
-  #evict(bin: number, size: number): boolean {
-    const isEnough = (): boolean => (this.#free[bin] as number) >= size;
+  /** Makes space for an item by moving others out of the bin. If that fails, nothing has moved. */
+  #evict(bin: number, { size, labels }: Item): boolean {
+    const hasSpace = (): boolean => (this.#free[bin] as number) >= size;
+    const isEnough = (): boolean => hasSpace() && !this.#labels.hasRival(labels, bin);
     const moved: Item[] = [];
     for (const item of this.#contents[bin] ?? []) {
       if (isEnough() || this.#evictionSteps <= 0) break;
+      if (hasSpace() && !areRivals(labels, item.labels)) continue;
       this.#evictionSteps -= item.bins.length;
       const other = this.#tightest(item, bin);
       if (other === undefined) continue;
@@ -117,7 +132,7 @@ export class Packing {
   #repack(extra: Item | null, sizes: readonly number[]): boolean {
     if (this.#searchSteps <= 0 || this.#binOf.size > maxSearchedItems) return false;
     const items = [...this.#binOf.keys(), ...(extra === null ? [] : [extra])];
-    const { bins, steps } = search(items, sizes);
+    const { bins, steps } = search(items, sizes, this.#pinnedLabels);
     this.#searchSteps -= items.length + steps;
     for (const [item, bin] of bins ?? []) {
       if (item === extra) this.#put(item, bin);
@@ -131,12 +146,15 @@ export class Packing {
 function search(
   unordered: readonly Item[],
   sizes: readonly number[],
+  pinned: LabelCounts<number>,
 ): { readonly bins: ReadonlyMap<Item, number> | null; readonly steps: number } {
   const items = unordered.toSorted((a, b) => a.bins.length - b.bins.length || b.size - a.size);
   const smallest = Math.min(...items.map(({ size }) => size));
   const free = [...sizes];
   const freeOf = (bin: number): number => free[bin] as number;
   const bins = new Map<Item, number>();
+  const placed = new LabelCounts<number>();
+  const lastLabelled = items.findLastIndex(({ labels }) => labels.size > 0);
   let steps = 0;
 
   function placeFrom(index: number, remaining: number): boolean {
@@ -144,9 +162,14 @@ function search(
     if (item === undefined) return true;
     steps += free.length;
     if (sum(free.filter((space) => space >= smallest)) < remaining) return false;
-    // If this item may go anywhere, so may all later ones, and bins with the same free space are interchangeable.
-    const isUnrestricted = item.bins.length === free.length;
-    const options = item.bins.filter((bin) => freeOf(bin) >= item.size);
+    // If this item may go anywhere, so may all later ones. If they have no rivals either, bins with the same free space
+    // are interchangeable.
+    const isUnrestricted = item.bins.length === free.length && index > lastLabelled;
+    const { size, labels } = item;
+    const options = item.bins.filter(
+      (bin) =>
+        freeOf(bin) >= size && !pinned.hasRival(labels, bin) && !placed.hasRival(labels, bin),
+    );
     let tried = -1;
     for (const bin of options.sort((a, b) => freeOf(a) - freeOf(b))) {
       if (steps > budgets.oneSearch) return false;
@@ -155,7 +178,9 @@ function search(
       tried = before;
       free[bin] = before - item.size;
       bins.set(item, bin);
+      placed.count(labels, bin, 1);
       if (placeFrom(index + 1, remaining - item.size)) return true;
+      placed.count(labels, bin, -1);
       free[bin] = before;
     }
     return false;

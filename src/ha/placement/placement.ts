@@ -4,12 +4,13 @@
 //
 // Among the possible hosts, those where the VM has not failed come first, then the one where it failed longest ago, so
 // that each gets a turn. Ties are broken by: no quarantine, hardware acceleration, the host on which the guest exited,
-// the VM's host affinity, the fewest VMs of its anti-affinity group, data locality, the lowest load of memory and CPUs,
-// and last the host's name. `plan.ts` applies this order to many VMs together.
+// the VM's host affinity by rank, the fewest VMs of its anti-affinity groups, data locality, the lowest load of memory
+// and CPUs, and last the host's name. `plan.ts` applies this order to many VMs together, and `rule-check.ts` has the
+// hard rules between VMs.
 
 import type { HostId } from '../../model/ids.ts';
 import { type Offer, type Requirements, unmetRequirement } from '../../model/vm/capabilities.ts';
-import type { HostAffinity } from '../../model/vm/vm.ts';
+import { affinityScore, type HostAffinity } from '../../model/vm/vm.ts';
 import type { RunningVm } from '../api.ts';
 
 /** A host that can be ordered to start VMs. */
@@ -44,7 +45,7 @@ export interface Preferences {
   /** Hosts where the VM failed to start or to keep running, the latest last. */
   readonly failedHosts: readonly HostId[];
   readonly affinity: HostAffinity | undefined;
-  /** How many VMs of this VM's anti-affinity group each host has. */
+  /** How many VMs of this VM's anti-affinity groups each host has. */
   readonly antiAffinityCounts: ReadonlyMap<HostId, number>;
   readonly dataHosts: readonly HostId[];
 }
@@ -82,6 +83,21 @@ export function isSuited(need: Need, target: Target): boolean {
   return need.cpus <= target.cpus;
 }
 
+/** Returns a function that finds the suited targets for a need. After a large failure there are thousands of VMs, and
+ * few different needs. */
+export function suitedTargets<Some extends Target>(
+  targets: readonly Some[],
+): (need: Need) => readonly Some[] {
+  const known = new Map<string, readonly Some[]>();
+  return (need) => {
+    const { cpus, affinity, requires } = need;
+    const key = JSON.stringify([cpus, affinity?.required === true && affinity.hosts, requires]);
+    const suited = known.get(key) ?? targets.filter((target) => isSuited(need, target));
+    known.set(key, suited);
+    return suited;
+  };
+}
+
 /** Returns the need with the rules that bind its placement now. A required affinity could never be met again once
  * none of its hosts is a member any more. Then it is only a preference. */
 export function placeable<Some extends Pick<Need, 'affinity'>>(
@@ -90,7 +106,7 @@ export function placeable<Some extends Pick<Need, 'affinity'>>(
 ): Some {
   const { affinity } = need;
   if (affinity?.required !== true || affinity.hosts.some(isMember)) return need;
-  return { ...need, affinity: { hosts: affinity.hosts } };
+  return { ...need, affinity: { ...affinity, required: false } };
 }
 
 /** The best target for a VM that fits each of them; null if there is none. */
@@ -120,13 +136,13 @@ export function compareByRules(a: Target, b: Target, preferences: Preferences): 
     Number(a.isQuarantined === true) - Number(b.isQuarantined === true) ||
     Number(emulates(a)) - Number(emulates(b)) ||
     Number(b.host === prefer) - Number(a.host === prefer) ||
-    isIn(affinity?.hosts, b) - isIn(affinity?.hosts, a) ||
+    affinityScore(affinity, b.host) - affinityScore(affinity, a.host) ||
     (antiAffinityCounts.get(a.host) ?? 0) - (antiAffinityCounts.get(b.host) ?? 0)
   );
 }
 
-function isIn(hosts: readonly string[] | undefined, { host }: Target): number {
-  return Number(hosts?.includes(host) ?? false);
+function isIn(hosts: readonly string[], { host }: Target): number {
+  return Number(hosts.includes(host));
 }
 
 function emulates({ offer }: Target): boolean {

@@ -4,8 +4,13 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { SeededRandom } from '../../../test/support/seeded-random.ts';
 import { type HostId, hostId, vmId } from '../../model/ids.ts';
+import { separateLabels } from '../../model/vm/vm.ts';
+import type { Demand as PlainDemand } from './bundles.ts';
 import { compareHosts, type Target } from './placement.ts';
-import { type Demand, Plan } from './plan.ts';
+import { Plan } from './plan.ts';
+import { type PlacementRules, RuleCheck, type RuledVm } from './rule-check.ts';
+
+type Demand = PlainDemand & Omit<PlacementRules, 'affinity'>;
 
 function target(index: number, freeMemoryBytes: number, more: Partial<Target> = {}): Target {
   const idle = { cpus: 8, usedCpus: 0, memoryBytes: 1000, running: [], reachableHosts: 3 };
@@ -18,13 +23,18 @@ function demand(
   on: readonly Target[],
   more: Partial<Demand> = {},
 ): Demand {
-  const noRules = { prefer: null, failedHosts: [], affinity: undefined, group: undefined };
+  const noRules = { prefer: null, failedHosts: [], affinity: undefined };
   const hosts = on.map(({ host }) => host);
   return { vm: vmId(`v${index}`), cpus: 1, memoryBytes, hosts, dataHosts: [], ...noRules, ...more };
 }
 
-function hostsOf(demands: readonly Demand[], targets: readonly Target[]): (HostId | null)[] {
-  const plan = new Plan(demands, targets, new Map());
+function hostsOf(
+  demands: readonly Demand[],
+  targets: readonly Target[],
+  others: readonly RuledVm[] = [],
+): (HostId | null)[] {
+  const missing = demands.map((vm) => ({ ...vm, name: vm.vm, hosts: [] }) as RuledVm);
+  const plan = new Plan(demands, targets, new RuleCheck([...others, ...missing]));
   return demands.map(({ vm }) => plan.hostOf(vm));
 }
 
@@ -41,65 +51,145 @@ function after(assignment: Assignment, host: Target): Target {
 }
 
 /** Lists every way to place the VMs, and filters that list by the definition of a plan. */
-function bruteForce(demands: readonly Demand[], targets: readonly Target[]): (HostId | null)[] {
+function bruteForce(
+  demands: readonly Demand[],
+  targets: readonly Target[],
+  others: readonly RuledVm[],
+): (HostId | null)[] {
+  type Vm = Demand | RuledVm;
+  const all: Vm[] = [...demands, ...others];
+  const groupOf = (vm: Vm) =>
+    all.filter((it) => it === vm || (it.together && it.together === vm.together));
+  const labelsOf = (vm: Vm) => [...new Set(groupOf(vm).flatMap(separateLabels))];
+  const requires = (vm: Vm, label: string) =>
+    groupOf(vm).some((it) => it.separateRequired && separateLabels(it).includes(label));
+  const shared = (a: Vm, b: Vm) =>
+    groupOf(a).includes(b) ? [] : labelsOf(a).filter((label) => labelsOf(b).includes(label));
+  const on = (way: Assignment, host: HostId): Vm[] => [
+    ...others.filter(({ hosts }) => hosts.includes(host)),
+    ...demands.filter((vm) => way.get(vm) === host),
+  ];
+  const anchorsOf = (vm: Vm) =>
+    others.filter((it) => groupOf(vm).includes(it)).flatMap(({ hosts }) => hosts.slice(-1));
+  const mayJoin = (vm: Demand, way: Assignment, host: HostId) =>
+    vm.hosts.includes(host) &&
+    (anchorsOf(vm).length === 0 || anchorsOf(vm).includes(host)) &&
+    groupOf(vm).every(
+      (it) => it === vm || !it.affinity?.required || it.affinity.hosts.includes(host),
+    ) &&
+    on(way, host).every((it) => !shared(vm, it).some((l) => requires(vm, l) || requires(it, l)));
+  const put = (way: Assignment, vms: readonly Demand[], host: HostId) =>
+    new Map([...way, ...vms.map((vm) => [vm, host] as const)]);
+
+  // What is placed as one: a whole group, unless a member runs already.
+  const sets = demands
+    .map((vm) =>
+      anchorsOf(vm).length > 0 ? [vm] : demands.filter((it) => groupOf(vm).includes(it)),
+    )
+    .filter((vms, index) => vms[0] === demands[index]) as [Demand, ...Demand[]][];
   let ways: Assignment[] = [new Map()];
-  for (const vm of demands) {
-    const withVm = ways.flatMap((way) =>
+  for (const vms of sets) {
+    const withVms = ways.flatMap((way) =>
       targets
-        .filter(
-          (it) => vm.hosts.includes(it.host) && after(way, it).freeMemoryBytes >= vm.memoryBytes,
-        )
-        .map(({ host }) => new Map(way).set(vm, host)),
+        .filter((it) => after(put(way, vms, it.host), it).freeMemoryBytes >= 0)
+        .filter(({ host }) => vms.every((vm) => mayJoin(vm, way, host)))
+        .map(({ host }) => put(way, vms, host)),
     );
-    if (withVm.length > 0) ways = withVm;
+    if (withVms.length > 0) ways = withVms;
   }
-  const admitted = demands.filter((vm) => ways[0]?.has(vm));
-  const wantsHosts = admitted.filter((vm) => vm.affinity || vm.prefer || vm.failedHosts.length > 0);
-  const chosen = new Map<Demand, HostId>();
-  for (const vm of new Set([...wantsHosts, ...admitted.filter((it) => it.group), ...admitted])) {
-    const antiAffinityCounts = new Map<HostId, number>();
-    for (const [{ group }, host] of chosen) {
-      if (group && group === vm.group)
-        antiAffinityCounts.set(host, (antiAffinityCounts.get(host) ?? 0) + 1);
-    }
+  const admitted = sets.filter(([vm]) => ways[0]?.has(vm));
+  const isFree = (vm: Demand) => anchorsOf(vm).length === 0;
+  const affinityOf = (vm: Demand) =>
+    (isFree(vm) ? groupOf(vm).find((it) => it.affinity) : vm)?.affinity;
+  const wantsHosts = admitted.filter((vms) =>
+    vms.some((vm) => affinityOf(vm) || vm.prefer || vm.failedHosts.length > 0),
+  );
+  const avoidsVms = admitted.filter(([vm]) => isFree(vm) && labelsOf(vm).length > 0);
+  let chosen: Assignment = new Map();
+  for (const vms of new Set([...wantsHosts, ...avoidsVms, ...admitted])) {
+    const [vm] = vms;
+    const counted = (host: HostId) =>
+      on(chosen, host).filter(
+        (it) => isFree(vm) && (!chosen.has(it as Demand) || isFree(it as Demand)),
+      );
+    const preferences = {
+      prefer: vms.find((it) => it.prefer)?.prefer ?? null,
+      failedHosts: [...new Set(vms.flatMap((it) => it.failedHosts))],
+      dataHosts: vms.flatMap((it) => it.dataHosts),
+      affinity: affinityOf(vm),
+      antiAffinityCounts: new Map(
+        targets.map(({ host }) => [host, counted(host).flatMap((it) => shared(vm, it)).length]),
+      ),
+    };
     const [best] = targets
       .filter(({ host }) => ways.some((way) => way.get(vm) === host))
       .map((host) => after(chosen, host))
-      .sort((a, b) => compareHosts(a, b, { ...vm, antiAffinityCounts }));
-    chosen.set(vm, (best as Target).host);
+      .sort((a, b) => compareHosts(a, b, preferences));
+    chosen = put(chosen, vms, (best as Target).host);
     ways = ways.filter((way) => way.get(vm) === best?.host);
   }
   return demands.map((vm) => chosen.get(vm) ?? null);
 }
 
+function randomCase(random: SeededRandom) {
+  const targets = Array.from({ length: 1 + random.below(4) }, (_, index) =>
+    target(index, random.below(16), { memoryBytes: 16, usedCpus: random.below(12) }),
+  );
+  const some = (chance: number) =>
+    targets.map(({ host }) => host).filter(() => random.chance(chance));
+  const hardShare = random.pick([0, 0.5]);
+  const rules = (): Omit<PlacementRules, 'affinity'> => ({
+    ...random.pick([{}, {}, { separate: 'a' }, { separate: 'b' }, { separate: ['a', 'b'] }]),
+    ...(random.chance(hardShare) ? { separateRequired: true } : {}),
+    ...(random.chance(hardShare) ? { together: random.pick(['g', 'h']) } : {}),
+  });
+  const ranked = () => ({
+    hosts: some(0.5),
+    ranks: Object.fromEntries(some(0.5).map((it) => [it, random.below(3)])),
+  });
+  const demands = Array.from({ length: 3 + random.below(4) }, (_, index) => {
+    const own = rules();
+    return demand(index, 1 + random.below(8), targets, {
+      cpus: 1 + random.below(4),
+      hosts: some(random.pick([1, 1, 0.6])),
+      dataHosts: some(0.4),
+      failedHosts: some(0.05),
+      prefer: some(0.05)[0] ?? null,
+      affinity: own.together === undefined && random.chance(0.2) ? ranked() : undefined,
+      ...own,
+    });
+  });
+  // They run, migrate or are off. Only the first has an affinity, so that no group has two.
+  const others = Array.from({ length: random.below(3) }, (_, index): RuledVm => {
+    const affinity = { hosts: some(0.7), required: random.chance(0.5) };
+    const name = `other${index}`;
+    return {
+      vm: vmId(name),
+      name,
+      hosts: some(0.25).slice(0, 2),
+      ...rules(),
+      ...(index === 0 ? { affinity } : {}),
+    };
+  });
+  return { targets, demands, others };
+}
+
 test('property: up to 6 VMs on up to 4 hosts are placed as brute force places them', () => {
-  const seen = { allPlaced: 0, someLeft: 0 };
+  const seen = { allPlaced: 0, someLeft: 0, leftByRules: 0 };
   fc.assert(
     fc.property(fc.integer(), (seed) => {
-      const random = new SeededRandom(seed);
-      const targets = Array.from({ length: 1 + random.below(4) }, (_, index) =>
-        target(index, random.below(16), { memoryBytes: 16, usedCpus: random.below(12) }),
-      );
-      const some = (chance: number) =>
-        targets.map(({ host }) => host).filter(() => random.chance(chance));
-      const demands = Array.from({ length: 3 + random.below(4) }, (_, index) =>
-        demand(index, 1 + random.below(8), targets, {
-          cpus: 1 + random.below(4),
-          hosts: some(random.pick([1, 1, 0.6])),
-          dataHosts: some(0.4),
-          failedHosts: some(0.05),
-          prefer: some(0.05)[0] ?? null,
-          affinity: random.chance(0.2) ? { hosts: some(0.5) } : undefined,
-          group: random.pick([undefined, undefined, 'a', 'b']),
-        }),
-      );
-      const hosts = hostsOf(demands, targets);
-      expect(hosts).toEqual(bruteForce(demands, targets));
+      const { targets, demands, others } = randomCase(new SeededRandom(seed));
+      const hosts = hostsOf(demands, targets, others);
+      expect(hosts).toEqual(bruteForce(demands, targets, others));
       seen[hosts.includes(null) ? 'someLeft' : 'allPlaced'] += 1;
+      const withoutRules = new Plan(demands, targets, new RuleCheck([]));
+      if (hosts.includes(null) && demands.every(({ vm }) => withoutRules.hostOf(vm)))
+        seen.leftByRules += 1;
     }),
     { numRuns: 2000 },
   );
   expect(Math.min(seen.allPlaced, seen.someLeft)).toBeGreaterThan(200);
+  expect(seen.leftByRules).toBeGreaterThan(50);
 });
 
 test('it finds a packing that best fit decreasing misses', () => {
@@ -134,7 +224,7 @@ test.each([
   const demands = sizes.map((size, index) =>
     demand(index, size, targets, {
       dataHosts: [random.pick(targets).host],
-      group: index % 10 === 0 ? 'apart' : undefined,
+      ...(index % 10 === 0 ? { separate: 'apart' } : {}),
     }),
   );
   const hosts = hostsOf(demands, targets);

@@ -1,12 +1,17 @@
-// The planner places many VMs together, in two steps (docs/internals/protocols/ha.md, "Placement").
+// The planner places many VMs together, in two steps (docs/internals/protocols/ha.md, "Placement"). A `together` group
+// counts as one VM (`bundles.ts`).
 //
-// 1. Admission. In the given order, a VM is admitted if there is any way to fit it together with those admitted before.
+// 1. Admission. In the given order, a VM is admitted if there is any way to fit it together with those admitted before,
+//    within the hard rules.
 // 2. Assignment. Each admitted VM gets the host that it likes best, of those that leave a way to fit the others. VMs
 //    with placement rules choose first.
 //
 // So a preference never costs another VM its restart, and a VM never loses its memory to one that comes after it.
 
 import type { HostId, VmId } from '../../model/ids.ts';
+import { formatSize } from '../../model/quantities.ts';
+import { type Bundle, bundlesOf, type Demand } from './bundles.ts';
+import { areRivals, LabelCounts } from './label-counts.ts';
 import { type Item, Packing } from './packing.ts';
 import {
   choose,
@@ -15,20 +20,7 @@ import {
   type Preferences,
   type Target,
 } from './placement.ts';
-
-/** A VM that needs a host. */
-export interface Demand extends Omit<Preferences, 'antiAffinityCounts'> {
-  readonly vm: VmId;
-  readonly cpus: number;
-  readonly memoryBytes: number;
-  /** The targets that could run it if they had the memory. */
-  readonly hosts: readonly HostId[];
-  /** Its anti-affinity group. */
-  readonly group: string | undefined;
-}
-
-/** By anti-affinity group: how many of its VMs each host has. */
-export type GroupCounts = ReadonlyMap<string, ReadonlyMap<HostId, number>>;
+import { obstacleText, type RuleCheck, rivalText } from './rule-check.ts';
 
 interface PlannedHost extends Target {
   freeMemoryBytes: number;
@@ -38,38 +30,46 @@ interface PlannedHost extends Target {
 const noCounts: ReadonlyMap<HostId, number> = new Map();
 
 export class Plan {
-  /** The targets and the groups as they will be when the planned VMs run. */
+  readonly #rules: RuleCheck;
+  /** The targets, and by label the VMs on each, as they will be when the planned VMs run. */
   readonly #hosts: ReadonlyMap<HostId, PlannedHost>;
-  readonly #groups: Map<string, Map<HostId, number>>;
-  readonly #assigned = new Map<VmId, { readonly demand: Demand; readonly host: PlannedHost }>();
+  readonly #labelled = new Map<string, Map<HostId, number>>();
+  readonly #hardLabels = new LabelCounts<HostId>();
+  /** By host: the planned bundles that have hard labels. */
+  readonly #contenders = new Map<HostId, Set<Bundle>>();
+  readonly #bundles = new Map<VmId, Bundle>();
+  readonly #assigned = new Map<Bundle, PlannedHost>();
 
-  /** `demands` are in the order in which they get scarce memory. */
-  constructor(demands: readonly Demand[], targets: readonly Target[], groups: GroupCounts) {
+  /** `demands` are in the order in which they get scarce memory. In `rules`, their VMs are on no host. */
+  constructor(demands: readonly Demand[], targets: readonly Target[], rules: RuleCheck) {
+    this.#rules = rules;
     this.#hosts = new Map(targets.map((target) => [target.host, { ...target }]));
-    this.#groups = new Map([...groups].map(([group, counts]) => [group, new Map(counts)]));
     const bins = new Map(targets.map(({ host }, index) => [host, index]));
     const binOf = (host: HostId): number => bins.get(host) as number;
     const packing = new Packing(targets.map(({ freeMemoryBytes }) => freeMemoryBytes));
-    const items = new Map<Demand, Item>();
-    for (const demand of demands) {
-      const item = { size: demand.memoryBytes, bins: demand.hosts.map(binOf) };
-      if (packing.add(item)) items.set(demand, item);
+    const items = new Map<Bundle, Item>();
+    for (const bundle of bundlesOf(demands, rules)) {
+      for (const { vm } of bundle.members) this.#bundles.set(vm, bundle);
+      const { memoryBytes: size, hosts, hardLabels: labels } = bundle;
+      const item = { size, bins: hosts.map(binOf), labels };
+      if (packing.add(item)) items.set(bundle, item);
     }
     const admitted = [...items.keys()].sort((a, b) => turnOf(a) - turnOf(b));
     if (this.#assignFirstChoices(admitted)) return;
     packing.renewBudget();
-    for (const demand of admitted) {
-      const preferences = this.#preferences(demand);
-      const host = this.#withMemory(demand)
+    for (const bundle of admitted) {
+      const preferences = this.#preferences(bundle);
+      const host = this.#available(bundle)
         .sort((a, b) => compareHosts(a, b, preferences))
-        .find((one) => packing.pin(items.get(demand) as Item, binOf(one.host)));
-      if (host !== undefined) this.#assign(demand, host.host);
+        .find((one) => packing.pin(items.get(bundle) as Item, binOf(one.host)));
+      if (host !== undefined) this.#assign(bundle, host.host);
     }
   }
 
   /** Null: the VM was not admitted. */
   hostOf(vm: VmId): HostId | null {
-    return this.#assigned.get(vm)?.host.host ?? null;
+    const bundle = this.#bundles.get(vm);
+    return bundle === undefined ? null : (this.#assigned.get(bundle)?.host ?? null);
   }
 
   /** The memory of a host that is left when the planned VMs run; undefined if the plan does not know the host. */
@@ -77,80 +77,143 @@ export class Plan {
     return this.#hosts.get(host)?.freeMemoryBytes;
   }
 
+  /** Says which rules keep a VM that was not admitted off the targets that could run it by itself. Null if there is no
+   * such target, or if one of them is only reserved for other VMs. */
+  obstacle(vm: VmId, targets: readonly Target[]): string | null {
+    const bundle = this.#bundles.get(vm);
+    const own = bundle?.members.find((member) => member.vm === vm);
+    if (bundle === undefined || own === undefined || !this.#rules.hasHardRules(vm)) return null;
+    const able = targets.filter(
+      ({ host, freeMemoryBytes }) => freeMemoryBytes >= own.memoryBytes && own.hosts.includes(host),
+    );
+    return obstacleText(
+      able.map(
+        (target) =>
+          this.#rules.startRefusal(vm, target.host) ??
+          this.#groupObstacle(bundle, target) ??
+          this.#plannedRival(bundle, target.host),
+      ),
+    );
+  }
+
   /** The best of these hosts to which a planned VM could move without taking memory from another one; null if there
-   * is none. With `keepsRules`, it must suit the VM's rules no worse than the planned host. */
+   * is none. With `keepsRules`, it must suit the VM's rules no worse than the planned host. A group stays. */
   alternative(vm: VmId, among: ReadonlySet<HostId>, keepsRules: boolean): HostId | null {
-    const assigned = this.#assigned.get(vm);
-    if (assigned === undefined || among.size === 0) return null;
-    const { demand, host } = assigned;
-    this.#unassign(vm); // so that it does not count in its own group
-    const preferences = this.#preferences(demand);
-    const others = this.#withMemory(demand, among).filter(
+    const bundle = this.#bundles.get(vm);
+    if (bundle?.members.length !== 1 || among.size === 0) return null;
+    const host = this.#unassign(bundle); // so that it does not count under its own labels
+    if (host === undefined) return null;
+    const preferences = this.#preferences(bundle);
+    const others = this.#available(bundle, among).filter(
       (other) => !keepsRules || compareByRules(other, host, preferences) <= 0,
     );
-    this.#assign(demand, host.host);
+    this.#assign(bundle, host.host);
     return choose(others, preferences);
   }
 
   /** Moves a planned VM to a host that `alternative` has returned. */
   move(vm: VmId, to: HostId): void {
-    const demand = this.#unassign(vm);
-    if (demand !== null) this.#assign(demand, to);
+    const bundle = this.#bundles.get(vm);
+    if (bundle !== undefined && this.#unassign(bundle) !== undefined) this.#assign(bundle, to);
   }
 
   /** The usual case: memory is not tight, and no VM needs to consider those after it. Otherwise nothing is assigned. */
-  #assignFirstChoices(demands: readonly Demand[]): boolean {
-    for (const demand of demands) {
-      const host = choose(this.#withMemory(demand), this.#preferences(demand));
+  #assignFirstChoices(bundles: readonly Bundle[]): boolean {
+    for (const bundle of bundles) {
+      const host = choose(this.#available(bundle), this.#preferences(bundle));
       if (host === null) {
-        for (const { vm } of demands) this.#unassign(vm);
+        for (const other of bundles) this.#unassign(other);
         return false;
       }
-      this.#assign(demand, host);
+      this.#assign(bundle, host);
     }
     return true;
   }
 
-  #withMemory({ hosts, memoryBytes }: Demand, among?: ReadonlySet<HostId>): PlannedHost[] {
+  /** The bundle's hosts that have the memory, and no planned rival. */
+  #available(bundle: Bundle, among?: ReadonlySet<HostId>): PlannedHost[] {
+    const { hosts, memoryBytes, hardLabels } = bundle;
     const able: PlannedHost[] = [];
     for (const name of hosts) {
-      if (among?.has(name) === false) continue;
+      if (among?.has(name) === false || this.#hardLabels.hasRival(hardLabels, name)) continue;
       const host = this.#hosts.get(name) as PlannedHost;
       if (host.freeMemoryBytes >= memoryBytes) able.push(host);
     }
     return able;
   }
 
-  #preferences({ prefer, failedHosts, affinity, dataHosts, group }: Demand): Preferences {
-    const antiAffinityCounts = (group === undefined ? null : this.#groups.get(group)) ?? noCounts;
+  #groupObstacle({ members, memoryBytes }: Bundle, target: Target): string | null {
+    const unable = members.find(({ hosts }) => !hosts.includes(target.host));
+    if (unable !== undefined) {
+      return `it must run together with ${this.#rules.nameOf(unable.vm)}, which cannot run on ${target.host}`;
+    }
+    if (memoryBytes <= target.freeMemoryBytes) return null;
+    return `its group of ${members.length} VMs needs ${formatSize(memoryBytes)} of free memory on one host`;
+  }
+
+  #plannedRival({ hardLabels }: Bundle, host: HostId): string | null {
+    for (const other of this.#contenders.get(host) ?? []) {
+      const shared = [...hardLabels].find((label) => areRivals(new Map([label]), other.hardLabels));
+      if (shared !== undefined)
+        return rivalText(this.#rules.nameOf(other.vm), host, shared[0], true);
+    }
+    return null;
+  }
+
+  #preferences({ prefer, failedHosts, affinity, dataHosts, labels }: Bundle): Preferences {
+    const all = labels.size === 0 ? [] : [...labels.keys()].map((label) => this.#countsOf(label));
+    const antiAffinityCounts =
+      all.length === 0 ? noCounts : all.reduce<typeof noCounts>(summed, noCounts);
     return { prefer, failedHosts, affinity, dataHosts, antiAffinityCounts };
   }
 
-  #assign(demand: Demand, to: HostId): void {
+  #countsOf(label: string): Map<HostId, number> {
+    const counts = this.#labelled.get(label) ?? this.#rules.labelCounts(label);
+    this.#labelled.set(label, counts);
+    return counts;
+  }
+
+  #assign(bundle: Bundle, to: HostId): void {
     const host = this.#hosts.get(to) as PlannedHost;
-    this.#assigned.set(demand.vm, { demand, host });
-    this.#count(demand, host, 1);
+    this.#assigned.set(bundle, host);
+    this.#count(bundle, host, 1);
+    if (bundle.hardLabels.size === 0) return;
+    this.#contenders.set(to, (this.#contenders.get(to) ?? new Set()).add(bundle));
   }
 
-  #unassign(vm: VmId): Demand | null {
-    const assigned = this.#assigned.get(vm);
-    if (assigned === undefined) return null;
-    this.#assigned.delete(vm);
-    this.#count(assigned.demand, assigned.host, -1);
-    return assigned.demand;
+  /** Returns the host that the bundle had. */
+  #unassign(bundle: Bundle): PlannedHost | undefined {
+    const host = this.#assigned.get(bundle);
+    if (host === undefined) return undefined;
+    this.#assigned.delete(bundle);
+    this.#count(bundle, host, -1);
+    this.#contenders.get(host.host)?.delete(bundle);
+    return host;
   }
 
-  #count({ memoryBytes, cpus, group }: Demand, host: PlannedHost, sign: 1 | -1): void {
-    host.freeMemoryBytes -= sign * memoryBytes;
-    host.usedCpus += sign * cpus;
-    if (group === undefined) return;
-    const counts = this.#groups.get(group) ?? new Map<HostId, number>();
-    this.#groups.set(group, counts.set(host.host, (counts.get(host.host) ?? 0) + sign));
+  #count(bundle: Bundle, host: PlannedHost, sign: 1 | -1): void {
+    host.freeMemoryBytes -= sign * bundle.memoryBytes;
+    host.usedCpus += sign * bundle.cpus;
+    this.#hardLabels.count(bundle.hardLabels, host.host, sign);
+    for (const label of bundle.labels.keys()) {
+      const counts = this.#countsOf(label);
+      counts.set(host.host, (counts.get(host.host) ?? 0) + sign * bundle.members.length);
+    }
   }
 }
 
+function summed(
+  a: ReadonlyMap<HostId, number>,
+  b: ReadonlyMap<HostId, number>,
+): ReadonlyMap<HostId, number> {
+  if (a.size === 0) return b;
+  const sums = new Map(a);
+  for (const [host, count] of b) sums.set(host, (sums.get(host) ?? 0) + count);
+  return sums;
+}
+
 /** VMs that want or avoid certain hosts choose first, then those that only avoid each other, then the rest. */
-function turnOf({ prefer, failedHosts, affinity, group }: Demand): number {
+function turnOf({ prefer, failedHosts, affinity, labels }: Bundle): number {
   if (prefer !== null || failedHosts.length > 0 || affinity !== undefined) return 0;
-  return group === undefined ? 2 : 1;
+  return labels.size === 0 ? 2 : 1;
 }

@@ -9,6 +9,7 @@ import {
   type HostAffinity,
   separateLabels,
 } from '../../model/vm/vm.ts';
+import type { Labels } from './label-counts.ts';
 
 export type PlacementRules = Pick<
   HaRules,
@@ -25,7 +26,9 @@ export interface RuledVm extends PlacementRules {
 export interface Unit {
   readonly members: readonly RuledVm[];
   /** The `separate` labels of the members; true if a member that has the label requires it. */
-  readonly labels: ReadonlyMap<string, boolean>;
+  readonly labels: Labels;
+  /** Where the members are. A migrating one counts on its target. */
+  readonly hosts: ReadonlySet<HostId>;
   /** The members' affinities as one. Its `hosts` may be empty, if required affinities contradict each other. */
   readonly affinity: HostAffinity | undefined;
 }
@@ -47,6 +50,8 @@ interface Occupant {
 export class RuleCheck {
   readonly #vms = new Map<VmId, { readonly ruled: RuledVm; readonly unit: Unit }>();
   readonly #occupants = new Map<string, Map<HostId, Occupant[]>>();
+  /** Those of `#occupants` that require the label. A label that only VMs without a host require has an empty map. */
+  readonly #requiring = new Map<string, Map<HostId, Occupant[]>>();
 
   /** VMs without placement rules may be left out. */
   constructor(vms: Iterable<RuledVm>) {
@@ -54,9 +59,11 @@ export class RuleCheck {
       for (const ruled of unit.members) {
         this.#vms.set(ruled.vm, { ruled, unit });
         for (const [label, isRequired] of unit.labels) {
-          const byHost = this.#occupants.get(label) ?? new Map<HostId, Occupant[]>();
-          this.#occupants.set(label, byHost);
-          for (const host of ruled.hosts) append(byHost, host, { vm: ruled, unit, isRequired });
+          for (const index of isRequired ? [this.#occupants, this.#requiring] : [this.#occupants]) {
+            const byHost = index.get(label) ?? new Map<HostId, Occupant[]>();
+            index.set(label, byHost);
+            for (const host of ruled.hosts) append(byHost, host, { vm: ruled, unit, isRequired });
+          }
         }
       }
     }
@@ -65,6 +72,43 @@ export class RuleCheck {
   /** Undefined for a VM that was left out. */
   unitOf(vm: VmId): Unit | undefined {
     return this.#vms.get(vm)?.unit;
+  }
+
+  nameOf(vm: VmId): string {
+    return this.#vms.get(vm)?.ruled.name ?? vm;
+  }
+
+  /** Whether any VM requires this `separate` label. */
+  isRequired(label: string): boolean {
+    return this.#requiring.has(label);
+  }
+
+  /** Whether a hard rule ties the VM to other VMs. */
+  hasHardRules(vm: VmId): boolean {
+    const unit = this.unitOf(vm);
+    if (unit === undefined) return false;
+    return unit.members.length > 1 || [...unit.labels.keys()].some((it) => this.isRequired(it));
+  }
+
+  /** Those of the hosts on which the VM may start. It is `hosts` itself if no hard rule ties the VM to others. */
+  allowedHosts(vm: VmId, hosts: readonly HostId[]): readonly HostId[] {
+    if (!this.hasHardRules(vm)) return hosts;
+    const unit = this.unitOf(vm) as Unit;
+    const only = unit.affinity?.required === true ? unit.affinity.hosts : null;
+    const groupHosts = new Set(this.#partners(vm).map((it) => it.hosts.at(-1)));
+    return hosts.filter(
+      (host) =>
+        (groupHosts.size === 0 || groupHosts.has(host)) &&
+        only?.includes(host) !== false &&
+        this.#findRival(unit, host, true) === null,
+    );
+  }
+
+  /** How many VMs each host has whose units have this label. */
+  labelCounts(label: string): Map<HostId, number> {
+    return new Map(
+      [...(this.#occupants.get(label) ?? [])].map(([host, all]) => [host, all.length]),
+    );
   }
 
   /** The VM and the other members of its group that run: those that move when it moves. */
@@ -133,15 +177,18 @@ export class RuleCheck {
 
   #rivalOn(vm: VmId, host: HostId, isHard: boolean): BrokenRule | null {
     const unit = this.unitOf(vm);
-    for (const [label, isRequired] of unit?.labels ?? []) {
-      const rival = this.#occupants
+    const rival = unit === undefined ? null : this.#findRival(unit, host, isHard);
+    if (rival === null) return null;
+    return { rule: 'separate', isHard, text: rivalText(rival.name, host, rival.label, isHard) };
+  }
+
+  #findRival(unit: Unit, host: HostId, isHard: boolean): { name: string; label: string } | null {
+    for (const [label, isRequired] of unit.labels) {
+      const rival = (isHard && !isRequired ? this.#requiring : this.#occupants)
         .get(label)
         ?.get(host)
         ?.find((it) => it.unit !== unit && (isRequired || it.isRequired) === isHard);
-      if (rival === undefined) continue;
-      const verb = isHard ? 'must' : 'should';
-      const text = `it ${verb} run apart from ${rival.vm.name} on ${host} (anti-affinity group ${label})`;
-      return { rule: 'separate', isHard, text };
+      if (rival !== undefined) return { name: rival.vm.name, label };
     }
     return null;
   }
@@ -165,6 +212,22 @@ export class RuleCheck {
   }
 }
 
+export function rivalText(name: string, host: HostId, label: string, isHard: boolean): string {
+  const verb = isHard ? 'must' : 'should';
+  return `it ${verb} run apart from ${name} on ${host} (anti-affinity group ${label})`;
+}
+
+const maxReasonsShown = 3;
+
+/** Joins the reasons that keep a VM off each of the hosts with the capacity for it; null if one host has no reason, or
+ * there is no host. */
+export function obstacleText(reasons: readonly (string | null)[]): string | null {
+  if (reasons.length === 0 || reasons.includes(null)) return null;
+  const distinct = [...new Set(reasons as readonly string[])].sort();
+  const more = distinct.length > maxReasonsShown ? '; and so on' : '';
+  return `its rules exclude every host that has the capacity: ${distinct.slice(0, maxReasonsShown).join('; ')}${more}`;
+}
+
 function unitsOf(vms: Iterable<RuledVm>): Unit[] {
   const groups = new Map<string, RuledVm[]>();
   const singles: RuledVm[][] = [];
@@ -179,7 +242,8 @@ function unitsOf(vms: Iterable<RuledVm>): Unit[] {
         labels.set(label, labels.get(label) === true || member.separateRequired === true);
       }
     }
-    return { members, labels, affinity: jointAffinity(members) };
+    const hosts = new Set(members.flatMap((member) => member.hosts.slice(-1)));
+    return { members, labels, hosts, affinity: jointAffinity(members) };
   });
 }
 

@@ -1,15 +1,21 @@
 // The hosts on which a VM could be started now, with the capacity that they report. A user's VM that this host has just
-// placed counts on its target, with its memory, CPUs and anti-affinity group, until that VM is reported.
+// placed counts on its target, with its memory, CPUs and rules, until that VM is reported.
 
 import type { HostKind } from '../../model/host.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { restartFacts } from '../../model/protection.ts';
-import { separateLabels } from '../../model/vm/vm.ts';
 import type { VmRunner } from '../../runner/api.ts';
-import type { StorageAccess, StorageCatalog, StorageInventory } from '../../storage/api/storage.ts';
+import type {
+  StorageAccess,
+  StorageCatalog,
+  StorageInventory,
+  VmView,
+} from '../../storage/api/storage.ts';
 import { haLimits } from '../limits.ts';
 import type { Membership } from '../membership/membership.ts';
-import { choose, fits, placeable, type Target, targetOf } from './placement.ts';
+import { choose, fits, type Need, placeable, type Target, targetOf } from './placement.ts';
+import { obstacleText, type RuleCheck } from './rule-check.ts';
+import { hasLabels, RuleIndex, type VmRules } from './rule-index.ts';
 
 /** A start that is under way. */
 interface Start {
@@ -29,6 +35,7 @@ export class Targets {
   readonly #membership: Membership;
   readonly #runner: VmRunner;
   readonly #storage: StorageAccess & StorageCatalog & StorageInventory;
+  readonly #index: RuleIndex;
   readonly #placed = new Map<VmId, Placed>();
 
   constructor(options: {
@@ -43,6 +50,7 @@ export class Targets {
     this.#membership = options.membership;
     this.#runner = options.runner;
     this.#storage = options.storage;
+    this.#index = new RuleIndex(options.storage, (host) => options.membership.has(host));
   }
 
   /** Returns the hosts that are reached on both networks. If `master` is given, it returns those that follow it
@@ -87,25 +95,52 @@ export class Targets {
     return this.#membership.member(host)?.beat?.drain !== undefined;
   }
 
+  /** The definitions of these VMs may have changed. */
+  rulesChanged(vms: readonly VmId[]): void {
+    this.#index.changed(vms);
+  }
+
+  /** The rules that bear on these VMs. `locate` overrides where the hosts' lists have a VM, unless it returns null. */
+  rules(
+    subjects: readonly VmRules[],
+    nowMs: number,
+    locate: (vm: VmId) => readonly HostId[] | null = () => null,
+  ): RuleCheck {
+    let arrivals: ReadonlyMap<VmId, HostId> | undefined;
+    const listed = (vm: VmId): HostId[] => {
+      arrivals ??= this.#arrivals();
+      return [...new Set([this.#membership.vms.runsOn(vm) ?? [], arrivals.get(vm) ?? []].flat())];
+    };
+    return this.#index.around(subjects, (vm) => locate(vm) ?? listed(vm), nowMs);
+  }
+
   /** The best host for a VM that its user starts; null if there is none. `ordered`: the restarts under way. */
-  place(vm: VmId, ordered: readonly Start[], nowMs: number): HostId | null {
+  place(
+    vm: VmId,
+    ordered: readonly Start[],
+    nowMs: number,
+    except: readonly HostId[] = [],
+  ): HostId | null {
     const view = this.#storage.vm(vm);
     if (view === null || !view.accessible.accessible) return null;
-    this.#placed.delete(vm); // its earlier placement was not used
-    const spec = placeable(restartFacts(view.spec, view.needs), (host) =>
-      this.#membership.has(host),
+    const { able, rules } = this.#options(view, ordered, nowMs);
+    const allowed = able.filter(
+      ({ host }) => !except.includes(host) && rules.startRefusal(vm, host) === null,
     );
-    const able = this.list(nowMs)
-      .map((target) => lessStarts(target, ordered))
-      .filter((target) => fits(spec, target));
-    const { affinity } = spec;
-    const antiAffinityCounts = this.#antiAffinityCounts(vm, separateLabels(spec)[0], ordered);
-    const host = choose(able, {
+    // The first member of a group decides for the others.
+    const unit = rules.unitOf(vm);
+    const members = unit?.members.flatMap((it) => this.#storage.vm(it.vm) ?? []) ?? [view];
+    const groupBytes = members.reduce((sum, { spec }) => sum + spec.memoryBytes, 0);
+    const forAll = allowed.filter(
+      (target) =>
+        groupBytes <= target.freeMemoryBytes && members.every((it) => fits(this.#need(it), target)),
+    );
+    const host = choose(forAll.length > 0 ? forAll : allowed, {
       prefer: null,
       failedHosts: [],
-      affinity,
-      antiAffinityCounts,
-      dataHosts: view.dataHosts,
+      affinity: unit?.affinity,
+      antiAffinityCounts: rules.antiAffinityCounts(vm),
+      dataHosts: members.flatMap(({ dataHosts }) => dataHosts),
     });
     if (host !== null) {
       const { memoryBytes, cpus } = view.spec;
@@ -115,26 +150,58 @@ export class Targets {
     return host;
   }
 
-  /** How many other VMs of this group each host runs or is about to start, as far as this host knows them. */
-  #antiAffinityCounts(
-    vm: VmId,
-    group: string | undefined,
-    ordered: readonly Start[],
-  ): ReadonlyMap<HostId, number> {
-    const counts = new Map<HostId, number>();
-    if (group === undefined) return counts;
-    const lists = [...this.#membership.members()].map(
-      ({ host, list }) => [host, list?.vms ?? []] as const,
+  /** Says which rules keep the VM off all hosts that have the capacity for it; null if rules are not the obstacle. */
+  obstacle(vm: VmId, ordered: readonly Start[], nowMs: number): string | null {
+    const view = this.#storage.vm(vm);
+    if (view === null) return null;
+    const { able, rules } = this.#options(view, ordered, nowMs);
+    return obstacleText(able.map(({ host }) => rules.startRefusal(vm, host)));
+  }
+
+  /** The hard rule that keeps the VM off this host now; null if there is none. Only this host knows for certain what it
+   * is starting. For a VM that HA places (`isPlanned`), the master knows better where its group is. */
+  refusalHere(vm: VmId, isPlanned: boolean, nowMs: number): string | null {
+    const view = this.#storage.vm(vm);
+    if (view === null || (isPlanned && !hasLabels(view.spec))) return null;
+    const here = new Set(
+      [...this.#runner.running(), ...this.#runner.incoming()].map((it) => it.vm),
     );
-    const starts = [...this.#placed.values(), ...ordered];
-    for (const [host, listed] of [...lists, [this.#self, this.#runner.running()] as const]) {
-      const vms = [...listed, ...starts.filter((it) => it.host === host)].map((it) => it.vm);
-      const inGroup = vms.filter(
-        (it) => it !== vm && this.#storage.vm(it)?.spec.separate === group,
-      );
-      counts.set(host, new Set(inGroup).size);
+    if (here.has(vm)) return null; // the runner refuses that
+    this.#index.changed(here);
+    const locate = (other: VmId) => (here.has(other) ? [this.#self] : null);
+    const rules = this.rules([{ ...view.spec, vm }], nowMs, locate);
+    return isPlanned ? rules.moveRefusal(vm, this.#self) : rules.startRefusal(vm, this.#self);
+  }
+
+  /** The targets that have the capacity for a VM that its user starts, and the rules that bear on it. */
+  #options(
+    view: VmView,
+    ordered: readonly Start[],
+    nowMs: number,
+  ): { readonly able: readonly Target[]; readonly rules: RuleCheck } {
+    const { vm, spec } = view;
+    this.#placed.delete(vm); // its earlier placement was not used
+    const need = this.#need(view);
+    const able = this.list(nowMs)
+      .map((target) => lessStarts(target, ordered))
+      .filter((target) => fits(need, target));
+    const starts = new Map([...this.#placed.values(), ...ordered].map((it) => [it.vm, [it.host]]));
+    starts.set(vm, []);
+    return { able, rules: this.rules([{ ...spec, vm }], nowMs, (it) => starts.get(it) ?? null) };
+  }
+
+  #need({ spec, needs }: VmView): Need {
+    return placeable(restartFacts(spec, needs), (host) => this.#membership.has(host));
+  }
+
+  /** The targets of the migrations under way. */
+  #arrivals(): Map<VmId, HostId> {
+    const arrivals = new Map(this.#runner.incoming().map(({ vm }) => [vm, this.#self]));
+    for (const { host, condition, list } of this.#membership.members()) {
+      if (condition === 'failed') continue;
+      for (const { vm } of list?.incoming ?? []) arrivals.set(vm, host);
     }
-    return counts;
+    return arrivals;
   }
 }
 

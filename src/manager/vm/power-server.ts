@@ -11,11 +11,13 @@ import type { Clock } from '../../ports/clock.ts';
 import type { Runner } from '../../runner/api.ts';
 import type { StorageCatalog } from '../../storage/api/storage.ts';
 import type { ManagerMessages } from '../messages.ts';
+import type { Upgrade } from '../settings/upgrade.ts';
 import { isOnHaNetwork, isOnline } from './views.ts';
 
 export function servePowerRequests(options: {
   readonly peer: Peer;
-  readonly storage: Pick<StorageCatalog, 'importEntries'>;
+  readonly storage: Pick<StorageCatalog, 'importEntries' | 'vm'>;
+  readonly upgrade: Pick<Upgrade, 'level'>;
   readonly ha: Ha;
   readonly runner: Runner;
   readonly clock: Clock;
@@ -32,6 +34,13 @@ export function servePowerRequests(options: {
       return;
     }
     storage.importEntries(knowledge);
+    // The runner lists the VM before this handler returns, so of two rivals that arrive at once, the second is refused.
+    const refusal = options.upgrade.level >= 2 ? ha.ruleRefusal(vm) : null;
+    if (refusal !== null) {
+      const text = `VM ${storage.vm(vm)?.name ?? vm} cannot start on ${self}: ${refusal}`;
+      reply.fail(new HoldfastError('rule-violation', text));
+      return;
+    }
     const isRequester = (one: HaHostView) => one.host === from && isOnHaNetwork(one, timings);
     const isWanted = () => from === self || (reply.isAwaited() && ha.hosts().some(isRequester));
     runner.start(vm, { byHa: false, isWanted }).then((epoch) => reply.ok(epoch), failing(reply));

@@ -44,7 +44,7 @@ export class VmPower {
   }
 
   async start(nameOrId: string, on: HostId | undefined): Promise<VmInfo> {
-    const { storage, ha, views, inUse } = this.#options;
+    const { ha, views, inUse } = this.#options;
     const view = views.find(nameOrId);
     const at = views.running(view);
     if (at !== null && !(await inUse.isOffUnrecorded(view, at))) {
@@ -59,9 +59,25 @@ export class VmPower {
         todo: 'Run `holdfast host list` to see the hosts.',
       });
     }
-    const target = on ?? ha.place(view.vm);
-    if (target === null) throw noHost(view, ha);
-    const request = { vm: view.vm, knowledge: storage.exportEntries(view.vm) };
+    if (on !== undefined) return this.#startOn(view.vm, on);
+    // A host refuses the VM if it has just admitted a rival that this host does not know of yet.
+    const refusing: HostId[] = [];
+    let refusal: HoldfastError | null = null;
+    for (;;) {
+      const target = ha.place(view.vm, refusing);
+      if (target === null) throw refusal ?? noHost(view, ha);
+      try {
+        return await this.#startOn(view.vm, target);
+      } catch (error) {
+        if (!isError(error, 'rule-violation')) throw error;
+        refusing.push(target);
+        refusal = asHoldfastError(error);
+      }
+    }
+  }
+
+  async #startOn(vm: VmId, target: HostId): Promise<VmInfo> {
+    const request = { vm, knowledge: this.#options.storage.exportEntries(vm) };
     const epoch = await this.#peer
       .ask(target, 'manager.start', request, responseTimeoutMs)
       .catch((error: unknown) => {
@@ -70,7 +86,7 @@ export class VmPower {
         // The message may say "here", or name files that each host has, so the host is added.
         throw new HoldfastError(code, `${target}: ${message}`, { cause: error, todo });
       });
-    return this.#started(view.vm, target, epoch);
+    return this.#started(vm, target, epoch);
   }
 
   /** Returns a VM whose guest `host` has just launched. That host's VM list may still say `starting`, or lack the VM. */
@@ -188,7 +204,9 @@ function holderUnreachable({ name, lock }: VmView): HoldfastError {
 }
 
 /** Explains why placement has found no host for the VM. */
-function noHost({ name, spec, needs }: VmView, ha: Ha): HoldfastError {
+function noHost({ vm, name, spec, needs }: VmView, ha: Ha): HoldfastError {
+  const obstacle = ha.ruleObstacle(vm);
+  if (obstacle !== null) return new HoldfastError('rule-violation', `VM ${name}: ${obstacle}`);
   const online = ha.hosts().filter((host) => isOnline(host) && host.memoryBytes > 0);
   const requires = requirementsOf(spec, needs);
   const unmet = unmetText(requires, online);
@@ -205,7 +223,7 @@ function noHost({ name, spec, needs }: VmView, ha: Ha): HoldfastError {
     return new HoldfastError('no-capacity', `VM ${name}: ${but}no host ${fits}`);
   }
   const only = `its affinity allows only ${affinity.hosts.join(', ')}`;
-  const todo = `To start it elsewhere, name the host: \`holdfast vm start ${name} --on HOST\`.`;
+  const todo = `To start it elsewhere, change its affinity: \`holdfast vm set ${name} --affinity HOST\`.`;
   if (!online.some(({ host }) => affinity.hosts.includes(host))) {
     const which = `which ${affinity.hosts.length === 1 ? 'is' : 'are'} down or unavailable`;
     return new HoldfastError('no-capacity', `VM ${name}: ${only}, ${which}`, { todo });

@@ -133,8 +133,16 @@ class PeersHa implements Ha {
     return this.#view.status(vm, this.#protection.stateOf(vm));
   }
 
-  place(vm: VmId): HostId | null {
-    return this.#targets.place(vm, [], this.#options.clock.now());
+  place(vm: VmId, except?: readonly HostId[]): HostId | null {
+    return this.#targets.place(vm, [], this.#options.clock.now(), except);
+  }
+
+  ruleObstacle(vm: VmId): string | null {
+    return this.#targets.obstacle(vm, [], this.#options.clock.now());
+  }
+
+  ruleRefusal(vm: VmId): string | null {
+    return this.#targets.refusalHere(vm, false, this.#options.clock.now());
   }
 
   hasStalledSince(): boolean {
@@ -191,10 +199,12 @@ class PeersHa implements Ha {
     storage.watchAccessibility((vms) => {
       this.#protector.storageChanged(vms);
       this.#failover.storageChanged();
+      this.#targets.rulesChanged(vms);
       this.#protectionChanged();
     });
     storage.watchMetadata(haService, (vms) => {
       this.#failover.metadataChanged(vms);
+      this.#targets.rulesChanged(vms);
       this.#protectionChanged();
     });
   }

@@ -1,0 +1,74 @@
+// Turns the VMs that need a host into what the planner places. The members of a `together` group become one bundle,
+// with the sum of their needs and the rules of all. If a member runs already, the others follow it one by one.
+
+import type { HostId, VmId } from '../../model/ids.ts';
+import { type Labels, noLabels } from './label-counts.ts';
+import type { Preferences } from './placement.ts';
+import type { RuleCheck, Unit } from './rule-check.ts';
+
+/** A VM that needs a host. */
+export interface Demand extends Omit<Preferences, 'antiAffinityCounts'> {
+  readonly vm: VmId;
+  readonly cpus: number;
+  readonly memoryBytes: number;
+  /** The targets that could run it if they had the memory, and no rule involved other VMs. */
+  readonly hosts: readonly HostId[];
+}
+
+/** VMs that get one host. `vm` is the first of them, and `hosts` obey the hard rules towards the running VMs. */
+export interface Bundle extends Demand {
+  readonly members: readonly Demand[];
+  readonly labels: Labels;
+  /** Those of `labels` that some VM requires. */
+  readonly hardLabels: Labels;
+}
+
+/** A bundle takes the place of its first member in the order. */
+export function bundlesOf(demands: readonly Demand[], rules: RuleCheck): Bundle[] {
+  const lists = new Map<Unit | Demand, Demand[]>();
+  for (const demand of demands) {
+    const key = unplacedUnit(demand, rules) ?? demand;
+    const list = lists.get(key);
+    if (list === undefined) lists.set(key, [demand]);
+    else list.push(demand);
+  }
+  return [...lists.values()].map((members) => {
+    const joint = members.reduce(joined);
+    const unit = unplacedUnit(joint, rules);
+    // A running member already keeps the group's rivals away.
+    const labels = unit?.labels ?? noLabels;
+    const hard = [...labels].filter(([label]) => rules.isRequired(label));
+    const { vm, cpus, memoryBytes, prefer, failedHosts, dataHosts } = joint;
+    return {
+      vm,
+      cpus,
+      memoryBytes,
+      prefer,
+      failedHosts,
+      dataHosts,
+      hosts: rules.allowedHosts(vm, joint.hosts),
+      affinity: unit === undefined ? joint.affinity : unit.affinity,
+      members,
+      labels,
+      hardLabels: hard.length === 0 ? noLabels : new Map(hard),
+    };
+  });
+}
+
+/** The VM's unit, if none of its members is on a host. */
+function unplacedUnit({ vm }: Demand, rules: RuleCheck): Unit | undefined {
+  const unit = rules.unitOf(vm);
+  return unit?.hosts.size === 0 ? unit : undefined;
+}
+
+function joined(a: Demand, b: Demand): Demand {
+  return {
+    ...a,
+    cpus: a.cpus + b.cpus,
+    memoryBytes: a.memoryBytes + b.memoryBytes,
+    hosts: a.hosts.filter((host) => b.hosts.includes(host)),
+    prefer: a.prefer ?? b.prefer,
+    failedHosts: [...new Set([...a.failedHosts, ...b.failedHosts])],
+    dataHosts: [...new Set([...a.dataHosts, ...b.dataHosts])],
+  };
+}

@@ -1,0 +1,45 @@
+// Counts the anti-affinity labels of what has been put on each host, to tell in constant time where a rival is.
+
+/** Anti-affinity labels; true for one that is required. Two holders of a label are rivals if either requires it. */
+export type Labels = ReadonlyMap<string, boolean>;
+
+export const noLabels: Labels = new Map();
+
+export function areRivals(a: Labels, b: Labels): boolean {
+  for (const [label, isRequired] of a) {
+    if (isRequired ? b.has(label) : b.get(label) === true) return true;
+  }
+  return false;
+}
+
+export class LabelCounts<Place> {
+  readonly #counts = new Map<string, Map<Place, { all: number; required: number }>>();
+
+  count(labels: Labels, place: Place, sign: 1 | -1): void {
+    for (const [label, isRequired] of labels) {
+      const byPlace = this.#counts.get(label) ?? new Map();
+      const counts = byPlace.get(place) ?? { all: 0, required: 0 };
+      this.#counts.set(label, byPlace.set(place, counts));
+      counts.all += sign;
+      if (isRequired) counts.required += sign;
+    }
+  }
+
+  hasRival(labels: Labels, place: Place): boolean {
+    if (labels.size === 0) return false;
+    for (const [label, isRequired] of labels) {
+      const counts = this.#counts.get(label)?.get(place);
+      if (counts !== undefined && (isRequired ? counts.all : counts.required) > 0) return true;
+    }
+    return false;
+  }
+
+  /** True if each of so many places has a holder that requires one and the same of these labels. However those are
+   * rearranged, they leave no place for another holder. */
+  isSaturated(labels: Labels, places: number): boolean {
+    return [...labels.keys()].some((label) => {
+      const counts = [...(this.#counts.get(label)?.values() ?? [])];
+      return counts.filter(({ required }) => required > 0).length >= places;
+    });
+  }
+}

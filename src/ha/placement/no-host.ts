@@ -1,0 +1,29 @@
+// Says why no target has what a VM needs by itself: memory, CPUs, capabilities and a host of its required affinity.
+
+import type { HostId } from '../../model/ids.ts';
+import { formatSize } from '../../model/quantities.ts';
+import { unmetRequirement, unmetText } from '../../model/vm/capabilities.ts';
+import type { Need, Target } from './placement.ts';
+
+/** `isUnreached`: whether the host is known not to reach the VM's objects. */
+export function noHostText(
+  { memoryBytes, cpus, affinity, requires }: Need,
+  targets: readonly Target[],
+  isUnreached: (host: HostId) => boolean,
+): string {
+  const only = affinity?.required === true ? affinity.hosts : null;
+  const allowed = targets.filter(({ host }) => only?.includes(host) ?? true);
+  if (only !== null && allowed.every(({ host }) => isUnreached(host))) {
+    const [is, does] = only.length === 1 ? ['is', 'does'] : ['are', 'do'];
+    const state =
+      allowed.length === 0 ? `${is} down or unavailable` : `${does} not reach its objects`;
+    return `its affinity allows only ${only.join(', ')}, which ${state}`;
+  }
+  const unmet = unmetText(requires, allowed);
+  const isMet = ({ offer }: Target): boolean => unmetRequirement(requires, offer) === null;
+  if (unmet !== null && !allowed.some(isMet)) return unmet;
+  const need = `${formatSize(memoryBytes)} of free memory and ${cpus} ${cpus === 1 ? 'CPU' : 'CPUs'}`;
+  if (unmet !== null) return `${unmet}, and no other host that reaches its objects has ${need}`;
+  if (only === null) return `no host that reaches its objects has ${need}`;
+  return `its affinity allows only ${only.join(', ')}, and none that reaches its objects has ${need}`;
+}

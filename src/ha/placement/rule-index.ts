@@ -1,0 +1,105 @@
+// An index of the VMs in this host's directory by their `separate` and `together` labels. It finds the few VMs whose
+// rules bear on a placement without reading all 10,000. Nothing is read until a VM with a label is placed.
+
+import type { HostId, VmId } from '../../model/ids.ts';
+import { separateLabels } from '../../model/vm/vm.ts';
+import type { StorageCatalog, VmView } from '../../storage/api/storage.ts';
+import { haLimits } from '../limits.ts';
+import { placeable } from './placement.ts';
+import { RuleCheck, type RuledVm } from './rule-check.ts';
+
+export type VmRules = Omit<RuledVm, 'hosts'>;
+
+export function hasLabels({ separate, together }: Pick<VmRules, 'separate' | 'together'>): boolean {
+  return separate !== undefined || together !== undefined;
+}
+
+export class RuleIndex {
+  readonly #storage: Pick<StorageCatalog, 'vm' | 'vms'>;
+  readonly #isMember: (host: string) => boolean;
+  readonly #rules = new Map<VmId, VmRules>();
+  /** By the keys of `keysOf`. */
+  readonly #byKey = new Map<string, Set<VmId>>();
+  /** VMs to read again; null: all. */
+  #stale: Set<VmId> | null = null;
+  #scannedAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(storage: Pick<StorageCatalog, 'vm' | 'vms'>, isMember: (host: string) => boolean) {
+    this.#storage = storage;
+    this.#isMember = isMember;
+  }
+
+  /** These VMs may be new, changed or removed. */
+  changed(vms: Iterable<VmId>): void {
+    for (const vm of vms) this.#stale?.add(vm);
+  }
+
+  /** The rules that bear on these VMs, whose own rules are taken as given. `locate` returns where a VM is. */
+  around(
+    subjects: readonly VmRules[],
+    locate: (vm: VmId) => readonly HostId[],
+    nowMs: number,
+  ): RuleCheck {
+    if (subjects.some(hasLabels)) this.#refresh(nowMs);
+    const found = new Map(subjects.map((rules) => [rules.vm, rules]));
+    // Their groups, all that share a label with those, and the groups of these.
+    for (const kind of ['together', 'separate', 'together'] as const) {
+      const keys = new Set([...found.values()].flatMap((rules) => keysOf(rules, kind)));
+      for (const vm of [...keys].flatMap((key) => [...(this.#byKey.get(key) ?? [])])) {
+        if (!found.has(vm)) found.set(vm, this.#rules.get(vm) as VmRules);
+      }
+    }
+    return new RuleCheck(
+      [...found.values()].map((rules) => {
+        const { vm, name, separate, separateRequired, together, affinity } = placeable(
+          rules,
+          this.#isMember,
+        );
+        return {
+          vm,
+          name,
+          separate,
+          separateRequired,
+          together,
+          affinity,
+          hosts: locate(vm),
+        } as RuledVm;
+      }),
+    );
+  }
+
+  /** All VMs are read from time to time, because the store does not announce changes of inaccessible ones. */
+  #refresh(nowMs: number): void {
+    if (this.#stale === null || nowMs - this.#scannedAtMs >= haLimits.slowPollMs) {
+      this.#scannedAtMs = nowMs;
+      this.#rules.clear();
+      this.#byKey.clear();
+      for (const view of this.#storage.vms()) this.#set(view.vm, view);
+    } else {
+      for (const vm of this.#stale) this.#set(vm, this.#storage.vm(vm));
+    }
+    this.#stale = new Set();
+  }
+
+  #set(vm: VmId, view: VmView | null): void {
+    const before = this.#rules.get(vm);
+    for (const key of before === undefined ? [] : allKeysOf(before))
+      this.#byKey.get(key)?.delete(vm);
+    this.#rules.delete(vm);
+    if (view?.lifecycle !== 'ready' || !hasLabels(view.spec)) return;
+    const rules = { ...view.spec, vm };
+    this.#rules.set(vm, rules);
+    for (const key of allKeysOf(rules)) {
+      this.#byKey.set(key, (this.#byKey.get(key) ?? new Set()).add(vm));
+    }
+  }
+}
+
+function keysOf(rules: VmRules, kind: 'separate' | 'together'): string[] {
+  const labels = kind === 'separate' ? separateLabels(rules) : [rules.together ?? []].flat();
+  return labels.map((label) => `${kind} ${label}`);
+}
+
+function allKeysOf(rules: VmRules): string[] {
+  return [...keysOf(rules, 'separate'), ...keysOf(rules, 'together')];
+}
