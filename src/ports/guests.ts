@@ -150,7 +150,7 @@ export interface GuestDriver {
   /** Like `start`, for a guest that waits for its state from another host. The launch has the source's epoch. */
   startIncoming?(launch: GuestLaunch, request: IncomingRequest): Promise<Guest>;
   /** Returns the guests that an earlier daemon left under their guards. Incoming ones that were never activated are
-   * killed instead. */
+   * killed instead, and an outgoing migration is ended as by `abort`. */
   recover(): Promise<Guest[]>;
   /** Returns at once, and returns the same object until something has changed. */
   capabilities(): HostCapabilities;

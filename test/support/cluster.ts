@@ -92,7 +92,7 @@ export class Cluster {
       },
       acknowledged: (_, guest) => count(this.#writes, guest.name),
       guestChanged: (_, guest) => {
-        if (this.#known.has(guest)) return;
+        if (this.#known.has(guest) || guest.hasMigratedIn) return;
         this.#known.add(guest);
         count(this.#boots, guest.name);
       },

@@ -17,8 +17,9 @@ import { epoch, type HostId, type VmId, vmId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
 import type { HostCapabilities } from '../../model/vm/capabilities.ts';
 import { cpuModels } from '../../model/vm/hardware.ts';
-import type { GuestDriver, GuestLaunch } from '../../ports/guests.ts';
+import type { Guest, GuestDriver, GuestLaunch } from '../../ports/guests.ts';
 import type { Log, LogFields } from '../../ports/log.ts';
+import type { IncomingRequest, OutgoingRequest } from '../../ports/migration.ts';
 import type { Point } from '../../ports/probe.ts';
 import type { SmallFile } from '../../ports/small-file.ts';
 import { type DeviceSize, VirtualDevice, virtualCluster } from './disk/devices.ts';
@@ -28,6 +29,7 @@ import type { DiskTruth, Stamp } from './guest/disk-truth.ts';
 import { DiskUser } from './guest/disk-user.ts';
 import { type GuestSurroundings, VirtualGuest } from './guest/guest.ts';
 import { GuestHandle } from './guest/guest-handle.ts';
+import { StreamReceiver, StreamSender } from './guest/migration.ts';
 import type { DisksOfVm, DiskWriter, ProgramSurroundings, Workload } from './guest/program.ts';
 import type { VirtualNetwork } from './network.ts';
 import { MachineClock, Process } from './process.ts';
@@ -43,6 +45,8 @@ export interface Surroundings {
   readonly random: SeededRandom;
   readonly storageNetwork: VirtualNetwork;
   readonly haNetwork: VirtualNetwork;
+  machine(name: string): Machine;
+  areLinked(choice: 'storage', a: HostId, b: HostId): boolean;
   /** All hosts that have ever joined. */
   readonly members: readonly Member[];
   readonly options: {
@@ -94,6 +98,9 @@ export class Machine {
   readonly disk: VirtualDisk;
   readonly devices: readonly VirtualDevice[];
   readonly guests = new Map<VmId, VirtualGuest>();
+  /** Guests that wait for their memory from another host, and have never run here. */
+  readonly incoming = new Map<VirtualGuest, StreamReceiver>();
+  #receivers = 0;
   readonly #diskUsers = new Set<DiskUser>();
   /** The daemon, once it is up. */
   host: Host | null = null;
@@ -216,6 +223,7 @@ export class Machine {
     this.#endDaemon(true);
     for (const guest of [...this.guests.values()]) guest.exit(false, 'power');
     this.guests.clear();
+    this.#killIncoming();
     for (const disk of this.disks) disk.cutPower();
   }
 
@@ -464,7 +472,6 @@ export class Machine {
   }
 
   #driver(process: Process): GuestDriver {
-    const world = this.#world;
     const cpus = this.#cpus;
     return {
       accelerator: 'none',
@@ -472,7 +479,9 @@ export class Machine {
       capacity: () => ({ cpus, memoryBytes: this.memoryBytes }),
       recover: async () => {
         if (this.recoverMs > 0) await this.#pause(this.recoverMs, process);
-        return [...this.guests.values()].map((guest) => new GuestHandle(guest, process));
+        this.#killIncoming();
+        for (const guest of this.guests.values()) guest.continueProcessors();
+        return [...this.guests.values()].map((guest) => this.#handle(guest, process));
       },
       bootProblem: async () => this.bootProblem,
       pathHead: async () => null,
@@ -480,38 +489,70 @@ export class Machine {
         if (this.pathLookMs > 0) await this.#pause(this.pathLookMs, process);
         return this.sharedStorageProblem;
       },
-      start: (launch) =>
-        new Promise((resolve, reject) => {
-          world.time.after(
-            spawnMs,
-            () => {
-              const refuse = (why: string) =>
-                reject(new HoldfastError('guest-failed', `${launch.name} ${why}`));
-              if (this.startFailure !== null) return reject(this.startFailure);
-              if (world.time.now() < (this.startsFailUntilMs.get(launch.name) ?? 0)) {
-                return refuse('exited while it was starting');
-              }
-              const earlier = this.guests.get(launch.vm);
-              if (earlier !== undefined && earlier.state !== 'exited') {
-                return refuse('has a guest here already');
-              }
-              // The guard refuses a guest that it would have to stop at once.
-              if (launch.deadlineMs <= this.#clock.now()) return refuse('is past its deadline');
-              const guest = new VirtualGuest(this.#guestSurroundings(launch), launch);
-              this.guests.set(launch.vm, guest);
-              world.guestChanged(this, guest);
-              const handle = new GuestHandle(guest, process);
-              // The start resolves when the guest answers, or when its guard has stopped it.
-              const look = (leftMs: number) => {
-                if (leftMs <= 0 || guest.state !== 'running') resolve(handle);
-                else world.time.after(Math.min(leftMs, 100), () => look(leftMs - 100), process);
-              };
-              if (this.comesUpMs < Number.POSITIVE_INFINITY) look(this.comesUpMs);
-            },
-            process,
-          );
-        }),
+      start: (launch) => this.#spawn(launch, null, process),
+      startIncoming: (launch, request) => this.#spawn(launch, request, process),
     };
+  }
+
+  #spawn(launch: GuestLaunch, request: IncomingRequest | null, process: Process): Promise<Guest> {
+    const world = this.#world;
+    return new Promise((resolve, reject) => {
+      const spawn = () => {
+        const refuse = (why: string) =>
+          reject(new HoldfastError('guest-failed', `${launch.name} ${why}`));
+        if (this.startFailure !== null) return reject(this.startFailure);
+        if (world.time.now() < (this.startsFailUntilMs.get(launch.name) ?? 0)) {
+          return refuse('exited while it was starting');
+        }
+        const all = [...this.guests.values(), ...this.incoming.keys()];
+        if (all.some(({ vm, state }) => vm === launch.vm && state !== 'exited')) {
+          return refuse('has a guest here already');
+        }
+        // The guard refuses a guest that it would have to stop at once.
+        if (launch.deadlineMs <= this.#clock.now()) return refuse('is past its deadline');
+        const guest = new VirtualGuest(this.#guestSurroundings(launch), launch, request !== null);
+        if (request === null) {
+          this.guests.set(launch.vm, guest);
+          world.guestChanged(this, guest);
+        } else if (request.machine === guest.hardware) {
+          this.#receivers += 1;
+          this.incoming.set(guest, new StreamReceiver(world.time, process, guest, this.#receivers));
+        } else {
+          guest.kill();
+          return refuse(`was built with other hardware than it has: ${guest.hardware}`);
+        }
+        const handle = this.#handle(guest, process);
+        // The start resolves when the guest answers, or when its guard has stopped it.
+        const look = (leftMs: number) => {
+          if (leftMs <= 0 || guest.state !== 'running') resolve(handle);
+          else world.time.after(Math.min(leftMs, 100), () => look(leftMs - 100), process);
+        };
+        if (this.comesUpMs < Number.POSITIVE_INFINITY) look(this.comesUpMs);
+      };
+      world.time.after(spawnMs, spawn, process);
+    });
+  }
+
+  #handle(guest: VirtualGuest, daemon: Process): GuestHandle {
+    const world = this.#world;
+    const send = (sent: VirtualGuest, { target, endpoint, ...limits }: OutgoingRequest) => {
+      const receivers = [...world.machine(target).incoming.values()];
+      const receiver = receivers.find((one) => one.endpoint === endpoint);
+      if (receiver === undefined) {
+        throw new HoldfastError('guest-failed', `${target} does not accept the stream`);
+      }
+      const isLinked = () => world.areLinked('storage', this.name, target);
+      return new StreamSender(
+        { time: world.time, daemon, guest: sent, receiver, isLinked },
+        limits,
+      );
+    };
+    const receiver = this.incoming.get(guest);
+    return new GuestHandle(guest, daemon, receiver === undefined ? { send } : { send, receiver });
+  }
+
+  #killIncoming(): void {
+    for (const guest of this.incoming.keys()) guest.kill();
   }
 
   #guestSurroundings(launch: GuestLaunch): GuestSurroundings {
@@ -540,6 +581,11 @@ export class Machine {
   }
 
   #guestChanged(guest: VirtualGuest): void {
+    if (guest.isIncoming) {
+      if (guest.isClearedAway) this.incoming.delete(guest);
+      return;
+    }
+    if (this.incoming.delete(guest)) this.guests.set(guest.vm, guest);
     if (guest.isClearedAway) this.guests.delete(guest.vm);
     this.#world.guestChanged(this, guest);
   }

@@ -71,6 +71,8 @@ export class DiskTruth {
   readonly vm: number;
   #serial = 0;
   #boot = 0;
+  /** The last round that the guest of this boot has begun. */
+  #round = 0;
   readonly #blocks = new Map<string, Block>();
 
   constructor(vm: number) {
@@ -80,10 +82,21 @@ export class DiskTruth {
   /** The guest boots again: what it had not flushed may be gone. Returns the number of the boot. */
   booted(): number {
     this.#boot += 1;
+    this.#round = 0;
     for (const block of this.#blocks.values()) {
       for (const version of block.versions) version.isAcknowledged = version.isFlushed;
     }
     return this.#boot;
+  }
+
+  beganRound(boot: number, round: number): void {
+    if (boot === this.#boot) this.#round = Math.max(this.#round, round);
+  }
+
+  /** What is wrong with a guest that continues after this round, or null: no instance may have got further. */
+  staleness(boot: number, round: number): string | null {
+    if (boot === this.#boot && round === this.#round) return null;
+    return `it continued from stale memory: round ${round} of boot ${boot}, after round ${this.#round} of boot ${this.#boot}`;
   }
 
   nextSerial(): number {

@@ -31,6 +31,7 @@ export class DiskUser implements DiskWriter {
       heartbeat: nobodyCares,
       gaveUp: nobodyCares,
     });
+    this.#program.boot();
   }
 
   hasOnPath(): boolean {

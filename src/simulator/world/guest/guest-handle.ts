@@ -3,15 +3,29 @@
 
 import { HoldfastError } from '../../../model/errors.ts';
 import type { DiskActivity, Guest, GuestEvent, ServedDisk } from '../../../ports/guests.ts';
+import type {
+  IncomingMigration,
+  MachineState,
+  OutgoingMigration,
+  OutgoingRequest,
+} from '../../../ports/migration.ts';
 import type { Process } from '../process.ts';
 import type { VirtualGuest } from './guest.ts';
+
+/** How a handle takes part in migrations. */
+interface Streams {
+  readonly receiver?: IncomingMigration;
+  send(guest: VirtualGuest, request: OutgoingRequest): OutgoingMigration;
+}
 
 export class GuestHandle implements Guest {
   readonly #guest: VirtualGuest;
   readonly #daemon: Process;
+  readonly #streams: Streams;
   readonly foundDeadlineMs: number;
 
-  constructor(guest: VirtualGuest, daemon: Process) {
+  constructor(guest: VirtualGuest, daemon: Process, streams: Streams) {
+    this.#streams = streams;
     this.#guest = guest;
     this.#daemon = daemon;
     this.foundDeadlineMs = guest.deadlineMs;
@@ -88,6 +102,18 @@ export class GuestHandle implements Guest {
 
   async kill(): Promise<void> {
     if (this.#daemon.isAlive) this.#guest.kill();
+  }
+
+  get incoming(): IncomingMigration | null {
+    return this.#guest.isIncoming ? (this.#streams.receiver ?? null) : null;
+  }
+
+  async machineState(): Promise<MachineState> {
+    return this.#guest.hardware;
+  }
+
+  async migrate(request: OutgoingRequest): Promise<OutgoingMigration> {
+    return this.#daemon.isAlive ? this.#streams.send(this.#guest, request) : new Promise(() => {});
   }
 
   handle(onEvent: (event: GuestEvent) => void): void {

@@ -15,6 +15,7 @@ import type { Receiver } from '../time.ts';
 import {
   type AttachedDisk,
   type DiskWriter,
+  type GuestMemory,
   numberOf,
   Program,
   type ProgramSurroundings,
@@ -29,13 +30,22 @@ export interface GuestSurroundings extends ProgramSurroundings {
 export class VirtualGuest implements DiskWriter {
   readonly vm: VmId;
   readonly name: string;
-  readonly epoch: Epoch;
+  /** An incoming guest has the source's until it is activated. */
+  epoch: Epoch;
+  readonly memoryBytes: number;
+  readonly #cpus: number;
+  /** It came from another host and did not boot here. */
+  readonly hasMigratedIn: boolean;
+  /** Its processors have never run here. It is no instance of the VM, and no observer is told of it. */
+  #isIncoming: boolean;
+  /** How fast it changes its memory; a test may raise that. */
+  dirtyBytesPerSecond = 256 * 1024;
   readonly #with: GuestSurroundings;
   readonly #process: Process;
   readonly #disks: AttachedDisk[];
   #state: Guest['state'] = 'running';
   #deadlineMs: number;
-  #program: Program;
+  readonly #program: Program;
   #daemon: { readonly receiver: Receiver; readonly tell: (event: GuestEvent) => void } | null =
     null;
   #last: GuestEvent | null = null;
@@ -50,16 +60,62 @@ export class VirtualGuest implements DiskWriter {
   /** A daemon has received a heartbeat since the guest was started. */
   wasHeard = false;
 
-  constructor(surroundings: GuestSurroundings, launch: GuestLaunch) {
+  constructor(surroundings: GuestSurroundings, launch: GuestLaunch, isIncoming = false) {
     this.vm = launch.vm;
     this.name = launch.name;
     this.epoch = launch.epoch;
+    this.memoryBytes = launch.memoryBytes;
+    this.#cpus = launch.cpus;
+    this.hasMigratedIn = isIncoming;
+    this.#isIncoming = isIncoming;
     this.#with = surroundings;
     this.#process = new Process(surroundings.time, surroundings.clock);
     this.#disks = launch.disks.map((disk) => ({ number: numberOf(disk.name), disk }));
     this.#deadlineMs = launch.deadlineMs;
     this.#armGuard();
-    this.#program = this.#boot();
+    this.#program = this.#newProgram();
+    if (!isIncoming) this.#program.boot();
+  }
+
+  get isIncoming(): boolean {
+    return this.#isIncoming;
+  }
+
+  /** Its processors are stopped for the last step of a migration, whatever its guard allows. */
+  get isSwitching(): boolean {
+    return this.#program.isStopped;
+  }
+
+  /** Two guests can exchange their memory only if this is equal. */
+  get hardware(): string {
+    return `${this.#cpus} CPUs, ${this.memoryBytes} bytes, ${this.diskNames.sort().join(' ')}`;
+  }
+
+  stopProcessors(onStopped: () => void): void {
+    this.#program.stop(onStopped);
+  }
+
+  /** As QEMU does, it obeys even if its memory has been sent. */
+  continueProcessors(): void {
+    this.#program.continue();
+  }
+
+  memory(): GuestMemory {
+    return this.#program.memory;
+  }
+
+  /** Makes an incoming guest an instance of the VM. False: its process has exited, or the deadline has passed. */
+  activate(epoch: Epoch, deadlineMs: number, memory: GuestMemory): boolean {
+    if (this.#state === 'exited' || deadlineMs <= this.#with.clock.now()) return false;
+    this.epoch = epoch;
+    this.isHung = memory.isHung;
+    this.#isIncoming = false;
+    this.#deadlineMs = deadlineMs;
+    this.#program.resumeFrom(memory);
+    this.#enter('running');
+    this.#armGuard();
+    this.#process.thaw();
+    return true;
   }
 
   get diskNames(): string[] {
@@ -174,9 +230,7 @@ export class VirtualGuest implements DiskWriter {
     this.#daemon = null;
   }
 
-  #boot(): Program {
-    this.hasRead = false;
-    this.wasHeard = false;
+  #newProgram(): Program {
     return new Program(this.#with, this.#process, this.#disks, this, {
       isHung: () => this.isHung,
       read: () => {

@@ -2,6 +2,7 @@
 // and checks each read against `DiskTruth`.
 
 import type { Epoch, VmId } from '../../../model/ids.ts';
+import type { Timer } from '../../../ports/clock.ts';
 import type { DiskActivity, GuestDisk, GuestLaunch } from '../../../ports/guests.ts';
 import type { DiskClient, SharedDisk } from '../disk/shared-disk.ts';
 import type { Process } from '../process.ts';
@@ -70,6 +71,16 @@ export interface ProgramEvents {
   gaveUp(): void;
 }
 
+/** All that a program remembers between two rounds. A live migration moves it. */
+export interface GuestMemory {
+  readonly boot: number;
+  readonly round: number;
+  /** Numbers of the disks that it has read, in the order in which it uses them. */
+  readonly known: readonly number[];
+  readonly unflushed: readonly (readonly WriteToken[])[];
+  readonly isHung: boolean;
+}
+
 export class Program {
   readonly #with: ProgramSurroundings;
   readonly #process: Process;
@@ -81,10 +92,16 @@ export class Program {
   readonly #paths: DiskActivity[] = [];
   /** Disks from this index on were attached while the guest ran, and have not been read yet. */
   #known: number;
-  readonly #boot: number;
-  readonly #unflushed: WriteToken[][];
+  readonly #disks: readonly AttachedDisk[];
+  #boot = 0;
+  #unflushed: WriteToken[][];
   #round = 0;
   #isOver = false;
+  /** A round is in progress. */
+  #isBusy = false;
+  /** Set while the processors are stopped, or are to stop after this round. */
+  #onStopped: (() => void) | null = null;
+  #nextRound: Timer | null = null;
 
   constructor(
     surroundings: ProgramSurroundings,
@@ -101,8 +118,70 @@ export class Program {
     this.#clients = disks.map(({ disk }) => this.#open(disk));
     this.#unflushed = disks.map(() => []);
     this.#known = disks.length;
-    this.#boot = surroundings.truth.booted();
+    this.#disks = disks;
+  }
+
+  boot(): void {
+    this.#boot = this.#with.truth.booted();
+    this.#isBusy = true;
     this.#readAll(0, 0);
+  }
+
+  /** Begins no further round, and calls back when no request is in flight. */
+  stop(onStopped: () => void): void {
+    this.#onStopped = onStopped;
+    this.#nextRound?.cancel();
+    if (!this.#isBusy) onStopped();
+  }
+
+  get isStopped(): boolean {
+    return this.#onStopped !== null;
+  }
+
+  /** Undoes `stop`. The next round begins as soon as the guard lets the process run. */
+  continue(): void {
+    if (this.#onStopped === null) return;
+    this.#onStopped = null;
+    if (!this.#isBusy) this.#continueSoon();
+  }
+
+  get memory(): GuestMemory {
+    return {
+      ...{ boot: this.#boot, round: this.#round, known: this.#numbers.slice(0, this.#known) },
+      unflushed: this.#unflushed.map((tokens) => [...tokens]),
+      isHung: this.#events.isHung(),
+    };
+  }
+
+  /** Takes the place of `boot` on the target of a migration. */
+  resumeFrom(memory: GuestMemory): void {
+    this.#boot = memory.boot;
+    this.#round = memory.round;
+    this.#paths.length = 0;
+    // The source may have got its disks in another order. Those at paths are used under the new epoch.
+    const isKnown = (number: number) => memory.known.includes(number);
+    const order = [...memory.known, ...this.#numbers.filter((number) => !isKnown(number))];
+    const clients = order.map((number) => {
+      const index = this.#numbers.indexOf(number);
+      const { disk } = this.#disks[index] as AttachedDisk;
+      return 'path' in disk ? this.#open(disk) : (this.#clients[index] as DiskClient);
+    });
+    this.#numbers.splice(0, order.length, ...order);
+    this.#clients.splice(0, order.length, ...clients);
+    this.#known = memory.known.length;
+    this.#unflushed = order.map((_, index) => [...(memory.unflushed[index] ?? [])]);
+    this.#continueSoon();
+  }
+
+  #continueSoon(): void {
+    const { time, truth } = this.#with;
+    const check = () => {
+      if (this.#isOver || this.isStopped) return;
+      const problem = truth.staleness(this.#boot, this.#round);
+      if (problem !== null) this.#with.misread(this.#writer, problem);
+      this.#work();
+    };
+    this.#nextRound = time.after(0, check, this.#process);
   }
 
   /** Adds a disk. It is read whole before it is written to, as are the disks that were there at the boot. */
@@ -162,7 +241,7 @@ export class Program {
       if (this.#isOver) return;
       // Like most file systems, it does not touch a disk any more that has failed.
       if (error !== 0) {
-        this.#events.gaveUp();
+        this.#giveUp();
         return this.#events.heartbeat(`disk${number} error ${error}`);
       }
       const problem = this.#with.truth.check(number, block, data);
@@ -175,14 +254,24 @@ export class Program {
   /** Sends a heartbeat, and begins the next round after the interval. */
   #idle(): void {
     if (!this.#events.isHung()) this.#events.heartbeat(`round ${this.#round}`);
+    this.#isBusy = false;
+    if (this.#onStopped !== null) return this.#onStopped();
     const { time, workload } = this.#with;
-    time.after(workload.intervalMs, () => this.#work(), this.#process);
+    this.#nextRound = time.after(workload.intervalMs, () => this.#work(), this.#process);
+  }
+
+  #giveUp(): void {
+    this.#isBusy = false;
+    this.#events.gaveUp();
+    this.#onStopped?.();
   }
 
   #work(): void {
-    if (this.#isOver || this.#events.isHung()) return;
+    if (this.#isOver || this.#isBusy || this.isStopped || this.#events.isHung()) return;
+    this.#isBusy = true;
     this.#round += 1;
     const { workload, random, truth } = this.#with;
+    truth.beganRound(this.#boot, this.#round);
     if (this.#known < this.#clients.length) {
       const first = this.#known;
       this.#known = this.#clients.length;
@@ -199,7 +288,7 @@ export class Program {
     const token = truth.write(number, block, serial);
     this.#clients[disk]?.write(block * blockBytes, stampBlock(stamp), fua, (error) => {
       if (this.#isOver) return;
-      if (error !== 0) return this.#events.gaveUp();
+      if (error !== 0) return this.#giveUp();
       truth.acknowledged(token, fua, this.#boot);
       this.#with.acknowledged(this.#writer, stamp, fua);
       if (!fua) this.#unflushed[disk]?.push(token);
@@ -213,7 +302,7 @@ export class Program {
     this.#unflushed[disk] = [];
     this.#clients[disk]?.flush((error) => {
       if (this.#isOver) return;
-      if (error !== 0) return this.#events.gaveUp();
+      if (error !== 0) return this.#giveUp();
       this.#with.truth.flushed(tokens, this.#boot);
       this.#lookBack(disk);
     });
