@@ -9,22 +9,20 @@ import { compileGuard, tempFolder } from './support.ts';
 
 let guardPath = '';
 
+export async function askQemu({ screenSocket }, command, args = {}) {
+  const qmp = await QmpClient.connect(screenSocket, { clock, log }, { event() {}, closed() {} });
+  try {
+    return await qmp.execute(command, args);
+  } finally {
+    qmp.close();
+  }
+}
+
 export async function qemuHost(runDir = tempFolder()) {
   if (!existsSync(guardPath)) guardPath = compileGuard();
   const options = { host: 'host-1', runDir, guardPath, clock, log, bootImages };
   const driver = await createQemuDriver({ ...options, accelerator: 'tcg' });
   const files = runFiles(runDir, launchOf(null).vm);
-  const ask = async (command, args = {}) => {
-    const qmp = await QmpClient.connect(
-      files.screenSocket,
-      { clock, log },
-      { event() {}, closed() {} },
-    );
-    try {
-      return await qmp.execute(command, args);
-    } finally {
-      qmp.close();
-    }
-  };
+  const ask = (command, args = {}) => askQemu(files, command, args);
   return { driver, runDir, files, ask };
 }
