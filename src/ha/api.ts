@@ -14,6 +14,7 @@ import type {
   StorageLocks,
   StorageMetadata,
 } from '../storage/api/storage.ts';
+import type { Moves } from './moves/api.ts';
 
 export type { RunningVm };
 
@@ -61,6 +62,7 @@ export interface Waiting {
 
 export interface Ha {
   readonly state: HostState;
+  readonly moves: Moves;
   master(): HostId | null;
   term(): Term;
   /** Every host that this agent knows, itself included. */

@@ -8,6 +8,7 @@ import type { HostKind } from '../model/host.ts';
 import type { HostId, Term, VmId } from '../model/ids.ts';
 import { type Timings, timingsProblem } from '../model/limits.ts';
 import type { DrainReason } from '../model/operations/drain.ts';
+import type { ClusterSettings } from '../model/operations/settings.ts';
 import { haService } from '../model/protection.ts';
 import { noPayload } from '../peer/frame.ts';
 import type { Peer } from '../peer/peer.ts';
@@ -22,6 +23,7 @@ import { ProtectionAgent } from './agent/protection-agent.ts';
 import { ReachabilityReport } from './agent/reachability-report.ts';
 import { WaitListCache } from './agent/wait-list-cache.ts';
 import type { Ha, HaHostView, HaStorage, HostState } from './api.ts';
+import type { OrderedStart } from './failover/io.ts';
 import { Recoveries } from './failover/recoveries.ts';
 import { haLimits } from './limits.ts';
 import { Master } from './master/master.ts';
@@ -33,7 +35,10 @@ import { viewOf } from './membership/host-view.ts';
 import { Membership } from './membership/membership.ts';
 import { StallDetector } from './membership/stall-detector.ts';
 import type { HaMessages, Heartbeat, ProtectReport, VmList } from './messages.ts';
-import { Targets } from './placement/targets.ts';
+import type { MoveMessages } from './moves/messages.ts';
+import { MoveModule } from './moves/moves.ts';
+import { RuledVms } from './moves/ruled-vms.ts';
+import { lessStarts, Targets } from './placement/targets.ts';
 import { Evacuation } from './quarantine/evacuation.ts';
 import { QuarantineEvents } from './quarantine/quarantine-events.ts';
 import { ProtectionView } from './view/protection-view.ts';
@@ -53,6 +58,9 @@ export interface HaOptions {
   readonly timings: Timings;
   readonly storage: HaStorage;
   readonly runner: VmRunner;
+  readonly settings: ClusterSettings;
+  /** The cluster's feature level. */
+  readonly level: () => number;
   readonly emit: (event: ClusterEvent) => void;
 }
 
@@ -64,6 +72,7 @@ export function createHa(options: HaOptions): Ha & { start(): void; stop(): void
 const brokenTurnPauseMs = 100;
 
 class HaModule implements Ha {
+  readonly moves: MoveModule;
   readonly #options: HaOptions;
   readonly #self: HostId;
   readonly #peer: TypedPeer<HaMessages>;
@@ -172,6 +181,7 @@ class HaModule implements Ha {
       isProtected: (vm) => this.protectionStatus(vm).status === 'protected',
       emit: (type, text, vm) => this.#emit(type, text, vm),
     });
+    this.moves = this.#createMoves(instance);
     this.#listenToHosts();
     this.#listenToRunner();
     this.#listenToStorage();
@@ -212,11 +222,11 @@ class HaModule implements Ha {
   }
 
   place(vm: VmId, except?: readonly HostId[]): HostId | null {
-    return this.#targets.place(vm, this.#master?.ordered() ?? [], this.#clock.now(), except);
+    return this.#targets.place(vm, this.#reserved(), this.#clock.now(), except);
   }
 
   ruleObstacle(vm: VmId): string | null {
-    return this.#targets.obstacle(vm, this.#master?.ordered() ?? [], this.#clock.now());
+    return this.#targets.obstacle(vm, this.#reserved(), this.#clock.now());
   }
 
   ruleRefusal(vm: VmId): string | null {
@@ -254,6 +264,7 @@ class HaModule implements Ha {
     this.#timer?.cancel();
     this.#master?.close();
     this.#master = null;
+    this.moves.abdicated();
     this.#election.stop();
   }
 
@@ -315,7 +326,9 @@ class HaModule implements Ha {
       regained() {},
       // `lost` is also called for VMs that were removed, wherever they ran. A later master has no use for those.
       lost: (vm) => {
-        if (storage.vm(vm) === null) this.#membership.vms.forgetVm(vm);
+        if (storage.vm(vm) !== null) return;
+        this.#membership.vms.forgetVm(vm);
+        this.moves.forgetVm(vm);
       },
     });
     storage.watchAccessibility((vms) => {
@@ -334,6 +347,7 @@ class HaModule implements Ha {
   #protectionChanged(vms: readonly VmId[]): void {
     this.#view.changed();
     this.#targets.rulesChanged(vms);
+    this.moves.changed(vms);
     const concerned = vms.filter((vm) => this.#protection.isConcerned(vm));
     for (const vm of concerned) this.#changedVms.add(vm);
     if (concerned.length > 0) this.#isProtectionDue = true;
@@ -438,6 +452,7 @@ class HaModule implements Ha {
     if (master !== null) {
       this.#waitList.publish(this.#membership.hosts(), () => master.waiting(), nowMs);
     }
+    this.moves.advance(master?.failoverState(nowMs) ?? null, nowMs);
     this.#reportReadyGuests(nowMs);
   }
 
@@ -491,6 +506,7 @@ class HaModule implements Ha {
 
   #elected(why: string): void {
     this.#master = this.#createMaster();
+    this.moves.elected();
     this.#options.probe.reached({ at: 'ha.elected', term: this.term() });
     this.#emit('master.elected', `${this.#self} is master of term ${this.term()}: ${why}.`);
   }
@@ -498,6 +514,7 @@ class HaModule implements Ha {
   #abdicated(why: string): void {
     this.#master?.close();
     this.#master = null;
+    this.moves.abdicated();
     this.#options.probe.reached({ at: 'ha.abdicated' });
     this.#emit('master.abdicated', `${this.#self} is no longer master: ${why}.`);
   }
@@ -521,6 +538,30 @@ class HaModule implements Ha {
       emit: (type, text, vm) => this.#emit(type, text, vm),
       scheduleTurn: () => this.#scheduleTurn(),
     });
+  }
+
+  #createMoves(instance: string): MoveModule {
+    const { self, kind, clock, random, storage, runner, settings, level } = this.#options;
+    return new MoveModule({
+      ...{ self, kind, instance, clock, storage, runner, settings, level },
+      peer: typedPeer<MoveMessages>(this.#options.peer),
+      random: random.stream('moves'),
+      log: this.#log,
+      membership: this.#membership,
+      ruledVms: new RuledVms(storage, this.#membership),
+      master: () => (this.#isListening(clock.now()) ? this.master() : null),
+      targets: () => {
+        const ordered = this.#master?.ordered() ?? [];
+        return this.#targets.list(clock.now(), this.master()).map((it) => lessStarts(it, ordered));
+      },
+      emit: (type, text, vm) => this.#emit(type, text, vm),
+      scheduleTurn: () => this.#scheduleTurn(),
+    });
+  }
+
+  /** The restarts and migrations that a user's start must leave room for. */
+  #reserved(): OrderedStart[] {
+    return [...(this.#master?.ordered() ?? []), ...this.moves.reservations()];
   }
 
   #beat(to: Iterable<HostId>, nowMs: number): void {

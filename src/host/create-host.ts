@@ -223,7 +223,8 @@ class RunningHost implements Host {
       log: log.child('ha'),
       storage: store,
       runner: this.#runner,
-      ...{ settings: this.settings },
+      settings: this.settings,
+      level: () => this.#upgrade.level,
       emit: (event) => events.add(event),
     });
     this.#policies = createPolicies({

@@ -26,6 +26,7 @@ import type {
 } from '../storage/api/storage.ts';
 import type { Consoles } from './console/consoles.ts';
 import type { DiskService, DiskServiceRequest } from './disk/export.ts';
+import type { Migrations } from './migration/migrations.ts';
 import type { VmPlanOf } from './plan/vm-plan.ts';
 import type { Upgrade } from './settings/upgrade.ts';
 import type { HardwareRequest } from './vm/hardware.ts';
@@ -232,6 +233,7 @@ export interface Manager extends VmRecoverer {
   readonly policies: Policies;
   readonly upgrade: Upgrade;
   readonly consoles: Consoles;
+  readonly migrations: Migrations;
   status(): ClusterStatus;
   hosts(): HostInfo[];
   /** Removes a host that does not answer from the cluster permanently: its votes and replicas move. Rejects with

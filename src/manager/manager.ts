@@ -21,6 +21,7 @@ import type { DiskService, DiskServiceRequest, DiskServices } from './disk/expor
 import { createObjectViews } from './disk/objects.ts';
 import { withForwarding } from './forward/forwarding.ts';
 import { createHostRemoval } from './host/removal.ts';
+import { createMigrations } from './migration/migrations.ts';
 import { byName } from './name-order.ts';
 import { planVms } from './plan/planner.ts';
 import type { Upgrade } from './settings/upgrade.ts';
@@ -167,6 +168,7 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
     policies: options.policies,
     upgrade: options.upgrade,
     consoles,
+    migrations: createMigrations({ moves: ha.moves, views, upgrade: options.upgrade }),
     async stop() {
       consoles.stop();
       imports.stop();

@@ -116,6 +116,10 @@ export const errorCatalogue = {
     meaning: 'The guest could not be started.',
     todo: 'If QEMU was started, `holdfast vm logs VM --qemu` shows its messages.',
   },
+  'migration-failed': {
+    meaning: 'A live migration has failed or was cancelled.',
+    todo: '',
+  },
   unauthorized: {
     meaning: 'The join token is invalid, expired or used, or the host cannot issue tokens.',
     todo: 'Create a token with `holdfast host token` on a host that has the key of the cluster CA.',

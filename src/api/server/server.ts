@@ -13,6 +13,7 @@ import { addDiskRoutes } from './disk-routes.ts';
 import { addEventRoute, createEventStreams } from './event-stream.ts';
 import { addImportRoutes } from './import-routes.ts';
 import { listenPrivately } from './listen.ts';
+import { addMigrationRoutes } from './operations/migration-routes.ts';
 import { addPlanRoutes } from './plan-routes.ts';
 import { addRecoverRoutes } from './recover-routes.ts';
 import { addStorageRoutes } from './storage-routes.ts';
@@ -77,6 +78,7 @@ export function addRoutes(
   addVmRoutes(app, manager);
   addPlanRoutes(app, manager);
   addRecoverRoutes(app, manager);
+  addMigrationRoutes(app, manager);
   const imports = addImportRoutes(app, manager);
   const consoles = addConsoleRoutes(app, manager);
   const disks = addDiskRoutes(app, manager);

@@ -3,6 +3,7 @@
 import { Command } from '@commander-js/extra-typings';
 import type { VmReply } from '../../api/schema/vm.ts';
 import { roundSize } from '../../model/quantities.ts';
+import { addMigrate } from '../operations/migrate-command.ts';
 import { addPowerCommands, pathsOf } from '../power/power-commands.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { confirm, isInteractive } from '../shell/confirm.ts';
@@ -25,6 +26,7 @@ export function vmCommands(open: OpenSession): Command {
 
   addPowerCommands(vm, open);
   addRestarts(vm, open);
+  addMigrate(vm, open);
 
   vm.command('list')
     .description('List the VMs')

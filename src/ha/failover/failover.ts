@@ -153,6 +153,17 @@ export class Failover {
     return this.#restartList.ordered();
   }
 
+  /** What migrations must yield to. `isBusy`: a VM is about to be restarted. */
+  pressure(): { isBusy: boolean; lackingCapacity: Candidate[] } {
+    let isBusy = false;
+    const lackingCapacity: Candidate[] = [];
+    for (const { stage, candidate } of this.#entries.all()) {
+      if (stage.name !== 'waiting' || stage.wait.reason === 'lock') isBusy = true;
+      else if (stage.wait.reason === 'capacity') lackingCapacity.push(candidate);
+    }
+    return { isBusy, lackingCapacity };
+  }
+
   get isIdle(): boolean {
     return this.#entries.isEmpty;
   }

@@ -23,6 +23,7 @@ import { type HostEvidence, proofOfDeath } from '../failover/restart-reason.ts';
 import { haLimits } from '../limits.ts';
 import type { Membership } from '../membership/membership.ts';
 import type { HaMessages } from '../messages.ts';
+import type { FailoverState } from '../moves/context.ts';
 import type { Targets } from '../placement/targets.ts';
 import type { VmAccess } from '../view/vm-access.ts';
 import { type HungGuest, HungGuests } from './hung-guests.ts';
@@ -186,6 +187,10 @@ export class Master {
 
   ordered(): OrderedStart[] {
     return this.#failover.ordered();
+  }
+
+  failoverState(nowMs: number): FailoverState {
+    return { isReady: this.#isReady(nowMs), ...this.#failover.pressure() };
   }
 
   close(): void {

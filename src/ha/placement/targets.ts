@@ -206,7 +206,7 @@ export class Targets {
 }
 
 /** The target as it will be after those of the starts that it does not list yet. */
-function lessStarts(target: Target, starts: Iterable<Start>): Target {
+export function lessStarts(target: Target, starts: Iterable<Start>): Target {
   let { freeMemoryBytes, usedCpus } = target;
   for (const { vm, host, memoryBytes, cpus } of starts) {
     if (host !== target.host || target.running.some((it) => it.vm === vm)) continue;

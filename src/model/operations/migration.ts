@@ -2,6 +2,10 @@
 
 import type { HostId, VmId } from '../ids.ts';
 
+/** The range of a bandwidth limit. */
+export const minBandwidthBytesPerSecond = 2 ** 20;
+export const maxBandwidthBytesPerSecond = 2 ** 40;
+
 export interface MigrationLimits {
   /** Absent: no limit. */
   readonly bandwidthBytesPerSecond?: number;

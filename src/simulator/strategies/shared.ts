@@ -58,6 +58,7 @@ export function changed(ha: RunningHa, changes: Partial<Omit<RunningHa, 'state'>
     get state() {
       return ha.state;
     },
+    moves: ha.moves,
     master: () => ha.master(),
     term: () => ha.term(),
     hosts: () => ha.hosts(),

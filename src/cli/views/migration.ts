@@ -1,0 +1,48 @@
+// Live migrations as text.
+
+import type { MigrationReply } from '../../api/schema/operations/migration.ts';
+import { roundSize } from '../../model/quantities.ts';
+import type { Io } from '../shell/io.ts';
+import { columns } from '../shell/tables.ts';
+
+export function migrationTable(io: Io, migrations: readonly MigrationReply[]): string {
+  return columns(
+    io,
+    ['VM', 'FROM', 'TO', 'REASON', 'STARTED', 'PHASE', 'DETAILS'],
+    migrations.map((one) => [
+      one.name,
+      one.from,
+      one.to,
+      one.reason,
+      new Date(one.startedAt).toISOString().slice(0, 19).replace('T', ' '),
+      one.phase === 'failed' || one.phase === 'lost' ? io.style('red', one.phase) : one.phase,
+      one.error ?? (one.phase === 'completed' ? timesText(one) : transferText(one)),
+    ]),
+  );
+}
+
+/** Such as `copying, 42%, 110 MiB/s`. */
+export function phaseText(migration: MigrationReply): string {
+  return [migration.phase, transferText(migration)].filter((part) => part !== '').join(', ');
+}
+
+/** Such as `in 3.2 s, paused for 140 ms`. */
+export function timesText({ startedAt, endedAt, downtimeMs }: MigrationReply): string {
+  const took = `in ${(Math.max(0, (endedAt ?? startedAt) - startedAt) / 1000).toFixed(1)} s`;
+  return downtimeMs === null ? took : `${took}, paused for ${Math.round(downtimeMs)} ms`;
+}
+
+/** From 0 to 1. It falls when the guest changes memory that was sent. */
+export function partDone({ phase, progress }: MigrationReply): number {
+  if (phase === 'switching' || phase === 'completed') return 1;
+  if (progress === null || progress.totalBytes === 0) return 0;
+  return Math.max(0, 1 - progress.remainingBytes / progress.totalBytes);
+}
+
+function transferText(migration: MigrationReply): string {
+  const { phase, progress } = migration;
+  if (phase !== 'copying' || progress === null) return '';
+  const { bytesPerSecond, throttlePercent } = progress;
+  const slowed = throttlePercent > 0 ? `, guest slowed by ${throttlePercent}%` : '';
+  return `${Math.floor(partDone(migration) * 100)}%, ${roundSize(Math.round(bytesPerSecond))}/s${slowed}`;
+}

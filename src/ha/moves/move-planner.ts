@@ -1,0 +1,229 @@
+// Decides where a VM may migrate, and why not. A planner is a snapshot: the hosts' reports, with each queued and running
+// move counted on both of its hosts. Among the possible targets it chooses as placement does for a start.
+
+import { type ErrorCode, HoldfastError } from '../../model/errors.ts';
+import type { HostId, VmId } from '../../model/ids.ts';
+import { formatSize, roundSize } from '../../model/quantities.ts';
+import { unmetRequirement } from '../../model/vm/capabilities.ts';
+import { requirementsOf } from '../../model/vm/vm.ts';
+import type { VmView } from '../../storage/api/storage.ts';
+import type { RunningVm } from '../api.ts';
+import { compareHosts, type Target } from '../placement/placement.ts';
+import { RuleCheck } from '../placement/rule-check.ts';
+import { lessStarts } from '../placement/targets.ts';
+import type { MoveContext } from './context.ts';
+import { type Move, reservationOf } from './move.ts';
+
+/** A running VM that is to migrate. */
+export interface Mover {
+  readonly view: VmView;
+  readonly from: HostId;
+  readonly row: RunningVm;
+}
+
+export interface MovePlan {
+  readonly to: HostId;
+  /** The members of the VM's group that are not on the target yet. */
+  readonly movers: readonly Mover[];
+}
+
+export interface PlanOptions {
+  readonly to?: HostId | undefined;
+  /** Without `to`: the hosts to choose from; absent: all. */
+  readonly among?: readonly HostId[] | undefined;
+  /** Targets of failed attempts, the latest last. */
+  readonly failedHosts?: readonly HostId[];
+  /** Hosts that have answered that they do not reach the objects. */
+  readonly unreaching?: ReadonlySet<HostId>;
+}
+
+interface Refusal {
+  readonly code: ErrorCode;
+  readonly text: string;
+}
+
+/** How many hosts' reasons an error names. */
+const reasonsShown = 4;
+
+export class MovePlanner {
+  readonly #context: MoveContext;
+  readonly #moves: ReadonlyMap<VmId, Move>;
+  readonly #targets: ReadonlyMap<HostId, Target>;
+  readonly rules: RuleCheck;
+
+  constructor(context: MoveContext, moves: readonly Move[]) {
+    this.#context = context;
+    this.#moves = new Map(moves.map((move) => [move.migration.vm, move]));
+    const reservations = moves.map(reservationOf);
+    this.#targets = new Map(context.targets().map((it) => [it.host, lessStarts(it, reservations)]));
+    const locate = (vm: VmId, hosts: HostId[]): HostId[] => {
+      const to = this.#moves.get(vm)?.migration.to;
+      return to === undefined ? hosts : [...hosts.filter((it) => it !== to), to];
+    };
+    this.rules = new RuleCheck(context.ruledVms.list(locate, context.clock.now()));
+  }
+
+  /** Plans the move of the VM and its group. Throws the reason if there is no plan. */
+  plan(vm: VmId, options: PlanOptions = {}): MovePlan {
+    const own = this.mover(vm);
+    const { to, among = this.#fullHosts(), unreaching } = options;
+    const cannot = `Cannot migrate VM ${own.view.name}`;
+    if (to === own.from) {
+      throw new HoldfastError('conflict', `VM ${own.view.name} is already running on ${to}`);
+    }
+    const group = this.rules.movingWith(vm).map((it) => (it === vm ? own : this.#partner(own, it)));
+    const hosts = to === undefined ? among.filter((it) => it !== own.from) : [to];
+    const refusals: Refusal[] = [];
+    const able: Target[] = [];
+    for (const host of hosts) {
+      const movers = group.filter(({ from }) => from !== host);
+      const refusal = this.refusal(vm, movers, host, unreaching);
+      if (refusal === null) able.push(this.#targets.get(host) as Target);
+      else refusals.push(refusal);
+    }
+    const best = this.#best(own, able, options.failedHosts ?? []);
+    if (best !== undefined) {
+      return { to: best.host, movers: group.filter(({ from }) => from !== best.host) };
+    }
+    const [first] = refusals;
+    if (to !== undefined && first !== undefined) {
+      throw new HoldfastError(first.code, `${cannot} to ${to}: ${first.text}`, hintOf(first));
+    }
+    const texts = refusals.slice(0, reasonsShown).map(({ text }) => text);
+    if (refusals.length > reasonsShown) texts.push(`and ${refusals.length - reasonsShown} more`);
+    const why = first === undefined ? 'there is no other host that runs VMs' : texts.join('; ');
+    throw new HoldfastError('no-capacity', `${cannot}: ${why}`, { todo: '' });
+  }
+
+  /** Throws if the VM cannot be migrated now, whatever the target. */
+  mover(vm: VmId): Mover {
+    const { storage, membership } = this.#context;
+    const view = storage.vm(vm);
+    if (view === null) throw new HoldfastError('unknown-vm', `There is no VM ${vm}`);
+    const { name } = view;
+    const report = membership.vms.report(vm);
+    if (report === null) {
+      const todo = `A migration does not start a VM. Use \`holdfast vm start ${name} --on HOST\`.`;
+      const { holder } = view.lock;
+      if (holder === null)
+        throw new HoldfastError('not-running', `VM ${name} is not running`, { todo });
+      throw new HoldfastError('not-running', `VM ${name} is not running on a reachable host`);
+    }
+    const { host, row } = report;
+    const to = this.#moves.get(vm)?.migration.to ?? row.migratingTo;
+    if (to !== undefined) {
+      const todo = `Wait for it, or cancel it: \`holdfast vm migrate ${name} --cancel\`.`;
+      throw new HoldfastError('conflict', `VM ${name} is already migrating to ${to}`, { todo });
+    }
+    if (row.state !== 'running') {
+      throw new HoldfastError('not-running', `VM ${name} is ${row.state} on ${host}`);
+    }
+    if (!this.#targets.has(host)) {
+      throw new HoldfastError('unreachable', `VM ${name} is on ${host}, which is unreachable`);
+    }
+    return { view, from: host, row };
+  }
+
+  /** Why these members of the VM's group cannot migrate to the host; null if they can. */
+  refusal(
+    vm: VmId,
+    movers: readonly Mover[],
+    host: HostId,
+    unreaching?: ReadonlySet<HostId>,
+  ): Refusal | null {
+    const target = this.#targets.get(host);
+    if (target === undefined) return this.#absence(host);
+    if (target.isDraining === true) {
+      return { code: 'conflict', text: `${host} is in maintenance or is shutting down` };
+    }
+    const rule = this.rules.moveRefusal(vm, host);
+    if (rule !== null) return { code: 'conflict', text: rule };
+    for (const mover of movers) {
+      const refusal = this.#incompatibility(mover, target);
+      if (refusal === null) continue;
+      const whose = mover.view.vm === vm ? '' : ` (for ${mover.view.name}, which moves with it)`;
+      return { ...refusal, text: refusal.text + whose };
+    }
+    if (unreaching?.has(host) === true) {
+      return { code: 'inaccessible', text: `${host} does not reach its objects` };
+    }
+    const neededBytes = movers.reduce((sum, { row }) => sum + row.memoryBytes, 0);
+    if (neededBytes <= target.freeMemoryBytes) return null;
+    const free = roundSize(Math.max(0, target.freeMemoryBytes));
+    const who = movers.length === 1 ? 'it needs' : `its group of ${movers.length} VMs needs`;
+    const text = `${host} has ${free} of free memory, and ${who} ${formatSize(neededBytes)}`;
+    return { code: 'no-capacity', text };
+  }
+
+  #partner(own: Mover, vm: VmId): Mover {
+    try {
+      return this.mover(vm);
+    } catch (error) {
+      if (!(error instanceof HoldfastError)) throw error;
+      const text = `Cannot migrate VM ${own.view.name} without its group: ${error.message}`;
+      throw new HoldfastError('conflict', text);
+    }
+  }
+
+  #best(own: Mover, able: Target[], failedHosts: readonly HostId[]): Target | undefined {
+    const { vm, dataHosts } = own.view;
+    const preferences = {
+      ...{ prefer: null, failedHosts, dataHosts },
+      affinity: this.rules.unitOf(vm)?.affinity,
+      antiAffinityCounts: this.rules.antiAffinityCounts(vm),
+    };
+    return able.sort((a, b) => compareHosts(a, b, preferences))[0];
+  }
+
+  #fullHosts(): HostId[] {
+    const { self, membership } = this.#context;
+    return [self, ...membership.hosts()].filter((host) => !this.#isWitness(host)).sort();
+  }
+
+  #isWitness(host: HostId): boolean {
+    const { self, kind, membership } = this.#context;
+    return (host === self ? kind : membership.member(host)?.beat?.kind) === 'witness';
+  }
+
+  #absence(host: HostId): Refusal {
+    if (!this.#context.membership.has(host)) {
+      return { code: 'unknown-host', text: `there is no host ${host}` };
+    }
+    return this.#isWitness(host)
+      ? { code: 'conflict', text: `${host} is a witness and runs no VMs` }
+      : { code: 'unreachable', text: `${host} is down or unreachable` };
+  }
+
+  /** The guest moves with the hardware that it was started with, whatever its definition says since. */
+  #incompatibility({ view, from, row }: Mover, target: Target): Refusal | null {
+    const { host, offer, cpus } = target;
+    const unmet = unmetRequirement(requirementsOf(view.activeSpec, view.needs), offer);
+    if (unmet !== null) return { code: 'conflict', text: `${host} has no ${unmet}` };
+    const accelerator = this.#targets.get(from)?.offer?.accelerator;
+    if (accelerator !== offer?.accelerator) {
+      const text = `${host} uses the accelerator ${offer?.accelerator}, and ${from} uses ${accelerator}`;
+      return { code: 'conflict', text };
+    }
+    if (row.cpus > cpus) {
+      const text = `${host} has ${cpus} ${cpus === 1 ? 'CPU' : 'CPUs'}, and it needs ${row.cpus}`;
+      return { code: 'no-capacity', text };
+    }
+    if (!this.#reaches(host, from) || !this.#reaches(from, host)) {
+      return {
+        code: 'unreachable',
+        text: `the storage network does not connect ${from} and ${host}`,
+      };
+    }
+    return null;
+  }
+
+  #reaches(host: HostId, other: HostId): boolean {
+    const { self, storage, membership } = this.#context;
+    const hosts = host === self ? storage.reachableHosts() : membership.member(host)?.list?.reaches;
+    return hosts?.includes(other) === true;
+  }
+}
+
+function hintOf({ code }: Refusal): { todo?: string } {
+  return code === 'conflict' ? { todo: '' } : {};
+}

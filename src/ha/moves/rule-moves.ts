@@ -1,0 +1,211 @@
+// Automatic moves: the master migrates running VMs until their placement rules hold.
+//
+// No VM goes back and forth. A move never breaks a hard rule. A failback raises its VM's affinity, and a move for a soft
+// anti-affinity lowers the number of rivals that share a host without lowering an affinity, so any sequence of them ends.
+
+import { asHoldfastError } from '../../model/errors.ts';
+import type { HostId, VmId } from '../../model/ids.ts';
+import { isDisarmed } from '../../model/operations/settings.ts';
+import { affinityScore } from '../../model/vm/vm.ts';
+import { type BrokenRule, RuleCheck, type RuledVm, type Unit } from '../placement/rule-check.ts';
+import type { RuleViolation } from './api.ts';
+import type { MoveContext } from './context.ts';
+import { HostStability } from './host-stability.ts';
+import { moveLimits } from './limits.ts';
+import type { MoveQueue, QueueRequest } from './move-queue.ts';
+import type { MoveTable } from './move-table.ts';
+
+/** A unit that breaks a rule, and one of its running members. */
+interface Offender {
+  readonly ruled: RuledVm;
+  readonly unit: Unit;
+  readonly host: HostId;
+  readonly broken: readonly BrokenRule[];
+}
+
+export class RuleMoves {
+  readonly #context: MoveContext;
+  readonly #table: MoveTable;
+  readonly #queue: MoveQueue;
+  readonly #stability: HostStability;
+  /** VMs that broke a rule at the last check. A VM is moved at the second, when stale lists have caught up. */
+  #suspects = new Set<VmId>();
+  #checkAtMs = 0;
+  #isChecking = false;
+  violations: readonly RuleViolation[] = [];
+
+  constructor(context: MoveContext, table: MoveTable, queue: MoveQueue) {
+    this.#context = context;
+    this.#table = table;
+    this.#queue = queue;
+    this.#stability = new HostStability(context);
+  }
+
+  /** `mayMove`: false while a failover is under way. */
+  advance(nowMs: number, mayMove: boolean): void {
+    this.#stability.observe(nowMs);
+    if (!mayMove || this.#isChecking || nowMs < this.#checkAtMs) return;
+    this.#isChecking = true;
+    this.#check()
+      .catch((error: unknown) => this.#context.log.error(`the rule check failed: ${String(error)}`))
+      .finally(() => {
+        this.#isChecking = false;
+        this.#checkAtMs = this.#context.clock.now() + moveLimits.ruleCheckMs;
+      });
+  }
+
+  async #check(): Promise<void> {
+    let rules = this.#rulesAfterMoves();
+    const offenders = this.#offenders(rules.vms, rules.check);
+    const confirmed = offenders.filter(({ ruled }) => this.#suspects.has(ruled.vm));
+    this.#suspects = new Set(offenders.map(({ ruled }) => ruled.vm));
+    const violations: RuleViolation[] = [];
+    let requests = 0;
+    for (const { ruled, host } of confirmed) {
+      // The move of a rival may have settled it.
+      const offender = this.#offender(ruled, rules.check);
+      if (offender === null) continue;
+      const obstacle = this.#standstill() ?? (await this.#move(offender, rules.check));
+      const hard = offender.broken.find(({ isHard }) => isHard);
+      if (obstacle === null) {
+        requests += 1;
+        if (requests >= moveLimits.ruleMovesAtOnce) break;
+        rules = this.#rulesAfterMoves();
+      } else if (hard !== undefined) {
+        violations.push({ vm: ruled.vm, name: ruled.name, host, rule: hard.text, obstacle });
+      }
+    }
+    this.violations = violations
+      .filter(({ vm }) => rules.check.broken(vm).some(({ isHard }) => isHard))
+      .slice(0, moveLimits.violationsKept);
+  }
+
+  /** The rules, with every migrating VM on its target. */
+  #rulesAfterMoves(): { readonly vms: RuledVm[]; readonly check: RuleCheck } {
+    const { ruledVms, clock } = this.#context;
+    const targets = new Map(
+      this.#table.active().map(({ migration }) => [migration.vm, migration.to]),
+    );
+    const vms = ruledVms.list((vm, hosts) => {
+      const to = targets.get(vm);
+      return to === undefined ? hosts : [to];
+    }, clock.now());
+    return { vms, check: new RuleCheck(vms) };
+  }
+
+  /** One for each unit. Of two rivals, the one that comes first leaves: one that prefers another host anyway, then the
+   * one that has not just arrived, then the smaller one. */
+  #offenders(vms: readonly RuledVm[], check: RuleCheck): Offender[] {
+    const byUnit = new Map<Unit, Offender>();
+    for (const ruled of vms) {
+      if (byUnit.has(check.unitOf(ruled.vm) as Unit)) continue;
+      const offender = this.#offender(ruled, check);
+      if (offender !== null) byUnit.set(offender.unit, offender);
+    }
+    const ranked = [...byUnit.values()].map((offender) => {
+      const { unit, host, broken } = offender;
+      const isHard = broken.some((it) => it.isHard);
+      const isAtHome =
+        unit.affinity !== undefined && !broken.some(({ rule }) => rule === 'affinity');
+      const rank = [
+        Number(!isHard),
+        Number(isAtHome),
+        this.#arrivedAtMs(unit),
+        this.#bytesOn(unit, host),
+      ];
+      return { offender, rank };
+    });
+    const order = (a: number[], b: number[]): number =>
+      a.map((value, index) => value - (b[index] as number)).find((it) => Math.abs(it) > 0) ?? 0;
+    return ranked.sort((a, b) => order(a.rank, b.rank)).map(({ offender }) => offender);
+  }
+
+  /** Null also while a member of the unit is migrating: the others are not pulled back to it, or it to them. */
+  #offender(ruled: RuledVm, check: RuleCheck): Offender | null {
+    const [host] = ruled.hosts;
+    const unit = check.unitOf(ruled.vm);
+    if (host === undefined || unit === undefined) return null;
+    const broken = check.broken(ruled.vm);
+    const isMovedFor = ({ rule, isHard }: BrokenRule): boolean =>
+      isHard || rule === 'separate' || unit.affinity?.failback === true;
+    if (!broken.some(isMovedFor)) return null;
+    const isMigrating = unit.members.some(({ vm }) => this.#table.isMoving(vm));
+    const row = this.#context.membership.vms.report(ruled.vm)?.row;
+    const isSettled = row?.state === 'running' && row.migratingTo === undefined;
+    return isSettled && !isMigrating ? { ruled, unit, host, broken } : null;
+  }
+
+  /** Why nothing is moved automatically; null if VMs may be. */
+  #standstill(): string | null {
+    const { settings, clock } = this.#context;
+    if (isDisarmed(settings, clock.wallTime())) return 'HA is disarmed';
+    return settings.get('shutdown') === null ? null : 'the cluster is shutting down';
+  }
+
+  /** Queues a move that mends the rule. Returns why there is none. */
+  async #move(offender: Offender, check: RuleCheck): Promise<string | null> {
+    const isHard = offender.broken.some((it) => it.isHard);
+    let obstacle = 'no stable host suits it better';
+    for (const request of isHard
+      ? this.#forHardRule(offender)
+      : this.#forSoftRule(offender, check)) {
+      try {
+        await this.#queue.request(request);
+        return null;
+      } catch (error) {
+        obstacle = asHoldfastError(error).message.replace(/^Cannot migrate VM [^:]*: /, '');
+      }
+    }
+    return obstacle;
+  }
+
+  /** A group that is split gathers where most of its memory is, if it can. */
+  #forHardRule({ ruled, unit }: Offender): QueueRequest[] {
+    const running = unit.members.filter(({ hosts }) => hosts.length > 0);
+    const hosts = [...new Set(running.flatMap((member) => member.hosts))].sort(
+      (a, b) =>
+        affinityScore(unit.affinity, b) - affinityScore(unit.affinity, a) ||
+        this.#bytesOn(unit, b) - this.#bytesOn(unit, a) ||
+        (a < b ? -1 : 1),
+    );
+    const gatherings = hosts.flatMap((to): QueueRequest[] => {
+      const away = running.find((member) => !member.hosts.includes(to));
+      return away === undefined ? [] : [{ vm: away.vm, reason: 'rule', request: { to } }];
+    });
+    return [...gatherings, { vm: ruled.vm, reason: 'rule', request: {} }];
+  }
+
+  #forSoftRule({ ruled: { vm }, unit, host }: Offender, check: RuleCheck): QueueRequest[] {
+    const { clock, self, membership } = this.#context;
+    const nowMs = clock.now();
+    if (nowMs - this.#arrivedAtMs(unit) < moveLimits.dwellMs) return [];
+    const stable = [self, ...membership.hosts()].filter((it) =>
+      this.#stability.isStable(it, nowMs),
+    );
+    const gain = (to: HostId): number =>
+      affinityScore(unit.affinity, to) - affinityScore(unit.affinity, host);
+    const counts = check.antiAffinityCounts(vm);
+    const hasFewerRivals = (to: HostId): boolean => (counts.get(to) ?? 0) < (counts.get(host) ?? 0);
+    const preferred = unit.affinity?.failback === true ? stable.filter((to) => gain(to) > 0) : [];
+    const emptier = stable.filter((to) => gain(to) >= 0 && hasFewerRivals(to));
+    const requests: QueueRequest[] = [
+      { vm, reason: 'failback', request: {}, among: preferred },
+      { vm, reason: 'rule', request: {}, among: emptier },
+    ];
+    return requests.filter(({ among }) => among?.length !== 0);
+  }
+
+  #arrivedAtMs({ members }: Unit): number {
+    const times = members.map(({ vm }) => {
+      const history = this.#table.history(vm);
+      return history?.failedHosts.length === 0 ? history.endedAtMs : Number.NEGATIVE_INFINITY;
+    });
+    return Math.max(...times);
+  }
+
+  #bytesOn({ members }: Unit, host: HostId): number {
+    const here = members.filter(({ hosts }) => hosts.includes(host));
+    const { vms } = this.#context.membership;
+    return here.reduce((sum, { vm }) => sum + (vms.report(vm)?.row.memoryBytes ?? 0), 0);
+  }
+}

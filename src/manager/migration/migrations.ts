@@ -1,0 +1,34 @@
+// `vm migrate` on the host that the user has asked: resolves the VM's name, and passes the request to HA's master.
+
+import type { Moves } from '../../ha/moves/api.ts';
+import type { Migration, MigrationRequest } from '../../model/operations/migration.ts';
+import type { Upgrade } from '../settings/upgrade.ts';
+import type { VmViews } from '../vm/views.ts';
+
+export interface Migrations extends Pick<Moves, 'list' | 'get' | 'wait'> {
+  /** Resolves when the migration is queued, with those of the VM's `together` group after it. */
+  start(nameOrId: string, request: MigrationRequest): Promise<Migration[]>;
+  /** Cancels the migrations of the VM and its group. */
+  cancel(nameOrId: string): Promise<void>;
+}
+
+export function createMigrations(options: {
+  readonly moves: Moves;
+  readonly views: Pick<VmViews, 'find'>;
+  readonly upgrade: Pick<Upgrade, 'require'>;
+}): Migrations {
+  const { moves, views, upgrade } = options;
+  return {
+    async start(nameOrId, request) {
+      upgrade.require(2, 'Live migration');
+      return moves.request(views.find(nameOrId).vm, 'user', request);
+    },
+    async cancel(nameOrId) {
+      upgrade.require(2, 'Live migration');
+      await moves.cancel(views.find(nameOrId).vm);
+    },
+    list: () => moves.list(),
+    get: (id) => moves.get(id),
+    wait: (id) => moves.wait(id),
+  };
+}

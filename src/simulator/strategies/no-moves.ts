@@ -1,0 +1,21 @@
+// Live migrations need a master. A strategy without one refuses them.
+
+import type { Moves } from '../../ha/moves/api.ts';
+import { HoldfastError } from '../../model/errors.ts';
+
+const text = 'This HA strategy has no master, and does not migrate VMs';
+
+function refuse(): Promise<never> {
+  return Promise.reject(new HoldfastError('no-master', text));
+}
+
+export const noMoves: Moves = {
+  request: refuse,
+  refusal: () => text,
+  cancel: refuse,
+  list: async () => [],
+  active: () => [],
+  get: refuse,
+  wait: refuse,
+  violations: () => [],
+};
