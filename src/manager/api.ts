@@ -109,6 +109,8 @@ export interface VmRequest extends VmPlacement, HardwareRequest, Partial<HaRules
   readonly cdrom?: { readonly sizeBytes: number };
   readonly bootOrder?: readonly BootDevice[];
   readonly cloudInit?: CloudInit;
+  /** Accept placement rules that contradict those of other VMs. */
+  readonly skipRuleCheck?: boolean;
 }
 
 type Settable = Pick<VmSpec, 'name' | 'cpus' | 'memoryBytes' | 'boot' | 'protected' | 'priority'>;
@@ -117,7 +119,8 @@ type Removable = Omit<HaRules, 'priority'> & Pick<VmSpec, 'bootOrder'>;
 /** Absent fields stay as they are; null removes a setting. */
 export type VmChange = Partial<Settable> & {
   readonly [Key in keyof Removable]?: NonNullable<Removable[Key]> | null;
-} & NicChanges &
+} & Pick<VmRequest, 'skipRuleCheck'> &
+  NicChanges &
   HardwareRequest;
 
 export interface VmDefinition extends VmRequest {

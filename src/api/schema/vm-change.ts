@@ -39,6 +39,7 @@ export const VmChangeSchema = closed({
   ),
   isolationResponse: removable(haRules.isolationResponse, 'pause, kill'),
   whenHung: removable(haRules.whenHung, 'restart, leave'),
+  skipRuleCheck: VmRequestSchema.properties.skipRuleCheck,
   nics: optional(
     Type.Record(
       Type.String(),

@@ -212,6 +212,11 @@ export const VmRequestSchema = closed({
   ),
   ...hardwareChoice,
   ...haRules,
+  skipRuleCheck: optional(
+    Flag,
+    'Accept placement rules that contradict those of other VMs. A plan sets it where its later steps resolve that.',
+    '`false`',
+  ),
   hosts: optional(
     HostNames,
     "Hosts that store the VM's objects. This does not decide where it runs.",

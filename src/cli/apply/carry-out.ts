@@ -6,15 +6,17 @@ import type { VmReply } from '../../api/schema/vm.ts';
 import { warnIfOneHost } from '../commands/failover-warning.ts';
 import { createPlanned } from '../commands/vm-create.ts';
 import type { Session } from '../shell/session.ts';
+import { defined } from '../shell/settings.ts';
 import { pendingLines } from '../views/vm-devices.ts';
 import type { Step } from './steps.ts';
 
 export async function carryOut(session: Session, client: ApiClient, step: Step): Promise<void> {
   const { plan, request } = step;
   if (plan.action === 'none') return;
+  const body = { ...request.body, ...defined({ skipRuleCheck: plan.change.skipRuleCheck }) };
   const vm =
     plan.id === null
-      ? await createPlanned(session, client, request)
+      ? await createPlanned(session, client, { ...request, body })
       : await session.during(`updating ${plan.name}`, update(client, plan.id, plan));
   step.result = vm;
   if (!session.json) session.io.out(plan.id === null ? createdText(vm) : updatedText(vm));

@@ -7,6 +7,7 @@ import type { HostAffinity } from '../../model/vm/vm.ts';
 import type { ImportPlan } from '../images/import.ts';
 import type { Io } from '../shell/io.ts';
 import { inline } from '../shell/terminal.ts';
+import { rankedHosts } from '../views/vm.ts';
 import { nicText } from '../views/vm-devices.ts';
 import type { Step } from './steps.ts';
 
@@ -68,8 +69,9 @@ function valueText(key: string, value: unknown): string {
   if (key.endsWith('.policy')) return `{${policyText(value as StoragePolicy)}}`;
   if (key.startsWith('nic')) return nicText(value as Parameters<typeof nicText>[0]);
   if (key === 'affinity') {
-    const { hosts, required } = value as HostAffinity;
-    return `${hosts.join(',')}${required === true ? ' (required)' : ''}`;
+    const affinity = value as HostAffinity;
+    const flags = (['required', 'failback'] as const).filter((flag) => affinity[flag] === true);
+    return `${rankedHosts(affinity).join(',')}${flags.length === 0 ? '' : ` (${flags.join(', ')})`}`;
   }
   if (Array.isArray(value)) return value.join(',');
   return typeof value === 'string' ? value : JSON.stringify(value);

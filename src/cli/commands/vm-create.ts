@@ -38,7 +38,7 @@ import {
 } from './device-arguments.ts';
 import { assertFormats } from './existing-disks.ts';
 import { warnIfOneHost } from './failover-warning.ts';
-import { ruleOptions } from './restart-rules.ts';
+import { type RuleValues, ruleFields, ruleOptions } from './restart-rules.ts';
 import { readVmFiles } from './vm-file.ts';
 
 const syntax = `
@@ -129,6 +129,10 @@ export function addCreate(vm: Command, open: OpenSession): void {
     .addOption(ruleOptions.after)
     .addOption(ruleOptions.antiAffinity)
     .addOption(ruleOptions.formerAntiAffinity)
+    .addOption(ruleOptions.separateRequired)
+    .addOption(ruleOptions.together)
+    .addOption(ruleOptions.affinity)
+    .addOption(ruleOptions.maxRestarts)
     .option('--unprotected', 'disable HA: do not restart it after a failure')
     .option(
       '--allow-degraded',
@@ -208,7 +212,7 @@ function defaultBoot({ disks, cdrom, bootOrder }: VmSource): string {
   throw new UsageError('A VM boots from its first disk, and that one is empty.', todo);
 }
 
-interface CreateOptions {
+interface CreateOptions extends RuleValues {
   readonly file?: readonly string[] | undefined;
   readonly memory?: number | undefined;
   readonly disk?: readonly DiskSource[] | undefined;
@@ -227,8 +231,6 @@ interface CreateOptions {
   readonly storageHosts?: readonly string[] | undefined;
   readonly priority?: string | undefined;
   readonly after?: readonly string[] | undefined;
-  readonly antiAffinity?: string | undefined;
-  readonly separate?: string | undefined;
   readonly unprotected?: true | undefined;
 }
 
@@ -250,14 +252,14 @@ async function sourceOf(name: string | undefined, options: CreateOptions): Promi
   const { after, unprotected } = options;
   const priority = options.priority as RestartPriority | undefined;
   const hosts = options.storageHosts ?? options.hosts;
-  const separate = options.antiAffinity ?? options.separate;
   if (name === undefined) throw new UsageError('The name of the VM is missing.');
   if (memory === undefined) throw new UsageError('--memory is missing.');
   if (disk === undefined) throw new UsageError('--disk is missing.');
   return {
     ...{ name, memoryBytes: memory, disks: disk },
     ...defined({ cpus, nics: nic, cdrom, policy, boot, bootOrder, cpuModel, machineType }),
-    ...defined({ hosts, priority, after, separate, cloudInit: await cloudInitOf(options) }),
+    ...defined({ hosts, priority, after, cloudInit: await cloudInitOf(options) }),
+    ...ruleFields(options),
     ...(unprotected ? { protected: false } : {}),
   };
 }

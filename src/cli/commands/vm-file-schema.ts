@@ -113,7 +113,10 @@ export const VmFileSchema = closed({
     '`started`',
   ),
   antiAffinity: api.separate,
+  separateRequired: api.separateRequired,
+  together: api.together,
   affinity: api.affinity,
+  maxRestarts: api.maxRestarts,
   isolationResponse: api.isolationResponse,
   whenHung: optional(
     Type.Enum(['restart', 'ignore', 'leave'], { description: 'restart or ignore' }),

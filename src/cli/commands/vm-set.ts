@@ -1,13 +1,12 @@
 // `holdfast vm set`: changes to an existing VM.
 
-import { type Command, InvalidArgumentError, Option } from '@commander-js/extra-typings';
+import { type Command, Option } from '@commander-js/extra-typings';
 import type { NicRequestBody } from '../../api/schema/devices.ts';
 import type { VmReply } from '../../api/schema/vm.ts';
 import type { VmChangeBody } from '../../api/schema/vm-change.ts';
 import { limits } from '../../model/limits.ts';
 import { cpuModels } from '../../model/vm/hardware.ts';
-import type { HostAffinity } from '../../model/vm/vm.ts';
-import { hostNames, wholeNumber } from '../shell/arguments.ts';
+import { wholeNumber } from '../shell/arguments.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { UsageError } from '../shell/failure.ts';
 import { examples, note } from '../shell/help.ts';
@@ -20,13 +19,15 @@ import { memorySize, yesOrNo } from '../values/quantity-arguments.ts';
 import { pendingLines } from '../views/vm-devices.ts';
 import { bootArgument, bootOrderArgument, each, nicArgument } from './device-arguments.ts';
 import { warnIfOneHost } from './failover-warning.ts';
-import { readyWhenValue, ruleOptions, whenHungValue } from './restart-rules.ts';
+import { readyWhenValue, ruleFields, ruleOptions, whenHungValue } from './restart-rules.ts';
 
 /** Options that `--unset` takes, and their fields in the request. */
 const removable = {
   after: 'after',
   'anti-affinity': 'separate',
+  together: 'together',
   affinity: 'affinity',
+  'max-restarts': 'maxRestarts',
   'boot-order': 'bootOrder',
 } as const;
 
@@ -74,11 +75,10 @@ export function addSet(vm: Command, open: OpenSession): void {
     )
     .addOption(ruleOptions.antiAffinity)
     .addOption(ruleOptions.formerAntiAffinity)
-    .option(
-      '--affinity <hosts>',
-      'preferred hosts, such as h1,h2; with ,required=yes the only ones',
-      each(affinityArgument),
-    )
+    .addOption(ruleOptions.separateRequired)
+    .addOption(ruleOptions.together)
+    .addOption(ruleOptions.affinity)
+    .addOption(ruleOptions.maxRestarts)
     .addOption(
       new Option(
         '--isolation-response <action>',
@@ -116,6 +116,7 @@ export function addSet(vm: Command, open: OpenSession): void {
         'holdfast vm set web --memory 2GiB --cpus 4',
         'holdfast vm set web --nic nic0,bridge=br1,vlan=20 --add-nic bridge=backup',
         'holdfast vm set web --priority high --after db --unset anti-affinity',
+        'holdfast vm set db1 --anti-affinity db --separate-required yes --affinity h1:2,h2,failback=yes',
         'holdfast vm set db --disk disk1 --required no',
       ),
     )
@@ -129,12 +130,13 @@ export function addSet(vm: Command, open: OpenSession): void {
         removeNic = [],
         unset = [],
         antiAffinity,
+        separate,
         affinity,
         ...plain
       } = options;
       const change: VmChangeBody = {
         ...defined({ ...plain, memoryBytes: memory, addNics: addNic }),
-        ...defined({ separate: antiAffinity, affinity: affinity?.reduce(joinedAffinity) }),
+        ...ruleFields({ antiAffinity, separate, affinity }),
         ...nicChanges(nic, removeNic),
       };
       const both = unset.find((option) => removable[option] in change);
@@ -191,20 +193,4 @@ function nicChanges(replaced: readonly NamedNic[], removed: readonly string[]): 
     throw new UsageError(`${twice[0]} is changed twice.`, todo);
   }
   return entries.length === 0 ? {} : { nics: Object.fromEntries(entries) };
-}
-
-function joinedAffinity(earlier: HostAffinity, next: HostAffinity): HostAffinity {
-  if (earlier.required !== next.required) {
-    throw new UsageError('--affinity is given both with and without required=yes.', '');
-  }
-  return { ...next, hosts: [...new Set([...earlier.hosts, ...next.hosts])] };
-}
-
-function affinityArgument(text: string): HostAffinity {
-  const [, hosts = '', required] = /^(.*?)(?:,required=([^,]*))?$/s.exec(text) ?? [];
-  if (hosts.includes('=')) throw new InvalidArgumentError('Expected HOST,HOST[,required=yes].');
-  return {
-    hosts: hostNames(hosts),
-    ...(required !== undefined && yesOrNo(required) ? { required: true } : {}),
-  };
 }

@@ -2,7 +2,7 @@
 
 import type { VmDetailReply, VmReply } from '../../api/schema/vm.ts';
 import { roundSize } from '../../model/quantities.ts';
-import { separateLabels } from '../../model/vm/vm.ts';
+import { type HostAffinity, separateLabels } from '../../model/vm/vm.ts';
 import type { Io } from '../shell/io.ts';
 import { columns, pairs } from '../shell/tables.ts';
 import { failures } from './policy.ts';
@@ -76,22 +76,25 @@ export function vmText(io: Io, vm: VmDetailReply): string {
   return `${overview}\n${objects}\n${columns(io, ['DISK', 'PATH', 'FORMAT'], onPaths)}`;
 }
 
-function rules({
-  after = [],
-  readyWhen,
-  separate,
-  affinity,
-  isolationResponse,
-  whenHung,
-}: VmDetailReply['spec']): [string, string][] {
+/** As `--affinity` takes them. */
+export function rankedHosts({ hosts, ranks = {} }: HostAffinity): string[] {
+  return hosts.map((host) => (Object.hasOwn(ranks, host) ? `${host}:${ranks[host]}` : host));
+}
+
+function rules(spec: VmDetailReply['spec']): [string, string][] {
+  const { after = [], readyWhen, affinity, isolationResponse, whenHung } = spec;
+  const required = spec.separateRequired === true ? ' (required)' : '';
   const rows: [string, string | undefined][] = [
     ['Starts after', after.length === 0 ? undefined : after.join(', ')],
     ['Ready when', readyWhen === 'heard' ? 'heartbeat' : readyWhen],
-    ['Anti-affinity', separateLabels({ separate: separate ?? [] }).join(', ') || undefined],
+    ['Anti-affinity', spec.separate && `${separateLabels(spec).join(', ')}${required}`],
+    ['Together', spec.together],
     [
       affinity?.required === true ? 'Required hosts' : 'Preferred hosts',
-      affinity?.hosts.join(', '),
+      affinity && rankedHosts(affinity).join(', '),
     ],
+    ['Failback', affinity?.failback === true ? 'yes' : undefined],
+    ['Max restarts', spec.maxRestarts?.toString()],
     ['On isolation', isolationResponse],
     ['When hung', whenHung === 'leave' ? 'ignore' : whenHung],
   ];

@@ -1,14 +1,19 @@
 // Plans a set of VM definitions against the cluster, for `holdfast apply`. It runs the checks of the real requests and
 // changes nothing. Like every answer from the directory, a plan may be out of date by the time it is carried out.
 
+import type { Ha } from '../../ha/api.ts';
+import { hasLabels } from '../../ha/placement/rule-index.ts';
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import type { VmId } from '../../model/ids.ts';
 import { foldName } from '../../model/names.ts';
 import { canBoot, pathDisks, type VmSpec } from '../../model/vm/vm.ts';
 import type { Storage, VmView } from '../../storage/api/storage.ts';
 import type { Policies, VmDefinition, VmPlan, VmRequest } from '../api.ts';
+import type { Upgrade } from '../settings/upgrade.ts';
 import type { VmChanges } from '../vm/change.ts';
 import type { VmCreation } from '../vm/create.ts';
 import { assertAccessible } from '../vm/in-use.ts';
+import { contradictingFields, ruleComparison } from '../vm/placement-rules.ts';
 import { refused } from '../vm/refused.ts';
 import type { VmViews } from '../vm/views.ts';
 import { diffDisks } from './disks-diff.ts';
@@ -17,6 +22,8 @@ import type { Refusal } from './vm-plan.ts';
 
 interface PlannerOptions {
   readonly storage: Storage;
+  readonly ha: Ha;
+  readonly upgrade: Pick<Upgrade, 'level'>;
   readonly policies: Policies;
   readonly views: VmViews;
   readonly creation: VmCreation;
@@ -34,7 +41,35 @@ export async function planVms(
   const planner = new Planner(options);
   const plans: VmPlan[] = [];
   for (const definition of definitions) plans.push(await planner.plan(definition));
-  return plans;
+  return withRulesCompared(options, definitions, plans);
+}
+
+/** Compares the placement rules as they will be when all plans are carried out. On the way there they may contradict
+ * each other, as when two rivals swap their hosts, so the single requests are told not to compare them again. */
+function withRulesCompared(
+  options: PlannerOptions,
+  definitions: readonly VmDefinition[],
+  plans: readonly VmPlan[],
+): VmPlan[] {
+  const idOf = ({ id, name }: VmPlan): VmId => id ?? (name as VmId);
+  const assertConsistent = ruleComparison(
+    options,
+    plans.map((plan, index) => ({ ...(definitions[index] as VmDefinition), vm: idOf(plan) })),
+  );
+  const changesRules = ({ action, change }: VmPlan): boolean =>
+    action === 'create' || (action === 'update' && contradictingFields.some((it) => it in change));
+  const changing = plans.filter(changesRules);
+  const hasDetour = changing.length > 1 && changing.some(({ action }) => action === 'update');
+  return plans.map((plan, index) => {
+    if (!changesRules(plan)) return plan;
+    try {
+      assertConsistent(idOf(plan));
+    } catch (error) {
+      return { ...plan, action: 'refuse', refusals: [refusalOf(error)] };
+    }
+    const skips = hasDetour && options.upgrade.level >= 2 && hasLabels(definitions[index] ?? {});
+    return skips ? { ...plan, change: { ...plan.change, skipRuleCheck: true } } : plan;
+  });
 }
 
 class Planner {

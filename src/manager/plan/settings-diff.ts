@@ -6,6 +6,7 @@ import { type JsonValue, sameJson } from '../../model/json.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { VmChange, VmRequest } from '../api.ts';
 import { changedNics, type NicRequest, nicNames } from '../vm/nics.ts';
+import { normalised } from '../vm/placement-rules.ts';
 import type { Difference } from './vm-plan.ts';
 
 export interface SettingsDiff {
@@ -45,7 +46,8 @@ export function diffSettings(view: VmView, request: VmRequest): SettingsDiff {
 
 /** One form for all spellings of a setting. Null removes it in a change. */
 function withDefaults(vm: VmRequest | VmView['spec']) {
-  const { after = [], affinity } = vm;
+  const { after = [], separate, separateRequired, affinity } = normalised(vm);
+  const { required, ...preferred } = affinity ?? {};
   return {
     cpus: vm.cpus ?? 1,
     memoryBytes: vm.memoryBytes,
@@ -54,11 +56,12 @@ function withDefaults(vm: VmRequest | VmView['spec']) {
     priority: vm.priority ?? 'medium',
     after: after.length === 0 ? null : after,
     readyWhen: vm.readyWhen ?? 'started',
-    separate: vm.separate ?? null,
+    separate: separate ?? null,
+    separateRequired: separateRequired ?? false,
+    together: vm.together ?? null,
     affinity:
-      affinity === undefined
-        ? null
-        : { hosts: affinity.hosts, ...(affinity.required === true ? { required: true } : {}) },
+      affinity === undefined ? null : { ...preferred, ...(required === true ? { required } : {}) },
+    maxRestarts: vm.maxRestarts ?? null,
     isolationResponse: vm.isolationResponse ?? 'pause',
     whenHung: vm.whenHung ?? 'restart',
   };

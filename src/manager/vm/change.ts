@@ -18,13 +18,19 @@ import {
   withChangedHardware,
 } from './hardware.ts';
 import { changedNics, macOwners, type NicChanges } from './nics.ts';
+import {
+  assertFitsOtherRules,
+  assertPlacementRules,
+  contradictingFields,
+  normalised,
+} from './placement-rules.ts';
 import { refused } from './refused.ts';
 import { assertBootOrder, assertNotMedium, assertRules } from './rules.ts';
 import { assertName, within, withinSize } from './spec.ts';
 
 export interface VmChanges {
   change(view: VmView, change: VmChange): Promise<void>;
-  /** Returns the definition that `change` would store, or rejects as it would. */
+  /** Returns the definition that `change` would store, or rejects as it would before it compares rules. */
   check(view: VmView, change: VmChange): Promise<VmSpec>;
   setBoot(view: VmView, boot: string): Promise<void>;
   setCdromEjected(view: VmView, ejected: boolean): Promise<void>;
@@ -60,12 +66,15 @@ export function createVmChanges(options: {
 
   /** Returns a pure function, because the register may call it several times. */
   function editor(vm: VmId, change: VmChange): (current: VmSpec) => VmSpec {
-    const { nics, addNics, machineType, cpuModel, ...plain } = change;
+    const { nics, addNics, machineType, cpuModel, skipRuleCheck: _skip, ...plain } = change;
     const hosts = ha.hosts();
     const touchesNics = nics !== undefined || addNics !== undefined;
     const owners = macOwners(touchesNics ? storage.vms().filter((one) => one.vm !== vm) : []);
     return (current) => {
-      let spec = merged(current, plain);
+      // The flag goes with the groups that it applies to.
+      const implied = plain.separate === null ? { separateRequired: null } : {};
+      let spec = merged(current, { ...implied, ...plain });
+      assertPlacementRules(spec, upgrade);
       if (touchesNics) spec = withCards(spec, changedNics(vm, spec.nics ?? [], change, owners));
       if (touchesNics || machineType !== undefined || cpuModel !== undefined) {
         spec = withChangedHardware(spec, change, hosts);
@@ -112,8 +121,13 @@ export function createVmChanges(options: {
     return editor(vm, wanted);
   }
 
-  async function change({ vm, name }: VmView, wanted: VmChange): Promise<void> {
-    await storage.changeSpec(vm, await checkedEditor(vm, wanted));
+  async function change({ vm, name, spec }: VmView, request: VmChange): Promise<void> {
+    const { skipRuleCheck = false, ...wanted } = request;
+    const edit = await checkedEditor(vm, wanted);
+    if (!skipRuleCheck && contradictingFields.some((field) => wanted[field] != null)) {
+      await assertFitsOtherRules(options, { ...edit(storage.vm(vm)?.spec ?? spec), vm });
+    }
+    await storage.changeSpec(vm, edit);
     const now = wanted.name ?? name;
     const was = now === name ? '' : ` (formerly ${name})`;
     const fields = Object.keys(wanted).join(', ');
@@ -152,7 +166,7 @@ function merged(
   values: Omit<VmChange, keyof (NicChanges & HardwareRequest)>,
 ): VmSpec {
   const entries = Object.entries({ ...spec, ...values }).filter(([, value]) => value !== null);
-  return Object.fromEntries(entries) as Partial<VmSpec> as VmSpec;
+  return normalised(Object.fromEntries(entries) as Partial<VmSpec> as VmSpec);
 }
 
 /** The cloud-init address of a removed card stays, for the next card of that name. */

@@ -11,6 +11,7 @@ import type { Upgrade } from '../settings/upgrade.ts';
 import { assertCloudInit } from './cloud-init.ts';
 import { assertSomeHostCanRun, withNewHardware } from './hardware.ts';
 import { changedNics, macOwners } from './nics.ts';
+import { assertFitsOtherRules, assertPlacementRules, normalised } from './placement-rules.ts';
 import { assertBootOrder, assertNotMedium, assertPathFormats, assertRules } from './rules.ts';
 import { assertPathsFree, toSpec } from './spec.ts';
 
@@ -22,7 +23,7 @@ export type CreateVm = (
 
 export interface VmCreation {
   readonly create: CreateVm;
-  /** Returns the definition that `create` would store, or rejects as it would before it places the objects. */
+  /** Returns the definition that `create` would store, or rejects as it would before it compares rules and places the objects. */
   check(request: VmRequest): Promise<VmSpec>;
 }
 
@@ -69,7 +70,8 @@ export function createVmCreation(options: {
       const isUsed = key === 'nics' ? hasNics : request[key as keyof VmRequest] !== undefined;
       if (isUsed) upgrade.require(1, feature);
     }
-    const base = await toSpec(request, policies);
+    const base = normalised(await toSpec(request, policies));
+    assertPlacementRules(base, upgrade);
     await assertNotMedium(base.boot, runner);
     if (pathDisks(base.disks).length > 0) await assertPathFormats(request.disks, runner);
     if (hasNics) await storage.caughtUp(); // for the MAC addresses of other VMs
@@ -81,6 +83,9 @@ export function createVmCreation(options: {
 
   const create: CreateVm = async (request, fill, mayOvercommit = []) => {
     const { spec, id } = await define(request);
+    if (request.skipRuleCheck !== true) {
+      await assertFitsOtherRules(options, { ...spec, vm: spec.name as VmId });
+    }
     const vm = await storage.createVm(spec, request, {
       ...(id === undefined ? {} : { vm: id }),
       ...(fill === undefined ? {} : { fill, mayOvercommit }),

@@ -1,0 +1,123 @@
+// The placement rules of a definition that is created or changed: their stored form, their feature level, and whether
+// they contradict the rules of other VMs. The directory may lag, so the last check catches mistakes and guarantees
+// nothing.
+
+import type { Ha } from '../../ha/api.ts';
+import { Contradictions, type DefinedVm } from '../../ha/placement/contradictions.ts';
+import { placeable } from '../../ha/placement/placement.ts';
+import { hasLabels } from '../../ha/placement/rule-index.ts';
+import { HoldfastError } from '../../model/errors.ts';
+import type { VmId } from '../../model/ids.ts';
+import { type HaRules, type HostAffinity, separateLabels } from '../../model/vm/vm.ts';
+import type { StorageCatalog } from '../../storage/api/storage.ts';
+import type { Upgrade } from '../settings/upgrade.ts';
+import { refused } from './refused.ts';
+
+type Rules = Omit<HaRules, 'priority'>;
+
+/** A change of these fields can make rules contradict each other. */
+export const contradictingFields = [
+  'separate',
+  'separateRequired',
+  'together',
+  'affinity',
+  'memoryBytes',
+] as const;
+
+/** One form for all spellings. What only spells out a default is dropped, so that older releases can read the rest. */
+export function normalised<Some extends Rules>(from: Some): Some {
+  const { separateRequired, affinity } = from;
+  const labels = [...new Set(separateLabels(from))];
+  const all = {
+    ...from,
+    separate: labels.length > 1 ? labels : labels[0],
+    separateRequired: separateRequired === true ? true : undefined,
+    affinity: affinity && normalisedAffinity(affinity),
+  };
+  return Object.fromEntries(Object.entries(all).filter(([, value]) => value !== undefined)) as Some;
+}
+
+function normalisedAffinity({ ranks = {}, failback, ...rest }: HostAffinity): HostAffinity {
+  const ranked = Object.entries(ranks).filter(([, rank]) => rank !== 0);
+  return {
+    ...rest,
+    ...(ranked.length === 0 ? {} : { ranks: Object.fromEntries(ranked) }),
+    ...(failback === true ? { failback } : {}),
+  };
+}
+
+/** Checks normalised rules by themselves. */
+export function assertPlacementRules(rules: Rules, upgrade: Pick<Upgrade, 'require'>): void {
+  const { separate, separateRequired, together, affinity, maxRestarts } = rules;
+  const levelTwoFeatures = {
+    'More than one anti-affinity group': Array.isArray(separate) ? separate : undefined,
+    'Required anti-affinity': separateRequired,
+    'A together group': together,
+    'An affinity with ranks': affinity?.ranks,
+    Failback: affinity?.failback,
+    'A restart limit': maxRestarts,
+  };
+  for (const [feature, value] of Object.entries(levelTwoFeatures)) {
+    if (value !== undefined) upgrade.require(2, feature);
+  }
+  if (separateRequired === true && separate === undefined) {
+    const todo = 'Give it one with `--anti-affinity GROUP`, or with `antiAffinity` in its file.';
+    throw refused('separateRequired', 'the VM has no anti-affinity group', todo);
+  }
+  const stray = Object.keys(affinity?.ranks ?? {}).find((host) => !affinity?.hosts.includes(host));
+  if (stray !== undefined)
+    throw refused('affinity.ranks', `${stray} is not among the affinity's hosts`);
+}
+
+interface Cluster {
+  readonly storage: Pick<StorageCatalog, 'vms' | 'caughtUp'>;
+  readonly ha: Pick<Ha, 'hosts'>;
+}
+
+/** Returns a function that throws if these definitions would bring one of their VMs into a contradiction. One that the
+ * VM is in already, for example since a host was removed, does not count. A new VM has any unused id. */
+export function ruleComparison(
+  cluster: Cluster,
+  definitions: readonly DefinedVm[],
+): (vm: VmId) => void {
+  if (!definitions.some(hasLabels)) return () => {};
+  const after = contradictionsWith(cluster, definitions);
+  let before: Contradictions | undefined;
+  return (vm) => {
+    const text = after.of(vm);
+    if (text === null) return;
+    before ??= contradictionsWith(cluster, []);
+    if (text === before.of(vm)) return;
+    throw new HoldfastError('rule-violation', `The rules contradict each other: ${text}`);
+  };
+}
+
+function contradictionsWith(
+  { storage, ha }: Cluster,
+  definitions: readonly DefinedVm[],
+): Contradictions {
+  const vms = new Map<VmId, DefinedVm>();
+  for (const { vm, spec, lifecycle } of storage.vms()) {
+    if (lifecycle !== 'removing' && hasLabels(spec)) vms.set(vm, { ...spec, vm });
+  }
+  for (const definition of definitions) vms.set(definition.vm, definition);
+  const members = ha.hosts();
+  const sizes = members
+    .map(({ host, memoryBytes, silentForMs }): [string, number] => [
+      host,
+      silentForMs === null ? Number.POSITIVE_INFINITY : memoryBytes,
+    ])
+    .filter(([, bytes]) => bytes > 0); // a witness has none
+  const isMember = (host: string): boolean => members.some((one) => one.host === host);
+  return new Contradictions(
+    [...vms.values()].map((vm) => placeable(vm, isMember)),
+    new Map(sizes),
+  );
+}
+
+/** Throws if the definition would contradict those of the existing VMs. */
+export async function assertFitsOtherRules(cluster: Cluster, definition: DefinedVm): Promise<void> {
+  if (!hasLabels(definition)) return;
+  await cluster.storage.caughtUp();
+  ruleComparison(cluster, [definition])(definition.vm);
+}
