@@ -98,10 +98,10 @@ describe('sim run', () => {
   });
 
   it('refuses what can not be had yet', async () => {
-    const steps = 'steps: [{at: 5s, migrate: v-1, to: h2}]';
+    const steps = 'steps: [{at: 5s, maintenance: h1, on: true}]';
     const { status, err } = await sim('run', file(hostDies.replace(/steps:.*/, steps)));
     expect(status).toBe(2);
-    expect(err).toMatch(/v-1: migration is not implemented/);
+    expect(err).toMatch(/h1: maintenance mode is not implemented/);
   });
 });
 

@@ -95,3 +95,24 @@ it('takes one that stood still and is being killed for gone, not for going on', 
     doubled: [],
   });
 });
+
+it.each([
+  ['its host records the activation', 'launch.json', '{"epoch":2}'],
+  ['it prints, whatever its host has recorded', 'serial.log', 'old output, and more'],
+])('counts an incoming process as an instance only once %s', (_sign, file, content) => {
+  const folder = join(root, 'h2');
+  const run = join(folder, 'run', vm);
+  mkdirSync(run, { recursive: true });
+  writeFileSync(join(run, 'launch.json'), '{"epoch":1,"migration":"incoming"}');
+  writeFileSync(join(run, 'serial.log'), 'old output');
+  const sampler = new Sampler({ hosts: new Map([...hosts, [folder, 'h2']]), vms: [vm] }, root);
+  shows(7, qemu);
+  shows(8, [...qemuIn(join(folder, 'run')), '-S', '-incoming', 'unix:in.sock']);
+  expect(sampler.sample(0).changes.map(({ pid }) => pid)).toEqual([7]);
+  expect(sampler.sample(5000)).toEqual({ changes: [], doubled: [] });
+  writeFileSync(join(run, file), content);
+  expect(sampler.sample(5010)).toMatchObject({
+    changes: [{ pid: 8, state: 'running', hasMigratedIn: true }],
+    doubled: [{ hosts: ['h1', 'h2'] }],
+  });
+});

@@ -11,6 +11,8 @@ export interface Change {
   readonly vm: string;
   readonly host: string;
   readonly state: InstanceState;
+  /** The guest came from another host, and did not boot in this process. */
+  readonly hasMigratedIn?: true;
 }
 
 export interface Instance {

@@ -79,13 +79,22 @@ class Replay implements RunRecord {
     const { vm, state, at } = change;
     const known = this.#current.get(vm);
     if (known !== instance) {
-      if (state === 'running') this.#began(instance, at, known);
+      if (state !== 'running') return;
+      if (change.hasMigratedIn === true) this.#migrated(instance, at, known);
+      else this.#began(instance, at, known);
       return;
     }
     if (at < this.#zero) return;
     if (state === 'paused') this.counters.pauses += 1;
     if (state === 'running' && instance.states.at(-2)?.state === 'paused')
       this.counters.resumes += 1;
+  }
+
+  #migrated(instance: Instance, at: number, source: Instance | undefined): void {
+    this.#current.set(instance.vm, instance);
+    // The guard pauses the source in every hand-over.
+    const last = source?.states.findLast(({ state }) => state !== 'gone');
+    if (at >= this.#zero && last?.state === 'paused') this.counters.pauses -= 1;
   }
 
   #began(instance: Instance, at: number, before: Instance | undefined): void {

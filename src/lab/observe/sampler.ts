@@ -1,7 +1,8 @@
 // Samples /proc for which processes run which VM, and whether they are stopped. It trusts only the kernel, not
 // Holdfast. A stopped guest (SIGSTOP) cannot write and does not count as running, nor does one that is being killed.
-// Two running guests of one VM violate the single-instance invariant.
+// Neither does a process that waits for a migration (incoming.ts). Two running guests of one VM violate the single-instance invariant.
 
+import { join } from 'node:path';
 import { guestIn } from '../host.ts';
 import {
   isAlive,
@@ -11,6 +12,7 @@ import {
   readArguments,
   readStat,
 } from '../infra/processes.ts';
+import { IncomingGuest, isIncoming } from './incoming.ts';
 import type { Change, InstanceState } from './instances.ts';
 
 /** How long a new process is re-examined: just after a fork it shows its parent's command line. */
@@ -37,7 +39,9 @@ export interface Sample {
 
 interface Known {
   readonly firstSeen: number;
-  guest: { readonly vm: string; readonly host: string } | null;
+  guest: Pick<Change, 'vm' | 'host' | 'hasMigratedIn'> | null;
+  /** Set while the process is a guest that has never run. */
+  incoming?: IncomingGuest | undefined;
   state: InstanceState;
 }
 
@@ -66,9 +70,15 @@ export class Sampler {
     for (const pid of listPids(this.#root)) {
       const entry = this.#known.get(pid) ?? { firstSeen: now, guest: null, state: 'gone' };
       if (entry.guest === null && now - entry.firstSeen <= settledAfterMs) {
-        entry.guest = this.#guestOf(pid);
+        Object.assign(entry, this.#identify(pid));
       }
-      if (entry.guest !== null) {
+      if (entry.incoming !== undefined) {
+        const hasRun = entry.incoming.hasRun();
+        // Read afterwards: once the process has exited, the files may be those of the VM's next guest.
+        if (this.#stateOf(pid, false) === 'gone') continue;
+        if (hasRun) entry.incoming = undefined;
+      }
+      if (entry.guest !== null && entry.incoming === undefined) {
         const state = this.#stateOf(pid, entry.state === 'running');
         note(pid, entry, state);
         if (state === 'gone') continue; // its number may be given to another process
@@ -100,13 +110,17 @@ export class Sampler {
     return found;
   }
 
-  #guestOf(pid: number): { vm: string; host: string } | null {
+  #identify(pid: number): Pick<Known, 'guest' | 'incoming'> {
     const args = readArguments(pid, this.#root);
     const vm = guestIn(args, this.#watched.vms);
-    if (vm === null) return null;
-    for (const [folder, host] of this.#watched.hosts)
-      if (mentions(args, folder)) return { vm, host };
-    return null;
+    if (vm === null) return { guest: null };
+    for (const [folder, host] of this.#watched.hosts) {
+      if (!mentions(args, folder)) continue;
+      if (!isIncoming(args)) return { guest: { vm, host } };
+      const incoming = new IncomingGuest(join(folder, 'run', vm));
+      return { guest: { vm, host, hasMigratedIn: true }, incoming };
+    }
+    return { guest: null };
   }
 
   /** `quick` skips the check for a pending SIGKILL, for a process that was running before and most likely still is. */

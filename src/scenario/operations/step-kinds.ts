@@ -1,8 +1,11 @@
 // The steps of planned operations: migration, maintenance, shutdown and HA's settings, and the guest behaviour that
 // scenarios about them need.
 
+import { hostId } from '../../model/ids.ts';
+import type { MigrationRequest } from '../../model/operations/migration.ts';
+
 /** `via`: the host that receives the request; null: the first that responds. */
-export type OperationRequest = { readonly via: string | null } & (
+type OperationRequest = { readonly via: string | null } & (
   | {
       readonly kind: 'migrate';
       readonly vm: string;
@@ -57,6 +60,16 @@ const operationKinds: Readonly<Record<OperationStep['kind'], true>> = {
 
 export function isOperation(step: { readonly kind: string }): step is OperationStep {
   return Object.hasOwn(operationKinds, step.kind);
+}
+
+export function migrationRequestOf({
+  to,
+  bandwidthBytesPerSecond,
+}: Extract<OperationStep, { readonly kind: 'migrate' }>): MigrationRequest {
+  return {
+    ...(to === null ? {} : { to: hostId(to) }),
+    ...(bandwidthBytesPerSecond === undefined ? {} : { bandwidthBytesPerSecond }),
+  };
 }
 
 /** The steps that ask Holdfast for something, and that it can therefore refuse. */

@@ -34,3 +34,10 @@ export function operationText(step: OperationStep): string {
       return `starts of ${step.vm} fail on ${step.on?.join(', ') ?? 'all hosts'}${during(step.forMs)}`;
   }
 }
+
+/** What the user sees after `migrate`. */
+export function migrationsText(
+  all: readonly { readonly name: string; readonly to: string }[],
+): string {
+  return all.map(({ name, to }) => `${name} is migrating to ${to}`).join('; ');
+}

@@ -12,8 +12,10 @@ import type { VirtualGuest } from '../world/guest/guest.ts';
 import type { DiskWriter } from '../world/guest/program.ts';
 import type { Machine } from '../world/machine.ts';
 import type { Observer, World } from '../world/world.ts';
+import { Disarm } from './disarm.ts';
 import { Disks } from './disks.ts';
 import { Guests } from './guests.ts';
+import { HardRules } from './hard-rules.ts';
 import { Ledger } from './ledger.ts';
 import { Protection } from './protection.ts';
 import { Registers } from './registers.ts';
@@ -33,6 +35,8 @@ export class Invariants implements Observer {
   /** Called at the moment of the violation; a run may stop itself here. */
   onViolation: ((violation: Violation) => void) | null = null;
   readonly ledger = new Ledger();
+  readonly rules: HardRules;
+  readonly #disarm: Disarm;
   readonly #world: Pick<World, 'nowMs'>;
   readonly #counts = new Map<InvariantName, number>();
   readonly #registers: Registers;
@@ -54,6 +58,8 @@ export class Invariants implements Observer {
     this.#votes = new Votes(report);
     this.#guests = new Guests(ledger, report);
     this.#disks = new Disks(ledger, copies, (vm) => this.#guests.readEpoch(vm), report);
+    this.rules = new HardRules(ledger, world.machines, report);
+    this.#disarm = new Disarm(world.machines, report);
     this.#removals = new Removals(report);
     this.#protection = new Protection(
       report,
@@ -83,7 +89,8 @@ export class Invariants implements Observer {
 
   // ---- what the world shows -----------------------------------------------------------------------
 
-  reached({ name: host }: Machine, point: Point): void {
+  reached(machine: Machine, point: Point): void {
+    const host = machine.name;
     switch (point.at) {
       case 'register.invoked':
         return this.#registers.invoked(host, point.object, point.call);
@@ -108,7 +115,11 @@ export class Invariants implements Observer {
         return this.#disks.inSyncChanged(host, point);
       case 'lock.taken':
         if (point.byHa) this.#protection.takenByHa(point.vm, point.epoch);
-        return;
+        return this.rules.lockTaken(point.vm, point.byHa);
+      case 'ha.restarting': {
+        const name = this.ledger.namespace(point.vm)?.name ?? point.vm;
+        return this.#disarm.restarting(machine, point.vm, name);
+      }
       case 'guest.hung':
         return this.#guests.takenForHung(point.vm, point.epoch);
       case 'protection.set':
@@ -119,6 +130,11 @@ export class Invariants implements Observer {
 
   guestChanged(machine: Machine, guest: VirtualGuest): void {
     this.#guests.changed(machine.name, guest);
+    this.rules.guestChanged(machine, guest);
+  }
+
+  resumedStale(machine: Machine, { name, epoch }: DiskWriter, problem: string): void {
+    this.#violated('no-stale-memory', `${name} on ${machine.name} (epoch ${epoch}): ${problem}`);
   }
 
   misread(machine: Machine, reader: DiskWriter, problem: string): void {
@@ -134,6 +150,7 @@ export class Invariants implements Observer {
     // A host that was stalled may only now learn of a write that completed before the removal.
     if (this.#removedVms.has(writer.vm)) return;
     this.#lastAcknowledgedMs.set(writer.name, this.#world.nowMs());
+    this.#disarm.sample(this.#world.nowMs());
     this.#removals.used(writer.vm);
     this.#guests.hasRead(writer.vm, writer.epoch);
     if (!writer.hasOnPath(stamp.disk)) this.#disks.acknowledged(writer, stamp, isDurable);

@@ -12,6 +12,12 @@ export const invariantNames = [
   'ends-only-hung',
   /** HA takes the lock only of a VM that is protected at that very step. */
   'ha-starts-protected',
+  /** After a migration or its rollback, a guest continues from the latest state that any instance had reached. */
+  'no-stale-memory',
+  /** No restart or migration puts a guest outside a required affinity, or beside a running rival. */
+  'hard-rules-kept',
+  /** A disarmed HA restarts no VM that has failed since the disarming. */
+  'disarmed-starts-nothing',
   /** No guest reads what `DiskTruth` forbids. */
   'no-lost-write',
   /** A write of an older epoch changes nothing that a newer one has begun to read. */

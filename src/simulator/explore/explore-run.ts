@@ -93,7 +93,12 @@ function advance(world: World, untilMs: number, isOver: () => boolean): void {
 /** Where the loss of disks is not bounded, data may be lost, and only the invariants that do not depend on it count. */
 function relevant(plan: Plan, violations: readonly Violation[]): readonly Violation[] {
   if (plan.faultBound !== 'none') return violations;
-  const unconditional = ['single-instance', 'started-with-lock', 'no-stale-write'];
+  const unconditional = [
+    'single-instance',
+    'started-with-lock',
+    'no-stale-write',
+    'no-stale-memory',
+  ];
   return violations.filter((one) => unconditional.includes(one.invariant));
 }
 

@@ -1,16 +1,32 @@
 // Applies the steps of planned operations to the simulated world.
 
-import type { OperationStep } from '../../scenario/operations/step-kinds.ts';
+import { migrationRequestOf, type OperationStep } from '../../scenario/operations/step-kinds.ts';
+import { migrationsText } from '../../scenario/operations/text.ts';
 import type { World } from '../world/world.ts';
 import { ask, type Request } from './requests.ts';
 
 export function applyOperation(world: World, step: OperationStep): Request {
   switch (step.kind) {
+    case 'migrate':
+      return ask(world, `the user of ${step.vm}`, step.via, async ({ migrations }) =>
+        migrationsText(await migrations.start(step.vm, migrationRequestOf(step))),
+      );
+    case 'cancelMigration':
+      return ask(world, `the user of ${step.vm}`, step.via, async ({ migrations }) => {
+        await migrations.cancel(step.vm);
+        return 'it is cancelled';
+      });
     case 'protect':
       return ask(world, `the user of ${step.vm}`, step.via, async (manager) => {
         const { protection } = await manager.changeVm(step.vm, { protected: step.on });
         return protection.status;
       });
+    case 'setLoad': {
+      const load = world.load(step.vm);
+      if (step.cpu !== null) load.setCpuShare(step.cpu, world.time.now());
+      if (step.memory !== null) load.memoryShare = step.memory;
+      return null;
+    }
     case 'failStart':
       for (const { name, startsFailUntilMs } of world.machines) {
         if (step.on?.includes(name) === false) continue;

@@ -21,6 +21,8 @@ interface Instance {
   readonly guest: VirtualGuest;
   /** When the guest stopped running; null while it runs. */
   stoodSinceMs: number | null;
+  /** It has been paused, and has not run since. */
+  wasPaused?: boolean;
 }
 
 export class RunRecord implements Observer {
@@ -81,14 +83,21 @@ export class RunRecord implements Observer {
     if (guest.state === 'running') {
       if (this.#isOn && known.stoodSinceMs !== null) this.counters.resumes += 1;
       known.stoodSinceMs = null;
+      known.wasPaused = false;
     } else {
       if (this.#isOn && guest.state === 'paused') this.counters.pauses += 1;
+      known.wasPaused ||= guest.state === 'paused';
       known.stoodSinceMs ??= this.#world.nowMs();
     }
   }
 
   #began(machine: Machine, guest: VirtualGuest, before: Instance | undefined): void {
     this.#instances.set(guest.name, { machine: machine.name, guest, stoodSinceMs: null });
+    if (guest.hasMigratedIn) {
+      // The guard pauses the source in every hand-over.
+      if (this.#isOn && before?.wasPaused === true) this.counters.pauses -= 1;
+      return;
+    }
     const isByUser = this.#switchedOff.delete(guest.name);
     const moments = this.#moments.get(guest.name) ?? noMoments;
     this.#moments.delete(guest.name);

@@ -42,7 +42,6 @@ const callWithinMs = 60_000;
 export function unimplementedFeatures(scenario: Scenario): string[] {
   const problems: string[] = [];
   for (const step of scenario.steps) {
-    if (step.kind === 'migrate') problems.push(`${step.vm}: migration`);
     if (['ha', 'shutdown', 'shutdownCluster'].includes(step.kind)) problems.push(step.kind);
     if (step.kind === 'maintenance') problems.push(`${step.host}: maintenance mode`);
   }

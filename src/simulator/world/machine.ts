@@ -29,6 +29,7 @@ import type { DiskTruth, Stamp } from './guest/disk-truth.ts';
 import { DiskUser } from './guest/disk-user.ts';
 import { type GuestSurroundings, VirtualGuest } from './guest/guest.ts';
 import { GuestHandle } from './guest/guest-handle.ts';
+import type { GuestLoad } from './guest/load.ts';
 import { StreamReceiver, StreamSender } from './guest/migration.ts';
 import type { DisksOfVm, DiskWriter, ProgramSurroundings, Workload } from './guest/program.ts';
 import type { VirtualNetwork } from './network.ts';
@@ -63,11 +64,13 @@ export interface Surroundings {
     readonly random: SeededRandom;
     readonly diskBytes: readonly number[];
   };
+  load(name: string): GuestLoad;
   /** The shared disk at this path, for a guest of the VM; created when it is first asked for. */
   sharedDisk(path: string, vm: VmId): SharedDisk;
   reached(machine: Machine, point: Point): void;
   guestChanged(machine: Machine, guest: VirtualGuest): void;
   misread(machine: Machine, reader: DiskWriter, problem: string): void;
+  resumedStale(machine: Machine, guest: DiskWriter, problem: string): void;
   acknowledged(machine: Machine, writer: DiskWriter, stamp: Stamp, isDurable: boolean): void;
   emitted(machine: Machine, event: ClusterEvent): void;
   removing(vm: VmId, isUnderWay: () => boolean): void;
@@ -203,6 +206,11 @@ export class Machine {
 
   get hasDaemon(): boolean {
     return this.#process !== null;
+  }
+
+  /** What its daemon takes for the time of day; 0 without a daemon. */
+  get wallTimeMs(): number {
+    return this.#process?.wallTime() ?? 0;
   }
 
   get isFrozen(): boolean {
@@ -559,6 +567,7 @@ export class Machine {
     return {
       ...this.#programSurroundings(launch),
       clock: this.#clock,
+      load: this.#world.load(launch.name),
       changed: (guest) => this.#guestChanged(guest),
     };
   }
@@ -575,6 +584,7 @@ export class Machine {
       sharedDisk: (path) => world.sharedDisk(path, of.vm),
       workload: world.options.workload,
       misread: (reader, problem) => world.misread(this, reader, problem),
+      resumedStale: (guest, problem) => world.resumedStale(this, guest, problem),
       acknowledged: (writer, stamp, isDurable) =>
         world.acknowledged(this, writer, stamp, isDurable),
     };

@@ -13,6 +13,7 @@ import type { Point } from '../../ports/probe.ts';
 import { SharedDisk } from './disk/shared-disk.ts';
 import { DiskTruth, type Stamp } from './guest/disk-truth.ts';
 import type { VirtualGuest } from './guest/guest.ts';
+import { GuestLoad } from './guest/load.ts';
 import type { DisksOfVm, DiskWriter, Workload } from './guest/program.ts';
 import { Machine, type MachineSize, type Surroundings } from './machine.ts';
 import { VirtualNetwork } from './network.ts';
@@ -53,6 +54,8 @@ export interface Observer {
   reached?(machine: Machine, point: Point): void;
   guestChanged?(machine: Machine, guest: VirtualGuest): void;
   misread?(machine: Machine, reader: DiskWriter, problem: string): void;
+  /** After a migration, the guest has continued from an older state than another instance had reached. */
+  resumedStale?(machine: Machine, guest: DiskWriter, problem: string): void;
   /** The write has been acknowledged to its writer; `isDurable`: it was a write-through (FUA). */
   acknowledged?(machine: Machine, writer: DiskWriter, stamp: Stamp, isDurable: boolean): void;
   /** A write came too late on storage that all hosts see: a newer guest had already used the disk. */
@@ -69,6 +72,7 @@ export interface Observer {
 interface WorldVm {
   readonly random: SeededRandom;
   readonly diskBytes: readonly number[];
+  readonly load: GuestLoad;
 }
 
 export class World implements Surroundings {
@@ -142,7 +146,14 @@ export class World implements Surroundings {
     this.#vms.set(name, {
       random: this.random.stream(`guest ${name}`),
       diskBytes,
+      load: new GuestLoad(),
     });
+  }
+
+  load(name: string): GuestLoad {
+    const found = this.#vms.get(name);
+    if (found === undefined) throw new Error(`there is no VM ${name}`);
+    return found.load;
   }
 
   vm({ vm, name, disks }: DisksOfVm): WorldVm & { readonly truth: DiskTruth } {
@@ -247,6 +258,10 @@ export class World implements Surroundings {
 
   misread(machine: Machine, reader: DiskWriter, problem: string): void {
     for (const one of this.#observers) one.misread?.(machine, reader, problem);
+  }
+
+  resumedStale(machine: Machine, guest: DiskWriter, problem: string): void {
+    for (const one of this.#observers) one.resumedStale?.(machine, guest, problem);
   }
 
   acknowledged(machine: Machine, writer: DiskWriter, stamp: Stamp, isDurable: boolean): void {

@@ -4,6 +4,7 @@
 import { HoldfastError } from '../../../model/errors.ts';
 import type { DiskActivity, Guest, GuestEvent, ServedDisk } from '../../../ports/guests.ts';
 import type {
+  GuestUsage,
   IncomingMigration,
   MachineState,
   OutgoingMigration,
@@ -59,6 +60,10 @@ export class GuestHandle implements Guest {
 
   async pathActivity(): Promise<DiskActivity | null> {
     return this.#daemon.isAlive ? this.#guest.pathActivity : null;
+  }
+
+  async usage(): Promise<GuestUsage | null> {
+    return this.#daemon.isAlive && this.state !== 'exited' ? this.#guest.usage() : null;
   }
 
   extend(deadlineMs: number): void {

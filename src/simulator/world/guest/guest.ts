@@ -10,8 +10,10 @@ import type {
   GuestLaunch,
   ServedDisk,
 } from '../../../ports/guests.ts';
+import type { GuestUsage } from '../../../ports/migration.ts';
 import { type MachineClock, Process } from '../process.ts';
 import type { Receiver } from '../time.ts';
+import type { GuestLoad } from './load.ts';
 import {
   type AttachedDisk,
   type DiskWriter,
@@ -23,6 +25,7 @@ import {
 
 export interface GuestSurroundings extends ProgramSurroundings {
   readonly clock: MachineClock;
+  readonly load: GuestLoad;
   /** Called after each change of the guest's state. */
   changed(guest: VirtualGuest): void;
 }
@@ -34,6 +37,8 @@ export class VirtualGuest implements DiskWriter {
   epoch: Epoch;
   readonly memoryBytes: number;
   readonly #cpus: number;
+  /** The VM's CPU time before this process. */
+  readonly #busyBeforeMs: number;
   /** It came from another host and did not boot here. */
   readonly hasMigratedIn: boolean;
   /** Its processors have never run here. It is no instance of the VM, and no observer is told of it. */
@@ -66,6 +71,7 @@ export class VirtualGuest implements DiskWriter {
     this.epoch = launch.epoch;
     this.memoryBytes = launch.memoryBytes;
     this.#cpus = launch.cpus;
+    this.#busyBeforeMs = surroundings.load.busyMs(surroundings.time.now());
     this.hasMigratedIn = isIncoming;
     this.#isIncoming = isIncoming;
     this.#with = surroundings;
@@ -89,6 +95,14 @@ export class VirtualGuest implements DiskWriter {
   /** Two guests can exchange their memory only if this is equal. */
   get hardware(): string {
     return `${this.#cpus} CPUs, ${this.memoryBytes} bytes, ${this.diskNames.sort().join(' ')}`;
+  }
+
+  usage(): GuestUsage {
+    const { load, time } = this.#with;
+    return {
+      cpuMs: (load.busyMs(time.now()) - this.#busyBeforeMs) * this.#cpus,
+      residentBytes: Math.round(load.memoryShare * this.memoryBytes),
+    };
   }
 
   stopProcessors(onStopped: () => void): void {

@@ -52,6 +52,7 @@ export interface ProgramSurroundings {
   sharedDisk(path: string): SharedDisk;
   /** The reader was given data that it cannot have been given if the disk is correct. */
   misread(reader: DiskWriter, problem: string): void;
+  resumedStale(guest: DiskWriter, problem: string): void;
   /** One of the writer's writes was acknowledged, as durable or not. */
   acknowledged(writer: DiskWriter, stamp: Stamp, isDurable: boolean): void;
 }
@@ -178,7 +179,7 @@ export class Program {
     const check = () => {
       if (this.#isOver || this.isStopped) return;
       const problem = truth.staleness(this.#boot, this.#round);
-      if (problem !== null) this.#with.misread(this.#writer, problem);
+      if (problem !== null) this.#with.resumedStale(this.#writer, problem);
       this.#work();
     };
     this.#nextRound = time.after(0, check, this.#process);

@@ -1,0 +1,125 @@
+// Checks hard placement rules against where guests truly are. The rules are read from the committed definitions, and are
+// evaluated here without the product's planner.
+
+import type { HostId, VmId } from '../../model/ids.ts';
+import { separateLabels, specOf, type VmSpec } from '../../model/vm/vm.ts';
+import type { VirtualGuest } from '../world/guest/guest.ts';
+import type { Machine } from '../world/machine.ts';
+import type { Ledger } from './ledger.ts';
+import type { Report } from './violation.ts';
+
+type Ruled = Partial<VmSpec> & { readonly vm: VmId };
+
+export class HardRules {
+  readonly #ledger: Ledger;
+  readonly #machines: readonly Machine[];
+  readonly #report: Report;
+  readonly #seen = new WeakSet<VirtualGuest>();
+  /** The VMs whose latest lock HA has taken. */
+  readonly #takenByHa = new Set<VmId>();
+
+  constructor(ledger: Ledger, machines: readonly Machine[], report: Report) {
+    this.#ledger = ledger;
+    this.#machines = machines;
+    this.#report = report;
+  }
+
+  lockTaken(vm: VmId, byHa: boolean): void {
+    if (byHa) this.#takenByHa.add(vm);
+    else this.#takenByHa.delete(vm);
+  }
+
+  /** Neither a restart nor a migration may put a guest where an affinity or a rival excludes it. */
+  guestChanged({ name: host }: Machine, guest: VirtualGuest): void {
+    if (guest.state !== 'running' || this.#seen.has(guest)) return;
+    this.#seen.add(guest);
+    if (!guest.hasMigratedIn && !this.#takenByHa.has(guest.vm)) return;
+    // A changed definition may have overtaken the placement.
+    const all = this.#all().filter(({ version = 0 }) => version === 0);
+    const problem = this.#exclusion(all, guest.vm, host);
+    if (problem === null) return;
+    const how = guest.hasMigratedIn ? 'migrated to' : 'restarted on';
+    this.#report('hard-rules-kept', `${guest.name} was ${how} ${host}, although ${problem}`);
+  }
+
+  /** Whether the rules let the VM start on this host now. */
+  allows(vm: VmId, host: HostId): boolean {
+    const all = this.#all();
+    const partnersOn = groupOf(all, vm).flatMap((one) =>
+      one.vm === vm ? [] : this.#hostsOf(one.vm),
+    );
+    if (partnersOn.length > 0 && !partnersOn.includes(host)) return false;
+    return this.#exclusion(all, vm, host) === null;
+  }
+
+  /** The `together` groups that run on several hosts, although one of those could have all members. */
+  splitGroups(canRun: (vm: VmId, host: HostId) => boolean): string[] {
+    const all = this.#all();
+    const problems = all.flatMap(({ vm, together }) => {
+      const running = groupOf(all, vm).filter((one) => this.#hostsOf(one.vm).length > 0);
+      const hosts = [...new Set(running.flatMap((one) => this.#hostsOf(one.vm)))];
+      const canJoin = (host: HostId) =>
+        this.#exclusion(all, vm, host) === null && running.every((one) => canRun(one.vm, host));
+      return hosts.length > 1 && hosts.some(canJoin)
+        ? [`the group ${together} runs on ${hosts.join(' and ')}`]
+        : [];
+    });
+    return [...new Set(problems)];
+  }
+
+  #exclusion(all: readonly Ruled[], vm: VmId, host: HostId): string | null {
+    const group = groupOf(all, vm);
+    for (const { name, affinity } of group) {
+      if (affinity?.required !== true || affinity.hosts.includes(host)) continue;
+      if (affinity.hosts.some((one) => this.#isMember(one))) {
+        return `the affinity of ${name} allows only ${affinity.hosts.join(', ')}`;
+      }
+    }
+    const rival = all.find(
+      (other) =>
+        !group.includes(other) &&
+        this.#hostsOf(other.vm).includes(host) &&
+        areRivals(group, groupOf(all, other.vm)),
+    );
+    return rival === undefined ? null : `it must run apart from ${rival.name}, which runs there`;
+  }
+
+  #all(): Ruled[] {
+    return this.#ledger.namespaces().flatMap((record) => {
+      const spec = specOf(record);
+      const hasRules = (spec.affinity ?? spec.separate ?? spec.together) !== undefined;
+      return hasRules ? [{ ...spec, vm: record.vm }] : [];
+    });
+  }
+
+  #hostsOf(vm: VmId): HostId[] {
+    return this.#machines.flatMap(({ name, guests }) =>
+      guests.get(vm)?.state === 'running' ? [name] : [],
+    );
+  }
+
+  #isMember(host: string): boolean {
+    const machine = this.#machines.find(({ name }) => name === host);
+    return (
+      machine !== undefined && !this.#machines.some(({ removed }) => removed.has(machine.name))
+    );
+  }
+}
+
+/** Empty for a VM without rules. */
+function groupOf(all: readonly Ruled[], vm: VmId): Ruled[] {
+  const together = all.find((one) => one.vm === vm)?.together;
+  return all.filter(
+    (one) => one.vm === vm || (together !== undefined && one.together === together),
+  );
+}
+
+function areRivals(ours: readonly Ruled[], theirs: readonly Ruled[]): boolean {
+  return ours.some((a) =>
+    theirs.some(
+      (b) =>
+        (a.separateRequired === true || b.separateRequired === true) &&
+        separateLabels(a).some((label) => separateLabels(b).includes(label)),
+    ),
+  );
+}
