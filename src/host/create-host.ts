@@ -4,6 +4,7 @@
 import { createHa } from '../ha/ha.ts';
 import type { Manager } from '../manager/api.ts';
 import { createDiskServices } from '../manager/disk/export.ts';
+import { PlannedDowntime } from '../manager/maintenance/planned-downtime.ts';
 import { createManager } from '../manager/manager.ts';
 import { createPolicies } from '../manager/policy/policies.ts';
 import { loadLevels } from '../manager/settings/level-setting.ts';
@@ -179,6 +180,7 @@ class RunningHost implements Host {
   readonly #upgrade: ClusterUpgrade;
   readonly #runner: Runner;
   readonly #ha: ReturnType<typeof createHa>;
+  readonly #downtime: PlannedDowntime;
   readonly #policies: ReturnType<typeof createPolicies>;
   readonly #diskServices: ReturnType<typeof createDiskServices>;
   readonly #gossip: readonly MemberGossip[];
@@ -235,7 +237,13 @@ class RunningHost implements Host {
       log: log.child('policies'),
     });
     this.#diskServices = createDiskServices({ storage: store, self, log: log.child('disks') });
+    this.#downtime = new PlannedDowntime({
+      ...{ self, clock, timings, emit, settings: this.settings, upgrade: this.#upgrade },
+      ...{ peer: networks.ha, storage: store, ha: this.#ha, runner: this.#runner },
+      log: log.child('maintenance'),
+    });
     this.manager = createManager({
+      ...{ maintenance: this.#downtime.maintenance, shutdown: this.#downtime.shutdown },
       ...{ events, clock, timings },
       cluster: options.cluster,
       accelerator: () => ports.guests.accelerator,
@@ -296,6 +304,7 @@ class RunningHost implements Host {
     // First adopt the guests of an earlier daemon. Until then no lock that names this host may be released as unused,
     // and nothing may be started here.
     await this.#runner.adoptGuests();
+    this.#downtime.start();
     this.#store.start();
     this.#store.startBackgroundWork();
     networks.ha.start();
@@ -309,6 +318,7 @@ class RunningHost implements Host {
     this.#failedStore.stop();
     this.#upgrade.stop();
     this.#policies.stop();
+    this.#downtime.stop();
     this.#base.settings.stop();
     this.#ha.stop();
     await this.manager.stop();
@@ -377,6 +387,7 @@ class RunningHost implements Host {
    * same disks if those are on shared storage. */
   #leave(): void {
     this.#runner.leave();
+    this.#downtime.stop();
     this.#ha.stop();
     this.#diskServices.leave();
     this.#base.networks.disconnect();

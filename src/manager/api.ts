@@ -8,6 +8,7 @@ import type { ClusterEvent } from '../model/events.ts';
 import type { HostId, VmId } from '../model/ids.ts';
 import type { JsonValue } from '../model/json.ts';
 import type { Quarantine } from '../model/link-health.ts';
+import type { DrainReason } from '../model/operations/drain.ts';
 import type { StoragePolicy } from '../model/policy.ts';
 import type { VmRecovery } from '../model/recovery.ts';
 import type { RestartReason } from '../model/restart.ts';
@@ -26,6 +27,7 @@ import type {
 } from '../storage/api/storage.ts';
 import type { Consoles } from './console/consoles.ts';
 import type { DiskService, DiskServiceRequest } from './disk/export.ts';
+import type { Maintenance, Shutdown } from './maintenance/api.ts';
 import type { Migrations } from './migration/migrations.ts';
 import type { VmPlanOf } from './plan/vm-plan.ts';
 import type { Upgrade } from './settings/upgrade.ts';
@@ -50,6 +52,10 @@ export interface HostInfo {
   readonly state: HostState;
   readonly storage: 'reachable' | 'unreachable' | 'failed';
   readonly problem: string | null;
+  /** It was put in maintenance, whether or not it knows that yet. */
+  readonly maintenance: boolean;
+  /** Why it takes no VMs, by its own report; null if it takes them, or is down. */
+  readonly drain: DrainReason | null;
   /** Why VMs avoid the host, and for how long; null if they do not. */
   readonly quarantine: Quarantine | null;
   /** Hosts to or from which the storage network drops its large frames. */
@@ -236,6 +242,8 @@ export interface Manager extends VmRecoverer {
   readonly policies: Policies;
   readonly upgrade: Upgrade;
   readonly consoles: Consoles;
+  readonly maintenance: Maintenance;
+  readonly shutdown: Shutdown;
   readonly migrations: Migrations;
   status(): ClusterStatus;
   hosts(): HostInfo[];

@@ -51,6 +51,8 @@ interface ManagerOptions {
   /** The hosts that have the key of the cluster CA; null if the cluster has no CA. */
   readonly caKeyHolders?: () => readonly HostId[] | null;
   readonly policies: Policies;
+  readonly maintenance: Manager['maintenance'];
+  readonly shutdown: Manager['shutdown'];
   readonly diskServices: DiskServices;
   /** This host's peer on the HA network. */
   readonly peer: Peer;
@@ -168,6 +170,8 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
     policies: options.policies,
     upgrade: options.upgrade,
     consoles,
+    maintenance: options.maintenance,
+    shutdown: options.shutdown,
     migrations: createMigrations({ moves: ha.moves, views, upgrade: options.upgrade }),
     async stop() {
       consoles.stop();

@@ -2,6 +2,7 @@
 
 import type { Ha, HaHostView } from '../ha/api.ts';
 import type { HostId } from '../model/ids.ts';
+import type { ClusterSettings } from '../model/operations/settings.ts';
 import type { Runner } from '../runner/api.ts';
 import type { StorageHostView, StorageInventory } from '../storage/api/storage.ts';
 import type { ClusterStatus, HostInfo, Manager } from './api.ts';
@@ -18,6 +19,7 @@ export function createStatus(options: {
   readonly ha: Ha;
   readonly runner: Pick<Runner, 'hasLeft'>;
   readonly upgrade: Upgrade;
+  readonly settings: ClusterSettings;
   readonly views: VmViews;
   readonly caKeyHolders?: () => readonly HostId[] | null;
 }): Pick<Manager, 'status' | 'hosts'> {
@@ -37,6 +39,8 @@ export function createStatus(options: {
       state: known.state,
       storage: storageState,
       problem: hasLeft ? 'it was removed from the cluster' : (store?.problem ?? null),
+      maintenance: options.settings.get('maintenance', known.host) !== null,
+      drain: known.drain ?? null,
       quarantine: known.link?.quarantine ?? null,
       blackHoles: known.link?.blackHoles ?? [],
       site: store?.site ?? null,
@@ -77,7 +81,12 @@ export function createStatus(options: {
     };
     return {
       ...status,
-      warnings: clusterWarnings({ status, vms, caKeyHolders: options.caKeyHolders?.() ?? null }),
+      warnings: clusterWarnings({
+        isShutDown: options.settings.get('shutdown') !== null,
+        status,
+        vms,
+        caKeyHolders: options.caKeyHolders?.() ?? null,
+      }),
     };
   }
 

@@ -3,6 +3,9 @@
 
 export const warningCodes = [
   'no-master',
+  'cluster-shutdown',
+  'host-maintenance',
+  'host-shutting-down',
   'host-down',
   'host-partitioned',
   'host-quarantined',

@@ -24,6 +24,7 @@ import { defaultPolicy } from '../../src/model/policy.ts';
 import type { VmRecovery } from '../../src/model/recovery.ts';
 import type { Warning } from '../../src/model/warnings.ts';
 import type { Log } from '../../src/ports/log.ts';
+import { fakeMaintenance, fakeShutdown } from './fake-maintenance.ts';
 
 export const silentLog: Log = {
   debug: () => undefined,
@@ -36,6 +37,8 @@ export const silentLog: Log = {
 export class FakeManager implements Manager {
   /** The real ones, of a host that never meets another. */
   readonly policies: Policies = lonePolicies();
+  readonly maintenance = fakeMaintenance();
+  readonly shutdown = fakeShutdown();
   readonly calls: unknown[][] = [];
   readonly past: ClusterEvent[] = [];
   readonly listeners = new Set<(event: ClusterEvent) => void>();
@@ -83,6 +86,8 @@ export class FakeManager implements Manager {
       memoryBytes: 2 ** 31,
       diskTotalBytes: 2 ** 40,
       diskFreeBytes: 2 ** 39,
+      maintenance: false,
+      drain: null,
       quarantine: null,
       blackHoles: [],
       diskFill: 'nearFull',

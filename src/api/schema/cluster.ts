@@ -69,6 +69,11 @@ export const HostInfoSchema = closed({
   ),
   storage: field(Type.Enum(['reachable', 'unreachable', 'failed']), 'The state of its store.'),
   problem: textOrNull('What is wrong with it.'),
+  maintenance: optional(Type.Boolean(), 'It was put in maintenance.'),
+  drain: optional(
+    nullable(Type.Enum(['maintenance', 'shutdown', 'clusterShutdown', 'clusterStart'])),
+    'Why it takes no VMs, by its own report; null if it takes them, or is down.',
+  ),
   quarantine: optional(nullable(Quarantine), 'Why VMs avoid it; null if they do not.'),
   blackHoles: optional(
     Type.Array(Type.String()),

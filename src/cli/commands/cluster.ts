@@ -4,6 +4,7 @@ import { Command, InvalidArgumentError } from '@commander-js/extra-typings';
 import type { ClusterReply } from '../../api/schema/cluster.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { warningCodes } from '../../model/warnings.ts';
+import { addClusterShutdown } from '../operations/shutdown-commands.ts';
 import { addInit } from '../setup/init-command.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { AlreadyReported, UsageError } from '../shell/failure.ts';
@@ -47,6 +48,7 @@ export function clusterCommands(open: OpenSession): Command {
       });
       if (check === true) assertHealthy(status, ignore ?? []);
     });
+  addClusterShutdown(cluster, open);
   cluster.addCommand(upgradeCommands(open));
   return cluster;
 }

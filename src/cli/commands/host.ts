@@ -7,6 +7,8 @@ import { readConfig } from '../../daemon/config.ts';
 import { deviceClasses } from '../../model/device.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { addPrepareRestart } from '../host/prepare-restart.ts';
+import { addMaintenance } from '../operations/maintenance-commands.ts';
+import { addHostShutdown } from '../operations/shutdown-commands.ts';
 import { addJoining } from '../setup/join-commands.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { examples, note } from '../shell/help.ts';
@@ -16,13 +18,15 @@ import { hostTable, hostText } from '../views/host.ts';
 
 export function hostCommands(open: OpenSession): Command {
   const host = new Command('host')
-    .description('Run, join, inspect and remove hosts')
+    .description('Run, join, inspect, maintain and remove hosts')
     .addHelpText('after', examples('holdfast host list'));
   addRun(host);
   addPrepareRestart(host, open);
   addJoining(host, open);
   addShareCaKey(host, open);
   addInspection(host, open);
+  addMaintenance(host, open);
+  addHostShutdown(host, open);
   addDeviceCommand(host, open);
   addRemove(host, open);
   return host;

@@ -179,6 +179,17 @@ function fullnessText(io: Io, fill: HostReply['diskFill'], prefix = ''): string 
 }
 
 function stateText(io: Io, host: HostReply): string {
-  if (host.state === 'master') return io.style('green', host.state);
-  return host.state === 'connectedToMaster' ? host.state : io.style('yellow', host.state);
+  const downtime = downtimeText(host);
+  const suffix = downtime === null ? '' : `, ${io.style('yellow', downtime)}`;
+  if (host.state === 'master') return io.style('green', host.state) + suffix;
+  return (
+    (host.state === 'connectedToMaster' ? host.state : io.style('yellow', host.state)) + suffix
+  );
+}
+
+/** An older daemon sends neither field. */
+function downtimeText({ maintenance = false, drain = null }: HostReply): string | null {
+  if (drain === 'shutdown') return 'shutting down';
+  if (drain === 'clusterShutdown' || drain === 'clusterStart') return 'cluster shutdown';
+  return maintenance || drain === 'maintenance' ? 'maintenance' : null;
 }

@@ -38,7 +38,7 @@ export interface RemainingVm {
 export interface MaintenanceStatus {
   readonly host: HostId;
   readonly on: boolean;
-  /** Milliseconds since 1970; null unless it is on. */
+  /** When it was last ordered, in milliseconds since 1970; null unless it is on. */
   readonly since: number | null;
   readonly evacuateData: boolean;
   /** The host has answered, and knows whether it is in maintenance. */

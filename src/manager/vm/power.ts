@@ -6,6 +6,7 @@ import { placeable } from '../../ha/placement/placement.ts';
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
+import { drainText } from '../../model/operations/drain.ts';
 import { formatSize } from '../../model/quantities.ts';
 import { unmetRequirement, unmetText } from '../../model/vm/capabilities.ts';
 import { requirementsOf } from '../../model/vm/vm.ts';
@@ -65,7 +66,7 @@ export class VmPower {
     let refusal: HoldfastError | null = null;
     for (;;) {
       const target = ha.place(view.vm, refusing);
-      if (target === null) throw refusal ?? noHost(view, ha);
+      if (target === null) throw refusal ?? withDrains(noHost(view, ha), ha);
       try {
         return await this.#startOn(view.vm, target);
       } catch (error) {
@@ -203,11 +204,26 @@ function holderUnreachable({ name, lock }: VmView): HoldfastError {
   return new HoldfastError('unreachable', text, { todo });
 }
 
+/** Adds the hosts that take no VMs to the explanation. */
+function withDrains(error: HoldfastError, ha: Ha): HoldfastError {
+  const hosts = ha.hosts();
+  if (hosts.some(({ drain }) => drain === 'clusterShutdown' || drain === 'clusterStart')) {
+    const todo = 'End it with `holdfast cluster shutdown --cancel`.';
+    return new HoldfastError('no-capacity', 'No VM starts during a cluster shutdown', { todo });
+  }
+  const drains = hosts.flatMap(({ host, drain }) => (drain ? `${host} ${drainText(drain)}` : []));
+  if (drains.length === 0) return error;
+  const { code, message, todo } = error;
+  return new HoldfastError(code, `${message} (${drains.join(', ')})`, { todo });
+}
+
 /** Explains why placement has found no host for the VM. */
 function noHost({ vm, name, spec, needs }: VmView, ha: Ha): HoldfastError {
   const obstacle = ha.ruleObstacle(vm);
   if (obstacle !== null) return new HoldfastError('rule-violation', `VM ${name}: ${obstacle}`);
-  const online = ha.hosts().filter((host) => isOnline(host) && host.memoryBytes > 0);
+  const online = ha
+    .hosts()
+    .filter((host) => isOnline(host) && host.memoryBytes > 0 && host.drain === undefined);
   const requires = requirementsOf(spec, needs);
   const unmet = unmetText(requires, online);
   if (unmet !== null && online.every(({ offer }) => unmetRequirement(requires, offer) !== null)) {

@@ -6,17 +6,21 @@ import type { Warning } from '../../model/warnings.ts';
 import type { ClusterStatus, VmInfo } from '../api.ts';
 import { caKeyWarnings } from './ca-key.ts';
 import { hostWarnings } from './hosts.ts';
+import { downtimeWarnings } from './maintenance.ts';
 import { vmWarnings } from './vms.ts';
 
 export interface ClusterFacts {
   readonly status: Omit<ClusterStatus, 'warnings'>;
   readonly vms: readonly VmInfo[];
+  /** A `cluster shutdown` is in force. */
+  readonly isShutDown: boolean;
   /** Null: the cluster has no CA. */
   readonly caKeyHolders: readonly HostId[] | null;
 }
 
 /** Causes come before their effects. */
 const sources: readonly ((facts: ClusterFacts) => Warning[])[] = [
+  ({ status, isShutDown }) => downtimeWarnings(status.hosts, isShutDown),
   ({ status }) => hostWarnings(status),
   ({ status, vms }) => vmWarnings(vms, status.waiting),
   ({ status, caKeyHolders }) => caKeyWarnings(caKeyHolders, status.hosts.length),

@@ -17,7 +17,7 @@ export interface SettingValues {
   readonly admission: { readonly hostFailures: number; readonly action: 'warn' | 'refuse' };
   readonly balancing: { readonly vms: boolean; readonly disks: boolean };
   /** A `cluster shutdown` is under way. */
-  readonly shutdown: { readonly id: string; readonly since: number };
+  readonly shutdown: { readonly id: string; readonly since: number; readonly timeoutMs: number };
 }
 
 export type SettingKind = keyof SettingValues;

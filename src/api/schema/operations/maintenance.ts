@@ -1,0 +1,121 @@
+// Schemas for maintenance, and for the shutdown of a host or of the cluster.
+
+import { type Static, Type } from 'typebox';
+import {
+  between,
+  boolean,
+  closed,
+  type DeepReadonly,
+  Flag,
+  field,
+  integer,
+  nullable,
+  optional,
+  text,
+  textOrNull,
+  texts,
+} from '../common.ts';
+
+export const shutdownTimeoutRange = { minMs: 1000, maxMs: 3_600_000 } as const;
+
+const RemainingVms = Type.Array(
+  closed({
+    vm: text('Id of the VM.'),
+    name: text('Name of the VM.'),
+    state: field(
+      Type.Enum(['pending', 'migrating', 'blocked', 'stopping']),
+      'A `blocked` VM cannot move now.',
+    ),
+    to: textOrNull('The target of its migration.'),
+    percent: field(nullable(Type.Integer()), 'How much of its memory has arrived there.'),
+    problem: textOrNull('Why the last attempt to move it failed.'),
+  }),
+);
+
+export const MaintenanceRequestSchema = closed({
+  on: field(Flag, 'Begin or end the maintenance.'),
+  evacuateData: optional(Flag, 'Also move its replicas and votes to other hosts.', 'unchanged'),
+  force: optional(Flag, 'Begin it even if objects depend on the host.', '`false`'),
+});
+export type MaintenanceRequestBody = DeepReadonly<Static<typeof MaintenanceRequestSchema>>;
+
+export const MaintenanceStatusSchema = closed({
+  host: text('Name of the host.'),
+  on: boolean('It is in maintenance.'),
+  since: field(nullable(Type.Number()), 'When that was last ordered, in milliseconds since 1970.'),
+  evacuateData: boolean('Its replicas and votes are moved away too.'),
+  confirmed: boolean('The host has answered, and agrees with `on`.'),
+  vms: field(RemainingVms, 'The VMs that have yet to leave.'),
+  away: texts('Names of the VMs that have left, and will return.'),
+  replicas: integer('Number of replicas on the host.'),
+  votes: integer('Number of objects for which it votes.'),
+});
+export type MaintenanceReply = DeepReadonly<Static<typeof MaintenanceStatusSchema>>;
+
+export const StopQuerySchema = closed({
+  hosts: field(
+    Type.String({ minLength: 1, maxLength: 16_384, description: 'names of hosts' }),
+    'The hosts that would stop together, separated by commas.',
+  ),
+});
+
+export const StopVerdictSchema = closed({
+  hosts: texts('The hosts that were asked about.'),
+  ok: boolean('Every object stays accessible without them.'),
+  blockers: field(
+    Type.Array(
+      closed({
+        object: text('`VM` for a namespace object, `VM/DISK` for a disk.'),
+        loses: field(Type.Enum(['majority', 'replica', 'spareHost']), 'What it would lack.'),
+        isResyncing: boolean('One of its replicas is behind, so waiting may help.'),
+        text: text('The same for people, with the hosts that it cannot count on.'),
+      }),
+    ),
+    'The objects that would be inaccessible.',
+  ),
+  vms: texts('Names of the VMs that run on these hosts. They do not affect `ok`.'),
+});
+export type StopVerdictReply = DeepReadonly<Static<typeof StopVerdictSchema>>;
+
+const Timeout = between(
+  shutdownTimeoutRange.minMs,
+  shutdownTimeoutRange.maxMs,
+  'a number of milliseconds',
+);
+
+export const HostShutdownRequestSchema = closed({
+  timeoutMs: optional(Timeout, 'How long the guests may take to migrate.', '300000'),
+});
+
+export const HostShutdownSchema = closed({
+  host: text('The host that answered.'),
+  phase: field(
+    Type.Enum(['none', 'migrating', 'stopping', 'waiting', 'done']),
+    'While it is `waiting`, other hosts still need it.',
+  ),
+  vms: field(RemainingVms, 'The guests that it still has.'),
+  migrated: texts('Names of the VMs that were migrated.'),
+  stopped: field(
+    Type.Array(closed({ name: text('Name of the VM.'), reason: text('Why it did not move.') })),
+    'The guests that were shut down.',
+  ),
+});
+export type HostShutdownReply = DeepReadonly<Static<typeof HostShutdownSchema>>;
+
+export const ClusterShutdownRequestSchema = closed({
+  timeoutMs: optional(Timeout, 'How long all guests together may take to shut down.', '180000'),
+});
+
+export const ClusterShutdownSchema = closed({
+  phase: field(
+    Type.Enum(['none', 'stopping', 'stopped', 'starting']),
+    'While it is `starting`, hosts that have restarted wait for the others.',
+  ),
+  since: field(nullable(Type.Number()), 'When it was ordered, in milliseconds since 1970.'),
+  vms: field(
+    Type.Array(closed({ name: text('Name of the VM.'), host: text('Its host.') })),
+    'The guests that still run.',
+  ),
+  unconfirmed: texts('Hosts that have not confirmed it. Guests may still run there.'),
+});
+export type ClusterShutdownReply = DeepReadonly<Static<typeof ClusterShutdownSchema>>;

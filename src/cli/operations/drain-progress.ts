@@ -1,0 +1,42 @@
+// Shows the progress of a host that is being emptied on standard error: one line that is rewritten on a terminal, and
+// otherwise a line for each change.
+
+import type { MaintenanceReply } from '../../api/schema/operations/maintenance.ts';
+import type { Session } from '../shell/session.ts';
+import { eraseToEnd, lineStart } from '../shell/terminal.ts';
+
+export const pollMs = 250;
+
+export interface ProgressLine {
+  show(text: string): void;
+  end(): void;
+}
+
+export function progressLine({ io, json }: Session): ProgressLine {
+  let shown = '';
+  return {
+    show(text) {
+      if (json || text === shown) return;
+      shown = text;
+      io.err(io.errIsTerminal ? `${lineStart}${text} ...${eraseToEnd}` : `${text} ...\n`);
+    },
+    end() {
+      if (io.errIsTerminal && shown !== '') io.err(lineStart + eraseToEnd);
+    },
+  };
+}
+
+export function counted(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? '' : 's'}`;
+}
+
+/** Such as `3 VMs left, web to h2 (40%)`. A log gets no percentages, which would fill it. */
+export function remainingText({ io }: Session, vms: MaintenanceReply['vms']): string {
+  const moving = vms
+    .filter(({ state }) => state === 'migrating')
+    .slice(0, 2)
+    .map(({ name, to, percent }) => {
+      return `${name} to ${to}${percent === null || !io.errIsTerminal ? '' : ` (${percent}%)`}`;
+    });
+  return [`${counted(vms.length, 'VM')} left`, ...moving].join(', ');
+}

@@ -1,0 +1,195 @@
+// `holdfast host maintenance on|off|status` and `holdfast host ok-to-stop`.
+
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Command } from '@commander-js/extra-typings';
+import type { ApiClient } from '../../api/client/client.ts';
+import { maintenanceStatus, okToStop, setMaintenance } from '../../api/client/maintenance.ts';
+import type {
+  MaintenanceReply,
+  StopVerdictReply,
+} from '../../api/schema/operations/maintenance.ts';
+import type { OpenSession } from '../shell/command.ts';
+import { AlreadyReported, UsageError } from '../shell/failure.ts';
+import { examples, note } from '../shell/help.ts';
+import type { Io } from '../shell/io.ts';
+import type { Session } from '../shell/session.ts';
+import { columns } from '../shell/tables.ts';
+import { showView, watchOption } from '../shell/watch.ts';
+import { durationUpTo } from '../values/quantity-arguments.ts';
+import { counted, pollMs, progressLine, remainingText } from './drain-progress.ts';
+
+const maxWaitMs = 7 * 24 * 3_600_000;
+/** Both questions make the daemon go through all objects. */
+const slowPollMs = 1000;
+
+export function addMaintenance(host: Command, open: OpenSession): void {
+  const maintenance = host
+    .command('maintenance')
+    .description('Empty a host for maintenance, and bring its VMs back')
+    .addHelpText('after', examples('holdfast host maintenance on h1'));
+  addOn(maintenance, open);
+
+  maintenance
+    .command('off')
+    .description('End the maintenance of a host; its VMs return in the background')
+    .argument('<host>', 'name of the host')
+    .addHelpText('after', examples('holdfast host maintenance off h1'))
+    .action(async (name, _options, command) => {
+      const session = open(command);
+      const status = await setMaintenance(await session.client(), name, { on: false });
+      session.print(status, () => statusText(session.io, status));
+    });
+
+  maintenance
+    .command('status')
+    .description('Show what has yet to leave a host, and which VMs will return')
+    .argument('<host>', 'name of the host')
+    .addHelpText('after', examples('holdfast host maintenance status h1'))
+    .addOption(watchOption())
+    .action(async (name, { watch }, command) => {
+      const session = open(command);
+      await showView(session, {
+        watch,
+        load: (client) => maintenanceStatus(client, name),
+        text: (status) => statusText(session.io, status),
+      });
+    });
+  addOkToStop(host, open);
+}
+
+function addOn(maintenance: Command, open: OpenSession): void {
+  maintenance
+    .command('on')
+    .description('Migrate all VMs off a host, and keep VMs away from it')
+    .argument('<host>', 'name of the host')
+    .option('--evacuate-data', 'also move its replicas and votes to other hosts')
+    .option('--force', 'begin even if objects would be inaccessible without the host')
+    .option('--no-wait', 'return at once, and empty the host in the background')
+    .option('--timeout <duration>', 'stop waiting after this long', durationUpTo(maxWaitMs))
+    .addHelpText(
+      'after',
+      note(
+        'The command waits until the host is empty. If VMs cannot move or the time is up, it names what is left and exits with status 1. The host stays in maintenance even then, and after Ctrl-C and reboots.',
+      ),
+    )
+    .addHelpText(
+      'after',
+      examples(
+        'holdfast host maintenance on h1',
+        'holdfast host maintenance on h1 --evacuate-data',
+      ),
+    )
+    .action(async (name, { evacuateData, force = false, wait, timeout }, command) => {
+      if (!wait && timeout !== undefined) {
+        throw new UsageError('--timeout and --no-wait exclude each other.');
+      }
+      const session = open(command);
+      const client = await session.client();
+      const request = { on: true, force, ...(evacuateData ? { evacuateData } : {}) };
+      const begun = await setMaintenance(client, name, request);
+      const status = wait ? await untilSettled(session, client, begun, timeout) : begun;
+      session.print(status, () => statusText(session.io, status));
+      if (wait && !(status.on && isEmpty(status))) throw new AlreadyReported();
+    });
+}
+
+function isEmpty({ vms, evacuateData, replicas, votes }: MaintenanceReply): boolean {
+  return vms.length === 0 && (!evacuateData || replicas + votes === 0);
+}
+
+/** Waits until the host is empty, or nothing more will happen without the user. */
+async function untilSettled(
+  session: Session,
+  client: ApiClient,
+  begun: MaintenanceReply,
+  timeoutMs = Number.POSITIVE_INFINITY,
+): Promise<MaintenanceReply> {
+  const deadlineMs = performance.now() + timeoutMs;
+  const line = progressLine(session);
+  let status = begun;
+  try {
+    while (status.on && !isEmpty(status) && performance.now() < deadlineMs) {
+      const { host, vms, replicas, votes } = status;
+      if (vms.length > 0 && vms.every(({ state }) => state === 'blocked')) break;
+      const data = `${counted(replicas, 'replica')} and ${counted(votes, 'vote')} left`;
+      line.show(`emptying ${host}: ${vms.length > 0 ? remainingText(session, vms) : data}`);
+      await sleep(vms.length > 0 ? 2 * pollMs : slowPollMs);
+      status = await maintenanceStatus(client, host);
+    }
+    return status;
+  } finally {
+    line.end();
+  }
+}
+
+function statusText(io: Io, status: MaintenanceReply): string {
+  const { host, on, vms, away, replicas, votes } = status;
+  const lines = [];
+  if (!on) lines.push(`${host} is not in maintenance.`);
+  else if (vms.length === 0) lines.push(`${host} is in maintenance and runs no VMs.`);
+  else lines.push(`${host} is in maintenance, but still runs ${counted(vms.length, 'VM')}.`);
+  if (!status.confirmed)
+    lines.push(`${host} has not confirmed this. It does when it is reachable.`);
+  if (status.evacuateData) {
+    lines.push(`It stores ${counted(replicas, 'replica')} and ${counted(votes, 'vote')}.`);
+  }
+  if (away.length > 0)
+    lines.push(`${on ? 'To return afterwards' : 'Returning'}: ${away.join(', ')}`);
+  const summary = `${lines.join('\n')}\n`;
+  if (vms.length === 0) return summary;
+  const rows = vms.map(({ name, state, to, percent, problem }) => [
+    name,
+    state === 'blocked' ? io.style('red', state) : state,
+    state === 'migrating' ? `to ${to}, ${percent ?? 0}%` : (problem ?? ''),
+  ]);
+  const hint = vms.some(({ state }) => state === 'blocked')
+    ? `\nRemove the cause or stop the VM, then run \`holdfast host maintenance on ${host}\` again.\n`
+    : '';
+  return `${summary}\n${columns(io, ['VM', 'STATE', 'DETAIL'], rows)}${hint}`;
+}
+
+function addOkToStop(host: Command, open: OpenSession): void {
+  host
+    .command('ok-to-stop')
+    .description('Check that all data stays accessible if these hosts stop')
+    .argument('<hosts...>', 'hosts that would stop together')
+    .option('--wait <duration>', 'wait up to this long for a yes', durationUpTo(maxWaitMs))
+    .addHelpText(
+      'after',
+      note(
+        'The exit status is 0 for yes and 1 for no. Hosts that are down, resyncing, shutting down or in maintenance count as absent. VMs that run on the hosts do not affect the answer.',
+      ),
+    )
+    .addHelpText(
+      'after',
+      examples(
+        'holdfast host ok-to-stop h1 && ssh h1 reboot',
+        'holdfast host ok-to-stop h2 --wait 10m',
+      ),
+    )
+    .action(async (hosts, { wait = 0 }, command) => {
+      const session = open(command);
+      const client = await session.client();
+      const deadlineMs = performance.now() + wait;
+      const line = progressLine(session);
+      let verdict = await okToStop(client, hosts);
+      try {
+        while (!verdict.ok && performance.now() < deadlineMs) {
+          line.show(`waiting for ${counted(verdict.blockers.length, 'object')}`);
+          await sleep(slowPollMs);
+          verdict = await okToStop(client, hosts);
+        }
+      } finally {
+        line.end();
+      }
+      session.print(verdict, verdictText);
+      if (!verdict.ok) throw new AlreadyReported();
+    });
+}
+
+function verdictText({ hosts, ok, blockers, vms }: StopVerdictReply): string {
+  const names = hosts.join(', ');
+  if (!ok) return `${names} must not stop:\n${blockers.map(({ text }) => `  ${text}\n`).join('')}`;
+  const running = vms.length === 0 ? '' : `Still running there: ${vms.join(', ')}\n`;
+  return `${names} can stop: all data stays accessible.\n${running}`;
+}

@@ -1,0 +1,150 @@
+// `holdfast host shutdown` and `holdfast cluster shutdown`.
+
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type Command, InvalidArgumentError, Option } from '@commander-js/extra-typings';
+import { clusterShutdown, hostShutdown } from '../../api/client/maintenance.ts';
+import {
+  type ClusterShutdownReply,
+  type HostShutdownReply,
+  shutdownTimeoutRange,
+} from '../../api/schema/operations/maintenance.ts';
+import { formatDuration } from '../../model/quantities.ts';
+import type { OpenSession } from '../shell/command.ts';
+import { confirm, isInteractive } from '../shell/confirm.ts';
+import { findContext } from '../shell/context.ts';
+import { AlreadyReported, Interrupted, UsageError } from '../shell/failure.ts';
+import { examples, note } from '../shell/help.ts';
+import type { Io } from '../shell/io.ts';
+import type { Session } from '../shell/session.ts';
+import { columns } from '../shell/tables.ts';
+import { durationUpTo } from '../values/quantity-arguments.ts';
+import { counted, pollMs, progressLine, remainingText } from './drain-progress.ts';
+
+export function addHostShutdown(host: Command, open: OpenSession): void {
+  host
+    .command('shutdown')
+    .description('Empty this host before it is powered off; systemd runs this at shutdown')
+    .addOption(timeoutOption('how long the guests may take to migrate (default: 5m)'))
+    .option('--cancel', 'let the host take VMs again without a reboot')
+    .addHelpText(
+      'after',
+      note(
+        'Guests that cannot migrate are shut down, and stay protected. The host takes no VMs until its daemon starts again. The command does not power it off.',
+      ),
+    )
+    .addHelpText('after', examples('holdfast host shutdown && poweroff'))
+    .action(async ({ timeout, cancel }, command) => {
+      const session = open(command);
+      const calls = hostShutdown(await session.client());
+      const { sockets } = await findContext(session.options, session.io.env);
+      if (sockets.length > 1) {
+        throw new UsageError(
+          `The context names ${sockets.length} hosts, and any of them may answer.`,
+          'Name the daemon of the host with --socket.',
+        );
+      }
+      if (cancel) {
+        return session.print(await calls.cancel(), (it) => `${it.host} is not shutting down.\n`);
+      }
+      const status = await withProgress(session, calls.run(timeout), async () =>
+        hostProgress(session, await calls.status()),
+      );
+      session.print(status, () => hostText(session.io, status));
+      if (status.vms.length > 0) throw new AlreadyReported();
+    });
+}
+
+export function addClusterShutdown(cluster: Command, open: OpenSession): void {
+  cluster
+    .command('shutdown')
+    .description('Shut down all guests until the cluster is back, as before a power cut')
+    .addOption(timeoutOption('time for all guests together; the rest are killed (default: 3m)'))
+    .option('--cancel', 'start the guests again now')
+    .option('-y, --yes', 'do not ask for confirmation at a terminal')
+    .addHelpText(
+      'after',
+      note(
+        'Guests stop in the reverse of their start order, and start again when the hosts have rebooted. The command does not power the hosts off. The exit status is 1 if a guest still runs.',
+      ),
+    )
+    .addHelpText(
+      'after',
+      examples('holdfast cluster shutdown --timeout 2m', 'holdfast cluster shutdown --cancel'),
+    )
+    .action(async ({ timeout, cancel, yes }, command) => {
+      const session = open(command);
+      const { io } = session;
+      const calls = clusterShutdown(await session.client());
+      if (cancel) {
+        const text = 'The cluster is not shut down. HA starts the guests that were stopped.\n';
+        return session.print(await calls.cancel(), () => text);
+      }
+      if (!yes && isInteractive(io) && !(await confirm(io, 'Shut down every VM of the cluster?'))) {
+        throw new Interrupted('Nothing was shut down.');
+      }
+      const status = await withProgress(session, calls.run(timeout), async () => {
+        const { vms } = await calls.status();
+        return vms.length === 0 ? null : `shutting down: ${counted(vms.length, 'VM')} left`;
+      });
+      session.print(status, () => clusterText(io, status));
+      if (status.vms.length > 0) throw new AlreadyReported();
+    });
+}
+
+function timeoutOption(description: string) {
+  const { minMs, maxMs } = shutdownTimeoutRange;
+  return new Option('--timeout <duration>', description).conflicts('cancel').argParser((text) => {
+    const ms = durationUpTo(maxMs)(text);
+    if (ms >= minMs) return Math.round(ms);
+    throw new InvalidArgumentError(`Expected at least ${formatDuration(minMs)}.`);
+  });
+}
+
+/** Shows what `describe` returns until `work` settles. */
+async function withProgress<Value>(
+  session: Session,
+  work: Promise<Value>,
+  describe: () => Promise<string | null>,
+): Promise<Value> {
+  const line = progressLine(session);
+  const settled = work.then(
+    () => true,
+    () => true,
+  );
+  while (!(await Promise.race([settled, sleep(pollMs, false)]))) {
+    const text = await describe().catch(() => null); // `work` reports a daemon that is gone
+    if (text !== null) line.show(text);
+  }
+  line.end();
+  return work;
+}
+
+function hostProgress(session: Session, { host, phase, vms }: HostShutdownReply): string | null {
+  if (phase === 'waiting') return `waiting until the other hosts can do without ${host}`;
+  if (vms.length === 0 || phase === 'none' || phase === 'done') return null;
+  return `${phase === 'migrating' ? 'migrating' : 'shutting down'}: ${remainingText(session, vms)}`;
+}
+
+function hostText(io: Io, { host, vms, migrated, stopped }: HostShutdownReply): string {
+  const outcome =
+    vms.length === 0
+      ? `${host} can be powered off.`
+      : `${host} still has guests: ${vms.map(({ name }) => name).join(', ')}`;
+  const moved = migrated.length === 0 ? '' : `Migrated: ${migrated.join(', ')}\n`;
+  const rows = stopped.map(({ name, reason }) => [name, reason]);
+  const table = rows.length === 0 ? '' : `\n${columns(io, ['SHUT DOWN', 'REASON'], rows)}`;
+  return `${outcome}\n${moved}${table}`;
+}
+
+function clusterText(io: Io, { vms, unconfirmed }: ClusterShutdownReply): string {
+  const silent =
+    unconfirmed.length === 0
+      ? ''
+      : `Not confirmed by ${unconfirmed.join(', ')}, where guests may still run.\n`;
+  if (vms.length > 0) {
+    const rows = vms.map(({ name, host }) => [name, host]);
+    return `${counted(vms.length, 'guest')} did not stop in time.\n${silent}\n${columns(io, ['VM', 'HOST'], rows)}`;
+  }
+  const next = 'They start again when the hosts have rebooted, or with `--cancel`.';
+  return `The guests are shut down, and the hosts can be powered off.\n${next}\n${silent}`;
+}

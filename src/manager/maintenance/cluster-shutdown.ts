@@ -1,0 +1,143 @@
+// `cluster shutdown`. The order is a cluster setting, and each host that has it stops its own guests, so there is no
+// coordinator that could die. While it is set, no host takes a VM. The guests stay protected, and HA starts them when
+// the setting is removed: by a user, or by a host that has started again and sees that the cluster is back.
+
+import type { HaHostView } from '../../ha/api.ts';
+import { HoldfastError } from '../../model/errors.ts';
+import type { DrainReason } from '../../model/operations/drain.ts';
+import { pause } from '../../ports/clock.ts';
+import { isOnHaNetwork } from '../vm/views.ts';
+import type { ClusterShutdownStatus, ShutdownRequest } from './api.ts';
+import type { DowntimeContext } from './context.ts';
+import { OrderedStop } from './ordered-stop.ts';
+import { pollIntervalMs } from './poller.ts';
+import type { TemporaryProtection } from './temporary-protection.ts';
+
+const defaultTimeoutMs = 180_000;
+/** How long after the time limit the hosts may take to report that their guests are gone. */
+const reportMs = 15_000;
+/** How long the hosts that are back wait for the others, so that the VMs do not crowd onto the first. */
+const stragglerWaitMs = 60_000;
+
+export class ClusterShutdown {
+  readonly #context: DowntimeContext;
+  readonly #protection: TemporaryProtection;
+  /** The shutdown during which this daemon has started without guests. */
+  #restartedIn: string | null = null;
+  #current: { readonly id: string; readonly stop: OrderedStop } | null = null;
+  #quorateSinceMs: number | null = null;
+  #isResuming = false;
+
+  constructor(context: DowntimeContext, protection: TemporaryProtection) {
+    this.#context = context;
+    this.#protection = protection;
+  }
+
+  /** Call it once the guests of an earlier daemon are adopted. If there are any, the host was not powered off. */
+  daemonStarted(): void {
+    const { settings, runner } = this.#context;
+    const hasGuests = runner.running().some(({ state }) => state !== 'stopping');
+    this.#restartedIn = hasGuests ? null : (settings.get('shutdown')?.id ?? null);
+  }
+
+  drain(): DrainReason | null {
+    const order = this.#context.settings.get('shutdown');
+    if (order === null) return null;
+    return order.id === this.#restartedIn ? 'clusterStart' : 'clusterShutdown';
+  }
+
+  /** Returns whether work is left. */
+  advance(): boolean {
+    const { self, settings, ha, runner, emit } = this.#context;
+    const order = settings.get('shutdown');
+    if (order === null) {
+      if (this.#current !== null) emit('cluster.resumed', 'The cluster shutdown has ended');
+      this.#current = null;
+      this.#quorateSinceMs = null;
+      return this.#protection.endAll();
+    }
+    if (this.#current?.id !== order.id) {
+      const stop = new OrderedStop(this.#context, {
+        totalMs: order.timeoutMs,
+        guests: () => ha.hosts().flatMap(({ running }) => running),
+        prepare: (row) => this.#protection.begin(row),
+      });
+      this.#current = { id: order.id, stop };
+      const text = `The cluster is shutting down: ${self} stops its guests`;
+      if (order.id !== this.#restartedIn) emit('cluster.shuttingDown', text);
+    }
+    this.#current.stop.advance();
+    if (order.id !== this.#restartedIn) return runner.running().length > 0;
+    if (this.#isClusterBack() && !this.#isResuming) void this.#resume();
+    return true;
+  }
+
+  async begin({ timeoutMs = defaultTimeoutMs }: ShutdownRequest): Promise<ClusterShutdownStatus> {
+    const { self, settings, upgrade, clock } = this.#context;
+    upgrade.require(2, 'A cluster shutdown');
+    // Each order is a new one, also during another: hosts that have restarted since that one must not end this one.
+    const since = clock.wallTime();
+    const id = `${self}-${since}`;
+    await settings.set('shutdown', { id, since, timeoutMs });
+    const deadlineMs = clock.now() + timeoutMs + reportMs;
+    for (;;) {
+      await pause(clock, pollIntervalMs);
+      const status = this.status();
+      if (status.phase === 'none') {
+        throw new HoldfastError('stopped', 'The cluster shutdown was cancelled');
+      }
+      const isConfirmed = !this.#up().some(({ host }) => status.unconfirmed.includes(host));
+      if ((status.vms.length === 0 && isConfirmed) || clock.now() >= deadlineMs) return status;
+    }
+  }
+
+  async cancel(): Promise<ClusterShutdownStatus> {
+    const { settings } = this.#context;
+    if (settings.get('shutdown') !== null) await settings.set('shutdown', null);
+    return this.status();
+  }
+
+  status(): ClusterShutdownStatus {
+    const { settings, ha } = this.#context;
+    const order = settings.get('shutdown');
+    if (order === null) return { phase: 'none', since: null, vms: [], unconfirmed: [] };
+    const hosts = ha.hosts();
+    const vms = hosts.flatMap(({ host, running }) => running.map(({ name }) => ({ name, host })));
+    const isStarting = hosts.some(({ drain }) => drain === 'clusterStart');
+    return {
+      phase: vms.length > 0 ? 'stopping' : isStarting ? 'starting' : 'stopped',
+      since: order.since,
+      vms,
+      unconfirmed: hosts
+        .filter(({ drain }) => drain === undefined || drain === 'maintenance')
+        .map(({ host }) => host),
+    };
+  }
+
+  #up(): HaHostView[] {
+    const { ha, timings } = this.#context;
+    return ha.hosts().filter((it) => isOnHaNetwork(it, timings) && it.drain !== 'shutdown');
+  }
+
+  /** True at once if all hosts have restarted. Otherwise half of the hosts must be up and half of those must have
+   * restarted, so that one daemon's restart does not start the guests while the power is still failing. */
+  #isClusterBack(): boolean {
+    const { ha, clock } = this.#context;
+    const members = ha.hosts().length;
+    const up = this.#up();
+    const restarted = up.filter(({ drain }) => drain === 'clusterStart').length;
+    if (restarted === members) return true;
+    const isQuorate = 2 * up.length >= members && 2 * restarted >= up.length;
+    this.#quorateSinceMs = isQuorate ? (this.#quorateSinceMs ?? clock.now()) : null;
+    return clock.now() - (this.#quorateSinceMs ?? Infinity) >= stragglerWaitMs;
+  }
+
+  async #resume(): Promise<void> {
+    const { settings, log } = this.#context;
+    this.#isResuming = true;
+    await settings.set('shutdown', null).catch((error: unknown) => {
+      log.warn(`cannot end the cluster shutdown: ${String(error)}`);
+    });
+    this.#isResuming = false;
+  }
+}

@@ -1,0 +1,129 @@
+// Empties this host by live migration. The host drives that itself and derives the work from its list of guests, so a
+// new master or a restarted daemon needs no hand-over. The master chooses the targets and limits the migrations.
+
+import type { VmId } from '../../model/ids.ts';
+import { hasEnded, type Migration } from '../../model/operations/migration.ts';
+import type { RunningVm } from '../../runner/api.ts';
+import type { RemainingVm } from './api.ts';
+import type { DowntimeContext, LeaveReason } from './context.ts';
+import { hasGivenUp, MoveAttempts } from './move-attempts.ts';
+import type { Origins } from './origins.ts';
+
+/** A shorter refusal may only be a heartbeat that has yet to arrive. */
+const blockedAfterMs = 3000;
+
+export class Drainer {
+  readonly #context: DowntimeContext;
+  readonly #origins: Origins;
+  readonly #attempts: MoveAttempts;
+  /** VMs that were reported as blocked. */
+  readonly #reported = new Set<VmId>();
+  /** Migrations that this host has asked to cancel, by VM. */
+  readonly #cancelling = new Set<VmId>();
+  #reason: LeaveReason | null = null;
+  #isRequesting = false;
+
+  constructor(context: DowntimeContext, origins: Origins) {
+    this.#context = context;
+    this.#origins = origins;
+    this.#attempts = new MoveAttempts(context);
+  }
+
+  /** Does what is due. With a null reason it calls off the moves that it has asked for. Returns whether work is left. */
+  advance(reason: LeaveReason | null): boolean {
+    if (reason !== this.#reason) this.retry();
+    this.#reason = reason;
+    if (reason === null) return this.#callOff();
+    const guests = this.#context.runner.running();
+    this.#attempts.forget(new Set(guests.map(({ vm }) => vm)));
+    this.#reportBlocked();
+    const due = guests.filter((row) => this.#isDue(row)).map(({ vm }) => vm);
+    if (due.length > 0 && !this.#isRequesting) void this.#request(due, reason);
+    return guests.length > 0;
+  }
+
+  /** Gives the VMs whose migrations have failed new attempts. */
+  retry(): void {
+    this.#attempts.forget();
+    this.#reported.clear();
+  }
+
+  isMoving(vm: VmId): boolean {
+    return this.#isRequesting || this.#attempts.get(vm)?.isBusy === true;
+  }
+
+  remaining(): RemainingVm[] {
+    const { runner } = this.#context;
+    const active = runner.migrations.list().filter((it) => !hasEnded(it));
+    return runner.running().map((row) => {
+      const { vm, name } = row;
+      const migration = active.find((it) => it.vm === vm);
+      const problem = this.#attempts.get(vm)?.problem ?? pausedProblem(row);
+      const where = { to: migration?.to ?? null, percent: percentOf(migration) };
+      const state = migration === undefined ? this.#stateOf(row) : 'migrating';
+      return { vm, name, state, ...where, problem };
+    });
+  }
+
+  #stateOf({ vm, state }: RunningVm): RemainingVm['state'] {
+    if (state === 'stopping') return 'stopping';
+    if (state === 'paused') return 'blocked';
+    const attempt = this.#attempts.get(vm);
+    if (attempt === undefined) return 'pending';
+    const refusedMs = this.#context.clock.now() - (attempt.refusedSinceMs ?? Infinity);
+    return hasGivenUp(attempt) || refusedMs >= blockedAfterMs ? 'blocked' : 'pending';
+  }
+
+  #isDue({ vm, state, migratingTo }: RunningVm): boolean {
+    return state === 'running' && migratingTo === undefined && this.#attempts.isDue(vm);
+  }
+
+  /** One request at a time, because each may take a whole `together` group with it. */
+  async #request(vms: readonly VmId[], reason: LeaveReason): Promise<void> {
+    const { self, ha, runner, log } = this.#context;
+    this.#isRequesting = true;
+    try {
+      await this.#origins.record(vms, reason);
+      for (const vm of vms) {
+        const row = runner.running().find((it) => it.vm === vm);
+        if (this.#reason !== reason || row === undefined || !this.#isDue(row)) continue;
+        // A VM that is on its way back from an earlier maintenance is spared a second migration.
+        const home = this.#origins.read([vm]).get(vm)?.host ?? self;
+        const goesHome = home !== self && ha.moves.refusal(vm, home) === null;
+        await this.#attempts.request(vm, reason, goesHome ? home : undefined);
+      }
+    } catch (error) {
+      log.error(`cannot ask for the migration of this host's VMs: ${String(error)}`);
+    }
+    this.#isRequesting = false;
+  }
+
+  #callOff(): boolean {
+    const busy = this.#attempts.busy();
+    for (const vm of busy) {
+      if (this.#cancelling.has(vm)) continue;
+      this.#cancelling.add(vm);
+      const done = () => void this.#cancelling.delete(vm);
+      this.#context.ha.moves.cancel(vm).then(done, done); // past its commit point it completes
+    }
+    return busy.length > 0 || this.#isRequesting;
+  }
+
+  #reportBlocked(): void {
+    const { self, emit } = this.#context;
+    for (const { vm, name, state, problem } of this.remaining()) {
+      if (state !== 'blocked' || this.#reported.has(vm)) continue;
+      this.#reported.add(vm);
+      emit('vm.cannotLeave', `VM ${name} cannot leave ${self}: ${problem}`, { vm, name });
+    }
+  }
+}
+
+function pausedProblem({ state }: RunningVm): string | null {
+  return state === 'paused' ? 'it is paused' : null;
+}
+
+function percentOf(migration: Migration | undefined): number | null {
+  const { totalBytes = 0, remainingBytes = 0 } = migration?.progress ?? {};
+  return totalBytes === 0 ? null : Math.max(0, Math.floor(100 * (1 - remainingBytes / totalBytes)));
+}

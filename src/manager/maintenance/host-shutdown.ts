@@ -1,0 +1,157 @@
+// The clean shutdown of this host, as a state machine: migrate the guests, shut down those that are left, and wait
+// while other hosts need this one. Each phase has a time limit. Nothing is stored, so the next boot ends it.
+
+import { HoldfastError } from '../../model/errors.ts';
+import type { VmId } from '../../model/ids.ts';
+import { isOnHaNetwork } from '../vm/views.ts';
+import type { HostShutdownStatus, ShutdownRequest } from './api.ts';
+import type { DowntimeContext } from './context.ts';
+import type { Drainer } from './drainer.ts';
+import { OrderedStop } from './ordered-stop.ts';
+import { stopBlockers } from './stop-check.ts';
+
+/** Together they must stay below `TimeoutStopSec` of holdfast-shutdown.service. */
+const defaultMigrateMs = 300_000;
+const stopMs = 120_000;
+const waitMs = 120_000;
+/** How long a killed guest may take to leave the list. */
+const teardownMs = 15_000;
+/** How long all remaining guests must be blocked before they are shut down: a target may be about to return. */
+const blockedMs = 10_000;
+/** The check of all objects is too costly for every step. */
+const resyncCheckMs = 2000;
+
+type Phase =
+  | { readonly name: 'migrating'; readonly untilMs: number; blockedSinceMs: number | null }
+  | { readonly name: 'stopping'; readonly untilMs: number; readonly stop: OrderedStop }
+  | { readonly name: 'waiting'; readonly untilMs: number; checkAtMs: number }
+  | { readonly name: 'done' };
+
+interface Run {
+  phase: Phase;
+  /** All guests that the host has had since the shutdown began, with their names. */
+  readonly guests: Map<VmId, string>;
+  /** Why guests could not move. */
+  readonly problems: Map<VmId, string>;
+  readonly migrated: Set<VmId>;
+  readonly callers: {
+    resolve(status: HostShutdownStatus): void;
+    reject(error: HoldfastError): void;
+  }[];
+}
+
+export class HostShutdown {
+  readonly #context: DowntimeContext;
+  readonly #drainer: Drainer;
+  #run: Run | null = null;
+
+  constructor(context: DowntimeContext, drainer: Drainer) {
+    this.#context = context;
+    this.#drainer = drainer;
+  }
+
+  get phase(): HostShutdownStatus['phase'] {
+    return this.#run?.phase.name ?? 'none';
+  }
+
+  /** Begins the shutdown or joins it. `advance` does the work. */
+  async begin({ timeoutMs = defaultMigrateMs }: ShutdownRequest): Promise<HostShutdownStatus> {
+    const { self, upgrade, runner, clock, emit } = this.#context;
+    upgrade.require(2, 'A clean shutdown');
+    if (this.phase === 'done') return this.status();
+    if (this.#run === null) emit('host.shuttingDown', `${self} is shutting down`);
+    this.#run ??= {
+      phase: { name: 'migrating', untilMs: clock.now() + timeoutMs, blockedSinceMs: null },
+      guests: new Map(runner.running().map(({ vm, name }) => [vm, name])),
+      ...{ problems: new Map(), migrated: new Set(), callers: [] },
+    };
+    const { callers } = this.#run;
+    return new Promise((resolve, reject) => void callers.push({ resolve, reject }));
+  }
+
+  /** `why` is what the callers of `begin` are told. */
+  cancel(why: string): void {
+    for (const { reject } of this.#run?.callers ?? []) reject(new HoldfastError('stopped', why));
+    this.#run = null;
+  }
+
+  /** A guest has left this host alive. */
+  migrated(vm: VmId): void {
+    if (this.#run?.guests.has(vm) === true) this.#run.migrated.add(vm);
+  }
+
+  status(): HostShutdownStatus {
+    const host = this.#context.self;
+    const run = this.#run;
+    if (run === null) return { host, phase: 'none', vms: [], migrated: [], stopped: [] };
+    const vms = this.#drainer.remaining();
+    const gone = [...run.guests].filter(([vm]) => !vms.some((it) => it.vm === vm));
+    return {
+      ...{ host, phase: run.phase.name, vms },
+      migrated: gone.filter(([vm]) => run.migrated.has(vm)).map(([, name]) => name),
+      stopped: gone
+        .filter(([vm]) => !run.migrated.has(vm))
+        .map(([vm, name]) => ({ name, reason: run.problems.get(vm) ?? 'it was being stopped' })),
+    };
+  }
+
+  /** Returns whether work is left. */
+  advance(): boolean {
+    const { self, runner, emit } = this.#context;
+    const run = this.#run;
+    if (run === null || run.phase.name === 'done') return false;
+    for (const { vm, name } of runner.running()) run.guests.set(vm, name);
+    run.phase = this.#next(run, run.phase);
+    if (run.phase.name !== 'done') return true;
+    const status = this.status();
+    const guests = `${status.migrated.length} migrated, ${status.stopped.length} shut down`;
+    emit('host.drained', `${self} is ready to be powered off; its guests: ${guests}`);
+    for (const { resolve } of run.callers.splice(0)) resolve(status);
+    return false;
+  }
+
+  #next(run: Run, phase: Exclude<Phase, { name: 'done' }>): Phase {
+    const { runner, clock } = this.#context;
+    const nowMs = clock.now();
+    const isLate = nowMs >= phase.untilMs;
+    if (phase.name === 'waiting')
+      return isLate || !this.#isNeeded(phase) ? { name: 'done' } : phase;
+    const isEmpty = runner.running().length + runner.incoming().length === 0;
+    if (isEmpty || (isLate && phase.name === 'stopping')) {
+      return { name: 'waiting', untilMs: nowMs + waitMs, checkAtMs: nowMs };
+    }
+    if (phase.name === 'stopping') {
+      phase.stop.advance();
+      return phase;
+    }
+    const remaining = this.#drainer.remaining();
+    const isBlocked = remaining.every(({ state }) => state === 'blocked');
+    phase.blockedSinceMs = isBlocked ? (phase.blockedSinceMs ?? nowMs) : null;
+    if (!isLate && nowMs - (phase.blockedSinceMs ?? Infinity) < blockedMs) return phase;
+    for (const { vm, problem } of remaining) {
+      run.problems.set(vm, problem ?? 'it was not migrated in time');
+    }
+    const stop = new OrderedStop(this.#context, {
+      totalMs: stopMs,
+      guests: () => runner.running(),
+      prepare: async () => {},
+    });
+    return { name: 'stopping', untilMs: nowMs + stopMs + teardownMs, stop };
+  }
+
+  /** Whether this host has yet to hand over as master, has votes and replicas that guests need which are shutting down
+   * elsewhere, or is the source of a resynchronisation. */
+  #isNeeded(phase: Extract<Phase, { name: 'waiting' }>): boolean {
+    const { self, ha, clock, timings } = this.#context;
+    const others = ha.hosts().filter((it) => it.host !== self && isOnHaNetwork(it, timings));
+    const hasSuccessor = others.some((it) => it.memoryBytes > 0 && it.drain !== 'shutdown');
+    if (hasSuccessor && (ha.master() ?? self) === self) return true;
+    const isStopping = ({ drain }: (typeof others)[number]) =>
+      drain === 'shutdown' || drain === 'clusterShutdown';
+    if (others.some((it) => isStopping(it) && it.running.length > 0)) return true;
+    if (others.every(({ running }) => running.length === 0)) return false;
+    if (clock.now() < phase.checkAtMs) return true;
+    phase.checkAtMs = clock.now() + resyncCheckMs;
+    return stopBlockers(this.#context, [self]).some(({ isResyncing }) => isResyncing);
+  }
+}

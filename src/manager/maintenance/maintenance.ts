@@ -1,0 +1,103 @@
+// `host maintenance` and `host ok-to-stop` on the host that the user has asked. Maintenance is a cluster setting; the
+// host that it names does the work (planned-downtime.ts).
+
+import { HoldfastError } from '../../model/errors.ts';
+import type { HostId } from '../../model/ids.ts';
+import { typedPeer } from '../../peer/typed-peer.ts';
+import type { Maintenance, MaintenanceRequest, MaintenanceStatus } from './api.ts';
+import type { DowntimeContext } from './context.ts';
+import type { MaintenanceMessages } from './messages.ts';
+import type { Origins } from './origins.ts';
+import { evacuationBlockers, findHost, stopBlockers } from './stop-check.ts';
+
+/** Objects that a refusal names. */
+const maxNamed = 5;
+
+export function createMaintenance(context: DowntimeContext, origins: Origins): Maintenance {
+  const { storage, ha, settings, upgrade, clock, timings } = context;
+  const peer = typedPeer<MaintenanceMessages>(context.peer);
+
+  async function status(host: HostId): Promise<MaintenanceStatus> {
+    const report = await peer
+      .ask(host, 'maintenance.report', null, timings.failAfterMs)
+      .catch(() => null);
+    const setting = settings.get('maintenance', host);
+    const listed = ha.hosts().find((it) => it.host === host)?.running ?? [];
+    const unknown = { state: 'pending', to: null, percent: null, problem: null } as const;
+    const vms = report?.vms ?? listed.map(({ vm, name }) => ({ vm, name, ...unknown }));
+    const here = new Set(vms.map(({ vm }) => vm));
+    const away = origins.boundFor(host).filter(([vm]) => !here.has(vm));
+    return {
+      host,
+      on: setting !== null,
+      since: setting?.since ?? null,
+      evacuateData: setting?.evacuateData ?? false,
+      confirmed: report?.isInMaintenance === (setting !== null),
+      vms: setting === null ? [] : vms,
+      away: away.flatMap(([vm]) => storage.vm(vm)?.name ?? []).sort(),
+      ...dataOn(host),
+    };
+  }
+
+  function dataOn(host: HostId): { replicas: number; votes: number } {
+    const objects = storage.vms().flatMap(({ vm }) => storage.objects(vm));
+    return {
+      replicas: objects.flatMap((it) => it.components).filter((it) => it.host === host).length,
+      votes: objects.filter(({ voters }) => voters.includes(host)).length,
+    };
+  }
+
+  function refusal(host: HostId, evacuateData: boolean): HoldfastError | null {
+    const blockers = evacuateData
+      ? evacuationBlockers(context, host)
+      : stopBlockers(context, [host]);
+    if (blockers.length === 0) return null;
+    const named = blockers.slice(0, maxNamed).map(({ text }) => text);
+    if (blockers.length > maxNamed) named.push(`and ${blockers.length - maxNamed} more`);
+    const text = evacuateData
+      ? `The data of ${host} cannot be evacuated: ${named.join('; ')}`
+      : `${host} cannot go into maintenance: ${named.join('; ')}`;
+    const advice = evacuateData
+      ? 'Add a host or bring one back, or leave out --evacuate-data.'
+      : blockers.every(({ isResyncing }) => isResyncing)
+        ? `Wait until \`holdfast host ok-to-stop ${host}\` succeeds.`
+        : 'Bring the other hosts back, or move the data away with --evacuate-data.';
+    return new HoldfastError('conflict', text, { todo: `${advice} --force skips this check.` });
+  }
+
+  async function turnOn(host: HostId, request: MaintenanceRequest): Promise<void> {
+    const before = settings.get('maintenance', host);
+    const { force = false, evacuateData = before?.evacuateData ?? false } = request;
+    // A repeated order is not checked again. Its new time gives failed migrations new attempts.
+    const isChecked = force || before?.evacuateData === evacuateData;
+    const check = () => (isChecked ? null : refusal(host, evacuateData));
+    await storage.caughtUp();
+    const early = check();
+    if (early !== null) throw early;
+    await settings.set('maintenance', { since: clock.wallTime(), evacuateData }, host);
+    // Settings have no quorum. Of two users who each take a host at once, at least one sees the other's by now.
+    const late = check();
+    if (late === null) return;
+    await settings.set('maintenance', before, host);
+    throw late;
+  }
+
+  return {
+    async set(name, request) {
+      const host = findHost(context, name);
+      upgrade.require(2, 'Maintenance');
+      if (request.on) await turnOn(host, request);
+      else await settings.set('maintenance', null, host);
+      return status(host);
+    },
+    status: async (name) => status(findHost(context, name)),
+    async okToStop(names) {
+      const hosts = [...new Set(names)].map((name) => findHost(context, name));
+      await storage.caughtUp();
+      const blockers = stopBlockers(context, hosts);
+      const stopping = ha.hosts().filter(({ host }) => hosts.includes(host));
+      const vms = stopping.flatMap(({ running }) => running.map(({ name }) => name)).sort();
+      return { hosts, ok: blockers.length === 0, blockers, vms };
+    },
+  };
+}

@@ -1,0 +1,96 @@
+// Asks the master to move VMs, and decides when to ask again. A refusal costs nothing, and is retried for as long as
+// the caller wants. A migration that has failed costs bandwidth and slows the guest, so it gets only a few attempts.
+
+import { asHoldfastError } from '../../model/errors.ts';
+import type { HostId, VmId } from '../../model/ids.ts';
+import type { Migration } from '../../model/operations/migration.ts';
+import type { DowntimeContext, LeaveReason } from './context.ts';
+
+const retryMs = 2000;
+const maxFailures = 3;
+
+export interface MoveAttempt {
+  /** Its request or its migration is under way. */
+  isBusy: boolean;
+  /** Why the last attempt did not move it. */
+  problem: string | null;
+  /** Since when the master has refused every request; null if it accepted the last one. */
+  refusedSinceMs: number | null;
+  failures: number;
+  retryAtMs: number;
+}
+
+export function hasGivenUp({ failures }: MoveAttempt): boolean {
+  return failures >= maxFailures;
+}
+
+export class MoveAttempts {
+  readonly #context: DowntimeContext;
+  readonly #attempts = new Map<VmId, MoveAttempt>();
+
+  constructor(context: DowntimeContext) {
+    this.#context = context;
+  }
+
+  get(vm: VmId): MoveAttempt | undefined {
+    return this.#attempts.get(vm);
+  }
+
+  busy(): VmId[] {
+    return [...this.#attempts].filter(([, { isBusy }]) => isBusy).map(([vm]) => vm);
+  }
+
+  isDue(vm: VmId): boolean {
+    const attempt = this.#attempts.get(vm);
+    if (attempt === undefined) return true;
+    const isTime = this.#context.clock.now() >= attempt.retryAtMs;
+    return isTime && !attempt.isBusy && !hasGivenUp(attempt);
+  }
+
+  /** Forgets the history of all VMs that are not moving, except those that `keep` names. */
+  forget(keep: ReadonlySet<VmId> = new Set()): void {
+    for (const [vm, { isBusy }] of this.#attempts) {
+      if (!isBusy && !keep.has(vm)) this.#attempts.delete(vm);
+    }
+  }
+
+  /** Resolves when the master has answered, and never rejects. The VM's `together` group is busy with it. */
+  async request(vm: VmId, reason: LeaveReason, to?: HostId): Promise<void> {
+    const { ha, clock } = this.#context;
+    const attempt = this.#attempt(vm);
+    attempt.isBusy = true;
+    try {
+      const migrations = await ha.moves.request(vm, reason, to === undefined ? {} : { to });
+      attempt.isBusy = false;
+      for (const migration of migrations) void this.#follow(migration);
+    } catch (error) {
+      const { code, message } = asHoldfastError(error);
+      attempt.isBusy = false;
+      attempt.problem = message;
+      if (code !== 'no-master') attempt.refusedSinceMs ??= clock.now();
+    }
+    attempt.retryAtMs = clock.now() + retryMs;
+  }
+
+  async #follow({ id, vm }: Migration): Promise<void> {
+    const { ha, clock } = this.#context;
+    const attempt = this.#attempt(vm);
+    attempt.isBusy = true;
+    attempt.refusedSinceMs = null;
+    // Without an outcome, as after a change of master, the VM's location tells whether to ask again.
+    const ended = await ha.moves.wait(id).catch(() => null);
+    attempt.isBusy = false;
+    attempt.retryAtMs = clock.now() + retryMs;
+    if (ended === null || ended.phase === 'completed') return;
+    attempt.failures = ended.phase === 'cancelled' ? maxFailures : attempt.failures + 1;
+    const how = ended.phase === 'cancelled' ? 'was cancelled' : `failed: ${ended.error}`;
+    attempt.problem = `its migration to ${ended.to} ${how}`;
+  }
+
+  #attempt(vm: VmId): MoveAttempt {
+    const fresh = { isBusy: false, problem: null, refusedSinceMs: null, failures: 0, retryAtMs: 0 };
+    const attempt = this.#attempts.get(vm) ?? fresh;
+    this.#attempts.set(vm, attempt);
+    return attempt;
+  }
+}

@@ -1,0 +1,71 @@
+// The host to which a VM returns after maintenance or a reboot of that host. It is kept in the VM's metadata, so it
+// outlives every daemon and master. A user who moves or stops the VM has chosen anew, which ends the return.
+
+import type { HostId, VmId } from '../../model/ids.ts';
+import type { JsonValue } from '../../model/json.ts';
+import { haService } from '../../model/protection.ts';
+import type { DowntimeContext, LeaveReason } from './context.ts';
+
+const originKey = 'origin';
+
+export interface Origin {
+  readonly host: HostId;
+  readonly reason: LeaveReason;
+}
+
+export class Origins {
+  readonly #context: DowntimeContext;
+  /** VMs whose origin is being removed. */
+  readonly #clearing = new Set<VmId>();
+
+  constructor(context: DowntimeContext) {
+    this.#context = context;
+  }
+
+  /** The origins of these VMs, or of all that have one. */
+  read(vms?: readonly VmId[]): Map<VmId, Origin> {
+    const found = this.#context.storage.getMetadata(haService, originKey, vms, 'namespace');
+    const origins = new Map<VmId, Origin>();
+    for (const { vm, value } of [...found.values, ...found.lastKnown]) {
+      const origin = readOrigin(value);
+      if (origin !== null) origins.set(vm, origin);
+    }
+    return origins;
+  }
+
+  /** The VMs that are to return to this host. */
+  boundFor(host: HostId): [VmId, Origin][] {
+    return [...this.read()].filter(([, origin]) => origin.host === host);
+  }
+
+  /** Makes this host the origin of those of the VMs that are not away from another. A VM for which that fails must
+   * leave all the same. */
+  async record(vms: readonly VmId[], reason: LeaveReason): Promise<void> {
+    const { self, storage, ha, log } = this.#context;
+    const known = this.read(vms);
+    const members = new Set<HostId | undefined>(ha.hosts().map(({ host }) => host));
+    const changes = vms
+      .filter((vm) => !members.has(known.get(vm)?.host))
+      .map((vm) => ({ vm, service: haService, key: originKey, value: { host: self, reason } }));
+    for (const { vm, error } of await storage.setAllMetadata(changes)) {
+      if (error !== null) log.warn(`cannot record the origin of a VM: ${error.message}`, { vm });
+    }
+  }
+
+  /** Removes the VM's origin in the background, unless it has changed by then. */
+  clear(vm: VmId): void {
+    const origin = this.read([vm]).get(vm);
+    if (origin === undefined || this.#clearing.has(vm)) return;
+    const { storage, log } = this.#context;
+    this.#clearing.add(vm);
+    void storage
+      .setMetadata(vm, haService, originKey, null, { expected: { ...origin } })
+      .catch((error: unknown) => log.debug(`cannot remove an origin: ${String(error)}`, { vm }))
+      .then(() => this.#clearing.delete(vm));
+  }
+}
+
+function readOrigin(value: JsonValue): Origin | null {
+  const origin = value as unknown as Origin | null;
+  return typeof origin?.host === 'string' ? origin : null;
+}

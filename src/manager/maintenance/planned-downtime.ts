@@ -1,0 +1,152 @@
+// Assembles maintenance and shutdown on one host. It derives from the settings why the host takes no VMs, has the
+// runner enforce that, and steps the parts that have work. See docs/internals/protocols/maintenance.md.
+
+import type { DrainReason } from '../../model/operations/drain.ts';
+import { haService } from '../../model/protection.ts';
+import { typedPeer } from '../../peer/typed-peer.ts';
+import type { Maintenance, Shutdown } from './api.ts';
+import { ClusterShutdown } from './cluster-shutdown.ts';
+import type { DowntimeContext, LeaveReason } from './context.ts';
+import { Drainer } from './drainer.ts';
+import { HostShutdown } from './host-shutdown.ts';
+import { createMaintenance } from './maintenance.ts';
+import type { MaintenanceMessages } from './messages.ts';
+import { Origins } from './origins.ts';
+import { Poller } from './poller.ts';
+import { Returns } from './returns.ts';
+import { TemporaryProtection } from './temporary-protection.ts';
+
+export class PlannedDowntime {
+  readonly maintenance: Maintenance;
+  readonly shutdown: Shutdown;
+  readonly #context: DowntimeContext;
+  readonly #origins: Origins;
+  readonly #drainer: Drainer;
+  readonly #returns: Returns;
+  readonly #protection: TemporaryProtection;
+  readonly #host: HostShutdown;
+  readonly #cluster: ClusterShutdown;
+  readonly #poller: Poller;
+  /** What the last event said of this host's maintenance. */
+  #reported: 'off' | 'on' | 'empty' = 'off';
+
+  constructor(context: DowntimeContext) {
+    this.#context = context;
+    this.#origins = new Origins(context);
+    this.#drainer = new Drainer(context, this.#origins);
+    this.#returns = new Returns(context, this.#origins, this.#drainer);
+    this.#protection = new TemporaryProtection(context);
+    this.#host = new HostShutdown(context, this.#drainer);
+    this.#cluster = new ClusterShutdown(context, this.#protection);
+    this.#poller = new Poller(context, () => this.#step());
+    this.maintenance = createMaintenance(context, this.#origins);
+    this.shutdown = {
+      host: (request = {}) => {
+        const done = this.#host.begin(request);
+        this.#changed();
+        return done;
+      },
+      hostStatus: () => this.#host.status(),
+      cancelHost: () => {
+        this.#host.cancel(`The shutdown of ${context.self} was cancelled`);
+        this.#changed();
+        return this.#host.status();
+      },
+      cluster: (request = {}) => this.#cluster.begin(request),
+      clusterStatus: () => this.#cluster.status(),
+      cancelCluster: () => this.#cluster.cancel(),
+    };
+    this.#listen();
+  }
+
+  /** Call it after the guests of an earlier daemon are adopted, and before any host can ask for a start here. */
+  start(): void {
+    this.#cluster.daemonStarted();
+    this.#context.runner.setDrain(this.#drain());
+    this.#poller.start();
+  }
+
+  stop(): void {
+    this.#poller.stop();
+    this.#host.cancel(`The daemon of ${this.#context.self} is stopping`);
+  }
+
+  #listen(): void {
+    const { self, storage, runner, settings } = this.#context;
+    let since = settings.get('maintenance', self)?.since;
+    settings.onChange(() => {
+      const before = since;
+      since = settings.get('maintenance', self)?.since;
+      if (since !== before) this.#drainer.retry();
+      this.#changed();
+    });
+    runner.onChange(() => {
+      if (runner.drain() !== null) this.#poller.wake();
+    });
+    runner.onPoweredOn((vm) => {
+      if (this.#protection.has(vm)) this.#poller.wake();
+    });
+    runner.onPoweredOff((vm) => this.#origins.clear(vm));
+    runner.migrations.onChange(({ vm, phase, reason }) => {
+      if (phase !== 'completed') return;
+      this.#host.migrated(vm);
+      if (reason === 'user') this.#origins.clear(vm);
+    });
+    storage.watchMetadata(haService, (vms) => {
+      const isOrigin = [...this.#origins.read(vms).values()].some(({ host }) => host === self);
+      if (isOrigin) this.#poller.wake();
+    });
+    const peer = typedPeer<MaintenanceMessages>(this.#context.peer);
+    peer.on('maintenance.report', (_from, _request, _payload, reply) => {
+      reply.ok({ isInMaintenance: this.#isInMaintenance(), vms: this.#drainer.remaining() });
+    });
+  }
+
+  #changed(): void {
+    this.#context.runner.setDrain(this.#drain());
+    this.#poller.wake();
+  }
+
+  #isInMaintenance(): boolean {
+    return this.#context.settings.get('maintenance', this.#context.self) !== null;
+  }
+
+  #drain(): DrainReason | null {
+    if (this.#host.phase !== 'none') return 'shutdown';
+    return this.#cluster.drain() ?? (this.#isInMaintenance() ? 'maintenance' : null);
+  }
+
+  /** Null while nothing is to be migrated. During a cluster shutdown no host would take a VM. */
+  #leaveReason(): LeaveReason | null {
+    const { phase } = this.#host;
+    if (this.#cluster.drain() !== null || (phase !== 'none' && phase !== 'migrating')) return null;
+    if (phase === 'migrating') return 'shutdown';
+    return this.#isInMaintenance() ? 'maintenance' : null;
+  }
+
+  #step(): boolean {
+    this.#reportMaintenance();
+    const takesVms = this.#drain() === null;
+    if (!takesVms) this.#returns.suspend();
+    const isWorkLeft = [
+      this.#cluster.advance(),
+      this.#host.advance(),
+      this.#drainer.advance(this.#leaveReason()),
+      takesVms && this.#returns.advance(),
+    ];
+    return isWorkLeft.includes(true);
+  }
+
+  #reportMaintenance(): void {
+    const { self, runner, emit } = this.#context;
+    const isOn = this.#isInMaintenance();
+    if (isOn === (this.#reported === 'off')) {
+      this.#reported = isOn ? 'on' : 'off';
+      if (isOn) emit('host.maintenanceStarted', `${self} is in maintenance`);
+      else emit('host.maintenanceEnded', `The maintenance of ${self} has ended`);
+    }
+    if (this.#reported !== 'on' || runner.running().length > 0) return;
+    this.#reported = 'empty';
+    emit('host.drained', `${self} is in maintenance and runs no VMs`);
+  }
+}

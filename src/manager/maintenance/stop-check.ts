@@ -1,0 +1,55 @@
+// Answers whether hosts may stop, from what this host knows of all hosts and objects.
+
+import { HoldfastError } from '../../model/errors.ts';
+import type { HostId } from '../../model/ids.ts';
+import { drainText } from '../../model/operations/drain.ts';
+import type { ObjectView } from '../../storage/api/storage.ts';
+import type { StopBlocker } from './api.ts';
+import type { DowntimeContext } from './context.ts';
+import { type AbsentHosts, evacuationBlocker, stopBlocker } from './stop-impact.ts';
+
+export function findHost({ ha }: DowntimeContext, name: string): HostId {
+  const found = ha.hosts().find(({ host }) => host === name);
+  if (found === undefined) throw new HoldfastError('unknown-host', `There is no host ${name}`);
+  return found.host;
+}
+
+export function stopBlockers(context: DowntimeContext, hosts: readonly HostId[]): StopBlocker[] {
+  const absent = absentHosts(context);
+  return blockers(context, (name, object) => stopBlocker(name, object, hosts, absent));
+}
+
+export function evacuationBlockers(context: DowntimeContext, host: HostId): StopBlocker[] {
+  const absent = absentHosts(context);
+  const all = context.storage.hosts().map((it) => it.host);
+  const others = all.filter((it) => it !== host && !absent.has(it));
+  return blockers(context, (name, object) => evacuationBlocker(name, object, host, others));
+}
+
+function blockers(
+  { storage }: DowntimeContext,
+  check: (name: string, object: ObjectView) => StopBlocker | null,
+): StopBlocker[] {
+  return storage
+    .vms()
+    .filter(({ lifecycle }) => lifecycle === 'ready' || lifecycle === 'creating')
+    .flatMap(({ vm, name }) =>
+      storage.objects(vm).flatMap((object) => {
+        return check(object.kind === 'namespace' ? name : `${name}/${object.name}`, object) ?? [];
+      }),
+    )
+    .sort((a, b) => (a.object < b.object ? -1 : 1));
+}
+
+function absentHosts({ storage, ha, settings }: DowntimeContext): AbsentHosts {
+  const absent = new Map<HostId, string>();
+  for (const { host, drain } of ha.hosts()) {
+    if (drain === 'shutdown') absent.set(host, drainText(drain));
+    else if (settings.get('maintenance', host) !== null) absent.set(host, drainText('maintenance'));
+  }
+  for (const { host, reachable, store } of storage.hosts()) {
+    if (!reachable) absent.set(host, 'is down');
+    else if (store === 'failed') absent.set(host, 'has a failed store');
+  }
+  return absent;
+}

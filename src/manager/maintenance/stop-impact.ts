@@ -1,0 +1,76 @@
+// Which objects could not do without some hosts. These are pure functions of the objects as this host knows them.
+
+import type { HostId } from '../../model/ids.ts';
+import { majority } from '../../model/record.ts';
+import type { ObjectView } from '../../storage/api/storage.ts';
+import type { StopBlocker } from './api.ts';
+
+type StoredObject = Pick<ObjectView, 'voters' | 'nextVoters' | 'votes' | 'components' | 'inSync'>;
+
+/** The hosts that nothing can count on, each with a phrase such as "is down". */
+export type AbsentHosts = ReadonlyMap<HostId, string>;
+
+/** What the object would lose if `stopping` stopped; null if it stays accessible, or has nothing there. */
+export function stopBlocker(
+  name: string,
+  object: StoredObject,
+  stopping: readonly HostId[],
+  absent: AbsentHosts,
+): StopBlocker | null {
+  const unfit = unfitHosts(object, absent);
+  const remains = (host: HostId) => !stopping.includes(host) && !unfit.has(host);
+  const lacksMajority = (voters: readonly HostId[]) =>
+    voters.some((host) => stopping.includes(host)) &&
+    voters.filter(remains).length < majority(voters.length);
+  const replicas = object.components.filter(({ component }) => object.inSync.includes(component));
+  const lacksReplica = replicas.some(
+    ({ host, stripe }) =>
+      stopping.includes(host) && !replicas.some((it) => it.stripe === stripe && remains(it.host)),
+  );
+  if (!lacksReplica && !lacksMajority(object.voters) && !lacksMajority(object.nextVoters)) {
+    return null;
+  }
+  const others = [...unfit].filter(([host]) => !stopping.includes(host));
+  const causes = others.map(([host, why]) => `${host} ${why}`).join(', ');
+  const what = lacksReplica ? 'its last in-sync replica' : 'the majority of its voters';
+  return {
+    object: name,
+    loses: lacksReplica ? 'replica' : 'majority',
+    isResyncing: others.some(([, why]) => why === resyncing),
+    text: `${name} would lose ${what}${causes === '' ? '' : `: ${causes}`}`,
+  };
+}
+
+/** Why the object's replicas and vote cannot leave `host` for `others`; null if they can. */
+export function evacuationBlocker(
+  name: string,
+  { voters, components }: StoredObject,
+  host: HostId,
+  others: readonly HostId[],
+): StopBlocker | null {
+  const isThere = voters.includes(host) || components.some((it) => it.host === host);
+  if (!isThere || others.length >= voters.length) return null;
+  const available = `${others.length} ${others.length === 1 ? 'is' : 'are'} available`;
+  const text = `${name} needs ${voters.length} other ${voters.length === 1 ? 'host' : 'hosts'}, and ${available}`;
+  return { object: name, loses: 'spareHost', isResyncing: false, text };
+}
+
+const resyncing = 'is resyncing';
+
+/** The object's own hosts that it cannot count on. A host whose replica is behind does not count as a voter either, so
+ * that a rolling reboot waits for it whichever host is next. */
+function unfitHosts(object: StoredObject, absent: AbsentHosts): Map<HostId, string> {
+  const unfit = new Map<HostId, string>();
+  for (const { host, state } of [...object.votes, ...object.components]) {
+    const why = absent.get(host) ?? phrases[state];
+    if (why !== undefined) unfit.set(host, why);
+  }
+  return unfit;
+}
+
+const phrases: Readonly<Record<string, string>> = {
+  absent: 'is down',
+  degraded: 'has a failed device',
+  stale: resyncing,
+  resyncing,
+};

@@ -1,0 +1,67 @@
+// A cluster shutdown protects every running VM, also one for which HA is disabled. HA then starts it again like any
+// other: in order, within its rules, and unless its user stops it first. The host that runs it ends that protection.
+
+import type { VmId } from '../../model/ids.ts';
+import { haService, protectionKey, readProtection, restartFacts } from '../../model/protection.ts';
+import type { RunningVm } from '../../runner/api.ts';
+import type { VmView } from '../../storage/api/storage.ts';
+import type { DowntimeContext } from './context.ts';
+
+export class TemporaryProtection {
+  readonly #context: DowntimeContext;
+  readonly #writing = new Set<VmId>();
+
+  constructor(context: DowntimeContext) {
+    this.#context = context;
+  }
+
+  /** Never rejects, and waits only briefly: the guest must be shut down even if its record is inaccessible. */
+  async begin(row: RunningVm): Promise<void> {
+    const { storage, clock, timings } = this.#context;
+    const view = storage.vm(row.vm);
+    if (view === null || this.#isProtected(row.vm)) return;
+    await new Promise<void>((resolve) => {
+      const timer = clock.after(timings.failAfterMs, resolve);
+      void this.#write(view, row, true).then(() => {
+        timer.cancel();
+        resolve();
+      });
+    });
+  }
+
+  /** Whether the VM is protected only because of a cluster shutdown. */
+  has(vm: VmId): boolean {
+    return this.#context.storage.vm(vm)?.spec.protected === false && this.#isProtected(vm);
+  }
+
+  /** Ends the protection of those that run here. Returns whether any are left. */
+  endAll(): boolean {
+    const { storage, runner } = this.#context;
+    const rows = runner.running().filter(({ vm, state }) => state !== 'stopping' && this.has(vm));
+    for (const row of rows) {
+      const view = storage.vm(row.vm);
+      if (view === null || row.state !== 'running' || this.#writing.has(row.vm)) continue;
+      void this.#write(view, row, false);
+    }
+    return rows.length > 0 || this.#writing.size > 0;
+  }
+
+  #isProtected(vm: VmId): boolean {
+    const found = this.#context.storage.getMetadata(haService, protectionKey, [vm], 'namespace');
+    return readProtection((found.values[0] ?? found.lastKnown[0])?.value)?.protected === true;
+  }
+
+  async #write(view: VmView, { vm, epoch }: RunningVm, isProtected: boolean): Promise<void> {
+    const { storage, log } = this.#context;
+    const facts = restartFacts(view.spec, view.needs);
+    const state = { ...facts, protected: isProtected, epoch };
+    const condition = { heldAtEpoch: epoch, specVersion: facts.specVersion ?? 0 };
+    this.#writing.add(vm);
+    try {
+      await storage.setMetadata(vm, haService, protectionKey, state, condition);
+    } catch (error) {
+      log.warn(`cannot write the protection state of ${view.name}: ${String(error)}`, { vm });
+    }
+    this.#writing.delete(vm);
+  }
+}
