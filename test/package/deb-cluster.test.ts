@@ -88,7 +88,9 @@ describe('the Debian package', () => {
       hosts.map((host) => host.sh('apt-get install -y /mnt/holdfast.deb')),
     );
     expect(said[0]).toContain('holdfast cluster init');
-    expect(await alpha.sh('systemd-analyze verify holdfast.service 2>&1')).toBe('');
+    expect(
+      await alpha.sh('systemd-analyze verify holdfast.service holdfast-shutdown.service 2>&1'),
+    ).toBe('');
     const state = await alpha.run('systemctl is-enabled holdfast || systemctl is-active holdfast');
     expect(state.out).toBe('disabled\ninactive\n');
   });
@@ -169,6 +171,25 @@ describe('the Debian package', () => {
     expect(upgraded.out + upgraded.err).toContain('restarting all the same');
     await untilHealthy(beta);
     expect([0, daemon]).not.toContain(await beta.daemonPid());
+  });
+
+  it('migrates its guest when the system shuts down, and not when only the unit stops', async () => {
+    const guests = survivor.guestPids();
+    await survivor.sh('systemctl restart holdfast-shutdown');
+    expect(survivor.guestPids()).toEqual(guests);
+
+    await survivor.powerOff();
+    const target = hosts.find((host) => host.guestPids().length > 0);
+    if (target === undefined) throw new Error('no host runs the guest');
+    await untilGuestWrites(target);
+    expect((await counter(target)).read).toEqual([]); // it has not booted there
+
+    await survivor.boot();
+    await untilHealthy(survivor);
+    await eventually('the guest is back', async () => {
+      const { host } = await survivor.json<VmReply>('vm show web');
+      return host === survivor.name && target.guestPids().length === 0;
+    });
   });
 
   it('is not removed from under a running guest', async () => {

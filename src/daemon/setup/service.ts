@@ -1,5 +1,5 @@
-// Runs the daemon of the default host as a systemd service. The Debian package ships the unit. For any other
-// installation the same unit is installed with the path of this program.
+// Runs the daemon of the default host as a systemd service. The Debian package ships the units. For any other
+// installation the same units are installed with the path of this program.
 
 import { existsSync } from 'node:fs';
 import { readFile, realpath } from 'node:fs/promises';
@@ -9,9 +9,11 @@ import { writeFileDurably } from '../../platform/disk/durable-file.ts';
 import { runTool } from '../../qemu/tool.ts';
 
 const unit = 'holdfast.service';
-const installedUnit = `/etc/systemd/system/${unit}`;
+/** Its stop empties the host when the operating system shuts down. */
+const shutdownUnit = 'holdfast-shutdown.service';
+const installedUnits = '/etc/systemd/system';
 /** Relative to the installation. */
-const packagedUnit = `packaging/debian/${unit}`;
+const packagedUnits = 'packaging/debian';
 const packagedProgram = '/usr/bin/holdfast';
 const systemdPath = ['/usr/local/sbin', '/usr/local/bin', '/usr/sbin', '/usr/bin'];
 
@@ -31,9 +33,9 @@ const systemctl = (args: readonly string[]): Promise<string> =>
 /** The test of sd_booted(3). */
 export const systemdRuns = (): boolean => existsSync('/run/systemd/system');
 
-export async function serviceState(): Promise<ServiceState> {
+export async function serviceState(name = unit): Promise<ServiceState> {
   const properties = '--property=LoadState,UnitFileState,NRestarts,ActiveState,SubState';
-  const text = await systemctl(['show', properties, unit]);
+  const text = await systemctl(['show', properties, name]);
   const value = (key: string): string => new RegExp(`^${key}=(.*)$`, 'm').exec(text)?.[1] ?? '';
   return {
     isInstalled: value('LoadState') !== 'not-found',
@@ -47,22 +49,28 @@ export async function serviceState(): Promise<ServiceState> {
 export async function startService(): Promise<string | null> {
   try {
     const { isInstalled } = await serviceState();
-    if (!isInstalled) {
-      const program = await realpath(process.argv[1] ?? '');
-      const packaged = await readFile(join(program, '../..', packagedUnit), 'utf8');
-      await writeFileDurably(installedUnit, unitFor(packaged, program, process.execPath), 0o644);
-      await systemctl(['daemon-reload']);
-    }
-    await systemctl(['enable', unit]);
+    // A shutdown unit that exists is left as it is, so that an administrator can mask it.
+    const added = (await serviceState(shutdownUnit)).isInstalled ? [] : [shutdownUnit];
+    const missing = isInstalled ? added : [unit, ...added];
+    for (const name of missing) await installUnit(name);
+    if (missing.length > 0) await systemctl(['daemon-reload']);
+    await systemctl(['enable', unit, ...added]);
     // Without --no-block this would wait for network-online.target, which can take minutes.
-    await systemctl(['start', '--no-block', unit]);
-    return isInstalled ? null : installedUnit;
+    await systemctl(['start', '--no-block', unit, ...added]);
+    return isInstalled ? null : join(installedUnits, unit);
   } catch (cause) {
     throw new HoldfastError('conflict', `Cannot start ${unit}: ${(cause as Error).message}`, {
       cause,
       todo: 'The host is set up. Correct this, then run `holdfast host install-service`.',
     });
   }
+}
+
+async function installUnit(name: string): Promise<void> {
+  const program = await realpath(process.argv[1] ?? '');
+  const packaged = await readFile(join(program, '../..', packagedUnits, name), 'utf8');
+  const text = unitFor(packaged, program, process.execPath);
+  await writeFileDurably(join(installedUnits, name), text, 0o644);
 }
 
 /** Returns the packaged unit for a program at another path, which finds this Node first. */

@@ -98,6 +98,13 @@ export class Container extends Machine {
     await here.sh(`find ${this.#cgroup} -type d -delete`);
   }
 
+  /** Shuts its operating system down. */
+  async powerOff(): Promise<void> {
+    await this.run('systemctl poweroff --no-block'); // the shutdown may end this shell
+    await eventually(`${this.name} has shut down`, async () => this.#nspawn?.exitCode !== null);
+    await this.cutPower();
+  }
+
   async remove(): Promise<void> {
     await this.cutPower();
     await here.run(`ip netns delete ${this.netns}`);

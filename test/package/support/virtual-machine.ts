@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Ran, until } from '../../e2e/support/real-cluster.ts';
+import type { Ran } from '../../e2e/support/real-cluster.ts';
 import {
   debianRoot,
   execute,
@@ -119,7 +119,8 @@ export class VirtualMachine extends Machine {
 
   async shutDown(): Promise<void> {
     await this.#start('systemctl poweroff');
-    await until('the machine is off', () => this.#qemu?.exitCode !== null);
+    // No time limit but the test's: the host first waits for its guests to shut down.
+    while (this.#qemu?.exitCode === null) await sleep(500);
   }
 
   async remove(): Promise<void> {
