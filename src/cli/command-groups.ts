@@ -10,6 +10,7 @@ const loaders = new Map<string, () => Promise<CommandGroup>>([
   ['cluster', async () => (await import('./commands/cluster.ts')).clusterCommands],
   ['host', async () => (await import('./commands/host.ts')).hostCommands],
   ['vm', async () => (await import('./commands/vm.ts')).vmCommands],
+  ['ha', async () => (await import('./operations/ha.ts')).haCommands],
   ['apply', async () => (await import('./apply/apply-command.ts')).applyCommand],
   ['disk', async () => (await import('./commands/disk.ts')).diskCommands],
   ['object', async () => (await import('./commands/object.ts')).objectCommands],

@@ -19,6 +19,7 @@ import type { Probe } from '../ports/probe.ts';
 import type { Random } from '../ports/random.ts';
 import type { VmRunner } from '../runner/api.ts';
 import { serveMasterRequests } from './agent/agent.ts';
+import { DisarmWatch } from './agent/disarm-watch.ts';
 import { ProtectionAgent } from './agent/protection-agent.ts';
 import { ReachabilityReport } from './agent/reachability-report.ts';
 import { WaitListCache } from './agent/wait-list-cache.ts';
@@ -93,6 +94,7 @@ class HaModule implements Ha {
   readonly #heartbeats: HeartbeatSender;
   readonly #waitList: WaitListCache;
   readonly #evacuation: Evacuation;
+  readonly #disarm: DisarmWatch;
   readonly #quarantines = new QuarantineEvents((type, text) => this.#emit(type, text));
 
   #isRunning = false;
@@ -172,6 +174,12 @@ class HaModule implements Ha {
       },
       this.#view,
     );
+    this.#disarm = new DisarmWatch({
+      ...{ clock, settings: options.settings, members: options.members },
+      membership: this.#membership,
+      emit: (type, text) => this.#emit(type, text),
+    });
+    options.settings.onChange(() => this.#scheduleTurn());
     this.#evacuation = new Evacuation({
       ...{ self, storage, runner, membership: this.#membership },
       targets: () => {
@@ -435,6 +443,7 @@ class HaModule implements Ha {
     const stalledMs = this.#stalls.turn(nowMs);
     if (stalledMs !== null) this.#stalled(stalledMs, nowMs);
     this.#detector.advance(this.#options.members(), nowMs);
+    this.#disarm.advance(nowMs);
     this.#election.elect(nowMs);
     this.#detector.updateStates();
     this.#heartbeats.broadcastList(nowMs);
@@ -471,7 +480,7 @@ class HaModule implements Ha {
     for (const { host, beat } of this.#membership.members()) {
       this.#quarantines.update(host, beat?.link?.quarantine ?? null);
     }
-    this.#evacuation.advance(link.quarantine, nowMs);
+    this.#evacuation.advance(this.#disarm.current === null ? link.quarantine : null, nowMs);
   }
 
   #reviewProtection(nowMs: number): void {
@@ -522,6 +531,7 @@ class HaModule implements Ha {
   #createMaster(): Master {
     const { self, peer, clock, random, probe, storage } = this.#options;
     return new Master({
+      disarm: () => this.#disarm.current,
       self,
       peer,
       clock,

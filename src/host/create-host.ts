@@ -45,7 +45,7 @@ export interface HostOptions {
   /** Where this host keeps the cluster's feature level. It must not be in the store, which may be emptied. */
   readonly levelFile: SmallFile;
   /** Where this host keeps the cluster settings. Like the level, they are outside the store. */
-  readonly settingsFile?: SmallFile;
+  readonly settingsFile: SmallFile;
   /** The release that this host runs; absent: this one. */
   readonly build?: Build;
   readonly timings: Timings;
@@ -93,12 +93,11 @@ export async function createHost(
   const events = createEventLog(self, ports.clock, log.child('events'));
   const loaded = await loadLevels(options.levelFile, build, log);
   const networks = new Networks(self, ports, members, log);
-  const { settingsFile = { read: async () => null, write: async () => {} } } = options;
   const settings = new GossipedSettings({
     ...{ self, members },
     peers: networks.peers,
-    file: settingsFile,
-    loaded: await loadSettings(settingsFile, log),
+    file: options.settingsFile,
+    loaded: await loadSettings(options.settingsFile, log),
     clock: ports.clock,
     timings: options.timings,
     log: log.child('settings'),

@@ -29,6 +29,7 @@ import type { Consoles } from './console/consoles.ts';
 import type { DiskService, DiskServiceRequest } from './disk/export.ts';
 import type { Maintenance, Shutdown } from './maintenance/api.ts';
 import type { Migrations } from './migration/migrations.ts';
+import type { HaControl } from './operations/ha-control.ts';
 import type { VmPlanOf } from './plan/vm-plan.ts';
 import type { Upgrade } from './settings/upgrade.ts';
 import type { HardwareRequest } from './vm/hardware.ts';
@@ -242,6 +243,7 @@ export interface Manager extends VmRecoverer {
   readonly policies: Policies;
   readonly upgrade: Upgrade;
   readonly consoles: Consoles;
+  readonly ha: HaControl;
   readonly maintenance: Maintenance;
   readonly shutdown: Shutdown;
   readonly migrations: Migrations;

@@ -6,6 +6,7 @@ import { asHoldfastError, HoldfastError, isError } from '../model/errors.ts';
 import type { HostId } from '../model/ids.ts';
 import type { Timings } from '../model/limits.ts';
 import type { ClusterSettings } from '../model/operations/settings.ts';
+import { isDisarmed } from '../model/operations/settings.ts';
 import { policyText, type StoragePolicy } from '../model/policy.ts';
 import { readRestartReason, restartKey } from '../model/restart.ts';
 import { runnerService } from '../model/vm/vm.ts';
@@ -23,6 +24,7 @@ import { withForwarding } from './forward/forwarding.ts';
 import { createHostRemoval } from './host/removal.ts';
 import { createMigrations } from './migration/migrations.ts';
 import { byName } from './name-order.ts';
+import { createHaControl } from './operations/ha-control.ts';
 import { planVms } from './plan/planner.ts';
 import type { Upgrade } from './settings/upgrade.ts';
 import { createStatus } from './status.ts';
@@ -163,13 +165,19 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
     const view = find(nameOrId);
     const { values } = storage.getMetadata(runnerService, restartKey, [view.vm]);
     const restart = readRestartReason(values[0]?.value);
-    return { ...info(view), restart, objects: storage.objects(view.vm) };
+    const vm = info(view);
+    const isAtRisk =
+      vm.protection.status === 'protected' &&
+      isDisarmed(options.settings, options.clock.wallTime());
+    const note = vm.note ?? (isAtRisk ? 'HA is disarmed, and would not restart it' : null);
+    return { ...vm, note, restart, objects: storage.objects(view.vm) };
   }
 
   const local: Manager & { stop(): Promise<void> } = {
     policies: options.policies,
     upgrade: options.upgrade,
     consoles,
+    ha: createHaControl(options),
     maintenance: options.maintenance,
     shutdown: options.shutdown,
     migrations: createMigrations({ moves: ha.moves, views, upgrade: options.upgrade }),

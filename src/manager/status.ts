@@ -3,12 +3,14 @@
 import type { Ha, HaHostView } from '../ha/api.ts';
 import type { HostId } from '../model/ids.ts';
 import type { ClusterSettings } from '../model/operations/settings.ts';
+import type { Clock } from '../ports/clock.ts';
 import type { Runner } from '../runner/api.ts';
 import type { StorageHostView, StorageInventory } from '../storage/api/storage.ts';
 import type { ClusterStatus, HostInfo, Manager } from './api.ts';
 import { byName } from './name-order.ts';
 import type { Upgrade } from './settings/upgrade.ts';
 import type { VmViews } from './vm/views.ts';
+import { settingWarnings } from './warnings/settings.ts';
 import { clusterWarnings } from './warnings/warnings.ts';
 
 export function createStatus(options: {
@@ -21,6 +23,7 @@ export function createStatus(options: {
   readonly upgrade: Upgrade;
   readonly settings: ClusterSettings;
   readonly views: VmViews;
+  readonly clock: Clock;
   readonly caKeyHolders?: () => readonly HostId[] | null;
 }): Pick<Manager, 'status' | 'hosts'> {
   const { self, storage, ha, runner, views } = options;
@@ -81,12 +84,15 @@ export function createStatus(options: {
     };
     return {
       ...status,
-      warnings: clusterWarnings({
-        isShutDown: options.settings.get('shutdown') !== null,
-        status,
-        vms,
-        caKeyHolders: options.caKeyHolders?.() ?? null,
-      }),
+      warnings: [
+        ...settingWarnings(options.settings, self, options.clock.wallTime()),
+        ...clusterWarnings({
+          isShutDown: options.settings.get('shutdown') !== null,
+          status,
+          vms,
+          caKeyHolders: options.caKeyHolders?.() ?? null,
+        }),
+      ],
     };
   }
 

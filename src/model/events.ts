@@ -22,6 +22,8 @@ export const eventTypes = {
   'cluster.upgraded': 'The cluster has reached a higher feature level.',
   'master.elected': 'A host became the HA master.',
   'master.abdicated': 'A host stepped down as the HA master.',
+  'ha.disarmed': 'HA was disarmed: it restarts and moves nothing by itself.',
+  'ha.armed': 'HA was armed again, by `ha arm` or because the disarm expired.',
   'vm.created': 'A VM was created.',
   'vm.changed': "A VM's settings were changed.",
   'vm.removed': 'A VM was removed.',

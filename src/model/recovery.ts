@@ -22,4 +22,4 @@ export interface VmRecovery {
 }
 
 /** Why a VM waits to be restarted. */
-export type WaitReason = 'storage' | 'capacity' | 'lock' | 'dependency' | 'retry';
+export type WaitReason = 'storage' | 'capacity' | 'lock' | 'dependency' | 'retry' | 'disarmed';

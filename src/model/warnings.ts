@@ -2,6 +2,8 @@
 // on a warning's `code`; people read its text and its fix. docs/operating/monitoring.md explains each code.
 
 export const warningCodes = [
+  'ha-disarmed',
+  'settings-damaged',
   'no-master',
   'cluster-shutdown',
   'host-maintenance',

@@ -32,7 +32,7 @@ export function readChecks(
 }
 
 const state = oneOf('running', 'off', 'waiting', 'paused');
-const reason = oneOf('storage', 'capacity', 'lock', 'dependency', 'retry');
+const reason = oneOf('storage', 'capacity', 'lock', 'dependency', 'retry', 'disarmed');
 
 function withText(check: CheckKind, pattern = ''): Check {
   return { ...check, text: checkText(check, pattern) };

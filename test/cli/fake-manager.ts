@@ -15,6 +15,7 @@ import type {
   VmRequest,
 } from '../../src/manager/api.ts';
 import type { DiskService } from '../../src/manager/disk/export.ts';
+import { createHaControl } from '../../src/manager/operations/ha-control.ts';
 import { createPolicies } from '../../src/manager/policy/policies.ts';
 import { HoldfastError } from '../../src/model/errors.ts';
 import type { ClusterEvent } from '../../src/model/events.ts';
@@ -24,6 +25,7 @@ import { defaultPolicy } from '../../src/model/policy.ts';
 import type { VmRecovery } from '../../src/model/recovery.ts';
 import type { Warning } from '../../src/model/warnings.ts';
 import type { Log } from '../../src/ports/log.ts';
+import { memorySettings } from '../support/memory-settings.ts';
 import { fakeMaintenance, fakeShutdown } from './fake-maintenance.ts';
 
 export const silentLog: Log = {
@@ -39,6 +41,12 @@ export class FakeManager implements Manager {
   readonly policies: Policies = lonePolicies();
   readonly maintenance = fakeMaintenance();
   readonly shutdown = fakeShutdown();
+  readonly ha = createHaControl({
+    ha: { master: () => this.status().master, waiting: () => [...this.status().waiting] },
+    settings: memorySettings(),
+    upgrade: { require() {} },
+    clock: { wallTime: () => Date.UTC(2026, 0, 31, 12) },
+  });
   readonly calls: unknown[][] = [];
   readonly past: ClusterEvent[] = [];
   readonly listeners = new Set<(event: ClusterEvent) => void>();

@@ -117,7 +117,7 @@ export const ClusterStatusSchema = closed({
         vm: text('Id of the VM.'),
         name: text('Name of the VM.'),
         reason: field(
-          Type.Enum(['storage', 'capacity', 'lock', 'dependency', 'retry']),
+          Type.Enum(['storage', 'capacity', 'lock', 'dependency', 'retry', 'disarmed']),
           'What it waits for.',
         ),
         text: text('The same as a sentence.'),

@@ -13,6 +13,7 @@ import { addDiskRoutes } from './disk-routes.ts';
 import { addEventRoute, createEventStreams } from './event-stream.ts';
 import { addImportRoutes } from './import-routes.ts';
 import { listenPrivately } from './listen.ts';
+import { addHaRoutes } from './operations/ha-routes.ts';
 import { addMaintenanceRoutes } from './operations/maintenance-routes.ts';
 import { addMigrationRoutes } from './operations/migration-routes.ts';
 import { addPlanRoutes } from './plan-routes.ts';
@@ -77,6 +78,7 @@ export function addRoutes(
   addClusterRoutes(app, manager);
   addHostRoutes(app, manager, hostCommands);
   addMaintenanceRoutes(app, manager);
+  addHaRoutes(app, manager);
   addVmRoutes(app, manager);
   addPlanRoutes(app, manager);
   addRecoverRoutes(app, manager);

@@ -142,6 +142,9 @@ export function clusterText(io: Io, cluster: ClusterReply): string {
     ['Cluster', cluster.cluster],
     ['Answered by', cluster.answeredBy],
     ['Master', cluster.master ?? io.style('red', 'none')],
+    ...(warnings.some(({ code }) => code === 'ha-disarmed')
+      ? [['HA', io.style('red', 'disarmed')] as const]
+      : []),
     ['Accelerator', cluster.accelerator],
     ['VMs', `${vms.total}: ${vms.running} running, ${vms.protected} protected${degraded}`],
   ]);

@@ -46,6 +46,7 @@ export type Wait = {
   readonly notBeforeMs?: number;
 } & (
   | { readonly reason: 'storage' }
+  | { readonly reason: 'disarmed' }
   | { readonly reason: 'lock'; readonly queryAtMs: number }
   | CapacityWait
   | { readonly reason: 'dependency'; readonly freeLock: LockStatus }

@@ -18,7 +18,17 @@ export interface LockView {
   readonly holderIs: 'here' | 'elsewhere' | 'silent';
 }
 
+/** HA is disarmed. */
+export interface Disarm {
+  /** When this host learned of it. */
+  readonly sinceMs: number;
+  /** The hosts that have counted as failed ever since. */
+  readonly failedHosts: ReadonlySet<HostId>;
+}
+
 export interface World {
+  /** Null or absent: HA is armed. */
+  disarm?(): Disarm | null;
   accessibility(vms: readonly VmId[]): ReadonlyMap<VmId, Accessibility>;
   /** The lock as the directory has it, which may lag. */
   lock(vm: VmId): LockView | null;

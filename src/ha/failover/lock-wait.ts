@@ -6,6 +6,7 @@ import type { LockStatus } from '../../storage/api/storage.ts';
 import { haLimits } from '../limits.ts';
 import { failureText } from './candidate.ts';
 import { accessibilityOf, type FailoverContext } from './context.ts';
+import { isHeldByDisarm } from './disarm.ts';
 import type { Entry } from './entry.ts';
 import type { LockAnswer } from './io.ts';
 import type { RestartList } from './restart-list.ts';
@@ -110,6 +111,9 @@ export class LockWait {
     const { world, outbox } = this.#context;
     entry.lock.isHeldElsewhere = false;
     this.#reportFailure(entry, nowMs);
+    if (isHeldByDisarm(world, entry)) {
+      return this.#waitList.add(entry, { reason: 'disarmed', text: 'HA is disarmed' }, nowMs);
+    }
     outbox.note(entry, 'lockFree', nowMs, `The lock of VM ${entry.name} is free`);
     const access = accessibilityOf(world, entry.vm);
     if (access.accessible) this.#restartList.add(entry, freeLock, nowMs);

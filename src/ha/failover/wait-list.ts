@@ -10,6 +10,7 @@ import type { Waiting } from '../api.ts';
 import { haLimits } from '../limits.ts';
 import { type HostCapacity, isWorthTrying } from './capacity.ts';
 import type { FailoverContext } from './context.ts';
+import { isHeldByDisarm } from './disarm.ts';
 import type { Entry, Wait } from './entry.ts';
 import type { LockView } from './io.ts';
 
@@ -106,6 +107,8 @@ export class WaitList {
         if (lockFingerprint(world.lock(entry.vm)) !== entry.lock.fingerprint)
           return 'its lock changed';
         return nowMs >= wait.queryAtMs ? 'its lease may have expired' : null;
+      case 'disarmed':
+        return isHeldByDisarm(world, entry) ? null : 'HA is armed';
       case 'retry':
         return 'the back-off is over';
       case 'dependency': {
@@ -125,6 +128,7 @@ const awaited: Readonly<Record<WaitReason, string>> = {
   capacity: 'capacity',
   dependency: 'another VM',
   retry: 'a retry',
+  disarmed: '`holdfast ha arm`',
 };
 
 /** The text of the `failover.waiting` event. */

@@ -17,7 +17,7 @@ import type { StorageAccess, StorageLocks } from '../../storage/api/storage.ts';
 import type { Waiting } from '../api.ts';
 import type { AttemptsToSave } from '../failover/attempts.ts';
 import { Failover } from '../failover/failover.ts';
-import type { Action, LockView, Note, OrderedStart } from '../failover/io.ts';
+import type { Action, Disarm, LockView, Note, OrderedStart } from '../failover/io.ts';
 import type { Recoveries } from '../failover/recoveries.ts';
 import { type HostEvidence, proofOfDeath } from '../failover/restart-reason.ts';
 import { haLimits } from '../limits.ts';
@@ -45,6 +45,8 @@ interface MasterOptions {
   readonly own: VmAccess;
   readonly recoveries: Recoveries;
   readonly timings: Timings;
+  /** Null: HA is armed. */
+  readonly disarm: () => Disarm | null;
   /** The term for which this master was elected. */
   readonly term: Term;
   readonly emit: (type: EventType, text: string, vm: { id: VmId; name: string }) => void;
@@ -102,6 +104,7 @@ export class Master {
       {
         accessibility: (vms) => vmAccess.accessibility(vms),
         lock: (vm) => this.#lock(vm),
+        disarm: options.disarm,
         targets: () => targets.list(clock.now(), self),
         dataHosts: (vm) => vmAccess.vm(vm)?.dataHosts ?? [],
         condition: (host) => this.#condition(host),
@@ -117,7 +120,7 @@ export class Master {
     );
     this.#hung = new HungGuests(
       {
-        hung: () => membership.vms.hung(),
+        hung: () => (options.disarm() === null ? membership.vms.hung() : []),
         state: (vm) => this.#monitor.state(vm),
         isAccessible: (vm) => vmAccess.accessibility([vm]).get(vm)?.accessible === true,
       },

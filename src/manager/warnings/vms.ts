@@ -7,7 +7,7 @@ import type { VmInfo } from '../api.ts';
 export const maxVmsPerCode = 5;
 
 export function vmWarnings(vms: readonly VmInfo[], waiting: readonly Waiting[]): Warning[] {
-  const reasons = new Map(waiting.map(({ vm, text }) => [vm, text]));
+  const reasons = new Map(waiting.map((one) => [one.vm, one]));
   const all = vms
     .map((vm) => ({ vm, warnings: [...ofGuest(vm, reasons.get(vm.id)), ...ofObjects(vm)] }))
     .filter(({ warnings }) => warnings.length > 0)
@@ -28,10 +28,14 @@ function firstFew(code: WarningCode, all: readonly Warning[]): Warning[] {
   return [...warnings.slice(0, maxVmsPerCode), rest];
 }
 
-function ofGuest({ name, power, host }: VmInfo, waitsFor: string | undefined): Warning[] {
-  if (waitsFor !== undefined) {
+function ofGuest({ name, power, host }: VmInfo, wait: Waiting | undefined): Warning[] {
+  if (wait?.reason === 'disarmed') {
+    const fix = `Arm HA with \`holdfast ha arm\`, or start only this VM: \`holdfast vm start ${name}\`.`;
+    return [{ code: 'vm-waiting', text: `VM ${name} is down, and HA is disarmed`, fix }];
+  }
+  if (wait !== undefined) {
     const fix = `Provide what it waits for, or give up its restart: \`holdfast vm stop ${name}\`.`;
-    return [{ code: 'vm-waiting', text: `HA cannot restart VM ${name} yet: ${waitsFor}`, fix }];
+    return [{ code: 'vm-waiting', text: `HA cannot restart VM ${name} yet: ${wait.text}`, fix }];
   }
   if (power !== 'paused') return [];
   const fix = `Restore the storage network of ${host}; \`holdfast events\` there shows the cause.`;

@@ -146,6 +146,8 @@ export class Machine {
   levelWriteMs = 0;
   /** Why that file cannot be written; null: it can. */
   levelWriteFailure: HoldfastError | null = null;
+  /** Content of the machine's settings file; null: there is none. */
+  settingsFile: string | null = null;
   /** Content of the machine's policy file. */
   #policies: string | null = null;
   readonly #world: Surroundings;
@@ -434,6 +436,12 @@ export class Machine {
           read: async () => this.#policies,
           write: async (content) => {
             this.#policies = content;
+          },
+        },
+        settingsFile: {
+          read: async () => this.settingsFile,
+          write: async (content) => {
+            if (process.isAlive) this.settingsFile = content;
           },
         },
         levelFile: this.#levelFile(process),

@@ -1,0 +1,39 @@
+// Schemas of disarming and arming HA.
+
+import { type Static, Type } from 'typebox';
+import { maxDisarmMs } from '../../../model/operations/disarm.ts';
+import { ClusterStatusSchema } from '../cluster.ts';
+import {
+  between,
+  boolean,
+  closed,
+  type DeepReadonly,
+  field,
+  nullable,
+  optional,
+  textOrNull,
+  texts,
+} from '../common.ts';
+
+export const DisarmRequestSchema = closed({
+  forMs: optional(between(1, maxDisarmMs), 'HA arms itself after this time.', 'no expiry'),
+});
+
+const status = {
+  armed: boolean('Whether HA restarts and moves VMs by itself.'),
+  disarmedSince: field(nullable(Type.Number()), 'When it was disarmed, in Unix milliseconds.'),
+  disarmedUntil: field(nullable(Type.Number()), 'When it arms itself; null without an expiry.'),
+  master: textOrNull('The HA master.'),
+  waiting: ClusterStatusSchema.properties.waiting,
+};
+
+export const HaStatusSchema = closed(status);
+
+export const HaChangeSchema = closed({
+  ...status,
+  durableOn: texts('Hosts that have saved the change.'),
+  pendingOn: texts('Hosts that have not. They get it when they are reached again.'),
+});
+
+export type HaStatusReply = DeepReadonly<Static<typeof HaStatusSchema>>;
+export type HaChangeReply = DeepReadonly<Static<typeof HaChangeSchema>>;

@@ -1,0 +1,63 @@
+// Tracks whether HA is disarmed, and what had failed by then: a failover that was under way is finished, even by a later
+// master. Every host does this, because any may become the master.
+
+import type { EventType } from '../../model/events.ts';
+import type { HostId } from '../../model/ids.ts';
+import { disarmedText } from '../../model/operations/disarm.ts';
+import { type ClusterSettings, isDisarmed } from '../../model/operations/settings.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { Disarm } from '../failover/io.ts';
+import type { Membership } from '../membership/membership.ts';
+
+/** A host that learns of a disarm later than this cannot tell which hosts had failed before it. */
+const recentMs = 10_000;
+
+interface DisarmWatchOptions {
+  readonly settings: Pick<ClusterSettings, 'get'>;
+  readonly clock: Clock;
+  readonly members: () => readonly HostId[];
+  readonly membership: Membership;
+  readonly emit: (type: EventType, text: string) => void;
+}
+
+export class DisarmWatch {
+  readonly #options: DisarmWatchOptions;
+  #disarm: (Disarm & { readonly failedHosts: Set<HostId> }) | null = null;
+  #until: number | null = null;
+
+  constructor(options: DisarmWatchOptions) {
+    this.#options = options;
+  }
+
+  /** As of the last `advance`; null: HA is armed. */
+  get current(): Disarm | null {
+    return this.#disarm;
+  }
+
+  /** Call it at the start of each turn. */
+  advance(nowMs: number): void {
+    const { settings, clock, members, emit } = this.#options;
+    const setting = settings.get('disarmed');
+    if (setting === null || !isDisarmed(settings, clock.wallTime())) {
+      if (this.#disarm === null) return;
+      this.#disarm = null;
+      return emit('ha.armed', `HA is armed${setting === null ? '' : ': the disarm has expired'}.`);
+    }
+    if (this.#disarm === null || this.#until !== setting.until) {
+      emit('ha.disarmed', `${disarmedText(setting.until, clock.wallTime())}.`);
+    }
+    this.#until = setting.until;
+    if (this.#disarm === null) {
+      const isRecent = clock.wallTime() - setting.since < recentMs;
+      const failed = isRecent ? members().filter((host) => this.#hasFailed(host)) : [];
+      this.#disarm = { sinceMs: nowMs, failedHosts: new Set(failed) };
+    }
+    const { failedHosts } = this.#disarm;
+    for (const host of failedHosts) if (!this.#hasFailed(host)) failedHosts.delete(host);
+  }
+
+  #hasFailed(host: HostId): boolean {
+    const member = this.#options.membership.member(host);
+    return member?.condition === 'failed' && member.lastHeartbeatAtMs !== null;
+  }
+}
