@@ -9,6 +9,7 @@ import type { HostId, VmId } from '../model/ids.ts';
 import type { JsonValue } from '../model/json.ts';
 import type { Quarantine } from '../model/link-health.ts';
 import type { DrainReason } from '../model/operations/drain.ts';
+import type { Migration } from '../model/operations/migration.ts';
 import type { StoragePolicy } from '../model/policy.ts';
 import type { VmRecovery } from '../model/recovery.ts';
 import type { RestartReason } from '../model/restart.ts';
@@ -88,6 +89,8 @@ export interface ClusterStatus {
     readonly degraded: number;
   };
   readonly waiting: readonly Waiting[];
+  /** Those that are queued or running. */
+  readonly migrations: readonly Migration[];
   /** What needs attention; empty if the cluster is healthy. */
   readonly warnings: readonly Warning[];
 }

@@ -81,6 +81,7 @@ export function createStatus(options: {
         degraded: vms.filter((vm) => vm.redundancy.state === 'degraded').length,
       },
       waiting: ha.waiting(),
+      migrations: ha.moves.active(),
     };
     return {
       ...status,
@@ -90,6 +91,7 @@ export function createStatus(options: {
           isShutDown: options.settings.get('shutdown') !== null,
           status,
           vms,
+          violations: ha.moves.violations(),
           caKeyHolders: options.caKeyHolders?.() ?? null,
         }),
       ],

@@ -22,6 +22,7 @@ export const warningCodes = [
   'vm-paused',
   'vm-degraded',
   'vm-not-redundant',
+  'vm-breaks-rule',
   'ca-key',
 ] as const;
 

@@ -27,6 +27,7 @@ import type { Warning } from '../../src/model/warnings.ts';
 import type { Log } from '../../src/ports/log.ts';
 import { memorySettings } from '../support/memory-settings.ts';
 import { fakeMaintenance, fakeShutdown } from './fake-maintenance.ts';
+import { FakeMigrations } from './fake-migrations.ts';
 
 export const silentLog: Log = {
   debug: () => undefined,
@@ -47,6 +48,7 @@ export class FakeManager implements Manager {
     upgrade: { require() {} },
     clock: { wallTime: () => Date.UTC(2026, 0, 31, 12) },
   });
+  readonly migrations = new FakeMigrations();
   readonly calls: unknown[][] = [];
   readonly past: ClusterEvent[] = [];
   readonly listeners = new Set<(event: ClusterEvent) => void>();
@@ -74,6 +76,7 @@ export class FakeManager implements Manager {
       hosts: this.hosts(),
       vms: { total: this.known.size, running: 0, protected: 0, degraded: 0 },
       warnings: this.warnings,
+      migrations: [],
       waiting: [
         { vm: vmId('b'), name: 'vm-b', reason: 'storage', text: 'disk0 of vm-b lacks host-3.' },
       ],

@@ -15,6 +15,7 @@ import {
   textOrNull,
 } from './common.ts';
 import { CapabilitiesReply } from './devices.ts';
+import { MigrationSchema } from './operations/migration.ts';
 
 export const HostParamsSchema = closed({
   host: Type.String({ minLength: 1, maxLength: 128, description: 'the name of a host' }),
@@ -125,6 +126,7 @@ export const ClusterStatusSchema = closed({
     ),
     'Protected VMs that HA cannot restart yet.',
   ),
+  migrations: field(Type.Array(MigrationSchema), 'The queued and running migrations.'),
   warnings: field(Type.Array(Warning), 'What needs attention; empty if the cluster is healthy.'),
 });
 

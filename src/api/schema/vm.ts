@@ -18,6 +18,7 @@ import {
 } from './common.ts';
 import { BootOrder, CloudInit, HardwareReply, NicReply } from './devices.ts';
 import { ObjectViewSchema } from './object.ts';
+import { MigrationSchema } from './operations/migration.ts';
 import { DiskFormat, haRules, Priority, StoragePolicySchema } from './vm-request.ts';
 
 const ProtectionStatus = Type.Union([
@@ -103,6 +104,7 @@ export const VmInfoSchema = closed({
     ),
     'Changes that take effect at the next start.',
   ),
+  migration: optional(MigrationSchema, 'Its queued or running migration.'),
 });
 
 const RestartReasonSchema = closed({

@@ -5,6 +5,7 @@ import { blackHoleText } from '../../model/link-health.ts';
 import { roundSize } from '../../model/quantities.ts';
 import type { Io } from '../shell/io.ts';
 import { columns, pairs } from '../shell/tables.ts';
+import { migrationTable } from './migration.ts';
 import { warningsText } from './warnings.ts';
 
 export function hostTable(io: Io, hosts: readonly HostReply[]): string {
@@ -136,7 +137,7 @@ function capabilityRows({ capabilities }: HostReply): [string, string][] {
 
 export function clusterText(io: Io, cluster: ClusterReply): string {
   const { vms } = cluster;
-  const { warnings = [] } = cluster as Partial<ClusterReply>; // an older daemon sends no warnings
+  const { warnings = [], migrations = [] } = cluster as Partial<ClusterReply>; // an older daemon sends neither
   const degraded = vms.degraded > 0 ? `, ${io.style('yellow', `${vms.degraded} degraded`)}` : '';
   const overview = pairs(io, [
     ['Cluster', cluster.cluster],
@@ -156,8 +157,9 @@ export function clusterText(io: Io, cluster: ClusterReply): string {
           ['WAITING', 'FOR', 'REASON'],
           cluster.waiting.map((vm) => [vm.name, vm.reason, vm.text]),
         )}`;
+  const moving = migrations.length === 0 ? '' : `\n${migrationTable(io, migrations, 'MIGRATING')}`;
   const attention = warnings.length === 0 ? '' : `\n${warningsText(io, warnings)}`;
-  return `${overview}\n${hostTable(io, cluster.hosts)}${waiting}${attention}`;
+  return `${overview}\n${hostTable(io, cluster.hosts)}${waiting}${moving}${attention}`;
 }
 
 function problemText(io: Io, host: HostReply): string {

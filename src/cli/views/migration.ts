@@ -5,10 +5,14 @@ import { roundSize } from '../../model/quantities.ts';
 import type { Io } from '../shell/io.ts';
 import { columns } from '../shell/tables.ts';
 
-export function migrationTable(io: Io, migrations: readonly MigrationReply[]): string {
+export function migrationTable(
+  io: Io,
+  migrations: readonly MigrationReply[],
+  heading = 'VM',
+): string {
   return columns(
     io,
-    ['VM', 'FROM', 'TO', 'REASON', 'STARTED', 'PHASE', 'DETAILS'],
+    [heading, 'FROM', 'TO', 'REASON', 'STARTED', 'PHASE', 'DETAILS'],
     migrations.map((one) => [
       one.name,
       one.from,

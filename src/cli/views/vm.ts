@@ -5,6 +5,7 @@ import { roundSize } from '../../model/quantities.ts';
 import { type HostAffinity, separateLabels } from '../../model/vm/vm.ts';
 import type { Io } from '../shell/io.ts';
 import { columns, pairs } from '../shell/tables.ts';
+import { phaseText } from './migration.ts';
 import { failures } from './policy.ts';
 import { deviceRows, pendingLines } from './vm-devices.ts';
 
@@ -37,6 +38,14 @@ export function vmText(io: Io, vm: VmDetailReply): string {
     ['Id', vm.id],
     ['Power', powerText(io, vm)],
     ['Host', vm.host ?? '-'],
+    ...(vm.migration === undefined
+      ? []
+      : [
+          [
+            'Migration',
+            `to ${vm.migration.to} (${vm.migration.reason}): ${phaseText(vm.migration)}`,
+          ] as const,
+        ]),
     ['Ready', vm.ready ? 'yes' : 'no'],
     ['Protection', protectionText(io, vm)],
     ['Accessible', vm.accessible ? 'yes' : io.style('red', 'no')],
@@ -115,7 +124,15 @@ function exposure({ redundancy }: VmReply): string | null {
 function noteText(vm: VmReply): string {
   const word = exposure(vm);
   const pending = vm.pending?.length ? 'changes pending until its next start' : null;
-  const notes = [vm.note ?? pending, word === null ? null : `${word}: ${vm.redundancy.text}`];
+  const migrating =
+    vm.migration === undefined
+      ? null
+      : `migrating to ${vm.migration.to}: ${phaseText(vm.migration)}`;
+  const notes = [
+    migrating,
+    vm.note ?? pending,
+    word === null ? null : `${word}: ${vm.redundancy.text}`,
+  ];
   return notes.filter((note) => note !== null).join('; ');
 }
 

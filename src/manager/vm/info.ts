@@ -1,6 +1,7 @@
 // The state of one VM as users see it.
 
 import type { HostId, VmId } from '../../model/ids.ts';
+import type { Migration } from '../../model/operations/migration.ts';
 import type { ProtectionStatus } from '../../model/protection.ts';
 import type { Redundancy } from '../../model/redundancy.ts';
 import type { PowerState, VmSpec } from '../../model/vm/vm.ts';
@@ -25,6 +26,8 @@ export interface VmInfo {
   readonly addresses: readonly string[];
   /** Changes of the definition that the running guest gets at its next start. */
   readonly pending: readonly PendingChange[];
+  /** Its queued or running migration. */
+  readonly migration?: Migration;
 }
 
 export interface PendingChange {

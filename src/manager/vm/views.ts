@@ -5,6 +5,7 @@ import type { Ha, HaHostView, RunningVm } from '../../ha/api.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
+import type { Migration } from '../../model/operations/migration.ts';
 import type { ProtectionStatus } from '../../model/protection.ts';
 import { type PowerState, startFields } from '../../model/vm/vm.ts';
 import type {
@@ -28,6 +29,7 @@ interface HaSnapshot {
   readonly hosts: ReadonlyMap<HostId, HaHostView>;
   /** Why VMs on the wait list wait. */
   readonly waiting: ReadonlyMap<VmId, string>;
+  readonly migrations: ReadonlyMap<VmId, Migration>;
 }
 
 export interface VmViews {
@@ -57,6 +59,7 @@ export function createVmViews(options: {
     return {
       hosts: new Map(ha.hosts().map((host) => [host.host, host])),
       waiting: new Map(ha.waiting().map(({ vm, text }) => [vm, text])),
+      migrations: new Map(ha.moves.active().map((migration) => [migration.vm, migration])),
     };
   }
 
@@ -104,6 +107,7 @@ export function createVmViews(options: {
 
   function info(view: VmView, at: Place | null = running(view), now = haSnapshot()): VmInfo {
     const served = servedBy(view, now);
+    const migration = now.migrations.get(view.vm);
     return {
       id: view.vm,
       name: view.name,
@@ -119,6 +123,7 @@ export function createVmViews(options: {
       detached: at === null ? [] : view.detached,
       addresses: at?.guest.addresses ?? [],
       pending: at === null ? [] : pendingOf(view),
+      ...(migration === undefined ? {} : { migration }),
     };
   }
 

@@ -20,7 +20,7 @@ function mostExposedFirst(a: VmInfo, b: VmInfo): number {
   return a.redundancy.tolerates - b.redundancy.tolerates || (a.name < b.name ? -1 : 1);
 }
 
-function firstFew(code: WarningCode, all: readonly Warning[]): Warning[] {
+export function firstFew(code: WarningCode, all: readonly Warning[]): Warning[] {
   const warnings = all.filter((warning) => warning.code === code);
   if (warnings.length <= maxVmsPerCode + 1) return warnings;
   const text = `The same holds for ${warnings.length - maxVmsPerCode} more VMs`;

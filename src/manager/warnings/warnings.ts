@@ -1,17 +1,20 @@
 // Collects the warnings of the cluster status. Each source is a pure function of what the answering host knows, so a
 // warning ends when its cause does, and nothing is stored.
 
+import type { RuleViolation } from '../../ha/moves/api.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { Warning } from '../../model/warnings.ts';
 import type { ClusterStatus, VmInfo } from '../api.ts';
 import { caKeyWarnings } from './ca-key.ts';
 import { hostWarnings } from './hosts.ts';
 import { downtimeWarnings } from './maintenance.ts';
+import { ruleWarnings } from './rules.ts';
 import { vmWarnings } from './vms.ts';
 
 export interface ClusterFacts {
   readonly status: Omit<ClusterStatus, 'warnings'>;
   readonly vms: readonly VmInfo[];
+  readonly violations: readonly RuleViolation[];
   /** A `cluster shutdown` is in force. */
   readonly isShutDown: boolean;
   /** Null: the cluster has no CA. */
@@ -23,6 +26,7 @@ const sources: readonly ((facts: ClusterFacts) => Warning[])[] = [
   ({ status, isShutDown }) => downtimeWarnings(status.hosts, isShutDown),
   ({ status }) => hostWarnings(status),
   ({ status, vms }) => vmWarnings(vms, status.waiting),
+  ({ violations }) => ruleWarnings(violations),
   ({ status, caKeyHolders }) => caKeyWarnings(caKeyHolders, status.hosts.length),
 ];
 
