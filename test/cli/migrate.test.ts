@@ -51,7 +51,7 @@ it('passes its options on, and shows the progress and the result', async () => {
 
 it('fails with the reason, also in JSON', async () => {
   migrations.steps = [{ phase: 'failed', error: 'host-2 stopped responding' }];
-  const { status, out, err } = await cli('migrate web --json');
+  const { status, out, err } = await cli('migrate web -o json');
   expect(JSON.parse(out)).toMatchObject([{ name: 'web', phase: 'failed' }]);
   expect(JSON.parse(err).error).toMatchObject({
     code: 'migration-failed',

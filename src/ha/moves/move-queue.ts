@@ -286,7 +286,7 @@ export class MoveQueue {
   #dropRestOfBatch({ batch, migration }: Move): void {
     for (const move of this.#table.active()) {
       if (move.batch !== batch || !isQueued(move)) continue;
-      this.#end(move, 'cancelled', `${migration.name}, which is in its group, was not migrated`);
+      this.#end(move, 'failed', `${migration.name}, which is in its group, was not migrated`);
     }
   }
 
