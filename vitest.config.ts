@@ -7,6 +7,7 @@
 // e2e      Real daemons, guests and clients, against the output of `make build guest`.
 // package  Installs the Debian package and the npm package, and uses them.
 // crash    The long kill -9 loop of `make crash-test`.
+// migration  The faults of `make test-migration`.
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { defineConfig } from 'vitest/config';
@@ -98,6 +99,13 @@ export default defineConfig({
         },
       },
       { test: { name: 'crash', include: ['test/crash/*.run.ts'] } },
+      {
+        test: {
+          name: 'migration',
+          include: ['test/migration/*.run.ts'],
+          hookTimeout: 2 * MINUTE_MS,
+        },
+      },
     ],
   },
 });

@@ -1,0 +1,180 @@
+// `make test-migration`: each fault at each step of a live migration, on real daemons with process guests. The daemon
+// that reaches the step freezes itself there, and continues once the fault is in place.
+
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { expect, test } from 'vitest';
+import { okToStop } from '../../src/api/client/maintenance.ts';
+import { listMigrations, migrateVm } from '../../src/api/client/operations/migration.ts';
+import { startReaper } from '../../src/cli/shell/reaper.ts';
+import { LabCluster } from '../../src/lab/cluster.ts';
+import type { LabHost } from '../../src/lab/host.ts';
+import { registerLab, remove } from '../../src/lab/labs.ts';
+import { holdfast } from '../../src/lab/program.ts';
+import { makeVms, startVms } from '../../src/lab/vms.ts';
+import { hasEnded } from '../../src/model/operations/migration.ts';
+import { migrationSteps } from '../../src/ports/probe.ts';
+import { readScenario } from '../../src/scenario/read.ts';
+import { guestReports } from '../e2e/support/guest-reports.ts';
+import { stateOf } from '../qemu/support.ts';
+
+process.env['NODE_OPTIONS'] = `--import=${new URL('./stop-at-point.mjs', import.meta.url).href}`;
+
+const scenario = readScenario(`{name: Faults in migrations, duration: 1s,
+  cluster: {hosts: 3, guest: process}, vms: [{name: web, on: h1, memoryMiB: 16, disks: [4MiB]}]}`);
+const patiently = { timeout: 90_000, interval: 100 };
+/** Longer than a lease and its safety margin, so that a failover can begin. */
+const outageMs = 6000;
+const steps = Object.keys(migrationSteps);
+const commitPoint = steps.indexOf('migration.taken');
+
+/** Each fault returns its repair. */
+const crash = async (cluster: LabCluster, host: LabHost) => {
+  await host.crash();
+  return () => host.powerOn().then(() => cluster.startDaemon(host));
+};
+const killDaemon = async (cluster: LabCluster, host: LabHost) => {
+  await host.stopDaemon();
+  await sleep(100);
+  cluster.startDaemon(host);
+  return async () => {};
+};
+const cut = async (cluster: LabCluster, network: string, hosts = cluster.hosts) => {
+  for (const { name } of hosts) cluster.linkFaults.isolate(network, name);
+  await cluster.filter();
+  return () => {
+    cluster.linkFaults.heal('both');
+    return cluster.filter();
+  };
+};
+
+/** `survivesUntil`: the guest must not be restarted if the fault comes at a step before that one. */
+const faults = {
+  'the source loses power': { inject: (c, source) => crash(c, source), survivesUntil: 0 },
+  'the target loses power': {
+    inject: (c, _, target) => crash(c, target),
+    survivesUntil: commitPoint,
+  },
+  "the source's daemon is killed": {
+    inject: (c, source) => killDaemon(c, source),
+    survivesUntil: steps.indexOf('migration.yielded'),
+  },
+  "the target's daemon is killed": {
+    inject: (c, _, target) => killDaemon(c, target),
+    survivesUntil: commitPoint,
+  },
+  'the storage network fails': { inject: (c) => cut(c, 'storage'), survivesUntil: commitPoint },
+  'the source loses the storage network': {
+    inject: (c, source) => cut(c, 'storage', [source]),
+    survivesUntil: 0,
+  },
+  'the HA network fails': { inject: (c) => cut(c, 'ha'), survivesUntil: steps.length },
+};
+
+/** Samples which hosts run the guest: its process is not stopped, and is not one that waits for a migration. */
+function watchInstances(hosts: readonly LabHost[], vm: string) {
+  const pids = new Map<LabHost, number | null>();
+  const runs = (host: LabHost): boolean => {
+    let record: { migration?: string };
+    try {
+      record = JSON.parse(readFileSync(join(host.runDir, vm, 'launch.json'), 'utf8'));
+    } catch {
+      return false;
+    }
+    if (!host.isPowered || record.migration === 'incoming') return false;
+    if (stateOf(pids.get(host) ?? 0) === null) pids.set(host, host.guestOf(vm));
+    return ![null, 'T'].includes(stateOf(pids.get(host) ?? 0));
+  };
+  const overlaps = new Set<string>();
+  const timer = setInterval(() => {
+    // Twice, because the hosts are not read at the same instant.
+    const running = hosts.filter(runs).filter(runs);
+    if (running.length > 1) overlaps.add(running.map(({ name }) => name).join(' and '));
+  }, 10);
+  return { overlaps, stop: () => clearInterval(timer) };
+}
+
+/** Waits until all is well again, and returns the host that has the only process of the guest. */
+async function settled({ hosts, client }: LabCluster, vm: string): Promise<LabHost> {
+  const state = async () => ({
+    migrations: (await listMigrations(client)).filter((one) => !hasEnded(one)),
+    processes: hosts.filter((host) => host.guestOf(vm) !== null).length,
+    protection: (await client.vm(vm)).protection.status,
+    redundant: await Promise.all(
+      hosts.map(async (one) => (await okToStop(one.client, [one.name])).ok),
+    ),
+  });
+  await expect.poll(state, { ...patiently, interval: 300 }).toEqual({
+    ...{ migrations: [], processes: 1, protection: 'protected' },
+    redundant: hosts.map(() => true),
+  });
+  const before = guestReports(hosts, vm).last;
+  await expect.poll(() => guestReports(hosts, vm).last, patiently).toBeGreaterThan(before + 2);
+  return hosts.find((host) => host.guestOf(vm) !== null);
+}
+
+test.concurrent.for(Object.keys(faults))(
+  '%s at each step',
+  { timeout: 30 * 60_000 },
+  async (name, { signal, onTestFinished, onTestFailed }) => {
+    const names = scenario.cluster.hosts.map((host) => host.name);
+    const lab = registerLab({ kind: 'run', scenario: scenario.name, hosts: names });
+    const reaper = startReaper(holdfast, ['lab', 'down', lab.id]);
+    onTestFinished(() => remove(lab, 60_000).then(() => reaper.dismiss()));
+    const exits: string[] = [];
+    const cluster = await LabCluster.start({
+      ...{ lab, scenario, signal, guestIntervalMs: 50 },
+      say: () => undefined,
+      onDaemonExit: (host, why) => exits.push(`${host}: ${why}`),
+    });
+    const { hosts, client } = cluster;
+    let logs = '';
+    // The lab is gone by the time of the report, so the logs are read earlier.
+    onTestFinished(() => {
+      const tail = ({ log }: LabHost) =>
+        readFileSync(log, 'utf8').split('\n').slice(-50).join('\n');
+      logs = hosts.map(tail).join('\n');
+    });
+    onTestFailed(() => console.error(logs));
+    const [{ id }] = await makeVms(cluster);
+    await startVms(cluster);
+    const instances = watchInstances(hosts, id);
+    onTestFinished(instances.stop);
+
+    let source = await settled(cluster, id);
+    for (const [index, step] of steps.entries()) {
+      const target = hosts[(hosts.indexOf(source) + 1) % hosts.length];
+      const stopped = migrationSteps[step] === 'source' ? source : target;
+      const before = guestReports(hosts, id);
+      writeFileSync(join(stopped.folder, 'stop-at'), step);
+      const pid = stopped.daemon;
+      // Its answer may be lost to the fault.
+      const request = migrateVm(client, id, { to: target.name }).then(() => 'accepted', String);
+      await expect
+        .poll(async () => stateOf(pid) === 'T' || Promise.race([request, sleep(1, 'no answer')]), {
+          ...{ ...patiently, interval: 2 },
+          message: `${step} was not reached`,
+        })
+        .toBe(true);
+      expect(existsSync(join(stopped.folder, 'stopped-at'))).toBe(true);
+      rmSync(join(stopped.folder, 'stopped-at'));
+
+      const repair = await faults[name].inject(cluster, source, target);
+      if (stopped.daemon === pid) process.kill(pid, 'SIGCONT');
+      await sleep(outageMs);
+      await repair();
+      const now = await settled(cluster, id);
+
+      const { boots, faults: lostWrites } = guestReports(hosts, id);
+      const place = now === source ? 'source' : now === target ? 'target' : 'third host';
+      const restarts = boots - before.boots;
+      console.log(`${name} at ${step}: ${restarts > 0 ? 'restarted' : 'runs on'} at the ${place}`);
+      expect({ step, lostWrites, overlaps: [...instances.overlaps], exits }).toEqual({
+        ...{ step, lostWrites: [], overlaps: [], exits: [] },
+      });
+      expect(restarts, step).toBeLessThanOrEqual(index < faults[name].survivesUntil ? 0 : 1);
+      source = now;
+    }
+  },
+);
