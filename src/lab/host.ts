@@ -10,6 +10,7 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parse, stringify } from 'yaml';
 import { type ApiClient, createClient } from '../api/client/client.ts';
+import { hostShutdown } from '../api/client/maintenance.ts';
 import { HoldfastError } from '../model/errors.ts';
 import type { Network, ScenarioDevice, ScenarioHost } from '../scenario/scenario.ts';
 import { changeConfig, type HostSettings } from './infra/config-file.ts';
@@ -64,6 +65,7 @@ export class LabHost {
   readonly #devices = new Map<string, LabDevice>();
   #isPowered = true;
   #daemon: number | null = null;
+  #shutdown: { outcome: 'off' | 'reboot' } | null = null;
   /** Daemons that were meant to end. */
   readonly #ended = new Set<number>();
 
@@ -230,8 +232,35 @@ export class LabHost {
     signal(this.#daemon, 'SIGCONT');
   }
 
-  /** Cuts the host's power: it falls silent, and then all of it ends without a word. */
-  async crash(): Promise<void> {
+  /** As the operating system does: drains the host, stops the daemon, and powers off. `interrupted`: it has crashed
+   * meanwhile, or was not running. */
+  async shutDown(onError: (message: string) => void): Promise<'off' | 'reboot' | 'interrupted'> {
+    if (!this.#isPowered || this.#shutdown !== null) return 'interrupted';
+    const shutdown = { outcome: 'off' as 'off' | 'reboot' };
+    this.#shutdown = shutdown;
+    await hostShutdown(this.client)
+      .run()
+      .catch((error: Error) => onError(error.message));
+    if (this.#shutdown === shutdown) await this.endDaemon();
+    if (this.#shutdown !== shutdown) return 'interrupted';
+    await this.#cutPower();
+    this.#shutdown = null;
+    return shutdown.outcome;
+  }
+
+  /** Turns a shutdown that is under way into a reboot. False: there is none. */
+  rebootAfterShutdown(): boolean {
+    if (this.#shutdown !== null) this.#shutdown.outcome = 'reboot';
+    return this.#shutdown !== null;
+  }
+
+  crash(): Promise<void> {
+    this.#shutdown = null;
+    return this.#cutPower();
+  }
+
+  /** The host falls silent, and then all of it ends without a word. */
+  async #cutPower(): Promise<void> {
     const { lab, networks } = this.#options;
     this.#isPowered = false;
     await setLinks(lab, this.name, networks, false);

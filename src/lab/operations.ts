@@ -1,8 +1,24 @@
 // Applies the steps of planned operations to the lab. Requests run in the background, as they do in the simulator.
 
-import type { OperationStep } from '../scenario/operations/step-kinds.ts';
+import { clusterShutdown, setMaintenance } from '../api/client/maintenance.ts';
+import { armHa, disarmHa } from '../api/client/operations/ha.ts';
+import { cancelMigration, migrateVm } from '../api/client/operations/migration.ts';
+import {
+  maintenanceRequestOf,
+  migrationRequestOf,
+  type OperationStep,
+} from '../scenario/operations/step-kinds.ts';
+import {
+  armedText,
+  clusterShutdownText,
+  maintenanceText,
+  migrationsText,
+} from '../scenario/operations/text.ts';
 import type { ScenarioVm, Step } from '../scenario/scenario.ts';
+import type { LabHost } from './host.ts';
 import { follow, type World } from './world.ts';
+
+const administrator = 'the administrator';
 
 export function applyOperation(step: Step & OperationStep, world: World): void {
   const { cluster, idOf } = world;
@@ -10,6 +26,29 @@ export function applyOperation(step: Step & OperationStep, world: World): void {
   const client = via === null ? cluster.client : cluster.host(via).client;
   const ask = (who: string, call: () => Promise<string>) => follow(world, step, who, call());
   switch (step.kind) {
+    case 'migrate':
+      return ask(`the user of ${step.vm}`, async () =>
+        migrationsText(await migrateVm(client, step.vm, migrationRequestOf(step))),
+      );
+    case 'cancelMigration':
+      return ask(`the user of ${step.vm}`, async () => {
+        await cancelMigration(client, step.vm);
+        return 'it is cancelled';
+      });
+    case 'maintenance':
+      return ask(administrator, async () =>
+        maintenanceText(await setMaintenance(client, step.host, maintenanceRequestOf(step))),
+      );
+    case 'ha':
+      return ask(administrator, async () =>
+        armedText(await (step.armed ? armHa(client) : disarmHa(client, step.forMs))),
+      );
+    case 'shutdownCluster':
+      return ask(administrator, async () =>
+        clusterShutdownText(await clusterShutdown(client).run()),
+      );
+    case 'shutdown':
+      return void shutDown(cluster.host(step.host), world);
     case 'protect':
       return ask(`the user of ${step.vm}`, async () => {
         const { protection } = await client.changeVm(step.vm, { protected: step.on });
@@ -25,5 +64,18 @@ export function applyOperation(step: Step & OperationStep, world: World): void {
         if (step.on?.includes(name) !== false) control.failStarts(idOf(step.vm), step.forMs);
       }
       return;
+  }
+}
+
+async function shutDown(host: LabHost, { cluster, trace, signal }: World): Promise<void> {
+  try {
+    const outcome = await host.shutDown((error) => trace(`${host.name} is not drained: ${error}`));
+    if (outcome === 'interrupted' || signal.aborted) return;
+    trace(`${host.name} ${outcome === 'off' ? 'powers off' : 'reboots'}`);
+    if (outcome === 'off') return;
+    await host.powerOn();
+    cluster.startDaemon(host);
+  } catch (error) {
+    if (!signal.aborted) trace(`${host.name} cannot shut down: ${String(error)}`);
   }
 }

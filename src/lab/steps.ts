@@ -32,6 +32,7 @@ export async function apply(step: Step, world: World): Promise<void> {
     case 'crash':
       return cluster.host(step.host).crash();
     case 'boot':
+      if (cluster.host(step.host).rebootAfterShutdown()) return;
       await cluster.host(step.host).powerOn();
       return start(cluster.host(step.host), world);
     case 'stopDaemon':

@@ -42,13 +42,6 @@ const onlyWhole = 'lab devices fail only as a whole; use failDisk or pullDisk';
 /** Why the step cannot be done; null if it can. */
 function ofStep(step: Step, guest: Scenario['cluster']['guest']): string | null {
   switch (step.kind) {
-    case 'migrate':
-    case 'cancelMigration':
-    case 'ha':
-    case 'shutdown':
-    case 'shutdownCluster':
-    case 'maintenance':
-      return 'not implemented';
     case 'flakyDisk':
     case 'corruptDisk':
       return onlyWhole;

@@ -41,7 +41,7 @@ cluster: {hosts: 3, drift: {h1: 1%}}
 vms: [{name: web}]
 steps:
   - {at: 1s, flakyDisk: h1, errors: 5%}
-  - {at: 2s, migrate: web, to: h2}
+  - {at: 2s, removeVm: web}
 `);
     const { status, out, err } = await lab(command, path);
     expect({ status, out }).toEqual({ status: 2, out: '' });
@@ -58,7 +58,7 @@ steps:
       'seed: a run on real daemons cannot be seeded',
       'cluster.drift: all lab hosts share one clock',
       'steps: flakyDisk',
-      'steps: migrate',
+      'steps: removeVm',
     ]);
     expect(err).toContain('holdfast sim run');
   });

@@ -96,13 +96,6 @@ describe('sim run', () => {
     expect(err).toMatch(/scenario\.yaml:5: steps\[0\]\.crash: there is no host "h7"/);
     expect(err.match(/^error: /gm)).toHaveLength(2);
   });
-
-  it('refuses what can not be had yet', async () => {
-    const steps = 'steps: [{at: 5s, maintenance: h1, on: true}]';
-    const { status, err } = await sim('run', file(hostDies.replace(/steps:.*/, steps)));
-    expect(status).toBe(2);
-    expect(err).toMatch(/h1: maintenance mode is not implemented/);
-  });
 });
 
 describe('sim compare', () => {

@@ -181,12 +181,12 @@ strategies: {failover: accessibility-aware}
 steps:
   - {at: 1s, flakyDisk: h1, errors: 5%}
   - {at: 2s, flakyDisk: h2, errors: 0%}
-  - {at: 3s, migrate: web, to: h2}
+  - {at: 3s, removeVm: web}
   - {at: 4s, hangGuest: web}
 `;
     expect(of(text).map((line) => line.split(': ')[1])).toEqual([
       'flakyDisk',
-      'migrate',
+      'removeVm',
       'hangGuest',
     ]);
     expect(of(text.replace('hosts: 3', 'hosts: 3, guest: process'))).toHaveLength(2);

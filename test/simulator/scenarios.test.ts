@@ -7,7 +7,6 @@ import { expect, test } from 'vitest';
 import { inOwnTurn, settlePromises } from '../../src/platform/promises.ts';
 import { readScenario } from '../../src/scenario/read.ts';
 import { runScenario } from '../../src/simulator/run/run.ts';
-import { unimplementedFeatures } from '../../src/simulator/run/set-up.ts';
 import { scenarioFiles } from './scenario-files.ts';
 import { Transitions } from './transitions.ts';
 
@@ -41,7 +40,6 @@ test.each(scenarioFiles())('%s', async (_name, file) => {
   const failed = run.result.checks.filter((check) => !check.ok);
   if (scenario.pending === null) {
     expect(failed).toEqual([]);
-    expect(unimplementedFeatures(scenario)).toEqual([]);
   } else {
     // If no check fails, the capability exists and `pending` must go.
     expect(failed.length).toBeGreaterThan(0);

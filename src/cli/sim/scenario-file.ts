@@ -3,8 +3,7 @@
 import { readYamlText } from '../../reader/text-file.ts';
 import { readScenario } from '../../scenario/read.ts';
 import type { Scenario } from '../../scenario/scenario.ts';
-import { unimplementedFeatures } from '../../simulator/run/set-up.ts';
-import { FileError, UsageError } from '../shell/failure.ts';
+import { FileError } from '../shell/failure.ts';
 import { mistakesOf } from '../shell/input.ts';
 import type { Io } from '../shell/io.ts';
 
@@ -13,16 +12,7 @@ const scenarioKind = { what: 'a scenario', maxBytes: 2 * 2 ** 20 };
 
 /** Throws UsageError. */
 export async function readScenarioFile(io: Io, file: string): Promise<Scenario> {
-  const scenario = parseScenario(io, file, await readText(file));
-  const missing = unimplementedFeatures(scenario);
-  if (missing.length > 0 && scenario.pending === null) {
-    for (const what of missing) io.err(`${file}: ${what} is not implemented\n`);
-    throw new UsageError(
-      `${file} uses features that this version does not support.`,
-      'Remove them, or mark the scenario with `pending: REASON`.',
-    );
-  }
-  return scenario;
+  return parseScenario(io, file, await readText(file));
 }
 
 /** Throws UsageError if the file cannot be read. */

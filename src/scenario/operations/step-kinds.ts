@@ -72,6 +72,14 @@ export function migrationRequestOf({
   };
 }
 
+export function maintenanceRequestOf({
+  on,
+  evacuateData,
+  force,
+}: Extract<OperationStep, { readonly kind: 'maintenance' }>) {
+  return { on, ...(evacuateData ? { evacuateData } : {}), ...(force ? { force } : {}) };
+}
+
 /** The steps that ask Holdfast for something, and that it can therefore refuse. */
 export const requestKinds = [
   'migrate',

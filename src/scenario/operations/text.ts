@@ -1,4 +1,4 @@
-// The description of a planned operation in the trace of a run.
+// The description of a planned operation, and of the reply to it, in the trace of a run.
 
 import { formatSize } from '../../model/quantities.ts';
 import { percentText } from '../check-text.ts';
@@ -40,4 +40,27 @@ export function migrationsText(
   all: readonly { readonly name: string; readonly to: string }[],
 ): string {
   return all.map(({ name, to }) => `${name} is migrating to ${to}`).join('; ');
+}
+
+export function maintenanceText({
+  host,
+  on,
+}: {
+  readonly host: string;
+  readonly on: boolean;
+}): string {
+  return `${host} is ${on ? 'in' : 'out of'} maintenance`;
+}
+
+export function armedText({ armed }: { readonly armed: boolean }): string {
+  return `HA is ${armed ? 'armed' : 'disarmed'}`;
+}
+
+export function clusterShutdownText({
+  vms,
+}: {
+  readonly vms: readonly { readonly name: string }[];
+}): string {
+  const names = vms.map(({ name }) => name).join(', ');
+  return names === '' ? 'no guest runs' : `these guests still run: ${names}`;
 }

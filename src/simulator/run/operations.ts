@@ -1,9 +1,20 @@
 // Applies the steps of planned operations to the simulated world.
 
-import { migrationRequestOf, type OperationStep } from '../../scenario/operations/step-kinds.ts';
-import { migrationsText } from '../../scenario/operations/text.ts';
+import {
+  maintenanceRequestOf,
+  migrationRequestOf,
+  type OperationStep,
+} from '../../scenario/operations/step-kinds.ts';
+import {
+  armedText,
+  clusterShutdownText,
+  maintenanceText,
+  migrationsText,
+} from '../../scenario/operations/text.ts';
 import type { World } from '../world/world.ts';
 import { ask, type Request } from './requests.ts';
+
+const administrator = 'the administrator';
 
 export function applyOperation(world: World, step: OperationStep): Request {
   switch (step.kind) {
@@ -33,7 +44,20 @@ export function applyOperation(world: World, step: OperationStep): Request {
         startsFailUntilMs.set(step.vm, world.time.now() + (step.forMs ?? Number.POSITIVE_INFINITY));
       }
       return null;
-    default:
+    case 'maintenance':
+      return ask(world, administrator, step.via, async ({ maintenance }) =>
+        maintenanceText(await maintenance.set(step.host, maintenanceRequestOf(step))),
+      );
+    case 'ha':
+      return ask(world, administrator, step.via, async ({ ha }) =>
+        armedText(await (step.armed ? ha.arm() : ha.disarm({ forMs: step.forMs }))),
+      );
+    case 'shutdownCluster':
+      return ask(world, administrator, step.via, async ({ shutdown }) =>
+        clusterShutdownText(await shutdown.cluster()),
+      );
+    case 'shutdown':
+      world.machine(step.host).shutDown();
       return null;
   }
 }

@@ -38,16 +38,6 @@ const atOnce = 100;
 const upWithinMs = 60_000;
 const callWithinMs = 60_000;
 
-/** What a scenario asks for that the product cannot do yet, as sentences. */
-export function unimplementedFeatures(scenario: Scenario): string[] {
-  const problems: string[] = [];
-  for (const step of scenario.steps) {
-    if (['ha', 'shutdown', 'shutdownCluster'].includes(step.kind)) problems.push(step.kind);
-    if (step.kind === 'maintenance') problems.push(`${step.host}: maintenance mode`);
-  }
-  return problems;
-}
-
 /** Holdfast's timings with the scenario's options. Guests get less time to shut down, because a run is too short for
  * the default. */
 function timingsOf(scenario: Scenario): Timings {

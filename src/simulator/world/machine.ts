@@ -160,6 +160,7 @@ export class Machine {
   readonly streams: LocalStreams;
   #clock: MachineClock;
   #process: Process | null = null;
+  #shutdown: { reboots: boolean } | null = null;
 
   constructor(world: Surroundings, member: Member, size: MachineSize, drift: number) {
     this.#world = world;
@@ -219,7 +220,13 @@ export class Machine {
     return this.#process?.isFrozen === true;
   }
 
+  get isShuttingDown(): boolean {
+    return this.#shutdown !== null;
+  }
+
+  /** Turns a shutdown that is under way into a reboot. */
   powerOn(): void {
+    if (this.#shutdown !== null) this.#shutdown.reboots = true;
     if (this.isPowered) return;
     this.isPowered = true;
     this.#clock = new MachineClock(this.#world.time, this.#drift);
@@ -230,6 +237,7 @@ export class Machine {
   cutPower(): void {
     if (!this.isPowered) return;
     this.isPowered = false;
+    this.#shutdown = null;
     this.#endDaemon(true);
     for (const guest of [...this.guests.values()]) guest.exit(false, 'power');
     this.guests.clear();
@@ -237,9 +245,36 @@ export class Machine {
     for (const disk of this.disks) disk.cutPower();
   }
 
+  /** As the operating system does: drains the host, stops the daemon, and powers off, even if those fail. */
+  shutDown(): void {
+    if (!this.isPowered || this.#shutdown !== null) return;
+    const shutdown = { reboots: false };
+    this.#shutdown = shutdown;
+    const { time } = this.#world;
+    const { host } = this;
+    const powerOff = () => {
+      if (this.#shutdown !== shutdown) return;
+      this.#world.tell(`${this.name} ${shutdown.reboots ? 'reboots' : 'powers off'}`);
+      this.cutPower();
+      if (shutdown.reboots) this.powerOn();
+    };
+    if (host === null || this.#process === null) return powerOff();
+    const stop = () => {
+      if (this.host !== host) return;
+      this.host = null;
+      host.stop().then(powerOff, powerOff);
+    };
+    time.after(0, () => void host.manager.shutdown.host().then(stop, stop), this.#process);
+    const untilGone = () => {
+      if (this.host === host) time.after(1000, untilGone);
+      else time.after(endTimeoutMs, powerOff);
+    };
+    untilGone();
+  }
+
   /** Starts the daemon, which finds the guests that still run under their guards. */
   startDaemon(): void {
-    if (!this.isPowered || this.#process !== null) return;
+    if (!this.isPowered || this.#process !== null || this.#shutdown !== null) return;
     const { time } = this.#world;
     const phase = this.#random.stream('turns').next();
     const process = new Process(time, this.#clock, this.#world.options.turnMs, phase);

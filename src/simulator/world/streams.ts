@@ -31,6 +31,11 @@ export class LocalStreams {
     this.#time = time;
   }
 
+  /** Where the daemon listens. */
+  get paths(): string[] {
+    return [...this.#listeners.keys()];
+  }
+
   /** The port as one run of the daemon sees it. */
   attach(process: Process): Streams {
     return {
