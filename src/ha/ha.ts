@@ -38,7 +38,6 @@ import { StallDetector } from './membership/stall-detector.ts';
 import type { HaMessages, Heartbeat, ProtectReport, VmList } from './messages.ts';
 import type { MoveMessages } from './moves/messages.ts';
 import { MoveModule } from './moves/moves.ts';
-import { RuledVms } from './moves/ruled-vms.ts';
 import { lessStarts, Targets } from './placement/targets.ts';
 import { Evacuation } from './quarantine/evacuation.ts';
 import { QuarantineEvents } from './quarantine/quarantine-events.ts';
@@ -355,7 +354,6 @@ class HaModule implements Ha {
   #protectionChanged(vms: readonly VmId[]): void {
     this.#view.changed();
     this.#targets.rulesChanged(vms);
-    this.moves.changed(vms);
     const concerned = vms.filter((vm) => this.#protection.isConcerned(vm));
     for (const vm of concerned) this.#changedVms.add(vm);
     if (concerned.length > 0) this.#isProtectionDue = true;
@@ -558,7 +556,8 @@ class HaModule implements Ha {
       random: random.stream('moves'),
       log: this.#log,
       membership: this.#membership,
-      ruledVms: new RuledVms(storage, this.#membership),
+      placement: this.#targets,
+      hasStalledSince: (atMs) => this.hasStalledSince(atMs),
       master: () => (this.#isListening(clock.now()) ? this.master() : null),
       targets: () => {
         const ordered = this.#master?.ordered() ?? [];

@@ -28,7 +28,8 @@ export interface Moves {
   /** Why the VM cannot be migrated to this host, or without `to` to any host; null if it can, as far as this host
    * knows. */
   refusal(vm: VmId, to?: HostId): string | null;
-  /** Cancels the migrations of the VM and its group. Rejects with `conflict` if there is none, or it is too late. */
+  /** Cancels the migrations of the VM and its group, and resolves when they have ended. Rejects with
+   * `conflict` if there is none, or it is too late. */
   cancel(vm: VmId): Promise<void>;
   /** Queued, running and recently ended migrations, oldest first. */
   list(): Promise<Migration[]>;

@@ -12,8 +12,8 @@ import type { VmRunner } from '../../runner/api.ts';
 import type { HaStorage, Waiting } from '../api.ts';
 import type { Membership } from '../membership/membership.ts';
 import type { Target } from '../placement/placement.ts';
+import type { Targets } from '../placement/targets.ts';
 import type { MoveMessages } from './messages.ts';
-import type { RuledVms } from './ruled-vms.ts';
 
 export interface MoveContext {
   readonly self: HostId;
@@ -34,7 +34,8 @@ export interface MoveContext {
   readonly master: () => HostId | null;
   /** The hosts of this partition, less the starts that are under way, but without regard to the queue. */
   readonly targets: () => readonly Target[];
-  readonly ruledVms: RuledVms;
+  readonly placement: Pick<Targets, 'rules' | 'ruledVms'>;
+  readonly hasStalledSince: (atMs: number) => boolean;
   readonly emit: (type: EventType, text: string, vm: { id: VmId; name: string }) => void;
   readonly scheduleTurn: () => void;
 }

@@ -38,7 +38,7 @@ export const moveLimits = {
   stableMs: 60_000,
   /** How long a VM stays on a host before it is migrated for a soft rule or a failback. */
   dwellMs: 60_000,
-  /** Moves that one check of the rules may queue. */
+  /** How many VMs one check of the rules tries to move. */
   ruleMovesAtOnce: 8,
   violationsKept: 50,
 } as const;

@@ -14,7 +14,8 @@ import type { Move } from './move.ts';
 export interface MoveMessages extends Pick<HaMessages, 'ha.canReach'> {
   // From any host to the master.
   'moves.request': Message<MoveRequest, readonly Move[]>;
-  'moves.cancel': Message<{ readonly vm: VmId }>;
+  /** The response has the ids of the moves that are ending. */
+  'moves.cancel': Message<{ readonly vm: VmId }, readonly string[]>;
   /** Without an id, the response has all moves. */
   'moves.list': Message<{ readonly id?: string }, readonly Move[]>;
   /** From a source: its running migrations, and the ended ones that this master has not confirmed. */

@@ -9,7 +9,7 @@ import { requirementsOf } from '../../model/vm/vm.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { RunningVm } from '../api.ts';
 import { compareHosts, type Target } from '../placement/placement.ts';
-import { RuleCheck } from '../placement/rule-check.ts';
+import type { RuleCheck } from '../placement/rule-check.ts';
 import { lessStarts } from '../placement/targets.ts';
 import type { MoveContext } from './context.ts';
 import { type Move, reservationOf } from './move.ts';
@@ -49,18 +49,31 @@ export class MovePlanner {
   readonly #context: MoveContext;
   readonly #moves: ReadonlyMap<VmId, Move>;
   readonly #targets: ReadonlyMap<HostId, Target>;
-  readonly rules: RuleCheck;
+  readonly #rules = new Map<VmId, RuleCheck>();
 
   constructor(context: MoveContext, moves: readonly Move[]) {
     this.#context = context;
     this.#moves = new Map(moves.map((move) => [move.migration.vm, move]));
     const reservations = moves.map(reservationOf);
     this.#targets = new Map(context.targets().map((it) => [it.host, lessStarts(it, reservations)]));
-    const locate = (vm: VmId, hosts: HostId[]): HostId[] => {
-      const to = this.#moves.get(vm)?.migration.to;
-      return to === undefined ? hosts : [...hosts.filter((it) => it !== to), to];
-    };
-    this.rules = new RuleCheck(context.ruledVms.list(locate, context.clock.now()));
+  }
+
+  /** The rules that bear on the VM. */
+  rules(vm: VmId): RuleCheck {
+    const { storage, placement, clock } = this.#context;
+    const known = this.#rules.get(vm);
+    if (known !== undefined) return known;
+    const spec = storage.vm(vm)?.spec;
+    const rules = placement.rules(
+      spec === undefined ? [] : [{ ...spec, vm }],
+      clock.now(),
+      (it) => {
+        const migration = this.#moves.get(it)?.migration;
+        return migration === undefined ? null : [migration.from, migration.to];
+      },
+    );
+    this.#rules.set(vm, rules);
+    return rules;
   }
 
   /** Plans the move of the VM and its group. Throws the reason if there is no plan. */
@@ -71,7 +84,9 @@ export class MovePlanner {
     if (to === own.from) {
       throw new HoldfastError('conflict', `VM ${own.view.name} is already running on ${to}`);
     }
-    const group = this.rules.movingWith(vm).map((it) => (it === vm ? own : this.#partner(own, it)));
+    const group = this.rules(vm)
+      .movingWith(vm)
+      .map((it) => (it === vm ? own : this.#partner(own, it)));
     const hosts = to === undefined ? among.filter((it) => it !== own.from) : [to];
     const refusals: Refusal[] = [];
     const able: Target[] = [];
@@ -136,7 +151,7 @@ export class MovePlanner {
     if (target.isDraining === true) {
       return { code: 'conflict', text: `${host} is in maintenance or is shutting down` };
     }
-    const rule = this.rules.moveRefusal(vm, host);
+    const rule = this.rules(vm).moveRefusal(vm, host);
     if (rule !== null) return { code: 'conflict', text: rule };
     for (const mover of movers) {
       const refusal = this.#incompatibility(mover, target);
@@ -169,8 +184,8 @@ export class MovePlanner {
     const { vm, dataHosts } = own.view;
     const preferences = {
       ...{ prefer: null, failedHosts, dataHosts },
-      affinity: this.rules.unitOf(vm)?.affinity,
-      antiAffinityCounts: this.rules.antiAffinityCounts(vm),
+      affinity: this.rules(vm).unitOf(vm)?.affinity,
+      antiAffinityCounts: this.rules(vm).antiAffinityCounts(vm),
     };
     return able.sort((a, b) => compareHosts(a, b, preferences))[0];
   }

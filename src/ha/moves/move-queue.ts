@@ -51,7 +51,6 @@ export class MoveQueue {
   /** Asks the target whether it reaches the objects. If it does not, the next best one is asked. */
   async request(request: QueueRequest): Promise<Move[]> {
     const { vm, reason, among } = request;
-    this.#context.ruledVms.changed([vm]);
     const unreaching = new Set<HostId>();
     const reaching = new Set<HostId>();
     for (;;) {
@@ -75,7 +74,7 @@ export class MoveQueue {
     }
   }
 
-  async cancel(vm: VmId): Promise<void> {
+  async cancel(vm: VmId): Promise<string[]> {
     const batch = this.#batchOf(vm);
     if (batch.length === 0) {
       const name = this.#context.storage.vm(vm)?.name ?? vm;
@@ -85,6 +84,7 @@ export class MoveQueue {
     const aborts = await Promise.allSettled(batch.filter(isRunning).map((it) => this.#abort(it)));
     const failure = aborts.find((it) => it.status === 'rejected');
     if (failure !== undefined) throw failure.reason;
+    return batch.map(({ migration }) => migration.id);
   }
 
   /** Cancels a running move in favour of a failover. */
@@ -173,7 +173,7 @@ export class MoveQueue {
       }
       const refusal = planner.refusal(vm, [mover], to);
       if (refusal === null) return move;
-      if (move.isPinned || planner.rules.movingWith(vm).length > 1) {
+      if (move.isPinned || planner.rules(vm).movingWith(vm).length > 1) {
         throw new HoldfastError(refusal.code, refusal.text);
       }
       return this.#put(withMigration(move, { to: planner.plan(vm).to }));

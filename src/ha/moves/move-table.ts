@@ -50,10 +50,6 @@ export class MoveTable {
     return [...this.endedSince(Number.NEGATIVE_INFINITY), ...this.active()];
   }
 
-  isMoving(vm: VmId): boolean {
-    return [...this.#active.values()].some(({ move }) => move.migration.vm === vm);
-  }
-
   history(vm: VmId): MoveHistory | undefined {
     return this.#histories.get(vm);
   }

@@ -56,7 +56,7 @@ export class MoveModule implements Moves {
       this.#asMaster(reply, (queue) => queue.request(request)),
     );
     peer.on('moves.cancel', (_from, { vm }, _payload, reply) =>
-      this.#asMaster(reply, (queue) => queue.cancel(vm).then(() => null)),
+      this.#asMaster(reply, (queue) => queue.cancel(vm)),
     );
     peer.on('moves.list', (_from, { id }, _payload, reply) =>
       reply.ok(
@@ -95,7 +95,8 @@ export class MoveModule implements Moves {
 
   async cancel(vm: VmId): Promise<void> {
     if (this.#context.level() < migrationLevel) throw this.#levelTooLow();
-    await this.#askMaster('moves.cancel', { vm });
+    const moves = await this.#askMaster('moves.cancel', { vm });
+    await Promise.all(moves.map((id) => this.wait(id)));
   }
 
   async list(): Promise<Migration[]> {
@@ -134,11 +135,6 @@ export class MoveModule implements Moves {
   /** The memory and CPUs that active moves need on their targets. */
   reservations(): OrderedStart[] {
     return this.#table.active().map(reservationOf);
-  }
-
-  /** The records of these VMs have changed. */
-  changed(vms: readonly VmId[]): void {
-    this.#context.ruledVms.changed(vms);
   }
 
   forgetVm(vm: VmId): void {
@@ -231,10 +227,14 @@ export class MoveModule implements Moves {
     body: MoveMessages[Name]['request'],
   ): Promise<MoveMessages[Name]['response']> {
     const { peer, clock, self } = this.#context;
-    const deadlineMs = clock.now() + moveLimits.masterWaitMs;
+    const askedAtMs = clock.now();
+    const deadlineMs = askedAtMs + moveLimits.masterWaitMs;
     const timeoutMs =
       moveLimits.requestTimeoutMs + (type === 'moves.cancel' ? moveLimits.abortTimeoutMs : 0);
     for (; clock.now() < deadlineMs; await pause(clock, moveLimits.reportMs / 2)) {
+      if (this.#context.hasStalledSince(askedAtMs)) {
+        throw new HoldfastError('unreachable', `${self} was stalled; try again`);
+      }
       const master = this.#context.master();
       if (master === null || (master !== self && !peer.isConnected(master))) continue;
       try {

@@ -41,7 +41,7 @@ export class Preemption {
     const view = storage.vm(vm);
     if (view === null) return [];
     const need = placeable(restartFacts(view.spec, view.needs), (host) => membership.has(host));
-    const { rules } = this.#queue.planner();
+    const rules = this.#queue.planner().rules(vm);
     for (const target of targets()) {
       if (fits(need, target) || rules.startRefusal(vm, target.host) !== null) continue;
       const incoming = moves.filter(({ migration }) => migration.to === target.host);

@@ -7,7 +7,8 @@ import { asHoldfastError } from '../../model/errors.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { isDisarmed } from '../../model/operations/settings.ts';
 import { affinityScore } from '../../model/vm/vm.ts';
-import { type BrokenRule, RuleCheck, type RuledVm, type Unit } from '../placement/rule-check.ts';
+import type { BrokenRule, RuleCheck, RuledVm, Unit } from '../placement/rule-check.ts';
+import type { VmRules } from '../placement/rule-index.ts';
 import type { RuleViolation } from './api.ts';
 import type { MoveContext } from './context.ts';
 import { HostStability } from './host-stability.ts';
@@ -23,13 +24,24 @@ interface Offender {
   readonly broken: readonly BrokenRule[];
 }
 
+interface Suspect {
+  /** The number of the last attempt to move it. */
+  attempt: number;
+  /** Why that attempt queued no move. */
+  obstacle: string | null;
+}
+
+const newSuspect = (): Suspect => ({ attempt: 0, obstacle: null });
+
 export class RuleMoves {
   readonly #context: MoveContext;
   readonly #table: MoveTable;
   readonly #queue: MoveQueue;
   readonly #stability: HostStability;
   /** VMs that broke a rule at the last check. A VM is moved at the second, when stale lists have caught up. */
-  #suspects = new Set<VmId>();
+  #suspects = new Map<VmId, Suspect>();
+  #attempts = 0;
+  #moving = new Set<VmId>();
   #checkAtMs = 0;
   #isChecking = false;
   violations: readonly RuleViolation[] = [];
@@ -55,51 +67,53 @@ export class RuleMoves {
   }
 
   async #check(): Promise<void> {
-    let rules = this.#rulesAfterMoves();
-    const offenders = this.#offenders(rules.vms, rules.check);
-    const confirmed = offenders.filter(({ ruled }) => this.#suspects.has(ruled.vm));
-    this.#suspects = new Set(offenders.map(({ ruled }) => ruled.vm));
-    const violations: RuleViolation[] = [];
-    let requests = 0;
-    for (const { ruled, host } of confirmed) {
-      // The move of a rival may have settled it.
-      const offender = this.#offender(ruled, rules.check);
-      if (offender === null) continue;
-      const obstacle = this.#standstill() ?? (await this.#move(offender, rules.check));
-      const hard = offender.broken.find(({ isHard }) => isHard);
-      if (obstacle === null) {
-        requests += 1;
-        if (requests >= moveLimits.ruleMovesAtOnce) break;
-        rules = this.#rulesAfterMoves();
-      } else if (hard !== undefined) {
-        violations.push({ vm: ruled.vm, name: ruled.name, host, rule: hard.text, obstacle });
-      }
+    const { placement, clock } = this.#context;
+    const ruled = placement.ruledVms(clock.now());
+    let check = this.#rulesAfterMoves(ruled);
+    const offenders = this.#offenders(ruled, check);
+    const before = this.#suspects;
+    const suspects = offenders.map(
+      ({ ruled: { vm } }) => [vm, before.get(vm) ?? newSuspect()] as const,
+    );
+    this.#suspects = new Map(suspects);
+    // Planning is costly, so a check makes few attempts, and those that have waited longest get them.
+    const due = suspects
+      .filter(([vm]) => before.has(vm))
+      .sort(([, a], [, b]) => a.attempt - b.attempt);
+    const budget = this.#attempts + moveLimits.ruleMovesAtOnce;
+    for (const [vm, suspect] of due) {
+      if (this.#attempts >= budget) break;
+      const offender = this.#offender(vm, check); // the move of a rival may have settled it
+      const requests = offender === null ? [] : this.#requests(offender, check);
+      if (requests.length === 0) continue;
+      this.#attempts += 1;
+      suspect.attempt = this.#attempts;
+      suspect.obstacle = await this.#move(requests);
+      if (suspect.obstacle === null) check = this.#rulesAfterMoves(ruled);
     }
-    this.violations = violations
-      .filter(({ vm }) => rules.check.broken(vm).some(({ isHard }) => isHard))
-      .slice(0, moveLimits.violationsKept);
+    const violations = suspects.flatMap(([vm, { obstacle }]) => {
+      const offender = obstacle === null ? null : this.#offender(vm, check);
+      const rule = offender?.broken.find(({ isHard }) => isHard)?.text;
+      if (offender === null || obstacle === null || rule === undefined) return [];
+      return [{ vm, name: offender.ruled.name, host: offender.host, rule, obstacle }];
+    });
+    this.violations = violations.slice(0, moveLimits.violationsKept);
   }
 
   /** The rules, with every migrating VM on its target. */
-  #rulesAfterMoves(): { readonly vms: RuledVm[]; readonly check: RuleCheck } {
-    const { ruledVms, clock } = this.#context;
-    const targets = new Map(
-      this.#table.active().map(({ migration }) => [migration.vm, migration.to]),
-    );
-    const vms = ruledVms.list((vm, hosts) => {
-      const to = targets.get(vm);
-      return to === undefined ? hosts : [to];
-    }, clock.now());
-    return { vms, check: new RuleCheck(vms) };
+  #rulesAfterMoves(ruled: readonly VmRules[]): RuleCheck {
+    const { placement, clock } = this.#context;
+    const targets = new Map(this.#table.active().map(({ migration: { vm, to } }) => [vm, [to]]));
+    this.#moving = new Set(targets.keys());
+    return placement.rules(ruled, clock.now(), (vm) => targets.get(vm) ?? null);
   }
 
   /** One for each unit. Of two rivals, the one that comes first leaves: one that prefers another host anyway, then the
    * one that has not just arrived, then the smaller one. */
-  #offenders(vms: readonly RuledVm[], check: RuleCheck): Offender[] {
-    const byUnit = new Map<Unit, Offender>();
-    for (const ruled of vms) {
-      if (byUnit.has(check.unitOf(ruled.vm) as Unit)) continue;
-      const offender = this.#offender(ruled, check);
+  #offenders(vms: readonly VmRules[], check: RuleCheck): Offender[] {
+    const byUnit = new Map<Unit | undefined, Offender>();
+    for (const { vm } of vms) {
+      const offender = byUnit.has(check.unitOf(vm)) ? null : this.#offender(vm, check);
       if (offender !== null) byUnit.set(offender.unit, offender);
     }
     const ranked = [...byUnit.values()].map((offender) => {
@@ -121,15 +135,16 @@ export class RuleMoves {
   }
 
   /** Null also while a member of the unit is migrating: the others are not pulled back to it, or it to them. */
-  #offender(ruled: RuledVm, check: RuleCheck): Offender | null {
-    const [host] = ruled.hosts;
-    const unit = check.unitOf(ruled.vm);
-    if (host === undefined || unit === undefined) return null;
-    const broken = check.broken(ruled.vm);
+  #offender(id: VmId, check: RuleCheck): Offender | null {
+    const unit = check.unitOf(id);
+    const ruled = unit?.members.find(({ vm }) => vm === id);
+    const host = ruled?.hosts[0];
+    if (unit === undefined || ruled === undefined || host === undefined) return null;
+    const broken = check.broken(id);
     const isMovedFor = ({ rule, isHard }: BrokenRule): boolean =>
       isHard || rule === 'separate' || unit.affinity?.failback === true;
     if (!broken.some(isMovedFor)) return null;
-    const isMigrating = unit.members.some(({ vm }) => this.#table.isMoving(vm));
+    const isMigrating = unit.members.some(({ vm }) => this.#moving.has(vm));
     const row = this.#context.membership.vms.report(ruled.vm)?.row;
     const isSettled = row?.state === 'running' && row.migratingTo === undefined;
     return isSettled && !isMigrating ? { ruled, unit, host, broken } : null;
@@ -142,13 +157,17 @@ export class RuleMoves {
     return settings.get('shutdown') === null ? null : 'the cluster is shutting down';
   }
 
-  /** Queues a move that mends the rule. Returns why there is none. */
-  async #move(offender: Offender, check: RuleCheck): Promise<string | null> {
+  /** The moves that would make the rule hold, the best first. */
+  #requests(offender: Offender, check: RuleCheck): QueueRequest[] {
     const isHard = offender.broken.some((it) => it.isHard);
-    let obstacle = 'no stable host suits it better';
-    for (const request of isHard
-      ? this.#forHardRule(offender)
-      : this.#forSoftRule(offender, check)) {
+    return isHard ? this.#forHardRule(offender) : this.#forSoftRule(offender, check);
+  }
+
+  /** Queues the first of these moves that is possible. Returns why none is. */
+  async #move(requests: readonly QueueRequest[]): Promise<string | null> {
+    let obstacle = this.#standstill();
+    if (obstacle !== null) return obstacle;
+    for (const request of requests) {
       try {
         await this.#queue.request(request);
         return null;

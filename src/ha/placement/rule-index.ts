@@ -1,5 +1,5 @@
 // An index of the VMs in this host's directory by their `separate` and `together` labels. It finds the few VMs whose
-// rules bear on a placement without reading all 10,000. Nothing is read until a VM with a label is placed.
+// rules bear on a placement without reading all 10,000. Nothing is read until it is needed.
 
 import type { HostId, VmId } from '../../model/ids.ts';
 import { separateLabels } from '../../model/vm/vm.ts';
@@ -32,6 +32,12 @@ export class RuleIndex {
   /** These VMs may be new, changed or removed. */
   changed(vms: Iterable<VmId>): void {
     for (const vm of vms) this.#stale?.add(vm);
+  }
+
+  /** The VMs that have a label or an affinity. */
+  all(nowMs: number): VmRules[] {
+    this.#refresh(nowMs);
+    return [...this.#rules.values()];
   }
 
   /** The rules that bear on these VMs, whose own rules are taken as given. `locate` returns where a VM is. */
@@ -86,7 +92,8 @@ export class RuleIndex {
     for (const key of before === undefined ? [] : allKeysOf(before))
       this.#byKey.get(key)?.delete(vm);
     this.#rules.delete(vm);
-    if (view?.lifecycle !== 'ready' || !hasLabels(view.spec)) return;
+    if (view?.lifecycle !== 'ready') return;
+    if (!hasLabels(view.spec) && view.spec.affinity === undefined) return;
     const rules = { ...view.spec, vm };
     this.#rules.set(vm, rules);
     for (const key of allKeysOf(rules)) {

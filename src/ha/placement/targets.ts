@@ -100,6 +100,10 @@ export class Targets {
     this.#index.changed(vms);
   }
 
+  ruledVms(nowMs: number): VmRules[] {
+    return this.#index.all(nowMs);
+  }
+
   /** The rules that bear on these VMs. `locate` overrides where the hosts' lists have a VM, unless it returns null. */
   rules(
     subjects: readonly VmRules[],
