@@ -8,6 +8,7 @@ import type {
   StorageAccess,
   StorageCatalog,
   StorageDisks,
+  StorageHandover,
   StorageInventory,
   StorageLocks,
   StorageMetadata,
@@ -17,6 +18,7 @@ import { requireVm } from './directory/directory.ts';
 import { decodeEntries, encodeEntries } from './directory/messages.ts';
 import { assertSupported } from './directory/needs.ts';
 import { type Floor, floorOf } from './journal/floor.ts';
+import { LockHandover } from './lock/handover.ts';
 import { leaseForRestart } from './lock/restart-lease.ts';
 import { changedSpec } from './objects/spec-change.ts';
 import { createSalvage } from './salvage/salvage.ts';
@@ -48,6 +50,7 @@ export async function createStore(options: StoreOptions): Promise<Store> {
     ...locksApi(parts),
     ...accessApi(parts),
     ...disksApi(parts),
+    ...handoverApi(parts),
     ...inventoryApi(parts),
     ...createSalvage({ ...parts, openDisk: parts.disks.openDisk }),
     redundancy: (vm) => parts.vmViews.redundancy(requireVm(parts.directory, vm, parts.self)),
@@ -137,6 +140,19 @@ function disksApi({ self, directory, disks, policyChange }: StoreParts): Storage
       policyChange.set(requireVm(directory, vm, self), disk, policy),
     checkDiskPolicy: (vm, disk, policy) =>
       policyChange.check(requireVm(directory, vm, self), disk, policy),
+  };
+}
+
+function handoverApi(parts: StoreParts): StorageHandover {
+  const { self, directory, disks } = parts;
+  const handover = new LockHandover(parts);
+  return {
+    parkDisks: async (vm, names) => disks.park(requireVm(directory, vm, self), names),
+    requestTicket: (vm, from, epoch) => handover.requestTicket(vm, from, epoch),
+    yieldLock: (vm, epoch) => handover.yieldLock(vm, epoch),
+    takeOverLock: (ticket, onTaken) => handover.takeOver(ticket, onTaken),
+    revokeTicket: (vm, epoch) => handover.revokeTicket(vm, epoch),
+    wasTicketUsed: (ticket) => handover.wasUsed(ticket),
   };
 }
 

@@ -211,6 +211,8 @@ export type PowerState = 'off' | GuestState | 'unknown';
 
 /** Service whose metadata in the namespace object is written by the host that runs the VM. */
 export const runnerService = 'runner';
+/** Metadata key for the values of `startFields` that the guest runs with, once they have been changed. */
+export const startedWithKey = 'startedWith';
 /** Metadata key of the disks that the guest of an epoch was started without (`DetachedDisks`). */
 export const detachedKey = 'detached';
 

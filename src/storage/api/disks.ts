@@ -16,6 +16,9 @@ export interface OpenDisks {
   /** What the guest has asked of all its disks. A new connection counts as a request, because a guest that was waiting
    * for a disk connects first. */
   activity(): DiskActivity;
+  /** Makes all acknowledged writes durable, and clears the write-intent bits, so that the next writer has nothing to
+   * reconcile. Sends nothing for an idle disk. Never resolves if writes were lost. */
+  checkpoint(): Promise<void>;
   /** Ends service once requests in flight are done or, without a lease, dropped. With `unless`, also waits until all
    * writes are durable or `unless` has settled. */
   close(unless?: Promise<unknown>): Promise<void>;

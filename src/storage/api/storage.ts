@@ -1,9 +1,10 @@
-// The object store as the modules above it see it: the sum of seven parts. A module that needs only some of the parts
+// The object store as the modules above it see it: the sum of its parts. A module that needs only some of the parts
 // depends on those. This file is the one entry to all of their types.
 
 import type { StorageAccess } from './access.ts';
 import type { StorageCatalog } from './catalog.ts';
 import type { StorageDisks } from './disks.ts';
+import type { StorageHandover } from './handover.ts';
 import type { StorageInventory } from './inventory.ts';
 import type { StorageLocks } from './locks.ts';
 import type { StorageMetadata } from './metadata.ts';
@@ -13,6 +14,7 @@ import type { StorageSalvage } from './salvage.ts';
 export type * from './access.ts';
 export type * from './catalog.ts';
 export type * from './disks.ts';
+export type * from './handover.ts';
 export type * from './inventory.ts';
 export type * from './locks.ts';
 export type * from './metadata.ts';
@@ -25,6 +27,7 @@ export interface Storage
     StorageLocks,
     StorageAccess,
     StorageDisks,
+    StorageHandover,
     StorageSalvage,
     StorageInventory,
     StorageRedundancy {}

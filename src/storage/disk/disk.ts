@@ -173,6 +173,20 @@ class Disk implements OpenDisk {
     this.state.io.flush(this.request(() => done(null)));
   }
 
+  checkpoint(done: () => void): void {
+    const { state } = this;
+    if (state.isClosed || state.isSuspended) return;
+    if (this.quiesce.isActive) return this.quiesce.defer(() => this.checkpoint(done));
+    // While the layout changes, only a flush of the whole disk reaches both layouts and holds up their swap.
+    if (state.target !== null) return this.flush((error) => void (error ?? done()));
+    const flushes = new InFlight();
+    for (const mirror of state.mirrors.filter(({ isDirty }) => isDirty)) {
+      flushes.began();
+      mirror.checkpoint(() => flushes.ended());
+    }
+    flushes.idle(() => void (state.isSuspended || done()));
+  }
+
   verify(component: ComponentId, offset: number): void {
     if (this.state.isClosed) return;
     for (const mirror of this.state.mirrors) {

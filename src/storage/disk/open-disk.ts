@@ -92,6 +92,8 @@ export interface OpenDisk extends BlockDevice {
    * Some regions may differ between replicas or may not be durable on all of them, or their bits are not cleared yet.
    */
   readonly isDirty: boolean;
+  /** See `OpenDisks.checkpoint`. */
+  checkpoint(done: () => void): void;
   /** The layout that is being filled. Null: none is. */
   fillProgress(): FillProgress | null;
   /** Waits for requests in flight, if the lease is valid, and closes the disk. */

@@ -1,7 +1,7 @@
 // Opens one disk of a VM under the VM's lock and exports it over NBD. Also decides whether the VM can run without a
 // disk that fails to open.
 
-import { asHoldfastError, isError } from '../../model/errors.ts';
+import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import type { EventType } from '../../model/events.ts';
 import type { HostId, ObjectId, VmId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
@@ -26,6 +26,7 @@ import type { Gate } from '../mirror/mirror.ts';
 import type { DeviceBackoff } from '../placement/device-backoff.ts';
 import { createLeaseGates } from './lease-gates.ts';
 import { type NbdServer, serveNbd } from './nbd/server.ts';
+import { ParkedDevice } from './parked-device.ts';
 
 export interface DiskOpenerOptions {
   readonly peer: Peer;
@@ -53,6 +54,13 @@ export interface DiskOpenerOptions {
 export interface OpenRequest extends OpenDisksOptions {
   /** Whether the VM's disks have been closed since the request was made. */
   readonly isCancelled?: () => boolean;
+  /** Exports that exist already, by the name of the disk. */
+  readonly parked?: ReadonlyMap<string, ParkedExport>;
+}
+
+export interface ParkedExport {
+  readonly device: ParkedDevice;
+  readonly server: NbdServer;
 }
 
 export interface DiskExport {
@@ -111,9 +119,10 @@ export class DiskOpener {
     object: ObjectId,
     request: OpenRequest,
   ): Promise<DiskExport | { readonly reason: string }> {
-    if (request.only !== undefined || !this.canRunWithout(record, object, request.guestRuns)) {
-      return this.export(record, object, request);
-    }
+    const mayFail =
+      request.parked !== undefined ||
+      (request.only === undefined && this.canRunWithout(record, object, request.guestRuns));
+    if (!mayFail) return this.export(record, object, request);
     const disk = this.options.directory.disk(object);
     if (disk === null) return { reason: 'this host does not have its record' };
     // An attempt that cannot succeed would delay the start of the VM by seconds.
@@ -125,6 +134,26 @@ export class DiskOpener {
       if (isError(error, 'fenced')) throw error;
       return { reason: asHoldfastError(error).message };
     }
+  }
+
+  /** Exports a disk without opening it. Rejects if this host could not open it now, even with the lock. */
+  async park(record: NamespaceRecord, name: string): Promise<ParkedExport> {
+    const { directory, isReachable, streams, socketPath, log } = this.options;
+    const object = record.disks.find((one) => diskName(record, one) === name);
+    const disk = object === undefined ? null : directory.disk(object);
+    if (disk === null) throw new HoldfastError('inaccessible', `it has no record of ${name}`);
+    const access = objectAccessibility(disk, isReachable);
+    if (!access.accessible) throw new HoldfastError('inaccessible', access.text);
+    const device = new ParkedDevice(disk.sizeBytes, disk.blueprint.thick !== true);
+    const path = socketPath(record.vm, name);
+    const server = await serveNbd({
+      streams,
+      path,
+      exportName: name,
+      device,
+      log: log.child('nbd'),
+    });
+    return { device, server };
   }
 
   /** Reads the current record, because the user may have made the disk optional since it was opened. */
@@ -141,6 +170,11 @@ export class DiskOpener {
     const { streams, socketPath, log } = this.options;
     const name = diskName(record, object);
     const disk = await this.open(record, object, request);
+    const parked = request.parked?.get(name);
+    if (parked !== undefined) {
+      if (request.isCancelled?.() !== true) parked.device.attach(disk);
+      return { name, disk, server: parked.server };
+    }
     try {
       const server = await serveNbd({
         streams,

@@ -6,14 +6,21 @@ import type { Epoch, ObjectId, VmId } from '../../model/ids.ts';
 import type { DiskRecord, NamespaceRecord } from '../../model/record.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
 import type { OpenDisks, OpenDisksOptions } from '../api/disks.ts';
+import type { ParkedDisks } from '../api/handover.ts';
 import type { ComponentMessages } from '../block/messages.ts';
 import type { OpenDisk } from '../disk/open-disk.ts';
 import type { ObjectResync } from '../objects/resync-progress.ts';
-import { DiskOpener, type DiskOpenerOptions } from './disk-opener.ts';
+import {
+  DiskOpener,
+  type DiskOpenerOptions,
+  type OpenRequest,
+  type ParkedExport,
+} from './disk-opener.ts';
 import { VmExports } from './vm-exports.ts';
 
 export interface ServedDisks {
   open(record: NamespaceRecord, wanted: OpenDisksOptions): Promise<OpenDisks>;
+  park(record: NamespaceRecord, names: readonly string[]): Promise<ParkedDisks>;
   /** The resyncs that this host is running. */
   resyncs(): ObjectResync[];
   /** Opens the disks of a powered-off VM, and skips those that cannot be opened. */
@@ -46,7 +53,7 @@ export function createServedDisks(options: DiskOpenerOptions): ServedDisks {
     return [...exported.keys(), ...inRepair.keys()].flatMap(disksOf);
   }
 
-  async function open(record: NamespaceRecord, wanted: OpenDisksOptions): Promise<OpenDisks> {
+  async function open(record: NamespaceRecord, wanted: OpenRequest): Promise<OpenDisks> {
     const vm = new VmExports(options, opener, record, wanted);
     const close = (unless?: Promise<unknown>) => {
       closers.delete(close);
@@ -68,6 +75,31 @@ export function createServedDisks(options: DiskOpenerOptions): ServedDisks {
       missing: vm.missing,
       openLate: (name) => vm.openLate(name),
       activity: () => vm.activity(),
+      checkpoint: () => vm.checkpoint(),
+      close,
+    };
+  }
+
+  async function park(record: NamespaceRecord, names: readonly string[]): Promise<ParkedDisks> {
+    const parked = new Map<string, ParkedExport>();
+    const close = async () => {
+      closers.delete(close);
+      for (const { server } of parked.values()) await server.close();
+    };
+    closers.add(close);
+    try {
+      for (const name of names) parked.set(name, await opener.park(record, name));
+    } catch (error) {
+      await close();
+      throw error;
+    }
+    return {
+      disks: [...parked].map(([name, { server }]) => ({ name, socket: server.path })),
+      open(wanted) {
+        closers.delete(close);
+        // The source has flushed all that this guest wrote, so a replica that lost unflushed writes does not concern it.
+        return open(record, { ...wanted, guestRuns: false, parked });
+      },
       close,
     };
   }
@@ -105,6 +137,7 @@ export function createServedDisks(options: DiskOpenerOptions): ServedDisks {
 
   return {
     open,
+    park,
     openForRepair,
     openDisk: ({ vm, id }) => disksOf(vm).find((disk) => disk.object === id) ?? null,
     openDisks: () => allDisks().map(({ object }) => object),

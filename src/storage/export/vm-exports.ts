@@ -5,7 +5,7 @@ import { HoldfastError, isError } from '../../model/errors.ts';
 import type { ObjectId } from '../../model/ids.ts';
 import type { NamespaceRecord } from '../../model/record.ts';
 import { diskName } from '../../model/vm/vm.ts';
-import type { OpenDisks, OpenDisksOptions } from '../api/disks.ts';
+import type { OpenDisks } from '../api/disks.ts';
 import type { OpenDisk } from '../disk/open-disk.ts';
 import type { DiskExport, DiskOpener, DiskOpenerOptions, OpenRequest } from './disk-opener.ts';
 
@@ -29,7 +29,7 @@ export class VmExports {
     options: VmExportsOptions,
     opener: DiskOpener,
     record: NamespaceRecord,
-    wanted: OpenDisksOptions,
+    wanted: OpenRequest,
   ) {
     this.options = options;
     this.opener = opener;
@@ -46,21 +46,40 @@ export class VmExports {
     };
   }
 
-  /** Opens the requested disks one after the other. If this rejects, the caller has to `close`. */
+  /** Opens the requested disks one after the other; parked ones all at once, because their guest is waiting. If this
+   * rejects, the caller has to `close`. */
   async open(): Promise<void> {
     const { record, request } = this;
+    const { only, without, parked } = request;
+    if (parked !== undefined) {
+      const objects = record.disks.filter((object) => parked.has(diskName(record, object)));
+      await Promise.all(objects.map((object) => this.openOne(object)));
+      return;
+    }
     for (const object of record.disks) {
       const name = diskName(record, object);
-      if (request.only !== undefined && name !== request.only.disk) continue;
-      if (request.without?.includes(name)) continue;
-      const result = await this.opener.tryExport(record, object, request);
-      if ('server' in result) {
-        if (!(await this.add(result))) throw new HoldfastError('stopped', 'The daemon is stopping');
-      } else {
-        this.missing.push({ name, reason: result.reason });
-        if (request.guestRuns) this.retryOpen(object, name);
-      }
+      if (only !== undefined && name !== only.disk) continue;
+      if (without?.includes(name) !== true) await this.openOne(object);
     }
+  }
+
+  private async openOne(object: ObjectId): Promise<void> {
+    const { record, request } = this;
+    const name = diskName(record, object);
+    const result = await this.opener.tryExport(record, object, request);
+    if ('server' in result) {
+      if (!(await this.add(result))) throw new HoldfastError('stopped', 'The daemon is stopping');
+    } else {
+      this.missing.push({ name, reason: result.reason });
+      if (request.guestRuns || request.parked !== undefined) this.retryOpen(object, name);
+    }
+  }
+
+  /** See `OpenDisks.checkpoint`. */
+  async checkpoint(): Promise<void> {
+    await Promise.all(
+      this.exports.map(({ disk }) => new Promise<void>((resolve) => disk.checkpoint(resolve))),
+    );
   }
 
   /** See `OpenDisks.openLate`. */
@@ -110,6 +129,7 @@ export class VmExports {
       if (unless !== undefined) await Promise.race([flushed(disk), unless]);
       await disk.close();
     }
+    for (const { server } of this.request.parked?.values() ?? []) await server.close();
   }
 
   private inFlightOn(one: DiskExport): number {

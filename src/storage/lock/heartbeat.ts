@@ -29,8 +29,9 @@ interface KnownHost extends LastHeartbeat {
 }
 
 /** What an extra heartbeat asks for, and who gets its acknowledgements. */
-interface RestartLease {
-  readonly leaseMs: number;
+interface ExtraBeat {
+  /** The lease for a planned restart; absent: the usual one. */
+  readonly leaseMs?: number;
   readonly onAck: (voter: HostId, ack: Ack) => void;
 }
 
@@ -40,7 +41,9 @@ export interface Heartbeats {
   /** Sends these hosts a heartbeat soon, in addition to the regular one. */
   beatNow(hosts: readonly HostId[]): void;
   /** Sends all hosts an extra heartbeat that asks for this lease instead of the configured one. */
-  beatForRestart(leaseMs: number, onAck: RestartLease['onAck']): void;
+  beatForRestart(leaseMs: number, onAck: ExtraBeat['onAck']): void;
+  /** Sends these hosts an extra heartbeat at once. */
+  beatAcknowledged(hosts: readonly HostId[], onAck: ExtraBeat['onAck']): void;
   /** Whether the host is connected and has sent a heartbeat within `suspectAfterMs`. */
   isReachable(host: HostId): boolean;
   reachableSince(host: HostId): number | null;
@@ -67,8 +70,8 @@ export function createHeartbeats(options: {
   const peer = typedPeer<LockMessages>(options.peer);
   const hosts = new Map<HostId, KnownHost>();
   const sentAt = new Map<number, number>();
-  /** The heartbeats in `sentAt` that are for a restart. */
-  const forRestart = new Map<number, RestartLease>();
+  /** The heartbeats in `sentAt` whose acknowledgements are awaited. */
+  const extraBeats = new Map<number, ExtraBeat>();
   const listeners: (() => void)[] = [];
   let sequence = 0;
   let timer: Timer | null = null;
@@ -85,20 +88,20 @@ export function createHeartbeats(options: {
 
   const everyone = () => new Set([peer.self, ...options.members()]);
 
-  function send(receivers: ReadonlySet<HostId>, restart?: RestartLease): void {
+  function send(receivers: ReadonlySet<HostId>, extra?: ExtraBeat): void {
     sequence += 1;
     sentAt.set(sequence, clock.now());
-    if (restart !== undefined) forRestart.set(sequence, restart);
+    if (extra !== undefined) extraBeats.set(sequence, extra);
     for (const [old, at] of sentAt) {
       if (clock.now() - at <= timings.leaseDurationMs) break;
       sentAt.delete(old);
-      forRestart.delete(old);
+      extraBeats.delete(old);
     }
     const heartbeat: Heartbeat = {
       incarnation: options.incarnation,
       sequence,
-      leaseDurationMs: restart?.leaseMs ?? timings.leaseDurationMs,
-      ...(restart === undefined ? {} : { isForRestart: true }),
+      leaseDurationMs: extra?.leaseMs ?? timings.leaseDurationMs,
+      ...(extra?.leaseMs === undefined ? {} : { isForRestart: true }),
       suspectAfterMs: timings.suspectAfterMs,
       lapsed: holder.lapsedIn(sequence),
       store: options.store(),
@@ -171,7 +174,7 @@ export function createHeartbeats(options: {
     const sent = sentAt.get(sequence);
     if (incarnation !== options.incarnation || sent === undefined) return;
     holder.acknowledged(from, { incarnation, sequence, number }, sent);
-    forRestart.get(sequence)?.onAck(from, { sequence, sentAtMs: sent, number });
+    extraBeats.get(sequence)?.onAck(from, { sequence, sentAtMs: sent, number });
   });
 
   peer.onSession((host, up) => {
@@ -201,6 +204,9 @@ export function createHeartbeats(options: {
     beatNow,
     beatForRestart(leaseMs, onAck) {
       if (timer !== null) send(everyone(), { leaseMs, onAck });
+    },
+    beatAcknowledged(hosts, onAck) {
+      if (timer !== null) send(new Set(hosts), { onAck });
     },
     isReachable,
     reachableSince: (host) => (isReachable(host) ? (hosts.get(host)?.sinceMs ?? null) : null),

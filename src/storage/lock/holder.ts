@@ -74,6 +74,7 @@ export class LeaseHolder {
       isPaused: false,
       acquiringSinceMs: this.#clock.now(),
       retryAtMs: Number.NEGATIVE_INFINITY,
+      isYielded: false,
       everValid: false,
       deadlineMs: Number.NEGATIVE_INFINITY,
     };
@@ -119,6 +120,26 @@ export class LeaseHolder {
     lease.retryAtMs = Math.max(lease.retryAtMs, this.#clock.now() + forMs);
     if (lease.state === 'lapsed' && lease.isPaused) return;
     this.#lapse(lease, 'its guest cannot be served on this host');
+  }
+
+  /** Lets a valid lease lapse without an event, for a guest that is paused already. False: there is no such lease. */
+  yield(vm: VmId, epoch: Epoch): boolean {
+    const lease = this.#leases.get(vm);
+    if (lease?.epoch !== epoch || this.deadline(vm) === null) return false;
+    lease.state = 'lapsed';
+    lease.isPaused = true;
+    lease.isYielded = true;
+    lease.lapse += 1;
+    this.#quorums.clear(lease);
+    return true;
+  }
+
+  /** Undoes `yield`: the next heartbeat requests the lease again, as after any lapse. False: it was not yielded. */
+  reclaim(vm: VmId, epoch: Epoch): boolean {
+    const lease = this.#leases.get(vm);
+    if (lease?.epoch !== epoch || !lease.isYielded) return false;
+    lease.isYielded = false;
+    return true;
   }
 
   /** Ends the lease without an event. The VM is listed as lapsed until `forget`. */
@@ -183,6 +204,7 @@ export class LeaseHolder {
     for (const lease of this.#leases.values()) {
       if (
         lease.state === 'lapsed' &&
+        !lease.isYielded &&
         now >= lease.retryAtMs &&
         hasResponsiveQuorum(lease, this.#clock.now(), leaseDurationMs / 2)
       ) {

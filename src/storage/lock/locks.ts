@@ -147,10 +147,27 @@ export class Locks {
     }
   }
 
+  /** Runs an acquisition other than `lock`, and keeps all other uses of the lock on this host out meanwhile. */
+  async whileTaking(vm: VmId, take: () => Promise<void>): Promise<void> {
+    await this.#releasing.get(vm);
+    this.#assertUnusedHere(vm);
+    this.#busy.add(vm);
+    try {
+      await take();
+    } finally {
+      this.#busy.delete(vm);
+    }
+  }
+
+  /** Like `holdNew`, without waiting. */
+  hold(record: NamespaceRecord): void {
+    this.#reconciler.hold(record, record.lock.epoch);
+  }
+
   /** Starts the lease of the lock that this record has just given to this host. Resolves when the lease is valid. */
   holdNew(record: NamespaceRecord): Promise<void> {
     const { clock, timings, holder } = this.#options;
-    this.#reconciler.hold(record, record.lock.epoch);
+    this.hold(record);
     const untilMs = clock.now() + timings.changeTimeoutMs;
     return new Promise((resolve, reject) => {
       const poll = () => {

@@ -363,13 +363,28 @@ export class Mirror {
     this.toAll(
       [...this.replicas],
       (replica, landed) => replica.flush(landed),
-      () => {
-        this.clearing = false;
-        if (!this.isHealthy()) return;
-        const regions = this.dirty.removeQuiet(quiet);
-        if (regions.size > 0) for (const replica of this.replicas) replica.clearIntent(regions);
-      },
+      () => this.clearFlushed(quiet),
     );
+  }
+
+  /** Flushes, and clears the bits of all regions that have no write in flight, where that is possible now. */
+  checkpoint(done: () => void): void {
+    // A clearing that is under way would take a region that becomes quiet now for flushed.
+    if (this.clearing || !this.isHealthy() || !this.closed.isEmpty) return this.flush(done);
+    this.dirty.settleQuiet(0);
+    const quiet = this.dirty.quietOnes();
+    this.clearing = true;
+    this.flush(() => {
+      this.clearFlushed(quiet);
+      done();
+    });
+  }
+
+  private clearFlushed(quiet: RegionSet): void {
+    this.clearing = false;
+    if (!this.isHealthy()) return;
+    const regions = this.dirty.removeQuiet(quiet);
+    if (regions.size > 0) for (const replica of this.replicas) replica.clearIntent(regions);
   }
 
   /** Whether every replica of the blueprint is in sync and answers. */

@@ -7,11 +7,16 @@ import type { Epoch } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import { haService, protectionKey, protectionOf, restartFacts } from '../../model/protection.ts';
 import type { NamespaceRecord } from '../../model/record.ts';
-import { runnerService, specOf, startFields, type VmSpec, withSpec } from '../../model/vm/vm.ts';
+import {
+  runnerService,
+  specOf,
+  startedWithKey,
+  startFields,
+  type VmSpec,
+  withSpec,
+} from '../../model/vm/vm.ts';
 import type { SpecEditor, SpecPatch } from '../api/catalog.ts';
 import { bootable, withRequired } from './optional-disks.ts';
-
-const startedWithKey = 'startedWith';
 
 /** The values that the fields of `startFields` had when the lock of this epoch was taken. */
 type StartedWith = { readonly epoch: Epoch; readonly values: Partial<VmSpec> };

@@ -1,0 +1,43 @@
+// The store's part of a live migration: a VM's lock and disks pass from the source to the target, and the lock is never
+// free in between. See docs/internals/protocols/migration.md.
+
+import type { Epoch, HostId, VmId } from '../../model/ids.ts';
+import type { OpenDisks, OpenDisksOptions } from './disks.ts';
+
+/** The right of one host to take over one lock, until its holder revokes it. */
+export interface HandoverTicket {
+  readonly vm: VmId;
+  readonly from: HostId;
+  readonly epoch: Epoch;
+  /** Tells it from all other tickets of the VM. */
+  readonly serial: number;
+}
+
+/** NBD exports that know only the size of their disks, and hold all requests. */
+export interface ParkedDisks {
+  readonly disks: OpenDisks['disks'];
+  /** Opens all disks at once behind their exports. Resolves after one attempt each; those that fail are retried, while
+   * their requests wait. Rejects with `fenced`, and then the exports are closed. */
+  open(options: Pick<OpenDisksOptions, 'epoch' | 'onWritesLost'>): Promise<OpenDisks>;
+  /** Only for disks that are not to be opened. */
+  close(): Promise<void>;
+}
+
+export interface StorageHandover {
+  /** On the target. Rejects with `inaccessible` if this host cannot reach one of the disks. */
+  parkDisks(vm: VmId, names: readonly string[]): Promise<ParkedDisks>;
+  /** On the target: writes a ticket into the VM's record. Rejects with `conflict` unless `from` holds the lock at this
+   * epoch. */
+  requestTicket(vm: VmId, from: HostId, epoch: Epoch): Promise<HandoverTicket>;
+  /** On the source, whose guest must be paused: ends the lease until `revokeTicket`. Resolves when a majority of the
+   * voters knows that, and rejects with `inaccessible`. */
+  yieldLock(vm: VmId, epoch: Epoch): Promise<void>;
+  /** On the target: takes the lock if the record still has the ticket, and calls `onTaken` once that is committed.
+   * Resolves when the lease is valid. Rejects as `lock` does. */
+  takeOverLock(ticket: HandoverTicket, onTaken: (epoch: Epoch) => void): Promise<void>;
+  /** On the source: removes any ticket from the record, and then requests the lease again. Once this has resolved, no
+   * target can take the lock with a ticket that it has used so far. Rejects with `fenced` if the lock is lost. */
+  revokeTicket(vm: VmId, epoch: Epoch): Promise<void>;
+  /** Whether the directory shows that the lock was taken with this ticket. For reports only: it may lag. */
+  wasTicketUsed(ticket: HandoverTicket): boolean;
+}

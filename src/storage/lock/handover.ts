@@ -1,0 +1,182 @@
+// Passes a VM's lock from the source of a live migration to its target. The source lets its lease lapse, so voters treat
+// the takeover like any other. A ticket in the VM's record ties the takeover to one copy of the guest's memory.
+
+import { HoldfastError, isError } from '../../model/errors.ts';
+import type { Epoch, HostId, VmId } from '../../model/ids.ts';
+import type { JsonValue } from '../../model/json.ts';
+import type { Timings } from '../../model/limits.ts';
+import { haService, protectionKey, protectionOf } from '../../model/protection.ts';
+import { isQuorum, type NamespaceRecord, votersOf } from '../../model/record.ts';
+import { detachedKey, runnerService, startedWithKey } from '../../model/vm/vm.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { Log } from '../../ports/log.ts';
+import type { Probe } from '../../ports/probe.ts';
+import type { HandoverTicket } from '../api/handover.ts';
+import { type Directory, requireVm } from '../directory/directory.ts';
+import { assertSupportedWithDisks } from '../directory/needs.ts';
+import type { Records } from '../directory/records.ts';
+import type { Heartbeats } from './heartbeat.ts';
+import type { LeaseHolder } from './holder.ts';
+import type { Locks } from './locks.ts';
+import { isLockedBy, withLockTaken, withMetadata } from './record-edits.ts';
+
+const ticketKey = 'handover';
+
+/** The serial is the revision of the record that the ticket was written with. */
+type StoredTicket = {
+  readonly epoch: Epoch;
+  readonly to: HostId;
+  readonly serial: number;
+  readonly isUsed?: true;
+};
+
+interface HandoverParts {
+  readonly self: HostId;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly probe: Probe;
+  readonly timings: Timings;
+  readonly directory: Directory;
+  readonly records: Records;
+  readonly holder: LeaseHolder;
+  readonly heartbeats: Heartbeats;
+  readonly locks: Locks;
+}
+
+export class LockHandover {
+  readonly #parts: HandoverParts;
+  /** Called when the lease of a lock that was just taken over is valid, or lost. */
+  readonly #awaited = new Map<VmId, () => void>();
+
+  constructor(parts: HandoverParts) {
+    this.#parts = parts;
+    const decided = (vm: VmId) => this.#awaited.get(vm)?.();
+    parts.holder.onLease({ extended: decided, lapsed: decided, regained: decided, lost: decided });
+  }
+
+  /** The target writes the ticket itself. So it knows early that it can change the record, and its takeover needs no
+   * prepare phase. */
+  async requestTicket(vm: VmId, from: HostId, epoch: Epoch): Promise<HandoverTicket> {
+    const { self, directory, records } = this.#parts;
+    const record = await records.changeNamespace(vm, (current) => {
+      assertSupportedWithDisks(directory, current);
+      if (!isLockedBy(current, from, epoch)) {
+        throw new HoldfastError('conflict', `${from} does not hold the lock of VM ${current.name}`);
+      }
+      const ticket: StoredTicket = { epoch, to: self, serial: current.revision + 1 };
+      return withMetadata(current, runnerService, ticketKey, ticket);
+    });
+    return { vm, from, epoch, serial: (ticketIn(record) as StoredTicket).serial };
+  }
+
+  yieldLock(vm: VmId, epoch: Epoch): Promise<void> {
+    const { self, clock, timings, directory, holder, heartbeats } = this.#parts;
+    return new Promise((resolve, reject) => {
+      const record = requireVm(directory, vm, self);
+      const fail = (why: string) => reject(new HoldfastError('inaccessible', why));
+      if (!holder.yield(vm, epoch)) return fail(`${self} has no valid lease`);
+      const timer = clock.after(timings.registerTimeoutMs, () =>
+        fail('no quorum of its voters responds'),
+      );
+      const told = new Set<HostId>();
+      const voters = votersOf(record).map(({ host }) => host);
+      heartbeats.beatAcknowledged(voters, (host) => {
+        told.add(host);
+        if (!isQuorum(record, (voter) => told.has(voter.host))) return;
+        timer.cancel();
+        resolve();
+      });
+    });
+  }
+
+  async takeOver(ticket: HandoverTicket, onTaken: (epoch: Epoch) => void): Promise<void> {
+    const { self, log, probe, records, holder, locks } = this.#parts;
+    const { vm } = ticket;
+    await locks.whileTaking(vm, async () => {
+      try {
+        const record = await records.changeNamespace(vm, (current) =>
+          handedOver(current, ticket, self),
+        );
+        const { epoch } = record.lock;
+        probe.reached({ at: 'lock.taken', vm, epoch, byHa: false });
+        onTaken(epoch);
+        await this.#hold(record);
+        log.info(`took over the lock of ${record.name} from ${ticket.from}`, { vm, epoch });
+      } catch (error) {
+        // Whether or not the record names this host now, nothing of the VM runs here.
+        holder.drop(vm);
+        throw error;
+      }
+    });
+  }
+
+  async revokeTicket(vm: VmId, epoch: Epoch): Promise<void> {
+    const { self, directory, holder, heartbeats, locks } = this.#parts;
+    try {
+      await locks.changeLocked(vm, epoch, withoutTicket);
+    } catch (error) {
+      if (isError(error, 'fenced')) holder.lost(vm, epoch);
+      throw error;
+    }
+    if (!holder.reclaim(vm, epoch)) return;
+    heartbeats.beatNow(votersOf(requireVm(directory, vm, self)).map(({ host }) => host));
+  }
+
+  wasUsed({ vm, serial }: HandoverTicket): boolean {
+    const record = this.#parts.directory.namespace(vm);
+    const stored = record === null ? undefined : ticketIn(record);
+    return stored?.serial === serial && stored.isUsed === true;
+  }
+
+  /** The guest stands still meanwhile, so this does not poll. */
+  #hold(record: NamespaceRecord): Promise<void> {
+    const { clock, timings, holder, locks } = this.#parts;
+    const { vm } = record;
+    return new Promise((resolve, reject) => {
+      const decide = () => {
+        timer.cancel();
+        this.#awaited.delete(vm);
+        if (holder.deadline(vm) !== null) return resolve();
+        const why = holder.isHeld(vm)
+          ? 'no quorum of its voters confirmed the lease in time'
+          : 'another host has taken its lock';
+        reject(new HoldfastError('inaccessible', why));
+      };
+      const timer = clock.after(timings.changeTimeoutMs, decide);
+      this.#awaited.set(vm, decide);
+      locks.hold(record);
+    });
+  }
+}
+
+function ticketIn({ metadata }: NamespaceRecord): StoredTicket | undefined {
+  return metadata[runnerService]?.[ticketKey] as StoredTicket | undefined;
+}
+
+/** The same record if it has no ticket for its present lock. */
+function withoutTicket(record: NamespaceRecord): NamespaceRecord {
+  if (ticketIn(record)?.epoch !== record.lock.epoch) return record;
+  const { [ticketKey]: _, ...others } = record.metadata[runnerService] ?? {};
+  return { ...record, metadata: { ...record.metadata, [runnerService]: others } };
+}
+
+/** The record with the lock taken by `to`. It is the same guest, so all that is noted under its epoch moves to the new
+ * one: its protection, the definition that it was started with, and the disks that it lacks. */
+function handedOver(current: NamespaceRecord, ticket: HandoverTicket, to: HostId): NamespaceRecord {
+  const stored = ticketIn(current);
+  const isValid = stored?.serial === ticket.serial && stored.to === to;
+  if (!isValid || !isLockedBy(current, ticket.from, ticket.epoch)) {
+    throw new HoldfastError('conflict', `${ticket.from} no longer offers the lock`);
+  }
+  const used = withMetadata(current, runnerService, ticketKey, { ...stored, isUsed: true });
+  let record = withLockTaken(used, to, undefined);
+  const { epoch } = record.lock;
+  for (const key of [startedWithKey, detachedKey]) {
+    const noted = current.metadata[runnerService]?.[key] as Record<string, JsonValue> | undefined;
+    if (noted?.['epoch'] !== ticket.epoch) continue;
+    record = withMetadata(record, runnerService, key, { ...noted, epoch });
+  }
+  const protection = protectionOf(current);
+  if (protection?.protected !== true) return record;
+  return withMetadata(record, haService, protectionKey, { ...protection, epoch });
+}
