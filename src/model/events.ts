@@ -57,6 +57,7 @@ export const eventTypes = {
   'failover.placed': 'The master chose a host for the restart.',
   'failover.started': 'The VM was restarted.',
   'failover.failed': 'A restart attempt failed.',
+  'failover.abandoned': 'A VM has reached its `maxRestarts` and is left in the error state.',
   'failover.guestReady': 'The restarted guest sent its first heartbeat.',
   'storage.copyAdded': 'A replica is being added to a disk.',
   'storage.copyLost': 'A replica left the in-sync set.',

@@ -67,7 +67,8 @@ export function stillProtectedError(name: string): HoldfastError {
 export type ProtectionStatus =
   /** Something is not recorded yet: that a running VM is to be protected, or that a VM was powered off. */
   | { readonly status: 'pending'; readonly reason: string }
-  | { readonly status: 'protected' }
+  /** `error`: why HA has stopped restarting the VM. */
+  | { readonly status: 'protected'; readonly error?: string }
   | { readonly status: 'unprotected'; readonly reason: string }
   /** This host cannot read the VM's protection state. */
   | { readonly status: 'unknown'; readonly reason: string };

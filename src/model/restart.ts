@@ -15,6 +15,25 @@ export interface Attempts {
   readonly failed: number;
   /** Starts by HA after which the guest soon exited. */
   readonly endedSoon: number;
+  /** Failures of both kinds that count against `maxRestarts`; absent: 0. */
+  readonly spent?: number;
+  readonly error?: RestartError;
+}
+
+/** HA has given the VM up, because it reached `maxRestarts`. */
+export type RestartError = {
+  /** Epoch of the VM's lock at that time. */
+  readonly epoch: Epoch;
+  readonly text: string;
+};
+
+/** The error state lasts until the VM's protection ends (`vm stop`) or is recorded for a later start (`vm start`). So
+ * both commands end it without a master. */
+export function isInForce(
+  error: RestartError | undefined,
+  protection: { readonly protected: boolean; readonly epoch: Epoch },
+): error is RestartError {
+  return error !== undefined && protection.protected && protection.epoch <= error.epoch;
 }
 
 export const noAttempts: Attempts = { failed: 0, endedSoon: 0 };
@@ -60,7 +79,13 @@ export function readRestartReason(value: JsonValue | undefined): RestartReason |
 
 export function readAttempts(value: JsonValue | undefined): Attempts {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return noAttempts;
-  const { failed, endedSoon } = value as { readonly [key: string]: JsonValue };
+  const { failed, endedSoon, spent, error } = value as { readonly [key: string]: JsonValue };
   if (typeof failed !== 'number' || typeof endedSoon !== 'number') return noAttempts;
-  return { failed, endedSoon };
+  const { epoch, text } = (error ?? {}) as Partial<RestartError>;
+  return {
+    failed,
+    endedSoon,
+    ...(typeof spent === 'number' ? { spent } : {}),
+    ...(typeof epoch === 'number' && typeof text === 'string' ? { error: { epoch, text } } : {}),
+  };
 }

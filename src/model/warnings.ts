@@ -18,6 +18,7 @@ export const warningCodes = [
   'device-full',
   'device-slow',
   'vm-inaccessible',
+  'vm-error',
   'vm-waiting',
   'vm-paused',
   'vm-degraded',

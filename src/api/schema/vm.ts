@@ -29,7 +29,10 @@ const ProtectionStatus = Type.Union([
     ),
     reason: text('Why the VM is not `protected`.'),
   }),
-  closed({ status: Type.Literal('protected') }),
+  closed({
+    status: Type.Literal('protected'),
+    error: optional(Type.String(), 'Set in the error state: why HA has stopped restarting the VM.'),
+  }),
   closed({ status: Type.Literal('unprotected'), reason: Type.String() }),
   closed({ status: Type.Literal('unknown'), reason: Type.String() }),
 ]);

@@ -33,6 +33,7 @@ export function vmTable(io: Io, vms: readonly VmReply[]): string {
 
 export function vmText(io: Io, vm: VmDetailReply): string {
   const { spec } = vm;
+  const error = errorOf(vm);
   const overview = pairs(io, [
     ['Name', vm.name],
     ['Id', vm.id],
@@ -63,6 +64,7 @@ export function vmText(io: Io, vm: VmDetailReply): string {
     ...(vm.detached.length === 0
       ? []
       : [['Detached', io.style('yellow', vm.detached.join(', '))] as const]),
+    ...(error === undefined ? [] : [['Error', error] as const]),
     ...(vm.note === null ? [] : [['Note', vm.note] as const]),
     ...(vm.restart === null ? [] : restartRows(vm.restart)),
   ]);
@@ -110,7 +112,12 @@ function rules(spec: VmDetailReply['spec']): [string, string][] {
   return rows.flatMap(([label, value]) => (value === undefined ? [] : [[label, value]]));
 }
 
+function errorOf({ protection }: VmReply): string | undefined {
+  return protection.status === 'protected' ? protection.error : undefined;
+}
+
 function powerText(io: Io, vm: VmReply): string {
+  if (errorOf(vm) !== undefined) return io.style('red', 'error');
   if (vm.power === 'running') return io.style('green', vm.power);
   return vm.power === 'off' ? vm.power : io.style('yellow', vm.power);
 }
@@ -130,7 +137,7 @@ function noteText(vm: VmReply): string {
       : `migrating to ${vm.migration.to}: ${phaseText(vm.migration)}`;
   const notes = [
     migrating,
-    vm.note ?? pending,
+    errorOf(vm) ?? vm.note ?? pending,
     word === null ? null : `${word}: ${vm.redundancy.text}`,
   ];
   return notes.filter((note) => note !== null).join('; ');

@@ -1,10 +1,13 @@
 // Crash-loop detection. Counts how often in a row HA failed to keep a VM running: starts that failed, and guests that
 // exited soon after a start. The back-off between attempts follows from these counts. They are saved in the VM's
 // metadata, so that a new master continues where the last one stopped, and are removed when the VM has been healthy for
-// a while. Only this master knows on which hosts the attempts failed.
+// a while. Only this master knows on which hosts the attempts failed. A VM that has used up its `maxRestarts` gets an
+// error among its counts, which keeps every master from restarting it.
 
 import type { HostId, VmId } from '../../model/ids.ts';
-import { type Attempts, noAttempts } from '../../model/restart.ts';
+import type { ProtectionState } from '../../model/protection.ts';
+import { type Attempts, isInForce, noAttempts, type RestartError } from '../../model/restart.ts';
+import type { HaRules } from '../../model/vm/vm.ts';
 import { haLimits } from '../limits.ts';
 
 interface Row {
@@ -30,6 +33,9 @@ export interface AttemptsToSave {
 /** What failed; `unknown` if it is not known where the VM ran. */
 type Loss = 'guest' | 'host' | 'unknown';
 
+export type Protection = Pick<ProtectionState, 'protected' | 'epoch'>;
+type Limit = Pick<HaRules, 'maxRestarts'>;
+
 export class AttemptLog {
   readonly #rows = new Map<VmId, Row>();
   /** VMs whose records do not have the current counts. */
@@ -45,6 +51,34 @@ export class AttemptLog {
     row.healthySinceMs = nowMs;
   }
 
+  /** Brings the error state in line with the VM's protection, and returns whether the VM is in it. `recorded`: the
+   * error in the VM's record, which the master of another partition may have put there. */
+  settleError(vm: VmId, protection: Protection, nowMs: number, recorded?: RestartError): boolean {
+    const row = this.#rows.get(vm);
+    if (row === undefined) return false;
+    const error = [row.attempts.error, recorded].find((it) => isInForce(it, protection));
+    if (error !== undefined) this.abandon(vm, error, nowMs);
+    else if (row.attempts.error !== undefined) {
+      // A user has stepped in, so the count begins again.
+      row.healthySinceMs = nowMs;
+      row.started = false;
+      this.#forget(vm, row);
+    }
+    return error !== undefined;
+  }
+
+  /** Whether the VM has had all the restarts that its limit allows. */
+  isExhausted(vm: VmId, { maxRestarts }: Limit): boolean {
+    return maxRestarts !== undefined && (this.#rows.get(vm)?.attempts.spent ?? 0) >= maxRestarts;
+  }
+
+  /** Puts the VM in the error state. */
+  abandon(vm: VmId, error: RestartError, nowMs: number): void {
+    const row = this.#row(vm, nowMs);
+    row.healthySinceMs = null; // so that it is never forgotten
+    this.#count(vm, row, { ...row.attempts, error });
+  }
+
   failed(vm: VmId): number {
     return this.#rows.get(vm)?.attempts.failed ?? 0;
   }
@@ -55,10 +89,10 @@ export class AttemptLog {
   }
 
   /** Counts a failed start. `on`: the host where it failed; null if no single host is to blame. */
-  startFailed(vm: VmId, on: HostId | null, nowMs: number): void {
+  startFailed(vm: VmId, on: HostId | null, nowMs: number, limit: Limit = {}): void {
     const row = this.#row(vm, nowMs);
     addFailedHost(row, on);
-    this.#count(vm, row, { ...row.attempts, failed: row.attempts.failed + 1 });
+    this.#count(vm, row, { ...spend(row.attempts, limit), failed: row.attempts.failed + 1 });
   }
 
   started(vm: VmId, nowMs: number): void {
@@ -70,7 +104,13 @@ export class AttemptLog {
 
   /** The VM is missing. Returns how many milliseconds to wait before its restart, which is more than 0 in a crash loop.
    * `atMs`: its last sign of life; `exitedOn`: the live host on which its guest exited. */
-  missing(vm: VmId, loss: Loss, atMs: number, exitedOn: HostId | null = null): number {
+  missing(
+    vm: VmId,
+    loss: Loss,
+    atMs: number,
+    exitedOn: HostId | null = null,
+    limit: Limit = {},
+  ): number {
     const row = this.#rows.get(vm);
     if (row === undefined || row.healthySinceMs === null) return 0; // it has been missing all the time
     const { started, healthySinceMs, attempts } = row;
@@ -78,7 +118,7 @@ export class AttemptLog {
     row.healthySinceMs = null;
     if (!isSoon) this.#forget(vm, row);
     else if (started && loss === 'guest')
-      this.#count(vm, row, { ...attempts, endedSoon: attempts.endedSoon + 1 });
+      this.#count(vm, row, { ...spend(attempts, limit), endedSoon: attempts.endedSoon + 1 });
     if (row.attempts.endedSoon > 0) addFailedHost(row, exitedOn); // also if an earlier master had started the VM
     if (started ? loss !== 'guest' : loss === 'host') return 0;
     const over = row.attempts.endedSoon - haLimits.quickFailures;
@@ -89,7 +129,7 @@ export class AttemptLog {
   /** The VM is no longer missing: a host runs it, or it should not run. */
   resolved(vm: VmId, nowMs: number): void {
     const row = this.#rows.get(vm);
-    if (row === undefined) return;
+    if (row === undefined || row.attempts.error !== undefined) return;
     row.healthySinceMs ??= nowMs;
     this.#count(vm, row, { ...row.attempts, failed: 0 });
   }
@@ -155,6 +195,16 @@ function addFailedHost(row: Row, host: HostId | null): void {
   if (host !== null) row.failedHosts = [...row.failedHosts.filter((one) => one !== host), host];
 }
 
+/** Only a VM with a limit has this count, so that nothing new is recorded for the others. */
+function spend(attempts: Attempts, { maxRestarts }: Limit): Attempts {
+  return maxRestarts === undefined ? attempts : { ...attempts, spent: (attempts.spent ?? 0) + 1 };
+}
+
 function isSame(a: Attempts, b: Attempts): boolean {
-  return a.failed === b.failed && a.endedSoon === b.endedSoon;
+  return (
+    a.failed === b.failed &&
+    a.endedSoon === b.endedSoon &&
+    a.spent === b.spent &&
+    a.error?.epoch === b.error?.epoch
+  );
 }

@@ -1,7 +1,7 @@
 // A restart candidate: a protected VM that no agent of the partition reports as running, with what is known about its
 // failure. The master's monitor finds candidates, and the failover machine restarts them.
 
-import type { HostId, VmId } from '../../model/ids.ts';
+import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import type { HaRules } from '../../model/vm/vm.ts';
 import type { Need } from '../placement/placement.ts';
 
@@ -10,6 +10,8 @@ export interface Candidate extends Need, HaRules {
   readonly name: string;
   /** Version of the definition that its needs and rules come from. */
   readonly specVersion?: number | undefined;
+  /** Epoch of the start for which its protection was recorded. */
+  readonly epoch: Epoch;
   /** The host on which it last ran; null if that is unknown. */
   readonly from: HostId | null;
   /** Time of the last sign of life: of the failed host, or of the guest if its host is alive. */

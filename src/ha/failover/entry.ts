@@ -168,6 +168,8 @@ export class Entry {
   readonly createdMs: number;
   /** Failed attempts in a row. */
   attempts = 0;
+  /** Why the last start failed; null if none has. */
+  lastFailure: string | null = null;
   readonly presence: Presence = { isMissing: true, listedBy: null, ignoreUntilMs: new Map() };
   readonly lock: LockHistory = {
     fingerprint: '',

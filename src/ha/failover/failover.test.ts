@@ -153,6 +153,7 @@ function candidate(
   return {
     ...base,
     memoryBytes: memoryMiB * MiB,
+    epoch: epoch(1),
     failedAtMs: 0,
     prefer: null,
     isCutOff: false,

@@ -16,7 +16,7 @@ import type { Probe } from '../../ports/probe.ts';
 import type { Random } from '../../ports/random.ts';
 import type { Waiting } from '../api.ts';
 import { haLimits } from '../limits.ts';
-import { AttemptLog, type AttemptsToSave } from './attempts.ts';
+import { AttemptLog, type AttemptsToSave, type Protection } from './attempts.ts';
 import type { Candidate } from './candidate.ts';
 import { Entry, type Stage } from './entry.ts';
 import { EntryTable } from './entry-table.ts';
@@ -87,8 +87,9 @@ export class Failover {
   }
 
   /** Takes the attempts that earlier masters counted, as read from the VM's record. */
-  attemptsRead(vm: VmId, attempts: Attempts, nowMs: number): void {
+  attemptsRead(vm: VmId, attempts: Attempts, nowMs: number, protection?: Protection): void {
     this.#attempts.load(vm, attempts, nowMs);
+    if (protection !== undefined) this.#attempts.settleError(vm, protection, nowMs, attempts.error);
   }
 
   lockAnswered(vm: VmId, answer: LockAnswer, nowMs: number): void {
@@ -173,12 +174,13 @@ export class Failover {
   #newlyMissing(candidate: Candidate, nowMs: number): void {
     const { vm, name, from, isCutOff, prefer, hasLeaseLapsed } = candidate;
     if ((this.#entries.dismissedUntilMs(vm) ?? 0) > nowMs) return;
+    if (this.#attempts.settleError(vm, { protected: true, epoch: candidate.epoch }, nowMs)) return;
     const entry = new Entry(candidate, nowMs, this.#log);
     this.#entries.add(entry);
     const hasGuestFailed = prefer !== null && !hasLeaseLapsed;
     // A hang is detected late, so for a guest's own failure its last sign of life counts.
     const pauseMs = hasGuestFailed
-      ? this.#attempts.missing(vm, 'guest', candidate.failedAtMs, prefer)
+      ? this.#attempts.missing(vm, 'guest', candidate.failedAtMs, prefer, candidate)
       : this.#attempts.missing(vm, from === null ? 'unknown' : 'host', nowMs);
     entry.attempts = this.#attempts.failed(vm);
     const where = from === null ? '' : `; it last ran on ${from}`;
@@ -186,7 +188,7 @@ export class Failover {
       ? `it is paused on ${from}, which cannot access its objects`
       : `no host reports it${where}`;
     this.#log.info(`${name}: missing (protected, and ${why})`, { vm });
-    if (pauseMs === 0) return;
+    if (pauseMs === 0 || this.#attempts.isExhausted(vm, candidate)) return;
     const text = `its guest keeps exiting soon after it starts; next attempt in ${pauseMs / 1000} s`;
     const notBeforeMs = nowMs + pauseMs;
     this.#waitList.add(entry, { reason: 'retry', text, freeLock: null, notBeforeMs }, nowMs);

@@ -52,6 +52,7 @@ export type NoteType =
   | 'placed'
   | 'started'
   | 'failed'
+  | 'abandoned'
   | 'over';
 
 /** A step of one VM's failover, for the event log and the recovery record. */

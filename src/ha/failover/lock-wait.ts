@@ -114,10 +114,29 @@ export class LockWait {
     if (isHeldByDisarm(world, entry)) {
       return this.#waitList.add(entry, { reason: 'disarmed', text: 'HA is disarmed' }, nowMs);
     }
+    if (this.#abandon(entry, freeLock, nowMs)) return;
     outbox.note(entry, 'lockFree', nowMs, `The lock of VM ${entry.name} is free`);
     const access = accessibilityOf(world, entry.vm);
     if (access.accessible) this.#restartList.add(entry, freeLock, nowMs);
     else this.#waitList.add(entry, { reason: 'storage', text: access.text }, nowMs);
+  }
+
+  /** Ends the failover of a VM that is in the error state or has just reached it, and returns whether it did. Only a
+   * free lock shows that the VM has really failed. */
+  #abandon(entry: Entry, { epoch }: LockStatus, nowMs: number): boolean {
+    const { attempts, entries, outbox } = this.#context;
+    const { vm, name, candidate, lastFailure } = entry;
+    if (!attempts.settleError(vm, { protected: true, epoch: candidate.epoch }, nowMs)) {
+      if (!attempts.isExhausted(vm, candidate)) return false;
+      const { maxRestarts: limit, hasHung, prefer, from } = candidate;
+      const exit = `its guest ${hasHung ? 'hung' : 'exited'} on ${prefer}`;
+      const last = lastFailure ?? (prefer === null ? `it was lost on ${from ?? 'its host'}` : exit);
+      const text = `HA has reached its limit of ${limit} ${limit === 1 ? 'restart' : 'restarts'}; last failure: ${last}`;
+      attempts.abandon(vm, { epoch, text }, nowMs);
+      outbox.note(entry, 'abandoned', nowMs, `VM ${name} is left in the error state: ${text}`);
+    }
+    entries.remove(entry, 'it is in the error state', nowMs);
+    return true;
   }
 
   /** Reports, once, that the VM has failed. Call it only on evidence that the VM does not simply run elsewhere. */

@@ -65,8 +65,13 @@ export class WaitList {
 
   /** Like `retryLater`, and records a failed start. `host` is null if no single host is to blame. */
   retryStart(entry: Entry, host: HostId | null, attempt: FailedAttempt, nowMs: number): void {
-    this.#context.attempts.startFailed(entry.vm, host, nowMs);
-    this.retryLater(entry, attempt, nowMs);
+    this.#context.attempts.startFailed(entry.vm, host, nowMs, entry.candidate);
+    entry.lastFailure = attempt.text;
+    if (this.#context.attempts.isExhausted(entry.vm, entry.candidate)) {
+      // No back-off: the next step puts it in the error state.
+      const wait = { reason: 'retry', text: attempt.text, freeLock: null } as const;
+      this.add(entry, wait, nowMs, { isSilent: true });
+    } else this.retryLater(entry, attempt, nowMs);
   }
 
   /** Exponential back-off with jitter, between half and all of the delay, so that many VMs do not retry at once. */

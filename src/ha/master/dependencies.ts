@@ -3,14 +3,16 @@
 
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { ProtectionState } from '../../model/protection.ts';
+import { isInForce } from '../../model/restart.ts';
 import type { HaRules } from '../../model/vm/vm.ts';
 import type { RunningVm } from '../api.ts';
+import type { HaState } from '../view/protection-view.ts';
 
 /** The host that reports a VM, and what it reports. */
 export type Report = { readonly host: HostId; readonly row: RunningVm };
 
 export class Dependencies {
-  readonly #states = new Map<VmId, ProtectionState>();
+  readonly #states = new Map<VmId, HaState>();
   readonly #byName = new Map<string, VmId>();
   /** Names of VMs that neither are in a cycle nor start after one that is, even indirectly; null: to be computed
    * again. */
@@ -25,7 +27,7 @@ export class Dependencies {
   }
 
   /** Takes the protection state of a VM; null: the VM is gone. */
-  update(vm: VmId, state: ProtectionState | null): void {
+  update(vm: VmId, state: HaState | null): void {
     const before = this.#states.get(vm);
     if (before === state) return; // the usual case
     if (before?.name !== state?.name || before?.after?.join() !== state?.after?.join()) {
@@ -41,13 +43,14 @@ export class Dependencies {
   }
 
   /** Describes which of the VMs that must run before this one is not running yet; null if it need not wait. It does not
-   * wait for a VM that nobody will start, because that is powered off or unprotected, nor for one that waits for this
-   * one. */
+   * wait for a VM that nobody will start, because that is powered off, unprotected or in the error state, nor for one
+   * that waits for this one. */
   unmet({ name, after = [] }: HaRules & { readonly name: string }): string | null {
     for (const other of after) {
       const vm = this.#byName.get(other);
       const state = vm === undefined ? undefined : this.#states.get(vm);
       if (vm === undefined || state?.protected !== true || this.#waitsFor(state, name)) continue;
+      if (isInForce(state.attempts?.error, state)) continue;
       const row = this.#report(vm)?.row;
       if (row === undefined && this.#runsElsewhere(vm)) continue;
       if (row?.state !== 'running') return `it starts after ${other}, which is not running yet`;

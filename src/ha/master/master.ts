@@ -62,6 +62,7 @@ const eventOf: Partial<Record<Note['type'], EventType>> = {
   placed: 'failover.placed',
   started: 'failover.started',
   failed: 'failover.failed',
+  abandoned: 'failover.abandoned',
 };
 
 export class Master {
@@ -98,7 +99,8 @@ export class Master {
     this.#monitor = new Monitor({
       ...{ self, vmAccess, membership },
       isDraining: (host) => targets.isDraining(host),
-      onAttempts: (vm, attempts) => this.#failover.attemptsRead(vm, attempts, clock.now()),
+      onAttempts: (vm, attempts, state) =>
+        this.#failover.attemptsRead(vm, attempts, clock.now(), state),
     });
     this.#failover = new Failover(
       {

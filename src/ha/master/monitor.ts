@@ -25,7 +25,7 @@ export class Monitor {
   /** VMs in `#known` whose namespace objects have been inaccessible ever since this master was elected. */
   readonly #lastKnownOnly = new Set<VmId>();
   /** Called with the attempts that were read from a VM's record. */
-  readonly #onAttempts: (vm: VmId, attempts: Attempts) => void;
+  readonly #onAttempts: (vm: VmId, attempts: Attempts, state: HaState) => void;
   /** Protected VMs that no host reports as running. */
   #missing = new Set<VmId>();
   /** VMs to check in the next comparison, mostly because their states were read since the last one. */
@@ -40,7 +40,7 @@ export class Monitor {
     readonly vmAccess: VmAccess;
     readonly membership: Membership;
     readonly isDraining: (host: HostId) => boolean;
-    readonly onAttempts: (vm: VmId, attempts: Attempts) => void;
+    readonly onAttempts: (vm: VmId, attempts: Attempts, state: HaState) => void;
   }) {
     this.#self = options.self;
     this.#vmAccess = options.vmAccess;
@@ -62,7 +62,7 @@ export class Monitor {
       if (state === undefined) continue;
       this.#lastKnownOnly.delete(vm);
       this.#remember(vm, state);
-      if (state.attempts !== undefined) this.#onAttempts(vm, state.attempts);
+      if (state.attempts !== undefined) this.#onAttempts(vm, state.attempts, state);
     }
     for (const vm of vms ?? lastKnown.keys()) {
       const state = lastKnown.get(vm);
@@ -112,8 +112,8 @@ export class Monitor {
         this.#forget(vm);
         continue;
       }
-      const { memoryBytes, cpus, requires, specVersion } = state;
-      const needs = { memoryBytes, cpus, requires, specVersion };
+      const { memoryBytes, cpus, requires, specVersion, epoch } = state;
+      const needs = { memoryBytes, cpus, requires, specVersion, epoch };
       const failure = this.#failureOf(vm, view.lock.holder, nowMs);
       const rules = placeable(rulesOf(state), (host) => this.#membership.has(host));
       const isLastKnown = this.#lastKnownOnly.has(vm);

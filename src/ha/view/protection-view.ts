@@ -9,7 +9,7 @@ import {
   protectionKey,
   readProtection,
 } from '../../model/protection.ts';
-import { type Attempts, attemptsKey, readAttempts } from '../../model/restart.ts';
+import { type Attempts, attemptsKey, isInForce, readAttempts } from '../../model/restart.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { StorageCatalog, StorageMetadata, ValueOfVm } from '../../storage/api/storage.ts';
 
@@ -73,7 +73,14 @@ export class ProtectionView {
     const view = this.#storage.vm(vm);
     if (view === null) return unprotected('this host does not know the VM');
     // Also if HA is disabled for it: a cluster shutdown protects every VM until it runs again.
-    if (this.of([vm]).current.get(vm)?.protected === true) return { status: 'protected' };
+    const state = this.of([vm]).current.get(vm);
+    if (state?.protected === true) {
+      const error = state.attempts?.error;
+      // A user may have started the VM, and its protection is not recorded yet.
+      const isOff = view.lock.holder === null || view.lock.epoch <= (error?.epoch ?? 0);
+      const isError = isInForce(error, state) && isOff;
+      return isError ? { status: 'protected', error: error.text } : { status: 'protected' };
+    }
     if (!view.spec.protected) return unprotected('HA is disabled for it');
     if (!view.accessible.accessible) {
       if (here === 'committed') return { status: 'protected' };

@@ -9,7 +9,10 @@ export const maxVmsPerCode = 5;
 export function vmWarnings(vms: readonly VmInfo[], waiting: readonly Waiting[]): Warning[] {
   const reasons = new Map(waiting.map((one) => [one.vm, one]));
   const all = vms
-    .map((vm) => ({ vm, warnings: [...ofGuest(vm, reasons.get(vm.id)), ...ofObjects(vm)] }))
+    .map((vm) => ({
+      vm,
+      warnings: [...ofError(vm), ...ofGuest(vm, reasons.get(vm.id)), ...ofObjects(vm)],
+    }))
     .filter(({ warnings }) => warnings.length > 0)
     .sort((a, b) => mostExposedFirst(a.vm, b.vm))
     .flatMap(({ warnings }) => warnings);
@@ -26,6 +29,13 @@ export function firstFew(code: WarningCode, all: readonly Warning[]): Warning[] 
   const text = `The same holds for ${warnings.length - maxVmsPerCode} more VMs`;
   const rest = { code, text, fix: '`holdfast vm list` shows all of them.' };
   return [...warnings.slice(0, maxVmsPerCode), rest];
+}
+
+function ofError({ name, protection }: VmInfo): Warning[] {
+  if (protection.status !== 'protected' || protection.error === undefined) return [];
+  const text = `VM ${name} is in the error state: ${protection.error}`;
+  const fix = `Remove the cause, then \`holdfast vm start ${name}\`; or leave it off: \`holdfast vm stop ${name}\`.`;
+  return [{ code: 'vm-error', text, fix }];
 }
 
 function ofGuest({ name, power, host }: VmInfo, wait: Waiting | undefined): Warning[] {
