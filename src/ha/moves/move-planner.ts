@@ -31,6 +31,8 @@ export interface PlanOptions {
   readonly to?: HostId | undefined;
   /** Without `to`: the hosts to choose from; absent: all. */
   readonly among?: readonly HostId[] | undefined;
+  /** The move is optional, so it does not go to a quarantined host. */
+  readonly avoidsQuarantine?: boolean;
   /** Targets of failed attempts, the latest last. */
   readonly failedHosts?: readonly HostId[];
   /** Hosts that have answered that they do not reach the objects. */
@@ -79,7 +81,7 @@ export class MovePlanner {
   /** Plans the move of the VM and its group. Throws the reason if there is no plan. */
   plan(vm: VmId, options: PlanOptions = {}): MovePlan {
     const own = this.mover(vm);
-    const { to, among = this.#fullHosts(), unreaching } = options;
+    const { to, among = this.#fullHosts() } = options;
     const cannot = `Cannot migrate VM ${own.view.name}`;
     if (to === own.from) {
       throw new HoldfastError('conflict', `VM ${own.view.name} is already running on ${to}`);
@@ -92,7 +94,7 @@ export class MovePlanner {
     const able: Target[] = [];
     for (const host of hosts) {
       const movers = group.filter(({ from }) => from !== host);
-      const refusal = this.refusal(vm, movers, host, unreaching);
+      const refusal = this.refusal(vm, movers, host, options);
       if (refusal === null) able.push(this.#targets.get(host) as Target);
       else refusals.push(refusal);
     }
@@ -144,12 +146,15 @@ export class MovePlanner {
     vm: VmId,
     movers: readonly Mover[],
     host: HostId,
-    unreaching?: ReadonlySet<HostId>,
+    { unreaching, avoidsQuarantine }: PlanOptions = {},
   ): Refusal | null {
     const target = this.#targets.get(host);
     if (target === undefined) return this.#absence(host);
     if (target.isDraining === true) {
       return { code: 'conflict', text: `${host} is in maintenance or is shutting down` };
+    }
+    if (avoidsQuarantine === true && target.isQuarantined === true) {
+      return { code: 'conflict', text: `${host} is quarantined` };
     }
     const rule = this.rules(vm).moveRefusal(vm, host);
     if (rule !== null) return { code: 'conflict', text: rule };

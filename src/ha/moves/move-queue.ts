@@ -4,7 +4,11 @@
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import { epoch, type HostId, type VmId } from '../../model/ids.ts';
-import { hasEnded, type Migration } from '../../model/operations/migration.ts';
+import {
+  hasEnded,
+  type Migration,
+  type MigrationReason,
+} from '../../model/operations/migration.ts';
 import { isDisarmed } from '../../model/operations/settings.ts';
 import { noPayload } from '../../peer/frame.ts';
 import { unknownOutcomes } from '../messages.ts';
@@ -16,6 +20,8 @@ import { isQueued, isRunning, type Move, withMigration } from './move.ts';
 import { type MovePlan, MovePlanner } from './move-planner.ts';
 import type { MoveTable } from './move-table.ts';
 import { inferOutcome } from './outcome.ts';
+
+const optionalReasons: readonly MigrationReason[] = ['rule', 'failback', 'balance'];
 
 export interface QueueRequest extends MoveRequest {
   /** Without a target: the hosts to choose from; absent: all. */
@@ -63,6 +69,7 @@ export class MoveQueue {
         among,
         unreaching,
         failedHosts,
+        avoidsQuarantine: optionalReasons.includes(reason),
       });
       for (const { view } of plan.movers) {
         const refusal = backOffRefusal(this.#context, this.#table, view.vm, reason);
