@@ -47,7 +47,7 @@ it('`maintenance on` waits while VMs move, and fails for one that cannot', async
 
 it('`ok-to-stop` answers by its exit status and as JSON', async () => {
   const { manager, run } = await served();
-  const yes = await run('host ok-to-stop h1 h2 --json');
+  const yes = await run('host ok-to-stop h1 h2 -o json');
   expect([yes.status, JSON.parse(yes.out)]).toMatchObject([0, { ok: true, hosts: ['h1', 'h2'] }]);
   const blocker = { object: 'web', loses: 'majority', isResyncing: false, text: 'web…' } as const;
   const no = { hosts: [hostId('h1')], ok: false, blockers: [blocker], vms: [] };

@@ -106,8 +106,9 @@ export class MovePlanner {
     if (to !== undefined && first !== undefined) {
       throw new HoldfastError(first.code, `${cannot} to ${to}: ${first.text}`, hintOf(first));
     }
-    const texts = refusals.slice(0, reasonsShown).map(({ text }) => text);
-    if (refusals.length > reasonsShown) texts.push(`and ${refusals.length - reasonsShown} more`);
+    const reasons = [...new Set(refusals.map(({ text }) => text))];
+    const texts = reasons.slice(0, reasonsShown);
+    if (reasons.length > reasonsShown) texts.push(`and ${reasons.length - reasonsShown} more`);
     const why = first === undefined ? 'there is no other host that runs VMs' : texts.join('; ');
     throw new HoldfastError('no-capacity', `${cannot}: ${why}`, { todo: '' });
   }

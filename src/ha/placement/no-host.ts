@@ -7,6 +7,19 @@ import type { Need, Target } from './placement.ts';
 
 /** `isUnreached`: whether the host is known not to reach the VM's objects. */
 export function noHostText(
+  need: Need,
+  targets: readonly Target[],
+  isUnreached: (host: HostId) => boolean,
+): string {
+  const taking = targets.filter(({ isDraining }) => isDraining !== true);
+  const why = 'in maintenance or shut down';
+  if (taking.length === 0 && targets.length > 0) return `every host is ${why}`;
+  const text = shortageText(need, taking, isUnreached);
+  const draining = targets.flatMap(({ host, isDraining }) => (isDraining === true ? host : []));
+  return draining.length === 0 ? text : `${text} (${why}: ${draining.join(', ')})`;
+}
+
+function shortageText(
   { memoryBytes, cpus, affinity, requires }: Need,
   targets: readonly Target[],
   isUnreached: (host: HostId) => boolean,

@@ -55,7 +55,7 @@ export class Drainer {
   remaining(): RemainingVm[] {
     const { runner } = this.#context;
     const active = runner.migrations.list().filter((it) => !hasEnded(it));
-    return runner.running().map((row) => {
+    const here = runner.running().map((row): RemainingVm => {
       const { vm, name } = row;
       const migration = active.find((it) => it.vm === vm);
       const problem = this.#attempts.get(vm)?.problem ?? pausedProblem(row);
@@ -63,6 +63,9 @@ export class Drainer {
       const state = migration === undefined ? this.#stateOf(row) : 'migrating';
       return { vm, name, state, ...where, problem };
     });
+    // A migration that was admitted earlier may still complete, and that VM must leave again.
+    const arriving = { state: 'pending', to: null, percent: null, problem: null } as const;
+    return [...here, ...runner.incoming().map(({ vm, name }) => ({ vm, name, ...arriving }))];
   }
 
   #stateOf({ vm, state }: RunningVm): RemainingVm['state'] {

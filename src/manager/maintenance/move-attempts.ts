@@ -1,6 +1,7 @@
 // Asks the master to move VMs, and decides when to ask again. A refusal costs nothing, and is retried for as long as
 // the caller wants. A migration that has failed costs bandwidth and slows the guest, so it gets only a few attempts.
 
+import { moveLimits } from '../../ha/moves/limits.ts';
 import { asHoldfastError } from '../../model/errors.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { Migration } from '../../model/operations/migration.ts';
@@ -66,7 +67,7 @@ export class MoveAttempts {
     } catch (error) {
       const { code, message } = asHoldfastError(error);
       attempt.isBusy = false;
-      attempt.problem = message;
+      attempt.problem = message.replace(/^Cannot migrate VM \S+: /, '');
       if (code !== 'no-master') attempt.refusedSinceMs ??= clock.now();
     }
     attempt.retryAtMs = clock.now() + retryMs;
@@ -83,6 +84,8 @@ export class MoveAttempts {
     attempt.retryAtMs = clock.now() + retryMs;
     if (ended === null || ended.phase === 'completed') return;
     attempt.failures = ended.phase === 'cancelled' ? maxFailures : attempt.failures + 1;
+    // After the master's own pause, whose refusal would make the VM look blocked.
+    attempt.retryAtMs += moveLimits.retryMinMs * 2 ** (attempt.failures - 1);
     const how = ended.phase === 'cancelled' ? 'was cancelled' : `failed: ${ended.error}`;
     attempt.problem = `its migration to ${ended.to} ${how}`;
   }

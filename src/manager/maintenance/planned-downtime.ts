@@ -138,14 +138,14 @@ export class PlannedDowntime {
   }
 
   #reportMaintenance(): void {
-    const { self, runner, emit } = this.#context;
+    const { self, emit } = this.#context;
     const isOn = this.#isInMaintenance();
     if (isOn === (this.#reported === 'off')) {
       this.#reported = isOn ? 'on' : 'off';
       if (isOn) emit('host.maintenanceStarted', `${self} is in maintenance`);
       else emit('host.maintenanceEnded', `The maintenance of ${self} has ended`);
     }
-    if (this.#reported !== 'on' || runner.running().length > 0) return;
+    if (this.#reported !== 'on' || this.#drainer.remaining().length > 0) return;
     this.#reported = 'empty';
     emit('host.drained', `${self} is in maintenance and runs no VMs`);
   }
