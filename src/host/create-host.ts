@@ -215,6 +215,8 @@ class RunningHost implements Host {
       ...{ self, kind, clock, probe, timings, emit },
       storage: store,
       guests: ports.guests,
+      peer: networks.storage,
+      requireLevel: (level, feature) => this.#upgrade.require(level, feature),
       log: log.child('runner'),
     });
     this.#ha = (parts.createHa ?? createHa)({

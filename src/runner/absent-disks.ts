@@ -26,6 +26,9 @@ interface Hotplug {
   /** Disks that may be only partly attached, because an earlier daemon may have died during the hot-plug. */
   readonly unconfirmed: readonly string[];
   readonly isOver: () => boolean;
+  /** The target of a migration has built the machine as it was, so nothing is plugged in meanwhile. */
+  readonly isMigrating: () => boolean;
+  readonly track: (change: Promise<void>) => Promise<void>;
 }
 
 /** Lists the missing disks in the VM's metadata. Call it before the guest exists, so that status output never shows a
@@ -47,7 +50,7 @@ export async function recordAbsentDisks(
 /** Plugs in each disk as soon as it can be opened, until the guest has them all or `isOver`. */
 export function hotplugAbsentDisks(
   { storage, clock, log, timings, emit }: RunnerContext,
-  { vm, guest, disks, absent, unconfirmed, isOver }: Hotplug,
+  { vm, guest, disks, absent, unconfirmed, isOver, isMigrating, track }: Hotplug,
 ): void {
   const pending = new Set([...absent, ...unconfirmed]);
   /** Disks that the guest will not get before its next start. */
@@ -57,9 +60,10 @@ export function hotplugAbsentDisks(
   /** Returns whether the guest has the disk. Throws `guest-failed` if it cannot get the disk before its next start;
    * after any other error the disk is retried. */
   async function attach(name: string): Promise<boolean> {
+    if (isMigrating()) return false;
     const opened = await disks.openLate(name);
-    if ('reason' in opened || isOver() || guest.state !== 'running') return false;
-    await guest.attachDisk({ name, socket: opened.socket });
+    if ('reason' in opened || isOver() || isMigrating() || guest.state !== 'running') return false;
+    await track(guest.attachDisk({ name, socket: opened.socket }));
     if (absent.includes(name) && !isOver()) {
       emit('vm.diskAttached', `Attached ${name} to VM ${vm.name}`, vm);
     }

@@ -40,6 +40,8 @@ export class Adopter {
     const { vms, guestEvents, onPoweredOn } = this.#parts;
     const { vm, name, epoch } = guest;
     const entry = vms.newEntry(vm, name, epoch, guest.state === 'paused' ? 'paused' : 'running');
+    // The earlier daemon may have paused it for a hand-over, whose target may still try to take the lock.
+    entry.isYielded = guest.state === 'paused';
     vms.add(entry);
     guestEvents.attach(entry, guest);
     // Adopt the lock even if the guest has exited. Until its exit is recorded, the lock must not be released as unused.
@@ -76,6 +78,8 @@ export class Adopter {
 
   /** The guest may be killed meanwhile. Then the disks are closed again, and its lock is not released before that. */
   async #openDisks(entry: LocalVm): Promise<void> {
+    if (entry.isYielded) await this.#context.storage.revokeTicket(entry.vm, entry.epoch);
+    entry.isYielded = false;
     const disks = await this.#parts.disks.open(entry, this.#absentDisks(entry));
     if (this.#parts.vms.isStopping(entry)) await disks.close();
     else entry.disks = disks;

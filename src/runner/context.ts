@@ -3,6 +3,7 @@
 import type { HostKind } from '../model/host.ts';
 import type { HostId } from '../model/ids.ts';
 import type { Timings } from '../model/limits.ts';
+import type { Peer } from '../peer/peer.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { GuestDriver } from '../ports/guests.ts';
 import type { Log } from '../ports/log.ts';
@@ -10,13 +11,15 @@ import type { Probe } from '../ports/probe.ts';
 import type {
   StorageCatalog,
   StorageDisks,
+  StorageHandover,
   StorageLocks,
   StorageMetadata,
 } from '../storage/api/storage.ts';
 import type { Emit } from '../telemetry/event-log.ts';
 
 export type RunnerStorage = StorageLocks &
-  Pick<StorageCatalog, 'vm'> &
+  StorageHandover &
+  Pick<StorageCatalog, 'vm' | 'exportEntries' | 'importEntries'> &
   Pick<StorageMetadata, 'getMetadata' | 'setMetadata'> &
   Pick<StorageDisks, 'openDisks'>;
 
@@ -26,6 +29,10 @@ export interface RunnerContext {
   readonly kind: HostKind;
   readonly storage: RunnerStorage;
   readonly guests: GuestDriver;
+  /** Connects to the other hosts over the storage network. */
+  readonly peer: Peer;
+  /** Throws if the cluster's feature level is lower. */
+  readonly requireLevel: (level: number, feature: string) => void;
   readonly clock: Clock;
   readonly log: Log;
   readonly probe: Probe;

@@ -103,7 +103,9 @@ export class Fencing implements LeaseEvents {
     markLost(entry);
     if (!entry.life.is('stopping')) {
       entry.life.become('stopping', why);
-      this.#context.emit('vm.lost', `VM ${entry.name} was killed on this host: ${why}`, entry);
+      // After a hand-over this is expected, and the migration reports its outcome.
+      const text = `VM ${entry.name} was killed on this host: ${why}`;
+      if (!isHandingOver(entry)) this.#context.emit('vm.lost', text, entry);
     }
     this.#vms.changed(entry);
     await killAndCloseDisks(entry);
@@ -114,7 +116,7 @@ export class Fencing implements LeaseEvents {
     const deadlineMs = this.#deadlineOf(entry);
     this.#confirmIfPaused(entry);
     if (deadlineMs === null || entry.guest === null || entry.disks === null) return;
-    if (entry.guest.state !== 'paused') return;
+    if (entry.guest.state !== 'paused' || entry.isYielded) return;
     await entry.guest.resume(deadlineMs);
     entry.heartbeat.resumed();
     if (entry.life.is('paused') && entry.life.become('running', 'its lease is valid again')) {
@@ -143,6 +145,8 @@ export class Fencing implements LeaseEvents {
   }
 
   #queueKillLost(entry: LocalVm): void {
+    if (isHandingOver(entry) && !entry.isLost && entry.life.is('running'))
+      this.#vms.keepListed(entry);
     markLost(entry);
     this.#vms.changed(entry);
     // A cancelled start cleans up after itself.
@@ -153,6 +157,10 @@ export class Fencing implements LeaseEvents {
     if (this.#hasLeft) return 'this host was removed from the cluster';
     return this.#context.storage.vm(vm) === null ? 'it was removed' : 'another host holds its lock';
   }
+}
+
+function isHandingOver({ isYielded, migratingTo }: LocalVm): boolean {
+  return isYielded && migratingTo !== null;
 }
 
 function markLost(entry: LocalVm): void {

@@ -7,7 +7,7 @@ import { cdromOf } from '../model/vm/vm.ts';
 import type { Guest } from '../ports/guests.ts';
 import type { GuestControl } from './api.ts';
 import type { RunnerContext } from './context.ts';
-import type { LocalVm, LocalVms } from './local-vms.ts';
+import { changeHardware, type LocalVm, type LocalVms } from './local-vms.ts';
 import type { PowerOff } from './power-off.ts';
 import type { Admission } from './start/admission.ts';
 import type { Starter } from './start/start.ts';
@@ -32,6 +32,11 @@ export function createGuestControl(
     if (!entry.life.is('running') || entry.disks === null) {
       const state = entry.life.is('running') ? 'waiting for its disks' : entry.life.state;
       throw new HoldfastError('conflict', `VM ${entry.name} is ${state} on ${self}`);
+    }
+    if (entry.migratingTo !== null) {
+      const todo = `Wait for the migration, or end it: \`holdfast vm migrate ${entry.name} --cancel\`.`;
+      const text = `VM ${entry.name} is migrating to ${entry.migratingTo}`;
+      throw new HoldfastError('conflict', text, { todo });
     }
     return { entry, guest: entry.guest };
   }
@@ -76,14 +81,15 @@ export function createGuestControl(
     async reset(vm) {
       await starter.pending(vm);
       const { entry, guest } = runningHere(vm);
-      await guest.reset();
+      await changeHardware(entry, guest.reset());
       emit('vm.reset', `VM ${entry.name} was reset`, entry);
     },
     async syncCdrom(vm) {
       await starter.pending(vm);
-      const { guest } = runningHere(vm);
+      const { entry, guest } = runningHere(vm);
       const cdrom = cdromOf(storage.vm(vm)?.spec ?? { disks: [] });
-      if (cdrom !== null) await guest.setCdromEjected(cdrom.ejected === true);
+      if (cdrom !== null)
+        await changeHardware(entry, guest.setCdromEjected(cdrom.ejected === true));
     },
   };
 }

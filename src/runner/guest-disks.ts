@@ -1,9 +1,9 @@
 // Opens a VM's disks for its guest, and kills the guest if one of them loses acknowledged writes.
 
-import type { OpenDisks } from '../storage/api/storage.ts';
+import type { OpenDisks, ParkedDisks } from '../storage/api/storage.ts';
 import { hotplugAbsentDisks } from './absent-disks.ts';
 import type { RunnerContext } from './context.ts';
-import type { LocalVm, LocalVms } from './local-vms.ts';
+import { changeHardware, type LocalVm, type LocalVms } from './local-vms.ts';
 import type { Teardown } from './teardown.ts';
 
 export class GuestDisks {
@@ -27,6 +27,15 @@ export class GuestDisks {
     });
   }
 
+  /** Opens the disks of a guest that has migrated here, in `entry.reopening`. */
+  openParked(entry: LocalVm, parked: ParkedDisks): void {
+    const options = { epoch: entry.epoch, onWritesLost: () => this.#writesLost(entry) };
+    entry.reopening = parked.open(options).then((disks) => {
+      entry.disks = disks;
+    });
+    entry.reopening.catch(() => undefined); // whoever waits for it handles that
+  }
+
   /** Hot-plugs these disks as soon as they can be opened. See `Hotplug` for `unconfirmed`. */
   hotplugLater(
     entry: LocalVm,
@@ -37,6 +46,8 @@ export class GuestDisks {
     if (guest === null || disks === null) return;
     hotplugAbsentDisks(this.#context, {
       ...{ vm: { vm, name, epoch }, guest, disks, absent, unconfirmed },
+      isMigrating: () => entry.migratingTo !== null,
+      track: (change) => changeHardware(entry, change),
       isOver: () => this.#vms.isStopping(entry) || entry.guest !== guest || entry.disks !== disks,
     });
   }

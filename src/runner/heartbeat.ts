@@ -56,8 +56,9 @@ export class GuestHeartbeat {
     this.#watch(this.#silentAfterMs);
   }
 
-  /** An earlier daemon has received heartbeats, so silence counts from now. */
-  expect(): void {
+  /** An earlier daemon or another host has received heartbeats, so silence counts from now. */
+  expect(isReady = false): void {
+    this.#isHeard ||= isReady;
     this.#wasHeard = true;
     this.#sinceMs = this.#clock.now();
     this.#watch(this.#silentAfterMs);

@@ -2,11 +2,12 @@
 // the lock's epoch, the guest and the disks. Each entry has its own queue of steps, so that no step waits for another
 // VM, and two steps of one VM never overlap.
 
-import type { Epoch, VmId } from '../model/ids.ts';
+import type { Epoch, HostId, VmId } from '../model/ids.ts';
 import { type GuestState, pathDisks, type VmSpec } from '../model/vm/vm.ts';
+import type { Timer } from '../ports/clock.ts';
 import type { DiskActivity, Guest } from '../ports/guests.ts';
 import type { OpenDisks } from '../storage/api/storage.ts';
-import type { RunningVm } from './api.ts';
+import type { IncomingVm, RunningVm } from './api.ts';
 import type { RunnerContext } from './context.ts';
 import { activityOf, type GuestWatch, watchGuest } from './guest-watch.ts';
 import { LifeCycle } from './life-cycle.ts';
@@ -32,6 +33,14 @@ export interface LocalVm extends GuestWatch {
   reopenProblem: string | null;
   /** This host has lost the lock: whatever is in progress here is aborted. */
   isLost: boolean;
+  /** The target of the VM's live migration; null if there is none. */
+  migratingTo: HostId | null;
+  /** The guest is paused for a hand-over, and must not be resumed before its ticket is revoked. */
+  isYielded: boolean;
+  /** Reports the guest as paused if its last hand-over has left it so. */
+  yieldTimer: Timer | null;
+  /** Settles when no hot-plug or CD-ROM change is under way. A migration waits for that. */
+  hardwareChange: Promise<unknown>;
   /** Called once, at the next extension of the lease. */
   onLeaseValid: (() => void) | null;
   /** Tells the store that the guest has been paused since its lease last lapsed. */
@@ -50,9 +59,22 @@ export function isSuperseded({ isLost, life }: LocalVm): boolean {
   return isLost && life.is('starting', 'stopping');
 }
 
+/** Keeps a migration from reading the guest's hardware before this change has ended. */
+export function changeHardware(entry: LocalVm, change: Promise<void>): Promise<void> {
+  entry.hardwareChange = Promise.allSettled([entry.hardwareChange, change]).then(() => undefined);
+  return change;
+}
+
+/** How long a VM that has been handed over stays in this host's list. The target's list may be sent a little later, and
+ * the master must not find the VM in neither. */
+const handedOverListedMs = 400;
+
 export class LocalVms {
   readonly #context: RunnerContext;
   readonly #entries = new Map<VmId, LocalVm>();
+  readonly #incoming = new Map<VmId, IncomingVm>();
+  /** The last rows of VMs that have just been handed over. */
+  readonly #handedOver = new Map<VmId, RunningVm>();
   readonly #listeners: (() => void)[] = [];
   #isClosed = false;
   /** The rows of all VMs, cached until one changes: HA asks for them many times in each turn. */
@@ -109,6 +131,10 @@ export class LocalVms {
       reopening: Promise.resolve(),
       reopenProblem: null,
       isLost: false,
+      migratingTo: null,
+      isYielded: false,
+      yieldTimer: null,
+      hardwareChange: Promise.resolve(),
       onLeaseValid: null,
       confirmPaused: () => {},
       onExit: null,
@@ -118,9 +144,42 @@ export class LocalVms {
     return entry;
   }
 
-  /** Does not notify the listeners. */
+  /** Does not notify the listeners. The entry replaces the VM's reservation. */
   add(entry: LocalVm): void {
     this.#entries.set(entry.vm, entry);
+    this.#incoming.delete(entry.vm);
+    this.#handedOver.delete(entry.vm);
+    this.#rows = null;
+  }
+
+  /** Reserves memory for a VM that is migrating here. */
+  reserve(incoming: IncomingVm): void {
+    this.#incoming.set(incoming.vm, incoming);
+    this.#handedOver.delete(incoming.vm);
+    this.notify();
+  }
+
+  unreserve(vm: VmId): void {
+    if (this.#incoming.delete(vm)) this.notify();
+  }
+
+  isIncoming(vm: VmId): boolean {
+    return this.#incoming.has(vm);
+  }
+
+  incoming(): readonly IncomingVm[] {
+    return [...this.#incoming.values()];
+  }
+
+  /** Keeps the VM's present row in the list for a moment, whatever becomes of its entry. */
+  keepListed(entry: LocalVm): void {
+    const row = this.#rowOf(entry);
+    this.#handedOver.set(entry.vm, row);
+    this.#context.clock.after(handedOverListedMs, () => {
+      if (this.#handedOver.get(entry.vm) !== row) return;
+      this.#handedOver.delete(entry.vm);
+      this.notify();
+    });
   }
 
   /** Removes the entry. It must stay until the lock and the disks are dealt with, so that nothing starts in between. */
@@ -175,13 +234,15 @@ export class LocalVms {
   usedMemoryBytes(): number {
     let sum = 0;
     for (const entry of this.all()) sum += this.spec(entry)?.memoryBytes ?? 0;
+    for (const { memoryBytes } of this.#incoming.values()) sum += memoryBytes;
     return sum;
   }
 
   rows(): readonly RunningVm[] {
     if (this.#rows !== null) return this.#rows;
-    const entries = [...this.all()].filter((entry) => !isSuperseded(entry));
-    const rows = entries.map((entry) => this.#rowOf(entry));
+    const isListed = (entry: LocalVm) => !isSuperseded(entry) && !this.#handedOver.has(entry.vm);
+    const entries = [...this.all()].filter(isListed);
+    const rows = [...entries.map((entry) => this.#rowOf(entry)), ...this.#handedOver.values()];
     if (entries.every((entry) => entry.row !== null)) this.#rows = rows;
     return rows;
   }
@@ -211,6 +272,7 @@ export class LocalVms {
       cpus: spec?.cpus ?? 1,
       memoryBytes: spec?.memoryBytes ?? 0,
       ...(entry.addresses.length === 0 ? {} : { addresses: entry.addresses }),
+      ...(entry.migratingTo === null ? {} : { migratingTo: entry.migratingTo }),
     };
     // A row without a specification is not cached: nothing would invalidate it when the directory shows one.
     if (spec !== null) entry.row = row;

@@ -8,6 +8,7 @@
 //   guest-events         reacts to panics, hangs and exits
 //   start/, adopt        bring a new guest, or one of an earlier daemon, into the table
 //   power-off, guest-control   what users ask of a running guest
+//   migration/           moves a running guest to another host, or receives one
 //   prepare-restart      passes a longer lease to the guards before the daemon is restarted
 
 import { Adopter } from './adopt.ts';
@@ -19,7 +20,8 @@ import { createGuestControl } from './guest-control.ts';
 import { GuestDisks } from './guest-disks.ts';
 import { GuestEvents } from './guest-events.ts';
 import { isSuperseded, LocalVms } from './local-vms.ts';
-import { noMigrations } from './migration/unavailable.ts';
+import { IncomingMigrations } from './migration/incoming.ts';
+import { OutgoingMigrations } from './migration/outgoing.ts';
 import { PowerOff } from './power-off.ts';
 import { PowerOffRecorder } from './power-off-recorder.ts';
 import { prepareRestart } from './prepare-restart.ts';
@@ -28,7 +30,7 @@ import { Starter } from './start/start.ts';
 import { Teardown } from './teardown.ts';
 
 export function createRunner(context: RunnerContext): Runner {
-  const { storage, guests } = context;
+  const { self, storage, guests } = context;
   const poweredOn = powerEvent();
   const poweredOff = powerEvent();
   const offer = createOffer(context);
@@ -43,12 +45,15 @@ export function createRunner(context: RunnerContext): Runner {
   const starter = new Starter(context, { ...shared, admission });
   const adopter = new Adopter(context, shared);
   const powerOff = new PowerOff(context, { vms, teardown, recorder });
+  const outgoing = new OutgoingMigrations(context, vms, fencing);
+  const incoming = new IncomingMigrations(context, { ...shared, admission });
   storage.onLease(fencing);
 
   return {
     ...createGuestControl(context, { vms, admission, starter, powerOff }),
     start: (vm, options) => starter.start(vm, options),
     async stopVm(vm, { force }) {
+      await (outgoing.interrupt(vm, 'the VM is being stopped') ?? incoming.pending(vm));
       const entry = vms.get(vm);
       // Wait for a start in progress. If it is HA's and fails, the user still wants the VM to stay off. Do not wait for
       // a start that has lost its lock: it may hang forever.
@@ -56,6 +61,7 @@ export function createRunner(context: RunnerContext): Runner {
       await powerOff.stop(vm, force);
     },
     async shutDownProtected(vm, graceMs) {
+      await (outgoing.interrupt(vm, `${self} is shutting down`) ?? incoming.pending(vm));
       await starter.pending(vm);
       await powerOff.shutDownProtected(vm, graceMs);
     },
@@ -72,8 +78,8 @@ export function createRunner(context: RunnerContext): Runner {
     killHung: (vm, epoch) => guestEvents.killHung(vm, epoch),
 
     running: () => vms.rows(),
-    incoming: () => [],
-    migrations: noMigrations,
+    incoming: () => vms.incoming(),
+    migrations: outgoing,
     isHere: (vm) => vms.has(vm),
     usage: async (vm) => (await vms.get(vm)?.guest?.usage?.()) ?? null,
     offer,
@@ -85,12 +91,19 @@ export function createRunner(context: RunnerContext): Runner {
     onPoweredOff: poweredOff.subscribe,
 
     adoptGuests: () => adopter.adoptAll(),
-    prepareRestart: (forMs) => prepareRestart(context, vms, forMs),
+    async prepareRestart(forMs) {
+      // A stream does not outlive the daemon, and a guest that arrived later would have only the usual lease.
+      const why = `the daemon of ${self} is about to be restarted`;
+      await Promise.all([outgoing.interruptAll(why), incoming.refuse(why, forMs)]);
+      return prepareRestart(context, vms, forMs);
+    },
     leave: () => fencing.leave(),
     get hasLeft() {
       return fencing.hasLeft;
     },
     async detach() {
+      const why = `the daemon of ${self} is stopping`;
+      await Promise.all([outgoing.stop(), incoming.refuse(why, Number.POSITIVE_INFINITY)]);
       vms.close();
       await starter.drain();
       for (const entry of vms.all()) entry.guest?.detach();

@@ -15,6 +15,8 @@ interface Wanted {
   readonly epoch: Epoch;
   /** The VM has been in this host's VM list. Once it leaves that list, the agent forgets it. */
   seenRunning: boolean;
+  /** Its protection passes to the target with its lock. */
+  isMigrating: boolean;
   committed: boolean;
   /** The master that the VM was last reported to; null: there is nothing to report, or no master. */
   reportedTo: string | null;
@@ -51,6 +53,7 @@ export class ProtectionAgent {
     this.#wanted.set(vm, {
       epoch,
       seenRunning: false,
+      isMigrating: false,
       committed: false,
       reportedTo: null,
       reportAgainMs: 0,
@@ -90,7 +93,8 @@ export class ProtectionAgent {
     for (const [vm, wanted] of open) {
       const state = current.get(vm);
       if (state !== undefined) {
-        const isCommitted = state.protected && state.epoch === wanted.epoch;
+        const isHandedOver = wanted.isMigrating && state.epoch > wanted.epoch;
+        const isCommitted = state.protected && (state.epoch === wanted.epoch || isHandedOver);
         if (isCommitted && !wanted.committed) {
           this.#ports.onProtected(vm, this.#ports.vm(vm)?.name ?? vm);
         }
@@ -111,10 +115,12 @@ export class ProtectionAgent {
 
   #followRunning(): void {
     const running = new Map(this.#ports.running().map((vm) => [vm.vm, vm]));
-    for (const [vm, { epoch, state }] of running) {
+    for (const [vm, { epoch, state, migratingTo }] of running) {
       if (state === 'running' || state === 'paused') this.poweredOn(vm, epoch);
       const wanted = this.#wanted.get(vm);
-      if (wanted !== undefined) wanted.seenRunning = true;
+      if (wanted === undefined) continue;
+      wanted.seenRunning = true;
+      wanted.isMigrating = migratingTo !== undefined;
     }
     for (const [vm, wanted] of this.#wanted) {
       if (wanted.seenRunning && !running.has(vm)) this.#wanted.delete(vm);

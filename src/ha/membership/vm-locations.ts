@@ -43,6 +43,8 @@ export class VmLocations {
   readonly #lapsed = new Map<HostId, ReadonlySet<VmId>>();
   /** By host: VMs that are stopping, with their epochs. Their records may not yet say that they are powered off. */
   readonly #stopping = new Map<HostId, ReadonlyMap<VmId, Epoch>>();
+  /** By host: VMs that are migrating away, with their epochs. A source lists its VM for a moment after the hand-over. */
+  readonly #migrating = new Map<HostId, ReadonlyMap<VmId, Epoch>>();
   /** By host: VMs whose guests are hung, with the time of each guest's last sign of life. */
   readonly #hung = new Map<HostId, ReadonlyMap<VmId, number>>();
   /** VMs whose reporting hosts, or these hosts' conditions, changed since `takeTouched` was last called; null while it
@@ -69,7 +71,8 @@ export class VmLocations {
     const hung = this.#hung.get(host);
     this.#noteLapsed(host, vms);
     this.#notePaused(host, vms, nowMs);
-    this.#noteStopping(host, vms);
+    noteEpochs(this.#stopping, host, vms, ({ state }) => state === 'stopping');
+    noteEpochs(this.#migrating, host, vms, ({ migratingTo }) => migratingTo !== undefined);
     this.#noteHung(host, vms, nowMs);
     const here: LastSeen = { host, goneAtMs: null, hasHung: false, hasLeaseLapsed: false };
     for (const vm of change.added) this.#lastSeen.set(vm, here);
@@ -96,6 +99,7 @@ export class VmLocations {
     this.#paused.delete(host);
     this.#lapsed.delete(host);
     this.#stopping.delete(host);
+    this.#migrating.delete(host);
     this.#hung.delete(host);
     this.#updateReporters(host, difference(this.#listed.get(host) ?? [], []));
   }
@@ -106,7 +110,7 @@ export class VmLocations {
   }
 
   /** Returns the host that runs the VM, of those that list it and are not known to have failed. Of several, one on
-   * which the VM is neither paused nor stopping comes first; if there is none, the one with the latest epoch. Of
+   * which the VM is neither paused, stopping nor migrating comes first; if there is none, the one with the latest epoch. Of
    * equals it is this host, or else the one that became a member last. */
   runsOn(vm: VmId): HostId | null {
     const hosts = this.#reporters.get(vm);
@@ -125,7 +129,7 @@ export class VmLocations {
    * is partitioned stays on that host's list while others have it, so there it only counts by its epoch. */
   #claim(vm: VmId, host: HostId): number {
     const epoch = this.#stopping.get(host)?.get(vm) ?? this.#paused.get(host)?.get(vm)?.epoch;
-    return epoch ?? Number.POSITIVE_INFINITY;
+    return epoch ?? this.#migrating.get(host)?.get(vm) ?? Number.POSITIVE_INFINITY;
   }
 
   /** The host that runs the VM, as `runsOn` says, and what it reports of it. */
@@ -232,12 +236,6 @@ export class VmLocations {
     for (const vm of before?.keys() ?? []) this.#touched?.add(vm);
   }
 
-  #noteStopping(host: HostId, vms: readonly RunningVm[]): void {
-    const stopping = vms.filter(({ state }) => state === 'stopping');
-    if (stopping.length === 0) this.#stopping.delete(host);
-    else this.#stopping.set(host, new Map(stopping.map(({ vm, epoch }) => [vm, epoch])));
-  }
-
   #updateReporters(host: HostId, { added, gone }: Difference): void {
     for (const vm of added) {
       const others = this.#reporters.get(vm);
@@ -254,6 +252,17 @@ export class VmLocations {
       this.#touched?.add(vm);
     }
   }
+}
+
+function noteEpochs(
+  index: Map<HostId, ReadonlyMap<VmId, Epoch>>,
+  host: HostId,
+  vms: readonly RunningVm[],
+  isNoted: (row: RunningVm) => boolean,
+): void {
+  const noted = vms.filter(isNoted);
+  if (noted.length === 0) index.delete(host);
+  else index.set(host, new Map(noted.map(({ vm, epoch }) => [vm, epoch])));
 }
 
 interface Difference {

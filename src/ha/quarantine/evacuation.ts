@@ -78,6 +78,7 @@ export class Evacuation {
       const { vm, name } = row;
       if (slots <= 0) return;
       if (row.state !== 'running' || sinceOfferMs(row) < retryMs) continue;
+      if (row.migratingTo !== undefined) continue; // it may leave without a restart
       const history = this.#history(row);
       if (quarantine.cause === 'flapping' && nowMs - history.lapsedAtMs > recentLapseMs) continue;
       if (!isProtected(vm) || !this.#reserve(vm, refuges)) continue;

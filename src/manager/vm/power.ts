@@ -138,7 +138,8 @@ export class VmPower {
         if (mayBeStopped && isError(error, 'not-running')) return views.info(view);
         // The failure of a host is soon detected, and then its lock is free. A lock that is held for longer belongs to a
         // host that is alive.
-        if (!isError(error, at === null ? 'lock-held' : 'unreachable')) throw error;
+        const hasMigrated = isError(error, 'lock-held') && this.#isStartedElsewhere(vm, host);
+        if (!isError(error, at === null ? 'lock-held' : 'unreachable') && !hasMigrated) throw error;
         deadlineMs = Math.min(deadlineMs, clock.now() + 2 * timings.leaseDurationMs);
         if (clock.now() > deadlineMs) throw at === null ? holderUnreachable(view) : error;
         mayBeStopped ||= at !== null;

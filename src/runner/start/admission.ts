@@ -7,7 +7,7 @@ import { type DrainReason, drainText } from '../../model/operations/drain.ts';
 import { formatSize, roundSize } from '../../model/quantities.ts';
 import { type Offer, unmetRequirement } from '../../model/vm/capabilities.ts';
 import { unusableText } from '../../model/vm/path-disk.ts';
-import { pathDisks, requirementsOf } from '../../model/vm/vm.ts';
+import { pathDisks, requirementsOf, type VmSpec } from '../../model/vm/vm.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { RunnerContext } from '../context.ts';
 import { isSuperseded, type LocalVm, type LocalVms } from '../local-vms.ts';
@@ -30,10 +30,12 @@ export class Admission {
     this.#parts = parts;
   }
 
-  /** The checks that need no I/O. Returns the VM, or throws. */
-  admit(vm: VmId): VmView {
+  /** The checks that need no I/O. Returns the VM, or throws. A guest that migrates here is checked, and returned, with
+   * the specification that it `runsWith`. */
+  admit(vm: VmId, runsWith?: VmSpec): VmView {
     const { self, kind, storage } = this.#context;
-    const view = storage.vm(vm);
+    const known = storage.vm(vm);
+    const view = known === null || runsWith === undefined ? known : { ...known, spec: runsWith };
     if (kind === 'witness') {
       const text = `VM ${view?.name ?? vm}: ${self} is a witness and runs no VMs`;
       throw new HoldfastError('no-capacity', text);
@@ -46,6 +48,9 @@ export class Admission {
     }
     if (existing !== undefined) {
       throw new HoldfastError('already-running', `VM ${view.name} is already running on this host`);
+    }
+    if (this.#parts.vms.isIncoming(vm)) {
+      throw new HoldfastError('conflict', `VM ${view.name} is migrating to this host`);
     }
     if (this.#parts.hasLeft()) {
       const text = `${self} was removed from the cluster and runs no VMs`;

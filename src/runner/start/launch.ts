@@ -6,7 +6,7 @@ import type { OpenDisks } from '../../storage/api/storage.ts';
 
 export function launchOf(
   spec: VmSpec,
-  opened: OpenDisks,
+  opened: Pick<OpenDisks, 'disks' | 'missing'>,
 ): Omit<GuestLaunch, 'vm' | 'epoch' | 'deadlineMs'> {
   const { name, cpus, memoryBytes, boot, hardware, nics, cloudInit, bootOrder } = spec;
   const cdrom = cdromOf(spec);

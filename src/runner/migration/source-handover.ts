@@ -1,0 +1,174 @@
+// The source's side of the hand-over: pause the guest, yield the lock, and learn who has it afterwards.
+//
+// From the pause on, the guest runs here again only after its ticket is revoked. The VM's register orders the
+// revocation and the target's takeover, and only the first of them succeeds.
+
+import { asHoldfastError, isError } from '../../model/errors.ts';
+import type { HostId } from '../../model/ids.ts';
+import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
+import { pause } from '../../ports/clock.ts';
+import type { Guest } from '../../ports/guests.ts';
+import type { HandoverTicket } from '../../storage/api/storage.ts';
+import type { RunnerContext } from '../context.ts';
+import type { Fencing } from '../fencing.ts';
+import type { LocalVm, LocalVms } from '../local-vms.ts';
+import type { Arrived, Attempt, MigrationMessages } from './messages.ts';
+import { type Abort, atMost } from './waiting.ts';
+
+export type HandoverEnd =
+  /** `resumedAtMs`: when the guest's processors were started on the target; null if unknown. */
+  | { readonly is: 'arrived'; readonly resumedAtMs: number | null }
+  /** The target has not taken the lock, and never will. */
+  | { readonly is: 'kept' }
+  | { readonly is: 'lost'; readonly error: string };
+
+interface Handover {
+  readonly vms: LocalVms;
+  readonly fencing: Fencing;
+  readonly entry: LocalVm;
+  readonly guest: Guest;
+  readonly to: HostId;
+  readonly ticket: HandoverTicket;
+  readonly attempt: Attempt;
+  readonly abort: Abort;
+  /** Called just before the target is told to take the lock. */
+  readonly onOffered: () => void;
+  /** Ends the stream, and has the target discard its copy. */
+  readonly rollBack: () => Promise<void>;
+}
+
+export class SourceHandover {
+  readonly #context: RunnerContext;
+  readonly #handover: Handover;
+  readonly #peer: TypedPeer<MigrationMessages>;
+  /** The target's answer to the commit, or null if none came. Null itself until the commit is sent. */
+  #answer: Promise<HandoverEnd | null> | null = null;
+
+  constructor(context: RunnerContext, handover: Handover) {
+    this.#context = context;
+    this.#handover = handover;
+    this.#peer = typedPeer<MigrationMessages>(context.peer);
+  }
+
+  /** Never rejects. */
+  async run(): Promise<HandoverEnd> {
+    const { clock, timings } = this.#context;
+    const { entry, fencing, abort, rollBack } = this.#handover;
+    entry.isYielded = true;
+    this.#reportIfStillPaused();
+    await this.#offer().catch((error: unknown) => abort.signal(asHoldfastError(error).message));
+    if (await this.#revoke()) {
+      entry.isYielded = false;
+      // Queued before the rollback, which may wait for a target that is gone.
+      fencing.queueResume(entry);
+      await rollBack();
+      return { is: 'kept' };
+    }
+    const end = await this.#outcome();
+    // The guest's process is gone when the migration has ended, so that the VM can come back at once.
+    await atMost(clock, timings.changeTimeoutMs, entry.steps);
+    return end;
+  }
+
+  /** Resolves when the lock is lost, or the target is unlikely to take it. */
+  async #offer(): Promise<void> {
+    const { storage, clock, timings } = this.#context;
+    const { entry, guest, to, attempt, abort, onOffered } = this.#handover;
+    await guest.pause();
+    if (guest.state !== 'paused') throw new Error('the guest has ended');
+    abort.assertNone();
+    await abort.unless(storage.yieldLock(entry.vm, entry.epoch));
+    this.#reached('migration.yielded');
+    abort.assertNone();
+    onOffered();
+    const commit = {
+      ...{ ...attempt, isReady: entry.heartbeat.isReady, wasHeard: entry.heartbeat.hasResponded },
+      ...{ hasAgentStopped: guest.hasAgentStopped, addresses: entry.addresses },
+    };
+    this.#answer = this.#peer.ask(to, 'migration.commit', commit, 4 * timings.changeTimeoutMs).then(
+      (arrived) => {
+        if (!arrived.isRunning) abort.signal(arrived.error);
+        return this.#endOf(arrived);
+      },
+      (error: unknown) => {
+        abort.signal(asHoldfastError(error).message);
+        return null;
+      },
+    );
+    const waitMs = timings.leaseDurationMs / 2;
+    await atMost(clock, waitMs, Promise.race([this.#answer, abort.signalled]));
+    abort.signal(`${to} did not take over within ${waitMs / 1000} s`);
+  }
+
+  /** Tries until the register has decided, or the guest has ended here. Returns whether this host still has the lock. */
+  async #revoke(): Promise<boolean> {
+    const { storage, clock, log, timings } = this.#context;
+    const { vms, entry, ticket } = this.#handover;
+    if (!entry.isLost) this.#reached('migration.revoking');
+    while (!entry.isLost && !vms.isClosed) {
+      try {
+        await storage.revokeTicket(ticket.vm, ticket.epoch);
+        this.#reached('migration.revoked');
+        return true;
+      } catch (error) {
+        if (isError(error, 'fenced') || entry.life.is('stopping')) break;
+        log.debug(`${entry.name}: its ticket is not revoked yet: ${String(error)}`);
+        await pause(clock, timings.heartbeatIntervalMs);
+      }
+    }
+    return false;
+  }
+
+  /** HA sees no pause during a hand-over. One that lasts becomes an ordinary lapse: other hosts may restart the VM, and
+   * its isolation response applies. */
+  #reportIfStillPaused(): void {
+    const { clock, timings } = this.#context;
+    const { vms, entry, fencing } = this.#handover;
+    entry.yieldTimer?.cancel();
+    entry.yieldTimer = clock.after(timings.leaseDurationMs - timings.safetyMarginMs, () => {
+      const isPaused = entry.life.is('running') && entry.guest?.state === 'paused';
+      if (isPaused && vms.isCurrent(entry)) fencing.lapsed(entry.vm, () => {});
+    });
+  }
+
+  /** What became of the guest, after it has ended here. Only reports depend on this. */
+  async #outcome(): Promise<HandoverEnd> {
+    const { clock, timings } = this.#context;
+    const { vms, to, attempt, abort } = this.#handover;
+    if (this.#answer === null) return { is: 'lost', error: abort.reason ?? 'the lock was lost' };
+    const answer = await this.#answer;
+    if (answer !== null) return answer;
+    // By then the lease of a target that has died is over.
+    const untilMs = clock.now() + timings.leaseDurationMs + timings.heartbeatIntervalMs;
+    while (clock.now() < untilMs && !vms.isClosed) {
+      const asked = this.#peer.ask(to, 'migration.outcome', attempt, timings.changeTimeoutMs);
+      const arrived = await asked.catch(() => null);
+      if (arrived !== null) return this.#endOf(arrived);
+      await pause(clock, timings.heartbeatIntervalMs);
+    }
+    return this.#outcomeByLock();
+  }
+
+  async #outcomeByLock(): Promise<HandoverEnd> {
+    const { storage } = this.#context;
+    const { to, ticket } = this.#handover;
+    const lock = await storage.lockStatus(ticket.vm).catch(() => null);
+    if (lock === null) return { is: 'lost', error: `it is unknown whether ${to} has resumed it` };
+    if (!storage.wasTicketUsed(ticket)) {
+      return { is: 'lost', error: `it ended before ${to} had taken over` };
+    }
+    const isHeld = lock.holder === to && lock.epoch === ticket.epoch + 1 && lock.remainingMs > 0;
+    if (isHeld) return { is: 'arrived', resumedAtMs: null };
+    return { is: 'lost', error: `${to} failed after it had taken the lock` };
+  }
+
+  #endOf(arrived: Arrived): HandoverEnd {
+    if (!arrived.isRunning) return { is: 'lost', error: arrived.error };
+    return { is: 'arrived', resumedAtMs: this.#context.clock.now() - arrived.ranForMs };
+  }
+
+  #reached(at: 'migration.yielded' | 'migration.revoking' | 'migration.revoked'): void {
+    const { to, ticket } = this.#handover;
+    this.#context.probe.reached({ at, vm: ticket.vm, from: ticket.from, to });
+  }
+}

@@ -1,0 +1,269 @@
+// The source's side of one live migration: prepare the target, copy the memory, and switch over. Up to the switch-over
+// any failure just ends the stream. source-handover.ts has the part in which the lock is at stake.
+
+import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import type { Migration, MigrationOrder } from '../../model/operations/migration.ts';
+import { objectDisks, type VmSpec } from '../../model/vm/vm.ts';
+import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
+import { pause, type Timer } from '../../ports/clock.ts';
+import type { Guest } from '../../ports/guests.ts';
+import type { OutgoingMigration } from '../../ports/migration.ts';
+import type { MigrationStep } from '../../ports/probe.ts';
+import type { OpenDisks } from '../../storage/api/storage.ts';
+import type { RunnerContext } from '../context.ts';
+import type { Fencing } from '../fencing.ts';
+import type { LocalVm, LocalVms } from '../local-vms.ts';
+import { Convergence } from './convergence.ts';
+import type { Attempt, MigrationMessages, Prepared } from './messages.ts';
+import { type HandoverEnd, SourceHandover } from './source-handover.ts';
+import { Abort, atMost } from './waiting.ts';
+
+const prepareTimeoutMs = 60_000;
+/** How long the guest's processors may stand still for the flush and the rest of the stream. */
+const switchTimeoutMs = 10_000;
+
+export type MigratingGuest = Guest & Required<Pick<Guest, 'machineState' | 'migrate'>>;
+
+/** The VM as it runs when its migration begins. */
+export interface Departure {
+  readonly entry: LocalVm;
+  readonly guest: MigratingGuest;
+  readonly disks: OpenDisks;
+  readonly spec: VmSpec;
+}
+
+interface Parts {
+  readonly vms: LocalVms;
+  readonly fencing: Fencing;
+  readonly onChange: (migration: Migration) => void;
+}
+
+export class MigrationSource {
+  readonly #context: RunnerContext;
+  readonly #parts: Parts;
+  readonly #departure: Departure;
+  readonly #peer: TypedPeer<MigrationMessages>;
+  readonly #attempt: Attempt;
+  readonly #abort = new Abort();
+  #state: Migration;
+  #isCancelled = false;
+  #stream: Promise<OutgoingMigration> | null = null;
+  /** Set while memory is copied. */
+  #copying: { readonly stream: OutgoingMigration; readonly bound: Convergence } | null = null;
+  #ticker: Timer | null = null;
+  #stoppedAtMs = 0;
+
+  constructor(context: RunnerContext, parts: Parts, departure: Departure, order: MigrationOrder) {
+    const { self, clock } = context;
+    this.#context = context;
+    this.#parts = parts;
+    this.#departure = departure;
+    this.#peer = typedPeer<MigrationMessages>(context.peer);
+    this.#attempt = { vm: order.vm, attempt: `${order.id}@${clock.now()}` };
+    this.#state = {
+      ...order,
+      ...{ name: departure.entry.name, from: self, phase: 'preparing', progress: null },
+      ...{ startedAt: clock.wallTime(), endedAt: null, downtimeMs: null, error: null },
+    };
+  }
+
+  get state(): Migration {
+    return this.#state;
+  }
+
+  /** Aborts the migration, unless the target takes the lock first. */
+  cancel(why: string): void {
+    if (this.#abort.signal(why)) this.#isCancelled = true;
+  }
+
+  /** Must be called whenever the VM's entry may have changed. */
+  checkGuest(): void {
+    const { entry } = this.#departure;
+    if (entry.isLost) this.#abort.signal(`${this.#context.self} has lost the lock`);
+    else if (entry.life.is('paused')) this.#abort.signal('the guest was paused: its lease lapsed');
+    else if (entry.life.is('stopping')) this.#abort.signal('the guest has ended');
+  }
+
+  /** Never rejects. */
+  async run(): Promise<Migration> {
+    const { vms } = this.#parts;
+    const { entry } = this.#departure;
+    const { name, from, to } = this.#state;
+    entry.migratingTo = to;
+    vms.changed(entry);
+    this.#context.emit('vm.migrating', `VM ${name} is migrating from ${from} to ${to}`, entry);
+    this.#update({});
+    this.#reached('migration.begun');
+    const end = await this.#migrate().catch(async (error: unknown): Promise<HandoverEnd> => {
+      this.#abort.signal(asHoldfastError(error).message);
+      this.#ticker?.cancel();
+      await this.#rollBack();
+      return { is: 'kept' };
+    });
+    entry.migratingTo = null;
+    if (vms.isCurrent(entry)) vms.changed(entry);
+    return this.#ended(end);
+  }
+
+  async #migrate(): Promise<HandoverEnd> {
+    const { endpoint, ticket } = await this.#prepare();
+    this.#reached('migration.prepared');
+    const stream = await this.#copy(endpoint);
+    this.#reached('migration.converged');
+    await this.#sendRest(stream);
+    this.#reached('migration.sent');
+    this.#abort.assertNone();
+    return new SourceHandover(this.#context, {
+      ...{ ...this.#parts, ...this.#departure, ticket, to: this.#state.to },
+      attempt: this.#attempt,
+      abort: this.#abort,
+      onOffered: () => this.#ticker?.cancel(),
+      rollBack: () => this.#rollBack(),
+    }).run();
+  }
+
+  async #prepare(): Promise<Prepared> {
+    const { storage, guests } = this.#context;
+    const { entry, guest, disks, spec } = this.#departure;
+    await this.#abort.unless(entry.hardwareChange);
+    const machine = await this.#abort.unless(guest.machineState());
+    const open = disks.disks.map(({ name }) => name);
+    const attached = objectDisks(spec.disks)
+      .map(({ name }) => name)
+      .filter((name) => (guest.disks ?? open).includes(name));
+    const closed = attached.find((name) => !open.includes(name));
+    if (closed !== undefined) throw new HoldfastError('inaccessible', `${closed} is inaccessible`);
+    const request = {
+      ...{ ...this.#attempt, epoch: entry.epoch, spec, disks: attached, machine },
+      accelerator: guests.accelerator,
+      knowledge: storage.exportEntries(entry.vm),
+    };
+    const prepared = this.#peer.ask(this.#state.to, 'migration.prepare', request, prepareTimeoutMs);
+    this.#scheduleTick();
+    return this.#abort.unless(prepared);
+  }
+
+  /** Resolves when the guest's processors have stopped. */
+  async #copy(endpoint: Prepared['endpoint']): Promise<OutgoingMigration> {
+    const { clock } = this.#context;
+    const { to: target, bandwidthBytesPerSecond, autoConverge = true } = this.#state;
+    const limit = bandwidthBytesPerSecond === undefined ? {} : { bandwidthBytesPerSecond };
+    this.#abort.assertNone();
+    this.#stream = this.#departure.guest.migrate({ target, endpoint, autoConverge, ...limit });
+    const stream = await this.#abort.unless(this.#stream);
+    this.#copying = { stream, bound: new Convergence(autoConverge, clock.now()) };
+    this.#update({ phase: 'copying' });
+    this.#reached('migration.copying');
+    await this.#abort.unless(stream.converged());
+    this.#stoppedAtMs = clock.now();
+    this.#copying = null;
+    this.#update({ phase: 'switching' });
+    return stream;
+  }
+
+  /** Resolves when the target has the guest's whole state, and all that the guest wrote is durable. */
+  async #sendRest(stream: OutgoingMigration): Promise<void> {
+    const { clock } = this.#context;
+    const { disks } = this.#departure;
+    this.#abort.assertNone();
+    const timer = clock.after(switchTimeoutMs, () =>
+      this.#abort.signal(`the switch-over took more than ${switchTimeoutMs / 1000} s`),
+    );
+    // The first checkpoint overlaps the stream. The second has work only if a write has ended since.
+    const flushed = Promise.all([stream.finish(), disks.checkpoint()]).then(() => {
+      this.#pollProgress(stream);
+      return disks.checkpoint();
+    });
+    const { to } = this.#state;
+    const loaded = this.#peer.ask(to, 'migration.awaitState', this.#attempt, 2 * switchTimeoutMs);
+    await this.#abort.unless(Promise.all([flushed, loaded])).finally(() => timer.cancel());
+  }
+
+  #scheduleTick(): void {
+    const { clock, timings } = this.#context;
+    const { to } = this.#state;
+    this.#ticker = clock.after(timings.heartbeatIntervalMs, () => {
+      if (this.#abort.reason !== null) return;
+      this.#scheduleTick();
+      this.#peer
+        .ask(to, 'migration.keepalive', this.#attempt, timings.failAfterMs)
+        .catch((error: unknown) => this.#abort.signal(asHoldfastError(error).message));
+      if (this.#copying === null) return;
+      const problem = this.#copying.bound.problem(clock.now());
+      if (problem === null) this.#pollProgress(this.#copying.stream);
+      else this.#abort.signal(problem);
+    });
+  }
+
+  #pollProgress(stream: OutgoingMigration): void {
+    stream.progress().then(
+      (progress) => {
+        this.#copying?.bound.report(progress, this.#context.clock.now());
+        if (this.#state.endedAt === null) this.#update({ progress });
+      },
+      () => undefined, // a broken stream also fails the step that is awaited
+    );
+  }
+
+  /** Lets the guest's processors run again, and has the target discard what it has. Never rejects. */
+  async #rollBack(): Promise<void> {
+    const { clock, timings } = this.#context;
+    const { to } = this.#state;
+    const told = this.#peer.ask(to, 'migration.abort', this.#attempt, timings.failAfterMs);
+    await Promise.all([atMost(clock, timings.suspectAfterMs, told), this.#endStream()]);
+  }
+
+  async #endStream(): Promise<void> {
+    const { clock, log, timings } = this.#context;
+    const { entry, guest } = this.#departure;
+    const stream = (await this.#stream?.catch(() => null)) ?? null;
+    while (stream !== null) {
+      try {
+        return await stream.abort();
+      } catch (error) {
+        if (guest.state === 'exited' || this.#parts.vms.isStopping(entry)) return;
+        const text = `${entry.name}: cannot abort its migration yet: ${asHoldfastError(error).message}`;
+        log.warn(text, { vm: entry.vm });
+        await pause(clock, timings.resyncRetryMs);
+      }
+    }
+  }
+
+  #ended(end: HandoverEnd): Migration {
+    const { clock, emit } = this.#context;
+    const { entry } = this.#departure;
+    const { name, from, to } = this.#state;
+    const endedAt = clock.wallTime();
+    this.#ticker?.cancel();
+    if (end.is === 'arrived') {
+      const { resumedAtMs } = end;
+      const downtimeMs =
+        resumedAtMs === null ? null : Math.max(0, Math.round(resumedAtMs - this.#stoppedAtMs));
+      const downtime = downtimeMs === null ? '' : ` (downtime ${downtimeMs} ms)`;
+      emit('vm.migrated', `VM ${name} has migrated from ${from} to ${to}${downtime}`, entry);
+      return this.#update({ phase: 'completed', endedAt, downtimeMs });
+    }
+    const kept = this.#isCancelled ? 'cancelled' : 'failed';
+    const phase = end.is === 'lost' ? 'lost' : kept;
+    const why = end.is === 'lost' ? end.error : (this.#abort.reason ?? 'it was aborted');
+    const error = why.replace(`VM ${name}: `, '');
+    const how = { lost: 'has lost the guest', cancelled: 'was cancelled', failed: 'has failed' };
+    emit(
+      'vm.migrationFailed',
+      `The migration of VM ${name} to ${to} ${how[phase]}: ${error}`,
+      entry,
+    );
+    return this.#update({ phase, endedAt, error });
+  }
+
+  #update(change: Partial<Migration>): Migration {
+    this.#state = { ...this.#state, ...change };
+    this.#parts.onChange(this.#state);
+    return this.#state;
+  }
+
+  #reached(at: MigrationStep): void {
+    const { vm, from, to } = this.#state;
+    this.#context.probe.reached({ at, vm, from, to });
+  }
+}

@@ -1,0 +1,47 @@
+// Bounded waits for the steps of a migration.
+
+import type { Clock } from '../../ports/clock.ts';
+
+/** Resolves when the promise has settled, or after `ms`. Never rejects. */
+export function atMost(clock: Clock, ms: number, promise: Promise<unknown>): Promise<void> {
+  return new Promise((resolve) => {
+    const timer = clock.after(ms, resolve);
+    const settled = () => {
+      timer.cancel();
+      resolve();
+    };
+    promise.then(settled, settled);
+  });
+}
+
+/** The first reason to abort a migration. It interrupts whatever step is awaited. */
+export class Abort {
+  #reason: string | null = null;
+  #resolve: () => void = () => {};
+  readonly signalled = new Promise<void>((resolve) => {
+    this.#resolve = resolve;
+  });
+
+  get reason(): string | null {
+    return this.#reason;
+  }
+
+  /** Returns whether this is the first reason. */
+  signal(reason: string): boolean {
+    if (this.#reason !== null) return false;
+    this.#reason = reason;
+    this.#resolve();
+    return true;
+  }
+
+  assertNone(): void {
+    if (this.#reason !== null) throw new Error(this.#reason);
+  }
+
+  /** The step's result. Rejects as soon as there is a reason to abort; the step itself continues. */
+  async unless<T>(step: Promise<T>): Promise<T> {
+    await Promise.race([step, this.signalled]);
+    this.assertNone();
+    return step;
+  }
+}
