@@ -67,6 +67,8 @@ const exampleInputs: Readonly<Record<string, object>> = {
   'POST /v1/vms/:vm/console/input': { data: 'bHMK' },
   'POST /v1/vms/:vm/disks/:disk/policy': { policy: 'mirror-3' },
   'POST /v1/vms/:vm/disks/:disk/serve': { socket: '/tmp/web.sock', readOnly: true },
+  'PUT /v1/hosts/:host/maintenance': { on: true },
+  'GET /v1/cluster/ok-to-stop': { hosts: 'h1' },
   'GET /v1/objects': { problems: 'true' },
   'GET /v1/metadata': { service: 'backup', key: 'last' },
   'PUT /v1/metadata': { changes: [{ vm: 'web', service: 'backup', key: 'last', value: 3 }] },

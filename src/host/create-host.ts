@@ -241,6 +241,7 @@ class RunningHost implements Host {
     this.#downtime = new PlannedDowntime({
       ...{ self, clock, timings, emit, settings: this.settings, upgrade: this.#upgrade },
       ...{ peer: networks.ha, storage: store, ha: this.#ha, runner: this.#runner },
+      members: memberNames,
       log: log.child('maintenance'),
     });
     this.manager = createManager({

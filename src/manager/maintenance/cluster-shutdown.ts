@@ -122,8 +122,8 @@ export class ClusterShutdown {
   /** True at once if all hosts have restarted. Otherwise half of the hosts must be up and half of those must have
    * restarted, so that one daemon's restart does not start the guests while the power is still failing. */
   #isClusterBack(): boolean {
-    const { ha, clock } = this.#context;
-    const members = ha.hosts().length;
+    const { clock } = this.#context;
+    const members = this.#context.members().length;
     const up = this.#up();
     const restarted = up.filter(({ drain }) => drain === 'clusterStart').length;
     if (restarted === members) return true;

@@ -14,6 +14,8 @@ import type { Upgrade } from '../settings/upgrade.ts';
 
 export interface DowntimeContext {
   readonly self: HostId;
+  /** All hosts of the cluster, this one included. HA knows them only once it has started. */
+  readonly members: () => readonly HostId[];
   /** This host's peer on the HA network. */
   readonly peer: Peer;
   readonly storage: Storage;

@@ -41,9 +41,9 @@ export class Origins {
   /** Makes this host the origin of those of the VMs that are not away from another. A VM for which that fails must
    * leave all the same. */
   async record(vms: readonly VmId[], reason: LeaveReason): Promise<void> {
-    const { self, storage, ha, log } = this.#context;
+    const { self, storage, log } = this.#context;
     const known = this.read(vms);
-    const members = new Set<HostId | undefined>(ha.hosts().map(({ host }) => host));
+    const members = new Set<HostId | undefined>(this.#context.members());
     const changes = vms
       .filter((vm) => !members.has(known.get(vm)?.host))
       .map((vm) => ({ vm, service: haService, key: originKey, value: { host: self, reason } }));
