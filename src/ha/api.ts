@@ -13,6 +13,7 @@ import type {
   StorageInventory,
   StorageLocks,
   StorageMetadata,
+  StorageMoves,
 } from '../storage/api/storage.ts';
 import type { Moves } from './moves/api.ts';
 
@@ -23,7 +24,8 @@ export type HaStorage = StorageAccess &
   StorageCatalog &
   StorageInventory &
   StorageLocks &
-  StorageMetadata;
+  StorageMetadata &
+  Pick<StorageMoves, 'moveReplicasTo'>;
 
 /** vSphere's names. `unknown`: the host has not been seen since this agent started. */
 export type HostState =

@@ -137,6 +137,8 @@ export interface DiskRecord extends RecordBase {
   readonly inSync: readonly ComponentId[];
   /** The disk was larger than the free space when it was created, and its later replicas may be too. */
   readonly overcommitted?: true;
+  /** Its creator chose its hosts, so it is never rebalanced. From feature level 2. */
+  readonly pinned?: true;
   readonly fence: Fence;
 }
 

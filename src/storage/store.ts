@@ -52,6 +52,7 @@ export async function createStore(options: StoreOptions): Promise<Store> {
     ...disksApi(parts),
     ...handoverApi(parts),
     ...inventoryApi(parts),
+    ...parts.moves.api,
     ...createSalvage({ ...parts, openDisk: parts.disks.openDisk }),
     redundancy: (vm) => parts.vmViews.redundancy(requireVm(parts.directory, vm, parts.self)),
     quorums: (vm) => parts.vmViews.quorums(requireVm(parts.directory, vm, parts.self)),
@@ -178,11 +179,13 @@ function lifecycle(parts: StoreParts): Lifecycle {
       parts.janitor.start();
       parts.repair.start();
       parts.offlineRepair.start();
+      parts.moves.balancer.start();
       parts.resyncReports.start();
     },
     async stop() {
       await parts.disks.stop();
       parts.repair.stop();
+      parts.moves.balancer.stop();
       parts.resyncReports.stop();
       await parts.offlineRepair.stop();
       parts.janitor.stop();

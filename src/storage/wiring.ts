@@ -8,6 +8,7 @@ import { incarnation as asIncarnation, type HostId, type VmId } from '../model/i
 import type { Timings } from '../model/limits.ts';
 import type { ClusterSettings } from '../model/operations/settings.ts';
 import type { Peer } from '../peer/peer.ts';
+import { typedPeer } from '../peer/typed-peer.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { Log } from '../ports/log.ts';
 import type { Probe } from '../ports/probe.ts';
@@ -28,6 +29,7 @@ import { createDirectorySync } from './directory/sync.ts';
 import { createTombstones } from './directory/tombstones.ts';
 import { FailingReplicas } from './disk/failing-replicas.ts';
 import { createServedDisks } from './export/served-disks.ts';
+import { floorOf } from './journal/floor.ts';
 import type { Journal } from './journal/journal.ts';
 import { LinkMonitor } from './link/link-monitor.ts';
 import { confirmationClient, serveConfirmations } from './lock/confirm.ts';
@@ -52,9 +54,12 @@ import { trackUsage } from './placement/usage.ts';
 import { createRegisters } from './register/registers.ts';
 import { createAbsence } from './repair/absence.ts';
 import { createLayoutChange } from './repair/layout-change.ts';
+import type { MoveMessages } from './repair/moves/messages.ts';
+import { createMoves } from './repair/moves/moves.ts';
+import { Relocations } from './repair/moves/relocations.ts';
 import { createOfflineRepair } from './repair/offline-repair.ts';
 import { createPolicyChange } from './repair/policy-change.ts';
-import { createRepair } from './repair/repair.ts';
+import { createRepair, type Repair } from './repair/repair.ts';
 import { createVoterChange } from './repair/voter-change.ts';
 
 /** A journal that commits faster than this does not report its speed. */
@@ -254,16 +259,26 @@ function addViews(parts: WithDisks) {
   const sites = createSites({
     clock,
     members: options.members,
-    isReachable: (host) => heartbeats.isReachable(host),
+    // Nothing is spread to a host in maintenance.
+    isReachable: (host) => heartbeats.isReachable(host) && maintenanceOf(options, host) === null,
     settledMs: timings.repairDelayMs / 10,
   });
   const vmViews = new VmViews(directory, isReachable, accessibleVms);
-  const hostViews = new HostViews(heartbeats, usage, options.members);
+  const hostViews = new HostViews(heartbeats, usage, () =>
+    options.members().map((member) => {
+      const maintenance = maintenanceOf(options, member.host);
+      return maintenance === null ? member : { ...member, maintenance };
+    }),
+  );
   const objectViews = new ObjectViews({
     ...{ directory, heartbeats, isReachable, sites },
     resyncOf: (object) => resyncReports.of(object),
   });
-  const absence = createAbsence({ clock, timings, usage, heartbeats, members: parts.memberHosts });
+  const absence = createAbsence({
+    ...{ clock, timings, usage, heartbeats },
+    members: parts.memberHosts,
+    isExpectedBack: (host) => maintenanceOf(options, host) === 'on',
+  });
   return {
     ...parts,
     accessibleVms,
@@ -291,6 +306,7 @@ function addVmObjects(parts: WithViews) {
   });
   const creator = new VmCreator({
     ...{ peer, random, log, directory, records, locks, holder, remover, sites },
+    marksPins: () => floorOf(parts.journal).floor() >= 2,
     caughtUp: sync.caughtUp,
     placementHosts: () => hostViews.placementHosts(),
     members: options.members,
@@ -358,10 +374,19 @@ function addRepair(parts: WithVmObjects) {
     placementHosts: () => hostViews.placementHosts(),
     members: () => options.members().length,
   });
-  const repair = wireRepair(parts, policyChange);
+  const view = clusterView(parts, (object): boolean => repair.isStepRunning(object));
+  const repair: Repair = wireRepair(parts, view, policyChange);
+  const moves = createMoves({
+    ...{ ...view, clock, timings },
+    peer: typedPeer<MoveMessages>(peer),
+    log: log.child('balance'),
+    members: parts.memberHosts,
+    settings: options.settings,
+  });
   const offlineRepair = createOfflineRepair({
     ...{ self, clock, timings, directory, locks, holder, disks, absence },
     log: log.child('repair'),
+    relocations: view.relocations,
     isMember: parts.isMember,
     isHostReachable: (host) => heartbeats.isReachable(host),
     isWithoutStore: (host) => heartbeats.lastFrom(host)?.store.id === null,
@@ -385,28 +410,44 @@ function addRepair(parts: WithVmObjects) {
     isReachable: heartbeats.isReachable,
     objectsHere: () => components.objects(),
   });
-  return { ...parts, policyChange, repair, offlineRepair, tombstones };
+  return { ...parts, policyChange, repair, moves, offlineRepair, tombstones };
 }
 
-function wireRepair(parts: WithVmObjects, policyChange: ReturnType<typeof createPolicyChange>) {
-  const { self, peer, clock, log, probe, timings, emit, directory, records, holder } = parts;
-  const { heartbeats, isReachable, disks, deviceBackoff, absence, sites, hostViews } = parts;
+/** What repair and the planned moves believe about the cluster. */
+function clusterView(parts: WithVmObjects, isStepRunning: Repair['isStepRunning']) {
+  const { options, clock, directory, absence, sites, hostViews, deviceBackoff, failingReplicas } =
+    parts;
   const placementHosts = () =>
     hostViews.placementHosts().map((host) => deviceBackoff.apply(withReplicasBuilt(host)));
+  const view = { directory, sites, placementHosts, isStoreReachable: parts.isReachable };
+  const relocations = new Relocations({
+    ...view,
+    clock,
+    isStepRunning,
+    settings: options.settings,
+  });
+  return { ...view, absence, failingReplicas, relocations };
+}
+
+function wireRepair(
+  parts: WithVmObjects,
+  view: ReturnType<typeof clusterView>,
+  policyChange: ReturnType<typeof createPolicyChange>,
+) {
+  const { self, peer, clock, log, probe, timings, emit, directory, records, holder } = parts;
+  const { heartbeats, isReachable, disks, deviceBackoff, absence, sites } = parts;
+  const { placementHosts, relocations } = view;
   return createRepair({
-    ...{ self, clock, timings, emit, directory, holder, absence, sites },
+    ...{ ...view, self, clock, timings, emit, holder },
     log: log.child('repair'),
-    placementHosts,
     policyChange,
     voterChange: createVoterChange({
       ...{ self, records, holder, probe, isReachable },
       isFull: (host) => heartbeats.lastFrom(host)?.store.isFull === true,
     }),
-    isStoreReachable: isReachable,
-    failingReplicas: parts.failingReplicas,
     openDisks: disks.openDisks,
     layoutChange: createLayoutChange({
-      ...{ peer, clock, directory, sites },
+      ...{ peer, clock, directory, sites, relocations },
       placementHosts,
       deviceBackoff,
       openDisk: disks.openDisk,
@@ -418,6 +459,11 @@ function wireRepair(parts: WithVmObjects, policyChange: ReturnType<typeof create
       isLost: ({ host, store }) => absence.isGone(host, store),
     }),
   });
+}
+
+function maintenanceOf({ settings }: StoreOptions, host: HostId): 'on' | 'evacuate' | null {
+  const setting = settings?.get('maintenance', host) ?? null;
+  return setting === null ? null : setting.evacuateData ? 'evacuate' : 'on';
 }
 
 function commitLatency(journal: Journal | HoldfastError): { commitMs?: number } {

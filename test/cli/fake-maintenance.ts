@@ -11,7 +11,15 @@ import { hostId } from '../../src/model/ids.ts';
 
 export function emptyHost(host: string, on: boolean): MaintenanceStatus {
   const setting = { on, since: on ? 1 : null, evacuateData: false, confirmed: true };
-  return { host: hostId(host), ...setting, vms: [], away: [], replicas: 0, votes: 0 };
+  return {
+    host: hostId(host),
+    ...setting,
+    vms: [],
+    away: [],
+    replicas: 0,
+    votes: 0,
+    dataProblem: null,
+  };
 }
 
 export function fakeMaintenance(): Maintenance {

@@ -111,6 +111,7 @@ async function untilSettled(
     while (status.on && !isEmpty(status) && performance.now() < deadlineMs) {
       const { host, vms, replicas, votes } = status;
       if (vms.length > 0 && vms.every(({ state }) => state === 'blocked')) break;
+      if (vms.length === 0 && status.dataProblem !== null) break;
       const data = `${counted(replicas, 'replica')} and ${counted(votes, 'vote')} left`;
       line.show(`emptying ${host}: ${vms.length > 0 ? remainingText(session, vms) : data}`);
       await sleep(vms.length > 0 ? 2 * pollMs : slowPollMs);
@@ -133,6 +134,7 @@ function statusText(io: Io, status: MaintenanceReply): string {
   if (status.evacuateData) {
     lines.push(`It stores ${counted(replicas, 'replica')} and ${counted(votes, 'vote')}.`);
   }
+  if (status.dataProblem !== null) lines.push(`The evacuation is stuck at ${status.dataProblem}.`);
   if (away.length > 0)
     lines.push(`${on ? 'To return afterwards' : 'Returning'}: ${away.join(', ')}`);
   const summary = `${lines.join('\n')}\n`;

@@ -28,6 +28,12 @@ export class SourceAgent {
       reply.ok(null);
       void this.#migrate(move);
     });
+    peer.on('moves.pullReplicas', (_from, { vm }, _payload, reply) => {
+      context.storage.moveReplicasTo(vm, context.self).then(
+        () => reply.ok(null),
+        (error: unknown) => reply.fail(asHoldfastError(error)),
+      );
+    });
     peer.on('moves.abort', (from, { vm }, _payload, reply) => {
       const refusal = this.#notMaster(from);
       if (refusal !== null) return reply.fail(refusal);

@@ -50,6 +50,8 @@ export interface MaintenanceStatus {
   /** What the host still stores. */
   readonly replicas: number;
   readonly votes: number;
+  /** Why its data cannot be evacuated now. */
+  readonly dataProblem: string | null;
 }
 
 export interface MaintenanceRequest {

@@ -35,15 +35,8 @@ export function createMaintenance(context: DowntimeContext, origins: Origins): M
       confirmed: report?.isInMaintenance === (setting !== null),
       vms: setting === null ? [] : vms,
       away: away.flatMap(([vm]) => storage.vm(vm)?.name ?? []).sort(),
-      ...dataOn(host),
-    };
-  }
-
-  function dataOn(host: HostId): { replicas: number; votes: number } {
-    const objects = storage.vms().flatMap(({ vm }) => storage.objects(vm));
-    return {
-      replicas: objects.flatMap((it) => it.components).filter((it) => it.host === host).length,
-      votes: objects.filter(({ voters }) => voters.includes(host)).length,
+      ...storage.dataOn(host),
+      dataProblem: storage.evacuationProblem(host),
     };
   }
 

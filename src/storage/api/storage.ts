@@ -8,6 +8,7 @@ import type { StorageHandover } from './handover.ts';
 import type { StorageInventory } from './inventory.ts';
 import type { StorageLocks } from './locks.ts';
 import type { StorageMetadata } from './metadata.ts';
+import type { StorageMoves } from './moves.ts';
 import type { StorageRedundancy } from './redundancy.ts';
 import type { StorageSalvage } from './salvage.ts';
 
@@ -18,6 +19,7 @@ export type * from './handover.ts';
 export type * from './inventory.ts';
 export type * from './locks.ts';
 export type * from './metadata.ts';
+export type * from './moves.ts';
 export type * from './redundancy.ts';
 export type * from './salvage.ts';
 
@@ -30,4 +32,5 @@ export interface Storage
     StorageHandover,
     StorageSalvage,
     StorageInventory,
+    StorageMoves,
     StorageRedundancy {}

@@ -36,6 +36,7 @@ interface VmCreatorOptions {
   readonly remover: VmRemover;
   readonly placementHosts: () => PlanContext['hosts'];
   readonly members: () => PlanContext['members'];
+  readonly marksPins?: () => boolean;
   readonly sites: Sites;
 }
 
@@ -119,6 +120,7 @@ export class VmCreator {
       random,
       hosts: placementHosts(),
       members: members(),
+      marksPins: this.#options.marksPins?.() ?? false,
       sites,
       pendingDisks: [...this.#disks.values(), planned]
         .flat()

@@ -23,6 +23,7 @@ export interface StoreMember {
   readonly host: HostId;
   readonly kind: HostKind;
   readonly site?: string | null;
+  readonly maintenance?: 'on' | 'evacuate';
 }
 
 /** A store is reachable if its host answers and reports it as a working device. */
@@ -96,7 +97,7 @@ export class HostViews {
     };
   }
 
-  #placementHost({ host, kind, site = null }: StoreMember): PlacementHost | null {
+  #placementHost({ host, kind, site = null, maintenance }: StoreMember): PlacementHost | null {
     const store = this.#heartbeats.lastFrom(host)?.store;
     if (store === undefined || store.id === null || store.problem !== null) return null;
     if (!this.#heartbeats.isReachable(host)) return null;
@@ -116,7 +117,14 @@ export class HostViews {
         },
       ];
     });
-    const what = { host, kind, site, store: store.id, fullAtPercent };
+    const what = {
+      host,
+      kind,
+      site,
+      store: store.id,
+      fullAtPercent,
+      ...(maintenance === undefined ? {} : { maintenance }),
+    };
     return { ...what, ...this.#usage.of(store.id), ...spaceOn(store), devices };
   }
 }

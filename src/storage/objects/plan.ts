@@ -41,6 +41,8 @@ export interface PlanContext {
   readonly hosts: readonly PlacementHost[];
   readonly members: readonly { readonly host: HostId; readonly kind: HostKind }[];
   readonly sites: Sites;
+  /** All hosts are of a release that knows the field `pinned`. */
+  readonly marksPins?: boolean;
   /** Disks that are being created and are not in the directory yet. Their space counts as used, so that VMs created at
    * the same time are placed elsewhere. */
   readonly pendingDisks: readonly DiskRecord[];
@@ -120,6 +122,7 @@ class Planner {
       inSync: components(layout).map((component) => component.id),
       fence: { epoch: epoch(0), open: 0 },
       ...(isOvercommitted ? { overcommitted: true } : {}),
+      ...(this.#context.marksPins === true && this.#pinOf(name) !== null ? { pinned: true } : {}),
       ...this.#gathered(name, placed),
     };
   }

@@ -42,6 +42,8 @@ export interface PlacementHost extends Omit<PlacementDevice, 'class' | 'name' | 
   /** Hosts that may fail together: a building, a room. All hosts without a site count as one site. */
   readonly site?: string | null;
   readonly votes?: number;
+  /** The host is in maintenance, with or without the evacuation of its data. Others are preferred to it. */
+  readonly maintenance?: 'on' | 'evacuate';
   /** All usable devices, the main one included; absent: there is only the main one, which is of the default class. */
   readonly devices?: readonly PlacementDevice[];
 }

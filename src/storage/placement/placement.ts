@@ -145,7 +145,12 @@ function roundRobin<Host extends PlacementHost>(
   const take = (host: PlacementHost) =>
     atSite.set(siteOf(host), (atSite.get(siteOf(host)) ?? 0) + 1);
   for (const host of taken) take(host);
-  const all: readonly Measure<Host>[] = [(host) => atSite.get(siteOf(host)) ?? 0, ...measures];
+  const all: readonly Measure<Host>[] = [
+    evacuated,
+    (host) => atSite.get(siteOf(host)) ?? 0,
+    inMaintenance,
+    ...measures,
+  ];
   const chosen: Host[] = [];
   const left = new Set(hosts);
   while (chosen.length < count) {
@@ -176,6 +181,10 @@ const provisioned =
   (sizeBytes: number): Measure<PlacementHost> =>
   ({ placedBytes = 0, totalBytes }) =>
     totalBytes === undefined ? 0 : (placedBytes + sizeBytes) / Math.max(1, totalBytes);
+/** What is put on an evacuated host would be moved off again. Plain maintenance ends, so the sites count more. */
+const evacuated: Measure<PlacementHost> = ({ maintenance }) => Number(maintenance === 'evacuate');
+const inMaintenance: Measure<PlacementHost> = ({ maintenance }) =>
+  Number(maintenance !== undefined);
 const componentCount: Measure<PlacementHost> = ({ components = 0 }) => components;
 /** A vote needs little space, but a host where nothing can be saved cannot vote. So full hosts are chosen last. */
 const fullness: Measure<PlacementHost> = (host) => {

@@ -10,6 +10,9 @@ import { devicesOf, deviceWith } from '../devices/report.ts';
 import type { Heartbeats } from '../lock/heartbeat.ts';
 import type { Usage } from '../placement/usage.ts';
 
+/** A host in maintenance is given this many times `repairDelay`. It is expected back, but may die all the same. */
+const maintenanceDelayFactor = 6;
+
 export interface Absence {
   /** The host does not come back, as far as this host knows. */
   isHostGone(host: HostId): boolean;
@@ -33,6 +36,8 @@ export function createAbsence(options: {
   readonly usage: Usage;
   readonly heartbeats: Pick<Heartbeats, 'lastFrom' | 'isReachable'>;
   readonly members: () => readonly HostId[];
+  /** The host is in maintenance and keeps its data. */
+  readonly isExpectedBack?: (host: HostId) => boolean;
 }): Absence {
   const { clock, timings, heartbeats } = options;
   /** This host has received no heartbeat before this time. */
@@ -51,7 +56,8 @@ export function createAbsence(options: {
     if (!options.members().includes(host)) return true;
     if (heartbeats.isReachable(host)) return false;
     const silentMs = clock.now() - (heartbeats.lastFrom(host)?.receivedAtMs ?? startedAtMs);
-    return silentMs - (aloneMs.get(host) ?? 0) >= timings.repairDelayMs;
+    const factor = options.isExpectedBack?.(host) === true ? maintenanceDelayFactor : 1;
+    return silentMs - (aloneMs.get(host) ?? 0) >= timings.repairDelayMs * factor;
   }
 
   function isGone(host: HostId, store: StoreId): boolean {

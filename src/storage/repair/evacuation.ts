@@ -8,7 +8,8 @@ import { isMuchFaster } from '../devices/slow-devices.ts';
 import { devicesAt, type ReplicaShape, shapeOf } from '../placement/offers.ts';
 import { hasSpace, type PlacementHost, placeAnother } from '../placement/placement.ts';
 import type { Sites } from '../placement/sites.ts';
-import type { Target } from './targets.ts';
+
+type Target = Pick<Component, 'host' | 'store'>;
 
 export interface EvacuationView {
   readonly placementHosts: () => PlacementHost[];
@@ -17,12 +18,19 @@ export interface EvacuationView {
   readonly sites: Sites;
 }
 
-export type Evacuation =
-  /** Add a mirror on another host. The slow one is removed when that is complete. */
-  | { readonly by: 'mirror'; readonly from: HostId; readonly to: ReturnType<typeof placeAnother> }
+type Place = ReturnType<typeof placeAnother>;
+
+/** `why` is absent for a slow device. The other reasons come from moves/relocations.ts. */
+export type Evacuation = {
+  readonly why?: 'maintenance' | 'balance' | 'locality';
+} /** Add a mirror on another host. The slow one is removed when that is complete. */ & (
+  | { readonly by: 'mirror'; readonly from: HostId; readonly to: Place }
   /** Only the replica's own host has a faster device. Two mirrors must not share a host, so a whole layout is built on
    * these hosts and devices. */
-  | { readonly by: 'layout'; readonly from: HostId; readonly hosts: readonly PlacementHost[] };
+  | { readonly by: 'layout'; readonly from: HostId; readonly hosts: readonly PlacementHost[] }
+  /** Likewise, on devices that are chosen already. */
+  | { readonly by: 'devices'; readonly from: HostId; readonly places: readonly Place[] }
+);
 
 export function isEvacuated(view: Pick<EvacuationView, 'deviceOf'>, device: Target): boolean {
   return view.deviceOf(device)?.slow === 'evacuate';
@@ -59,7 +67,9 @@ function planFor(view: EvacuationView, record: DiskRecord, slow: Component): Eva
   const sizeBytes = stripes.reduce((sum, one) => sum + one.sizeBytes, 0);
   const shape: ReplicaShape = { ...shapeOf(record), stripes: stripes.length };
   const able = hosts.filter((host) => hasSpace(host, shape, sizeBytes));
-  const others = able.filter((host) => !current.has(host.host) && isAtGoodSite(host));
+  const others = able.filter(
+    (host) => !current.has(host.host) && isAtGoodSite(host) && host.maintenance === undefined,
+  );
   if (others.length > 0) {
     const present = hosts.filter(({ host }) => staying.includes(host));
     const to = placeAnother([...others, ...present], new Set(staying), sizeBytes, shape);

@@ -24,6 +24,7 @@ import {
 import { sitesFor } from '../placement/sites.ts';
 import { type Evacuation, type EvacuationView, isEvacuated, planEvacuation } from './evacuation.ts';
 import { canEvacuate, hostsOfOthers, type LayoutStep, layoutStep } from './layout-step.ts';
+import type { Relocations } from './moves/relocations.ts';
 import { RemoteComponents, type RemoteComponentsOptions } from './remote-components.ts';
 import type { Target } from './targets.ts';
 
@@ -50,6 +51,7 @@ export interface LayoutChange {
 
 interface LayoutChangeOptions extends RemoteComponentsOptions, EvacuationView {
   readonly directory: Directory;
+  readonly relocations: Relocations;
   readonly isAway: (component: Component) => boolean;
   readonly isLost: (component: Component) => boolean;
 }
@@ -70,7 +72,7 @@ class LayoutChanger implements LayoutChange {
   }
 
   step(record: DiskRecord): LayoutAction | null {
-    const { openDisk, peer, isAway, isLost } = this.options;
+    const { openDisk, peer, isAway, isLost, relocations } = this.options;
     const disk = openDisk(record);
     if (disk === null) return null;
     const { next } = record;
@@ -79,12 +81,14 @@ class LayoutChanger implements LayoutChange {
     if (next === undefined && isFilling) return null;
     if (next !== undefined && !isFilling) return { kind: 'dropAborted', next };
     const sites = sitesFor(record, this.options.sites);
-    const isSlow = (component: Component) => isEvacuated(this.options, component);
+    const isSlow = (component: Component) =>
+      isEvacuated(this.options, component) || relocations.isLeaving(record, component);
     const view = { self: peer.self, isAway, isLost, isSlow, sites };
     const step = layoutStep(record, view);
     if (step?.kind !== 'spread' && step?.kind !== 'evacuate') return step;
     if (step.kind === 'spread' && this.wouldSpread(record)) return step;
-    const plan = canEvacuate(record, view) ? planEvacuation(this.options, record) : null;
+    if (!canEvacuate(record, view)) return null;
+    const plan = relocations.plan(record) ?? planEvacuation(this.options, record);
     return plan === null ? null : { kind: 'evacuate', plan };
   }
 
@@ -97,7 +101,7 @@ class LayoutChanger implements LayoutChange {
     if (disk === null) return;
     switch (action.kind) {
       case 'restripe':
-        return this.restripe(record, disk, this.options.placementHosts());
+        return this.restripe(record, disk, this.placeLayout(record, this.options.placementHosts()));
       case 'abortTarget':
         return disk.abortLayoutChange(action.next, 'the policy has changed');
       case 'dropAborted':
@@ -106,9 +110,7 @@ class LayoutChanger implements LayoutChange {
       case 'spread':
         return this.addMirror(record, disk, this.placeMirror(record));
       case 'evacuate':
-        return action.plan.by === 'mirror'
-          ? this.addMirror(record, disk, action.plan.to)
-          : this.restripe(record, disk, action.plan.hosts);
+        return this.evacuate(record, disk, action.plan);
       case 'removeMirror':
         // A remaining mirror may have failed unnoticed, and then another step comes first.
         if (!(await disk.probeReplicas())) {
@@ -157,6 +159,18 @@ class LayoutChanger implements LayoutChange {
     }
   }
 
+  private evacuate(record: DiskRecord, disk: OpenDisk, plan: Evacuation): Promise<void> {
+    if (plan.by === 'mirror') return this.addMirror(record, disk, plan.to);
+    const places = plan.by === 'devices' ? plan.places : this.placeLayout(record, plan.hosts);
+    return this.restripe(record, disk, places);
+  }
+
+  /** Places a whole layout, on the present hosts if possible. */
+  private placeLayout(record: DiskRecord, hosts: readonly PlacementHost[]) {
+    const currentHosts = new Set(components(record.blueprint).map(({ host }) => host));
+    return placeObject(shapeOf(record), record.sizeBytes, hosts, [...currentHosts]).dataHosts;
+  }
+
   /** Places one more mirror of the same shape as the others. */
   private placeMirror(record: DiskRecord) {
     const { id, blueprint: current } = record;
@@ -173,6 +187,7 @@ class LayoutChanger implements LayoutChange {
   private wouldSpread(record: DiskRecord): boolean {
     try {
       const { host, stores } = this.placeMirror(record);
+      if (this.options.relocations.isEvacuated(host)) return false;
       if (stores.some((store) => this.options.deviceOf({ host, store })?.slow !== undefined)) {
         return false;
       }
@@ -202,12 +217,9 @@ class LayoutChanger implements LayoutChange {
   private async restripe(
     record: DiskRecord,
     disk: OpenDisk,
-    hosts: readonly PlacementHost[],
+    places: Parameters<typeof blueprint>[3],
   ): Promise<void> {
-    const { policy, sizeBytes } = record;
-    const currentHosts = new Set(components(record.blueprint).map(({ host }) => host));
-    const placed = placeObject(shapeOf(record), sizeBytes, hosts, [...currentHosts]);
-    const layout = blueprint(record.id, policy, sizeBytes, placed.dataHosts);
+    const layout = blueprint(record.id, record.policy, record.sizeBytes, places);
     const suffix = disk.newSuffix();
     const next: Blueprint = {
       ...layout,

@@ -20,7 +20,7 @@ export type LayoutStep =
   | { readonly kind: 'addMirror' }
   /** Add one at a site with fewer of them, so that another one can go. */
   | { readonly kind: 'spread' }
-  /** Copy a mirror on a slow device to a faster one, if there is any. */
+  /** Copy a mirror that is to leave its device to another one, if there is any. */
   | { readonly kind: 'evacuate' }
   | { readonly kind: 'removeMirror'; readonly gone: ReadonlySet<ComponentId> };
 
@@ -30,7 +30,7 @@ export interface LayoutView {
   readonly isAway: (component: Component) => boolean;
   /** The component's host or device does not come back. It is rebuilt, unless it is still in sync. */
   readonly isLost: (component: Component) => boolean;
-  /** The component's device has been slower than its peers for long. */
+  /** The component is to leave its device: that has been slower than its peers for long, or a move is planned. */
   readonly isSlow: (component: Component) => boolean;
   readonly sites: Sites;
 }

@@ -11,6 +11,7 @@ import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { HostId, StoreId, VmId } from '../../model/ids.ts';
 import {
   components,
+  type DiskRecord,
   type NamespaceRecord,
   type ObjectRecord,
   votersOf,
@@ -72,7 +73,7 @@ class OfflineScheduler {
   private readonly options: OfflineRepairOptions;
   private readonly idleVms: IdleVms;
   private readonly running = new Map<VmId, Running>();
-  /** VMs that have a degraded disk, or whose lock is held for repair. */
+  /** VMs that have a disk that is degraded or is to move, or whose lock is held for repair. */
   private readonly pending = new Set<VmId>();
   /** When each VM's cooldown ends, in the order of the last attempts. */
   private readonly cooldowns = new Map<VmId, number>();
@@ -87,6 +88,7 @@ class OfflineScheduler {
     this.idleVms = new IdleVms(options);
     for (const record of directory.namespaces()) this.onRecord(record);
     directory.onChange((record) => this.onRecord(record));
+    options.relocations.onWanted((record) => this.onRecord(record));
     locks.onYield((vm) => this.yieldLock(vm));
     holder.onLease({
       extended() {},
@@ -109,14 +111,15 @@ class OfflineScheduler {
   }
 
   private onRecord({ vm }: ObjectRecord): void {
-    const { directory } = this.options;
+    const { directory, relocations } = this.options;
     const record = directory.namespace(vm);
+    const needsWork = (disk: DiskRecord) => isDegraded(disk) || relocations.hasLeavingReplica(disk);
     this.idleVms.update(vm, record);
     if (record === null) {
       this.pending.delete(vm);
       this.cooldowns.delete(vm);
       this.backoffs.delete(vm);
-    } else if (record.lock.use === 'repair' || disksOf(directory, record).some(isDegraded)) {
+    } else if (record.lock.use === 'repair' || disksOf(directory, record).some(needsWork)) {
       this.pending.add(vm);
     } else this.pending.delete(vm);
   }
@@ -233,6 +236,9 @@ class OfflineScheduler {
       inSync,
       components(blueprint).map(({ id, host, store }) => [id, isStoreReachable(host, store)]),
     ]);
-    return JSON.stringify([disks, this.devicesWithCapacity]);
+    const moves = disksOf(directory, vm).map((disk) =>
+      this.options.relocations.hasLeavingReplica(disk),
+    );
+    return JSON.stringify([disks, moves, this.devicesWithCapacity]);
   }
 }

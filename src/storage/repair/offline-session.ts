@@ -14,6 +14,7 @@ import type { DisksInRepair, ServedDisks } from '../export/served-disks.ts';
 import type { Locks } from '../lock/locks.ts';
 import type { Absence } from './absence.ts';
 import { hasPolicyLayout } from './layout-step.ts';
+import type { Relocations } from './moves/relocations.ts';
 
 /** The longest time for which a resync may show no progress: a drive may need a second to fail a block, and a region
  * has hundreds. */
@@ -27,6 +28,7 @@ export interface SessionOptions {
   readonly locks: Locks;
   readonly disks: ServedDisks;
   readonly absence: Absence;
+  readonly relocations: Relocations;
   readonly isStoreReachable: (host: HostId, store: StoreId) => boolean;
   /** Whether a repair step is running on an open disk. Such a step may show in the record only when it ends. */
   readonly isStepRunning: (disk: ObjectId) => boolean;
@@ -70,7 +72,7 @@ export class OfflineSession {
 
   /** Resolves when nothing is left to do, progress has stalled, or the session is interrupted. */
   private async waitForRepair(vm: VmId, open: readonly OpenDisk[]): Promise<void> {
-    const { clock, timings, directory, isStoreReachable } = this.options;
+    const { clock, timings, directory, isStoreReachable, relocations } = this.options;
     // An unreachable replica, or a layout for which there is no host, must not keep the lock.
     const idleMs = 4 * timings.repairIntervalMs + timings.bitmapClearMs + timings.resyncRetryMs;
     // A step with an unknown outcome ends when the disk has a quorum again, which may be never.
@@ -85,7 +87,12 @@ export class OfflineSession {
       const isIdle = !disks.some((disk) => this.options.isStepRunning(disk.id) && canFinish(disk));
       // Intent bits that stay set would make the next open compare their regions. A component that is still being
       // created would stay until then, even if it is no longer needed.
-      if (isIdle && !disks.some(isDegraded) && !open.some((disk) => disk.isDirty)) return;
+      if (
+        isIdle &&
+        !disks.some((disk) => isDegraded(disk) || relocations.plan(disk) !== null) &&
+        !open.some((disk) => disk.isDirty)
+      )
+        return;
       const progress = JSON.stringify([steps, record.revision, disks.map((disk) => disk.revision)]);
       if (progress !== lastProgress) {
         lastProgress = progress;
@@ -113,8 +120,9 @@ export function isDegraded(disk: DiskRecord): boolean {
 }
 
 /** Whether opening the disk now could improve it. */
-export function hasWork({ absence, isStoreReachable }: SessionOptions, disk: DiskRecord): boolean {
-  if (!hasPolicyLayout(disk)) return true;
+export function hasWork(options: SessionOptions, disk: DiskRecord): boolean {
+  const { absence, isStoreReachable, relocations } = options;
+  if (!hasPolicyLayout(disk) || relocations.plan(disk) !== null) return true;
   // A component that is gone may still be in the in-sync set, because only a writer notices that it is missing.
   return components(disk.blueprint).some(
     ({ id, host, store }) =>

@@ -83,21 +83,24 @@ export function planRepair(
   if (
     isDataInPlace &&
     isItsTurn &&
-    (hasWrongVoters(view, record) || hasBetterVoters(view, record, vm))
+    (hasWrongVoters(view, record) ||
+      hasBetterVoters(view, record, vm) ||
+      canMoveVote(view, record, vm))
   ) {
     steps.push({ kind: 'changeVoters' });
   }
   return steps;
 }
 
-/** Whether the record's layout and voters are as its policy says. */
+/** Whether the record's layout and voters are as its policy says, and none of them is to move. */
 export function isCompliant(view: PlanView, record: RepairableRecord): boolean {
-  if (record.nextVoters !== undefined) return false;
+  if (record.nextVoters !== undefined || view.relocations.hasLeavingVoter(record)) return false;
   if (record.kind === 'namespace') {
     const isVoted = hasPolicyVoters({ ...record, data: [] });
     return isVoted && view.policyChange.isAsTolerant(record) && !canSpread(view, record);
   }
   const isVoted = hasPolicyVoters({ ...record, data: components(record.blueprint) });
+  if (view.relocations.hasLeavingReplica(record)) return false;
   return hasPolicyLayout(record) && isVoted && !canSpread(view, record);
 }
 
@@ -197,6 +200,25 @@ function hasBetterVoters(
   if (!sitesFor(record, view.sites).canSpread(hostsOf(record.voters), 'votes')) return false;
   try {
     return targetVoters(view, record, vm).some(({ host }) => !isVoter(record, host));
+  } catch {
+    return false; // too few hosts
+  }
+}
+
+/** Whether a vote can leave an evacuated host now. That of the namespace object waits for those of the disks, so that it
+ * can follow them. */
+function canMoveVote(view: ClusterView, record: RepairableRecord, vm: NamespaceRecord): boolean {
+  const { relocations, directory } = view;
+  if (!relocations.hasLeavingVoter(record)) return false;
+  const disks = vm.disks.flatMap((disk) => directory.disk(disk) ?? []);
+  const mustWait =
+    record.kind === 'disk'
+      ? !hasPolicyLayout(record)
+      : disks.some((disk) => relocations.hasLeavingVoter(disk));
+  if (mustWait) return false;
+  try {
+    const next = hostsOf(targetVoters(view, record, vm));
+    return record.voters.some(({ host }) => relocations.isEvacuated(host) && !next.includes(host));
   } catch {
     return false; // too few hosts
   }

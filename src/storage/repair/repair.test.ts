@@ -10,6 +10,7 @@ import { timings } from '../../model/limits.ts';
 import type { ObjectRecord } from '../../model/record.ts';
 import { createDirectory } from '../directory/directory.ts';
 import { FailingReplicas } from '../disk/failing-replicas.ts';
+import { Relocations } from './moves/relocations.ts';
 import { createPolicyChange } from './policy-change.ts';
 import { createRepair } from './repair.ts';
 
@@ -43,6 +44,14 @@ async function followers(records: readonly ObjectRecord[], known: number): Promi
     emit: () => undefined,
     holder: {} as never,
     sites: sitesOf(),
+    relocations: new Relocations({
+      ...none,
+      clock,
+      directory,
+      sites: sitesOf(),
+      settings: undefined,
+      isStepRunning: () => false,
+    }),
     absence: {
       isFull: () => false,
       isAnythingGone: () => false,

@@ -61,6 +61,7 @@ export function createRepair(options: RepairOptions): Repair {
   const scheduler = new RepairScheduler(options);
   for (const { record } of options.directory.entries()) scheduler.onRecord(record, null);
   options.directory.onChange((record, previous) => scheduler.onRecord(record, previous));
+  options.relocations.onWanted((record) => scheduler.onRecord(record, record));
   return {
     isStepRunning: (object) => scheduler.isRunning(object),
     start: () => scheduler.poll(),

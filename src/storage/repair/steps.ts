@@ -56,6 +56,12 @@ export function objectName(record: RepairableRecord, vm: NamespaceRecord): strin
   return record.kind === 'disk' ? `${vm.name}/${record.name}` : vm.name;
 }
 
+const purposes = {
+  maintenance: 'for maintenance',
+  balance: 'to balance the devices',
+  locality: 'where the VM runs',
+} as const;
+
 async function changeLayout(
   context: StepContext,
   record: DiskRecord,
@@ -66,6 +72,10 @@ async function changeLayout(
   if (action.kind !== 'evacuate') return;
   const { plan } = action;
   const to = plan.by === 'mirror' ? plan.to.host : 'another device';
+  if (plan.why !== undefined) {
+    const text = `Moving a replica of ${objectName(record, vm)} from ${plan.from} to ${to}, ${purposes[plan.why]}`;
+    return context.emit('storage.moving', text, vm);
+  }
   context.emit(
     'storage.evacuating',
     `Moving a replica of ${objectName(record, vm)} from a slow device of ${plan.from} to ${to}`,
@@ -115,9 +125,10 @@ async function changeVoters(
   const voters = targetVoters(context, record, vm);
   await context.voterChange.begin(record, voters);
   const hosts = hostsOf(voters).join(', ');
-  context.log.info(
-    `changing the voters of ${objectName(record, vm)} to ${hosts}, as its policy requires`,
-  );
+  const why = context.relocations.hasLeavingVoter(record)
+    ? 'for maintenance'
+    : 'as its policy requires';
+  context.log.info(`changing the voters of ${objectName(record, vm)} to ${hosts}, ${why}`);
 }
 
 async function finishVoterChange(

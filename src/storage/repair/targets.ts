@@ -18,6 +18,7 @@ import { devicesAt, type PlacementDevice, type ReplicaShape } from '../placement
 import { hasSpace, type PlacementHost, placeAnother } from '../placement/placement.ts';
 import { type Sites, sitesFor } from '../placement/sites.ts';
 import type { Absence } from './absence.ts';
+import type { Relocations } from './moves/relocations.ts';
 import { wantedVoters } from './wanted-voters.ts';
 
 export type RepairableRecord = NamespaceRecord | DiskRecord;
@@ -30,6 +31,7 @@ export interface ClusterView {
   readonly directory: Directory;
   readonly absence: Absence;
   readonly sites: Sites;
+  readonly relocations: Relocations;
   readonly failingReplicas: FailingReplicas;
   readonly placementHosts: () => PlacementHost[];
   readonly isStoreReachable: (host: HostId, store: StoreId) => boolean;
@@ -94,18 +96,30 @@ function otherHostFor(
   const replicaHosts = hosts.filter(({ host }) => others.some((one) => one.host === host));
   const replicasAtSite = ({ site = null }: PlacementHost) =>
     replicaHosts.filter((one) => (one.site ?? null) === site).length;
-  const eligible = hosts.filter(
+  const able = hosts.filter(
     (one) => !holding.has(one.host) && hasSpace(one, needs, lost.sizeBytes),
   );
+  const eligible = preferably(able, ({ maintenance }) => maintenance !== 'evacuate');
   const fewest = Math.min(...eligible.map(replicasAtSite));
-  const atBestSite = eligible.filter((one) => replicasAtSite(one) === fewest);
-  const nonVoters = atBestSite.filter(({ host }) => !isVoter(record, host));
-  const candidates = nonVoters.length > 0 ? nonVoters : atBestSite;
+  const atBestSite = preferably(
+    eligible.filter((one) => replicasAtSite(one) === fewest),
+    ({ maintenance }) => maintenance === undefined,
+  );
+  const candidates = preferably(atBestSite, ({ host }) => !isVoter(record, host));
   if (candidates.length === 0) return placeAnother(hosts, holding, lost.sizeBytes, needs);
   const used = hosts.filter(
     (one) => !candidates.includes(one) && (holding.has(one.host) || isVoter(record, one.host)),
   );
   return placeAnother([...candidates, ...used], new Set(hostsOf(used)), lost.sizeBytes, needs);
+}
+
+/** The hosts that pass the test, or all if none does. */
+function preferably(
+  hosts: PlacementHost[],
+  test: (host: PlacementHost) => boolean,
+): PlacementHost[] {
+  const passing = hosts.filter(test);
+  return passing.length > 0 ? passing : hosts;
 }
 
 /** Chooses the successor of a voter that is gone: the host to which its data has moved, else the same host with its new
@@ -138,6 +152,7 @@ export function targetVoters(
     data: record.kind === 'disk' ? votingComponents(view, record) : [],
     preferred: votersOfSiblings(view, record, vm),
     isReachable: ({ host, store }) => view.isStoreReachable(host, store),
+    isLeaving: (host) => view.relocations.isEvacuated(host),
     hosts: view.placementHosts(),
     sites: sitesFor(record, view.sites),
   });

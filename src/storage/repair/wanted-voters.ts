@@ -19,6 +19,8 @@ interface Wanted {
   readonly preferred: ReadonlySet<HostId>;
   /** The voter's host answers, and its store works. */
   readonly isReachable: (voter: Voter) => boolean;
+  /** The host's data is evacuated. */
+  readonly isLeaving?: (host: HostId) => boolean;
   readonly hosts: readonly PlacementHost[];
   readonly sites: Sites;
 }
@@ -37,6 +39,23 @@ export function hasPolicyVoters({
 
 /** Throws `no-capacity` if there are not enough hosts. */
 export function wantedVoters(wanted: Wanted): Voter[] {
+  const { data, hosts, preferred, joined, isLeaving = () => false } = wanted;
+  // A vote leaves an evacuated host after the replica, if another host can take it.
+  const mustLeave = ({ host }: Voter) => isLeaving(host) && data.every((one) => one.host !== host);
+  const chosen = bestVoters(wanted, mustLeave);
+  const staying = hosts.filter(({ host }) => !isLeaving(host));
+  for (const [index, voter] of chosen.entries()) {
+    const taken = new Set(chosen.map(({ host }) => host));
+    if (!mustLeave(voter) || staying.every(({ host }) => taken.has(host))) continue;
+    const { host, store } = placeAnother(staying, taken, null, {}, preferred);
+    // A voter that was just left out has nothing to learn.
+    const former = wanted.voters.find((one) => one.host === host && one.store === store);
+    chosen[index] = former ?? { host, store, joined };
+  }
+  return chosen;
+}
+
+function bestVoters(wanted: Wanted, mustLeave: (voter: Voter) => boolean): Voter[] {
   const { policy, voters, joined, data, preferred, isReachable, hosts, sites } = wanted;
   const count = hostsNeeded(policy);
   const isData = (host: HostId) => data.some((one) => one.host === host);
@@ -45,6 +64,7 @@ export function wantedVoters(wanted: Wanted): Voter[] {
   /** The greater, the rather the voter stays beside these; the first difference decides. */
   const worth = (voter: Voter, others: readonly Voter[]) => [
     2 * Number(isData(voter.host)) + Number(isReachable(voter)),
+    -Number(mustLeave(voter)),
     -beside(voter.host, others),
     Number(preferred.has(voter.host)),
   ];
@@ -75,6 +95,7 @@ export function wantedVoters(wanted: Wanted): Voter[] {
       -Number(preferred.has(voter.host)),
     ]);
     const next = another();
+    if (mustLeave(next)) return chosen;
     if (isData(leaving.host) || !sites.isBetter(next.host, present)) return chosen;
     chosen.splice(chosen.indexOf(leaving), 1, next);
   }

@@ -49,6 +49,7 @@ export const MaintenanceStatusSchema = closed({
   away: texts('Names of the VMs that have left, and will return.'),
   replicas: integer('Number of replicas on the host.'),
   votes: integer('Number of objects for which it votes.'),
+  dataProblem: textOrNull('Why its data cannot be evacuated now.'),
 });
 export type MaintenanceReply = DeepReadonly<Static<typeof MaintenanceStatusSchema>>;
 

@@ -1,0 +1,68 @@
+// What every planned move of a replica must observe, and where a replica or vote goes that leaves an evacuated host.
+
+import { HoldfastError } from '../../../model/errors.ts';
+import type { HostId } from '../../../model/ids.ts';
+import { type Component, components, type DiskRecord } from '../../../model/record.ts';
+import { type ReplicaShape, shapeOf } from '../../placement/offers.ts';
+import { hasSpace, type PlacementHost, placeAnother } from '../../placement/placement.ts';
+import type { Sites } from '../../placement/sites.ts';
+import { hasPolicyLayout } from '../layout-step.ts';
+
+/** The components of one replica, which are all on `host`. */
+export interface ReplicaAt {
+  readonly host: HostId;
+  readonly stripes: readonly Component[];
+  readonly sizeBytes: number;
+}
+
+/** Only meaningful while the disk has the layout of its policy. */
+export function replicasOf({ blueprint }: DiskRecord): ReplicaAt[] {
+  return blueprint.mirrors.map(({ stripes }) => ({
+    host: (stripes[0] as Component).host,
+    stripes,
+    sizeBytes: stripes.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
+  }));
+}
+
+export function replicaShape(record: DiskRecord): ReplicaShape {
+  return { ...shapeOf(record), stripes: record.blueprint.mirrors[0]?.stripes.length ?? 1 };
+}
+
+/** Whether the disk has the layout of its policy, with all replicas in sync. */
+export function isSettled(record: DiskRecord): boolean {
+  const { blueprint, inSync } = record;
+  return hasPolicyLayout(record) && components(blueprint).every(({ id }) => inSync.includes(id));
+}
+
+/** Whether the replicas would be spread over the sites at least as well. A gathered disk stays at its sites. */
+export function keepsSites(sites: Sites, record: DiskRecord, from: HostId, to: HostId): boolean {
+  if (sites.of(from) === sites.of(to)) return true;
+  if (record.gathered === true) return false;
+  const staying = replicasOf(record).filter(({ host }) => host !== from);
+  const beside = (one: HostId) => staying.filter(({ host }) => sites.of(host) === sites.of(one));
+  return beside(to).length <= beside(from).length;
+}
+
+/** Places the successor of a replica on an evacuated host. Throws `no-capacity`. Its host is to be emptied, so the
+ * replica goes to a worse site if it must. */
+export function placeEvacuated(
+  hosts: readonly PlacementHost[],
+  sites: Sites,
+  record: DiskRecord,
+  leaving: ReplicaAt,
+): ReturnType<typeof placeAnother> {
+  const shape = replicaShape(record);
+  const holding = new Set(replicasOf(record).map(({ host }) => host));
+  const staying = hosts.filter(({ maintenance }) => maintenance !== 'evacuate');
+  const others = staying.filter(({ host, kind }) => kind === 'full' && !holding.has(host));
+  if (others.length === 0) {
+    throw new HoldfastError('no-capacity', 'no other host is reachable that could hold a replica');
+  }
+  const atGoodSite = others.filter(
+    (one) =>
+      keepsSites(sites, record, leaving.host, one.host) && hasSpace(one, shape, leaving.sizeBytes),
+  );
+  const present = staying.filter(({ host }) => holding.has(host));
+  const candidates = atGoodSite.length > 0 ? atGoodSite : others;
+  return placeAnother([...candidates, ...present], holding, leaving.sizeBytes, shape);
+}
