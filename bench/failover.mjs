@@ -1,6 +1,7 @@
 // How long VMs are gone when something fails: `make bench-failover`, or
 //
 //   node bench/failover.mjs [crash] [many] [ha] [storage] [load] [--failures N] [--qemu] [--vms 100,200] [--minutes 30]
+//   node bench/failover.mjs migration [--repetitions 9] [--memory 256MiB]
 //
 // Each part writes scenarios, has `bin/holdfast lab run` play them on real daemons, and prints what was measured beside
 // the goal. It judges nothing: machines are noisy, and this one may do other work.
@@ -9,7 +10,7 @@
 // from the hosts. Of each failure the slowest VM counts, from the loss of power to the start of the guest's process.
 // many: one host with many process-guests dies. ha, storage: what must not happen, with guests counted that it did to.
 // load: nothing happens, but that so many guests write, with no pause, that the processors have nothing left; only when
-// it is asked for.
+// it is asked for. migration: see failover/migration.mjs; also only when it is asked for.
 
 import { execFileSync, spawn } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -25,6 +26,8 @@ const { values, positionals } = parseArgs({
     qemu: { type: 'boolean', default: false },
     vms: { type: 'string', default: '100,200' },
     minutes: { type: 'string', default: '30' },
+    repetitions: { type: 'string', default: '9' },
+    memory: { type: 'string', default: '256MiB' },
   },
 });
 const failures = Number(values.failures);
@@ -224,7 +227,15 @@ async function load() {
   row(what, '0 pauses, 0 restarts', counted({ counters }));
 }
 
-const parts = { crash, many, ha, storage, load };
+const interrupted = new AbortController();
+
+async function migration() {
+  const part = await import('./failover/migration.mjs');
+  const options = { repetitions: Number(values.repetitions), memory: values.memory };
+  await part.migration(options, row, interrupted.signal);
+}
+
+const parts = { crash, many, ha, storage, load, migration };
 const usual = ['crash', 'many', 'ha', 'storage'];
 const chosen = positionals.length > 0 ? positionals : usual;
 
@@ -232,6 +243,7 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
   process.once(signal, () => {
     // The lab removes itself.
     lab?.kill('SIGINT');
+    interrupted.abort();
     process.exitCode = 130;
   });
 }
@@ -241,7 +253,7 @@ try {
     .trim();
   const average = () => loadavg()[0].toFixed(1);
   console.log(
-    `commit ${commit}, ${cpus().length} processors, Node ${process.version}, guests: ${guest}, load average ${average()}\n`,
+    `commit ${commit}, ${cpus().length} processors, Node ${process.version}, guests: ${chosen.join() === 'migration' ? 'qemu' : guest}, load average ${average()}\n`,
   );
   console.log('| what | goal | measured |\n|---|---|---|');
   for (const name of chosen) {

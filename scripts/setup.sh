@@ -11,8 +11,8 @@ set -eu
 demo='qemu-system-x86 qemu-utils gcc libc6-dev iproute2 xorriso'
 # To build the Debian image (file systems, partition table, boot loader) and to log in to its guests.
 debian="$demo mmdebstrap debian-archive-keyring e2fsprogs dosfstools mtools fdisk syslinux syslinux-common openssh-client"
-# To test: independent NBD clients and servers, fincore for the page cache, nftables for the lab, and Btrfs.
-test="$debian libnbd-bin nbdkit fio util-linux-extra nftables btrfs-progs"
+# To test: independent NBD clients and servers, fincore for the page cache, nftables and ping for the lab, and Btrfs.
+test="$debian libnbd-bin nbdkit fio util-linux-extra nftables iputils-ping btrfs-progs"
 # To build the Debian package.
 package="$demo build-essential debhelper"
 # To test the package: its checker, and containers that boot systemd.

@@ -35,7 +35,7 @@ const crash = async (cluster: LabCluster, host: LabHost) => {
   return () => host.powerOn().then(() => cluster.startDaemon(host));
 };
 const killDaemon = async (cluster: LabCluster, host: LabHost) => {
-  await host.stopDaemon();
+  host.stopDaemon();
   await sleep(100);
   cluster.startDaemon(host);
   return async () => {};
@@ -173,7 +173,9 @@ test.concurrent.for(Object.keys(faults))(
       expect({ step, lostWrites, overlaps: [...instances.overlaps], exits }).toEqual({
         ...{ step, lostWrites: [], overlaps: [], exits: [] },
       });
-      expect(restarts, step).toBeLessThanOrEqual(index < faults[name].survivesUntil ? 0 : 1);
+      expect(restarts, `restarts at ${step}`).toBeLessThanOrEqual(
+        index < faults[name].survivesUntil ? 0 : 1,
+      );
       source = now;
     }
   },
