@@ -1,0 +1,60 @@
+// Whoever waits for a migration gets its outcome, whichever host fails meanwhile.
+
+import { expect, it } from 'vitest';
+import { MovesCluster, slowly } from './moves-cluster.ts';
+
+it('a new master continues the running and the queued migrations', async () => {
+  const cluster = await MovesCluster.with({ a: { on: 2 }, b: { on: 2 }, c: { on: 2 } });
+  const begun = [];
+  for (const name of ['a', 'b', 'c']) begun.push(...(await cluster.migrate(name, 3, slowly, 3)));
+  await cluster.run(1000);
+  cluster.at(1).crash();
+  for (const migration of begun) {
+    expect(await cluster.outcome(migration, 3)).toMatchObject({ phase: 'completed' });
+    expect(cluster.running(migration.name)).toEqual(['host-3']);
+    expect(cluster.boots(migration.name)).toBe(1);
+  }
+});
+
+it('a master that has just started learns of a migration from its source', async () => {
+  const cluster = await MovesCluster.with({ a: { on: 2 } });
+  const [migration] = await cluster.migrate('a', 3, slowly);
+  await cluster.run(500);
+  cluster.at(1).killDaemon();
+  await cluster.at(1).boot();
+  await cluster.until(() => cluster.at(1).manager.status().migrations.length === 1, 5000);
+  expect(await cluster.outcome(migration)).toMatchObject({ phase: 'completed' });
+});
+
+it.each([
+  ['an agent', 2],
+  ['the master', 1],
+])('reports the guest as lost if its source, %s, dies', async (_, source) => {
+  const cluster = await MovesCluster.with({ a: { on: source } });
+  const [migration] = await cluster.migrate('a', 3, slowly, 3);
+  await cluster.run(1000);
+  cluster.at(source).crash();
+  expect(await cluster.outcome(migration, 3)).toMatchObject({ phase: 'lost' });
+  await cluster.until(() => cluster.running('a').length === 1, 10_000);
+});
+
+it("repeats no migration after a restart of the source's daemon", async () => {
+  const cluster = await MovesCluster.with({ a: { on: 2 }, b: { on: 2 }, c: { on: 2 } });
+  const begun = [];
+  for (const name of ['a', 'b', 'c']) begun.push(...(await cluster.migrate(name, 3, slowly)));
+  await cluster.run(1000);
+  cluster.at(2).killDaemon();
+  await cluster.at(2).boot();
+  for (const migration of begun) {
+    const error = 'the daemon on host-2 was restarted';
+    expect(await cluster.outcome(migration)).toMatchObject({ phase: 'failed', error });
+  }
+  await cluster.run(10_000);
+  expect(await cluster.history()).toHaveLength(3);
+  expect(
+    cluster
+      .at(1)
+      .manager.vms()
+      .map(({ host }) => host),
+  ).toEqual(Array(3).fill('host-2'));
+});
