@@ -144,10 +144,9 @@ export class LocalVms {
     return entry;
   }
 
-  /** Does not notify the listeners. The entry replaces the VM's reservation. */
+  /** Does not notify the listeners. The entry of an incoming VM is listed only once `unreserve` is called. */
   add(entry: LocalVm): void {
     this.#entries.set(entry.vm, entry);
-    this.#incoming.delete(entry.vm);
     this.#handedOver.delete(entry.vm);
     this.#rows = null;
   }
@@ -234,13 +233,15 @@ export class LocalVms {
   usedMemoryBytes(): number {
     let sum = 0;
     for (const entry of this.all()) sum += this.spec(entry)?.memoryBytes ?? 0;
-    for (const { memoryBytes } of this.#incoming.values()) sum += memoryBytes;
+    for (const { vm, memoryBytes } of this.#incoming.values())
+      sum += this.has(vm) ? 0 : memoryBytes;
     return sum;
   }
 
   rows(): readonly RunningVm[] {
     if (this.#rows !== null) return this.#rows;
-    const isListed = (entry: LocalVm) => !isSuperseded(entry) && !this.#handedOver.has(entry.vm);
+    const isListed = (entry: LocalVm) =>
+      !isSuperseded(entry) && !this.#handedOver.has(entry.vm) && !this.#incoming.has(entry.vm);
     const entries = [...this.all()].filter(isListed);
     const rows = [...entries.map((entry) => this.#rowOf(entry)), ...this.#handedOver.values()];
     if (entries.every((entry) => entry.row !== null)) this.#rows = rows;

@@ -215,12 +215,15 @@ function pendingOf({ spec, activeSpec }: VmView): PendingChange[] {
 }
 
 /** Returns where the VM runs. A host that is cut off keeps listing a guest whose lock another host has taken since;
- * that guest is not the VM. A host that is just starting the VM has no epoch yet (0). */
+ * that guest is not the VM. A host that is just starting the VM has no epoch yet (0). The source of a migration
+ * stands for the VM until its target lists it. */
 function placeOf({ lock }: VmView, reports: readonly Place[]): Place | null {
   let place: Place | null = null;
   for (const one of reports) {
-    const { epoch } = one.guest;
-    if (epoch !== 0 && epoch < lock.epoch) continue;
+    const { epoch, state, migratingTo } = one.guest;
+    const isHandedOver =
+      state === 'running' && migratingTo === lock.holder && epoch === lock.epoch - 1;
+    if (epoch !== 0 && epoch < lock.epoch && !isHandedOver) continue;
     if (place === null || epoch > place.guest.epoch) place = one;
   }
   return place;

@@ -200,7 +200,7 @@ export class MigrationTarget {
     return resumedAtMs;
   }
 
-  /** Turns the reservation into the VM's entry. Other hosts hear of it when the guest runs, which is usually at once. */
+  /** The VM is listed when its guest runs, which is usually at once. */
   #addEntry(epoch: Epoch): LocalVm {
     const { vms } = this.#parts;
     const { vm, spec } = this.request;
@@ -213,7 +213,7 @@ export class MigrationTarget {
     });
     vms.add(entry);
     this.#context.clock.after(unlistedMs, () => {
-      if (entry.life.is('starting')) vms.changed(entry);
+      if (entry.life.is('starting')) vms.unreserve(vm);
     });
     return entry;
   }
@@ -236,6 +236,7 @@ export class MigrationTarget {
     if (commit.wasHeard) entry.heartbeat.expect(commit.isReady);
     if (commit.hasAgentStopped) entry.heartbeat.agentStopped();
     entry.life.become('running', `migrated from ${this.from}, epoch ${epoch}`);
+    vms.unreserve(vm);
     // The lease may have been extended, or have lapsed, while the entry had no guest.
     const laterMs = storage.leaseDeadline(vm);
     if (laterMs === null) vms.step(entry, 'pause', () => fencing.pause(entry));
