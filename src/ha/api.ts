@@ -16,6 +16,7 @@ import type {
   StorageMoves,
 } from '../storage/api/storage.ts';
 import type { Moves } from './moves/api.ts';
+import type { Target } from './placement/placement.ts';
 
 export type { RunningVm };
 
@@ -73,6 +74,10 @@ export interface Ha {
   /** Chooses the host on which to start a VM now, by capacity, access to its objects, its placement rules, data
    * locality and load. Null if no host can run it. */
   place(vm: VmId, except?: readonly HostId[]): HostId | null;
+  /** Frees what `place` has set aside for a start that is not made. */
+  unplace(vm: VmId): void;
+  /** The hosts that could start VMs, with the capacity that they report. */
+  targets(): Target[];
   /** Says which hard rules keep the VM off all hosts that have the capacity for it; null if rules are not the obstacle. */
   ruleObstacle(vm: VmId): string | null;
   /** The hard rule that forbids a user to start the VM on this host now; null if there is none. */

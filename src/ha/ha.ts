@@ -228,6 +228,14 @@ class HaModule implements Ha {
     return this.#view.status(vm, this.#protection.stateOf(vm));
   }
 
+  targets() {
+    return this.#targets.reported();
+  }
+
+  unplace(vm: VmId): void {
+    this.#targets.unplace(vm);
+  }
+
   place(vm: VmId, except?: readonly HostId[]): HostId | null {
     return this.#targets.place(vm, this.#reserved(), this.#clock.now(), except);
   }

@@ -64,6 +64,7 @@ function catalogApi(parts: StoreParts): StorageCatalog {
   const { self, random, directory, sync, records, vmViews, creator, remover } = parts;
   return {
     vms: () => vmViews.vms(),
+    vmIds: () => directory.vmIds(),
     vm(vm) {
       const record = directory.namespace(vm);
       return record === null ? null : vmViews.vm(record);

@@ -541,6 +541,7 @@ export class HaCluster {
       dropsLargeFrames: () => false,
       hosts: () => [],
       vms: () => [...this.#vms.values()].map((fake) => this.#view(host, fake)),
+      vmIds: () => [...this.#vms.keys()],
       vm: (vm) => {
         const fake = this.#vms.get(vm);
         return fake === undefined ? null : this.#view(host, fake);

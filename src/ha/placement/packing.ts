@@ -56,6 +56,11 @@ export class Packing {
     return true;
   }
 
+  /** The present bin of an item that was added, and is not pinned. */
+  binOf(item: Item): number {
+    return this.#binOf.get(item) as number;
+  }
+
   /** Fixes an added item in this bin, if all others still fit then. It always succeeds for the item's present bin. */
   pin(item: Item, bin: number): boolean {
     const left = (this.#sizes[bin] as number) - item.size;

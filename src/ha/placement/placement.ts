@@ -11,7 +11,7 @@
 import type { HostId } from '../../model/ids.ts';
 import { type Offer, type Requirements, unmetRequirement } from '../../model/vm/capabilities.ts';
 import { affinityScore, type HostAffinity } from '../../model/vm/vm.ts';
-import type { RunningVm } from '../api.ts';
+import type { RunningVm } from '../../runner/api.ts';
 
 /** A host that can be ordered to start VMs. */
 export interface Target {

@@ -11,7 +11,7 @@
 import type { HostId, VmId } from '../../model/ids.ts';
 import { formatSize } from '../../model/quantities.ts';
 import { type Bundle, bundlesOf, type Demand } from './bundles.ts';
-import { areRivals, LabelCounts } from './label-counts.ts';
+import { areRivals, LabelCounts, noLabels } from './label-counts.ts';
 import { type Item, Packing } from './packing.ts';
 import {
   choose,
@@ -29,6 +29,28 @@ interface PlannedHost extends Target {
 
 const noCounts: ReadonlyMap<HostId, number> = new Map();
 
+/** The state of the first step: each target is a bin, and each admitted bundle an item. */
+interface Admission {
+  readonly packing: Packing;
+  readonly items: Map<Bundle, Item>;
+  readonly binOf: (host: HostId) => number;
+  readonly binsOf: (hosts: readonly HostId[]) => readonly number[];
+}
+
+function admissionTo(targets: readonly Target[]): Admission {
+  const bins = new Map(targets.map(({ host }, index) => [host, index]));
+  const binOf = (host: HostId): number => bins.get(host) as number;
+  // Many VMs share one list of hosts.
+  const known = new Map<readonly HostId[], readonly number[]>();
+  const binsOf = (hosts: readonly HostId[]): readonly number[] => {
+    const found = known.get(hosts) ?? hosts.map(binOf);
+    known.set(hosts, found);
+    return found;
+  };
+  const packing = new Packing(targets.map(({ freeMemoryBytes }) => freeMemoryBytes));
+  return { packing, items: new Map(), binOf, binsOf };
+}
+
 export class Plan {
   readonly #rules: RuleCheck;
   /** The targets, and by label the VMs on each, as they will be when the planned VMs run. */
@@ -44,16 +66,9 @@ export class Plan {
   constructor(demands: readonly Demand[], targets: readonly Target[], rules: RuleCheck) {
     this.#rules = rules;
     this.#hosts = new Map(targets.map((target) => [target.host, { ...target }]));
-    const bins = new Map(targets.map(({ host }, index) => [host, index]));
-    const binOf = (host: HostId): number => bins.get(host) as number;
-    const packing = new Packing(targets.map(({ freeMemoryBytes }) => freeMemoryBytes));
-    const items = new Map<Bundle, Item>();
-    for (const bundle of bundlesOf(demands, rules)) {
-      for (const { vm } of bundle.members) this.#bundles.set(vm, bundle);
-      const { memoryBytes: size, hosts, hardLabels: labels } = bundle;
-      const item = { size, bins: hosts.map(binOf), labels };
-      if (packing.add(item)) items.set(bundle, item);
-    }
+    const admission = admissionTo(targets);
+    const { packing, items, binOf } = admission;
+    for (const bundle of bundlesOf(demands, rules)) this.#admit(bundle, admission);
     const admitted = [...items.keys()].sort((a, b) => turnOf(a) - turnOf(b));
     if (this.#assignFirstChoices(admitted)) return;
     packing.renewBudget();
@@ -64,6 +79,32 @@ export class Plan {
         .find((one) => packing.pin(items.get(bundle) as Item, binOf(one.host)));
       if (host !== undefined) this.#assign(bundle, host.host);
     }
+  }
+
+  /** Only the first step, for a prediction: it admits the same VMs, on whichever hosts they fit. It yields wherever it
+   * may be interrupted. */
+  static *admitting(
+    demands: readonly Demand[],
+    targets: readonly Target[],
+    rules: RuleCheck,
+  ): Generator<void, Plan, void> {
+    const plan = new Plan([], targets, rules);
+    const admission = admissionTo(targets);
+    for (const [index, bundle] of bundlesOf(demands, rules).entries()) {
+      if (index % 8 === 0) yield;
+      plan.#admit(bundle, admission);
+    }
+    yield;
+    for (const [bundle, item] of admission.items) {
+      plan.#assign(bundle, (targets[admission.packing.binOf(item)] as Target).host);
+    }
+    return plan;
+  }
+
+  /** Whether rules between VMs keep the VM off all its hosts, however much memory these had. */
+  isExcluded(vm: VmId): boolean {
+    const { hosts = [], hardLabels = noLabels } = this.#bundles.get(vm) ?? {};
+    return hosts.every((host) => this.#hardLabels.hasRival(hardLabels, host));
   }
 
   /** Null: the VM was not admitted. */
@@ -115,6 +156,16 @@ export class Plan {
   move(vm: VmId, to: HostId): void {
     const bundle = this.#bundles.get(vm);
     if (bundle !== undefined && this.#unassign(bundle) !== undefined) this.#assign(bundle, to);
+  }
+
+  #admit(bundle: Bundle, { packing, items, binsOf }: Admission): void {
+    for (const { vm } of bundle.members) this.#bundles.set(vm, bundle);
+    const item = {
+      size: bundle.memoryBytes,
+      bins: binsOf(bundle.hosts),
+      labels: bundle.hardLabels,
+    };
+    if (packing.add(item)) items.set(bundle, item);
   }
 
   /** The usual case: memory is not tight, and no VM needs to consider those after it. Otherwise nothing is assigned. */

@@ -1,9 +1,10 @@
-// Plans the restart of a set of missing VMs, as a pure function. It takes the steps that a failover takes
-// (`failover/restart-plan.ts`), for VMs without a history of failed starts.
+// Predicts which of a set of missing VMs HA cannot restart. It takes the steps that a failover takes
+// (`failover/restart-plan.ts`), for VMs without a history of failed starts, and yields wherever it may be interrupted.
 
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { RestartFacts } from '../../model/protection.ts';
 import { restartPriorities } from '../../model/vm/vm.ts';
+import type { Demand } from './bundles.ts';
 import { noHostText } from './no-host.ts';
 import { suitedTargets, type Target } from './placement.ts';
 import { Plan } from './plan.ts';
@@ -14,56 +15,59 @@ import { hasLabels } from './rule-index.ts';
 /** Its affinity has passed `placeable`. */
 export interface MissingVm extends RestartFacts {
   readonly vm: VmId;
-  /** The hosts that reach all its objects. */
-  readonly reachedBy: ReadonlySet<HostId>;
   readonly dataHosts: readonly HostId[];
 }
 
-export type Restart =
-  | { readonly host: HostId }
-  | {
-      readonly host: null;
-      readonly reason: 'storage' | 'capacity' | 'rule';
-      readonly text: string;
-    };
+export interface Refusal {
+  /** Rules between VMs would keep it waiting even if there were more memory. */
+  readonly isByRules: boolean;
+  readonly text: string;
+}
 
-/** `others`: the other VMs that have `separate` or `together` rules, also those that are off. */
-export function planRestarts(
+/** Returns those of `missing` that get no host. All targets reach their objects, and none those of `stranded`. `others`:
+ * the other VMs that have `separate` or `together` rules, also those that are off. */
+export function* refusedRestarts(
   missing: readonly MissingVm[],
+  stranded: readonly MissingVm[],
   targets: readonly Target[],
   others: Iterable<RuledVm>,
-): Map<VmId, Restart> {
-  const byId = missing.toSorted((a, b) => (a.vm < b.vm ? -1 : 1));
+): Generator<void, Map<VmId, Refusal>, void> {
+  const all = [...missing, ...stranded].sort((a, b) => (a.vm < b.vm ? -1 : 1));
+  // A stranded member does not hold up its group, which keeps memory for it.
+  const dueGroups = new Set(missing.flatMap(({ together }) => together ?? []));
+  const idle = new Set(stranded.filter(({ together }) => !dueGroups.has(together ?? '')));
   const rankOf = ({ priority }: MissingVm): number => restartPriorities.indexOf(priority);
+  yield;
+  const order = planOrder(new Set(all.filter((one) => !idle.has(one))), all, (vm) => vm, rankOf);
   const suited = suitedTargets(targets);
-  const isReached = ({ reachedBy }: MissingVm): boolean =>
-    targets.some(({ host }) => reachedBy.has(host));
-  const dueGroups = new Set(byId.filter(isReached).flatMap(({ together }) => together ?? []));
-  const demands = planOrder(new Set(byId), byId, (vm) => vm, rankOf).map((one) => {
-    const { vm, cpus, memoryBytes, affinity, dataHosts, reachedBy, together } = one;
-    // A member that no host reaches does not hold up its group, which keeps memory for it.
-    const isAwaited = together !== undefined && dueGroups.has(together) && !isReached(one);
-    const hosts = suited(one)
-      .map(({ host }) => host)
-      .filter((host) => isAwaited || reachedBy.has(host));
-    return { vm, cpus, memoryBytes, hosts, affinity, dataHosts, prefer: null, failedHosts: [] };
-  });
-  const ruled = byId.filter(hasLabels);
-  const rules = new RuleCheck([...others, ...ruled.map((one) => ({ ...one, hosts: [] }))]);
-  const plan = new Plan(demands, targets, rules);
-  const after = targets.map((it) => ({ ...it, freeMemoryBytes: plan.spareBytes(it.host) ?? 0 }));
-
-  function restartOf(one: MissingVm): Restart {
-    if (targets.length > 0 && !isReached(one)) {
-      return { host: null, reason: 'storage', text: 'no host can reach all its objects' };
-    }
-    const host = plan.hostOf(one.vm);
-    if (host !== null) return { host };
-    const obstacle = plan.obstacle(one.vm, after);
-    if (obstacle !== null) return { host, reason: 'rule', text: obstacle };
-    const text = noHostText(one, after, (it) => !one.reachedBy.has(it));
-    return { host, reason: 'capacity', text };
+  const names = new Map<readonly Target[], readonly HostId[]>();
+  const demands: Demand[] = [];
+  for (const one of order) {
+    if (demands.length % 128 === 0) yield;
+    const { vm, cpus, memoryBytes, affinity, dataHosts } = one;
+    const able = suited(one);
+    const hosts = names.get(able) ?? able.map(({ host }) => host);
+    names.set(able, hosts);
+    demands.push({
+      vm,
+      cpus,
+      memoryBytes,
+      hosts,
+      affinity,
+      dataHosts,
+      prefer: null,
+      failedHosts: [],
+    });
   }
-
-  return new Map(missing.map((one) => [one.vm, restartOf(one)]));
+  const ruled = all.filter(hasLabels).map((one) => ({ ...one, hosts: [] }));
+  const plan = yield* Plan.admitting(demands, targets, new RuleCheck([...others, ...ruled]));
+  const after = targets.map((it) => ({ ...it, freeMemoryBytes: plan.spareBytes(it.host) ?? 0 }));
+  const refused = new Map<VmId, Refusal>();
+  for (const one of missing) {
+    if (plan.hostOf(one.vm) !== null) continue;
+    if (refused.size % 16 === 0) yield;
+    const text = plan.obstacle(one.vm, after) ?? noHostText(one, after, () => false);
+    refused.set(one.vm, { isByRules: plan.isExcluded(one.vm), text });
+  }
+  return refused;
 }

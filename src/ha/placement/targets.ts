@@ -56,6 +56,18 @@ export class Targets {
   /** Returns the hosts that are reached on both networks. If `master` is given, it returns those that follow it
    * instead, because these are asked what they reach. */
   list(nowMs: number, master: HostId | null = null): Target[] {
+    for (const [vm, { untilMs }] of this.#placed) {
+      if (untilMs <= nowMs || this.#membership.vms.runsOn(vm) !== null) this.#placed.delete(vm);
+    }
+    return this.reported(master).map((target) => lessStarts(target, this.#placed.values()));
+  }
+
+  unplace(vm: VmId): void {
+    this.#placed.delete(vm);
+  }
+
+  /** The same hosts, without the starts that they do not list yet. */
+  reported(master: HostId | null = null): Target[] {
     const reachable = new Set(master === null ? this.#storage.reachableHosts() : []);
     if (master === null) {
       // Hosts whose store failed do answer, but could not even take a lock.
@@ -83,10 +95,7 @@ export class Targets {
         isDraining: this.isDraining(host),
       });
     }
-    for (const [vm, { untilMs }] of this.#placed) {
-      if (untilMs <= nowMs || this.#membership.vms.runsOn(vm) !== null) this.#placed.delete(vm);
-    }
-    return targets.map((target) => lessStarts(target, this.#placed.values()));
+    return targets;
   }
 
   /** Whether the host has reported that it takes no VMs. */

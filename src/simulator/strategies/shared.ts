@@ -64,6 +64,8 @@ export function changed(ha: RunningHa, changes: Partial<Omit<RunningHa, 'state'>
     hosts: () => ha.hosts(),
     protectionStatus: (vm) => ha.protectionStatus(vm),
     place: (vm, except) => ha.place(vm, except),
+    unplace: (vm) => ha.unplace(vm),
+    targets: () => ha.targets(),
     ruleObstacle: (vm) => ha.ruleObstacle(vm),
     ruleRefusal: (vm) => ha.ruleRefusal(vm),
     hasStalledSince: (atMs) => ha.hasStalledSince(atMs),

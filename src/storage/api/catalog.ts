@@ -76,6 +76,8 @@ export type SpecPatch =
 
 export interface StorageCatalog {
   vms(): VmView[];
+  /** Takes far less time than `vms`. */
+  vmIds(): VmId[];
   vm(vm: VmId): VmView | null;
   /** Ignores case. Returns more than one VM if hosts that could not reach each other each created one with this name. */
   vmsNamed(name: string): VmView[];

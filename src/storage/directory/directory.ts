@@ -30,6 +30,7 @@ export interface Directory {
   exclude(excluded: Excluded): void;
   namespace(vm: VmId): NamespaceRecord | null;
   namespaces(): NamespaceRecord[];
+  vmIds(): VmId[];
   /** The VMs with this name, in any case. There may be several: two hosts that did not know of each other may each have
    * been asked for one. */
   named(name: string): NamespaceRecord[];
@@ -128,6 +129,7 @@ export function createDirectory(): Directory {
     },
     namespace,
     namespaces: () => [...namespaceOf.keys()].flatMap((vm) => namespace(vm) ?? []),
+    vmIds: () => [...namespaceOf.keys()],
     named: (name) => [...(vmsNamed.get(foldName(name)) ?? [])].flatMap((vm) => namespace(vm) ?? []),
     disk(object) {
       const record = entries.get(object)?.record;

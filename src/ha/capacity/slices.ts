@@ -1,0 +1,31 @@
+// Cooperative time slicing for long computations. Each is a generator that yields wherever it may be interrupted, so
+// that heartbeats and disk requests are served in between.
+
+import type { Clock } from '../../ports/clock.ts';
+
+export type Work<Result> = Generator<void, Result, void>;
+
+const sliceMs = 2;
+
+export async function inSlices<Result>(
+  clock: Pick<Clock, 'now' | 'defer'>,
+  work: Work<Result>,
+): Promise<Result> {
+  let endMs = clock.now() + sliceMs;
+  for (;;) {
+    const step = work.next();
+    if (step.done === true) return step.value;
+    if (clock.now() < endMs) continue;
+    await new Promise<void>((resolve) => clock.defer(resolve));
+    endMs = clock.now() + sliceMs;
+  }
+}
+
+/** For items that take microseconds each. */
+export function* forEachOf<Item>(items: Iterable<Item>, visit: (item: Item) => void): Work<void> {
+  let count = 0;
+  for (const item of items) {
+    visit(item);
+    if (++count % 128 === 0) yield;
+  }
+}

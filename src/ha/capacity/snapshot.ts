@@ -1,0 +1,116 @@
+// A snapshot of the cluster as one host knows it: the input of what-if, admission control and balancing.
+
+import type { HostId, VmId } from '../../model/ids.ts';
+import { haService, protectionKey, readProtection, restartFacts } from '../../model/protection.ts';
+import type { Quorum } from '../../model/redundancy.ts';
+import type {
+  StorageCatalog,
+  StorageMetadata,
+  StorageRedundancy,
+  VmView,
+} from '../../storage/api/storage.ts';
+import type { HaHostView, RunningVm } from '../api.ts';
+import { placeable, type Target } from '../placement/placement.ts';
+import type { MissingVm } from '../placement/restarts.ts';
+import { forEachOf, type Work } from './slices.ts';
+
+/** Its needs are those of its next start. */
+export interface SnapshotVm extends MissingVm {
+  /** Null: it runs on no host that this one knows. */
+  readonly host: HostId | null;
+  /** The memory that it has on that host. */
+  readonly usedMemoryBytes: number;
+  readonly migratingTo?: HostId | undefined;
+  /** HA keeps it running. Without a host, it waits for its restart. */
+  readonly isProtected: boolean;
+  readonly quorums: readonly Quorum[];
+}
+
+export interface Snapshot {
+  readonly targets: readonly Target[];
+  /** VMs that are off are included only if they are members of a `together` group, which their rules bind. */
+  readonly vms: readonly SnapshotVm[];
+}
+
+export interface SnapshotSource {
+  readonly storage: Pick<StorageCatalog, 'vmIds' | 'vm'> &
+    Pick<StorageMetadata, 'getMetadata'> &
+    Pick<StorageRedundancy, 'quorums'>;
+  readonly hosts: readonly Pick<HaHostView, 'host' | 'running'>[];
+  readonly targets: readonly Target[];
+  /** Starts that are under way, with their hosts. They count as running. */
+  readonly starts?: ReadonlyMap<VmId, HostId>;
+}
+
+export function* takeSnapshot(source: SnapshotSource): Work<Snapshot> {
+  const { storage, hosts, starts } = source;
+  const members = new Set<string>(hosts.map(({ host }) => host));
+  const reports = new Map<VmId, { readonly host: HostId; readonly row: RunningVm }>();
+  for (const { host, running } of hosts) {
+    for (const row of running) {
+      if (row.epoch >= (reports.get(row.vm)?.row.epoch ?? 0)) reports.set(row.vm, { host, row });
+    }
+    yield;
+  }
+  const vms: SnapshotVm[] = [];
+  const unlistedBytes = new Map<HostId, number>();
+  yield* forEachOf(storage.vmIds(), (vm) => {
+    const view = storage.vm(vm);
+    if (view?.lifecycle !== 'ready') return;
+    const report = reports.get(vm);
+    const host = report?.host ?? starts?.get(vm) ?? null;
+    const isProtected = view.spec.protected && (host !== null || awaitsRestart(storage, view));
+    if (host === null && !isProtected && view.spec.together === undefined) return;
+    const usedMemoryBytes = report?.row.memoryBytes ?? view.spec.memoryBytes;
+    if (host !== null && report === undefined)
+      unlistedBytes.set(host, (unlistedBytes.get(host) ?? 0) + usedMemoryBytes);
+    vms.push({
+      vm,
+      host,
+      usedMemoryBytes,
+      migratingTo: report?.row.migratingTo,
+      isProtected,
+      dataHosts: view.dataHosts,
+      quorums: storage.quorums(vm),
+      ...placeable(restartFacts(view.spec, view.needs), (name) => members.has(name)),
+    });
+  });
+  return { targets: lessMemory(source.targets, unlistedBytes), vms };
+}
+
+function awaitsRestart(storage: SnapshotSource['storage'], { vm }: VmView): boolean {
+  const [state] = storage.getMetadata(haService, protectionKey, [vm]).values;
+  return readProtection(state?.value)?.protected === true;
+}
+
+export function lessMemory(
+  targets: readonly Target[],
+  bytes: ReadonlyMap<HostId, number>,
+): Target[] {
+  return targets.map((it) => ({
+    ...it,
+    freeMemoryBytes: it.freeMemoryBytes - (bytes.get(it.host) ?? 0),
+  }));
+}
+
+/** The snapshot with these VMs on other hosts. */
+export function relocated(snapshot: Snapshot, hosts: ReadonlyMap<VmId, HostId>): Snapshot {
+  const bytes = new Map<HostId, number>();
+  const add = (host: HostId, amount: number) => bytes.set(host, (bytes.get(host) ?? 0) + amount);
+  const vms = snapshot.vms.map((one) => {
+    const host = hosts.get(one.vm);
+    if (host === undefined) return one;
+    if (one.host !== null) add(one.host, -one.usedMemoryBytes);
+    add(host, one.usedMemoryBytes);
+    return { ...one, host };
+  });
+  return { targets: lessMemory(snapshot.targets, bytes), vms };
+}
+
+/** Equal for two snapshots only if the same failures have the same outcomes in both. */
+export function* fingerprint({ targets, vms }: Snapshot): Work<string[]> {
+  const parts: string[] = [];
+  for (const { running: _, ...target } of targets) parts.push(JSON.stringify(target));
+  yield* forEachOf(vms, (vm) => parts.push(JSON.stringify(vm)));
+  return parts;
+}
