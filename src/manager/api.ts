@@ -26,6 +26,7 @@ import type {
   SurvivingDisk,
   VmPlacement,
 } from '../storage/api/storage.ts';
+import type { Capacity } from './capacity/capacity.ts';
 import type { Consoles } from './console/consoles.ts';
 import type { DiskService, DiskServiceRequest } from './disk/export.ts';
 import type { Maintenance, Shutdown } from './maintenance/api.ts';
@@ -247,6 +248,7 @@ export interface Manager extends VmRecoverer {
   readonly upgrade: Upgrade;
   readonly consoles: Consoles;
   readonly ha: HaControl;
+  readonly capacity: Capacity;
   readonly maintenance: Maintenance;
   readonly shutdown: Shutdown;
   readonly migrations: Migrations;

@@ -17,6 +17,7 @@ import type { Runner } from '../runner/api.ts';
 import type { Storage, VmView } from '../storage/api/storage.ts';
 import type { Emit, EventLog } from '../telemetry/event-log.ts';
 import type { Manager, ObjectInfo, Policies, VmDetail, VmInfo } from './api.ts';
+import { createCapacity } from './capacity/capacity.ts';
 import { createConsoles } from './console/consoles.ts';
 import type { DiskService, DiskServiceRequest, DiskServices } from './disk/export.ts';
 import { createObjectViews } from './disk/objects.ts';
@@ -81,7 +82,9 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
   const imports = createVmImports({ ...options, self });
 
   const inUse = createInUseChecks({ storage, ha, views });
-  const power = new VmPower({ ...options, views, inUse, assertAwakeSince });
+  const capacity = createCapacity({ ...options, views, emit });
+  const { admission } = capacity;
+  const power = new VmPower({ ...options, views, inUse, admission, assertAwakeSince });
   const { objects, object } = createObjectViews({ self, storage, views });
   servePowerRequests(options);
 
@@ -178,11 +181,13 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
     upgrade: options.upgrade,
     consoles,
     ha: createHaControl(options),
+    capacity,
     maintenance: options.maintenance,
     shutdown: options.shutdown,
     migrations: createMigrations({ moves: ha.moves, views, upgrade: options.upgrade }),
     async stop() {
       consoles.stop();
+      capacity.stop();
       imports.stop();
     },
     ...createStatus({ ...options, self, views }),

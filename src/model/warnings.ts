@@ -25,6 +25,7 @@ export const warningCodes = [
   'vm-not-redundant',
   'vm-breaks-rule',
   'ca-key',
+  'reserve-broken',
 ] as const;
 
 export type WarningCode = (typeof warningCodes)[number];

@@ -26,6 +26,7 @@ import type { VmRecovery } from '../../src/model/recovery.ts';
 import type { Warning } from '../../src/model/warnings.ts';
 import type { Log } from '../../src/ports/log.ts';
 import { memorySettings } from '../support/memory-settings.ts';
+import { fakeCapacity } from './fake-capacity.ts';
 import { fakeMaintenance, fakeShutdown } from './fake-maintenance.ts';
 import { FakeMigrations } from './fake-migrations.ts';
 
@@ -41,6 +42,7 @@ export class FakeManager implements Manager {
   /** The real ones, of a host that never meets another. */
   readonly policies: Policies = lonePolicies();
   readonly maintenance = fakeMaintenance();
+  readonly capacity = fakeCapacity();
   readonly shutdown = fakeShutdown();
   readonly ha = createHaControl({
     ha: { master: () => this.status().master, waiting: () => [...this.status().waiting] },

@@ -43,6 +43,8 @@ export class Cluster {
     readonly witnesses?: readonly string[];
     /** The site of each host, in their order. */
     readonly sites?: readonly string[];
+    /** The number of CPUs of each host, in their order. */
+    readonly cpus?: readonly number[];
     /** Further devices of each host, beside its main one. */
     readonly devices?: readonly DeviceSize[];
     readonly timings?: Partial<Timings>;
@@ -56,7 +58,7 @@ export class Cluster {
         kind: options.witnesses?.includes(`host-${index + 1}`) === true ? 'witness' : 'full',
         site: options.sites?.[index] ?? null,
         drift: 0,
-        cpus: 8,
+        cpus: options.cpus?.[index] ?? 8,
         memoryBytes: 8 * GiB,
         diskBytes: 64 * GiB,
         devices: options.devices ?? [],

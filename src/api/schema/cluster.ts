@@ -15,10 +15,15 @@ import {
   textOrNull,
 } from './common.ts';
 import { CapabilitiesReply } from './devices.ts';
+import { HostLoadSchema, ToleranceSchema } from './operations/capacity.ts';
 import { MigrationSchema } from './operations/migration.ts';
 
 export const HostParamsSchema = closed({
   host: Type.String({ minLength: 1, maxLength: 128, description: 'the name of a host' }),
+});
+
+export const HostQuerySchema = Type.Object({
+  load: optional(QueryFlag, 'Ask the hosts for their load.', '`false`'),
 });
 
 export const HostRemovalSchema = closed({
@@ -85,6 +90,10 @@ export const HostInfoSchema = closed({
   vms: integer('Number of VMs on it.'),
   cpus: integer('CPUs for guests.'),
   memoryBytes: number('Memory for guests.'),
+  load: optional(
+    nullable(HostLoadSchema),
+    'Its load over the last minute; null if unknown. Only with `?load=true`.',
+  ),
   diskTotalBytes: number('Capacity of its devices.'),
   diskFreeBytes: number('Free space on its devices.'),
   diskFill: field(Fullness, '`full`: none of its devices takes new objects.'),
@@ -127,6 +136,10 @@ export const ClusterStatusSchema = closed({
     'Protected VMs that HA cannot restart yet.',
   ),
   migrations: field(Type.Array(MigrationSchema), 'The queued and running migrations.'),
+  tolerance: optional(
+    ToleranceSchema,
+    'How many simultaneous host failures the cluster tolerates now.',
+  ),
   warnings: field(Type.Array(Warning), 'What needs attention; empty if the cluster is healthy.'),
 });
 

@@ -98,6 +98,10 @@ export const VmInfoSchema = closed({
   note: textOrNull('What else there is to know, such as why it does not run.'),
   detached: texts('Optional disks that the running guest lacks.'),
   addresses: texts('IP addresses that the QEMU guest agent reports.'),
+  warning: optional(
+    Type.String(),
+    'Only in the reply to a start: how it has broken the reserve of admission control.',
+  ),
   pending: field(
     Type.Array(
       closed({

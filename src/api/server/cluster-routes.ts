@@ -12,6 +12,7 @@ import {
   ClusterStatusSchema,
   HostInfoSchema,
   HostParamsSchema,
+  HostQuerySchema,
   HostRemovalSchema,
   type HostReply,
   type RecoveryReply,
@@ -40,7 +41,11 @@ export function addClusterRoutes(app: App, manager: Manager): void {
   app.get(
     '/v1/cluster',
     { schema: { summary: 'Get the status of the cluster.', returns: ClusterStatusSchema } },
-    (): ClusterReply => manager.status(),
+    async (): Promise<ClusterReply> => {
+      const { tolerance, warnings } = await manager.capacity.forecast();
+      const status = manager.status();
+      return { ...status, tolerance, warnings: [...status.warnings, ...warnings] };
+    },
   );
   app.get(
     '/v1/recoveries',
@@ -73,8 +78,18 @@ export function addClusterRoutes(app: App, manager: Manager): void {
 export function addHostRoutes(app: App, manager: Manager, commands: HostCommands): void {
   app.get(
     '/v1/hosts',
-    { schema: { summary: 'List the hosts.', returns: [HostInfoSchema] } },
-    (): readonly HostReply[] => manager.hosts(),
+    {
+      schema: {
+        summary: 'List the hosts.',
+        querystring: HostQuerySchema,
+        returns: [HostInfoSchema],
+      },
+    },
+    async ({ query }): Promise<readonly HostReply[]> => {
+      if (query.load !== 'true') return manager.hosts();
+      const loads = await manager.capacity.loads();
+      return manager.hosts().map((host) => ({ ...host, load: loads.get(host.name) ?? null }));
+    },
   );
   app.post(
     '/v1/hosts/tokens',

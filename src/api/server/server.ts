@@ -13,6 +13,7 @@ import { addDiskRoutes } from './disk-routes.ts';
 import { addEventRoute, createEventStreams } from './event-stream.ts';
 import { addImportRoutes } from './import-routes.ts';
 import { listenPrivately } from './listen.ts';
+import { addCapacityRoutes } from './operations/capacity-routes.ts';
 import { addHaRoutes } from './operations/ha-routes.ts';
 import { addMaintenanceRoutes } from './operations/maintenance-routes.ts';
 import { addMigrationRoutes } from './operations/migration-routes.ts';
@@ -76,6 +77,7 @@ export function addRoutes(
 ): { close(): Promise<void> } {
   const { manager, hostCommands, heartbeatMs } = options;
   addClusterRoutes(app, manager);
+  addCapacityRoutes(app, manager);
   addHostRoutes(app, manager, hostCommands);
   addMaintenanceRoutes(app, manager);
   addHaRoutes(app, manager);

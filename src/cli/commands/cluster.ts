@@ -4,7 +4,10 @@ import { Command, InvalidArgumentError } from '@commander-js/extra-typings';
 import type { ClusterReply } from '../../api/schema/cluster.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { warningCodes } from '../../model/warnings.ts';
+import { addAdmission } from '../operations/admission.ts';
+import { addBalance } from '../operations/balance.ts';
 import { addClusterShutdown } from '../operations/shutdown-commands.ts';
+import { addWhatIf } from '../operations/what-if.ts';
 import { addInit } from '../setup/init-command.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { AlreadyReported, UsageError } from '../shell/failure.ts';
@@ -49,6 +52,9 @@ export function clusterCommands(open: OpenSession): Command {
       if (check === true) assertHealthy(status, ignore ?? []);
     });
   addClusterShutdown(cluster, open);
+  addWhatIf(cluster, open);
+  addAdmission(cluster, open);
+  addBalance(cluster, open);
   cluster.addCommand(upgradeCommands(open));
   return cluster;
 }

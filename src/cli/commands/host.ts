@@ -2,6 +2,7 @@
 
 import { Command, Option } from '@commander-js/extra-typings';
 import { shareCaKey } from '../../api/client/ca-key.ts';
+import { hostsWithLoad } from '../../api/client/operations/capacity.ts';
 import { addDevice } from '../../daemon/add-device.ts';
 import { readConfig } from '../../daemon/config.ts';
 import { deviceClasses } from '../../model/device.ts';
@@ -83,7 +84,7 @@ function addInspection(host: Command, open: OpenSession): void {
       const session = open(command);
       await showView(session, {
         watch,
-        load: (client) => client.hosts(),
+        load: hostsWithLoad,
         text: (hosts) => hostTable(session.io, hosts),
       });
     });
@@ -99,7 +100,7 @@ function addInspection(host: Command, open: OpenSession): void {
       await showView(session, {
         watch,
         async load(client) {
-          const found = (await client.hosts()).find((one) => one.name === name);
+          const found = (await hostsWithLoad(client)).find((one) => one.name === name);
           if (found !== undefined) return found;
           throw new HoldfastError('unknown-host', `The cluster has no host ${name}`);
         },

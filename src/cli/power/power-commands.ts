@@ -2,6 +2,7 @@
 
 import type { Command } from '@commander-js/extra-typings';
 import type { VmReply } from '../../api/schema/vm.ts';
+import { printable } from '../../model/text/printable.ts';
 import { assertUnused } from '../commands/existing-disks.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { AlreadyReported, printVmFailure } from '../shell/failure.ts';
@@ -27,7 +28,12 @@ export function addPowerCommands(vm: Command, open: OpenSession): void {
           const { power, spec } = await client.vm(name);
           if (power === 'off') await assertUnused(pathsOf(spec));
         },
-        act: (name) => client.startVm(name, on === undefined ? {} : { on }),
+        async act(name) {
+          const started = await client.startVm(name, on === undefined ? {} : { on });
+          if (started.warning !== undefined && !session.json)
+            session.io.err(`warning: ${printable(started.warning)}.\n`);
+          return started;
+        },
         text: ({ name, power, host }) => `VM ${name} is ${power} on ${host ?? 'no host'}.\n`,
       });
     });

@@ -5,11 +5,13 @@ import { blackHoleText } from '../../model/link-health.ts';
 import { roundSize } from '../../model/quantities.ts';
 import type { Io } from '../shell/io.ts';
 import { columns, pairs } from '../shell/tables.ts';
+import { loadCells, loadRows, toleranceRows } from './capacity.ts';
 import { migrationTable } from './migration.ts';
 import { warningsText } from './warnings.ts';
 
 export function hostTable(io: Io, hosts: readonly HostReply[]): string {
   if (hosts.length === 0) return 'No host is known.\n';
+  const hasLoad = hosts.some((host) => host.load != null);
   const hasSites = hosts.some((host) => host.site !== null);
   return columns(
     io,
@@ -21,6 +23,7 @@ export function hostTable(io: Io, hosts: readonly HostReply[]): string {
       'VMS',
       'CPUS',
       'MEMORY',
+      ...(hasLoad ? ['CPU%', 'MEM%'] : []),
       'DISK FREE',
       'DISK TOTAL',
       'VERSION',
@@ -35,6 +38,7 @@ export function hostTable(io: Io, hosts: readonly HostReply[]): string {
       host.vms,
       host.cpus,
       roundSize(host.memoryBytes),
+      ...(hasLoad ? loadCells(host) : []),
       roundSize(host.diskFreeBytes),
       roundSize(host.diskTotalBytes),
       host.version ?? '-',
@@ -54,6 +58,7 @@ export function hostText(io: Io, host: HostReply): string {
     ['VMs', host.vms],
     ['CPUs', host.cpus],
     ['Memory', roundSize(host.memoryBytes)],
+    ...loadRows(host),
     ['Version', host.version ?? '-'],
     ...capabilityRows(host),
   ]);
@@ -148,6 +153,7 @@ export function clusterText(io: Io, cluster: ClusterReply): string {
       : []),
     ['Accelerator', cluster.accelerator],
     ['VMs', `${vms.total}: ${vms.running} running, ${vms.protected} protected${degraded}`],
+    ...toleranceRows(io, cluster),
   ]);
   const waiting =
     cluster.waiting.length === 0

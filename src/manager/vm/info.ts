@@ -28,6 +28,8 @@ export interface VmInfo {
   readonly pending: readonly PendingChange[];
   /** Its queued or running migration. */
   readonly migration?: Migration;
+  /** Only in the result of a start: how it has broken the reserve of admission control. */
+  readonly warning?: string;
 }
 
 export interface PendingChange {

@@ -2,6 +2,7 @@
 // follows the VM through failovers until its power-off is recorded. power-server.ts is the receiving end.
 
 import type { Ha } from '../../ha/api.ts';
+import { unknownOutcomes } from '../../ha/messages.ts';
 import { placeable } from '../../ha/placement/placement.ts';
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
@@ -15,6 +16,7 @@ import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import { type Clock, pause } from '../../ports/clock.ts';
 import type { Runner } from '../../runner/api.ts';
 import type { StorageCatalog, VmView } from '../../storage/api/storage.ts';
+import type { AdmissionControl, AdmittedStart } from '../capacity/admission.ts';
 import type { ManagerMessages } from '../messages.ts';
 import { assertAccessible, type InUseChecks } from './in-use.ts';
 import type { VmInfo } from './info.ts';
@@ -29,6 +31,7 @@ interface VmPowerOptions {
   readonly runner: Pick<Runner, 'isHere'>;
   readonly views: VmViews;
   readonly inUse: InUseChecks;
+  readonly admission: AdmissionControl;
   readonly clock: Clock;
   readonly timings: Timings;
   /** Throws if this host has stalled since. */
@@ -60,7 +63,7 @@ export class VmPower {
         todo: 'Run `holdfast host list` to see the hosts.',
       });
     }
-    if (on !== undefined) return this.#startOn(view.vm, on);
+    if (on !== undefined) return this.#startOn(view, on);
     // A host refuses the VM if it has just admitted a rival that this host does not know of yet.
     const refusing: HostId[] = [];
     let refusal: HoldfastError | null = null;
@@ -68,7 +71,7 @@ export class VmPower {
       const target = ha.place(view.vm, refusing);
       if (target === null) throw refusal ?? withDrains(noHost(view, ha), ha);
       try {
-        return await this.#startOn(view.vm, target);
+        return await this.#startOn(view, target);
       } catch (error) {
         if (!isError(error, 'rule-violation')) throw error;
         refusing.push(target);
@@ -77,17 +80,37 @@ export class VmPower {
     }
   }
 
-  async #startOn(vm: VmId, target: HostId): Promise<VmInfo> {
+  async #startOn(view: VmView, target: HostId): Promise<VmInfo> {
+    const { vm } = view;
     const request = { vm, knowledge: this.#options.storage.exportEntries(vm) };
+    const admitted = this.#options.admission.isOn ? await this.#admit(view, target) : null;
     const epoch = await this.#peer
       .ask(target, 'manager.start', request, responseTimeoutMs)
       .catch((error: unknown) => {
         const { code, message, todo } = asHoldfastError(error);
+        admitted?.end(unknownOutcomes.includes(code));
         if (message.includes(target)) throw error;
         // The message may say "here", or name files that each host has, so the host is added.
         throw new HoldfastError(code, `${target}: ${message}`, { cause: error, todo });
       });
-    return this.#started(vm, target, epoch);
+    admitted?.end(true);
+    const info = this.#started(vm, target, epoch);
+    return admitted?.warning == null ? info : { ...info, warning: admitted.warning };
+  }
+
+  async #admit(view: VmView, host: HostId): Promise<AdmittedStart> {
+    const { admission, ha, clock, assertAwakeSince } = this.#options;
+    const askedAtMs = clock.now();
+    let admitted: AdmittedStart | undefined;
+    try {
+      admitted = await admission.admit(view, host);
+      assertAwakeSince(askedAtMs);
+      return admitted;
+    } catch (error) {
+      admitted?.end(false);
+      ha.unplace(view.vm);
+      throw error;
+    }
   }
 
   /** Returns a VM whose guest `host` has just launched. That host's VM list may still say `starting`, or lack the VM. */
@@ -106,6 +129,7 @@ export class VmPower {
   async stop(nameOrId: string, force: boolean): Promise<VmInfo> {
     const { storage, ha, runner, views, clock, timings, assertAwakeSince } = this.#options;
     const { vm } = views.find(nameOrId);
+    this.#options.admission.forget(vm);
     let deadlineMs = Number.POSITIVE_INFINITY; // set at the first failure: a guest may take long before that
     let isCaughtUp = false;
     let mayBeStopped = false; // a host was asked to stop the VM, and the outcome is unknown

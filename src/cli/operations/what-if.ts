@@ -1,0 +1,90 @@
+// `holdfast cluster what-if`.
+
+import { type Command, Option } from '@commander-js/extra-typings';
+import { whatIf } from '../../api/client/operations/capacity.ts';
+import type { WhatIfReply } from '../../api/schema/operations/capacity.ts';
+import type { OpenSession } from '../shell/command.ts';
+import { AlreadyReported, UsageError } from '../shell/failure.ts';
+import { examples, note } from '../shell/help.ts';
+import type { Io } from '../shell/io.ts';
+import { columns } from '../shell/tables.ts';
+import { inline } from '../shell/terminal.ts';
+import { accumulated } from '../values/option-rules.ts';
+
+type Failure = WhatIfReply['failures'][number];
+
+export function addWhatIf(cluster: Command, open: OpenSession): void {
+  cluster
+    .command('what-if')
+    .description('Show which VMs would be down if hosts failed, and why')
+    .argument('[hosts...]', 'hosts that fail at once (default: each host and each site in turn)')
+    .option(
+      '--site <sites>',
+      'sites that fail, separated by commas',
+      accumulated((text) => text.split(',')),
+    )
+    .addOption(new Option('--pairs', 'check each pair of hosts').conflicts('site'))
+    .option('--check', 'exit with status 1 if a protected VM would be down')
+    .addHelpText('after', note('This changes nothing.'))
+    .addHelpText(
+      'after',
+      examples(
+        'holdfast cluster what-if',
+        'holdfast cluster what-if h1 h2',
+        'holdfast cluster what-if --site east --check',
+      ),
+    )
+    .action(async (hosts, { site: sites = [], pairs = false, check }, command) => {
+      if (pairs && hosts.length > 0) throw new UsageError('--pairs takes no hosts.');
+      const session = open(command);
+      const asked = whatIf(await session.client(), { hosts, sites, pairs });
+      const result = await (pairs ? session.during('checking each pair', asked) : asked);
+      const isSurvey = hosts.length + sites.length === 0;
+      session.print(result, () => whatIfText(session.io, result, isSurvey));
+      const costsVm = result.failures.some(({ lost }) => lost.some((vm) => vm.isProtected));
+      if (check === true && costsVm) throw new AlreadyReported();
+    });
+}
+
+function whatIfText(io: Io, { failures, isDisarmed }: WhatIfReply, isSurvey: boolean): string {
+  const disarmed = isDisarmed
+    ? `${io.style('red', 'HA is disarmed')} and restarts nothing. This is what it would do if it were armed.\n\n`
+    : '';
+  const text = isSurvey
+    ? surveyText(io, failures)
+    : failures.map((it) => failureText(io, it)).join('');
+  return disarmed + text;
+}
+
+function failureText(io: Io, failure: Failure): string {
+  const { restarted, lostCount, lost } = failure;
+  const down = lostCount === 0 ? 'none' : io.style('red', String(lostCount));
+  const summary = `If ${inline(nameOf(failure, ' and '))} failed, HA would restart ${vms(restarted)}, and ${down} would be down.\n`;
+  if (lostCount === 0) return summary;
+  const rows = lost.map(({ name, host, cause, text }) => [name, host ?? '-', cause, text]);
+  return `${summary}\n${columns(io, ['VM', 'HOST', 'CAUSE', 'REASON'], rows)}`;
+}
+
+function surveyText(io: Io, failures: readonly Failure[]): string {
+  if (failures.length === 0) return 'There are no two hosts that could fail.\n';
+  const rows = failures.map((failure) => {
+    const { restarted, lostCount, lost } = failure;
+    const shown = lost.slice(0, 3).map(({ name, cause }) => `${name} (${cause})`);
+    const more = lostCount > shown.length ? [`${lostCount - shown.length} more`] : [];
+    const down = lost[0]?.isProtected === true ? io.style('red', String(lostCount)) : lostCount;
+    return [nameOf(failure, '+'), restarted, down, [...shown, ...more].join(', ') || '-'];
+  });
+  const table = columns(io, ['FAILURE', 'RESTARTED', 'DOWN', 'VMS DOWN'], rows);
+  const worst = failures.reduce((a, b) => (b.lostCount > a.lostCount ? b : a));
+  if (worst.lostCount === 0) return table;
+  const which = worst.site === null ? worst.hosts.join(' ') : `--site ${worst.site}`;
+  return `${table}\nFor the reasons, name a failure: \`holdfast cluster what-if ${inline(which)}\`\n`;
+}
+
+function nameOf({ hosts, site }: Failure, separator: string): string {
+  return site === null ? hosts.join(separator) : `site ${site}`;
+}
+
+function vms(count: number): string {
+  return `${count} ${count === 1 ? 'VM' : 'VMs'}`;
+}

@@ -1,0 +1,118 @@
+// Admission control: keeps memory free for failovers. It checks the starts that users request through this host, one
+// at a time, and counts each admitted one until its host lists it. HA's restarts do not come here.
+
+import { FailureModel } from '../../ha/capacity/failure-model.ts';
+import { inSlices, type Work } from '../../ha/capacity/slices.ts';
+import { takeSnapshot } from '../../ha/capacity/snapshot.ts';
+import { reserveProblem } from '../../ha/capacity/tolerance.ts';
+import { HoldfastError } from '../../model/errors.ts';
+import type { HostId, VmId } from '../../model/ids.ts';
+import {
+  type AdmissionStatus,
+  type Reserve,
+  reserveText,
+} from '../../model/operations/capacity.ts';
+import type { VmView } from '../../storage/api/storage.ts';
+import { type CapacityContext, snapshotSource } from './context.ts';
+
+/** How long after a start its host's VM list may still lack the VM. */
+const listDelayMs = 3000;
+
+export interface AdmittedStart {
+  /** Null: the reserve holds. */
+  readonly warning: string | null;
+  /** Must be called when the start has ended. */
+  end(mayRun: boolean): void;
+}
+
+interface PendingStart {
+  readonly vm: VmId;
+  readonly host: HostId;
+  untilMs: number;
+}
+
+export class AdmissionControl {
+  readonly #context: CapacityContext;
+  readonly #starts = new Set<PendingStart>();
+  #queue: Promise<unknown> = Promise.resolve();
+
+  constructor(context: CapacityContext) {
+    this.#context = context;
+  }
+
+  async status(): Promise<AdmissionStatus> {
+    const reserve = this.#context.settings.get('admission');
+    if (reserve === null) return { reserve, problem: null };
+    return { reserve, problem: await inSlices(this.#context.clock, this.#problem(reserve)) };
+  }
+
+  async set(change: Partial<Reserve>): Promise<AdmissionStatus> {
+    const { settings, upgrade, ha, emit } = this.#context;
+    upgrade.require(2, 'Admission control');
+    const before = settings.get('admission');
+    const { hostFailures = before?.hostFailures ?? 1, action = before?.action ?? 'warn' } = change;
+    const hosts = ha.hosts().length;
+    if (hostFailures >= hosts) {
+      const text = `A reserve for ${reserveText(hostFailures)} needs at least ${hostFailures + 1} hosts, and the cluster has ${hosts}`;
+      throw new HoldfastError('bad-request', text);
+    }
+    await settings.set('admission', hostFailures === 0 ? null : { hostFailures, action });
+    emit(
+      'admission.changed',
+      hostFailures === 0
+        ? 'Admission control is off'
+        : `Admission control keeps memory for ${reserveText(hostFailures)} (action: ${action})`,
+    );
+    return this.status();
+  }
+
+  get isOn(): boolean {
+    return this.#context.settings.get('admission') !== null;
+  }
+
+  /** Rejects with `no-capacity` if the start is refused. */
+  admit(view: VmView, host: HostId): Promise<AdmittedStart> {
+    const reserve = this.#context.settings.get('admission') ?? { hostFailures: 0, action: 'warn' };
+    const decision = this.#queue.then(() => this.#decide(view, host, reserve));
+    this.#queue = decision.catch(() => undefined);
+    return decision;
+  }
+
+  /** To be called when the VM was stopped through this host. */
+  forget(vm: VmId): void {
+    for (const start of this.#starts) {
+      if (start.vm === vm && Number.isFinite(start.untilMs)) this.#starts.delete(start);
+    }
+  }
+
+  async #decide(view: VmView, host: HostId, reserve: Reserve): Promise<AdmittedStart> {
+    const { clock, emit } = this.#context;
+    const start = { vm: view.vm, host, untilMs: Number.POSITIVE_INFINITY };
+    const problem = await inSlices(clock, this.#problem(reserve, start));
+    const breach = `the reserve for ${reserveText(reserve.hostFailures)}: ${problem}`;
+    if (problem !== null && reserve.action === 'refuse') {
+      const todo =
+        'Stop other VMs, add a host, or lower the reserve with `holdfast cluster admission`.';
+      throw new HoldfastError('no-capacity', `Starting VM ${view.name} would break ${breach}`, {
+        todo,
+      });
+    }
+    this.#starts.add(start);
+    const warning = problem === null ? null : `VM ${view.name} breaks ${breach}`;
+    return {
+      warning,
+      end: (mayRun) => {
+        start.untilMs = clock.now() + (mayRun ? listDelayMs : 0);
+        if (mayRun && warning !== null) emit('admission.warned', warning, view);
+      },
+    };
+  }
+
+  *#problem({ hostFailures }: Reserve, extra?: PendingStart): Work<string | null> {
+    const nowMs = this.#context.clock.now();
+    for (const start of this.#starts) if (start.untilMs <= nowMs) this.#starts.delete(start);
+    const all = extra === undefined ? [...this.#starts] : [...this.#starts, extra];
+    const source = snapshotSource(this.#context, new Map(all.map(({ vm, host }) => [vm, host])));
+    return yield* reserveProblem(yield* FailureModel.of(yield* takeSnapshot(source)), hostFailures);
+  }
+}

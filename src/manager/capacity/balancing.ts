@@ -1,0 +1,178 @@
+// Balancing of VMs: proposes migrations, carries them out one at a time, and on the master does both by itself if the
+// automatic mode is on.
+
+import {
+  type BalanceInput,
+  movingWith,
+  overloadsOf,
+  planBalance,
+  suitability,
+} from '../../ha/capacity/balance.ts';
+import { FailureModel } from '../../ha/capacity/failure-model.ts';
+import { inSlices, type Work } from '../../ha/capacity/slices.ts';
+import { relocated, takeSnapshot } from '../../ha/capacity/snapshot.ts';
+import { reserveProblem } from '../../ha/capacity/tolerance.ts';
+import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import type { HostId, VmId } from '../../model/ids.ts';
+import type { BalancePlan } from '../../model/operations/capacity.ts';
+import { isDisarmed } from '../../model/operations/settings.ts';
+import type { Timer } from '../../ports/clock.ts';
+import { type CapacityContext, snapshotSource } from './context.ts';
+import type { Loads } from './loads.ts';
+
+const maxMovesPerPlan = 10;
+const checkIntervalMs = 30_000;
+/** How long an imbalance must last, and the same hosts must have been up, before the automatic mode acts. */
+const lastingMs = 3 * 60_000;
+/** How long the automatic mode leaves a VM alone after a migration, or an attempt at one. */
+const restMs = 60 * 60_000;
+
+export class Balancing {
+  readonly #context: CapacityContext;
+  readonly #loads: Loads;
+  #timer: Timer;
+  #isStopped = false;
+  #isMoving = false;
+  /** Since when each overload and the present set of hosts have been seen at every check. */
+  #seenSince = new Map<string, number>();
+  readonly #triedAtMs = new Map<VmId, number>();
+
+  constructor(context: CapacityContext, loads: Loads) {
+    this.#context = context;
+    this.#loads = loads;
+    this.#timer = context.clock.after(checkIntervalMs, () => void this.#tick());
+  }
+
+  async plan(): Promise<BalancePlan> {
+    const { clock, settings, upgrade } = this.#context;
+    upgrade.require(2, 'Balancing');
+    const plan = await inSlices(clock, planBalance((await this.#input()).input));
+    return { isAutomatic: settings.get('balancing')?.vms === true, ...plan };
+  }
+
+  /** Resolves when the VM and its group run on `to`. */
+  async move(nameOrId: string, to: HostId): Promise<void> {
+    const { upgrade, views } = this.#context;
+    upgrade.require(2, 'Balancing');
+    const { vm, name } = views.find(nameOrId);
+    await this.#move(vm, name, to, () => true);
+  }
+
+  async setAutomatic(isOn: boolean): Promise<void> {
+    const { settings, upgrade, emit } = this.#context;
+    upgrade.require(2, 'Balancing');
+    await settings.set('balancing', { disks: false, ...settings.get('balancing'), vms: isOn });
+    emit('balancing.changed', `Automatic balancing of VMs is ${isOn ? 'on' : 'off'}`);
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#timer.cancel();
+  }
+
+  async #move(vm: VmId, name: string, to: HostId, isWanted: () => boolean): Promise<void> {
+    const { ha, clock } = this.#context;
+    const isBusy = (): boolean => ha.moves.active().some(({ reason }) => reason === 'balance');
+    if (this.#isMoving || isBusy()) {
+      throw new HoldfastError('conflict', 'Another migration for balancing is under way');
+    }
+    this.#isMoving = true;
+    try {
+      const obstacle = await inSlices(clock, this.#obstacle(vm, to));
+      if (obstacle !== null) {
+        const todo = 'Run `holdfast cluster balance` for a new plan.';
+        throw new HoldfastError('conflict', `VM ${name} is not moved to ${to}: ${obstacle}`, {
+          todo,
+        });
+      }
+      if (!isWanted()) return;
+      const accepted = await ha.moves.request(vm, 'balance', { to });
+      const ended = await Promise.all(accepted.map(({ id }) => ha.moves.wait(id)));
+      const failed = ended.find(({ phase }) => phase !== 'completed');
+      if (failed === undefined) return;
+      const text = `VM ${failed.name} was not migrated to ${to}: ${failed.error ?? failed.phase}`;
+      throw new HoldfastError('conflict', text);
+    } finally {
+      this.#isMoving = false;
+    }
+  }
+
+  *#obstacle(id: VmId, to: HostId): Work<string | null> {
+    const refusal = this.#context.ha.moves.refusal(id, to);
+    if (refusal !== null) return refusal;
+    const model = yield* FailureModel.of(yield* takeSnapshot(snapshotSource(this.#context)));
+    const vm = model.snapshot.vms.find((it) => it.vm === id);
+    if (vm === undefined || !suitability(model, vm)(to))
+      return 'that host suits its rules less well';
+    const hosts = new Map(movingWith(model, vm).map((it) => [it.vm, to]));
+    const after = yield* FailureModel.of(relocated(model.snapshot, hosts));
+    const problem = yield* reserveProblem(after, this.#reserve());
+    return problem === null ? null : `that would break the failover reserve: ${problem}`;
+  }
+
+  async #input(): Promise<{ input: BalanceInput; arrived: ReadonlySet<VmId> }> {
+    const { ha, clock } = this.#context;
+    const reports = [...(await this.#loads.ofVms())];
+    const input: BalanceInput = {
+      snapshot: await inSlices(clock, takeSnapshot(snapshotSource(this.#context))),
+      loads: new Map(reports.map(([host, vms]) => [host, new Map(vms.map((it) => [it.vm, it]))])),
+      hostFailures: this.#reserve(),
+      maxMoves: maxMovesPerPlan,
+      mayMove: () => true,
+      isRefused: (vm, to) => ha.moves.refusal(vm, to) !== null,
+    };
+    const recent = reports.flatMap(([, vms]) =>
+      vms.filter((it) => (it.arrivedAgoMs ?? restMs) < restMs),
+    );
+    return { input, arrived: new Set(recent.map(({ vm }) => vm)) };
+  }
+
+  #reserve(): number {
+    return this.#context.settings.get('admission')?.hostFailures ?? 0;
+  }
+
+  #isOnDuty(): boolean {
+    const { ha, settings, clock, peer } = this.#context;
+    if (this.#isStopped || settings.get('balancing')?.vms !== true) return false;
+    if (isDisarmed(settings, clock.wallTime()) || settings.get('shutdown') !== null) return false;
+    return ha.master() === peer.self;
+  }
+
+  async #tick(): Promise<void> {
+    const { clock, emit } = this.#context;
+    if (!this.#isOnDuty()) this.#seenSince.clear();
+    else {
+      await this.#balanceOnce().catch((error: unknown) => {
+        if (!this.#isStopped) emit('balancing.failed', asHoldfastError(error).message);
+      });
+    }
+    if (!this.#isStopped) this.#timer = clock.after(checkIntervalMs, () => void this.#tick());
+  }
+
+  async #balanceOnce(): Promise<void> {
+    const { ha, clock, emit } = this.#context;
+    const { input, arrived } = await this.#input();
+    const hosts = [...input.loads.keys()].sort().join();
+    const seen = [hosts, ...(await inSlices(clock, overloadsOf(input)))];
+    const nowMs = clock.now();
+    this.#seenSince = new Map(seen.map((key) => [key, this.#seenSince.get(key) ?? nowMs]));
+    const lasts = (key: string): boolean =>
+      nowMs - (this.#seenSince.get(key) ?? nowMs) >= lastingMs;
+    for (const [vm, atMs] of this.#triedAtMs)
+      if (nowMs - atMs >= restMs) this.#triedAtMs.delete(vm);
+    const isQuiet = (): boolean =>
+      this.#isOnDuty() &&
+      ha.moves.active().length === 0 &&
+      !ha.waiting().some(({ reason }) => reason === 'lock' || reason === 'dependency');
+    if (!lasts(hosts) || !isQuiet()) return;
+    const mayMove: BalanceInput['mayMove'] = (vm, from, reason) =>
+      !arrived.has(vm) &&
+      !this.#triedAtMs.has(vm) &&
+      (reason === 'locality' || lasts(`${from} ${reason}`));
+    const [move] = (await inSlices(clock, planBalance({ ...input, mayMove, maxMoves: 1 }))).moves;
+    if (move === undefined || !isQuiet()) return;
+    this.#triedAtMs.set(move.vm, nowMs);
+    emit('balancing.moving', `Balancing moves VM ${move.name} to ${move.to}: ${move.text}`, move);
+    await this.#move(move.vm, move.name, move.to, isQuiet);
+  }
+}

@@ -1,0 +1,61 @@
+// The part of the cluster status that looks ahead: how many host failures are tolerated, and whether the reserve holds.
+// Every answer starts from a new snapshot, and the last result is reused only if nothing in it has changed.
+
+import { FailureModel } from '../../ha/capacity/failure-model.ts';
+import { inSlices, type Work } from '../../ha/capacity/slices.ts';
+import { fingerprint, takeSnapshot } from '../../ha/capacity/snapshot.ts';
+import { reserveProblem, toleranceOf } from '../../ha/capacity/tolerance.ts';
+import { reserveText, type Tolerance } from '../../model/operations/capacity.ts';
+import { isDisarmed } from '../../model/operations/settings.ts';
+import type { Warning } from '../../model/warnings.ts';
+import { type CapacityContext, snapshotSource } from './context.ts';
+
+export interface Forecast {
+  readonly tolerance: Tolerance;
+  readonly warnings: readonly Warning[];
+}
+
+export class Forecaster {
+  readonly #context: CapacityContext;
+  #last: { readonly key: readonly string[]; readonly forecast: Forecast } | null = null;
+  #running: Promise<unknown> = Promise.resolve();
+  /** The computation that has not begun yet. All callers until then share it. */
+  #next: Promise<Forecast> | null = null;
+
+  constructor(context: CapacityContext) {
+    this.#context = context;
+  }
+
+  async forecast(): Promise<Forecast> {
+    const { clock, settings } = this.#context;
+    this.#next ??= this.#running.then(() => {
+      this.#next = null;
+      return inSlices(clock, this.#compute());
+    });
+    this.#running = this.#next.catch(() => undefined);
+    const forecast = await this.#next;
+    if (!isDisarmed(settings, clock.wallTime())) return forecast;
+    return { ...forecast, tolerance: { hostFailures: 0, isExact: true, limit: 'HA is disarmed' } };
+  }
+
+  *#compute(): Work<Forecast> {
+    const hostFailures = this.#context.settings.get('admission')?.hostFailures ?? 0;
+    const snapshot = yield* takeSnapshot(snapshotSource(this.#context));
+    const key = [String(hostFailures), ...(yield* fingerprint(snapshot))];
+    const last = this.#last;
+    if (last?.key.length === key.length && key.every((part, index) => part === last.key[index]))
+      return last.forecast;
+    const model = yield* FailureModel.of(snapshot);
+    const tolerance = yield* toleranceOf(model);
+    const problem =
+      tolerance.hostFailures >= hostFailures ? null : yield* reserveProblem(model, hostFailures);
+    const warning: Warning = {
+      code: 'reserve-broken',
+      text: `The reserve for ${reserveText(hostFailures)} is broken: ${problem}`,
+      fix: 'Bring back or add hosts, or stop VMs. `holdfast cluster what-if` lists the VMs at risk.',
+    };
+    const forecast = { tolerance, warnings: problem === null ? [] : [warning] };
+    this.#last = { key, forecast };
+    return forecast;
+  }
+}

@@ -1,0 +1,88 @@
+// Measures what the guests of this host use, as a moving average over the last minute.
+
+import type { VmId } from '../../model/ids.ts';
+import type { Clock, Timer } from '../../ports/clock.ts';
+import type { GuestUsage } from '../../ports/migration.ts';
+import type { Runner } from '../../runner/api.ts';
+import type { VmLoad } from './messages.ts';
+
+const sampleIntervalMs = 10_000;
+const keptSamples = 7;
+
+interface Sample extends GuestUsage {
+  readonly atMs: number;
+}
+
+interface Series {
+  readonly epoch: number;
+  readonly samples: Sample[];
+  isReading: boolean;
+}
+
+export class LoadMeter {
+  readonly #runner: Runner;
+  readonly #clock: Clock;
+  #series = new Map<VmId, Series>();
+  /** When each guest that migrated to this host was last seen incoming. */
+  readonly #arrivals = new Map<VmId, number>();
+  #timer: Timer;
+
+  constructor(runner: Runner, clock: Clock) {
+    this.#runner = runner;
+    this.#clock = clock;
+    this.#timer = clock.after(sampleIntervalMs, () => this.#sample());
+    runner.onChange(() => this.#noteArrivals());
+  }
+
+  /** Guests with fewer than two samples are left out. */
+  report(): VmLoad[] {
+    const nowMs = this.#clock.now();
+    return this.#runner.running().flatMap(({ vm, epoch }) => {
+      const series = this.#series.get(vm);
+      const samples = series?.epoch === epoch ? series.samples : [];
+      const [first, last] = [samples[0], samples.at(-1)];
+      if (first === undefined || last === undefined || last.atMs <= first.atMs) return [];
+      if (nowMs - last.atMs > keptSamples * sampleIntervalMs) return [];
+      const arrivedAtMs = this.#arrivals.get(vm);
+      return {
+        vm,
+        cpus: Math.max(0, last.cpuMs - first.cpuMs) / (last.atMs - first.atMs),
+        memoryBytes: Math.round(
+          samples.reduce((sum, it) => sum + it.residentBytes, 0) / samples.length,
+        ),
+        ...(arrivedAtMs === undefined ? {} : { arrivedAgoMs: nowMs - arrivedAtMs }),
+      };
+    });
+  }
+
+  stop(): void {
+    this.#timer.cancel();
+  }
+
+  #noteArrivals(): void {
+    for (const { vm } of this.#runner.incoming()) this.#arrivals.set(vm, this.#clock.now());
+  }
+
+  #sample(): void {
+    this.#timer = this.#clock.after(sampleIntervalMs, () => this.#sample());
+    const before = this.#series;
+    this.#series = new Map();
+    for (const { vm, epoch } of this.#runner.running()) {
+      const known = before.get(vm);
+      const series = known?.epoch === epoch ? known : { epoch, samples: [], isReading: false };
+      this.#series.set(vm, series);
+      if (!series.isReading) void this.#read(vm, series);
+    }
+    for (const vm of this.#arrivals.keys()) if (!this.#series.has(vm)) this.#arrivals.delete(vm);
+    this.#noteArrivals();
+  }
+
+  async #read(vm: VmId, series: Series): Promise<void> {
+    series.isReading = true;
+    const usage = await this.#runner.usage(vm).catch(() => null); // the guest may just have exited
+    series.isReading = false;
+    if (usage === null) return;
+    series.samples.push({ ...usage, atMs: this.#clock.now() });
+    if (series.samples.length > keptSamples) series.samples.shift();
+  }
+}

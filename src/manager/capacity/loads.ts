@@ -1,0 +1,57 @@
+// Collects the measured load of all hosts, and answers the same question of the others.
+
+import type { HostId } from '../../model/ids.ts';
+import type { HostLoad } from '../../model/operations/capacity.ts';
+import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
+import type { CapacityContext } from './context.ts';
+import { LoadMeter } from './load-meter.ts';
+import type { LoadMessages, VmLoad } from './messages.ts';
+
+const responseTimeoutMs = 1000;
+
+export class Loads {
+  readonly #context: CapacityContext;
+  readonly #peer: TypedPeer<LoadMessages>;
+  readonly #meter: LoadMeter;
+
+  constructor(context: CapacityContext) {
+    this.#context = context;
+    this.#peer = typedPeer<LoadMessages>(context.peer);
+    this.#meter = new LoadMeter(context.runner, context.clock);
+    this.#peer.on('capacity.load', (_from, _body, _payload, reply) =>
+      reply.ok(this.#meter.report()),
+    );
+  }
+
+  /** Hosts that do not answer are left out. */
+  async ofVms(): Promise<Map<HostId, readonly VmLoad[]>> {
+    const { ha, upgrade } = this.#context;
+    if (upgrade.level < 2) return new Map();
+    const replies = ha.targets().map(({ host }) =>
+      this.#peer.ask(host, 'capacity.load', null, responseTimeoutMs).then(
+        (vms) => [[host, vms] as const],
+        () => [],
+      ),
+    );
+    return new Map((await Promise.all(replies)).flat());
+  }
+
+  /** A host is also left out while it has guests and none of them has been measured. */
+  async ofHosts(): Promise<Map<HostId, HostLoad>> {
+    const reports = await this.ofVms();
+    const loads = new Map<HostId, HostLoad>();
+    for (const { host, running } of this.#context.ha.hosts()) {
+      const vms = reports.get(host);
+      if (vms === undefined || (vms.length === 0 && running.length > 0)) continue;
+      loads.set(host, {
+        cpus: Math.round(100 * vms.reduce((sum, it) => sum + it.cpus, 0)) / 100,
+        memoryBytes: vms.reduce((sum, it) => sum + it.memoryBytes, 0),
+      });
+    }
+    return loads;
+  }
+
+  stop(): void {
+    this.#meter.stop();
+  }
+}

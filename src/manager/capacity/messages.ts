@@ -1,0 +1,15 @@
+// The load protocol, on the HA network. Load is sent only on request, so it costs nothing while nobody looks.
+
+import type { VmId } from '../../model/ids.ts';
+import type { HostLoad } from '../../model/operations/capacity.ts';
+import type { Message } from '../../peer/typed-peer.ts';
+
+export interface LoadMessages {
+  'capacity.load': Message<null, readonly VmLoad[]>;
+}
+
+export interface VmLoad extends HostLoad {
+  readonly vm: VmId;
+  /** Absent: the guest was started on this host, or arrived before its daemon's start. */
+  readonly arrivedAgoMs?: number;
+}
