@@ -185,6 +185,7 @@ class HaModule implements Ha {
         const master = this.master();
         return master === null ? [] : this.#targets.list(clock.now(), master);
       },
+      rules: (vms) => this.#targets.rules(vms, clock.now()),
       isProtected: (vm) => this.protectionStatus(vm).status === 'protected',
       emit: (type, text, vm) => this.#emit(type, text, vm),
     });

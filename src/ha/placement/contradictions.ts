@@ -14,7 +14,7 @@ export interface DefinedVm extends Omit<RuledVm, 'hosts'> {
 /** The memory of each host that runs VMs; infinite if it is not known. */
 type HostSizes = ReadonlyMap<string, number>;
 
-/** Keeping rivals apart across several labels is graph colouring. Beyond these bounds, the rules are accepted. */
+/** In general, keeping rivals apart is graph colouring. Beyond these bounds, the rules are accepted. */
 const searchBounds = { units: 64, steps: 100_000 } as const;
 const maxNamesShown = 8;
 
@@ -114,8 +114,10 @@ export class Contradictions {
         }
       }
     }
-    if (labels.size < 2) return null; // the matching has covered that
     const units = [...connected];
+    const [label = ''] = labels;
+    // The matching has decided this case.
+    if (labels.size < 2 && units.every((it) => it.labels.get(label) !== false)) return null;
     const isToBlame = this.#canSeparate(units) === false && this.#canSeparate(units.slice(1));
     return isToBlame === true ? this.#apartText(units, [...labels]) : null;
   }

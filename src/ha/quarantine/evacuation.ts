@@ -1,6 +1,7 @@
 // Evacuation: a quarantined host hands its protected VMs over to healthy hosts. It pauses a guest and withholds its
 // lease for a while. To the master that is a VM on a host that is cut off, which it restarts elsewhere. The guest is
-// killed only when another host has taken its lock; if none does, it resumes.
+// killed only when another host has taken its lock; if none does, it resumes. A `together` group is handed over as a
+// whole or not at all.
 
 import type { EventType } from '../../model/events.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
@@ -12,6 +13,8 @@ import type { ObjectView } from '../../storage/api/storage.ts';
 import type { HaStorage } from '../api.ts';
 import type { Membership } from '../membership/membership.ts';
 import { fits, placeable, type Target } from '../placement/placement.ts';
+import type { RuleCheck } from '../placement/rule-check.ts';
+import type { VmRules } from '../placement/rule-index.ts';
 
 /** How long a guest stays paused for another host to take its lock. */
 const handoverMs = 20_000;
@@ -29,6 +32,7 @@ interface EvacuationOptions {
   readonly membership: Membership;
   /** The hosts on which this host's master can start VMs. */
   readonly targets: () => readonly Target[];
+  readonly rules: (vms: readonly VmRules[]) => RuleCheck;
   readonly isProtected: (vm: VmId) => boolean;
   readonly emit: (type: EventType, text: string, vm: { id: VmId; name: string }) => void;
 }
@@ -72,21 +76,32 @@ export class Evacuation {
     const refuges = this.#refuges();
     const sinceOfferMs = (row: RunningVm) => nowMs - this.#history(row).offeredAtMs;
     const offered = runner.running().filter((row) => sinceOfferMs(row) < handoverMs);
-    for (const { vm } of offered) this.#reserve(vm, refuges);
+    const rows = new Map(runner.running().map((row) => [row.vm, row]));
+    const views = [...rows.keys()].flatMap((vm) => storage.vm(vm) ?? []);
+    const rules = this.#options.rules(views.map(({ vm, spec }) => ({ ...spec, vm })));
+    for (const { vm } of offered) this.#reserve([vm], refuges, rules);
+    const mayOffer = (row: RunningVm | undefined): row is RunningVm =>
+      row?.state === 'running' &&
+      row.migratingTo === undefined && // otherwise it may leave without a restart
+      sinceOfferMs(row) >= retryMs &&
+      isProtected(row.vm);
     let slots = vmsAtOnce - offered.length;
-    for (const row of runner.running()) {
-      const { vm, name } = row;
+    for (const row of rows.values()) {
       if (slots <= 0) return;
-      if (row.state !== 'running' || sinceOfferMs(row) < retryMs) continue;
-      if (row.migratingTo !== undefined) continue; // it may leave without a restart
-      const history = this.#history(row);
-      if (quarantine.cause === 'flapping' && nowMs - history.lapsedAtMs > recentLapseMs) continue;
-      if (!isProtected(vm) || !this.#reserve(vm, refuges)) continue;
-      slots -= 1;
-      history.offeredAtMs = nowMs;
-      const text = `VM ${name} is paused for a restart on another host: ${self} is quarantined.`;
-      emit('vm.evacuating', text, { id: vm, name });
-      storage.withhold(vm, handoverMs);
+      if (!mayOffer(row)) continue;
+      const { lapsedAtMs } = this.#history(row);
+      if (quarantine.cause === 'flapping' && nowMs - lapsedAtMs > recentLapseMs) continue;
+      const vms = rules.movingWith(row.vm).filter((vm) => rows.has(vm));
+      const group = vms.map((vm) => rows.get(vm));
+      if (!group.every(mayOffer) || !this.#reserve(vms, refuges, rules)) continue;
+      slots -= group.length;
+      for (const member of group) {
+        const { vm, name } = member;
+        this.#history(member).offeredAtMs = nowMs;
+        const text = `VM ${name} is paused for a restart on another host: ${self} is quarantined.`;
+        emit('vm.evacuating', text, { id: vm, name });
+        storage.withhold(vm, handoverMs);
+      }
     }
   }
 
@@ -104,19 +119,29 @@ export class Evacuation {
     });
   }
 
-  /** Subtracts the VM's memory from a host that could run it; false if there is none. The master chooses for itself. */
-  #reserve(vm: VmId, refuges: readonly Refuge[]): boolean {
+  /** Subtracts the VMs' memory from a host that could run all of them; false if there is none. The master chooses for
+   * itself. */
+  #reserve(vms: readonly VmId[], refuges: readonly Refuge[], rules: RuleCheck): boolean {
     const { storage, membership } = this.#options;
-    const view = storage.vm(vm);
-    if (view === null) return false;
-    const need = placeable(restartFacts(view.spec, view.needs), (host) => membership.has(host));
-    // An optional disk that is missing here may be missing there, too.
-    const objects = storage.objects(vm).filter(({ name }) => !view.detached.includes(name));
-    const refuge = refuges.find(
-      ({ target, reaches }) => fits(need, target) && objects.every((one) => isServed(one, reaches)),
-    );
+    let able = refuges;
+    let memoryBytes = 0;
+    for (const vm of vms) {
+      const view = storage.vm(vm);
+      if (view === null) return false;
+      const need = placeable(restartFacts(view.spec, view.needs), (host) => membership.has(host));
+      memoryBytes += need.memoryBytes;
+      // An optional disk that is missing here may be missing there, too.
+      const objects = storage.objects(vm).filter(({ name }) => !view.detached.includes(name));
+      able = able.filter(
+        ({ target, reaches }) =>
+          fits({ ...need, memoryBytes }, target) &&
+          rules.moveRefusal(vm, target.host) === null &&
+          objects.every((one) => isServed(one, reaches)),
+      );
+    }
+    const [refuge] = able;
     if (refuge === undefined) return false;
-    const freeMemoryBytes = refuge.target.freeMemoryBytes - need.memoryBytes;
+    const freeMemoryBytes = refuge.target.freeMemoryBytes - memoryBytes;
     refuge.target = { ...refuge.target, freeMemoryBytes };
     return true;
   }
