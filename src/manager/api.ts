@@ -31,6 +31,7 @@ import type { Consoles } from './console/consoles.ts';
 import type { DiskService, DiskServiceRequest } from './disk/export.ts';
 import type { Maintenance, Shutdown } from './maintenance/api.ts';
 import type { Migrations } from './migration/migrations.ts';
+import type { DiskBalancing } from './operations/disk-balancing.ts';
 import type { HaControl } from './operations/ha-control.ts';
 import type { VmPlanOf } from './plan/vm-plan.ts';
 import type { Upgrade } from './settings/upgrade.ts';
@@ -249,6 +250,7 @@ export interface Manager extends VmRecoverer {
   readonly consoles: Consoles;
   readonly ha: HaControl;
   readonly capacity: Capacity;
+  readonly diskBalancing: DiskBalancing;
   readonly maintenance: Maintenance;
   readonly shutdown: Shutdown;
   readonly migrations: Migrations;

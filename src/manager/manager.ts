@@ -25,6 +25,7 @@ import { withForwarding } from './forward/forwarding.ts';
 import { createHostRemoval } from './host/removal.ts';
 import { createMigrations } from './migration/migrations.ts';
 import { byName } from './name-order.ts';
+import { createDiskBalancing } from './operations/disk-balancing.ts';
 import { createHaControl } from './operations/ha-control.ts';
 import { planVms } from './plan/planner.ts';
 import type { Upgrade } from './settings/upgrade.ts';
@@ -182,6 +183,7 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
     consoles,
     ha: createHaControl(options),
     capacity,
+    diskBalancing: createDiskBalancing(options),
     maintenance: options.maintenance,
     shutdown: options.shutdown,
     migrations: createMigrations({ moves: ha.moves, views, upgrade: options.upgrade }),

@@ -15,6 +15,7 @@ import type {
   VmRequest,
 } from '../../src/manager/api.ts';
 import type { DiskService } from '../../src/manager/disk/export.ts';
+import { createDiskBalancing } from '../../src/manager/operations/disk-balancing.ts';
 import { createHaControl } from '../../src/manager/operations/ha-control.ts';
 import { createPolicies } from '../../src/manager/policy/policies.ts';
 import { HoldfastError } from '../../src/model/errors.ts';
@@ -25,6 +26,7 @@ import { defaultPolicy } from '../../src/model/policy.ts';
 import type { VmRecovery } from '../../src/model/recovery.ts';
 import type { Warning } from '../../src/model/warnings.ts';
 import type { Log } from '../../src/ports/log.ts';
+import type { DiskBalance } from '../../src/storage/api/storage.ts';
 import { memorySettings } from '../support/memory-settings.ts';
 import { fakeCapacity } from './fake-capacity.ts';
 import { fakeMaintenance, fakeShutdown } from './fake-maintenance.ts';
@@ -51,6 +53,18 @@ export class FakeManager implements Manager {
     clock: { wallTime: () => Date.UTC(2026, 0, 31, 12) },
   });
   readonly migrations = new FakeMigrations();
+  /** What the store answers about the balance of disks, in turn. The last answer stays. */
+  diskBalances: DiskBalance[] = [{ moves: [], isRunning: false, blocker: null, error: null }];
+  readonly diskBalancing = createDiskBalancing({
+    storage: {
+      balanceDisks: async () =>
+        (this.diskBalances.length > 1
+          ? this.diskBalances.shift()
+          : this.diskBalances[0]) as DiskBalance,
+    },
+    settings: memorySettings(),
+    upgrade: { require() {} },
+  });
   readonly calls: unknown[][] = [];
   readonly past: ClusterEvent[] = [];
   readonly listeners = new Set<(event: ClusterEvent) => void>();

@@ -14,6 +14,7 @@ import { addEventRoute, createEventStreams } from './event-stream.ts';
 import { addImportRoutes } from './import-routes.ts';
 import { listenPrivately } from './listen.ts';
 import { addCapacityRoutes } from './operations/capacity-routes.ts';
+import { addDiskBalanceRoutes } from './operations/disk-balance-routes.ts';
 import { addHaRoutes } from './operations/ha-routes.ts';
 import { addMaintenanceRoutes } from './operations/maintenance-routes.ts';
 import { addMigrationRoutes } from './operations/migration-routes.ts';
@@ -80,6 +81,7 @@ export function addRoutes(
   addCapacityRoutes(app, manager);
   addHostRoutes(app, manager, hostCommands);
   addMaintenanceRoutes(app, manager);
+  addDiskBalanceRoutes(app, manager);
   addHaRoutes(app, manager);
   addVmRoutes(app, manager);
   addPlanRoutes(app, manager);

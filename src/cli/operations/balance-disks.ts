@@ -1,0 +1,59 @@
+// The disks' part of `holdfast cluster balance`.
+
+import { setTimeout as sleep } from 'node:timers/promises';
+import { beginDiskBalance, diskBalance } from '../../api/client/operations/disk-balance.ts';
+import type { DiskBalanceReply } from '../../api/schema/operations/disk-balance.ts';
+import { HoldfastError } from '../../model/errors.ts';
+import { roundSize } from '../../model/quantities.ts';
+import type { Io } from '../shell/io.ts';
+import type { Session } from '../shell/session.ts';
+import { columns } from '../shell/tables.ts';
+import { inline } from '../shell/terminal.ts';
+
+const pollMs = 500;
+
+export function diskPlanText(io: Io, plan: DiskBalanceReply): string {
+  const { moves, isRunning, blocker, error, isAutomatic } = plan;
+  const rows = moves.map((it) => [
+    it.disk,
+    roundSize(it.sizeBytes),
+    `${it.from} (${it.fromDevices.join(', ')})`,
+    `${it.to} (${it.toDevices.join(', ')})`,
+  ]);
+  const table = rows.length === 0 ? '' : `${columns(io, ['DISK', 'SIZE', 'FROM', 'TO'], rows)}\n`;
+  const lines = [
+    ...(rows.length > 0
+      ? []
+      : [`No replica is to be moved${blocker === null ? '' : `: ${blocker}`}`]),
+    ...(isRunning ? ['These replicas are being moved'] : []),
+    ...(error === null ? [] : [`The last run ended early: ${error}`]),
+    `Automatic balancing of disks is ${isAutomatic ? 'on' : 'off'}`,
+  ];
+  return table + lines.map((line) => `${inline(line)}.\n`).join('');
+}
+
+/** Waits for the moves, which continue if the command is interrupted. Returns the plan that was carried out. */
+export async function applyDiskPlan(session: Session): Promise<DiskBalanceReply> {
+  const { io, json } = session;
+  const client = await session.client();
+  const plan = await beginDiskBalance(client);
+  if (!json) io.out(diskPlanText(io, plan));
+  let state = plan;
+  for (const { disk, to } of plan.moves) {
+    const isLeft = () => state.isRunning && state.moves.some((it) => it.disk === disk);
+    const untilMoved = async (): Promise<void> => {
+      while (isLeft()) {
+        await sleep(pollMs);
+        state = await diskBalance(client);
+      }
+    };
+    await session.during(inline(`moving a replica of ${disk} to ${to}`), untilMoved());
+  }
+  if (plan.moves.length === 0) return plan;
+  if (state.error !== null) {
+    const todo = 'Run `holdfast cluster balance` for a new plan.';
+    throw new HoldfastError('conflict', state.error, { todo });
+  }
+  if (!json) io.out('The replicas have moved.\n');
+  return { ...plan, isRunning: false };
+}
