@@ -64,7 +64,7 @@ it('shows what failures would cost, guards the reserve and balances', async () =
   );
 
   expect((await run('host list')).out).toMatch(/host-1 .* 75% +25% /);
-  expect(Value.Errors(BalancePlanSchema, await json('cluster balance'))).toEqual([]);
+  expect(Value.Errors(BalancePlanSchema, await json('cluster balance --only vms'))).toEqual([]);
   expect((await run('cluster balance --apply')).out).toMatch(/75% -> 38%.*is running on host-2/s);
   expect([...cluster.running('web'), ...cluster.running('db')].sort()).toEqual([
     'host-1',

@@ -6,6 +6,7 @@ import {
   balancingMove,
   setAutoBalancing,
 } from '../../api/client/operations/capacity.ts';
+import { diskBalance, setAutoDiskBalancing } from '../../api/client/operations/disk-balance.ts';
 import type { BalancePlanReply } from '../../api/schema/operations/capacity.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { examples, note } from '../shell/help.ts';
@@ -13,14 +14,25 @@ import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
 import { columns } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';
+import { applyDiskPlan, diskPlanText } from './balance-disks.ts';
 
 export function addBalance(cluster: Command, open: OpenSession): void {
   cluster
     .command('balance')
-    .description('Even out the load of the hosts by live migration')
-    .option('--apply', 'carry out the proposed migrations, one at a time')
+    .description('Even out the load of the hosts, and the replicas on their devices')
+    .option('--apply', 'carry out the proposed moves, one at a time')
+    .addOption(
+      new Option('--only <what>', 'balance only VMs, or only disks')
+        .choices(['vms', 'disks'] as const)
+        .conflicts(['auto', 'autoDisks']),
+    )
     .addOption(
       new Option('--auto <state>', 'let the master balance VMs by itself')
+        .choices(['on', 'off'] as const)
+        .conflicts('apply'),
+    )
+    .addOption(
+      new Option('--auto-disks <state>', 'let the cluster balance disks by itself')
         .choices(['on', 'off'] as const)
         .conflicts('apply'),
     )
@@ -30,22 +42,54 @@ export function addBalance(cluster: Command, open: OpenSession): void {
       examples(
         'holdfast cluster balance',
         'holdfast cluster balance --apply',
+        'holdfast cluster balance --only disks --apply',
         'holdfast cluster balance --auto on',
       ),
     )
-    .action(async ({ apply, auto }, command) => {
+    .action(async ({ apply, only, auto, autoDisks }, command) => {
       const session = open(command);
-      const client = await session.client();
-      if (auto !== undefined) {
-        const set = await setAutoBalancing(client, auto === 'on');
-        return session.print(set, () => `Automatic balancing of VMs is ${auto}.\n`);
-      }
-      const plan = await balancePlan(client);
-      if (apply === true) return applyPlan(session, plan);
-      const hint =
-        plan.moves.length === 0 ? '' : '\nTo move them: `holdfast cluster balance --apply`\n';
-      session.print(plan, () => planText(session.io, plan) + hint);
+      if (auto !== undefined || autoDisks !== undefined) return setModes(session, auto, autoDisks);
+      await (apply === true ? applyPlans(session, only) : showPlans(session, only));
     });
+}
+
+type Part = 'vms' | 'disks';
+type State = 'on' | 'off';
+
+async function setModes(session: Session, vms?: State, disks?: State): Promise<void> {
+  const client = await session.client();
+  const set = {
+    ...(vms === undefined ? {} : await setAutoBalancing(client, vms === 'on')),
+    ...(disks === undefined ? {} : await setAutoDiskBalancing(client, disks === 'on')),
+  };
+  const line = (what: string, state?: State): string =>
+    state === undefined ? '' : `Automatic balancing of ${what} is ${state}.\n`;
+  session.print(set, () => line('VMs', vms) + line('disks', disks));
+}
+
+async function showPlans(session: Session, only?: Part): Promise<void> {
+  const { io } = session;
+  const client = await session.client();
+  const vms = only === 'disks' ? undefined : await balancePlan(client);
+  const disks = only === 'vms' ? undefined : await diskBalance(client);
+  const hasMoves =
+    (vms?.moves.length ?? 0) > 0 || (disks?.isRunning === false && disks.moves.length > 0);
+  const command = `holdfast cluster balance${only === undefined ? '' : ` --only ${only}`} --apply`;
+  const sections = [
+    ...(vms === undefined ? [] : [planText(io, vms)]),
+    ...(disks === undefined ? [] : [diskPlanText(io, disks)]),
+    ...(hasMoves ? [`To move them: \`${command}\`\n`] : []),
+  ];
+  session.print({ ...vms, ...(disks === undefined ? {} : { disks }) }, () => sections.join('\n'));
+}
+
+/** The disks come second, because their plan depends on where the VMs run. */
+async function applyPlans(session: Session, only?: Part): Promise<void> {
+  const vms = only === 'disks' ? undefined : await balancePlan(await session.client());
+  if (vms !== undefined) await applyPlan(session, vms);
+  if (only === undefined && !session.json) session.io.out('\n');
+  const disks = only === 'vms' ? {} : { disks: await applyDiskPlan(session) };
+  session.print({ ...vms, ...disks }, () => '');
 }
 
 /** Stops at the first failure, because the later moves count on the earlier ones. */
@@ -57,7 +101,6 @@ async function applyPlan(session: Session, plan: BalancePlanReply): Promise<void
     await session.during(inline(`migrating ${name} to ${to}`), balancingMove(client, vm, to));
     if (!json) io.out(`${inline(`VM ${name} is running on ${to}.`)}\n`);
   }
-  session.print(plan, () => '');
 }
 
 function planText(io: Io, { hosts, moves, notes, isAutomatic }: BalancePlanReply): string {
