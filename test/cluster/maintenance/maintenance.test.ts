@@ -46,6 +46,22 @@ it('empties the host, outlives its reboot, and brings back the VMs that no user 
   expect(cluster.vmsOf('vm.started')).toEqual(['web', 'moved', 'tied', 'tied']);
 });
 
+it('moves a group out and back while HA is disarmed, though the master dies meanwhile', async () => {
+  const cluster = await QuietCluster.started({ hosts: 4 });
+  const hosts = ['host-2', 'host-3', 'host-4'].map(hostId);
+  for (const name of ['web', 'cache']) await cluster.runVm(name, 2, { hosts, together: 'shop' });
+  await cluster.wait(cluster.at(3).ha.disarm({}));
+  await cluster.wait(cluster.at(3).maintenance.set('host-2', on));
+  await cluster.until(() => cluster.vmsOf('vm.migrating').length > 0, 5000, 1);
+  cluster.machine(cluster.at(3).status().master ?? '').crash();
+  await cluster.until(() => cluster.at(3).hosts()[1]?.vms === 0, 30_000);
+  expect(cluster.running('web')).toHaveLength(1);
+  expect(cluster.running('cache')).toEqual(cluster.running('web'));
+  await cluster.wait(cluster.at(3).maintenance.set('host-2', off));
+  for (const name of ['web', 'cache']) await cluster.untilOn(name, 'host-2', 30_000);
+  expect(cluster.vmsOf('vm.started')).toEqual(['web', 'cache']);
+});
+
 it('says no for every other host until a rebooted one is in sync again', async () => {
   const cluster = await QuietCluster.started({ hosts: 3 });
   await cluster.runVm('web', 2);
