@@ -331,6 +331,7 @@ class HaModule implements Ha {
       this.#isProtectionDue = true;
       this.#scheduleTurn();
     });
+    runner.checkIncoming?.((vm) => this.#targets.refusalHere(vm, true, this.#clock.now()));
     runner.onPoweredOff((vm, epoch) => this.#protection.poweredOff(vm, epoch));
   }
 

@@ -80,6 +80,8 @@ export interface VmRunner {
   capacity(): { readonly cpus: number; readonly memoryBytes: number };
   /** What this host offers to guests; the same object until it changes. Undefined: it runs none. */
   offer(): Offer | undefined;
+  /** Sets a check of each VM that is about to migrate here. It returns the rule that forbids that, or null. */
+  checkIncoming?(refusal: (vm: VmId) => string | null): void;
   /** Calls the listener when something in `running()` changed. */
   onChange(listener: () => void): void;
   /** Calls the listener once for each guest that was started here, or adopted from an earlier daemon. */

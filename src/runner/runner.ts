@@ -80,6 +80,9 @@ export function createRunner(context: RunnerContext): Runner {
     running: () => vms.rows(),
     incoming: () => vms.incoming(),
     migrations: outgoing,
+    checkIncoming(refusal) {
+      admission.ruleRefusal = refusal;
+    },
     isHere: (vm) => vms.has(vm),
     usage: async (vm) => (await vms.get(vm)?.guest?.usage?.()) ?? null,
     offer,

@@ -918,3 +918,41 @@ describe('what it has to do with other VMs', () => {
     expect(must.take('start')).toMatchObject([{ host: h2 }]);
   });
 });
+
+describe('hard rules between VMs', () => {
+  const member = (name: string, memoryMiB = 1024) => candidate(name, { together: 'g', memoryMiB });
+  const placed = (it: Bench) => it.take('start').map(({ vm, host }) => `${vm} ${host}`);
+
+  test('the first member of a group starts where a member that is not ready yet fits and is reached', () => {
+    const it = new Bench();
+    it.rooms = [room('h1', 2048), room('h2'), room('h3', 4096)];
+    it.data.set(vmId('a'), [h1, h2]);
+    it.want(member('a'), member('b', 2048));
+    it.todo = it.todo.filter((action) => action.kind !== 'askLock' || action.vm === 'a');
+    const [{ question, vms, hosts } = { question: 0, vms: [], hosts: [] }] = it
+      .lockAnswer(0)
+      .take('askReach');
+    const reached = (host: HostId) => new Set(vms.filter((vm) => host !== h2 || vm === 'a'));
+    it.machine.reachAnswered(question, new Map(hosts.map((host) => [host, reached(host)])), 0);
+    expect(placed(it.go())).toEqual(['a h3']);
+  });
+
+  test('a group that fits on no host waits as a whole, and starts when one has the memory', () => {
+    const it = new Bench();
+    it.rooms = [room('h1', 1024), room('h2', 1024)];
+    it.want(member('a'), member('b')).toStart();
+    expect(it.waits()).toEqual(
+      ['a', 'b'].map(() => expect.stringContaining('group of 2 VMs needs 2GiB')),
+    );
+    it.go(3 * haLimits.slowPollMs).toStart();
+    expect([placed(it), it.said('waiting')]).toEqual([[], 2]);
+    it.rooms = [room('h1', 1024), room('h2', 2048)];
+    expect(placed(it.go().toStart())).toEqual(['a h2', 'b h2']);
+  });
+
+  test('a plan is not kept when a rival has taken the planned host', () => {
+    const it = new Bench().want(candidate('v', { separate: 'x' })).lockAnswer(0);
+    it.others = [{ vm: vmId('o'), name: 'o', separate: 'x', separateRequired: true, hosts: [h1] }];
+    expect(placed(it.reachAnswer())).toEqual(['v h2']);
+  });
+});

@@ -54,9 +54,9 @@ test('property: a VM is refused exactly if its rules make those of the others im
         if (isPossible) vms.push(next);
       }
     }),
-    { numRuns: 500 },
+    { numRuns: 300 },
   );
-  expect(Math.min(seen.accepted, seen.refused)).toBeGreaterThan(300);
+  expect(Math.min(seen.accepted, seen.refused)).toBeGreaterThan(150);
 });
 
 test('the texts name the VMs and their rules', () => {

@@ -237,3 +237,20 @@ test.each([
   const group = hosts.filter((host, index) => host !== null && index % 10 === 0);
   if (isAllPlaced) expect(new Set(group).size).toBe(50);
 });
+
+test('of 1,000 VMs with hard rules, only the rivals that outnumber the 64 hosts get none', () => {
+  const targets = Array.from({ length: 64 }, (_, index) => target(index, 80));
+  const demands = Array.from({ length: 1000 }, (_, index) => {
+    const pair = { separate: `pair${index >> 1}`, separateRequired: index % 2 === 0 };
+    const rules = index < 600 ? { together: `g${index >> 2}` } : pair;
+    const crowd = { separate: 'crowd', separateRequired: true };
+    return demand(index, 1 + (index % 8), targets, index < 100 ? crowd : rules);
+  });
+  const hosts = hostsOf(demands, targets);
+  expect(hosts.filter((host) => host === null)).toHaveLength(100 - 64);
+  expect(new Set(hosts.slice(0, 64)).size).toBe(64);
+  expect(hosts.slice(100, 600).every((host, index) => host === hosts[100 + (index & ~3)])).toBe(
+    true,
+  );
+  expect(hosts.slice(600).some((host, index) => host === hosts[600 + (index ^ 1)])).toBe(false);
+});

@@ -22,6 +22,8 @@ interface Parts {
 export class Admission {
   /** Why this host takes no VMs; null if it does. */
   drain: DrainReason | null = null;
+  /** The placement rule that keeps a migrating VM off this host; null if there is none. */
+  ruleRefusal: (vm: VmId) => string | null = () => null;
   readonly #context: RunnerContext;
   readonly #parts: Parts;
 
@@ -57,6 +59,8 @@ export class Admission {
       throw new HoldfastError('no-capacity', `VM ${view.name}: ${text}`);
     }
     this.#assertNotDraining(view);
+    const rule = runsWith === undefined ? null : this.ruleRefusal(vm);
+    if (rule !== null) throw new HoldfastError('rule-violation', `VM ${view.name}: ${rule}`);
     this.#assertMemory(view, 0);
     if (!view.accessible.accessible) {
       throw new HoldfastError('inaccessible', `VM ${view.name}: ${view.accessible.text}`);
