@@ -74,6 +74,7 @@ export const eventTypes = {
   'storage.deviceSlow': 'A device has been much slower than its peers for `slowDeviceAfter`.',
   'storage.deviceRecovered': 'A slow device is no longer slower than its peers.',
   'storage.evacuating': 'A replica is being moved from a slow device to a faster one.',
+  'storage.moveRefused': 'A replica cannot follow its VM after `vm migrate --move-replicas`.',
   'storage.moving':
     'A replica is being moved for maintenance, for balance or to the host of its VM.',
   'storage.full': 'A write to a disk found no space on a device.',

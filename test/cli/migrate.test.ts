@@ -17,11 +17,12 @@ const progress = {
 
 let folder: string;
 let server: Awaited<ReturnType<typeof serveApi>>;
+let manager: FakeManager;
 let migrations: FakeMigrations;
 
 beforeEach(async () => {
   folder = mkdtempSync(join(tmpdir(), 'hf-migrate-'));
-  const manager = new FakeManager();
+  manager = new FakeManager();
   migrations = manager.migrations;
   const hostCommands = {
     createToken: async () => '',
@@ -47,6 +48,19 @@ it('passes its options on, and shows the progress and the result', async () => {
   expect(err).toMatch(/web to h3 \[#{8}\.{8}\] .* copying, 50%, 10 ?MiB\/s, guest slowed by 20%/);
   expect(out).toContain('Migrated VM web from host-1 to h3 in 3.2 s, paused for 80 ms.');
   expect(status).toBe(0);
+});
+
+it('shows a migration in the list of VMs, the VM and the status', async () => {
+  await cli('create web --memory 96MiB --disk 1MiB');
+  const [queued] = await migrations.start('web', {});
+  const migration = { ...queued!, phase: 'copying', progress } as const;
+  manager.known.set('web', { ...manager.vm('web'), migration });
+  const status = { ...manager.status(), migrations: [migration] };
+  manager.status = () => status;
+  expect((await cli('list')).out).toContain('migrating to host-2: copying, 50%');
+  expect((await cli('show web')).out).toMatch(/Migration +to host-2 \(user\): copying, 50%/);
+  const { out } = await runCaptured(['cluster', 'status', '--socket', join(folder, 'api.sock')]);
+  expect(out).toMatch(/MIGRATING .*\nweb +host-1 +host-2 +user .* copying +50%/);
 });
 
 it('fails with the reason, also in JSON', async () => {

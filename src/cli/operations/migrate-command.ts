@@ -144,11 +144,10 @@ function failureOf(
 ): Error {
   const stays = `\`holdfast vm show ${name}\` shows its state on ${from}.`;
   if (phase === 'cancelled') {
-    const text = `The migration of VM ${name} to ${to} was cancelled.`;
-    const todo = `It stays on ${from}.`;
+    const text = `The migration of VM ${name} to ${to} was cancelled`;
     return isInterrupted
-      ? new Interrupted(text, todo)
-      : new HoldfastError('migration-failed', text, { todo });
+      ? new Interrupted(`${text}.`, `It stays on ${from}.`)
+      : new HoldfastError('migration-failed', `${text}: ${error}`, { todo: stays });
   }
   if (phase === 'lost') {
     const todo = `HA restarts the VM if it is protected. \`holdfast vm show ${name}\` shows its state.`;

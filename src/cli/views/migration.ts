@@ -47,6 +47,7 @@ function transferText(migration: MigrationReply): string {
   const { phase, progress } = migration;
   if (phase !== 'copying' || progress === null) return '';
   const { bytesPerSecond, throttlePercent } = progress;
+  const rate = bytesPerSecond > 0 ? `, ${roundSize(Math.round(bytesPerSecond))}/s` : '';
   const slowed = throttlePercent > 0 ? `, guest slowed by ${throttlePercent}%` : '';
-  return `${Math.floor(partDone(migration) * 100)}%, ${roundSize(Math.round(bytesPerSecond))}/s${slowed}`;
+  return `${Math.floor(partDone(migration) * 100)}%${rate}${slowed}`;
 }

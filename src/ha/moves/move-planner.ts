@@ -81,7 +81,7 @@ export class MovePlanner {
   /** Plans the move of the VM and its group. Throws the reason if there is no plan. */
   plan(vm: VmId, options: PlanOptions = {}): MovePlan {
     const own = this.mover(vm);
-    const { to, among = this.#fullHosts() } = options;
+    const { to, among = this.#candidates(own) } = options;
     const cannot = `Cannot migrate VM ${own.view.name}`;
     if (to === own.from) {
       throw new HoldfastError('conflict', `VM ${own.view.name} is already running on ${to}`);
@@ -196,9 +196,13 @@ export class MovePlanner {
     return able.sort((a, b) => compareHosts(a, b, preferences))[0];
   }
 
-  #fullHosts(): HostId[] {
+  /** An error names a required affinity only if it allows no other host. */
+  #candidates({ view: { vm }, from }: Mover): HostId[] {
     const { self, membership } = this.#context;
-    return [self, ...membership.hosts()].filter((host) => !this.#isWitness(host)).sort();
+    const hosts = [self, ...membership.hosts()].filter((host) => !this.#isWitness(host)).sort();
+    const { required = false, hosts: named = [] } = this.rules(vm).unitOf(vm)?.affinity ?? {};
+    const allowed = hosts.filter((host) => host !== from && named.includes(host));
+    return required && allowed.length > 0 ? allowed : hosts;
   }
 
   #isWitness(host: HostId): boolean {

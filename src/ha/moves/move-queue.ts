@@ -87,7 +87,7 @@ export class MoveQueue {
       const name = this.#context.storage.vm(vm)?.name ?? vm;
       throw new HoldfastError('conflict', `VM ${name} is not migrating`);
     }
-    for (const move of batch.filter(isQueued)) this.#end(move, 'cancelled', 'it was cancelled');
+    for (const move of batch.filter(isQueued)) this.#end(move, 'cancelled', 'it was requested');
     const aborts = await Promise.allSettled(batch.filter(isRunning).map((it) => this.#abort(it)));
     const failure = aborts.find((it) => it.status === 'rejected');
     if (failure !== undefined) throw failure.reason;
@@ -206,18 +206,13 @@ export class MoveQueue {
   }
 
   #isAbandoned(move: Move, nowMs: number): boolean {
-    const { id, from, to, vm } = move.migration;
-    const { self, membership, runner } = this.#context;
+    const { id, from, vm } = move.migration;
     const isSourceGone = instanceOf(this.#context, from) !== move.instance;
     if (isQueued(move)) return isSourceGone;
     const silentMs = nowMs - Math.max(this.#table.updatedAtMs(id), this.#electedAtMs);
     if (silentMs >= moveLimits.silenceMs) return true;
-    if (!isSourceGone) return false;
-    // The target may still take the guest over. A restarted daemon must first say whether it has the guest.
-    const incoming = to === self ? runner.incoming() : membership.member(to)?.list?.incoming;
-    const source = membership.member(from);
-    const isAwaited = source?.condition !== 'failed' && source?.list === null;
-    return !isAwaited && incoming?.some((it) => it.vm === vm) !== true;
+    // The guest may yet turn up on the target, or with the source's next daemon.
+    return isSourceGone && this.#context.membership.vms.report(vm)?.row.state === 'running';
   }
 
   #isShownByLists({ migration: { vm, to, phase } }: Move): boolean {

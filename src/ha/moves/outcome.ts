@@ -11,21 +11,24 @@ export function inferOutcome(context: MoveContext, move: Move, silence?: string)
   const { vm, from, to } = move.migration;
   const report = context.membership.vms.report(vm);
   const ended = { endedAt: context.clock.wallTime(), progress: null };
-  const hasArrived = report?.host === to && !isQueued(move) && !wasRestarted(context, move);
-  if (hasArrived) {
+  // The lock shows a hand-over between hosts that only the storage network reaches.
+  const lock = context.storage.vm(vm)?.lock;
+  const isOnTarget =
+    report === null ? lock?.holder === to : report.host === to && report.row.state !== 'starting';
+  if (isOnTarget && !isQueued(move) && !wasRestarted(context, move)) {
     return { ...withMigration(move, { ...ended, phase: 'completed' }), isInferred: true };
   }
   const instance = instanceOf(context, from);
-  const why =
-    instance === null
-      ? `${from} stopped responding`
-      : instance !== move.instance
-        ? `the daemon on ${from} was restarted`
-        : (silence ?? `${from} did not report the migration`);
-  // A source that only the HA network does not reach still runs the guest.
-  const isAlive = instance === null && context.storage.reachableHosts().includes(from);
-  const phase = report?.host === from || isAlive || isQueued(move) ? 'failed' : 'lost';
-  return { ...withMigration(move, { ...ended, phase, error: why }), isInferred: true };
+  const isCutOff = instance === null && context.storage.reachableHosts().includes(from);
+  const isOnSource = report?.host === from && report.row.epoch === move.epoch;
+  const phase = isOnSource || isCutOff || isQueued(move) ? 'failed' : 'lost';
+  let error = silence ?? `${from} did not report the migration`;
+  if (instance !== move.instance) error = `the daemon on ${from} was restarted`;
+  if (instance === null) error = `${from} stopped responding`;
+  if (isCutOff) {
+    error = `${context.self} no longer reaches ${from} on the HA network; the migration may still complete`;
+  }
+  return { ...withMigration(move, { ...ended, phase, error }), isInferred: true };
 }
 
 /** Whether HA has restarted the VM since the move was queued. It may have chosen the move's target. */

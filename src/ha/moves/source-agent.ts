@@ -117,9 +117,10 @@ export class SourceAgent {
   }
 
   #pullReplicas(to: HostId, vm: VmId, name: string): void {
-    const { peer, log } = this.#context;
+    const { peer, emit } = this.#context;
     peer.ask(to, 'moves.pullReplicas', { vm }, moveLimits.requestTimeoutMs).catch((error) => {
-      log.warn(`${name}: its replicas do not follow to ${to}: ${asHoldfastError(error).message}`);
+      const text = `The replicas of VM ${name} do not follow it to ${to}: ${asHoldfastError(error).message}`;
+      emit('storage.moveRefused', text, { id: vm, name });
     });
   }
 }

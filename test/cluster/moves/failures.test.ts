@@ -1,7 +1,7 @@
 // Whoever waits for a migration gets its outcome, whichever host fails meanwhile.
 
 import { expect, it } from 'vitest';
-import { MovesCluster, slowly } from './moves-cluster.ts';
+import { MiB, MovesCluster, slowly } from './moves-cluster.ts';
 
 it('a new master continues the running and the queued migrations', async () => {
   const cluster = await MovesCluster.with({ a: { on: 2 }, b: { on: 2 }, c: { on: 2 } });
@@ -57,4 +57,19 @@ it("repeats no migration after a restart of the source's daemon", async () => {
       .manager.vms()
       .map(({ host }) => host),
   ).toEqual(Array(3).fill('host-2'));
+});
+
+it.each([
+  [16, { phase: 'completed' }],
+  [6, { phase: 'failed', error: expect.stringContaining('the migration may still complete') }],
+])('answers a caller that the HA network cuts off (%i MiB/s)', async (rate, outcome) => {
+  const cluster = await MovesCluster.with({ a: { on: 1 } });
+  const [migration] = await cluster.migrate('a', 2, { bandwidthBytesPerSecond: rate * MiB }, 3);
+  await cluster.run(1000);
+  cluster.world.isolate('ha', 'host-3');
+  expect(await cluster.outcome(migration, 3)).toMatchObject(outcome);
+  cluster.world.heal('ha');
+  await cluster.untilOn('a', 2, 10_000);
+  await cluster.run(1000);
+  expect(await cluster.history(3)).toEqual(['a host-1>host-2 user completed']);
 });

@@ -1,6 +1,7 @@
 // A user's migrations: refusals, the choice of the target, the limits of the queue, and groups.
 
 import { expect, it } from 'vitest';
+import { hostId } from '../../../src/model/ids.ts';
 import { GiB, MovesCluster, slowly } from './moves-cluster.ts';
 
 it('refuses a migration beforehand, with the reason', async () => {
@@ -117,4 +118,21 @@ it('cancels a migration whose memory a failover needs', async () => {
     error: 'the restart of VM victim needs its memory',
   });
   expect(cluster.running('moving')).toEqual(['host-1']);
+});
+
+it('moves a replica to the target afterwards, if asked', async () => {
+  const hosts = ['host-1', 'host-2', 'host-3'].map(hostId);
+  const cluster = await MovesCluster.with({ a: { on: 1, hosts } });
+  const replicas = () =>
+    cluster
+      .at(1)
+      .manager.object('a/disk0')
+      .components.map(({ host }) => host);
+  expect(replicas()).not.toContain('host-3');
+  await cluster.run(1000); // voters that have just started protect every lock
+  await cluster.migrate('a', 3, { moveReplicas: true });
+  await cluster.until(
+    () => replicas().includes(hostId('host-3')) && replicas().length === 2,
+    20_000,
+  );
 });
