@@ -65,10 +65,6 @@ export function changeHardware(entry: LocalVm, change: Promise<void>): Promise<v
   return change;
 }
 
-/** How long a VM that has been handed over stays in this host's list. The target's list may be sent a little later, and
- * the master must not find the VM in neither. */
-const handedOverListedMs = 400;
-
 export class LocalVms {
   readonly #context: RunnerContext;
   readonly #entries = new Map<VmId, LocalVm>();
@@ -170,13 +166,20 @@ export class LocalVms {
     return [...this.#incoming.values()];
   }
 
-  /** Keeps the VM's present row in the list for a moment, whatever becomes of its entry. */
+  /** Keeps the present row of a VM that has been handed over in the list, whatever becomes of its entry: the master must
+   * not miss the VM before the target lists it. A target that is silent for as long as this lasts counts as failed. */
   keepListed(entry: LocalVm): void {
-    const row = this.#rowOf(entry);
-    this.#handedOver.set(entry.vm, row);
-    this.#context.clock.after(handedOverListedMs, () => {
-      if (this.#handedOver.get(entry.vm) !== row) return;
-      this.#handedOver.delete(entry.vm);
+    this.#handedOver.set(entry.vm, this.#rowOf(entry));
+    this.unlistAfter(entry.vm, this.#context.timings.failAfterMs);
+  }
+
+  /** Ends `keepListed` after this time at the latest. */
+  unlistAfter(vm: VmId, ms: number): void {
+    const row = this.#handedOver.get(vm);
+    if (row === undefined) return;
+    this.#context.clock.after(ms, () => {
+      if (this.#handedOver.get(vm) !== row) return;
+      this.#handedOver.delete(vm);
       this.notify();
     });
   }

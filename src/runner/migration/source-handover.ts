@@ -15,6 +15,11 @@ import type { LocalVm, LocalVms } from '../local-vms.ts';
 import type { Arrived, Attempt, MigrationMessages } from './messages.ts';
 import { type Abort, atMost } from './waiting.ts';
 
+/** How long the VM stays in this host's list after the target has answered. The target's list may be sent a little later. */
+const stillListedMs = 250;
+/** How long a source that is cut off tries to learn what became of a guest that it has lost. */
+const inquiryMs = 60_000;
+
 export type HandoverEnd =
   /** `resumedAtMs`: when the guest's processors were started on the target; null if unknown. */
   | { readonly is: 'arrived'; readonly resumedAtMs: number | null }
@@ -53,7 +58,7 @@ export class SourceHandover {
   /** Never rejects. */
   async run(): Promise<HandoverEnd> {
     const { clock, timings } = this.#context;
-    const { entry, fencing, abort, rollBack } = this.#handover;
+    const { vms, entry, fencing, abort, rollBack } = this.#handover;
     entry.isYielded = true;
     this.#reportIfStillPaused();
     await this.#offer().catch((error: unknown) => abort.signal(asHoldfastError(error).message));
@@ -65,6 +70,7 @@ export class SourceHandover {
       return { is: 'kept' };
     }
     const end = await this.#outcome();
+    vms.unlistAfter(entry.vm, end.is === 'arrived' ? stillListedMs : 0);
     // The guest's process is gone when the migration has ended, so that the VM can come back at once.
     await atMost(clock, timings.changeTimeoutMs, entry.steps);
     return end;
@@ -138,22 +144,26 @@ export class SourceHandover {
     if (this.#answer === null) return { is: 'lost', error: abort.reason ?? 'the lock was lost' };
     const answer = await this.#answer;
     if (answer !== null) return answer;
-    // By then the lease of a target that has died is over.
-    const untilMs = clock.now() + timings.leaseDurationMs + timings.heartbeatIntervalMs;
-    while (clock.now() < untilMs && !vms.isClosed) {
+    const sinceMs = clock.now();
+    while (clock.now() - sinceMs < inquiryMs && !vms.isClosed) {
       const asked = this.#peer.ask(to, 'migration.outcome', attempt, timings.changeTimeoutMs);
       const arrived = await asked.catch(() => null);
       if (arrived !== null) return this.#endOf(arrived);
+      // By then the lease of a target that has died is over.
+      const isLeaseTelling = clock.now() - sinceMs > timings.leaseDurationMs;
+      const end = isLeaseTelling ? await this.#outcomeByLock() : null;
+      if (end !== null) return end;
       await pause(clock, timings.heartbeatIntervalMs);
     }
-    return this.#outcomeByLock();
+    return { is: 'lost', error: `it is unknown whether ${to} has resumed it` };
   }
 
-  async #outcomeByLock(): Promise<HandoverEnd> {
+  /** Null: the voters do not answer. */
+  async #outcomeByLock(): Promise<HandoverEnd | null> {
     const { storage } = this.#context;
     const { to, ticket } = this.#handover;
     const lock = await storage.lockStatus(ticket.vm).catch(() => null);
-    if (lock === null) return { is: 'lost', error: `it is unknown whether ${to} has resumed it` };
+    if (lock === null) return null;
     if (!storage.wasTicketUsed(ticket)) {
       return { is: 'lost', error: `it ended before ${to} had taken over` };
     }
