@@ -71,3 +71,30 @@ it('gives up after four failed migrations, until the rule is set again', async (
   await cluster.wait(manager.changeVm('a', { affinity: { ...affinity, failback: true } }));
   await cluster.untilOn('a', 2, 10_000);
 });
+
+it('gathers a group when the partitions of its members merge', async () => {
+  const cluster = await MovesCluster.with({ a: { on: 2, memoryBytes: GiB }, b: { on: 3 } });
+  cluster.world.isolate('ha', 'host-3');
+  await cluster.run(3000);
+  const { manager } = cluster.at(1);
+  for (const name of ['a', 'b']) await cluster.wait(manager.changeVm(name, { together: 'g' }));
+  await cluster.run(6000);
+  expect(await cluster.history()).toEqual([]);
+  cluster.world.heal('ha');
+  await cluster.run(10_000);
+  expect(await cluster.history()).toEqual(['b host-3>host-2 rule completed']);
+});
+
+it('spreads a soft anti-affinity group as far as the hosts allow, and then rests', async () => {
+  const member = { on: 1, separate: 'x' };
+  const cluster = await MovesCluster.with({ a: member, b: member, c: member, d: member });
+  await cluster.run(135_000);
+  expect(await cluster.history()).toHaveLength(2);
+  expect(
+    cluster
+      .at(1)
+      .manager.hosts()
+      .map(({ vms }) => vms),
+  ).toEqual([2, 1, 1]);
+  expect(cluster.ruleWarnings(1)).toEqual([]);
+});
