@@ -110,7 +110,8 @@ function* lost(source, members, request) {
 
 /** Calls `row` with each case, its goal and what was measured. */
 export async function measureWhatIf(row) {
-  for (const percentFull of [70, 98]) {
+  // At 99% a host's VMs no longer fit the others, and each plan spends its whole search budget.
+  for (const percentFull of [70, 98, 99]) {
     const { source, members } = cluster(percentFull);
     const withoutSites = members.map((member) => ({ ...member, site: null }));
     const cases = {

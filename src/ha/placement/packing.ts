@@ -118,12 +118,15 @@ export class Packing {
   #evict(bin: number, { size, labels }: Item): boolean {
     const hasSpace = (): boolean => (this.#free[bin] as number) >= size;
     const isEnough = (): boolean => hasSpace() && !this.#labels.hasRival(labels, bin);
+    if (this.#evictionSteps <= 0) return isEnough();
+    let largestGap = 0;
+    for (const free of this.#free) largestGap = Math.max(largestGap, free);
     const moved: Item[] = [];
     for (const item of this.#contents[bin] ?? []) {
       if (isEnough() || this.#evictionSteps <= 0) break;
       if (hasSpace() && !areRivals(labels, item.labels)) continue;
       this.#evictionSteps -= item.bins.length;
-      const other = this.#tightest(item, bin);
+      const other = item.size > largestGap ? undefined : this.#tightest(item, bin);
       if (other === undefined) continue;
       this.#move(item, other);
       moved.push(item);
@@ -166,7 +169,9 @@ function search(
     const item = items[index];
     if (item === undefined) return true;
     steps += free.length;
-    if (sum(free.filter((space) => space >= smallest)) < remaining) return false;
+    let usable = 0;
+    for (const space of free) if (space >= smallest) usable += space;
+    if (usable < remaining) return false;
     // If this item may go anywhere, so may all later ones. If they have no rivals either, bins with the same free space
     // are interchangeable.
     const isUnrestricted = item.bins.length === free.length && index > lastLabelled;
