@@ -1,6 +1,6 @@
 // `holdfast ha status|disarm|arm`.
 
-import { Command } from '@commander-js/extra-typings';
+import { Command, InvalidArgumentError } from '@commander-js/extra-typings';
 import { armHa, disarmHa, haStatus } from '../../api/client/operations/ha.ts';
 import type { HaChangeReply, HaStatusReply } from '../../api/schema/operations/ha.ts';
 import { maxDisarmMs } from '../../model/operations/disarm.ts';
@@ -28,7 +28,7 @@ export function haCommands(open: OpenSession): Command {
 
   ha.command('disarm')
     .description('Stop HA from restarting and moving VMs by itself')
-    .option('--for <duration>', 'arm HA again after this time', durationUpTo(maxDisarmMs))
+    .option('--for <duration>', 'arm HA again after this time', expiry)
     .addHelpText(
       'after',
       note('Failovers under way are finished. A guest whose host loses its lease is still paused.'),
@@ -51,6 +51,12 @@ export function haCommands(open: OpenSession): Command {
       session.print(change, () => `HA is armed.\n${pendingText(session.io, change)}`);
     });
   return ha;
+}
+
+function expiry(text: string): number {
+  const durationMs = Math.round(durationUpTo(maxDisarmMs)(text));
+  if (durationMs > 0) return durationMs;
+  throw new InvalidArgumentError('Expected more than zero. Without --for, there is no expiry.');
 }
 
 function utcText(wallTimeMs: number): string {

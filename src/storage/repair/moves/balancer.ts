@@ -196,7 +196,11 @@ export class Balancer {
       );
       if (!isMoving) endedPolls += 1;
     }
-    throw new HoldfastError('conflict', `the move was interrupted; the log of ${host} says why`);
+    const why =
+      this.#responsibleFor(disk) === host
+        ? `${host} has given the move up; see its log`
+        : 'its VM has changed its host meanwhile';
+    throw new HoldfastError('conflict', why);
   }
 
   /** As in repair.ts. */
