@@ -244,4 +244,38 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     foundBy: consensus,
     isEasyToFind: true,
   },
+  {
+    name: 'hand-over ignores the ticket',
+    why: 'a late target takes the lock, although the source has run the guest again',
+    file: 'storage/lock/handover.ts',
+    find: 'if (!isValid || !isLockedBy(current, ticket.from, ticket.epoch)) {',
+    replace: 'if (!isLockedBy(current, ticket.from, ticket.epoch)) {',
+    foundBy: ['no-stale-memory'],
+  },
+  {
+    name: 'hand-over yields the lock of a guest that is not paused',
+    why: "only the state of the source's hypervisor keeps two instances apart",
+    file: 'runner/migration/source-handover.ts',
+    find: "await guest.pause();\n    if (guest.state !== 'paused')",
+    replace: "if (guest.state === 'exited')",
+    foundBy: fencing,
+  },
+  {
+    name: 'hand-over resumes the source without a lease',
+    why: 'a source that has no answer takes the guest back, although the target may have the lock',
+    file: 'runner/migration/source-handover.ts',
+    find: "if (!entry.isLost) this.#reached('migration.revoking');",
+    replace:
+      'if (!entry.isLost) await this.#handover.guest.resume(clock.now() + timings.leaseDurationMs);',
+    foundBy: fencing,
+  },
+  {
+    name: 'hand-over without a flush',
+    why: "the target's flush does not cover what the guest wrote on the source",
+    file: 'storage/mirror/mirror.ts',
+    find: '  checkpoint(done: () => void): void {',
+    replace:
+      '  checkpoint(done: () => void): void {\n    if (this.replicas.length > 0) return done();',
+    foundBy: durability,
+  },
 ];

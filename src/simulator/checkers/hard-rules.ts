@@ -53,13 +53,12 @@ export class HardRules {
   }
 
   /** The `together` groups that run on several hosts, although one of those could have all members. */
-  splitGroups(canRun: (vm: VmId, host: HostId) => boolean): string[] {
+  splitGroups(): string[] {
     const all = this.#all();
     const problems = all.flatMap(({ vm, together }) => {
       const running = groupOf(all, vm).filter((one) => this.#hostsOf(one.vm).length > 0);
       const hosts = [...new Set(running.flatMap((one) => this.#hostsOf(one.vm)))];
-      const canJoin = (host: HostId) =>
-        this.#exclusion(all, vm, host) === null && running.every((one) => canRun(one.vm, host));
+      const canJoin = (host: HostId) => this.#exclusion(all, vm, host) === null;
       return hosts.length > 1 && hosts.some(canJoin)
         ? [`the group ${together} runs on ${hosts.join(' and ')}`]
         : [];

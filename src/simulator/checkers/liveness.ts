@@ -7,6 +7,7 @@ import type { HostId, ObjectId } from '../../model/ids.ts';
 import type { Voting } from '../../model/record.ts';
 import type { VirtualGuest } from '../world/guest/guest.ts';
 import type { World } from '../world/world.ts';
+import type { HardRules } from './hard-rules.ts';
 import { parts, Reachability, type Working, working } from './reachability.ts';
 import { waitingProblems } from './waiting.ts';
 
@@ -23,6 +24,7 @@ export interface Seen {
   lastAcknowledgedMs(name: string): number | null;
   /** See `Ledger.voting`. */
   voting(object: ObjectId): Voting | null;
+  readonly rules?: Pick<HardRules, 'allows'>;
 }
 
 /** A guest makes no progress if none of its writes was answered for this many rounds of its workload. */
@@ -49,7 +51,7 @@ export function liveness(
     ...parts(world, 'ha', up).flatMap((part) => masterProblems(part)),
     ...expected.flatMap((one) => runProblems(world, up, one, seen)),
     ...expected.flatMap(({ name }) => viewProblems(world, up, reach, name)),
-    ...waitingProblems(world, up, reach),
+    ...waitingProblems(world, up, reach, (vm, host) => seen?.rules?.allows(vm, host) ?? true),
   ];
 }
 

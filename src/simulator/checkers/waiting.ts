@@ -1,7 +1,7 @@
 // Checks that each VM on a master's wait list waits for something that is really missing. A VM that waits for a false
 // reason would wait forever.
 
-import type { VmId } from '../../model/ids.ts';
+import type { HostId, VmId } from '../../model/ids.ts';
 import { objectDisks } from '../../model/vm/vm.ts';
 import type { World } from '../world/world.ts';
 import type { Reachability, Working } from './reachability.ts';
@@ -13,6 +13,7 @@ export function waitingProblems(
   world: Seen,
   up: readonly Working[],
   reach: Reachability,
+  isAllowed: (vm: VmId, host: HostId) => boolean,
 ): string[] {
   return up.flatMap(({ machine: { name: master }, host }) =>
     host.manager.status().waiting.flatMap((entry) => {
@@ -21,7 +22,10 @@ export function waitingProblems(
         ({ machine }) =>
           machine.member.kind === 'full' && world.areLinked('ha', master, machine.name),
       );
-      const problem = problemOf(world, reach, targets, entry.vm, entry.reason);
+      const allowed = targets.filter(
+        ({ machine }) => entry.reason !== 'capacity' || isAllowed(entry.vm, machine.name),
+      );
+      const problem = problemOf(world, reach, allowed, entry.vm, entry.reason);
       return problem === null
         ? []
         : [`${entry.name} waits for ${entry.reason} on ${master}: ${problem}`];

@@ -97,5 +97,16 @@ function recovery(plan: Plan, { done }: Exploration): StepKind[] {
         { kind: 'startDaemon', host },
       ];
     }),
+    ...operationEnds(done.map(({ step }) => step)),
   ];
+}
+
+/** The requests that end maintenance and disarming. */
+function operationEnds(done: readonly StepKind[]): StepKind[] {
+  const hosts = new Set(done.flatMap((step) => (step.kind === 'maintenance' ? [step.host] : [])));
+  const ends = [...hosts].map(
+    (host): StepKind => ({ kind: 'maintenance', host, on: false, via: null }),
+  );
+  const isDisarmed = done.some(({ kind }) => kind === 'ha');
+  return isDisarmed ? [...ends, { kind: 'ha', armed: true, via: null }] : ends;
 }

@@ -110,6 +110,8 @@ export class Budget implements Observer {
       case 'crash':
         if (this.#faultBound === 'data' || this.#standsPowerLoss(step.host)) return step;
         return { kind: 'stopDaemon', host: step.host };
+      case 'shutdown':
+        return this.#faultBound === 'data' || this.#standsPowerLoss(step.host) ? step : null;
       case 'boot':
         // The end of a loss of power that was made milder.
         return this.#faultBound === 'policy' && this.#world.machine(step.host).isPowered
@@ -174,6 +176,7 @@ export class Budget implements Observer {
           one.isPowered &&
           one.host !== null &&
           !one.isFrozen &&
+          !one.isShuttingDown &&
           one.disks.every(
             (disk) => disk.slowerByMs === 0 && disk.errorChance === 0 && !disk.isPulled,
           ),
@@ -312,6 +315,10 @@ function isDisturbance({ kind }: StepKind): boolean {
     'serveDisk',
     'imageDisk',
     'prepareRestart',
+    'cancelMigration',
+    'ha',
+    'protect',
+    'failStart',
   ];
   return !mends.includes(kind);
 }

@@ -2,6 +2,7 @@
 // objects are reachable), and that no orphans are left. It is derived from the committed records, not from what hosts
 // report.
 
+import type { VmId } from '../../model/ids.ts';
 import { protectionOf } from '../../model/protection.ts';
 import {
   components,
@@ -38,16 +39,20 @@ export function reachable(
   };
 }
 
+/** `hasPlace`: whether the VM runs, or its placement rules allow a host that is up. */
 export function expectedVms(
   ledger: Ledger,
   isReachable: (record: ObjectRecord) => boolean,
+  hasPlace: (vm: VmId) => boolean,
 ): Expected[] {
   const wanted = ledger.namespaces().flatMap((record) => {
     const state = protectionOf(record);
     return state?.protected === true ? [{ record, state }] : [];
   });
-  const able = wanted.filter(({ record }) =>
-    objectsOf(ledger, record).every((one) => one !== null && isReachable(one)),
+  const able = wanted.filter(
+    ({ record }) =>
+      hasPlace(record.vm) &&
+      objectsOf(ledger, record).every((one) => one !== null && isReachable(one)),
   );
   const names = new Set(able.map(({ record }) => record.name));
   // VMs that start after one that cannot run wait for it, for longer than a run lasts. That one may also have been

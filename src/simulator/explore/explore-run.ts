@@ -3,6 +3,7 @@
 // cluster must reach its expected state within a time limit. Without that phase, a protocol that did nothing would
 // pass.
 
+import type { VmId } from '../../model/ids.ts';
 import { Invariants, type Violation } from '../checkers/invariants.ts';
 import { layoutProblems } from '../checkers/layouts.ts';
 import { liveness } from '../checkers/liveness.ts';
@@ -12,6 +13,7 @@ import type { World } from '../world/world.ts';
 import { hasLostData } from './budget.ts';
 import { expectedVms, orphanProblems, reachable } from './expected-state.ts';
 import { type Done, Faults } from './faults.ts';
+import { endOperations, MigrationLeftovers } from './operations/ending.ts';
 import type { Plan } from './plan.ts';
 
 export interface ExploreOptions {
@@ -46,7 +48,9 @@ const lookEachMs = 1000;
 /** Runs the plan; must be called outside of all promises. */
 export function explore(plan: Plan, options: ExploreOptions): Exploration {
   const { scenario } = plan;
-  const world = createWorld(scenario, { ...options, workload: plan.workload, turnMs: plan.turnMs });
+  const leftovers = new MigrationLeftovers();
+  const { workload, turnMs } = plan;
+  const world = createWorld(scenario, { ...options, workload, turnMs, parts: leftovers.parts });
   for (const network of world.networks('both')) network.manners.redialMs = redialMs;
   const invariants = new Invariants(world);
   const faults = new Faults(world, plan);
@@ -56,7 +60,10 @@ export function explore(plan: Plan, options: ExploreOptions): Exploration {
   if (livenessProblems.length === 0 && !isBroken()) {
     tellStory(world, plan, faults, isBroken);
     if (options.skipsRecovery !== true)
-      livenessProblems = recover(world, plan, invariants, faults.lostDisks, isBroken);
+      livenessProblems = recover(
+        { world, plan, invariants, leftovers, isBroken },
+        faults.lostDisks,
+      );
   }
   invariants.finish();
   return {
@@ -102,13 +109,18 @@ function relevant(plan: Plan, violations: readonly Violation[]): readonly Violat
   return violations.filter((one) => unconditional.includes(one.invariant));
 }
 
+interface Run {
+  readonly world: World;
+  readonly plan: Plan;
+  readonly invariants: Invariants;
+  readonly leftovers: MigrationLeftovers;
+  isBroken(): boolean;
+}
+
 /** Heals what is not abandoned, and returns what is still wrong when the time to recover is over. */
 function recover(
-  world: World,
-  plan: Plan,
-  invariants: Invariants,
+  { world, plan, invariants, leftovers, isBroken }: Run,
   lost: ReadonlySet<string>,
-  isBroken: () => boolean,
 ): string[] {
   if (isBroken() || plan.faultBound === 'none') return [];
   world.tell('the faults stop');
@@ -117,11 +129,24 @@ function recover(
   const abandoned = isRotten ? [] : plan.abandoned;
   healAll(world, plan, abandoned);
   const problems = () => {
-    const { ledger } = invariants;
+    const { ledger, rules } = invariants;
     const isReachable = reachable(world, ledger, lost);
-    const due = expectedVms(ledger, isReachable);
+    const targets = world.machines.filter(
+      ({ host, member }) => host !== null && member.kind === 'full',
+    );
+    const hasPlace = (vm: VmId) =>
+      targets.some(
+        ({ name, guests }) => guests.get(vm)?.state === 'running' || rules.allows(vm, name),
+      );
+    const due = expectedVms(ledger, isReachable, hasPlace);
     const isWhole = abandoned.length === 0 && lost.size === 0;
     return [
+      ...world.machines.flatMap((one) =>
+        one.isShuttingDown ? [`${one.name} does not finish its shutdown`] : [],
+      ),
+      ...endOperations(world),
+      ...leftovers.problems(),
+      ...(isWhole ? rules.splitGroups() : []),
       ...liveness(world, due, invariants),
       ...orphanProblems(ledger, isReachable),
       ...(isWhole ? layoutProblems(ledger, due) : []),
@@ -133,8 +158,9 @@ function recover(
     advance(world, world.nowMs() + lookEachMs, isBroken);
     switchOffRemoved(world);
     if (isBroken() || problems().length === 0) return [];
-    // The time limit for the recovery restarts at the end of the pause.
-    if (hasPause(world)) endMs = Math.min(latestMs, world.nowMs() + recoverWithinMs);
+    // The time limit for the recovery restarts at the end of the pause, and of a host's shutdown.
+    if (hasPause(world) || world.machines.some((one) => one.isShuttingDown))
+      endMs = Math.min(latestMs, world.nowMs() + recoverWithinMs);
   }
   return problems();
 }
@@ -165,6 +191,7 @@ function healAll(world: World, { scenario }: Plan, abandoned: readonly string[])
       one.errorChance = 0;
     }
     machine.thawDaemon();
+    machine.startsFailUntilMs.clear();
     if (isRemoved(world, machine) || abandoned.includes(machine.name)) {
       machine.cutPower();
       continue;

@@ -5,6 +5,15 @@
 import type { Point } from '../../ports/probe.ts';
 import type { NetworkChoice, Step, StepKind } from '../../scenario/scenario.ts';
 import type { SeededRandom } from '../world/random.ts';
+import {
+  handOverPoints,
+  type Migrating,
+  type MigrationAction,
+  migrationActionSteps,
+  migrationActions,
+  migrationPoints,
+  rollbackPoints,
+} from './operations/migration-faults.ts';
 
 /** `overtaken`: the host stalls, and the daemons of all others are restarted meanwhile. */
 export type FaultPointAction =
@@ -14,7 +23,8 @@ export type FaultPointAction =
   | 'freeze'
   | 'isolate'
   | 'blackout'
-  | 'overtaken';
+  | 'overtaken'
+  | MigrationAction;
 
 export interface FaultPoint {
   readonly point: Point['at'];
@@ -22,6 +32,8 @@ export interface FaultPoint {
   readonly occurrence: number;
   readonly fromMs: number;
   readonly action: FaultPointAction;
+  /** At a point of a migration: the end that is hit; absent: the host that reaches the point. */
+  readonly victim?: 'source' | 'target';
   /** The network of an isolation. */
   readonly network: NetworkChoice;
   /** Time until the power, the daemon, or the network is back. */
@@ -143,6 +155,28 @@ export function drawFaultPointsAtExports(
   return drawFaultPointsFrom(random, steps, servicePoints);
 }
 
+/** Fault points in the migrations that these steps cause. Some hit the rollback that another has caused. */
+export function drawMigrationFaultPoints(
+  random: SeededRandom,
+  operations: readonly Step[],
+): FaultPoint[] {
+  const steps = operations.filter(({ kind }) =>
+    ['migrate', 'maintenance', 'shutdown'].includes(kind),
+  );
+  return steps.flatMap(({ atMs: fromMs }, index) => {
+    const own = random.stream(`migration ${index}`);
+    const drawAt = (from: readonly Point['at'][]): FaultPoint => ({
+      ...drawFaultPoint(own, [[own.pick(from), 1]], 1),
+      ...(own.chance(0.5) ? { action: own.pick(['freeze', ...migrationActions] as const) } : {}),
+      victim: own.pick(['source', 'target'] as const),
+      fromMs,
+    });
+    if (own.chance(0.5)) return [];
+    const first = drawAt(own.pick([migrationPoints, handOverPoints]));
+    return own.chance(0.3) ? [first, drawAt(own.pick([rollbackPoints, handOverPoints]))] : [first];
+  });
+}
+
 function drawFaultPointsFrom(
   random: SeededRandom,
   steps: readonly Step[],
@@ -187,11 +221,13 @@ export interface FaultPointSteps {
 
 const restartMs = 40;
 
-/** What a fault point does to the host that reached it. `others`: the other hosts that are not stalled. */
+/** What a fault point does to its victim. `others`: the other hosts that are not stalled. `migrating`: null at the
+ * points of other protocols. */
 export function stepsOf(
   faultPoint: FaultPoint,
   host: string,
   others: readonly string[],
+  migrating: Migrating | null,
 ): FaultPointSteps {
   const { action, network, lastsMs } = faultPoint;
   const endAfterMs = lastsMs;
@@ -228,10 +264,14 @@ export function stepsOf(
         end: others.map((one) => ({ kind: 'startDaemon', host: one })),
         endAfterMs: restartMs,
       };
+    default:
+      if (migrating === null) throw new Error(`${action} needs a point of a migration`);
+      return { ...migrationActionSteps(action, faultPoint, migrating), endAfterMs };
   }
 }
 
 export function faultPointText(faultPoint: FaultPoint): string {
   const { action, point, occurrence, fromMs, lastsMs } = faultPoint;
-  return `${action} at ${point}, occurrence ${occurrence} after ${fromMs} ms, for ${lastsMs} ms`;
+  const victim = faultPoint.victim === undefined ? '' : ` (${faultPoint.victim})`;
+  return `${action}${victim} at ${point}, occurrence ${occurrence} after ${fromMs} ms, for ${lastsMs} ms`;
 }

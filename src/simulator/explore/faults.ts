@@ -4,10 +4,12 @@
 import type { Point } from '../../ports/probe.ts';
 import type { ScenarioVm, StepKind } from '../../scenario/scenario.ts';
 import { apply } from '../run/steps.ts';
+import type { VirtualGuest } from '../world/guest/guest.ts';
 import type { Machine } from '../world/machine.ts';
 import type { Observer, World } from '../world/world.ts';
 import { Budget } from './budget.ts';
 import { type FaultPoint, stepsOf } from './fault-points.ts';
+import { isMigrationPoint, type Migrating } from './operations/migration-faults.ts';
 import type { Plan } from './plan.ts';
 
 export interface Done {
@@ -30,6 +32,8 @@ export class Faults implements Observer {
   readonly #vms: readonly ScenarioVm[];
   readonly #budget: Budget;
   readonly #armed = new Map<Point['at'], Armed[]>();
+  /** Names of VMs, by id. */
+  readonly #names = new Map<string, string>();
   #isOn = false;
 
   constructor(world: World, plan: Plan) {
@@ -66,6 +70,10 @@ export class Faults implements Observer {
     void apply(this.#world, admitted, this.#vms);
   }
 
+  guestChanged(_machine: Machine, { vm, name }: VirtualGuest): void {
+    this.#names.set(vm, name);
+  }
+
   reached(machine: Machine, point: Point): void {
     if (!this.#isOn) return;
     const armed = this.#armed.get(point.at);
@@ -76,23 +84,30 @@ export class Faults implements Observer {
       one.seen += 1;
       if (one.seen < one.faultPoint.occurrence) continue;
       one.isSpent = true;
-      this.#fire(machine, one.faultPoint, point.at);
+      this.#fire(machine, one.faultPoint, point);
     }
   }
 
-  #fire(machine: Machine, faultPoint: FaultPoint, at: Point['at']): void {
+  #fire(machine: Machine, faultPoint: FaultPoint, point: Point): void {
     const world = this.#world;
+    const { at } = point;
     world.tell(`fault point: ${machine.name} reaches ${at}`);
-    const others = world.machines.filter((one) => one !== machine && !one.isFrozen);
-    const { begin, end, endAfterMs } = stepsOf(
-      faultPoint,
-      machine.name,
-      others.map((one) => one.name),
-    );
+    const migrating = this.#migratingAt(point);
+    const ends = { source: migrating?.from, target: migrating?.to };
+    const victim = (faultPoint.victim && ends[faultPoint.victim]) ?? machine.name;
+    const others = world.machines.filter((one) => one.name !== victim && !one.isFrozen);
+    const names = others.map((one) => one.name);
+    const { begin, end, endAfterMs } = stepsOf(faultPoint, victim, names, migrating);
     for (const step of begin) this.apply(step, at);
     if (end.length === 0) return;
     world.time.after(endAfterMs, () => {
       if (this.#isOn) for (const step of end) this.apply(step, at);
     });
+  }
+
+  #migratingAt(point: Point): Migrating | null {
+    if (!isMigrationPoint(point)) return null;
+    const { vm, from, to } = point;
+    return { vm: this.#names.get(vm) ?? vm, from, to };
   }
 }

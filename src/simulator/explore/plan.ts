@@ -31,8 +31,11 @@ import {
   drawFaultPointsAt,
   drawFaultPointsAtExports,
   drawFaultPointsDuring,
+  drawMigrationFaultPoints,
   type FaultPoint,
 } from './fault-points.ts';
+import { drawOperations } from './operations/draw-operations.ts';
+import { drawPlacementRules } from './operations/draw-placement-rules.ts';
 
 export interface Plan {
   readonly scenario: Scenario;
@@ -120,7 +123,31 @@ export function planOf(seed: number): Plan {
     abandoned: drawAbandoned(random.stream('core'), cluster.hosts),
   };
   const scenario = withPlannedRestarts(random.stream('planned restarts'), plan.scenario);
-  return withLongTimes(random.stream('long times'), { ...plan, scenario });
+  const busy = withOperations(random.stream('operations'), { ...plan, scenario });
+  return withLongTimes(random.stream('long times'), busy);
+}
+
+/** Adds planned operations to 40% of the plans. Most of those keep only their later faults, because migrations are
+ * refused while much is broken. */
+function withOperations(random: SeededRandom, plan: Plan): Plan {
+  if (!random.chance(0.4)) return plan;
+  const calmUntilMs = random.pick([0, 0.4, 0.7, 0.9]) * plan.scenario.durationMs;
+  const faults = plan.scenario.steps.filter(({ atMs }) => atMs >= calmUntilMs);
+  const vms = random.chance(0.35)
+    ? drawPlacementRules(random.stream('rules'), plan.scenario)
+    : plan.scenario.vms;
+  const scenario = { ...plan.scenario, vms, steps: faults };
+  const operations = drawOperations(random.stream('steps'), scenario);
+  const steps = [...faults, ...operations].sort((a, b) => a.atMs - b.atMs);
+  const faultPoints = drawMigrationFaultPoints(random.stream('fault points'), operations);
+  return {
+    ...plan,
+    scenario: { ...scenario, steps },
+    faultPoints: [
+      ...plan.faultPoints.filter(({ fromMs }) => fromMs >= calmUntilMs),
+      ...faultPoints,
+    ],
+  };
 }
 
 function drawCluster(random: SeededRandom): ScenarioCluster {

@@ -162,11 +162,14 @@ function withoutVm(plan: Plan, vm: ScenarioVm): Plan {
   return { ...plan, scenario: { ...scenario, vms, steps } };
 }
 
-/** Null if a VM is on that host, or may have components there. */
+/** Null if a VM is on that host, names it in its affinity, or may have components there. */
 function withoutHost(plan: Plan, host: string): Plan | null {
   const { scenario } = plan;
   const isNeeded = scenario.vms.some(
-    (vm) => vm.on === host || vm.components?.includes(host) !== false,
+    (vm) =>
+      vm.on === host ||
+      vm.components?.includes(host) !== false ||
+      vm.affinity?.hosts.includes(host) === true,
   );
   const hosts = scenario.cluster.hosts.filter((one) => one.name !== host);
   if (isNeeded || hosts.length === 0) return null;

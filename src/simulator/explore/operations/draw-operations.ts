@@ -1,0 +1,132 @@
+// Draws planned operations as steps of a plan: migrations, maintenance, shutdowns and periods with HA disarmed. Some of
+// them begin shortly before one of the plan's faults, which then meets them while they are under way.
+
+import type { Scenario, Step, StepKind } from '../../../scenario/scenario.ts';
+import type { SeededRandom } from '../../world/random.ts';
+import { drawVia } from '../draw-policies.ts';
+
+/** A step, and its time after the beginning of the operation. */
+type Act = readonly [afterMs: number, step: StepKind];
+type Draw = (random: SeededRandom, scenario: Scenario) => Act[];
+
+const mebibyte = 2 ** 20;
+
+/** Each kind with the share of plans that have it, and the numbers of times that it may occur. */
+const kinds: Readonly<Record<string, readonly [Draw, number, readonly number[]]>> = {
+  migration: [drawMigration, 0.85, [2, 4, 8, 16]],
+  maintenance: [drawMaintenance, 0.35, [1, 2, 3]],
+  shutdown: [drawShutdown, 0.3, [1, 2, 3]],
+  disarm: [drawDisarm, 0.25, [1, 2]],
+  clusterShutdown: [drawClusterShutdown, 0.08, [1]],
+  failedStart: [drawFailedStart, 0.15, [1, 2, 4]],
+  protection: [drawProtection, 0.1, [1, 2]],
+};
+
+export function drawOperations(random: SeededRandom, scenario: Scenario): Step[] {
+  const { steps: faults, durationMs } = scenario;
+  const steps: Step[] = [];
+  for (const [name, [draw, share, counts]] of Object.entries(kinds)) {
+    const swarm = random.stream(name);
+    const count = swarm.chance(share) ? swarm.pick(counts) : 0;
+    for (let index = 0; index < count; index += 1) {
+      const own = swarm.stream(String(index));
+      const atMs =
+        faults.length > 0 && own.chance(0.25)
+          ? Math.max(0, own.pick(faults).atMs - own.below(own.pick([300, 2000])))
+          : own.below(durationMs);
+      for (const [afterMs, step] of draw(own, scenario))
+        steps.push({ atMs: atMs + afterMs, ...step });
+    }
+  }
+  return steps.filter(({ atMs }) => atMs < durationMs);
+}
+
+function drawMigration(random: SeededRandom, scenario: Scenario): Act[] {
+  const vm = random.pick(scenario.vms).name;
+  const to = random.chance(0.5) ? null : drawFullHost(random, scenario);
+  // Without a limit, the memory of these small VMs is copied in a fraction of a second.
+  const limit = random.pick([0, 0, 100, 30]) * mebibyte;
+  const via = drawVia(random, scenario.cluster.hosts);
+  const step: StepKind = { kind: 'migrate', vm, to, via };
+  const acts: Act[] = [[0, limit === 0 ? step : { ...step, bandwidthBytesPerSecond: limit }]];
+  if (random.chance(0.2)) {
+    acts.push([random.below(random.pick([500, 4000])), { kind: 'cancelMigration', vm, via }]);
+  }
+  return acts;
+}
+
+function drawMaintenance(random: SeededRandom, scenario: Scenario): Act[] {
+  const host = drawBusyHost(random, scenario);
+  const via = () => drawVia(random, scenario.cluster.hosts);
+  const flags = random.pick([{}, { force: true }, { evacuateData: true }] as const);
+  const acts: Act[] = [[0, { kind: 'maintenance', host, on: true, ...flags, via: via() }]];
+  let atMs = drawSpan(random);
+  if (random.chance(0.4)) {
+    acts.push([atMs, { kind: 'shutdown', host }]);
+    atMs += drawSpan(random);
+    acts.push([atMs, { kind: 'boot', host }]);
+    atMs += drawSpan(random);
+  }
+  return [...acts, [atMs, { kind: 'maintenance', host, on: false, via: via() }]];
+}
+
+function drawShutdown(random: SeededRandom, scenario: Scenario): Act[] {
+  const host = drawBusyHost(random, scenario);
+  return [
+    [0, { kind: 'shutdown', host }],
+    [drawSpan(random), { kind: 'boot', host }],
+  ];
+}
+
+function drawDisarm(random: SeededRandom, { cluster, vms }: Scenario): Act[] {
+  const forMs = 1000 + drawSpan(random);
+  const via = drawVia(random, cluster.hosts);
+  // A failure that HA must leave alone.
+  const failure: Act = [random.below(forMs), { kind: 'killGuest', vm: random.pick(vms).name }];
+  if (random.chance(0.3)) return [[0, { kind: 'ha', armed: false, forMs, via }], failure];
+  return [
+    [0, { kind: 'ha', armed: false, via }],
+    failure,
+    [forMs, { kind: 'ha', armed: true, via: drawVia(random, cluster.hosts) }],
+  ];
+}
+
+function drawClusterShutdown(random: SeededRandom, { cluster }: Scenario): Act[] {
+  const offMs = drawSpan(random);
+  return [
+    [0, { kind: 'shutdownCluster', via: random.pick(cluster.hosts).name }],
+    ...cluster.hosts.flatMap(({ name: host }): Act[] => [
+      [offMs, { kind: random.pick(['crash', 'shutdown'] as const), host }],
+      [offMs + 3000 + random.below(5000), { kind: 'boot', host }],
+    ]),
+  ];
+}
+
+function drawFailedStart(random: SeededRandom, scenario: Scenario): Act[] {
+  const vm = random.pick(scenario.vms).name;
+  const on = random.chance(0.5) ? null : [drawFullHost(random, scenario)];
+  return [[0, { kind: 'failStart', vm, on, forMs: drawSpan(random) }]];
+}
+
+function drawProtection(random: SeededRandom, { cluster, vms }: Scenario): Act[] {
+  const vm = random.pick(vms).name;
+  const via = drawVia(random, cluster.hosts);
+  return [
+    [0, { kind: 'protect', vm, on: false, via }],
+    [drawSpan(random), { kind: 'protect', vm, on: true, via }],
+  ];
+}
+
+function drawSpan(random: SeededRandom): number {
+  return 100 + random.below(random.pick([2000, 10_000, 30_000]));
+}
+
+function drawFullHost(random: SeededRandom, { cluster }: Scenario): string {
+  return random.pick(cluster.hosts.filter(({ kind }) => kind === 'full')).name;
+}
+
+/** Mostly a host that has a VM at time 0. */
+function drawBusyHost(random: SeededRandom, scenario: Scenario): string {
+  const busy = random.chance(0.7) ? random.pick(scenario.vms).on : null;
+  return busy ?? random.pick(scenario.cluster.hosts).name;
+}

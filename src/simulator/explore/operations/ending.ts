@@ -1,0 +1,71 @@
+// Ends the planned operations of a run as an administrator would, and lists what migrations have left behind.
+
+import { createHa } from '../../../ha/ha.ts';
+import type { HostParts } from '../../../host/create-host.ts';
+import { hasEnded } from '../../../model/operations/migration.ts';
+import type { VmRunner } from '../../../runner/api.ts';
+import { ask } from '../../run/requests.ts';
+import type { Machine } from '../../world/machine.ts';
+import type { World } from '../../world/world.ts';
+
+/** Ends maintenance, disarming and a cluster shutdown wherever a host still has them, and returns what it has found.
+ * Call it repeatedly: a host that comes back may bring a setting that the others have never seen. */
+export function endOperations(world: World): string[] {
+  return world.machines.flatMap(({ name, host }) => {
+    if (host === null) return [];
+    const { manager, settings } = host;
+    const members = manager.hosts().map((one) => one.name as string);
+    const ends = new Map<string, () => Promise<unknown>>();
+    for (const of of settings.all('maintenance').keys()) {
+      const end = () => manager.maintenance.set(of, { on: false });
+      if (members.includes(of)) ends.set(`the maintenance of ${of}`, end);
+    }
+    if (!manager.ha.status().armed) ends.set('the disarming of HA', () => manager.ha.arm());
+    if (settings.get('shutdown') !== null) {
+      ends.set('the cluster shutdown', () => manager.shutdown.cancelCluster());
+    }
+    for (const [what, end] of ends) {
+      void ask(world, 'the administrator', name, () => end().then(() => `${what} has ended`));
+    }
+    return [...ends.keys()].map((what) => `${what} does not end on ${name}`);
+  });
+}
+
+/** Reservations show only in a host's runner, which this notes when the host passes it to HA. */
+export class MigrationLeftovers {
+  readonly #runners = new Map<Machine, VmRunner>();
+
+  readonly parts = (machine: Machine): HostParts => ({
+    createHa: (options) => {
+      this.#runners.set(machine, options.runner);
+      return createHa(options);
+    },
+  });
+
+  problems(): string[] {
+    return [...this.#runners].flatMap(([machine, runner]) =>
+      machine.host === null ? [] : leftovers(machine, runner).map((it) => `${machine.name} ${it}`),
+    );
+  }
+}
+
+function leftovers(machine: Machine, runner: VmRunner): string[] {
+  const running = runner.running();
+  const isServedInVain = (path: string) => !running.some(({ vm }) => path.startsWith(`${vm}/`));
+  return [
+    ...[...machine.incoming.keys()].map(({ name }) => `has an incoming process of ${name}`),
+    ...runner.incoming().map(({ name }) => `has memory reserved for ${name}`),
+    ...runner.migrations
+      .list()
+      .flatMap((one) => (hasEnded(one) ? [] : [`has a migration of ${one.name}: ${one.phase}`])),
+    ...running.flatMap(({ name, migratingTo: to }) =>
+      to === undefined ? [] : [`lists ${name} as migrating`],
+    ),
+    ...[...machine.guests.values()].flatMap(({ name, state, isSwitching }) =>
+      isSwitching && state === 'running' ? [`keeps the processors of ${name} stopped`] : [],
+    ),
+    ...machine.streams.paths
+      .filter((path) => !path.startsWith('for users/') && isServedInVain(path))
+      .map((path) => `exports ${path} without a guest`),
+  ];
+}
