@@ -44,10 +44,12 @@ export function readProtection(value: JsonValue | undefined): ProtectionState | 
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return null;
   const state = value as { readonly [key: string]: JsonValue };
   if (typeof state['protected'] !== 'boolean' || typeof state['epoch'] !== 'number') return null;
-  const { after, affinity, ...rest } = value as unknown as ProtectionState;
+  const { after, affinity, separate, ...rest } = value as unknown as ProtectionState;
   const hasNames = after === undefined || Array.isArray(after);
   const hasHosts = affinity === undefined || Array.isArray(affinity?.hosts);
-  return hasNames && hasHosts ? (value as unknown as ProtectionState) : rest;
+  const hasLabels =
+    separate === undefined || typeof separate === 'string' || Array.isArray(separate);
+  return hasNames && hasHosts && hasLabels ? (value as unknown as ProtectionState) : rest;
 }
 
 /** Returns the protection state in a VM's record, as `readProtection` does. */

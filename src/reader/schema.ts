@@ -45,6 +45,8 @@ function readAny(place: Place, schema: Schema): unknown {
   const branches = schema.anyOf ?? [schema];
   const map = branches.find(({ type }) => type === 'object');
   if (map !== undefined && place.isMap) return readMap(place, map);
+  const list = branches.find(({ type }) => type === 'array');
+  if (list !== undefined && place.items() !== null) return readList(place, list);
   const cause = misreading(place, schema);
   if (cause !== null) return place.expected(expectation(schema), cause);
   const words = branches.flatMap((one) => one.enum ?? one.const ?? []);

@@ -156,6 +156,31 @@ it.each([
   expect(manager.calls.pop()?.at(-1)).toEqual({ separate: null });
 });
 
+it('options and files send the same placement rules', async () => {
+  const rules = {
+    ...{ separate: ['a', 'b,c'], separateRequired: true, together: 'g', maxRestarts: 0 },
+    affinity: { hosts: ['h1', 'h2'], ranks: { h1: 2 }, required: true, failback: true },
+  };
+  const options = '--anti-affinity a --anti-affinity b,c --separate-required yes --together g';
+  const more = '--max-restarts 0 --affinity h1:2,h2,failback=yes,required=yes';
+  await cli(...create, ...`${options} ${more}`.split(' '));
+  expect(manager.calls.pop()?.[1]).toMatchObject(rules);
+  const { separate: antiAffinity, ...others } = rules;
+  const keys = Object.entries({ antiAffinity, ...others }).map(
+    ([name, value]) => `${name}: ${JSON.stringify(value)}`,
+  );
+  await cli('vm', 'create', 'other', '-f', vmFile(keys.join('\n')));
+  expect(manager.calls.pop()?.[1]).toMatchObject({ name: 'other', ...rules });
+});
+
+it.each(['h1:', 'h1:x', 'h1:1001', 'required=yes', 'h1,fallback=yes', 'h1,failback=maybe'])(
+  '`--affinity %s` is refused',
+  async (affinity) => {
+    expect((await cli(...create, '--affinity', affinity)).err).toContain('--affinity');
+    expect(manager.calls).toEqual([]);
+  },
+);
+
 it.each([
   'antiAffinity: front\nstorageHosts: [h1]\nreadyWhen: heartbeat\nwhenHung: ignore',
   'separate: front\nhosts: [h1]\nreadyWhen: heard\nwhenHung: leave',

@@ -49,7 +49,7 @@ export const ruleOptions = {
   ).argParser(each(affinityArgument)),
   maxRestarts: new Option(
     '--max-restarts <number>',
-    'failed restarts in a row after which HA leaves it in the error state',
+    'failed restarts in a row that put it in the error state',
   ).argParser(wholeNumber(0, limits.maxRestartLimit)),
 };
 

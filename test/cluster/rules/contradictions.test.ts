@@ -1,6 +1,7 @@
 // Rules that contradict each other are refused when VMs are created, changed or planned.
 
 import { expect, it } from 'vitest';
+import { upgradedCluster } from '../../support/upgrades.ts';
 import { clusterWith, definition } from './support.ts';
 
 const rivalOn = (...hosts: string[]) => ({
@@ -43,4 +44,26 @@ it('a plan compares the rules as they will be in the end', async () => {
   expect(again.map(({ action }) => action)).toEqual(['none', 'none']);
   expect(manager.vm('a').spec).toMatchObject({ separate: 'x' });
   expect(manager.vm('a').spec).not.toHaveProperty('skipRuleCheck');
+});
+
+it('below feature level 2 the new rules are refused, and their defaults are not stored', async () => {
+  const cluster = await upgradedCluster();
+  const { manager } = cluster.machine('host-1');
+  const create = (rules: Parameters<typeof definition>[1]) =>
+    cluster.wait(manager.createVm(definition('a', rules)));
+  for (const rules of [
+    rivalOn('host-1'),
+    { together: 'g' },
+    { separate: ['x', 'y'] },
+    { maxRestarts: 0 },
+  ]) {
+    await expect(create(rules)).rejects.toMatchObject({ code: 'upgrade-required' });
+  }
+  const affinity = { hosts: ['host-1'], ranks: { 'host-1': 0 }, failback: false };
+  const { spec } = await create({ separate: ['x'], separateRequired: false, affinity });
+  expect([spec.separate, spec.separateRequired, spec.affinity]).toEqual([
+    'x',
+    undefined,
+    { hosts: ['host-1'] },
+  ]);
 });
