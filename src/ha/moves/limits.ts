@@ -34,6 +34,9 @@ export const moveLimits = {
 
   /** Interval at which the master checks the rules of running VMs. */
   ruleCheckMs: 2000,
+  /** The interval grows, up to the maximum, so that checks take no more than this share of the time. */
+  ruleCheckTimeShare: 1 / 100,
+  ruleCheckMaxMs: 20_000,
   /** How long a host must have been healthy before a VM migrates to it for a soft rule or a failback. */
   stableMs: 60_000,
   /** How long a VM stays on a host before it is migrated for a soft rule or a failback. */

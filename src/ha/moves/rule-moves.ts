@@ -58,11 +58,17 @@ export class RuleMoves {
     this.#stability.observe(nowMs);
     if (!mayMove || this.#isChecking || nowMs < this.#checkAtMs) return;
     this.#isChecking = true;
-    this.#check()
+    const { clock } = this.#context;
+    const beganAtMs = clock.now();
+    const check = this.#check();
+    // The part up to the first request blocks this host, and takes long with thousands of rules.
+    const sharedMs = (clock.now() - beganAtMs) / moveLimits.ruleCheckTimeShare;
+    const pauseMs = Math.min(moveLimits.ruleCheckMaxMs, Math.max(moveLimits.ruleCheckMs, sharedMs));
+    check
       .catch((error: unknown) => this.#context.log.error(`the rule check failed: ${String(error)}`))
       .finally(() => {
         this.#isChecking = false;
-        this.#checkAtMs = this.#context.clock.now() + moveLimits.ruleCheckMs;
+        this.#checkAtMs = clock.now() + pauseMs;
       });
   }
 
