@@ -73,6 +73,7 @@ const exampleInputs: Readonly<Record<string, object>> = {
   'PATCH /v1/cluster/admission': { hostFailures: 1, action: 'refuse' },
   'POST /v1/cluster/balance/moves': { vm: 'web', to: 'h2' },
   'PUT /v1/cluster/balance/auto': { vms: true },
+  'PUT /v1/cluster/balance/disks/auto': { disks: true },
   'GET /v1/objects': { problems: 'true' },
   'GET /v1/metadata': { service: 'backup', key: 'last' },
   'PUT /v1/metadata': { changes: [{ vm: 'web', service: 'backup', key: 'last', value: 3 }] },
