@@ -162,7 +162,10 @@ function isBroken({ hosts, spare }: Quorum, failed: ReadonlySet<HostId>): boolea
 
 export function lostQuorumText({ disk, of, hosts }: Quorum, failed: ReadonlySet<HostId>): string {
   const object = disk ?? 'its namespace object';
-  const where = hosts.filter((host) => failed.has(host)).join(', ');
+  const where = hosts
+    .filter((host) => failed.has(host))
+    .sort()
+    .join(', ');
   return of === 'replicas'
     ? `${object} would lose all its in-sync replicas (${where})`
     : `${object} would lose the majority of its voters (${where})`;

@@ -18,7 +18,14 @@ import { type CapacityContext, snapshotSource } from './context.ts';
 /** How long after a start its host's VM list may still lack the VM. */
 const listDelayMs = 3000;
 
+/** How many other hosts are tried if the best one would break the reserve. */
+const maxAlternatives = 4;
+
+/** Places the VM on the best host but these; null if there is none. */
+export type Placement = (except: readonly HostId[]) => HostId | null;
+
 export interface AdmittedStart {
+  readonly host: HostId;
   /** Null: the reserve holds. */
   readonly warning: string | null;
   /** Must be called when the start has ended. */
@@ -70,10 +77,10 @@ export class AdmissionControl {
     return this.#context.settings.get('admission') !== null;
   }
 
-  /** Rejects with `no-capacity` if the start is refused. */
-  admit(view: VmView, host: HostId): Promise<AdmittedStart> {
+  /** Rejects with `no-capacity` if the start is refused. With `place`, it may be admitted on another host. */
+  admit(view: VmView, host: HostId, place?: Placement): Promise<AdmittedStart> {
     const reserve = this.#context.settings.get('admission') ?? { hostFailures: 0, action: 'warn' };
-    const decision = this.#queue.then(() => this.#decide(view, host, reserve));
+    const decision = this.#queue.then(() => this.#decide(view, host, reserve, place));
     this.#queue = decision.catch(() => undefined);
     return decision;
   }
@@ -85,10 +92,15 @@ export class AdmissionControl {
     }
   }
 
-  async #decide(view: VmView, host: HostId, reserve: Reserve): Promise<AdmittedStart> {
+  async #decide(
+    view: VmView,
+    best: HostId,
+    reserve: Reserve,
+    place?: Placement,
+  ): Promise<AdmittedStart> {
     const { clock, emit } = this.#context;
+    const { host, problem } = await inSlices(clock, this.#choose(view.vm, best, reserve, place));
     const start = { vm: view.vm, host, untilMs: Number.POSITIVE_INFINITY };
-    const problem = await inSlices(clock, this.#problem(reserve, start));
     const breach = `the reserve for ${reserveText(reserve.hostFailures)}: ${problem}`;
     if (problem !== null && reserve.action === 'refuse') {
       const todo =
@@ -100,6 +112,7 @@ export class AdmissionControl {
     this.#starts.add(start);
     const warning = problem === null ? null : `VM ${view.name} breaks ${breach}`;
     return {
+      host,
       warning,
       end: (mayRun) => {
         start.untilMs = clock.now() + (mayRun ? listDelayMs : 0);
@@ -108,7 +121,26 @@ export class AdmissionControl {
     };
   }
 
-  *#problem({ hostFailures }: Reserve, extra?: PendingStart): Work<string | null> {
+  /** The best host may be the only one that has space for a large VM after a failure. */
+  *#choose(
+    vm: VmId,
+    best: HostId,
+    reserve: Reserve,
+    place: Placement | undefined,
+  ): Work<{ readonly host: HostId; readonly problem: string | null }> {
+    const problem = yield* this.#problem(reserve, { vm, host: best });
+    if (problem === null || place === undefined || (yield* this.#problem(reserve)) !== null)
+      return { host: best, problem };
+    for (const tried = [best]; tried.length <= maxAlternatives; ) {
+      const host = place(tried);
+      if (host === null) break;
+      if ((yield* this.#problem(reserve, { vm, host })) === null) return { host, problem: null };
+      tried.push(host);
+    }
+    return { host: place([]) ?? best, problem };
+  }
+
+  *#problem({ hostFailures }: Reserve, extra?: Omit<PendingStart, 'untilMs'>): Work<string | null> {
     const nowMs = this.#context.clock.now();
     for (const start of this.#starts) if (start.untilMs <= nowMs) this.#starts.delete(start);
     const all = extra === undefined ? [...this.#starts] : [...this.#starts, extra];

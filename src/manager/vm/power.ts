@@ -16,7 +16,7 @@ import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import { type Clock, pause } from '../../ports/clock.ts';
 import type { Runner } from '../../runner/api.ts';
 import type { StorageCatalog, VmView } from '../../storage/api/storage.ts';
-import type { AdmissionControl, AdmittedStart } from '../capacity/admission.ts';
+import type { AdmissionControl, AdmittedStart, Placement } from '../capacity/admission.ts';
 import type { ManagerMessages } from '../messages.ts';
 import { assertAccessible, type InUseChecks } from './in-use.ts';
 import type { VmInfo } from './info.ts';
@@ -48,7 +48,7 @@ export class VmPower {
   }
 
   async start(nameOrId: string, on: HostId | undefined): Promise<VmInfo> {
-    const { ha, views, inUse } = this.#options;
+    const { ha, views, inUse, admission } = this.#options;
     const view = views.find(nameOrId);
     const at = views.running(view);
     if (at !== null && !(await inUse.isOffUnrecorded(view, at))) {
@@ -63,15 +63,19 @@ export class VmPower {
         todo: 'Run `holdfast host list` to see the hosts.',
       });
     }
-    if (on !== undefined) return this.#startOn(view, on);
+    if (on !== undefined)
+      return this.#startOn(view.vm, on, admission.isOn ? await this.#admit(view, on) : null);
     // A host refuses the VM if it has just admitted a rival that this host does not know of yet.
     const refusing: HostId[] = [];
+    const place: Placement = (except) => ha.place(view.vm, [...refusing, ...except]);
     let refusal: HoldfastError | null = null;
     for (;;) {
-      const target = ha.place(view.vm, refusing);
-      if (target === null) throw refusal ?? withDrains(noHost(view, ha), ha);
+      const best = place([]);
+      if (best === null) throw refusal ?? withDrains(noHost(view, ha), ha);
+      const admitted = admission.isOn ? await this.#admit(view, best, place) : null;
+      const target = admitted?.host ?? best;
       try {
-        return await this.#startOn(view, target);
+        return await this.#startOn(view.vm, target, admitted);
       } catch (error) {
         if (!isError(error, 'rule-violation')) throw error;
         refusing.push(target);
@@ -80,10 +84,8 @@ export class VmPower {
     }
   }
 
-  async #startOn(view: VmView, target: HostId): Promise<VmInfo> {
-    const { vm } = view;
+  async #startOn(vm: VmId, target: HostId, admitted: AdmittedStart | null): Promise<VmInfo> {
     const request = { vm, knowledge: this.#options.storage.exportEntries(vm) };
-    const admitted = this.#options.admission.isOn ? await this.#admit(view, target) : null;
     const epoch = await this.#peer
       .ask(target, 'manager.start', request, responseTimeoutMs)
       .catch((error: unknown) => {
@@ -98,12 +100,12 @@ export class VmPower {
     return admitted?.warning == null ? info : { ...info, warning: admitted.warning };
   }
 
-  async #admit(view: VmView, host: HostId): Promise<AdmittedStart> {
+  async #admit(view: VmView, host: HostId, place?: Placement): Promise<AdmittedStart> {
     const { admission, ha, clock, assertAwakeSince } = this.#options;
     const askedAtMs = clock.now();
     let admitted: AdmittedStart | undefined;
     try {
-      admitted = await admission.admit(view, host);
+      admitted = await admission.admit(view, host, place);
       assertAwakeSince(askedAtMs);
       return admitted;
     } catch (error) {

@@ -74,3 +74,18 @@ it('warns by default, also of a start on a named host, until a VM is stopped', a
   await cluster.wait(manager.ha.disarm({}));
   expect((await cluster.wait(capacity.forecast())).tolerance.hostFailures).toBe(0);
 });
+
+it('keeps a small VM off the only host that could take a large one', async () => {
+  const { cluster, manager, capacity } = await threeHosts();
+  const hosts = cluster.machines.map(({ name }) => name);
+  const disks = [{ sizeBytes: 2 ** 22 }];
+  const affinity = { hosts: ['host-3'] };
+  await cluster.wait(manager.createVm({ name: 'large', memoryBytes: 7 * GiB, disks, hosts }));
+  await cluster.wait(manager.createVm({ name: 'small', memoryBytes: 2 * GiB, disks, affinity }));
+  await cluster.wait(capacity.admission.set({ action: 'refuse' }));
+  await cluster.wait(manager.startVm('large', { on: hostId('host-1') }));
+  await cluster.wait(manager.startVm('a', { on: hostId('host-2') }));
+  const pinned = manager.startVm('small', { on: hostId('host-3') });
+  await expect(cluster.wait(pinned)).rejects.toThrow('if host-1 failed, VM large would be down');
+  expect(await cluster.wait(manager.startVm('small', {}))).toMatchObject({ host: 'host-2' });
+});

@@ -137,7 +137,6 @@ export const AutoBalancingSchema = closed({
 
 export type WhatIfBody = DeepReadonly<Static<typeof WhatIfRequestSchema>>;
 export type WhatIfReply = DeepReadonly<Static<typeof WhatIfSchema>>;
-export type ToleranceReply = DeepReadonly<Static<typeof ToleranceSchema>>;
 export type AdmissionBody = DeepReadonly<Static<typeof AdmissionRequestSchema>>;
 export type AdmissionReply = DeepReadonly<Static<typeof AdmissionSchema>>;
 export type BalancePlanReply = DeepReadonly<Static<typeof BalancePlanSchema>>;
