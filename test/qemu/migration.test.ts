@@ -1,7 +1,9 @@
 // Live migration with real QEMU: the target builds the same machine, and an abort works in each of QEMU's states.
 // test/process-guest/migration.test.ts has the driver's own logic.
 
+import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { newHardware } from '../../src/model/vm/hardware.ts';
 import { createQemuDriver } from '../../src/qemu/driver.ts';
@@ -44,8 +46,12 @@ describe('a QEMU guest', { timeout: patience }, () => {
   test('keeps the machine that it has, whatever its definition says by now', async () => {
     const [one, two] = await hosts();
     const names = ['disk0', 'disk1', 'disk2', 'disk3'];
-    const [disk0, disk1, disk2, disk3, cdrom] = await Promise.all([...names, 'cdrom'].map(served));
-    const launch = launchOf(disk0.socket, {
+    const [disk1, disk2, disk3, cdrom] = await Promise.all([...names.slice(1), 'cdrom'].map(served));
+    // The source allocates clusters after the target has opened the image.
+    const disk0 = { name: 'disk0', path: join(tempFolder(), 'image'), format: 'qcow2' };
+    execFileSync('qemu-img', ['create', '-f', 'qcow2', disk0.path, '64M']);
+    const launch = launchOf(null, {
+      disks: [disk0],
       absentDisks: ['disk1', 'disk2', 'disk3', 'cdrom'],
       diskOrder: names,
       cdrom: { disk: 'cdrom', ejected: false },
@@ -77,6 +83,7 @@ describe('a QEMU guest', { timeout: patience }, () => {
     }
     await back.guest.powerDown();
     expect(await until(() => typed(back.seen, 'exited'))).toMatchObject({ clean: true });
+    expect(String(execFileSync('qemu-img', ['check', disk0.path]))).toContain('No errors');
   });
 
   test('runs on at its source after an abort, and after a restart of the daemon', async () => {

@@ -7,12 +7,13 @@ const ended: readonly string[] = ['none', 'completed', 'failed', 'cancelled'];
 /** One attempt; resolves with false if QEMU is still ending the migration. A guest that has stopped for another reason,
  * such as a panic, stays stopped. */
 export async function tryToRun(qmp: QmpClient): Promise<boolean> {
-  const migration = (await qmp.execute('query-migrate')) as QmpObject;
+  // Sent together, because the guest waits.
+  const queries = ['query-migrate', 'query-status'].map((query) => qmp.execute(query));
+  const [migration, { status }] = (await Promise.all(queries)) as [QmpObject, QmpObject];
   if (!ended.includes(textOf(migration['status'], 'none'))) {
     await qmp.execute('migrate_cancel');
     return false;
   }
-  const { status } = (await qmp.execute('query-status')) as QmpObject;
   if (status === 'finish-migrate') return false;
   if (status === 'postmigrate' || status === 'paused') await qmp.execute('cont');
   return true;
