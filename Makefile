@@ -83,7 +83,7 @@ crash-test: packages-test build ## kill real daemons under load and check for lo
 	@ROUNDS=$(ROUNDS) $(SANDBOX) $(NODE) $(VITEST) --project crash --disable-console-intercept
 
 test-migration: packages-test build guest ## each fault at each step of a live migration, on real daemons; ARGS="-t storage"
-	@$(SANDBOX) $(NODE) $(VITEST) --project migration --maxConcurrency=4 --disable-console-intercept $(ARGS)
+	@$(SANDBOX) $(NODE) $(VITEST) --project migration --disable-console-intercept $(ARGS)
 
 reference: node_modules/.stamp node24 ## generate docs/reference from the code
 	@build/node24/bin/node --no-warnings scripts/reference.mjs

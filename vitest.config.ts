@@ -103,6 +103,7 @@ export default defineConfig({
         test: {
           name: 'migration',
           include: ['test/migration/*.run.ts'],
+          maxConcurrency: 3,
           hookTimeout: 2 * MINUTE_MS,
         },
       },

@@ -1,16 +1,17 @@
 // `make test-migration`: each fault at each step of a live migration, on real daemons with process guests. The daemon
 // that reaches the step freezes itself there, and continues once the fault is in place.
 
-import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { expect, test } from 'vitest';
+import { assert, expect, test, vi } from 'vitest';
 import { okToStop } from '../../src/api/client/maintenance.ts';
 import { listMigrations, migrateVm } from '../../src/api/client/operations/migration.ts';
 import { startReaper } from '../../src/cli/shell/reaper.ts';
 import { LabCluster } from '../../src/lab/cluster.ts';
 import type { LabHost } from '../../src/lab/host.ts';
 import { registerLab, remove } from '../../src/lab/labs.ts';
+import { Sampler } from '../../src/lab/observe/sampler.ts';
 import { holdfast } from '../../src/lab/program.ts';
 import { makeVms, startVms } from '../../src/lab/vms.ts';
 import { hasEnded } from '../../src/model/operations/migration.ts';
@@ -21,10 +22,12 @@ import { stateOf } from '../qemu/support.ts';
 
 process.env['NODE_OPTIONS'] = `--import=${new URL('./stop-at-point.mjs', import.meta.url).href}`;
 
-const scenario = readScenario(`{name: Faults in migrations, duration: 1s,
-  cluster: {hosts: 3, guest: process}, vms: [{name: web, on: h1, memoryMiB: 16, disks: [4MiB]}]}`);
-const patiently = { timeout: 90_000, interval: 100 };
-/** Longer than a lease and its safety margin, so that a failover can begin. */
+const scenarioWith = (leaseDuration: string) =>
+  readScenario(`{name: Faults in migrations, duration: 1s,
+    cluster: {hosts: 3, guest: process, options: {leaseDuration: ${leaseDuration}}},
+    vms: [{name: web, on: h1, memoryMiB: 16, disks: [4MiB]}]}`);
+const patiently = { timeout: 90_000, interval: 300 };
+/** Longer than the usual lease and its safety margin, so that a failover can begin. */
 const outageMs = 6000;
 const steps = Object.keys(migrationSteps);
 const commitPoint = steps.indexOf('migration.taken');
@@ -49,7 +52,8 @@ const cut = async (cluster: LabCluster, network: string, hosts = cluster.hosts) 
   };
 };
 
-/** `survivesUntil`: the guest must not be restarted if the fault comes at a step before that one. */
+/** `survivesUntil`: the guest must not be restarted if the fault comes at a step before that one. A killed
+ * daemon gets a lease that outlasts its restart, even on a busy machine. */
 const faults = {
   'the source loses power': { inject: (c, source) => crash(c, source), survivesUntil: 0 },
   'the target loses power': {
@@ -58,10 +62,12 @@ const faults = {
   },
   "the source's daemon is killed": {
     inject: (c, source) => killDaemon(c, source),
+    lease: '40s',
     survivesUntil: steps.indexOf('migration.yielded'),
   },
   "the target's daemon is killed": {
     inject: (c, _, target) => killDaemon(c, target),
+    lease: '40s',
     survivesUntil: commitPoint,
   },
   'the storage network fails': { inject: (c) => cut(c, 'storage'), survivesUntil: commitPoint },
@@ -72,27 +78,19 @@ const faults = {
   'the HA network fails': { inject: (c) => cut(c, 'ha'), survivesUntil: steps.length },
 };
 
-/** Samples which hosts run the guest: its process is not stopped, and is not one that waits for a migration. */
+/** `lastHost` is where the kernel last showed a running guest. */
 function watchInstances(hosts: readonly LabHost[], vm: string) {
-  const pids = new Map<LabHost, number | null>();
-  const runs = (host: LabHost): boolean => {
-    let record: { migration?: string };
-    try {
-      record = JSON.parse(readFileSync(join(host.runDir, vm, 'launch.json'), 'utf8'));
-    } catch {
-      return false;
-    }
-    if (!host.isPowered || record.migration === 'incoming') return false;
-    if (stateOf(pids.get(host) ?? 0) === null) pids.set(host, host.guestOf(vm));
-    return ![null, 'T'].includes(stateOf(pids.get(host) ?? 0));
-  };
-  const overlaps = new Set<string>();
+  const sampler = new Sampler({
+    hosts: new Map(hosts.map((one) => [one.folder, one.name])),
+    vms: [vm],
+  });
   const timer = setInterval(() => {
-    // Twice, because the hosts are not read at the same instant.
-    const running = hosts.filter(runs).filter(runs);
-    if (running.length > 1) overlaps.add(running.map(({ name }) => name).join(' and '));
-  }, 10);
-  return { overlaps, stop: () => clearInterval(timer) };
+    const { changes, doubled } = sampler.sample(Date.now());
+    watch.overlaps.push(...doubled);
+    watch.lastHost = changes.findLast(({ state }) => state === 'running')?.host ?? watch.lastHost;
+  }, 20);
+  const watch = { overlaps: [], lastHost: '', stop: () => clearInterval(timer) };
+  return watch;
 }
 
 /** Waits until all is well again, and returns the host that has the only process of the guest. */
@@ -105,12 +103,18 @@ async function settled({ hosts, client }: LabCluster, vm: string): Promise<LabHo
       hosts.map(async (one) => (await okToStop(one.client, [one.name])).ok),
     ),
   });
-  await expect.poll(state, { ...patiently, interval: 300 }).toEqual({
-    ...{ migrations: [], processes: 1, protection: 'protected' },
+  const well = {
+    migrations: [],
+    processes: 1,
+    protection: 'protected',
     redundant: hosts.map(() => true),
-  });
+  };
+  await vi.waitFor(async () => expect(await state()).toEqual(well), patiently);
   const before = guestReports(hosts, vm).last;
-  await expect.poll(() => guestReports(hosts, vm).last, patiently).toBeGreaterThan(before + 2);
+  await vi.waitFor(
+    () => expect(guestReports(hosts, vm).last).toBeGreaterThan(before + 2),
+    patiently,
+  );
   return hosts.find((host) => host.guestOf(vm) !== null);
 }
 
@@ -118,6 +122,7 @@ test.concurrent.for(Object.keys(faults))(
   '%s at each step',
   { timeout: 30 * 60_000 },
   async (name, { signal, onTestFinished, onTestFailed }) => {
+    const scenario = scenarioWith(faults[name].lease ?? '4s');
     const names = scenario.cluster.hosts.map((host) => host.name);
     const lab = registerLab({ kind: 'run', scenario: scenario.name, hosts: names });
     const reaper = startReaper(holdfast, ['lab', 'down', lab.id]);
@@ -150,19 +155,19 @@ test.concurrent.for(Object.keys(faults))(
       writeFileSync(join(stopped.folder, 'stop-at'), step);
       const pid = stopped.daemon;
       // Its answer may be lost to the fault.
-      const request = migrateVm(client, id, { to: target.name }).then(() => 'accepted', String);
-      await expect
-        .poll(async () => stateOf(pid) === 'T' || Promise.race([request, sleep(1, 'no answer')]), {
-          ...{ ...patiently, interval: 2 },
-          message: `${step} was not reached`,
-        })
-        .toBe(true);
-      expect(existsSync(join(stopped.folder, 'stopped-at'))).toBe(true);
+      let answer = 'none';
+      migrateVm(client, id, { to: target.name }).then(
+        () => (answer = 'accepted'),
+        (error) => (answer = String(error)),
+      );
+      const assertStopped = () =>
+        assert(stateOf(pid) === 'T', `${step} was not reached; answer: ${answer}`);
+      await vi.waitFor(assertStopped, { ...patiently, interval: 2 });
       rmSync(join(stopped.folder, 'stopped-at'));
 
       const repair = await faults[name].inject(cluster, source, target);
       if (stopped.daemon === pid) process.kill(pid, 'SIGCONT');
-      await sleep(outageMs);
+      if (faults[name].lease === undefined) await sleep(outageMs);
       await repair();
       const now = await settled(cluster, id);
 
@@ -170,12 +175,13 @@ test.concurrent.for(Object.keys(faults))(
       const place = now === source ? 'source' : now === target ? 'target' : 'third host';
       const restarts = boots - before.boots;
       console.log(`${name} at ${step}: ${restarts > 0 ? 'restarted' : 'runs on'} at the ${place}`);
-      expect({ step, lostWrites, overlaps: [...instances.overlaps], exits }).toEqual({
+      expect({ step, lostWrites, overlaps: instances.overlaps, exits }).toEqual({
         ...{ step, lostWrites: [], overlaps: [], exits: [] },
       });
       expect(restarts, `restarts at ${step}`).toBeLessThanOrEqual(
         index < faults[name].survivesUntil ? 0 : 1,
       );
+      expect(instances.lastHost).toBe(now.name);
       source = now;
     }
   },

@@ -46,7 +46,9 @@ describe('a QEMU guest', { timeout: patience }, () => {
   test('keeps the machine that it has, whatever its definition says by now', async () => {
     const [one, two] = await hosts();
     const names = ['disk0', 'disk1', 'disk2', 'disk3'];
-    const [disk1, disk2, disk3, cdrom] = await Promise.all([...names.slice(1), 'cdrom'].map(served));
+    const [disk1, disk2, disk3, cdrom] = await Promise.all(
+      [...names.slice(1), 'cdrom'].map(served),
+    );
     // The source allocates clusters after the target has opened the image.
     const disk0 = { name: 'disk0', path: join(tempFolder(), 'image'), format: 'qcow2' };
     execFileSync('qemu-img', ['create', '-f', 'qcow2', disk0.path, '64M']);
