@@ -6,8 +6,13 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { assert, expect, test, vi } from 'vitest';
 import { okToStop } from '../../src/api/client/maintenance.ts';
-import { listMigrations, migrateVm } from '../../src/api/client/operations/migration.ts';
+import {
+  getMigration,
+  listMigrations,
+  migrateVm,
+} from '../../src/api/client/operations/migration.ts';
 import { startReaper } from '../../src/cli/shell/reaper.ts';
+import { statePaths } from '../../src/daemon/config.ts';
 import { LabCluster } from '../../src/lab/cluster.ts';
 import type { LabHost } from '../../src/lab/host.ts';
 import { registerLab, remove } from '../../src/lab/labs.ts';
@@ -32,15 +37,21 @@ const outageMs = 6000;
 const steps = Object.keys(migrationSteps);
 const commitPoint = steps.indexOf('migration.taken');
 
+/** A daemon that has crashed several times within a minute would wait before it starts. */
+function startDaemon(cluster: LabCluster, host: LabHost): void {
+  rmSync(statePaths(join(host.folder, 'data')).starts, { force: true });
+  cluster.startDaemon(host);
+}
+
 /** Each fault returns its repair. */
 const crash = async (cluster: LabCluster, host: LabHost) => {
   await host.crash();
-  return () => host.powerOn().then(() => cluster.startDaemon(host));
+  return () => host.powerOn().then(() => startDaemon(cluster, host));
 };
 const killDaemon = async (cluster: LabCluster, host: LabHost) => {
   host.stopDaemon();
   await sleep(100);
-  cluster.startDaemon(host);
+  startDaemon(cluster, host);
   return async () => {};
 };
 const cut = async (cluster: LabCluster, network: string, hosts = cluster.hosts) => {
@@ -118,6 +129,29 @@ async function settled({ hosts, client }: LabCluster, vm: string): Promise<LabHo
   return hosts.find((host) => host.guestOf(vm) !== null);
 }
 
+/** Resolves when the host's daemon has frozen itself at the step. Voters refuse a takeover for a while after they were
+ * restarted or cut off, so a migration that fails for that reason is repeated. */
+async function migrateUntil(step: string, host: LabHost, request, source: LabHost): Promise<void> {
+  const isStopped = () => stateOf(host.daemon) === 'T';
+  writeFileSync(join(host.folder, 'stop-at'), step);
+  for (let attempt = 1; !isStopped(); attempt++) {
+    let failure: string | null = null;
+    // Nothing waits for these answers, which the frozen daemon may owe.
+    void (async () => {
+      let [migration] = await request();
+      while (!hasEnded(migration) && !isStopped()) {
+        migration = await sleep(200).then(() => getMigration(source.client, migration.id));
+      }
+      failure = `${migration.phase}: ${migration.error}`;
+    })().catch((error) => (failure = String(error)));
+    await vi.waitUntil(() => isStopped() || failure !== null, { ...patiently, interval: 2 });
+    if (isStopped()) return;
+    assert(/whose lease runs/.test(failure) && attempt < 20, `${step} was not reached: ${failure}`);
+    console.log(`repeating a migration: ${failure}`);
+    await sleep(3000);
+  }
+}
+
 test.concurrent.for(Object.keys(faults))(
   '%s at each step',
   { timeout: 30 * 60_000 },
@@ -152,18 +186,8 @@ test.concurrent.for(Object.keys(faults))(
       const target = hosts[(hosts.indexOf(source) + 1) % hosts.length];
       const stopped = migrationSteps[step] === 'source' ? source : target;
       const before = guestReports(hosts, id);
-      writeFileSync(join(stopped.folder, 'stop-at'), step);
       const pid = stopped.daemon;
-      // Its answer may be lost to the fault.
-      let answer = 'none';
-      migrateVm(client, id, { to: target.name }).then(
-        () => (answer = 'accepted'),
-        (error) => (answer = String(error)),
-      );
-      const assertStopped = () =>
-        assert(stateOf(pid) === 'T', `${step} was not reached; answer: ${answer}`);
-      await vi.waitFor(assertStopped, { ...patiently, interval: 2 });
-      rmSync(join(stopped.folder, 'stopped-at'));
+      await migrateUntil(step, stopped, () => migrateVm(client, id, { to: target.name }), source);
 
       const repair = await faults[name].inject(cluster, source, target);
       if (stopped.daemon === pid) process.kill(pid, 'SIGCONT');
