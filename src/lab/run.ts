@@ -66,7 +66,8 @@ class Run {
   readonly #history: RunEvent[] = [];
   readonly #violations: Violation[] = [];
   readonly #results = new Map<Check, CheckResult>();
-  readonly #broken = new Map<Check, string>();
+  /** Samples that contradict a `never` check. `next`: the index of the VM's next instance. */
+  readonly #sightings: { check: Check; vm: string; at: number; next: number }[] = [];
   readonly #replies = new Map<Step, Reply | null>();
   /** For each scheduled time: when it was reached, and when all its steps were done. */
   readonly #moments = new Map<number, { readonly cameAt: number; readonly doneAt: number }>();
@@ -220,8 +221,7 @@ class Run {
         check.kind === 'never' &&
         (check.state === 'waiting' || check.state === 'off') &&
         nowMs >= check.fromMs &&
-        nowMs <= check.toMs &&
-        !this.#broken.has(check),
+        nowMs <= check.toMs,
     );
     if (due.length === 0 || this.#sampling) return;
     this.#sampling = true;
@@ -233,7 +233,7 @@ class Run {
       if (check.kind !== 'never' || check.toMs < overMs) continue;
       for (const vm of check.vms) {
         if (vmState(vm, instances, answers).state !== check.state) continue;
-        this.#broken.set(check, `${vm} at ${this.#time(lookedAt)}`);
+        this.#sightings.push({ check, vm, at: lookedAt, next: instances.of(vm).length });
       }
     }
   }
@@ -278,7 +278,13 @@ class Run {
       return this.#results.get(check) ?? none;
     }
     const { state } = check;
-    let saw = this.#broken.get(check) ?? null;
+    // The source of a migration may exit a moment before the target runs. The VM is not off meanwhile.
+    const first = this.#sightings.find(
+      (one) =>
+        one.check === check &&
+        (state !== 'off' || instances.of(one.vm)[one.next]?.hasMigratedIn !== true),
+    );
+    let saw = first === undefined ? null : `${first.vm} at ${this.#time(first.at)}`;
     if (state === 'running' || state === 'paused') {
       // Counted from when the steps of that time were done, because what they end, as by a crash, needs a moment to
       // end.

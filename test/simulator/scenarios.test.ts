@@ -84,3 +84,32 @@ expect:
   ]);
   expect(run.result.ok).toBe(false);
 });
+
+test('the checks of placement and of refusals fail when they should', async () => {
+  const { run } = await simulate(`
+name: Checks that must fail
+duration: 5s
+cluster: { hosts: 3 }
+vms:
+  - { name: a, on: h1 }
+  - { name: b, on: h1 }
+steps:
+  - { at: 1s, migrate: a, to: h2 }
+  - { at: 3s, migrate: b, to: h1 }
+  - { at: 4s, killGuest: b }
+expect:
+  - { at: 1s, apart: [a, b] }
+  - { at: 3s, together: "*" }
+  - { at: 1s, refused: migrate }
+  - { at: 3s, refused: migrate, reason: affinity }
+  - { from: 0s, to: 5s, vm: "*", never: "off" }
+`);
+  expect(run.result.checks.map(({ ok, saw }) => [ok, saw])).toEqual([
+    [false, '2 running on h1'],
+    [false, '2 running on h1, h2'],
+    [false, 'accepted: a is migrating to h2'],
+    [false, expect.stringMatching(/^refused: .* already running on h1/)],
+    [false, expect.stringMatching(/^b at 4\./)],
+  ]);
+  expect(run.result.recoveries.map(({ vm }) => vm)).toEqual(['b']);
+});

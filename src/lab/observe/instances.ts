@@ -19,6 +19,7 @@ export interface Instance {
   readonly pid: number;
   readonly vm: string;
   readonly host: string;
+  readonly hasMigratedIn: boolean;
   /** In order of time; the last one is the current state. */
   readonly states: { readonly at: number; readonly state: InstanceState }[];
 }
@@ -31,7 +32,7 @@ export class Instances {
     const { pid, vm, host, state, at } = change;
     let instance = this.#living.get(pid);
     if (instance === undefined) {
-      instance = { pid, vm, host, states: [] };
+      instance = { pid, vm, host, hasMigratedIn: change.hasMigratedIn === true, states: [] };
       this.#living.set(pid, instance);
       this.#all.push(instance);
     }

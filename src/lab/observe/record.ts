@@ -80,7 +80,7 @@ class Replay implements RunRecord {
     const known = this.#current.get(vm);
     if (known !== instance) {
       if (state !== 'running') return;
-      if (change.hasMigratedIn === true) this.#migrated(instance, at, known);
+      if (instance.hasMigratedIn) this.#migrated(instance, at, known);
       else this.#began(instance, at, known);
       return;
     }

@@ -30,6 +30,9 @@ export class Checks implements Observer {
   readonly #results = new Map<Check, CheckResult>();
   readonly #begun: CheckOf<'never'>[] = [];
   readonly #broken = new Map<Check, string>();
+  /** VMs that were seen off against a check. That does not count if the next guest has migrated in: the source may
+   * exit a moment before the target runs. */
+  #seenOff: { readonly check: Check; readonly vm: string; readonly atMs: number }[] = [];
   readonly #replies = new Map<Step, Reply | null>();
 
   constructor(world: World, checks: readonly Check[], record: RunRecord) {
@@ -69,12 +72,17 @@ export class Checks implements Observer {
     for (const check of this.#nevers()) {
       if (check.state !== 'waiting' && check.state !== 'off') continue;
       for (const vm of check.vms) {
-        if (this.#stateOf(vm).state === check.state) this.#break(check, vm);
+        if (this.#stateOf(vm).state !== check.state) continue;
+        if (check.state === 'waiting') this.#break(check, vm);
+        else if (!this.#seenOff.some((one) => one.check === check && one.vm === vm)) {
+          this.#seenOff.push({ check, vm, atMs: this.#world.nowMs() });
+        }
       }
     }
   }
 
   guestChanged(machine: Machine, guest: VirtualGuest): void {
+    if (guest.state === 'running') this.#settleOff(guest);
     for (const check of this.#nevers()) {
       if (check.state !== guest.state || !check.vms.includes(guest.name)) continue;
       this.#break(check, `${guest.name} on ${machine.name}`);
@@ -84,6 +92,7 @@ export class Checks implements Observer {
   /** Results in the order of the file. `pending`: what is missing for the scenario to hold; failing checks do not count
    * then. */
   results(pending: string | null): CheckResult[] {
+    for (const { check, vm, atMs } of this.#seenOff) this.#break(check, vm, atMs);
     for (const check of this.#checks) {
       if (check.kind === 'never') {
         const saw = this.#broken.get(check);
@@ -105,9 +114,16 @@ export class Checks implements Observer {
     return this.#begun.filter((check) => nowMs <= check.toMs);
   }
 
-  #break(check: Check, who: string): void {
+  #settleOff({ name, hasMigratedIn }: VirtualGuest): void {
+    for (const { check, vm, atMs } of this.#seenOff) {
+      if (vm === name && !hasMigratedIn) this.#break(check, vm, atMs);
+    }
+    this.#seenOff = this.#seenOff.filter(({ vm }) => vm !== name);
+  }
+
+  #break(check: Check, who: string, atMs = this.#world.nowMs()): void {
     if (this.#broken.has(check)) return;
-    this.#broken.set(check, `${who} at ${(this.#world.nowMs() / 1000).toFixed(3)}s`);
+    this.#broken.set(check, `${who} at ${(atMs / 1000).toFixed(3)}s`);
   }
 
   #look(check: Check): Verdict {
