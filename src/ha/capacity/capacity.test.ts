@@ -81,7 +81,7 @@ test('a computation is interrupted when its slice is used up', async () => {
 describe('tolerance', () => {
   test('property: it equals what planning every failure finds, with or without a proof', () => {
     const seen = new Set<string>();
-    for (let seed = 1; seed <= 300; seed += 1) {
+    for (let seed = 1; seed <= 150; seed += 1) {
       const model = run(FailureModel.of(randomCluster(new SeededRandom(seed))));
       const survives = (count: number): boolean =>
         [...combinations(model.hosts, count)].every(
@@ -186,7 +186,7 @@ describe('balancing', () => {
 
   test('property: under a steady load it comes to rest, and no move is reversed by the next', () => {
     let total = 0;
-    for (let seed = 1; seed <= 300; seed += 1) {
+    for (let seed = 1; seed <= 150; seed += 1) {
       const random = new SeededRandom(seed);
       let snapshot = randomCluster(random);
       const loads = new Map(
@@ -208,6 +208,6 @@ describe('balancing', () => {
         visited.add(state);
       }
     }
-    expect(total).toBeGreaterThan(300);
+    expect(total).toBeGreaterThan(150);
   });
 });

@@ -7,7 +7,15 @@ import { Cluster } from '../../support/cluster.ts';
 const minute = 60_000;
 
 it('moves one VM for a lasting overload, not while off or disarmed, and not back', async () => {
-  const cluster = new Cluster({ hosts: 3 });
+  // Fewer heartbeats make these twenty minutes cheaper.
+  const timings = {
+    heartbeatIntervalMs: 2000,
+    suspectAfterMs: 6000,
+    failAfterMs: 10_000,
+    leaseDurationMs: 16_000,
+    safetyMarginMs: 4000,
+  };
+  const cluster = new Cluster({ hosts: 3, timings });
   cluster.workload.intervalMs = 10_000;
   await cluster.start();
   const { manager } = cluster.machine('host-3');

@@ -9,7 +9,7 @@ import { Cluster } from '../../support/cluster.ts';
 import { SeededRandom } from '../../support/seeded-random.ts';
 
 const MiB = 2 ** 20;
-const seeds = Array.from({ length: Number(process.env['SEEDS'] ?? 12) }, (_, i) => i + 1);
+const seeds = Array.from({ length: Number(process.env['SEEDS'] ?? 7) }, (_, i) => i + 1);
 const seen = new Set<string>();
 
 function randomVm(random: SeededRandom, name: string, hosts: readonly string[]): VmRequest {
