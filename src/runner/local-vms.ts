@@ -143,8 +143,7 @@ export class LocalVms {
   /** Does not notify the listeners. The entry of an incoming VM is listed only once `unreserve` is called. */
   add(entry: LocalVm): void {
     this.#entries.set(entry.vm, entry);
-    this.#handedOver.delete(entry.vm);
-    this.#rows = null;
+    if (this.#handedOver.delete(entry.vm)) this.#rows = null;
   }
 
   /** Reserves memory for a VM that is migrating here. */
