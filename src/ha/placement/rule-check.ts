@@ -130,11 +130,7 @@ export class RuleCheck {
    * counts as broken if it prefers another host. */
   broken(vm: VmId): BrokenRule[] {
     const host = this.#vms.get(vm)?.ruled.hosts.at(-1);
-    return host === undefined ? [] : this.brokenOn(vm, host);
-  }
-
-  /** The rules that the VM would break on this host. */
-  brokenOn(vm: VmId, host: HostId): BrokenRule[] {
+    if (host === undefined) return [];
     return [
       this.#outsideAffinity(vm, host),
       this.#rivalOn(vm, host, true),

@@ -118,6 +118,7 @@ function contradictionsWith(
 /** Throws if the definition would contradict those of the existing VMs. */
 export async function assertFitsOtherRules(cluster: Cluster, definition: DefinedVm): Promise<void> {
   if (!hasLabels(definition)) return;
-  await cluster.storage.caughtUp();
+  const hasHardRule = definition.separateRequired === true || definition.together !== undefined;
+  if (hasHardRule) await cluster.storage.caughtUp();
   ruleComparison(cluster, [definition])(definition.vm);
 }
