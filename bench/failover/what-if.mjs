@@ -123,13 +123,16 @@ export async function measureWhatIf(row) {
     };
     for (const [name, work] of Object.entries(cases)) {
       const runs = [];
+      const cpuBefore = process.cpuUsage();
       while (runs.length < repetitions) runs.push(await timed(work()));
+      const { user, system } = process.cpuUsage(cpuBefore);
+      const cpuMs = Math.round((user + system) / 1000 / repetitions);
       const totals = runs.map(({ totalMs }) => Math.round(totalMs)).sort((a, b) => a - b);
       const longestMs = Math.round(Math.max(...runs.map((run) => run.longestMs)));
       row(
         `what-if, ${hostCount} hosts, ${vmCount} VMs, ${percentFull}% full: ${name}`,
         'under 1 s',
-        `median ${totals[repetitions >> 1]} ms, slowest ${totals.at(-1)} ms, longest slice ${longestMs} ms (${runs[0].result})`,
+        `median ${totals[repetitions >> 1]} ms, slowest ${totals.at(-1)} ms, mean CPU time ${cpuMs} ms, longest slice ${longestMs} ms (${runs[0].result})`,
       );
     }
   }
