@@ -2,6 +2,7 @@
 
 import { afterEach, expect, it, vi } from 'vitest';
 import { HoldfastError } from '../../../src/model/errors.ts';
+import { hostId } from '../../../src/model/ids.ts';
 import { DiskOpener } from '../../../src/storage/export/disk-opener.ts';
 import { Mirror } from '../../../src/storage/mirror/mirror.ts';
 import { MiB, Migrating } from './support.ts';
@@ -56,7 +57,7 @@ it('plugs an optional disk in on the target that the guest was started without',
     hosts: 4,
     vm: {
       disks: [disk, { ...disk, required: false, policy: { failuresToTolerate: 0, stripes: 1 } }],
-      objectHosts: { disk1: ['host-4'] },
+      objectHosts: { disk1: [hostId('host-4')] },
     },
     async beforeStart({ cluster }) {
       cluster.machine('host-4').crash();

@@ -3,6 +3,7 @@
 import { expect } from 'vitest';
 import type { VmRequest } from '../../../src/manager/api.ts';
 import type { ClusterEvent } from '../../../src/model/events.ts';
+import type { Timings } from '../../../src/model/limits.ts';
 import type { Migration, MigrationRequest } from '../../../src/model/operations/migration.ts';
 import type { Point } from '../../../src/ports/probe.ts';
 import { Cluster, type Machine } from '../../support/cluster.ts';
@@ -30,12 +31,12 @@ export class Migrating {
   static async setUp(
     options: {
       readonly hosts?: number;
-      readonly seed?: number;
+      readonly timings?: Partial<Timings>;
       readonly vm?: Partial<VmRequest>;
       readonly beforeStart?: (it: Migrating) => Promise<void>;
     } = {},
   ): Promise<Migrating> {
-    const cluster = new Cluster({ hosts: options.hosts ?? 3, seed: options.seed ?? 1 });
+    const cluster = new Cluster({ hosts: options.hosts ?? 3, timings: options.timings ?? {} });
     await cluster.start();
     const it = new Migrating(cluster);
     await cluster.makeWeb({ disks: [{ sizeBytes: 4 * MiB }], ...options.vm });

@@ -28,8 +28,9 @@ function delayTakeover(): () => void {
 it.each(['the same', 'a restarted'])(
   'is refused after %s daemon has resumed the guest',
   async (daemon) => {
-    const web = await Migrating.setUp();
+    const web = await Migrating.setUp({ vm: { protected: false } });
     const { cluster, source } = web;
+    const { epoch } = source.guest('web');
     const release = delayTakeover();
     await web.begin();
     await cluster.until(() => web.hasReached('migration.taking'), 2000);
@@ -40,10 +41,10 @@ it.each(['the same', 'a restarted'])(
     await cluster.until(() => source.isRunning('web'), 5000);
     await web.expectWorking(source, 1, 2);
 
-    // The lease ends for another reason, and HA has no way to take the lock first.
-    cluster.world.isolate('ha', web.master.name);
+    // The lease ends for another reason. The VM is not protected, so HA leaves its lock as it is.
     source.crash();
     await cluster.run(4500);
+    expect(web.master.manager.vm('web').epoch).toBe(epoch);
     release();
     await cluster.run(500);
     expect(web.hasReached('migration.taken')).toBe(false);

@@ -92,3 +92,13 @@ it('ends before a planned restart of either daemon', async () => {
   expect((await web.migrate()).error).toMatch(/about to be restarted/);
   await web.expectWorking(source, 1);
 });
+
+it('is still found hung on the target if it hung on the source', async () => {
+  const web = await Migrating.setUp({
+    timings: { guestSilentAfterMs: 1000, guestHungAfterMs: 1000 },
+  });
+  web.source.guest('web').isHung = true;
+  expect((await web.migrate()).phase).toBe('completed');
+  await web.cluster.until(() => web.cluster.boots('web') === 2, 10_000);
+  expect(web.events.find(({ type }) => type === 'vm.exited')?.host).toBe(web.target.name);
+});
