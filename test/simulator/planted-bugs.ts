@@ -245,11 +245,11 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     isEasyToFind: true,
   },
   {
-    name: 'hand-over ignores the ticket',
+    name: 'hand-over ignores the ticket and the epoch',
     why: 'a late target takes the lock, although the source has run the guest again',
     file: 'storage/lock/handover.ts',
     find: 'if (!isValid || !isLockedBy(current, ticket.from, ticket.epoch)) {',
-    replace: 'if (!isLockedBy(current, ticket.from, ticket.epoch)) {',
+    replace: 'if (ticket.serial < 0) {',
     foundBy: ['no-stale-memory'],
   },
   {

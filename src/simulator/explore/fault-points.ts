@@ -5,6 +5,7 @@
 import type { Point } from '../../ports/probe.ts';
 import type { NetworkChoice, Step, StepKind } from '../../scenario/scenario.ts';
 import type { SeededRandom } from '../world/random.ts';
+import type { FaultPointSteps } from './fault-point-steps.ts';
 import {
   handOverPoints,
   type Migrating,
@@ -212,13 +213,6 @@ function drawFaultPoint(random: SeededRandom, from: typeof points, durationMs: n
   };
 }
 
-export interface FaultPointSteps {
-  readonly begin: readonly StepKind[];
-  /** The steps that end the fault, `endAfterMs` after it began. */
-  readonly end: readonly StepKind[];
-  readonly endAfterMs: number;
-}
-
 const restartMs = 40;
 
 /** What a fault point does to its victim. `others`: the other hosts that are not stalled. `migrating`: null at the
@@ -266,7 +260,7 @@ export function stepsOf(
       };
     default:
       if (migrating === null) throw new Error(`${action} needs a point of a migration`);
-      return { ...migrationActionSteps(action, faultPoint, migrating), endAfterMs };
+      return migrationActionSteps(action, faultPoint, migrating);
   }
 }
 

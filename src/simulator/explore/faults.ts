@@ -26,6 +26,8 @@ interface Armed {
   isSpent: boolean;
 }
 
+const afterwardsMs = 3000;
+
 export class Faults implements Observer {
   readonly done: Done[] = [];
   readonly #world: World;
@@ -97,11 +99,21 @@ export class Faults implements Observer {
     const victim = (faultPoint.victim && ends[faultPoint.victim]) ?? machine.name;
     const others = world.machines.filter((one) => one.name !== victim && !one.isFrozen);
     const names = others.map((one) => one.name);
-    const { begin, end, endAfterMs } = stepsOf(faultPoint, victim, names, migrating);
+    const {
+      begin,
+      end,
+      endAfterMs,
+      afterwards = [],
+    } = stepsOf(faultPoint, victim, names, migrating);
     for (const step of begin) this.apply(step, at);
-    if (end.length === 0) return;
-    world.time.after(endAfterMs, () => {
-      if (this.#isOn) for (const step of end) this.apply(step, at);
+    this.#later(endAfterMs, end, at);
+    this.#later(endAfterMs + afterwardsMs, afterwards, at);
+  }
+
+  #later(delayMs: number, steps: readonly StepKind[], at: Point['at']): void {
+    if (steps.length === 0) return;
+    this.#world.time.after(delayMs, () => {
+      if (this.#isOn) for (const step of steps) this.apply(step, at);
     });
   }
 

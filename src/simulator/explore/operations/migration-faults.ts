@@ -3,6 +3,7 @@
 
 import { migrationSteps, type Point } from '../../../ports/probe.ts';
 import type { NetworkChoice, StepKind } from '../../../scenario/scenario.ts';
+import type { FaultPointSteps } from '../fault-point-steps.ts';
 
 export type MigrationPoint = Extract<Point, { readonly from: string; readonly to: string }>;
 
@@ -23,13 +24,15 @@ export const rollbackPoints: readonly MigrationPoint['at'][] = [
   'migration.revoked',
 ];
 
-/** `stallInTurn`: the target stalls until the source has taken the guest back, and has then stalled too. */
+/** Two of them make the target late. `stallInTurn`: it stalls until the source has taken the guest back, and has then
+ * stalled too. `stopMeanwhile`: it is cut off from the voters while a user stops the VM. */
 export const migrationActions = [
   'cancel',
   'powerOff',
   'killGuest',
   'cutLink',
   'stallInTurn',
+  'stopMeanwhile',
 ] as const;
 export type MigrationAction = (typeof migrationActions)[number];
 
@@ -50,21 +53,30 @@ export function migrationActionSteps(
   action: MigrationAction,
   { network, lastsMs }: { readonly network: NetworkChoice; readonly lastsMs: number },
   { vm, from, to }: Migrating,
-): { readonly begin: readonly StepKind[]; readonly end: readonly StepKind[] } {
+): FaultPointSteps {
+  const endAfterMs = lastsMs;
+  const powerOff: StepKind = { kind: 'powerOff', vm, via: from };
+  const powerOn: StepKind = { kind: 'powerOn', vm, via: null };
   switch (action) {
     case 'cancel':
-      return { begin: [{ kind: 'cancelMigration', vm, via: from }], end: [] };
+      return { begin: [{ kind: 'cancelMigration', vm, via: from }], end: [], endAfterMs };
     case 'powerOff':
-      return {
-        begin: [{ kind: 'powerOff', vm, via: from }],
-        end: [{ kind: 'powerOn', vm, via: null }],
-      };
+      return { begin: [powerOff], end: [powerOn], endAfterMs };
     case 'killGuest':
-      return { begin: [{ kind: 'killGuest', vm }], end: [] };
+      return { begin: [{ kind: 'killGuest', vm }], end: [], endAfterMs };
     case 'stallInTurn':
       return {
         begin: [{ kind: 'freeze', host: to, forMs: lastsMs + stallMs }],
         end: [{ kind: 'freeze', host: from, forMs: 2 * stallMs }],
+        endAfterMs,
+      };
+    case 'stopMeanwhile':
+      return {
+        begin: [{ kind: 'isolate', host: to, network: 'storage' }, powerOff],
+        end: [{ kind: 'heal', network: 'storage' }],
+        // While the target still tries to take the lock.
+        endAfterMs: 500 + (lastsMs % 2000),
+        afterwards: [powerOn],
       };
     case 'cutLink':
       return {
@@ -73,6 +85,7 @@ export function migrationActionSteps(
           { kind: 'block', network, from: to, to: from },
         ],
         end: [{ kind: 'heal', network }],
+        endAfterMs,
       };
   }
 }

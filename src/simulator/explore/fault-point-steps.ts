@@ -1,0 +1,12 @@
+// What a fault point does when it fires.
+
+import type { StepKind } from '../../scenario/scenario.ts';
+
+export interface FaultPointSteps {
+  readonly begin: readonly StepKind[];
+  /** The steps that end the fault, `endAfterMs` after it began. */
+  readonly end: readonly StepKind[];
+  readonly endAfterMs: number;
+  /** Steps for a few seconds after the end. */
+  readonly afterwards?: readonly StepKind[];
+}
