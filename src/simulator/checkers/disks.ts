@@ -27,6 +27,8 @@ export class Disks {
   /** The last change of each disk's record that was answered, and the host that got the answer. */
   readonly #answered = new Map<ObjectId, { readonly host: HostId; readonly record: DiskRecord }>();
 
+  /** By VM: its last acknowledged write, and the disk of that. */
+  readonly #lastWrites = new Map<VmId, { readonly disk: ObjectId; readonly stamp: Stamp }>();
   /** The epoch of each disk's last opening that succeeded. */
   readonly #openedAt = new Map<ObjectId, Epoch>();
 
@@ -100,6 +102,7 @@ export class Disks {
       );
       return;
     }
+    this.#lastWrites.set(guest.vm, { disk: record.id, stamp });
     for (const copy of copiesOf(record, stripeOf(record, stamp.block))) {
       if (!record.inSync.includes(copy.id)) continue;
       const given = this.#copies.given(copy.id, stamp.block);
@@ -114,6 +117,21 @@ export class Disks {
           `${what()} as durable, but the in-sync replica on ${copy.host} may lose it`,
         );
       }
+    }
+  }
+
+  /** The source of a migration has yielded the lock of this epoch. The target's guest takes the source's writes for
+   * flushed at its next flush, but the target does not know of them. */
+  yielded(vm: VmId, epoch: Epoch): void {
+    const last = this.#lastWrites.get(vm);
+    const record = last === undefined ? null : this.#ledger.disk(last.disk);
+    if (last === undefined || record === null || last.stamp.epoch !== epoch) return;
+    for (const copy of copiesOf(record, stripeOf(record, last.stamp.block))) {
+      if (!record.inSync.includes(copy.id) || !this.#copies.hasUnsynced(copy, last.stamp)) continue;
+      this.#report(
+        'flushed-is-durable',
+        `${record.vm} ${record.name}: its lock is handed over, but the in-sync replica on ${copy.host} may lose write ${last.stamp.serial}`,
+      );
     }
   }
 

@@ -120,6 +120,10 @@ export class Invariants implements Observer {
         const name = this.ledger.namespace(point.vm)?.name ?? point.vm;
         return this.#disarm.restarting(machine, point.vm, name);
       }
+      case 'migration.yielded': {
+        const guest = machine.guests.get(point.vm);
+        return guest === undefined ? undefined : this.#disks.yielded(point.vm, guest.epoch);
+      }
       case 'guest.hung':
         return this.#guests.takenForHung(point.vm, point.epoch);
       case 'protection.set':

@@ -69,7 +69,17 @@ export class Replicas {
   holds(component: Component, stamp: Stamp): boolean {
     const given = this.given(component.id, stamp.block);
     if (given === null) return false;
-    if (given.last.serial === stamp.serial) return true;
+    return given.last.serial === stamp.serial || this.#isOnDevice(component, given, stamp);
+  }
+
+  /** Whether the replica's device has this write, and would lose it with its power. */
+  hasUnsynced(component: Component, stamp: Stamp): boolean {
+    const given = this.given(component.id, stamp.block);
+    if (given === null || !this.#isOnDevice(component, given, stamp)) return false;
+    return !this.isDurable(component, stamp);
+  }
+
+  #isOnDevice(component: Component, given: GivenBlock, stamp: Stamp): boolean {
     const file = fileOf(component.id);
     const content = this.#device(component.host, file)?.files.get(file)?.content;
     content?.read(given.offset, this.#buffer);
