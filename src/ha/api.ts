@@ -63,6 +63,22 @@ export interface Waiting {
   readonly text: string;
 }
 
+/** The state of a VM's failover on the master. */
+export interface FailoverProgress {
+  /** The host on which the VM last ran; null if that is unknown. */
+  readonly from: HostId | null;
+  /** A sentence that says how it failed. */
+  readonly failure: string;
+  readonly downForMs: number;
+  /** Null: it is not on the wait list. */
+  readonly wait: Pick<Waiting, 'reason' | 'text'> | null;
+  /** When a back-off is over, or a wait for dependencies times out; null for other waits. */
+  readonly waitEndsInMs: number | null;
+  /** The host that was ordered to start it. */
+  readonly target: HostId | null;
+  readonly failedAttempts: number;
+}
+
 export interface Ha {
   readonly state: HostState;
   readonly moves: Moves;
@@ -76,6 +92,8 @@ export interface Ha {
   place(vm: VmId, except?: readonly HostId[]): HostId | null;
   /** Frees what `place` has set aside for a start that is not made. */
   unplace(vm: VmId): void;
+  /** Runs `query`, and undoes what `place` and `ruleObstacle` have set aside or freed for the VM in it. */
+  dryRun<Result>(vm: VmId, query: () => Result): Result;
   /** The hosts that could start VMs, with the capacity that they report. */
   targets(): Target[];
   /** Says which hard rules keep the VM off all hosts that have the capacity for it; null if rules are not the obstacle. */
@@ -88,6 +106,8 @@ export interface Ha {
   /** The wait list of this partition's master: VMs that it cannot start yet, and why. On agents it is some seconds
    * old. */
   waiting(): Waiting[];
+  /** Null unless this host is master, and misses the VM. */
+  failoverOf(vm: VmId): FailoverProgress | null;
   /** Failovers that this host carried out as master, oldest first. */
   recoveries(): VmRecovery[];
 }

@@ -237,6 +237,10 @@ class HaModule implements Ha {
     this.#targets.unplace(vm);
   }
 
+  dryRun<Result>(vm: VmId, query: () => Result): Result {
+    return this.#targets.dryRun(vm, query);
+  }
+
   place(vm: VmId, except?: readonly HostId[]): HostId | null {
     return this.#targets.place(vm, this.#reserved(), this.#clock.now(), except);
   }
@@ -255,6 +259,10 @@ class HaModule implements Ha {
 
   waiting() {
     return this.#master?.waiting() ?? this.#waitList.of(this.master(), this.#clock.now());
+  }
+
+  failoverOf(vm: VmId) {
+    return this.#master?.failoverOf(vm, this.#clock.now()) ?? null;
   }
 
   recoveries() {

@@ -23,6 +23,7 @@ import { EntryTable } from './entry-table.ts';
 import type { Action, LockAnswer, OrderedStart, StartResult, World } from './io.ts';
 import { LockWait } from './lock-wait.ts';
 import { Outbox } from './outbox.ts';
+import { progressOf } from './progress.ts';
 import { RestartList } from './restart-list.ts';
 import { StartOutcomes } from './start-outcomes.ts';
 import { StartThrottle } from './start-throttle.ts';
@@ -148,6 +149,11 @@ export class Failover {
   stageOf(vm: VmId): Stage['name'] | 'dismissed' | null {
     const isDismissed = this.#entries.dismissedUntilMs(vm) !== undefined;
     return this.#entries.get(vm)?.stage.name ?? (isDismissed ? 'dismissed' : null);
+  }
+
+  progressOf(vm: VmId, nowMs: number) {
+    const entry = this.#entries.get(vm);
+    return entry === undefined ? null : progressOf(entry, nowMs);
   }
 
   ordered(): OrderedStart[] {

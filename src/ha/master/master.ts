@@ -190,6 +190,10 @@ export class Master {
     return this.#failover.waiting();
   }
 
+  failoverOf(vm: VmId, nowMs: number) {
+    return this.#failover.progressOf(vm, nowMs);
+  }
+
   ordered(): OrderedStart[] {
     return this.#failover.ordered();
   }

@@ -66,6 +66,16 @@ export class Targets {
     this.#placed.delete(vm);
   }
 
+  dryRun<Result>(vm: VmId, query: () => Result): Result {
+    const before = this.#placed.get(vm);
+    try {
+      return query();
+    } finally {
+      if (before === undefined) this.#placed.delete(vm);
+      else this.#placed.set(vm, before);
+    }
+  }
+
   /** The same hosts, without the starts that they do not list yet. */
   reported(master: HostId | null = null): Target[] {
     const reachable = new Set(master === null ? this.#storage.reachableHosts() : []);

@@ -32,6 +32,13 @@ export interface AdmittedStart {
   end(mayRun: boolean): void;
 }
 
+export interface AdmissionPreview {
+  readonly host: HostId;
+  /** The reserve that the start would break, and how; null if it holds. */
+  readonly breach: string | null;
+  readonly isRefused: boolean;
+}
+
 interface PendingStart {
   readonly vm: VmId;
   readonly host: HostId;
@@ -85,6 +92,16 @@ export class AdmissionControl {
     return decision;
   }
 
+  /** What `admit` would decide. It reserves nothing. */
+  async preview(vm: VmId, best: HostId, place: Placement): Promise<AdmissionPreview> {
+    const { settings, clock } = this.#context;
+    const reserve = settings.get('admission');
+    if (reserve === null) return { host: best, breach: null, isRefused: false };
+    const { host, problem } = await inSlices(clock, this.#choose(vm, best, reserve, place));
+    if (problem === null) return { host, breach: null, isRefused: false };
+    return { host, breach: breachText(reserve, problem), isRefused: reserve.action === 'refuse' };
+  }
+
   /** To be called when the VM was stopped through this host. */
   forget(vm: VmId): void {
     for (const start of this.#starts) {
@@ -101,7 +118,7 @@ export class AdmissionControl {
     const { clock, emit } = this.#context;
     const { host, problem } = await inSlices(clock, this.#choose(view.vm, best, reserve, place));
     const start = { vm: view.vm, host, untilMs: Number.POSITIVE_INFINITY };
-    const breach = `the reserve for ${reserveText(reserve.hostFailures)}: ${problem}`;
+    const breach = breachText(reserve, problem);
     if (problem !== null && reserve.action === 'refuse') {
       const todo =
         'Stop other VMs, add a host, or lower the reserve with `holdfast cluster admission`.';
@@ -147,4 +164,8 @@ export class AdmissionControl {
     const source = snapshotSource(this.#context, new Map(all.map(({ vm, host }) => [vm, host])));
     return yield* reserveProblem(yield* FailureModel.of(yield* takeSnapshot(source)), hostFailures);
   }
+}
+
+function breachText({ hostFailures }: Reserve, problem: string | null): string {
+  return `the reserve for ${reserveText(hostFailures)}: ${problem}`;
 }

@@ -139,6 +139,15 @@ class PeersHa implements Ha {
     return this.#targets.reported();
   }
 
+  dryRun<Result>(vm: VmId, query: () => Result): Result {
+    return this.#targets.dryRun(vm, query);
+  }
+
+  /** This strategy has no master. */
+  failoverOf(): null {
+    return null;
+  }
+
   unplace(vm: VmId): void {
     this.#targets.unplace(vm);
   }

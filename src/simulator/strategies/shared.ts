@@ -65,6 +65,8 @@ export function changed(ha: RunningHa, changes: Partial<Omit<RunningHa, 'state'>
     protectionStatus: (vm) => ha.protectionStatus(vm),
     place: (vm, except) => ha.place(vm, except),
     unplace: (vm) => ha.unplace(vm),
+    dryRun: (vm, query) => ha.dryRun(vm, query),
+    failoverOf: (vm) => ha.failoverOf(vm),
     targets: () => ha.targets(),
     ruleObstacle: (vm) => ha.ruleObstacle(vm),
     ruleRefusal: (vm) => ha.ruleRefusal(vm),
