@@ -6,7 +6,7 @@ import type { ClusterSettings } from '../model/operations/settings.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { Runner } from '../runner/api.ts';
 import type { StorageHostView, StorageInventory } from '../storage/api/storage.ts';
-import type { ClusterStatus, HostInfo, Manager } from './api.ts';
+import type { ClusterStatus, HostInfo, Manager, VmInfo } from './api.ts';
 import { byName } from './name-order.ts';
 import type { Upgrade } from './settings/upgrade.ts';
 import type { VmViews } from './vm/views.ts';
@@ -25,7 +25,7 @@ export function createStatus(options: {
   readonly views: VmViews;
   readonly clock: Clock;
   readonly caKeyHolders?: () => readonly HostId[] | null;
-}): Pick<Manager, 'status' | 'hosts'> {
+}): Pick<Manager, 'hosts'> & { status(vms?: readonly VmInfo[]): ClusterStatus } {
   const { self, storage, ha, runner, views } = options;
 
   function hostInfo(known: HaHostView, store: StorageHostView | undefined): HostInfo {
@@ -66,8 +66,7 @@ export function createStatus(options: {
       .sort(byName);
   }
 
-  function status(): ClusterStatus {
-    const vms = views.infos();
+  function status(vms: readonly VmInfo[] = views.infos()): ClusterStatus {
     const status = {
       cluster: options.cluster,
       answeredBy: self,

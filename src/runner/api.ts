@@ -2,6 +2,7 @@
 // calls it and subscribes to its events.
 
 import type { Epoch, HostId, VmId } from '../model/ids.ts';
+import type { DiskIo } from '../model/operations/disk-io.ts';
 import type { DrainReason } from '../model/operations/drain.ts';
 import type { Migration, MigrationOrder } from '../model/operations/migration.ts';
 import type { RestartReason } from '../model/restart.ts';
@@ -136,6 +137,8 @@ export interface Runner extends VmRunner, GuestControl {
   isHere(vm: VmId): boolean;
   /** What the VM's guest uses of this host; null if there is no guest, or its driver cannot tell. */
   usage(vm: VmId): Promise<GuestUsage | null>;
+  /** The I/O of the VM's guest on each disk object that is open here. */
+  diskIo(vm: VmId): DiskIo[];
   /** Returns why no guest can boot from `boot` on this host; null: it may. */
   bootProblem(boot: Boot): Promise<string | null>;
   /** Returns the start of a disk at a path; null if this host cannot read it. */

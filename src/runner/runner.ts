@@ -85,6 +85,7 @@ export function createRunner(context: RunnerContext): Runner {
     },
     isHere: (vm) => vms.has(vm),
     usage: async (vm) => (await vms.get(vm)?.guest?.usage?.()) ?? null,
+    diskIo: (vm) => vms.get(vm)?.disks?.io() ?? [],
     offer,
     capacity: () => guests.capacity(),
     bootProblem: (boot) => guests.bootProblem(boot),

@@ -1,6 +1,7 @@
 // A VM's disks: exporting them to its guest over NBD, and changing their storage policy.
 
 import type { Epoch, VmId } from '../../model/ids.ts';
+import type { DiskIo } from '../../model/operations/disk-io.ts';
 import type { StoragePolicy } from '../../model/policy.ts';
 import type { DiskActivity } from '../../ports/guests.ts';
 
@@ -16,6 +17,7 @@ export interface OpenDisks {
   /** What the guest has asked of all its disks. A new connection counts as a request, because a guest that was waiting
    * for a disk connects first. */
   activity(): DiskActivity;
+  io(): DiskIo[];
   /** Makes all acknowledged writes durable, and clears the write-intent bits, so that the next writer has nothing to
    * reconcile. Sends nothing for an idle disk. Never resolves if writes were lost. */
   checkpoint(): Promise<void>;

@@ -75,6 +75,7 @@ export function createServedDisks(options: DiskOpenerOptions): ServedDisks {
       missing: vm.missing,
       openLate: (name) => vm.openLate(name),
       activity: () => vm.activity(),
+      io: () => vm.exports.map(({ name, server }) => ({ disk: name, ...server.io })),
       checkpoint: () => vm.checkpoint(),
       close,
     };

@@ -7,6 +7,7 @@
 // to disconnect at any time.
 
 import { HoldfastError } from '../../../model/errors.ts';
+import type { IoCounters } from '../../../model/operations/disk-io.ts';
 import type { Log } from '../../../ports/log.ts';
 import type { Stream } from '../../../ports/streams.ts';
 import type { BlockDevice } from '../../block/block-device.ts';
@@ -33,6 +34,12 @@ export const connectionBounds = {
 
 const changing = new Set<number>([command.write, command.trim, command.writeZeroes]);
 
+interface SharedCounters {
+  inFlightBytes: number;
+  requests: number;
+  readonly io: IoCounters;
+}
+
 export interface ConnectionOptions {
   readonly stream: Stream;
   readonly device: BlockDevice;
@@ -42,7 +49,7 @@ export interface ConnectionOptions {
   /** Called before a change that has just been received begins. */
   readonly beforeChange: () => void;
   /** Totals of all clients of the disk. */
-  readonly shared: { inFlightBytes: number; requests: number };
+  readonly shared: SharedCounters;
   /** Called when the client takes its answers more slowly than they come. */
   readonly onUnsent: () => void;
 }
@@ -54,7 +61,7 @@ export class Connection {
   readonly #onClosed: () => void;
   readonly #onUnsent: () => void;
   readonly #beforeChange: () => void;
-  readonly #shared: { inFlightBytes: number; requests: number };
+  readonly #shared: SharedCounters;
   readonly #protocol: NbdProtocol;
   readonly #replies = new Replies();
   /** Changes that wait for those of earlier clients, which may have disconnected: what the device still does for them
@@ -267,6 +274,17 @@ export class Connection {
     }
   }
 
+  #count(request: NbdRequest): void {
+    const { io } = this.#shared;
+    if (request.command === command.read) {
+      io.reads += 1;
+      io.readBytes += request.length;
+    } else if (request.command === command.write) {
+      io.writes += 1;
+      io.writtenBytes += request.length;
+    }
+  }
+
   #finish(
     request: NbdRequest,
     failure: HoldfastError | null,
@@ -279,6 +297,7 @@ export class Connection {
     const structured = this.#protocol.structured;
     const error = failure ?? wrongLength(request, bytes);
     if (error === null) {
+      this.#count(request);
       if (extents !== null) this.#replies.extents(request, extents);
       else if (bytes === null) this.#replies.done(request, structured);
       else this.#replies.data(request, bytes, structured);

@@ -3,6 +3,7 @@
 // simple and structured replies, flush, FUA, trim, write zeroes, block status by `base:allocation`, multi-conn; no TLS,
 // because the socket's file mode is the access control.)
 
+import type { IoCounters } from '../../../model/operations/disk-io.ts';
 import type { Log } from '../../../ports/log.ts';
 import type { Stream, Streams } from '../../../ports/streams.ts';
 import type { BlockDevice } from '../../block/block-device.ts';
@@ -37,6 +38,7 @@ export interface NbdServer {
   readonly requests: number;
   /** Number of requests that are not answered yet. */
   readonly inFlight: number;
+  readonly io: Readonly<IoCounters>;
   /**
    * Disconnects all clients and stops listening. From the call on nothing more reaches the device. What the device has
    * begun completes, and its results are dropped. Clients must repeat unanswered requests; QEMU does so when the export
@@ -55,7 +57,8 @@ export async function serveNbd(options: NbdServerOptions): Promise<NbdServer> {
     canUnmap: device.canUnmap,
   };
   const connections = new Set<Connection>();
-  const shared = { inFlightBytes: 0, requests: 0 };
+  const io = { reads: 0, readBytes: 0, writes: 0, writtenBytes: 0 };
+  const shared = { inFlightBytes: 0, requests: 0, io };
   let closing: Promise<void> | null = null;
   let full = false;
 
@@ -111,6 +114,7 @@ export async function serveNbd(options: NbdServerOptions): Promise<NbdServer> {
   const listener = await options.streams.listen(path, accept);
   return {
     path,
+    io,
     get connections() {
       return connections.size;
     },
