@@ -1,5 +1,6 @@
 // Back-off after failed migrations that no user has asked for. The count starts again when the cause changes: another
-// guest, definition, reason or maintenance period.
+// guest, definition, reason or maintenance period. HA's own reasons count as one, because it tries them in turn, and each
+// would reset the count of the other.
 
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { MigrationReason } from '../../model/operations/migration.ts';
@@ -10,7 +11,8 @@ import type { MoveHistory, MoveTable } from './move-table.ts';
 export function causeOf(context: MoveContext, vm: VmId, reason: MigrationReason): string {
   const report = context.membership.vms.report(vm);
   const since = context.settings.get('maintenance', report?.host ?? '')?.since;
-  return [reason, report?.row.epoch, context.storage.vm(vm)?.spec.version, since].join('/');
+  const kind = reason === 'failback' || reason === 'balance' ? 'rule' : reason;
+  return [kind, report?.row.epoch, context.storage.vm(vm)?.spec.version, since].join('/');
 }
 
 function failuresOf(

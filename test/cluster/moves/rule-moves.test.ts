@@ -98,3 +98,15 @@ it('spreads a soft anti-affinity group as far as the hosts allow, and then rests
   ).toEqual([2, 1, 1]);
   expect(cluster.ruleWarnings(1)).toEqual([]);
 });
+
+it('counts the failures of a failback and of a soft rule together', async () => {
+  const affinity = { hosts: ['host-2'], failback: true };
+  const cluster = await MovesCluster.with({
+    a: { on: 1, separate: 'x', affinity },
+    b: { on: 1, separate: 'x', affinity: { hosts: ['host-1'] } },
+  });
+  cluster.at(2).virtual.startsFailUntilMs.set('a', Number.POSITIVE_INFINITY);
+  cluster.at(3).virtual.startsFailUntilMs.set('a', Number.POSITIVE_INFINITY);
+  await cluster.run(120_000);
+  expect(await cluster.history()).toEqual(Array(4).fill('a host-1>host-2 failback failed'));
+});
