@@ -92,3 +92,22 @@ it('a quarantined host hands a group over as a whole, and keeps a VM that has on
   expect(cluster.running('a')).toEqual(cluster.running('b'));
   cluster.assertSafe();
 });
+
+it('the target refuses a migration if a rival has started there since the master chose it', async () => {
+  const cluster = await clusterWith({ a: rival, b: { separate: 'x' } });
+  await start(cluster, 'a', 'host-2');
+  const { manager, name: target } = cluster.machine('host-3');
+  const starts: Promise<unknown>[] = [];
+  cluster.world.observe({
+    reached: (_, { at }) => {
+      if (at === 'migration.begun') starts.push(manager.startVm('b', { on: target }));
+    },
+  });
+  const [queued] = await cluster.wait(manager.migrations.start('a', { to: target }));
+  expect(await cluster.wait(manager.migrations.wait(queued?.id ?? ''))).toMatchObject({
+    phase: 'failed',
+    error: expect.stringContaining('must run apart from b on host-3'),
+  });
+  await cluster.wait(Promise.all(starts));
+  expect([cluster.running('a'), cluster.running('b')]).toEqual([['host-2'], ['host-3']]);
+});
