@@ -5,6 +5,7 @@
 import type { HaHostView } from '../../ha/api.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { DrainReason } from '../../model/operations/drain.ts';
+import type { SettingValues } from '../../model/operations/settings.ts';
 import { pause } from '../../ports/clock.ts';
 import { isOnHaNetwork } from '../vm/views.ts';
 import type { ClusterShutdownStatus, ShutdownRequest } from './api.ts';
@@ -19,11 +20,17 @@ const reportMs = 15_000;
 /** How long the hosts that are back wait for the others, so that the VMs do not crowd onto the first. */
 const stragglerWaitMs = 60_000;
 
+type Order = SettingValues['shutdown'];
+
 export class ClusterShutdown {
   readonly #context: DowntimeContext;
   readonly #protection: TemporaryProtection;
   /** The shutdown during which this daemon has started without guests. */
   #restartedIn: string | null = null;
+  /** When this daemon has started without guests; null if it had some. */
+  #bootedAtMs: number | null = null;
+  /** The last order that this host has learned of, and whether that was too late. */
+  #learned: { readonly id: string; readonly isMissed: boolean } | null = null;
   #current: { readonly id: string; readonly stop: OrderedStop } | null = null;
   #quorateSinceMs: number | null = null;
   #isResuming = false;
@@ -35,15 +42,16 @@ export class ClusterShutdown {
 
   /** Call it once the guests of an earlier daemon are adopted. If there are any, the host was not powered off. */
   daemonStarted(): void {
-    const { settings, runner } = this.#context;
+    const { settings, runner, clock } = this.#context;
     const hasGuests = runner.running().some(({ state }) => state !== 'stopping');
     this.#restartedIn = hasGuests ? null : (settings.get('shutdown')?.id ?? null);
+    this.#bootedAtMs = hasGuests ? null : clock.now();
   }
 
   drain(): DrainReason | null {
     const order = this.#context.settings.get('shutdown');
     if (order === null) return null;
-    return order.id === this.#restartedIn ? 'clusterStart' : 'clusterShutdown';
+    return this.#isOverHere(order) ? 'clusterStart' : 'clusterShutdown';
   }
 
   /** Returns whether work is left. */
@@ -60,14 +68,14 @@ export class ClusterShutdown {
       const stop = new OrderedStop(this.#context, {
         totalMs: order.timeoutMs,
         guests: () => ha.hosts().flatMap(({ running }) => running),
-        prepare: (row) => this.#protection.begin(row),
+        prepare: (row) => this.#protection.begin(row, 'cluster'),
       });
       this.#current = { id: order.id, stop };
       const text = `The cluster is shutting down: ${self} stops its guests`;
-      if (order.id !== this.#restartedIn) emit('cluster.shuttingDown', text);
+      if (!this.#isOverHere(order)) emit('cluster.shuttingDown', text);
     }
-    this.#current.stop.advance();
-    if (order.id !== this.#restartedIn) return runner.running().length > 0;
+    if (!this.#isMissed(order)) this.#current.stop.advance();
+    if (!this.#isOverHere(order)) return runner.running().length > 0;
     if (this.#isClusterBack() && !this.#isResuming) void this.#resume();
     return true;
   }
@@ -78,7 +86,9 @@ export class ClusterShutdown {
     // Each order is a new one, also during another: hosts that have restarted since that one must not end this one.
     const since = clock.wallTime();
     const id = `${self}-${since}`;
-    await settings.set('shutdown', { id, since, timeoutMs });
+    const up = new Set(this.#up().map(({ host }) => host));
+    const absent = this.#context.members().filter((host) => host !== self && !up.has(host));
+    await settings.set('shutdown', { id, since, timeoutMs, absent });
     const deadlineMs = clock.now() + timeoutMs + reportMs;
     for (;;) {
       await pause(clock, pollIntervalMs);
@@ -112,6 +122,22 @@ export class ClusterShutdown {
         .filter(({ drain }) => drain === undefined || drain === 'maintenance')
         .map(({ host }) => host),
     };
+  }
+
+  #isOverHere(order: Order): boolean {
+    return order.id === this.#restartedIn || this.#isMissed(order);
+  }
+
+  /** Whether this host was absent at the order, and has learned of it only after a boot or after its time limit. It then
+   * counts as restarted, and keeps its guests. A wrong wall clock cannot mislead a host that was present. */
+  #isMissed({ id, since, timeoutMs, absent = [] }: Order): boolean {
+    const { self, clock } = this.#context;
+    if (this.#learned?.id !== id) {
+      const uptimeMs = clock.now() - (this.#bootedAtMs ?? Number.NEGATIVE_INFINITY);
+      const isLate = clock.wallTime() - since > Math.min(uptimeMs, timeoutMs + reportMs);
+      this.#learned = { id, isMissed: isLate && absent.includes(self) };
+    }
+    return this.#learned.isMissed;
   }
 
   #up(): HaHostView[] {

@@ -9,6 +9,7 @@ import type { DowntimeContext } from './context.ts';
 import type { Drainer } from './drainer.ts';
 import { OrderedStop } from './ordered-stop.ts';
 import { stopBlockers } from './stop-check.ts';
+import type { TemporaryProtection } from './temporary-protection.ts';
 
 /** Together they must stay below `TimeoutStopSec` of holdfast-shutdown.service. */
 const defaultMigrateMs = 300_000;
@@ -43,11 +44,13 @@ interface Run {
 export class HostShutdown {
   readonly #context: DowntimeContext;
   readonly #drainer: Drainer;
+  readonly #protection: TemporaryProtection;
   #run: Run | null = null;
 
-  constructor(context: DowntimeContext, drainer: Drainer) {
+  constructor(context: DowntimeContext, drainer: Drainer, protection: TemporaryProtection) {
     this.#context = context;
     this.#drainer = drainer;
+    this.#protection = protection;
   }
 
   get phase(): HostShutdownStatus['phase'] {
@@ -134,7 +137,7 @@ export class HostShutdown {
     const stop = new OrderedStop(this.#context, {
       totalMs: stopMs,
       guests: () => runner.running(),
-      prepare: async () => {},
+      prepare: (row) => this.#protection.begin(row, 'host'),
     });
     return { name: 'stopping', untilMs: nowMs + stopMs + teardownMs, stop };
   }

@@ -36,7 +36,7 @@ export class PlannedDowntime {
     this.#drainer = new Drainer(context, this.#origins);
     this.#returns = new Returns(context, this.#origins, this.#drainer);
     this.#protection = new TemporaryProtection(context);
-    this.#host = new HostShutdown(context, this.#drainer);
+    this.#host = new HostShutdown(context, this.#drainer, this.#protection);
     this.#cluster = new ClusterShutdown(context, this.#protection);
     this.#poller = new Poller(context, () => this.#step());
     this.maintenance = createMaintenance(context, this.#origins);

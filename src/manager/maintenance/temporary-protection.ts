@@ -1,5 +1,8 @@
 // A cluster shutdown protects every running VM, also one for which HA is disabled. HA then starts it again like any
 // other: in order, within its rules, and unless its user stops it first. The host that runs it ends that protection.
+//
+// A planned shutdown is no failure, so a VM with a `maxRestarts` of 0 is recorded with one restart. The protection that
+// is recorded at its next start has its own limit again.
 
 import type { VmId } from '../../model/ids.ts';
 import { haService, protectionKey, readProtection, restartFacts } from '../../model/protection.ts';
@@ -15,11 +18,16 @@ export class TemporaryProtection {
     this.#context = context;
   }
 
-  /** Never rejects, and waits only briefly: the guest must be shut down even if its record is inaccessible. */
-  async begin(row: RunningVm): Promise<void> {
+  /** Never rejects, and waits only briefly: the guest must be shut down even if its record is inaccessible. The shutdown
+   * of a host leaves an unprotected VM so. */
+  async begin(row: RunningVm, shutdownOf: 'cluster' | 'host'): Promise<void> {
     const { storage, clock, timings } = this.#context;
     const view = storage.vm(row.vm);
-    if (view === null || this.#isProtected(row.vm)) return;
+    if (view === null) return;
+    const isNeeded = this.#isProtected(row.vm)
+      ? view.spec.maxRestarts === 0
+      : shutdownOf === 'cluster';
+    if (!isNeeded) return;
     await new Promise<void>((resolve) => {
       const timer = clock.after(timings.failAfterMs, resolve);
       void this.#write(view, row, true).then(() => {
@@ -54,7 +62,8 @@ export class TemporaryProtection {
   async #write(view: VmView, { vm, epoch }: RunningVm, isProtected: boolean): Promise<void> {
     const { storage, log } = this.#context;
     const facts = restartFacts(view.spec, view.needs);
-    const state = { ...facts, protected: isProtected, epoch };
+    const limit = isProtected && facts.maxRestarts === 0 ? { maxRestarts: 1 } : {};
+    const state = { ...facts, ...limit, protected: isProtected, epoch };
     const condition = { heldAtEpoch: epoch, specVersion: facts.specVersion ?? 0 };
     this.#writing.add(vm);
     try {

@@ -17,7 +17,13 @@ export interface SettingValues {
   readonly admission: { readonly hostFailures: number; readonly action: 'warn' | 'refuse' };
   readonly balancing: { readonly vms: boolean; readonly disks: boolean };
   /** A `cluster shutdown` is under way. */
-  readonly shutdown: { readonly id: string; readonly since: number; readonly timeoutMs: number };
+  readonly shutdown: {
+    readonly id: string;
+    readonly since: number;
+    readonly timeoutMs: number;
+    /** The hosts that were unreachable or shutting down when it was ordered. */
+    readonly absent?: readonly string[];
+  };
 }
 
 export type SettingKind = keyof SettingValues;

@@ -98,3 +98,44 @@ it('kills a guest that ignores the button in time, and resumes though one host n
   }
   await cluster.until(() => isRunning(cluster, 'web'), 80_000);
 });
+
+it('resumes although the last host gave a new order when the others were already off', async () => {
+  const cluster = await QuietCluster.started({ hosts: 3 });
+  await cluster.runVm('web', 1, { maxRestarts: 0 });
+  await cluster.wait(cluster.at(2).shutdown.cluster());
+  for (const machine of cluster.machines.slice(1)) machine.crash();
+  await cluster.run(3000);
+  await cluster.wait(cluster.at(1).shutdown.cluster());
+  cluster.machine('host-1').crash();
+  await cluster.run(1000);
+  for (const machine of cluster.machines) await machine.boot();
+  await cluster.until(() => isRunning(cluster, 'web'), 15_000);
+});
+
+it('an order that a host brings back from its power cut stops no guests', async () => {
+  const cluster = await QuietCluster.started({ hosts: 3 });
+  await cluster.runVm('web', 2);
+  for (const network of ['ha', 'storage'] as const) cluster.world.isolate(network, 'host-1');
+  await cluster.run(3000);
+  await cluster.wait(cluster.at(1).shutdown.cluster({ timeoutMs: 1000 }));
+  cluster.machine('host-1').crash();
+  for (const network of ['ha', 'storage'] as const) cluster.world.heal(network);
+  await cluster.run(17_000);
+  await cluster.machine('host-1').boot();
+  await cluster.run(5000);
+  expect(cluster.vmsOf('vm.shutDown')).toEqual([]);
+  expect(cluster.at(1).shutdown.clusterStatus().phase).toBe('none');
+});
+
+it('the shutdown of its host is no failure of a VM that may not be restarted', async () => {
+  const cluster = await QuietCluster.started({ hosts: 3 });
+  const affinity = { hosts: ['host-2'], required: true };
+  await cluster.runVm('once', 2, { maxRestarts: 0, affinity });
+  await cluster.wait(cluster.at(2).shutdown.host({ timeoutMs: 1000 }));
+  await cluster.run(1000);
+  cluster.at(2).shutdown.cancelHost();
+  await cluster.untilOn('once', 'host-2');
+  await cluster.run(1000);
+  cluster.machine('host-2').crash();
+  await cluster.until(() => cluster.vmsOf('failover.abandoned').length > 0, 15_000);
+});
