@@ -1,6 +1,6 @@
 # `tied` must not hold up the shutdown for ever, and stays protected. `cold` can be started while the host is away.
 name: A clean shutdown of the master moves its guests, but for one that cannot go
-duration: 251s
+duration: 255s
 cluster: { hosts: 3 }
 vms:
   - { name: v, count: 4, on: h1 }

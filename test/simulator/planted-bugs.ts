@@ -278,4 +278,20 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
       '  checkpoint(done: () => void): void {\n    if (this.replicas.length > 0) return done();',
     foundBy: durability,
   },
+  {
+    name: 'disarmed HA restarts VMs',
+    why: 'a VM that fails during planned work is started behind the back of the administrator',
+    file: 'ha/failover/disarm.ts',
+    find: 'if (disarm === null) return false;',
+    replace: 'if (disarm === null || createdMs >= 0) return false;',
+    foundBy: ['disarmed-starts-nothing'],
+  },
+  {
+    name: 'required anti-affinity is not checked',
+    why: 'a restart or a migration puts a VM beside one that it must avoid',
+    file: 'ha/placement/rule-check.ts',
+    find: 'if (rival !== undefined) return { name: rival.vm.name, label };',
+    replace: 'if (rival !== undefined && !isHard) return { name: rival.vm.name, label };',
+    foundBy: ['hard-rules-kept'],
+  },
 ];
