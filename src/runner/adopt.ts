@@ -41,7 +41,7 @@ export class Adopter {
     const { vm, name, epoch } = guest;
     const entry = vms.newEntry(vm, name, epoch, guest.state === 'paused' ? 'paused' : 'running');
     // The earlier daemon may have paused it for a hand-over, whose target may still try to take the lock.
-    entry.isYielded = guest.state === 'paused';
+    entry.isYielded = guest.state === 'paused' || guest.wasMigrating === true;
     vms.add(entry);
     guestEvents.attach(entry, guest);
     // Adopt the lock even if the guest has exited. Until its exit is recorded, the lock must not be released as unused.
@@ -78,6 +78,8 @@ export class Adopter {
 
   /** The guest may be killed meanwhile. Then the disks are closed again, and its lock is not released before that. */
   async #openDisks(entry: LocalVm): Promise<void> {
+    // Only a resume starts processors that a migration has stopped, and only a paused guest is resumed.
+    if (entry.isYielded && entry.guest?.state === 'running') await entry.guest.pause();
     if (entry.isYielded) await this.#context.storage.revokeTicket(entry.vm, entry.epoch);
     entry.isYielded = false;
     const disks = await this.#parts.disks.open(entry, this.#absentDisks(entry));

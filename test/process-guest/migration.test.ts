@@ -60,7 +60,7 @@ test('a guest counts on from its last number, under the new epoch, also for a la
 
   there.guest.detach();
   const [adopted] = await two.restart();
-  expect(adopted).toMatchObject({ epoch: 5, state: 'running' });
+  expect(adopted).toMatchObject({ epoch: 5, state: 'running', wasMigrating: false });
   const back = await migrate(adopted, two, one, launch);
   await untilItCounts(back.seen);
   expect(lines(back.seen).filter((line) => !line.startsWith('wrote'))).toEqual([]);
@@ -113,7 +113,7 @@ test.each(['converged', 'finished'])(
     expect(await two.restart()).toEqual([]);
     await expectNothingLeft(two.runDir);
     const [adopted] = await one.restart();
-    expect(adopted.state).toBe('paused');
+    expect(adopted).toMatchObject({ state: 'paused', wasMigrating: true });
     const seen = events(adopted);
     await adopted.resume(clock.now() + farMs);
     await untilItCounts(seen);
@@ -142,6 +142,8 @@ test('a machine that cannot be reproduced is refused with the reason', async () 
   const ofKvm = { ...machine, started: { ...machine.started, accelerator: 'kvm' } };
   await expect(receive({}, ofKvm)).rejects.toThrow('it runs with kvm, and host-2 has process');
   await expectNothingLeft(two.runDir);
+  await guest.expectRestart(true);
+  await expect(guest.machineState()).rejects.toThrow('shutting down for a reboot');
 
   guest.detach();
   const path = runFiles(one.runDir, launch.vm).launch;

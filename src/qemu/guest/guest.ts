@@ -76,6 +76,7 @@ function deferred() {
 export class QemuGuest implements Guest {
   readonly vm: VmId;
   readonly name: string;
+  readonly wasMigrating: boolean;
   readonly #firstEpoch: Epoch;
   readonly #context: GuestContext;
   readonly #launch: LaunchFile;
@@ -100,6 +101,7 @@ export class QemuGuest implements Guest {
     const { files, clock, log } = context;
     this.vm = identity.vm;
     this.name = identity.name;
+    this.wasMigrating = context.launch?.migration === 'stopped';
     this.#firstEpoch = identity.epoch;
     this.#context = context;
     this.#launch = new LaunchFile(files, context.launch);
@@ -173,7 +175,7 @@ export class QemuGuest implements Guest {
   /** For an adopted guest whose processors a migration may have stopped. Only the holder of the lease may start them, so
    * the guest is paused, and continues at its next `resume`. Never waits long. */
   async pauseIfInterrupted(timeoutMs: number): Promise<void> {
-    if (this.#launch.record?.migration !== 'stopped' || this.state !== 'running') return;
+    if (!this.wasMigrating || this.state !== 'running') return;
     const paused = this.pause();
     if (await settlesWithin(paused, this.#context.clock, timeoutMs)) return;
     paused.then(

@@ -243,6 +243,10 @@ export class GuestMigration {
       const text = `VM ${vm} cannot be migrated until it is restarted: ${why}`;
       throw new HoldfastError('conflict', text, { todo: `Run \`holdfast vm reboot ${vm}\` once.` });
     }
+    if (record.restarts === true) {
+      // An earlier daemon has asked it to shut down. The target would take its exit for a power-off.
+      throw new HoldfastError('conflict', `VM ${vm} is shutting down for a reboot`);
+    }
     return {
       ...{ format: 1, started, cdrom: record.cdrom },
       disks: await attachedDisks(qmp(), record),

@@ -44,6 +44,8 @@ export class OutgoingTransfer {
     await rm(place.socket, { force: true });
     const server = createServer((local) => this.#relay(local));
     this.#server = server;
+    // An accept can fail, too. The closed stream then fails the migration.
+    server.on('error', () => this.close());
     await once(server.listen(place.socket), 'listening');
     if (place.jail !== undefined) await importSocket(place.jail, place.socket);
     const states = { events: true, 'pause-before-switchover': true, 'auto-converge': autoConverge };

@@ -19,6 +19,7 @@ import { type Abort, atMost } from './waiting.ts';
 const stillListedMs = 250;
 /** How long a source that is cut off tries to learn what became of a guest that it has lost. */
 const inquiryMs = 60_000;
+const resumePollMs = 10;
 
 export type HandoverEnd =
   /** `resumedAtMs`: when the guest's processors were started on the target; null if unknown. */
@@ -66,7 +67,7 @@ export class SourceHandover {
       entry.isYielded = false;
       // Queued before the rollback, which may wait for a target that is gone.
       fencing.queueResume(entry);
-      await rollBack();
+      await Promise.all([rollBack(), this.#awaitResume()]);
       return { is: 'kept' };
     }
     const end = await this.#outcome();
@@ -123,6 +124,18 @@ export class SourceHandover {
       }
     }
     return false;
+  }
+
+  /** Waits a limited time. Whoever has cancelled the migration goes on at its end, and would find a guest that can
+   * neither be shut down nor be prepared for a restart of the daemon. */
+  async #awaitResume(): Promise<void> {
+    const { clock, timings } = this.#context;
+    const { vms, entry, guest } = this.#handover;
+    const untilMs = clock.now() + timings.suspectAfterMs;
+    while (guest.state === 'paused' && !vms.isStopping(entry) && clock.now() < untilMs) {
+      await pause(clock, resumePollMs);
+    }
+    await atMost(clock, Math.max(0, untilMs - clock.now()), entry.steps);
   }
 
   /** HA sees no pause during a hand-over. One that lasts becomes an ordinary lapse: other hosts may restart the VM, and

@@ -122,7 +122,7 @@ export class MigrationTarget {
 
   /** Does nothing after the commit. Resolves when the attempt has ended; never rejects. */
   async discard(why: string): Promise<void> {
-    if (this.#resuming !== null) await this.#resuming.catch(() => undefined);
+    if (this.#resuming !== null) await this.#resuming.catch(() => this.#discarding);
     else await this.#cleanUp(why);
   }
 

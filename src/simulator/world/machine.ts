@@ -531,8 +531,9 @@ export class Machine {
       recover: async () => {
         if (this.recoverMs > 0) await this.#pause(this.recoverMs, process);
         this.#killIncoming();
+        const handles = [...this.guests.values()].map((guest) => this.#handle(guest, process));
         for (const guest of this.guests.values()) guest.continueProcessors();
-        return [...this.guests.values()].map((guest) => this.#handle(guest, process));
+        return handles;
       },
       bootProblem: async () => this.bootProblem,
       pathHead: async () => null,

@@ -2,6 +2,7 @@
 // it still names the source and its epoch after the guest has continued there.
 
 import { afterEach, expect, it, vi } from 'vitest';
+import { GuestHandle } from '../../../src/simulator/world/guest/guest-handle.ts';
 import { LockHandover } from '../../../src/storage/lock/handover.ts';
 import { mustBeCalled } from '../../support/must-happen.ts';
 import { Migrating } from './support.ts';
@@ -51,6 +52,39 @@ it.each(['the same', 'a restarted'])(
     expect(web.target.virtual.incoming.size).toBe(0);
   },
 );
+
+it('is refused if a new daemon has not found the guest paused', async () => {
+  const web = await Migrating.setUp();
+  const { cluster, source } = web;
+  delayTakeover();
+  const revoke = vi.spyOn(LockHandover.prototype, 'revokeTicket');
+  await web.begin();
+  await cluster.until(() => web.hasReached('migration.taking'), 2000);
+  // As after a stray SIGCONT, which the guard has not undone yet.
+  vi.spyOn(GuestHandle.prototype, 'state', 'get').mockReturnValue('running');
+  const pause = vi.spyOn(GuestHandle.prototype, 'pause').mockImplementation(async () => {
+    vi.spyOn(GuestHandle.prototype, 'state', 'get').mockRestore();
+  });
+  source.killDaemon();
+  await source.boot();
+  await cluster.until(() => source.isRunning('web'), 5000, 1);
+  expect(pause).toHaveBeenCalledTimes(1);
+  expect(revoke).toHaveResolvedTimes(1);
+  await web.expectWorking(source, 1, 2);
+});
+
+it('lets the next attempt wait until the guest of a refused takeover is gone', async () => {
+  const web = await Migrating.setUp();
+  const { cluster, target } = web;
+  const { kill } = GuestHandle.prototype;
+  vi.spyOn(LockHandover.prototype, 'takeOver').mockRejectedValueOnce(new Error('no quorum'));
+  vi.spyOn(GuestHandle.prototype, 'kill').mockImplementationOnce(function (this: GuestHandle) {
+    return new Promise((resolve) => cluster.world.time.after(3000, () => resolve(kill.call(this))));
+  });
+  expect((await web.migrate()).phase).toBe('failed');
+  expect(await web.migrate()).toMatchObject({ phase: 'completed', error: null });
+  await web.expectWorking(target, 1);
+});
 
 it('keeps the guest paused until the revocation is committed', async () => {
   const web = await Migrating.setUp();

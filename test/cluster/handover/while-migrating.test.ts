@@ -26,6 +26,17 @@ it('reserves memory on the target, refuses a reboot, and gives way to a stop', a
   expect(cluster.running('web')).toEqual([]);
 });
 
+it('has resumed the guest when a late cancellation returns', async () => {
+  const web = await Migrating.setUp();
+  const { cluster, source } = web;
+  const prepared: Promise<unknown>[] = [];
+  web.at('migration.yielded', () => prepared.push(source.manager.prepareRestart(5000)));
+  expect((await web.migrate()).phase).toBe('cancelled');
+  expect(await cluster.wait(Promise.all(prepared))).toMatchObject([
+    { vms: [{ name: 'web', problem: null }] },
+  ]);
+});
+
 it('stops a VM on the target if the request comes too late for the source', async () => {
   const web = await Migrating.setUp();
   const { cluster, source } = web;

@@ -24,12 +24,14 @@ export class GuestHandle implements Guest {
   readonly #daemon: Process;
   readonly #streams: Streams;
   readonly foundDeadlineMs: number;
+  readonly wasMigrating: boolean;
 
   constructor(guest: VirtualGuest, daemon: Process, streams: Streams) {
     this.#streams = streams;
     this.#guest = guest;
     this.#daemon = daemon;
     this.foundDeadlineMs = guest.deadlineMs;
+    this.wasMigrating = !guest.isIncoming && guest.isSwitching;
   }
 
   get vm() {
