@@ -1,7 +1,7 @@
 // docs/reference/events.md and errors.md.
 
-import { ClusterEventSchema } from '../../src/api/schema/cluster.ts';
 import { ErrorSchema } from '../../src/api/schema/common.ts';
+import { HistoryEventSchema } from '../../src/api/schema/operations/history.ts';
 import { httpStatus } from '../../src/api/server/error-replies.ts';
 import { cliErrorCodes, exitStatus } from '../../src/cli/shell/failure.ts';
 import { type ErrorCode, errorCatalogue } from '../../src/model/errors.ts';
@@ -26,13 +26,15 @@ export function eventsPage(): string {
     vm: '3f2a9c1e5b7d4e60a1c8f0b2d4e6a8c0',
     vmName: 'web',
     text: 'VM web was removed',
+    run: '9c41d07be25a3f68',
+    sequence: 214,
   };
   const groupOf = (type: string): string => eventGroups[type.replace(/\..*/, '')] ?? 'Other';
   const types = Object.entries(eventTypes);
   return page('Events', 'src/model/events.ts', [
-    '`holdfast events` and [`GET /v1/events`](api.md#get-v1events) show the recent events of one host, then each new one. A host keeps them in memory only. With `--output json`, each line is one event:',
+    '`holdfast events` and [`GET /v1/history`](api.md#get-v1history) show the [events of all hosts](../operating/history.md). With `--output json`, each line is one event:',
     block('json', JSON.stringify(example)),
-    keyTable(keysOf(ClusterEventSchema), { defaults: 'none' }),
+    keyTable(keysOf(HistoryEventSchema), { defaults: 'none' }),
     'The meanings below name keys of the [configuration](configuration.md).',
     ...[...new Set(types.map(([type]) => groupOf(type)))].flatMap((title) => [
       `## ${title}`,

@@ -102,6 +102,7 @@ export function statePaths(dataDir: string): {
   policies: string;
   level: string;
   settings: string;
+  history: string;
   usedTokens: string;
   runDir: string;
   starts: string;
@@ -112,6 +113,7 @@ export function statePaths(dataDir: string): {
     policies: join(dataDir, 'policies.json'),
     level: join(dataDir, 'level.json'),
     settings: join(dataDir, 'settings.json'),
+    history: join(dataDir, 'history'),
     usedTokens: join(dataDir, 'used-tokens.json'),
     runDir: join(dataDir, 'run-dir'),
     starts: join(dataDir, 'starts.json'),

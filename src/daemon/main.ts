@@ -9,6 +9,7 @@ import { HoldfastError } from '../model/errors.ts';
 import { createClock } from '../platform/clock.ts';
 import { openDeviceFolder, openLocalDisk } from '../platform/disk/disk.ts';
 import { smallFile } from '../platform/disk/durable-file.ts';
+import { historyFiles } from '../platform/disk/history-files.ts';
 import { createLog, leaveProcess } from '../platform/log.ts';
 import { readIdentity, type TlsCredentials } from '../platform/net/identity.ts';
 import { installationOf, type Members, openMembers } from '../platform/net/members.ts';
@@ -156,6 +157,7 @@ async function runOnce(configFile: string): Promise<'stopped' | 'again'> {
       streams: createStreams(),
       guests,
       consoles: createGuestConsoles({ runDir: config.runDir, clock, log }),
+      history: historyFiles(paths.history),
       probe: probeLog(log.child('points')),
       restart,
     };

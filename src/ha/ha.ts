@@ -3,7 +3,7 @@
 // other input.
 
 import { HoldfastError } from '../model/errors.ts';
-import type { ClusterEvent, EventType } from '../model/events.ts';
+import type { ClusterEvent, EventDetails, EventType } from '../model/events.ts';
 import type { HostKind } from '../model/host.ts';
 import type { HostId, Term, VmId } from '../model/ids.ts';
 import { type Timings, timingsProblem } from '../model/limits.ts';
@@ -561,7 +561,8 @@ class HaModule implements Ha {
       recoveries: this.#recoveries,
       timings: this.#timings,
       term: this.term(),
-      emit: (type, text, vm) => this.#emit(type, text, vm),
+      electionSinceMs: this.#election.sinceMs,
+      emit: (type, text, vm, details) => this.#emit(type, text, vm, details),
       scheduleTurn: () => this.#scheduleTurn(),
     });
   }
@@ -600,8 +601,14 @@ class HaModule implements Ha {
     return host === null || !this.#isRunning ? null : { host, name: `${host}/${this.term()}` };
   }
 
-  #emit(type: EventType, text: string, vm?: { readonly id: VmId; readonly name: string }): void {
-    const base = { at: this.#clock.wallTime(), host: this.#self, type, text };
+  #emit(
+    type: EventType,
+    text: string,
+    vm?: { readonly id: VmId; readonly name: string },
+    details?: EventDetails,
+  ): void {
+    const more = details === undefined ? {} : { details };
+    const base = { at: this.#clock.wallTime(), host: this.#self, type, text, ...more };
     this.#options.emit(vm === undefined ? base : { ...base, vm: vm.id, vmName: vm.name });
   }
 }

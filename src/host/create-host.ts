@@ -4,6 +4,7 @@
 import { createHa } from '../ha/ha.ts';
 import type { Manager } from '../manager/api.ts';
 import { createDiskServices } from '../manager/disk/export.ts';
+import { ClusterHistory } from '../manager/history/history.ts';
 import { PlannedDowntime } from '../manager/maintenance/planned-downtime.ts';
 import { createManager } from '../manager/manager.ts';
 import { createPolicies } from '../manager/policy/policies.ts';
@@ -177,6 +178,7 @@ class RunningHost implements Host {
   readonly #base: Base;
   readonly #store: Store;
   readonly #upgrade: ClusterUpgrade;
+  readonly #history: ClusterHistory;
   readonly #runner: Runner;
   readonly #ha: ReturnType<typeof createHa>;
   readonly #downtime: PlannedDowntime;
@@ -209,7 +211,18 @@ class RunningHost implements Host {
       onChange: () => {
         this.#enforceFloor();
         this.#broadcastMembers();
+        this.#history.checkLevel();
       },
+    });
+    this.#history = new ClusterHistory({
+      ...{ self, clock, events },
+      run: random.stream('history').id().slice(0, 16),
+      files: ports.history ?? null,
+      peers: [networks.ha, networks.storage],
+      members: memberNames,
+      level: () => this.#upgrade.level,
+      vm: (nameOrId) => this.manager.vm(nameOrId),
+      log: log.child('history'),
     });
     this.#runner = createRunner({
       ...{ self, kind, clock, probe, timings, emit },
@@ -247,6 +260,7 @@ class RunningHost implements Host {
     this.manager = createManager({
       ...{ maintenance: this.#downtime.maintenance, shutdown: this.#downtime.shutdown },
       ...{ events, clock, timings },
+      history: this.#history,
       cluster: options.cluster,
       accelerator: () => ports.guests.accelerator,
       storage: store,
@@ -301,6 +315,7 @@ class RunningHost implements Host {
     const { networks, ports } = this.#base;
     this.#enforceFloor();
     this.#upgrade.start();
+    this.#history.checkLevel();
     networks.storage.start();
     this.#applyMembers();
     // First adopt the guests of an earlier daemon. Until then no lock that names this host may be released as unused,
@@ -326,7 +341,7 @@ class RunningHost implements Host {
     await this.manager.stop();
     await this.#diskServices.stop();
     await this.#runner.detach();
-    await this.#store.stop();
+    await Promise.all([this.#store.stop(), this.#history.stop()]);
     await this.#base.networks.stop();
   }
 

@@ -29,6 +29,7 @@ import type {
 import type { Capacity } from './capacity/capacity.ts';
 import type { Consoles } from './console/consoles.ts';
 import type { DiskService, DiskServiceRequest } from './disk/export.ts';
+import type { History } from './history/history.ts';
 import type { Maintenance, Shutdown } from './maintenance/api.ts';
 import type { Migrations } from './migration/migrations.ts';
 import type { DiskBalancing } from './operations/disk-balancing.ts';
@@ -254,6 +255,7 @@ export interface Manager extends VmRecoverer {
   readonly maintenance: Maintenance;
   readonly shutdown: Shutdown;
   readonly migrations: Migrations;
+  readonly history: History;
   status(): ClusterStatus;
   hosts(): HostInfo[];
   /** Removes a host that does not answer from the cluster permanently: its votes and replicas move. Rejects with

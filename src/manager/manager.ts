@@ -57,6 +57,7 @@ interface ManagerOptions {
   readonly policies: Policies;
   readonly maintenance: Manager['maintenance'];
   readonly shutdown: Manager['shutdown'];
+  readonly history: Manager['history'];
   readonly diskServices: DiskServices;
   /** This host's peer on the HA network. */
   readonly peer: Peer;
@@ -75,7 +76,7 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
   const views = createVmViews(options);
   const { find, running, info, again, infos } = views;
   const consoles = createConsoles({ ...options, views });
-  const emit: Emit = (type, text, vm) => events.emit(type, text, vm);
+  const emit: Emit = (...event) => events.emit(...event);
   const creation = createVmCreation({ ...options, emit });
   const { create } = creation;
   const changes = createVmChanges({ ...options, emit });
@@ -186,6 +187,7 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
     diskBalancing: createDiskBalancing(options),
     maintenance: options.maintenance,
     shutdown: options.shutdown,
+    history: options.history,
     migrations: createMigrations({ moves: ha.moves, views, upgrade: options.upgrade }),
     async stop() {
       consoles.stop();

@@ -2,6 +2,7 @@
 // names the VM, object or host.
 
 import type { HostId, VmId } from './ids.ts';
+import type { JsonValue } from './json.ts';
 
 /** Every event type, with what it means. */
 export const eventTypes = {
@@ -63,6 +64,8 @@ export const eventTypes = {
   'failover.started': 'The VM was restarted.',
   'failover.failed': 'A restart attempt failed.',
   'failover.abandoned': 'A VM has reached its `maxRestarts` and is left in the error state.',
+  'failover.cancelled':
+    'A master ended a failover without a restart: the VM runs after all, is off, or is left to another master.',
   'failover.guestReady': 'The restarted guest sent its first heartbeat.',
   'storage.copyAdded': 'A replica is being added to a disk.',
   'storage.copyLost': 'A replica left the in-sync set.',
@@ -96,6 +99,8 @@ export const eventTypes = {
 
 export type EventType = keyof typeof eventTypes;
 
+export type EventDetails = { readonly [key: string]: JsonValue };
+
 export interface ClusterEvent {
   /** Milliseconds since 1970, by the clock of the host that saw it; for people, never for decisions. */
   readonly at: number;
@@ -104,4 +109,6 @@ export interface ClusterEvent {
   readonly vm?: VmId;
   readonly vmName?: string;
   readonly text: string;
+  /** Facts for programs; the keys depend on the type. */
+  readonly details?: EventDetails;
 }

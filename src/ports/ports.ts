@@ -5,6 +5,7 @@ import type { GuestConsoles } from './consoles.ts';
 import type { DevicePort } from './device.ts';
 import type { LocalDisk } from './disk.ts';
 import type { GuestDriver } from './guests.ts';
+import type { HistoryFiles } from './history-files.ts';
 import type { Log } from './log.ts';
 import type { Probe } from './probe.ts';
 import type { Random } from './random.ts';
@@ -25,6 +26,8 @@ export interface HostPorts {
   readonly guests: GuestDriver;
   /** Absent if guests have no consoles. */
   readonly consoles?: GuestConsoles;
+  /** Absent: the host keeps its events only in memory, and has them copied nowhere. */
+  readonly history?: HistoryFiles;
   /** Observes the protocols' probe points; a no-op in production. */
   readonly probe: Probe;
   /** Ends this host and starts it again, as if its daemon had been restarted. Returns at once. */

@@ -1,6 +1,6 @@
 // The event log: the most recent events of this host, in memory, and the listeners for new ones.
 
-import type { ClusterEvent, EventType } from '../model/events.ts';
+import type { ClusterEvent, EventDetails, EventType } from '../model/events.ts';
 import type { HostId, VmId } from '../model/ids.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { Log } from '../ports/log.ts';
@@ -11,6 +11,7 @@ export type Emit = (
   type: EventType,
   text: string,
   vm?: { readonly vm: VmId; readonly name: string },
+  details?: EventDetails,
 ) => void;
 
 export interface EventLog {
@@ -35,9 +36,10 @@ export function createEventLog(self: HostId, clock: Clock, log: Log): EventLog {
 
   return {
     add,
-    emit(type, text, vm) {
+    emit(type, text, vm, details) {
       const about = vm === undefined ? {} : { vm: vm.vm, vmName: vm.name };
-      add({ at: clock.wallTime(), host: self, type, ...about, text });
+      const more = details === undefined ? {} : { details };
+      add({ at: clock.wallTime(), host: self, type, ...about, text, ...more });
     },
     all: () => events,
     onEvent(listener) {

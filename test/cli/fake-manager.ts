@@ -29,6 +29,7 @@ import type { Log } from '../../src/ports/log.ts';
 import type { DiskBalance } from '../../src/storage/api/storage.ts';
 import { memorySettings } from '../support/memory-settings.ts';
 import { fakeCapacity } from './fake-capacity.ts';
+import { loneHistory } from './fake-history.ts';
 import { fakeMaintenance, fakeShutdown } from './fake-maintenance.ts';
 import { FakeMigrations } from './fake-migrations.ts';
 
@@ -339,6 +340,14 @@ export class FakeManager implements Manager {
         },
       },
     ];
+  }
+
+  #history: Manager['history'] | null = null;
+
+  /** Created on first use, because it listens to events from then on. */
+  get history(): Manager['history'] {
+    this.#history ??= loneHistory(this, silentLog);
+    return this.#history;
   }
 
   events(): readonly ClusterEvent[] {

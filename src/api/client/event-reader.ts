@@ -19,19 +19,30 @@ export interface FollowOptions {
 
 export async function* readEvents(
   sockets: readonly string[],
-  { signal, onLost }: FollowOptions,
+  options: FollowOptions,
 ): AsyncGenerator<EventReply, void, void> {
   const seen = new Set<string>();
+  for await (const line of followLines(sockets, '/v1/events', options)) {
+    if (!line.startsWith('data: ') || seen.has(line)) continue;
+    seen.add(line);
+    if (seen.size > rememberedEvents) seen.delete(seen.values().next().value as string);
+    yield JSON.parse(line.slice('data: '.length)) as EventReply;
+  }
+}
+
+/** The lines of a stream of server-sent events, from one host after the other. */
+export async function* followLines(
+  sockets: readonly string[],
+  path: string,
+  { signal, onLost }: FollowOptions,
+): AsyncGenerator<string, void, void> {
   while (!signal?.aborted) {
     for (const socket of sockets) {
       let open = false;
       try {
-        for await (const line of streamLines(socket, signal)) {
+        for await (const line of streamLines(socket, path, signal)) {
           open = true;
-          if (!line.startsWith('data: ') || seen.has(line)) continue;
-          seen.add(line);
-          if (seen.size > rememberedEvents) seen.delete(seen.values().next().value as string);
-          yield JSON.parse(line.slice('data: '.length)) as EventReply;
+          yield line;
         }
         if (!signal?.aborted) onLost?.(`${socket}: the host ended the stream`);
       } catch (error) {
@@ -47,9 +58,10 @@ export async function* readEvents(
 
 async function* streamLines(
   socketPath: string,
+  path: string,
   signal: AbortSignal | undefined,
 ): AsyncGenerator<string, void, void> {
-  const response = await openStream(socketPath, signal);
+  const response = await openStream(socketPath, path, signal);
   response.setEncoding('utf8');
   const silence = setTimeout(
     () => response.destroy(new Error('the host stopped responding')),
@@ -69,11 +81,15 @@ async function* streamLines(
   }
 }
 
-function openStream(socketPath: string, signal: AbortSignal | undefined): Promise<IncomingMessage> {
+function openStream(
+  socketPath: string,
+  path: string,
+  signal: AbortSignal | undefined,
+): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => {
     const call = request({
       socketPath,
-      path: '/v1/events',
+      path,
       agent: false,
       ...(signal === undefined ? {} : { signal }),
     });

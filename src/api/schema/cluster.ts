@@ -171,6 +171,10 @@ export const ClusterEventSchema = closed({
   vm: optional(Type.String(), 'Id of the VM that it concerns.'),
   vmName: optional(Type.String(), 'Name of that VM.'),
   text: text('What happened. The wording may change between releases.'),
+  details: optional(
+    Type.Record(Type.String(), Type.Unknown()),
+    'Facts for programs. The keys depend on the type, and later releases add more.',
+  ),
 });
 
 export const TokenSchema = closed({ token: text('For `holdfast host join`.') });

@@ -114,7 +114,7 @@ export const VmInfoSchema = closed({
   migration: optional(MigrationSchema, 'Its queued or running migration.'),
 });
 
-const RestartReasonSchema = closed({
+export const RestartReasonSchema = closed({
   finding: field(
     Type.Enum([
       'guestEnded',

@@ -11,17 +11,18 @@ const heartbeatMs = 5000;
 const maxUnsentBytes = 4 * 1024 * 1024;
 
 export interface EventStreams {
-  serve(response: ServerResponse): void;
+  /** Begins a stream, and returns a function that sends a message on it. `onEnd` is called once. */
+  open(response: ServerResponse, onEnd: () => void): (message: string) => void;
   /** Ends all streams properly, so that readers see an end and not a reset. */
   close(): void;
 }
 
-export function addEventRoute(app: App, streams: EventStreams): void {
+export function addEventRoute(app: App, manager: Manager, streams: EventStreams): void {
   app.get(
     '/v1/events',
     {
       schema: {
-        summary: 'Follow events, as server-sent events.',
+        summary: "Follow the answering host's own events, as server-sent events.",
         details:
           'Each `data:` line is one event. The recent events come first, then the comment `: live`, then new ones. An empty comment every 5 s is a keep-alive.',
         returns: ClusterEventSchema,
@@ -29,62 +30,53 @@ export function addEventRoute(app: App, streams: EventStreams): void {
     },
     (_request, reply) => {
       reply.hijack();
-      streams.serve(reply.raw);
+      const sendEvent = (event: EventReply): void => send(`data: ${JSON.stringify(event)}`);
+      // The listener is added before the recent events are read, and both happen in one turn of the event loop, so no
+      // event is missed and none comes twice.
+      const send = streams.open(reply.raw, manager.onEvent(sendEvent));
+      for (const event of manager.events()) sendEvent(event);
+      // Marks the end of the recent events, and sends the headers even if there were none.
+      send(': live');
     },
   );
 }
 
-export function createEventStreams(
-  manager: Pick<Manager, 'events' | 'onEvent'>,
-  options: { readonly heartbeatMs?: number } = {},
-): EventStreams {
-  const open = new Set<() => void>();
+export function createEventStreams(options: { readonly heartbeatMs?: number }): EventStreams {
+  const ends = new Set<() => void>();
   let closed = false;
 
-  function serve(response: ServerResponse): void {
+  function open(response: ServerResponse, onEnd: () => void): (message: string) => void {
     response.writeHead(200, {
       'content-type': 'text/event-stream; charset=utf-8',
       'cache-control': 'no-store',
       connection: 'close',
     });
-    if (closed) {
-      response.end();
-      return;
-    }
-    const send = (event: EventReply): void => {
-      if (response.writableLength > maxUnsentBytes) {
-        finish();
-        response.destroy();
-        return;
-      }
-      response.write(`data: ${JSON.stringify(event)}\n\n`);
-    };
-    // The listener is added before the history is read, and both happen in one turn of the event loop, so no event is
-    // missed and none comes twice.
-    const unsubscribe = manager.onEvent(send);
     const beat = setInterval(() => response.write(':\n\n'), options.heartbeatMs ?? heartbeatMs);
     const finish = (): void => {
-      unsubscribe();
       clearInterval(beat);
-      open.delete(end);
+      if (ends.delete(end)) onEnd();
     };
     const end = (): void => {
       finish();
       response.end();
     };
-    open.add(end);
+    ends.add(end);
     response.on('close', finish);
     response.on('error', finish);
-    for (const event of manager.events()) send(event);
-    // Marks the end of the history, and sends the headers even if it was empty.
-    response.write(': live\n\n');
+    if (closed) end();
+    return (message) => {
+      if (!ends.has(end)) return;
+      if (response.writableLength <= maxUnsentBytes) return void response.write(`${message}\n\n`);
+      finish();
+      response.destroy();
+    };
   }
 
   return {
-    serve,
+    open,
     close() {
       closed = true;
-      for (const end of [...open]) end();
+      for (const end of [...ends]) end();
     },
   };
 }

@@ -16,6 +16,7 @@ import { listenPrivately } from './listen.ts';
 import { addCapacityRoutes } from './operations/capacity-routes.ts';
 import { addDiskBalanceRoutes } from './operations/disk-balance-routes.ts';
 import { addHaRoutes } from './operations/ha-routes.ts';
+import { addHistoryRoutes } from './operations/history-routes.ts';
 import { addMaintenanceRoutes } from './operations/maintenance-routes.ts';
 import { addMigrationRoutes } from './operations/migration-routes.ts';
 import { addPlanRoutes } from './plan-routes.ts';
@@ -91,8 +92,9 @@ export function addRoutes(
   const consoles = addConsoleRoutes(app, manager);
   const disks = addDiskRoutes(app, manager);
   addStorageRoutes(app, manager);
-  const streams = createEventStreams(manager, heartbeatMs === undefined ? {} : { heartbeatMs });
-  addEventRoute(app, streams);
+  const streams = createEventStreams(heartbeatMs === undefined ? {} : { heartbeatMs });
+  addEventRoute(app, manager, streams);
+  addHistoryRoutes(app, manager, streams);
   return {
     async close() {
       streams.close();

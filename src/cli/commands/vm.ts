@@ -3,6 +3,7 @@
 import { Command } from '@commander-js/extra-typings';
 import type { VmReply } from '../../api/schema/vm.ts';
 import { roundSize } from '../../model/quantities.ts';
+import { addTimeline } from '../history/timeline-command.ts';
 import { addMigrate } from '../operations/migrate-command.ts';
 import { addPowerCommands, pathsOf } from '../power/power-commands.ts';
 import type { OpenSession } from '../shell/command.ts';
@@ -55,6 +56,7 @@ export function vmCommands(open: OpenSession): Command {
       });
     });
 
+  addTimeline(vm, open);
   addSet(vm, open);
   vm.addCommand(cdromCommands(open));
   addConsoleCommands(vm, open);

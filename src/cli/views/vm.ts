@@ -166,7 +166,7 @@ function protectionText(io: Io, vm: VmReply): string {
 
 type Restart = NonNullable<VmDetailReply['restart']>;
 
-const restartReasons: Readonly<Record<Restart['finding'], string>> = {
+export const restartReasons: Readonly<Record<Restart['finding'], string>> = {
   guestEnded: 'the guest exited',
   guestHung: 'the guest hung',
   cutOff: 'its host lost access to its storage',

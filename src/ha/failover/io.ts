@@ -3,6 +3,7 @@
 
 import type { ErrorCode } from '../../model/errors.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
+import type { WaitReason } from '../../model/recovery.ts';
 import type { Accessibility, LockStatus } from '../../storage/api/storage.ts';
 import type { Condition } from '../membership/membership.ts';
 import type { Target } from '../placement/placement.ts';
@@ -62,6 +63,8 @@ export interface Note {
   readonly atMs: number;
   readonly host: HostId | null;
   readonly text: string;
+  /** Of a `waiting` note. */
+  readonly reason?: WaitReason | undefined;
 }
 
 export type Action =

@@ -11,8 +11,9 @@ export class Outbox {
   }
 
   /** Reports a step of a VM's failover. */
-  note({ candidate, target }: Entry, type: NoteType, atMs: number, text: string): void {
-    this.push({ kind: 'note', note: { type, candidate, atMs, host: target, text } });
+  note({ candidate, target, stage }: Entry, type: NoteType, atMs: number, text: string): void {
+    const reason = type === 'waiting' && stage.name === 'waiting' ? stage.wait.reason : undefined;
+    this.push({ kind: 'note', note: { type, candidate, atMs, host: target, text, reason } });
   }
 
   take(): Action[] {

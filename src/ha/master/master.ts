@@ -3,7 +3,6 @@
 // and later answers are ignored.
 
 import { asHoldfastError, isError } from '../../model/errors.ts';
-import type { EventType } from '../../model/events.ts';
 import type { HostId, Term, VmId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
 import { noPayload } from '../../peer/frame.ts';
@@ -26,6 +25,7 @@ import type { HaMessages } from '../messages.ts';
 import type { FailoverState } from '../moves/context.ts';
 import type { Targets } from '../placement/targets.ts';
 import type { VmAccess } from '../view/vm-access.ts';
+import { type EmitForVm, FailoverEvents } from './failover-events.ts';
 import { type HungGuest, HungGuests } from './hung-guests.ts';
 import { Monitor } from './monitor.ts';
 import { PartitionVmAccess } from './partition-vm-access.ts';
@@ -49,21 +49,12 @@ interface MasterOptions {
   readonly disarm: () => Disarm | null;
   /** The term for which this master was elected. */
   readonly term: Term;
-  readonly emit: (type: EventType, text: string, vm: { id: VmId; name: string }) => void;
+  /** When this host entered that election. */
+  readonly electionSinceMs: number;
+  readonly emit: EmitForVm;
   /** Schedules a call of `advance`. */
   readonly scheduleTurn: () => void;
 }
-
-const eventOf: Partial<Record<Note['type'], EventType>> = {
-  detected: 'failover.detected',
-  waiting: 'failover.waiting',
-  lockFree: 'failover.lockFree',
-  accessible: 'failover.accessible',
-  placed: 'failover.placed',
-  started: 'failover.started',
-  failed: 'failover.failed',
-  abandoned: 'failover.abandoned',
-};
 
 export class Master {
   readonly protector: Protector;
@@ -73,6 +64,7 @@ export class Master {
   readonly #electedAtMs: number;
   readonly #monitor: Monitor;
   readonly #failover: Failover;
+  readonly #events: FailoverEvents;
   readonly #hung: HungGuests;
   /** VMs whose protection state must be read again; null: all of them. */
   #staleStates: Set<VmId> | null = null;
@@ -90,6 +82,7 @@ export class Master {
     const { self, storage, membership, targets, random, log, probe, clock } = options;
     this.#peer = typedPeer<HaMessages>(options.peer);
     this.#electedAtMs = clock.now();
+    this.#events = new FailoverEvents(options);
     this.vmAccess = new PartitionVmAccess({
       ...{ self, own: options.own, storage, membership, clock, log },
       peer: this.#peer,
@@ -208,6 +201,7 @@ export class Master {
     this.protector.close();
     this.vmAccess.close();
     this.#options.recoveries.abandon();
+    this.#events.close();
   }
 
   /** Until this time the master waits for the agents to follow it. */
@@ -394,8 +388,6 @@ export class Master {
 
   #note(note: Note): void {
     this.#options.recoveries.note(note);
-    const type = eventOf[note.type];
-    if (type === undefined) return;
-    this.#options.emit(type, note.text, { id: note.candidate.vm, name: note.candidate.name });
+    this.#events.report(note);
   }
 }

@@ -47,6 +47,11 @@ export class ElectionState {
     return this.#term;
   }
 
+  /** When this host last entered an election. */
+  get sinceMs(): number {
+    return this.#electionSinceMs;
+  }
+
   master(): HostId | null {
     return this.#role === 'master' ? this.#options.self : this.#following;
   }

@@ -2,6 +2,7 @@
 // any failure just ends the stream. source-handover.ts has the part in which the lock is at stake.
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import type { MigrationDetails } from '../../model/operations/history.ts';
 import type { Migration, MigrationOrder } from '../../model/operations/migration.ts';
 import { objectDisks, type VmSpec } from '../../model/vm/vm.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
@@ -52,6 +53,9 @@ export class MigrationSource {
   #copying: { readonly stream: OutgoingMigration; readonly bound: Convergence } | null = null;
   #ticker: Timer | null = null;
   #stoppedAtMs = 0;
+  /** Wall times, for the VM's timeline. */
+  #copyingAt: number | null = null;
+  #switchingAt: number | null = null;
 
   constructor(context: RunnerContext, parts: Parts, departure: Departure, order: MigrationOrder) {
     const { self, clock } = context;
@@ -91,7 +95,8 @@ export class MigrationSource {
     const { name, from, to } = this.#state;
     entry.migratingTo = to;
     vms.changed(entry);
-    this.#context.emit('vm.migrating', `VM ${name} is migrating from ${from} to ${to}`, entry);
+    const text = `VM ${name} is migrating from ${from} to ${to}`;
+    this.#context.emit('vm.migrating', text, entry, this.#details('preparing'));
     this.#update({});
     this.#reached('migration.begun');
     const end = await this.#migrate().catch(async (error: unknown): Promise<HandoverEnd> => {
@@ -152,10 +157,12 @@ export class MigrationSource {
     this.#stream = this.#departure.guest.migrate({ target, endpoint, autoConverge, ...limit });
     const stream = await this.#abort.unless(this.#stream);
     this.#copying = { stream, bound: new Convergence(autoConverge, clock.now()) };
+    this.#copyingAt = clock.wallTime();
     this.#update({ phase: 'copying' });
     this.#reached('migration.copying');
     await this.#abort.unless(stream.converged());
     this.#stoppedAtMs = clock.now();
+    this.#switchingAt = clock.wallTime();
     this.#copying = null;
     this.#update({ phase: 'switching' });
     return stream;
@@ -240,7 +247,8 @@ export class MigrationSource {
       const downtimeMs =
         resumedAtMs === null ? null : Math.max(0, Math.round(resumedAtMs - this.#stoppedAtMs));
       const downtime = downtimeMs === null ? '' : ` (downtime ${downtimeMs} ms)`;
-      emit('vm.migrated', `VM ${name} has migrated from ${from} to ${to}${downtime}`, entry);
+      const text = `VM ${name} has migrated from ${from} to ${to}${downtime}`;
+      emit('vm.migrated', text, entry, this.#details('completed', downtimeMs));
       return this.#update({ phase: 'completed', endedAt, downtimeMs });
     }
     const kept = this.#isCancelled ? 'cancelled' : 'failed';
@@ -252,8 +260,15 @@ export class MigrationSource {
       'vm.migrationFailed',
       `The migration of VM ${name} to ${to} ${how[phase]}: ${error}`,
       entry,
+      this.#details(phase),
     );
     return this.#update({ phase, endedAt, error });
+  }
+
+  #details(phase: Migration['phase'], downtimeMs: number | null = null): MigrationDetails {
+    const { id: migration, from, to, reason, startedAt } = this.#state;
+    const times = { startedAt, copyingAt: this.#copyingAt, switchingAt: this.#switchingAt };
+    return { migration, from, to, reason, phase, ...times, downtimeMs };
   }
 
   #update(change: Partial<Migration>): Migration {

@@ -113,7 +113,7 @@ export class Starter {
       });
       throw asHoldfastError(error, 'guest-failed');
     }
-    this.#started(start, epoch);
+    this.#started(start, epoch, options);
     return epoch;
   }
 
@@ -166,11 +166,12 @@ export class Starter {
     return deadlineMs;
   }
 
-  #started({ entry, view }: Start, epoch: Epoch): void {
+  #started({ entry, view }: Start, epoch: Epoch, { proof }: StartOptions): void {
     const { probe, emit } = this.#context;
     probe.reached({ at: 'guest.started', vm: entry.vm, epoch });
     this.#parts.disks.hotplugLater(entry, entry.disks?.missing.map((one) => one.name) ?? []);
-    emit('vm.started', `VM ${view.name} was started (epoch ${epoch})`, entry);
+    const details = { epoch, restart: proof === undefined ? null : { ...proof } };
+    emit('vm.started', `VM ${view.name} was started (epoch ${epoch})`, entry, details);
     this.#parts.onPoweredOn(entry.vm, epoch);
   }
 }

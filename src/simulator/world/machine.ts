@@ -24,6 +24,7 @@ import type { Point } from '../../ports/probe.ts';
 import type { SmallFile } from '../../ports/small-file.ts';
 import { type DeviceSize, VirtualDevice, virtualCluster } from './disk/devices.ts';
 import { VirtualDisk } from './disk/disk.ts';
+import type { VirtualHistoryFiles } from './disk/history-files.ts';
 import type { SharedDisk } from './disk/shared-disk.ts';
 import type { DiskTruth, Stamp } from './guest/disk-truth.ts';
 import { DiskUser } from './guest/disk-user.ts';
@@ -148,6 +149,8 @@ export class Machine {
   levelWriteFailure: HoldfastError | null = null;
   /** Content of the machine's settings file; null: there is none. */
   settingsFile: string | null = null;
+  /** The history files of its next daemon; null: that keeps its events only in memory. */
+  history: VirtualHistoryFiles | null = null;
   /** Content of the machine's policy file. */
   #policies: string | null = null;
   readonly #world: Surroundings;
@@ -441,6 +444,7 @@ export class Machine {
         devices: this.devices.map((device) => device.port(process)),
         streams: this.streams.attach(process),
         guests: this.#driver(process),
+        ...(this.history === null ? {} : { history: this.history.attach(process) }),
         restart: (reason) => {
           if (!process.isAlive) return;
           world.tell(`${name} restarts itself: ${reason}`);

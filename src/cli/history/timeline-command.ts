@@ -1,0 +1,95 @@
+// `holdfast vm timeline`: the outages and migrations of a VM, each with its parts drawn to scale.
+
+import type { Command } from '@commander-js/extra-typings';
+import { vmTimeline } from '../../api/client/operations/history.ts';
+import type { TimelineEntryReply, VmTimelineReply } from '../../api/schema/operations/history.ts';
+import type { OpenSession } from '../shell/command.ts';
+import { examples } from '../shell/help.ts';
+import type { Io } from '../shell/io.ts';
+import type { Session } from '../shell/session.ts';
+import { inline } from '../shell/terminal.ts';
+import { showView, watchOption } from '../shell/watch.ts';
+import { restartReasons } from '../views/vm.ts';
+import { gapText } from './event-printer.ts';
+import { timeText } from './time-argument.ts';
+
+const barColumns = 30;
+
+const partLabels: Readonly<Record<string, string>> = {
+  storage: 'storage wait',
+  capacity: 'capacity wait',
+  dependency: 'dependency wait',
+  disarmed: 'HA disarmed',
+  guestReady: 'guest ready',
+  switchover: 'switch-over',
+};
+
+export function addTimeline(vm: Command, open: OpenSession): void {
+  vm.command('timeline')
+    .description("List a VM's outages and migrations, and where their time went")
+    .argument('<name>', 'name or id of the VM')
+    .addOption(watchOption())
+    .addHelpText('after', examples('holdfast vm timeline web'))
+    .action(async (name, { watch }, command) => {
+      const session = open(command);
+      await showView(session, {
+        watch,
+        load: (client) => vmTimeline(client, name),
+        text: (timeline) => timelineText(session, timeline),
+      });
+    });
+}
+
+function timelineText(session: Session, timeline: VmTimelineReply): string {
+  const { name, entries, truncated, gaps } = timeline;
+  const blocks = entries.map((entry) => entryText(session.io, entry));
+  if (entries.length === 0) blocks.push(`No outage or migration of VM ${name} is recorded.\n`);
+  if (truncated)
+    blocks.unshift(`Older entries are left out; see \`holdfast events --vm ${name}\`.\n`);
+  if (gaps.length > 0) blocks.push(gaps.map((gap) => gapText(session, gap)).join(''));
+  return blocks.join('\n');
+}
+
+function entryText(io: Io, entry: TimelineEntryReply): string {
+  const { kind, outcome, startedAt, durationMs, downtimeMs, from, to, text, parts, restart } =
+    entry;
+  const title =
+    kind === 'migration'
+      ? `Migration from ${from} to ${to}`
+      : `Outage${from === null ? '' : ` on ${from}`}`;
+  const facts = [
+    outcome === 'unknown'
+      ? 'end unknown'
+      : outcome + (kind === 'outage' && to !== null ? ` on ${to}` : ''),
+    ...(durationMs === null
+      ? []
+      : [`${spanText(durationMs)}${outcome === 'ongoing' ? ' so far' : ' in all'}`]),
+    ...(downtimeMs === null ? [] : [`downtime ${spanText(downtimeMs)}`]),
+  ];
+  const scale = barColumns / Math.max(1, durationMs ?? parts.at(-1)?.offsetMs ?? 0);
+  const lines = [
+    text,
+    ...parts.map((part) => {
+      const label = (partLabels[part.name] ?? part.name).padEnd(15);
+      const length = (part.durationMs === null ? '?' : spanText(part.durationMs)).padStart(10);
+      const begin = Math.min(Math.round(part.offsetMs * scale), barColumns - 1);
+      const end = Math.round((part.offsetMs + (part.durationMs ?? 0)) * scale);
+      const bar = ' '.repeat(begin) + (end > begin ? '#'.repeat(end - begin) : '.');
+      return `${label} ${length}  |${bar.padEnd(barColumns)}|  ${part.note ?? ''}`.trimEnd();
+    }),
+    ...(restart === null
+      ? []
+      : [
+          `Evidence of master ${restart.master} (term ${restart.term}): ${restartReasons[restart.finding] ?? restart.finding}`,
+          ...restart.evidence.map((seen) => `- ${seen}`),
+        ]),
+  ];
+  const head = `${timeText(startedAt).slice(0, 19)} UTC  ${title}: ${facts.join(', ')}`;
+  return `${io.style('bold', inline(head))}\n${lines.map((line) => `  ${inline(line)}\n`).join('')}`;
+}
+
+function spanText(ms: number): string {
+  if (ms < 1000) return `${Math.round(ms)} ms`;
+  if (ms < 120_000) return `${(ms / 1000).toFixed(1)} s`;
+  return ms < 7_200_000 ? `${(ms / 60_000).toFixed(1)} min` : `${(ms / 3_600_000).toFixed(1)} h`;
+}

@@ -1,0 +1,66 @@
+// Reports the steps of a master's failovers as events, with the details from which timelines are derived.
+
+import type { EventDetails, EventType } from '../../model/events.ts';
+import type { VmId } from '../../model/ids.ts';
+import type { FailureDetails } from '../../model/operations/history.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { Note } from '../failover/io.ts';
+
+export type EmitForVm = (
+  type: EventType,
+  text: string,
+  vm: { id: VmId; name: string },
+  details?: EventDetails,
+) => void;
+
+export class FailoverEvents {
+  readonly #clock: Clock;
+  readonly #emit: EmitForVm;
+  readonly #electionSinceMs: number;
+  readonly #electedAtMs: number;
+  /** The names of VMs whose failure was reported, and no outcome yet. */
+  readonly #open = new Map<VmId, string>();
+
+  /** Must be created when the master is elected. */
+  constructor(options: { clock: Clock; emit: EmitForVm; electionSinceMs: number }) {
+    this.#clock = options.clock;
+    this.#emit = options.emit;
+    this.#electionSinceMs = options.electionSinceMs;
+    this.#electedAtMs = options.clock.now();
+  }
+
+  report(note: Note): void {
+    const { type, text } = note;
+    const { vm, name } = note.candidate;
+    if (type === 'over') return this.#cancel(vm, text);
+    if (type === 'detected') this.#open.set(vm, name);
+    if (type === 'started' || type === 'abandoned') this.#open.delete(vm);
+    this.#emit(`failover.${type}`, text, { id: vm, name }, this.#detailsOf(note));
+  }
+
+  /** The master has stepped down. */
+  close(): void {
+    for (const vm of [...this.#open.keys()]) this.#cancel(vm, 'this host is no longer master');
+  }
+
+  #cancel(vm: VmId, why: string): void {
+    const name = this.#open.get(vm);
+    if (name === undefined) return;
+    this.#open.delete(vm);
+    const text = `The failover of VM ${name} has ended without a restart: ${why}`;
+    this.#emit('failover.cancelled', text, { id: vm, name });
+  }
+
+  #detailsOf({ type, candidate, atMs, host, reason }: Note): EventDetails | undefined {
+    if (reason !== undefined) return { reason };
+    if (type !== 'detected') return host === null ? undefined : { to: host };
+    const offsetMs = this.#clock.wallTime() - this.#clock.now();
+    const wall = (monotonicMs: number) => Math.round(monotonicMs + offsetMs);
+    const { from, epoch, failedAtMs } = candidate;
+    const election = { beganAt: wall(this.#electionSinceMs), endedAt: wall(this.#electedAtMs) };
+    return {
+      ...{ from, epoch, failedAt: wall(failedAtMs), detectedAt: wall(atMs) },
+      election: this.#electedAtMs > failedAtMs ? election : null,
+    } satisfies FailureDetails;
+  }
+}

@@ -1,0 +1,267 @@
+// The events that one host keeps: its own, and its copies of other hosts' events. Adding an event changes only memory.
+// One background task writes and removes files, so a full or hung device blocks nothing else; what it cannot write is
+// dropped, oldest first.
+
+import type { HostId } from '../../model/ids.ts';
+import type { HistoryEvent } from '../../model/operations/history.ts';
+import type { Clock, Timer } from '../../ports/clock.ts';
+import type { HistoryFiles } from '../../ports/history-files.ts';
+import type { Log } from '../../ports/log.ts';
+import type { HistoryLimits } from './limits.ts';
+import { byteLength, formatLines, isSegmentName, parseLines, Segment } from './segment.ts';
+
+export interface ArchiveOptions {
+  readonly self: HostId;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly limits: HistoryLimits;
+}
+
+const messageOf = (error: unknown) => (error instanceof Error ? error.message : String(error));
+
+export class Archive {
+  readonly #options: ArchiveOptions;
+  readonly #segments = new Map<string, Segment>();
+  /** By host: the segment that takes its next event. */
+  readonly #growing = new Map<HostId, Segment>();
+  /** Files to remove. */
+  readonly #obsolete = new Set<string>();
+  /** Null: events stay in memory. */
+  #files: HistoryFiles | null = null;
+  #isLoaded = false;
+  #timer: Timer | null = null;
+  #expiry: Timer | null = null;
+  #work: Promise<void> | null = null;
+  #writeBeganMs: number | null = null;
+  #failure: string | null = null;
+  #overdueReads = 0;
+  #isStopped = false;
+
+  constructor(options: ArchiveOptions) {
+    this.#options = options;
+  }
+
+  /** Why the files cannot be relied on now; null if they can. */
+  get problem(): string | null {
+    const { clock, limits } = this.#options;
+    if (this.#files === null) return null;
+    if (this.#failure !== null) return this.#failure;
+    if (!this.#isLoaded) return 'its history files have not been read yet';
+    const isHung = clock.now() - (this.#writeBeganMs ?? clock.now()) > limits.slowWriteMs;
+    return isHung ? 'the device of its history files does not respond' : null;
+  }
+
+  /** Begins to use the files. Resolves when those of earlier runs have been read, or could not be. */
+  async open(files: HistoryFiles): Promise<void> {
+    this.#files = files;
+    await this.#flush();
+  }
+
+  segments(): Segment[] {
+    return [...this.#segments.values()];
+  }
+
+  /** For each run of a host, the last sequence number that is here. */
+  held(host: HostId): Record<string, number> {
+    const held: Record<string, number> = {};
+    for (const segment of this.#segments.values()) {
+      if (segment.host !== host) continue;
+      held[segment.run] = Math.max(held[segment.run] ?? 0, segment.lastSequence);
+    }
+    return held;
+  }
+
+  /** The events of a run must be added in order. */
+  add(event: HistoryEvent): void {
+    const { limits } = this.#options;
+    let segment = this.#growing.get(event.host);
+    if (
+      segment?.events == null ||
+      segment.run !== event.run ||
+      segment.events.length >= limits.segmentEvents ||
+      Math.abs(event.at - segment.minAt) >= limits.segmentMs
+    ) {
+      segment = this.#begin(event);
+    }
+    segment.events?.push(event);
+    segment.summarise(event);
+    this.#flushAfter(limits.writeDelayMs);
+  }
+
+  /** Resolves with null if the file cannot be read in time. While one read hangs, no other is begun. */
+  read(segment: Segment): Promise<readonly HistoryEvent[] | null> {
+    const { clock, limits } = this.#options;
+    const files = this.#files;
+    if (segment.events !== null) return Promise.resolve(segment.events);
+    if (files === null || this.#overdueReads > 0) return Promise.resolve(null);
+    return new Promise((resolve) => {
+      let isOverdue = false;
+      const timer = clock.after(limits.searchMs, () => {
+        isOverdue = true;
+        this.#overdueReads += 1;
+        resolve(null);
+      });
+      void files
+        .read(segment.name)
+        .then(parseLines)
+        .catch(() => (this.#segments.has(segment.name) ? null : []))
+        .then((events) => {
+          timer.cancel();
+          if (isOverdue) this.#overdueReads -= 1;
+          resolve(events);
+        });
+    });
+  }
+
+  /** Writes what is left. Never rejects, but may never resolve. */
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    this.#timer?.cancel();
+    this.#expiry?.cancel();
+    await this.#work;
+    if (this.#isLoaded) await this.#flush();
+  }
+
+  #begin(first: HistoryEvent): Segment {
+    const previous = this.#growing.get(first.host);
+    const segment = new Segment(first);
+    segment.events = [];
+    // The file of a copy may exist already, if a crash left no whole line in it.
+    segment.isTorn = this.#obsolete.delete(segment.name);
+    this.#segments.set(segment.name, segment);
+    this.#growing.set(first.host, segment);
+    if (previous !== undefined) this.#release(previous);
+    this.#boundMemory();
+    return segment;
+  }
+
+  #release(segment: Segment): void {
+    if (segment.unwritten === 0 && this.#growing.get(segment.host) !== segment) {
+      segment.events = null;
+    }
+  }
+
+  #boundMemory(): void {
+    const waiting = this.segments().filter(({ unwritten }) => unwritten > 0);
+    let count = waiting.reduce((sum, { unwritten }) => sum + unwritten, 0);
+    for (const segment of waiting) {
+      if (count <= this.#options.limits.maxUnwrittenEvents) return;
+      count -= segment.unwritten;
+      if (segment.written > 0) segment.events = null;
+      else this.#drop(segment);
+    }
+  }
+
+  #drop(segment: Segment): void {
+    this.#segments.delete(segment.name);
+    if (this.#growing.get(segment.host) === segment) this.#growing.delete(segment.host);
+    if (segment.bytes > 0 || segment.isTorn) this.#obsolete.add(segment.name);
+  }
+
+  #flushAfter(delayMs: number): void {
+    if (this.#files === null || this.#timer !== null || this.#isStopped) return;
+    this.#timer = this.#options.clock.after(delayMs, () => {
+      this.#timer = null;
+      void this.#flush();
+    });
+  }
+
+  #flush(): Promise<void> {
+    const files = this.#files;
+    if (files === null) return Promise.resolve();
+    this.#work ??= this.#updateFiles(files).then(
+      () => this.#flushed(null),
+      (error: unknown) => this.#flushed(`its history files cannot be used: ${messageOf(error)}`),
+    );
+    return this.#work;
+  }
+
+  #flushed(failure: string | null): void {
+    const { self, clock, log, limits } = this.#options;
+    if (failure !== null && this.#failure === null) log.warn(`${self}: ${failure}`);
+    if (failure === null && this.#failure !== null) log.info('history is being written again');
+    this.#failure = failure;
+    this.#work = null;
+    this.#writeBeganMs = null;
+    this.#timer?.cancel();
+    this.#timer = null;
+    this.#expiry?.cancel();
+    if (this.#isStopped) return;
+    this.#expiry = clock.after(limits.expiryIntervalMs, () => this.#flushAfter(0));
+    if (failure !== null) this.#flushAfter(limits.writeRetryMs);
+    else if (this.segments().some(({ unwritten }) => unwritten > 0)) {
+      this.#flushAfter(limits.writeDelayMs);
+    }
+  }
+
+  async #updateFiles(files: HistoryFiles): Promise<void> {
+    if (!this.#isLoaded) await this.#load(files);
+    try {
+      for (const segment of this.segments()) await this.#write(files, segment);
+    } finally {
+      this.#expire();
+      for (const name of [...this.#obsolete]) {
+        this.#writeBeganMs = this.#options.clock.now();
+        if (!this.#obsolete.has(name)) continue;
+        await files.remove(name);
+        this.#obsolete.delete(name);
+      }
+    }
+  }
+
+  async #load(files: HistoryFiles): Promise<void> {
+    for (const name of (await files.list()).filter(isSegmentName)) {
+      if (this.#isStopped) return;
+      if (this.#segments.has(name)) continue;
+      const text = await files.read(name).catch((error: unknown) => {
+        this.#options.log.warn(`cannot read the history file ${name}: ${messageOf(error)}`);
+        return null;
+      });
+      if (text === null) continue;
+      const events = parseLines(text);
+      if (events[0] === undefined) {
+        this.#obsolete.add(name);
+        continue;
+      }
+      const segment = new Segment(events[0], name);
+      for (const event of events) segment.summarise(event);
+      segment.bytes = byteLength(text);
+      this.#segments.set(name, segment);
+    }
+    this.#isLoaded = true;
+  }
+
+  async #write(files: HistoryFiles, segment: Segment): Promise<void> {
+    if (segment.events === null || segment.unwritten === 0) return;
+    if (this.#segments.get(segment.name) !== segment) return;
+    const events = segment.events.slice(segment.written);
+    const text = (segment.isTorn ? '\n' : '') + formatLines(events);
+    segment.isTorn = true;
+    this.#writeBeganMs = this.#options.clock.now();
+    await files.append(segment.name, text);
+    segment.isTorn = false;
+    segment.bytes += byteLength(text);
+    segment.written += events.length;
+    this.#release(segment);
+  }
+
+  /** Keeps the newest segments that fit the bounds. This host's own come before the copies. */
+  #expire(): void {
+    const { self, clock, limits } = this.#options;
+    const oldest = clock.wallTime() - limits.retentionMs;
+    const isCopy = (segment: Segment) => Number(segment.host !== self);
+    const bytesOfHost = new Map<HostId, number>();
+    let total = 0;
+    const ranked = this.segments().sort(
+      (a, b) => isCopy(a) - isCopy(b) || b.maxAt - a.maxAt || b.lastSequence - a.lastSequence,
+    );
+    for (const segment of ranked) {
+      const bytes = Math.max(segment.bytes, limits.minFileBytes);
+      const ofHost = (bytesOfHost.get(segment.host) ?? 0) + bytes;
+      bytesOfHost.set(segment.host, ofHost);
+      const fits = ofHost <= limits.maxBytesOfHost && total + bytes <= limits.maxBytes;
+      if (fits && segment.maxAt >= oldest) total += bytes;
+      else this.#drop(segment);
+    }
+  }
+}

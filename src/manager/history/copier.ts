@@ -1,0 +1,131 @@
+// Copies this host's events to the next two reachable members in the order of their names. At the start of a session
+// the receiver says what it has, and then gets the rest in small batches, one at a time, the present run first.
+
+import type { HostId } from '../../model/ids.ts';
+import type { Timer } from '../../ports/clock.ts';
+import type { Archive, ArchiveOptions } from './archive.ts';
+import type { HistoryRpc } from './rpc.ts';
+import { eventsAfter } from './search.ts';
+import { fitting } from './selection.ts';
+
+interface CopierOptions extends ArchiveOptions {
+  readonly run: string;
+  readonly archive: Archive;
+  readonly rpc: HistoryRpc;
+  readonly members: () => readonly HostId[];
+}
+
+interface Receiver {
+  /** Its last sequence number for each run; null: it must be asked. */
+  held: Record<string, number> | null;
+  /** The batch in flight. */
+  sending: Promise<void> | null;
+  failures: number;
+  notBeforeMs: number;
+}
+
+export class Copier {
+  readonly #options: CopierOptions;
+  readonly #receivers = new Map<HostId, Receiver>();
+  readonly #retries = new Set<Timer>();
+  #timer: Timer | null = null;
+  #isStopped = false;
+
+  constructor(options: CopierOptions) {
+    this.#options = options;
+    options.rpc.onSession((host) => {
+      // It may have restarted, and lost what it had not written.
+      this.#receivers.delete(host);
+      this.wake();
+    });
+  }
+
+  /** Call this when there may be something to send. */
+  wake(): void {
+    const { clock, limits } = this.#options;
+    if (this.#timer !== null || this.#isStopped) return;
+    this.#timer = clock.after(limits.copyDelayMs, () => {
+      this.#timer = null;
+      void this.#sendToAll();
+    });
+  }
+
+  /** Sends a last batch. */
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    for (const timer of [this.#timer, ...this.#retries]) timer?.cancel();
+    await this.#sendToAll(); // may only wait for a batch in flight
+    await this.#sendToAll();
+  }
+
+  #targets(): HostId[] {
+    const { self, clock, limits, rpc, members } = this.#options;
+    const names = [...members()].sort();
+    const ring = [...names.filter((it) => it > self), ...names.filter((it) => it < self)];
+    const isPassedOver = (receiver: Receiver | undefined) =>
+      receiver !== undefined &&
+      receiver.failures >= limits.copyAttempts &&
+      clock.now() < receiver.notBeforeMs;
+    return ring
+      .filter((host) => rpc.reaches(host) && !isPassedOver(this.#receivers.get(host)))
+      .slice(0, limits.copies);
+  }
+
+  #sendToAll(): Promise<unknown> {
+    return Promise.all(this.#targets().map((host) => this.#sendTo(host)));
+  }
+
+  async #sendTo(host: HostId): Promise<void> {
+    const fresh = { held: null, sending: null, failures: 0, notBeforeMs: 0 };
+    const receiver = this.#receivers.get(host) ?? fresh;
+    this.#receivers.set(host, receiver);
+    if (this.#options.clock.now() < receiver.notBeforeMs) return;
+    receiver.sending ??= this.#sendBatch(host, receiver).then(
+      () => {
+        receiver.sending = null;
+        receiver.failures = 0;
+        if (this.#dueRun(receiver.held ?? {}) !== null) this.wake();
+      },
+      () => this.#failed(receiver),
+    );
+    await receiver.sending;
+  }
+
+  async #sendBatch(host: HostId, receiver: Receiver): Promise<void> {
+    const { self, archive, rpc, limits } = this.#options;
+    const held = receiver.held ?? { ...(await rpc.ask(host, 'history.held', null)) };
+    receiver.held = held;
+    const due = this.#dueRun(held);
+    if (due === null) return;
+    const { run, last } = due;
+    const next = await eventsAfter(archive, self, { run, sequence: held[run] ?? 0 });
+    const batch = fitting(next, limits.batchChars);
+    if (batch.length > 0) await rpc.ask(host, 'history.copy', batch);
+    held[run] = batch.at(-1)?.sequence ?? last;
+  }
+
+  /** A run of which the receiver lacks events, with its last sequence number. */
+  #dueRun(held: Record<string, number>): { run: string; last: number } | null {
+    const { self, archive, run: present } = this.#options;
+    const own = archive.held(self);
+    const run = [present, ...Object.keys(own)].find((it) => (own[it] ?? 0) > (held[it] ?? 0));
+    return run === undefined ? null : { run, last: own[run] ?? 0 };
+  }
+
+  #failed(receiver: Receiver): void {
+    const { clock, limits } = this.#options;
+    receiver.sending = null;
+    receiver.held = null;
+    receiver.failures += 1;
+    const pauseMs =
+      receiver.failures < limits.copyAttempts ? limits.copyRetryMs : limits.passOverMs;
+    receiver.notBeforeMs = clock.now() + pauseMs;
+    if (this.#isStopped) return;
+    const retry = clock.after(pauseMs, () => {
+      this.#retries.delete(retry);
+      this.wake();
+    });
+    this.#retries.add(retry);
+    this.wake(); // another host may take its place
+  }
+}

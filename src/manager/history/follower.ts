@@ -1,0 +1,106 @@
+// Follows the new events of all hosts, by polling each for what comes after the last sequence number seen. One poll
+// serves all listeners on this host, and there is none without a listener. A host that was away is caught up with.
+
+import type { HostId } from '../../model/ids.ts';
+import type { HistoryEvent, HistoryGap } from '../../model/operations/history.ts';
+import type { Clock, Timer } from '../../ports/clock.ts';
+import { historyLimits } from './limits.ts';
+import type { RunPosition } from './messages.ts';
+import { gapAfter, type HistoryRpc } from './rpc.ts';
+
+export interface HistoryListener {
+  event(event: HistoryEvent): void;
+  /** Called when the hosts that cannot be followed have changed. */
+  gaps(gaps: readonly HistoryGap[]): void;
+}
+
+interface FollowerOptions {
+  readonly clock: Clock;
+  readonly rpc: HistoryRpc;
+  readonly hosts: () => readonly HostId[];
+}
+
+interface Source {
+  after: RunPosition | null;
+  isAsked: boolean;
+  gap: HistoryGap | null;
+}
+
+export class Follower {
+  readonly #options: FollowerOptions;
+  readonly #listeners = new Set<HistoryListener>();
+  readonly #sources = new Map<HostId, Source>();
+  #timer: Timer | null = null;
+  #beganMs = 0;
+
+  constructor(options: FollowerOptions) {
+    this.#options = options;
+  }
+
+  /** Reports every event from now on, and perhaps some of the last moment, until the returned function is called. The
+   * listener is not called before this has returned. */
+  follow(listener: HistoryListener): () => void {
+    this.#listeners.add(listener);
+    if (this.#timer === null) {
+      this.#beganMs = this.#options.clock.now();
+      this.#poll();
+    }
+    this.#options.clock.defer(() => {
+      if (this.#listeners.has(listener) && this.#gaps().length > 0) listener.gaps(this.#gaps());
+    });
+    return () => {
+      this.#listeners.delete(listener);
+      if (this.#listeners.size === 0) this.stop();
+    };
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+    this.#timer = null;
+    this.#sources.clear();
+  }
+
+  #gaps(): HistoryGap[] {
+    return [...this.#sources.values()].flatMap(({ gap }) => gap ?? []);
+  }
+
+  #poll(): void {
+    const hosts = this.#options.hosts();
+    this.#timer = this.#options.clock.after(historyLimits.followIntervalMs, () => this.#poll());
+    for (const [host, source] of this.#sources) {
+      if (hosts.includes(host)) continue;
+      this.#setGap(source, null);
+      this.#sources.delete(host);
+    }
+    for (const host of hosts) {
+      const source = this.#sources.get(host) ?? { after: null, isAsked: false, gap: null };
+      this.#sources.set(host, source);
+      if (!source.isAsked) void this.#catchUp(host, source);
+    }
+  }
+
+  async #catchUp(host: HostId, source: Source): Promise<void> {
+    const { clock, rpc } = this.#options;
+    source.isAsked = true;
+    for (let hasMore = true; hasMore; ) {
+      // The margin covers the time that the request takes.
+      const forMs = clock.now() - this.#beganMs + historyLimits.followIntervalMs;
+      const answer = await rpc
+        .ask(host, 'history.tail', { after: source.after, forMs })
+        .catch((error: unknown) => gapAfter(host, error));
+      if (this.#sources.get(host) !== source) return;
+      this.#setGap(source, 'reason' in answer ? answer : null);
+      if ('reason' in answer) break;
+      source.after = answer.next;
+      for (const event of answer.events) for (const it of this.#listeners) it.event(event);
+      hasMore = answer.events.length > 0;
+    }
+    source.isAsked = false;
+  }
+
+  #setGap(source: Source, gap: HistoryGap | null): void {
+    if (source.gap?.reason === gap?.reason) return;
+    source.gap = gap;
+    for (const listener of this.#listeners) listener.gaps(this.#gaps());
+  }
+}

@@ -1,0 +1,145 @@
+// The timeline entries of the failures that HA has handled. Each step of a master begins the next part. Where the master
+// died before it could report the end, the events of the VM's new host take its place.
+
+import type { EventType } from '../../../model/events.ts';
+import { type HostId, hostId } from '../../../model/ids.ts';
+import type {
+  HistoryEvent,
+  TimelineEntry,
+  TimelinePartName,
+} from '../../../model/operations/history.ts';
+import { readRestartReason } from '../../../model/restart.ts';
+import {
+  cancellationOf,
+  endsOutage,
+  type Failure,
+  failuresIn,
+  isConfirmed,
+  lastReport,
+  outcomeOf,
+  type Report,
+} from './failures.ts';
+import { type Mark, type Present, partsOf } from './parts.ts';
+
+/** A guest's host reports that it has resumed at about the time that the master sees it. */
+const resumeSlackMs = 5000;
+
+const partAfter: Partial<Record<EventType, TimelinePartName>> = {
+  'failover.lockFree': 'storage',
+  'failover.accessible': 'placement',
+  'failover.placed': 'start',
+  'failover.failed': 'retry',
+};
+
+const partOfWait: Readonly<Record<string, TimelinePartName>> = {
+  lock: 'lease',
+  storage: 'storage',
+  capacity: 'capacity',
+  dependency: 'dependency',
+  retry: 'retry',
+  disarmed: 'disarmed',
+};
+
+const outcomeAfter: Partial<Record<EventType, TimelineEntry['outcome']>> = {
+  'failover.started': 'restarted',
+  'failover.abandoned': 'abandoned',
+  'vm.started': 'restarted',
+  'vm.resumed': 'resumed',
+  'vm.stopped': 'stopped',
+  'vm.removed': 'stopped',
+};
+
+export function failoverEntries(
+  events: readonly HistoryEvent[],
+  present: Present,
+): TimelineEntry[] {
+  const failures = failuresIn(events);
+  return failures.flatMap((failure, index) => {
+    const next = failures.slice(index + 1).find(({ reports }) => reports.some(isConfirmed));
+    const untilAt = next?.first.detected.at ?? Number.POSITIVE_INFINITY;
+    const later = events.filter(({ at }) => at >= failure.first.details.failedAt && at < untilAt);
+    const restart = restartOf(failure, events, untilAt);
+    const end = endOf(failure, later) ?? restart?.event;
+    const isOngoing = end === undefined && next === undefined && !present.isRunning;
+    if (!isOutage(failure, end, isOngoing)) return [];
+    const marks = marksOf(failure);
+    const outcome = isOngoing ? 'ongoing' : ((end && outcomeAfter[end.type]) ?? 'unknown');
+    const isRestarted = end !== undefined && outcome === 'restarted';
+    const to = isRestarted ? targetOf(end) : null;
+    const ready = isRestarted ? readyOf(lastReport(failure), to, later) : undefined;
+    if (end !== undefined && ready !== undefined) marks.push({ name: 'guestReady', at: end.at });
+    const span = partsOf(marks, isOngoing ? present.now : ((ready ?? end)?.at ?? null));
+    const bootMs = ready === undefined ? 0 : (span.parts.at(-1)?.durationMs ?? 0);
+    return {
+      kind: 'outage' as const,
+      outcome,
+      ...span,
+      downtimeMs: isRestarted ? (span.durationMs ?? 0) - bootMs : null,
+      from: failure.first.details.from,
+      to,
+      text: (outcome === 'abandoned' ? end?.text : undefined) ?? failure.first.detected.text,
+      restart: isRestarted ? (restart?.reason ?? null) : null,
+    };
+  });
+}
+
+function endOf(failure: Failure, later: readonly HistoryEvent[]): HistoryEvent | undefined {
+  const last = lastReport(failure);
+  return outcomeOf(last) ?? later.find((it) => endsOutage(it) && it.at >= last.detected.at);
+}
+
+/** False for the false alarm of a master that could not see the VM. */
+function isOutage(failure: Failure, end: HistoryEvent | undefined, isOngoing: boolean): boolean {
+  if (failure.reports.some(isConfirmed)) return true;
+  const cancelledAt = cancellationOf(lastReport(failure))?.at;
+  if (end === undefined) return isOngoing && cancelledAt === undefined;
+  if (end.type !== 'vm.resumed' && end.type !== 'vm.started') return false;
+  return cancelledAt === undefined || end.at <= cancelledAt + resumeSlackMs;
+}
+
+/** The start that a master ordered for this failure. Its reason has the master's time, whatever the target's clock
+ * says. */
+function restartOf({ first }: Failure, events: readonly HistoryEvent[], untilAt: number) {
+  const starts = events.flatMap((event) => {
+    const reason =
+      event.type === 'vm.started' ? readRestartReason(event.details?.['restart']) : null;
+    const isOurs = reason !== null && reason.at >= first.detected.at && reason.at < untilAt;
+    return isOurs ? [{ event, reason }] : [];
+  });
+  return starts.at(-1);
+}
+
+function targetOf({ type, host, details }: HistoryEvent): HostId | null {
+  const to = type === 'vm.started' ? host : details?.['to'];
+  return typeof to === 'string' ? hostId(to) : null;
+}
+
+/** The first heartbeat of the restarted guest. */
+function readyOf(last: Report, to: HostId | null, later: readonly HistoryEvent[]) {
+  const reported = last.steps.find(({ type }) => type === 'failover.guestReady');
+  if (reported !== undefined) return reported;
+  const ofTarget = later.filter(({ host, type }) => host === to && type.startsWith('vm.'));
+  const started = ofTarget.findIndex(({ type }) => type === 'vm.started');
+  const following = started < 0 ? undefined : ofTarget[started + 1];
+  return following?.type === 'vm.ready' ? following : undefined;
+}
+
+function marksOf({ first, reports }: Failure): Mark[] {
+  const marks: Mark[] = [{ name: 'detection', at: first.details.failedAt }];
+  for (const [index, { details, steps }] of reports.entries()) {
+    const untilAt = reports[index + 1]?.detected.at ?? Number.POSITIVE_INFINITY;
+    const { election, detectedAt } = details;
+    // The election includes the new master's search for missing VMs.
+    if (election !== null) marks.push({ name: 'election', at: election.beganAt });
+    marks.push({ name: 'lease', at: detectedAt });
+    for (const step of steps) if (step.at <= untilAt) marks.push(...markOf(step));
+  }
+  return marks;
+}
+
+function markOf({ type, at, text, details }: HistoryEvent): Mark[] {
+  const isWait = type === 'failover.waiting';
+  const name = isWait ? partOfWait[details?.['reason'] as string] : partAfter[type];
+  if (name === undefined) return [];
+  return [isWait || type === 'failover.failed' ? { name, at, note: text } : { name, at }];
+}

@@ -1,0 +1,45 @@
+// The timeline entries of live migrations, from the last event that each source has reported.
+
+import type {
+  HistoryEvent,
+  MigrationDetails,
+  TimelineEntry,
+} from '../../../model/operations/history.ts';
+import { type Mark, type Present, partsOf } from './parts.ts';
+
+const outcomes = ['completed', 'failed', 'cancelled', 'lost'] as const;
+
+export function migrationEntries(
+  events: readonly HistoryEvent[],
+  present: Present,
+): TimelineEntry[] {
+  const latest = new Map<string, HistoryEvent>();
+  for (const event of events) {
+    const id = event.details?.['migration'];
+    if (typeof id === 'string' && event.type.startsWith('vm.migrat')) latest.set(id, event);
+  }
+  return [...latest.values()].map(({ at, text, details }) => {
+    const { migration, from, to, phase, startedAt, copyingAt, switchingAt, downtimeMs } =
+      details as MigrationDetails;
+    const marks: Mark[] = [{ name: 'prepare', at: startedAt }];
+    if (copyingAt !== null) marks.push({ name: 'copy', at: copyingAt });
+    if (switchingAt !== null) marks.push({ name: 'switchover', at: switchingAt });
+    const ended = outcomes.find((it) => it === phase);
+    const isActive = present.migration === migration;
+    const span = partsOf(marks, ended !== undefined ? at : isActive ? present.now : null);
+    const outcome = ended ?? (isActive ? 'ongoing' : 'unknown');
+    // Only the end says when each part began.
+    const parts = ended === undefined ? [] : span.parts;
+    return {
+      kind: 'migration',
+      outcome,
+      ...span,
+      parts,
+      downtimeMs,
+      from,
+      to,
+      text,
+      restart: null,
+    };
+  });
+}

@@ -1,0 +1,42 @@
+// The history files of a host, in one folder. A hung device keeps a thread for each call, so only two run at once.
+
+import { mkdir, open, readdir, readFile, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { HistoryFiles } from '../../ports/history-files.ts';
+import { CallLimiter } from '../linux/call-limiter.ts';
+import { syncFolder } from './durable-file.ts';
+
+export function historyFiles(folder: string): HistoryFiles {
+  const limiter = new CallLimiter(2);
+
+  async function list(): Promise<string[]> {
+    try {
+      return await readdir(folder);
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code === 'ENOENT') return [];
+      throw error;
+    }
+  }
+
+  async function append(name: string, text: string): Promise<void> {
+    await mkdir(folder, { mode: 0o700 }).catch((error: NodeJS.ErrnoException) => {
+      if (error.code !== 'EEXIST') throw error;
+    });
+    const file = await open(join(folder, name), 'a', 0o600);
+    try {
+      const isNew = (await file.stat()).size === 0;
+      await file.appendFile(text);
+      await file.datasync();
+      if (isNew) await syncFolder(folder);
+    } finally {
+      await file.close();
+    }
+  }
+
+  return {
+    list: () => limiter.runAsync(list),
+    read: (name) => limiter.runAsync(() => readFile(join(folder, name), 'utf8')),
+    append: (name, text) => limiter.runAsync(() => append(name, text)),
+    remove: (name) => limiter.runAsync(() => rm(join(folder, name), { force: true })),
+  };
+}
