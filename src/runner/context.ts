@@ -12,6 +12,7 @@ import type {
   StorageCatalog,
   StorageDisks,
   StorageHandover,
+  StorageInventory,
   StorageLocks,
   StorageMetadata,
 } from '../storage/api/storage.ts';
@@ -20,6 +21,7 @@ import type { Emit } from '../telemetry/event-log.ts';
 export type RunnerStorage = StorageLocks &
   StorageHandover &
   Pick<StorageCatalog, 'vm' | 'exportEntries' | 'importEntries'> &
+  Pick<StorageInventory, 'objects'> &
   Pick<StorageMetadata, 'getMetadata' | 'setMetadata'> &
   Pick<StorageDisks, 'openDisks'>;
 

@@ -196,10 +196,25 @@ export class MigrationSource {
         .ask(to, 'migration.keepalive', this.#attempt, timings.failAfterMs)
         .catch((error: unknown) => this.#abort.signal(asHoldfastError(error).message));
       if (this.#copying === null) return;
-      const problem = this.#copying.bound.problem(clock.now());
+      const problem = this.#copying.bound.problem(clock.now()) ?? this.#diskProblem();
       if (problem === null) this.#pollProgress(this.#copying.stream);
       else this.#abort.signal(problem);
     });
+  }
+
+  /** A guest runs on while an optional disk hangs. But QEMU waits for that disk once it has stopped the processors, and
+   * cannot be interrupted then. */
+  #diskProblem(): string | null {
+    const { storage } = this.#context;
+    const { entry, guest, spec } = this.#departure;
+    const optional = objectDisks(spec.disks)
+      .filter(({ name, required }) => required === false && guest.disks?.includes(name) !== false)
+      .map(({ name }) => name);
+    if (optional.length === 0 || storage.vm(entry.vm) === null) return null;
+    const gone = storage
+      .objects(entry.vm)
+      .find(({ name, accessible }) => optional.includes(name) && !accessible.accessible);
+    return gone === undefined ? null : `${gone.name} is inaccessible`;
   }
 
   #pollProgress(stream: OutgoingMigration): void {

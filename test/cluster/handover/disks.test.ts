@@ -76,6 +76,20 @@ it('plugs an optional disk in on the target that the guest was started without',
   await web.expectWorking(target, 1);
 });
 
+it('gives up before the processors stop if an optional disk becomes inaccessible', async () => {
+  const web = await Migrating.setUp({
+    hosts: 4,
+    vm: {
+      disks: [disk, { ...disk, required: false, policy: { failuresToTolerate: 0, stripes: 1 } }],
+      objectHosts: { disk1: [hostId('host-4')] },
+    },
+  });
+  const id = await web.beginSlow();
+  web.cluster.machine('host-4').crash();
+  expect(await web.ended(id)).toMatchObject({ phase: 'failed', error: 'disk1 is inaccessible' });
+  expect(web.hasReached('migration.converged')).toBe(false);
+});
+
 it('moves a guest with a disk on shared storage only to a host that can use it', async () => {
   const web = await Migrating.setUp({ vm: { disks: [disk, { path: '/shared/web.img' }] } });
   web.target.virtual.sharedStorageProblem = 'it does not exist';
