@@ -46,6 +46,8 @@ export const mayImport = {
   simulator: [
     ...core,
     'scenario/affected-hosts.ts',
+    'scenario/operations/step-kinds.ts',
+    'scenario/operations/text.ts',
     'scenario/run-counts.ts',
     'scenario/scenario.ts',
     'scenario/step-text.ts',
