@@ -275,6 +275,8 @@ class RunningHost implements Host {
       caKeyHolders: () => options.caKey?.holders() ?? null,
       guestConsoles: ports.consoles ?? null,
       peer: networks.ha,
+      storagePeer: networks.storage,
+      isWitness: (host) => members.list().some((it) => it.name === host && it.kind === 'witness'),
       upSinceMs: () => this.#upSinceMs ?? clock.now(),
     });
     this.#gossip = networks.peers.map((peer) =>

@@ -40,6 +40,7 @@ import type { HardwareRequest } from './vm/hardware.ts';
 import type { VmImport } from './vm/import.ts';
 import type { VmInfo } from './vm/info.ts';
 import type { NicChanges, NicRequest } from './vm/nics.ts';
+import type { Explainer } from './why/api.ts';
 
 export type { VmInfo };
 
@@ -255,6 +256,7 @@ export interface Manager extends VmRecoverer {
   readonly maintenance: Maintenance;
   readonly shutdown: Shutdown;
   readonly migrations: Migrations;
+  readonly why: Explainer;
   readonly history: History;
   status(): ClusterStatus;
   hosts(): HostInfo[];

@@ -41,6 +41,7 @@ import { servePowerRequests } from './vm/power-server.ts';
 import { createVmRecoverer } from './vm/recover.ts';
 import { assertObjectDisk } from './vm/spec.ts';
 import { createVmViews } from './vm/views.ts';
+import { createExplainer } from './why/explainer.ts';
 
 interface ManagerOptions {
   readonly cluster: string;
@@ -61,6 +62,8 @@ interface ManagerOptions {
   readonly diskServices: DiskServices;
   /** This host's peer on the HA network. */
   readonly peer: Peer;
+  readonly storagePeer: Peer;
+  readonly isWitness: (host: HostId) => boolean;
   readonly upgrade: Upgrade;
   readonly settings: ClusterSettings;
   readonly guestConsoles: GuestConsoles | null;
@@ -88,6 +91,7 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
   const { admission } = capacity;
   const power = new VmPower({ ...options, views, inUse, admission, assertAwakeSince });
   const { objects, object } = createObjectViews({ self, storage, views });
+  const status = createStatus({ ...options, self, views });
   servePowerRequests(options);
 
   /** Throws if this host has stalled since: the user may have retried on another host meanwhile. */
@@ -194,7 +198,8 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
       capacity.stop();
       imports.stop();
     },
-    ...createStatus({ ...options, self, views }),
+    ...status,
+    why: createExplainer({ ...options, views, admission, hosts: status.hosts }),
     caughtUp: () => storage.caughtUp(),
     removeHost: createHostRemoval({ ...options, objects: () => objects({}), assertAwakeSince }),
     prepareRestart: (forMs) => options.runner.prepareRestart(forMs),

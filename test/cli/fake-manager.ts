@@ -32,6 +32,7 @@ import { fakeCapacity } from './fake-capacity.ts';
 import { loneHistory } from './fake-history.ts';
 import { fakeMaintenance, fakeShutdown } from './fake-maintenance.ts';
 import { FakeMigrations } from './fake-migrations.ts';
+import { fakeWhy } from './fake-why.ts';
 
 export const silentLog: Log = {
   debug: () => undefined,
@@ -47,6 +48,7 @@ export class FakeManager implements Manager {
   readonly maintenance = fakeMaintenance();
   readonly capacity = fakeCapacity();
   readonly shutdown = fakeShutdown();
+  readonly why = fakeWhy();
   readonly ha = createHaControl({
     ha: { master: () => this.status().master, waiting: () => [...this.status().waiting] },
     settings: memorySettings(),

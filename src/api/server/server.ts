@@ -19,6 +19,7 @@ import { addHaRoutes } from './operations/ha-routes.ts';
 import { addHistoryRoutes } from './operations/history-routes.ts';
 import { addMaintenanceRoutes } from './operations/maintenance-routes.ts';
 import { addMigrationRoutes } from './operations/migration-routes.ts';
+import { addWhyRoutes } from './operations/why-routes.ts';
 import { addPlanRoutes } from './plan-routes.ts';
 import { addRecoverRoutes } from './recover-routes.ts';
 import { addStorageRoutes } from './storage-routes.ts';
@@ -84,6 +85,7 @@ export function addRoutes(
   addMaintenanceRoutes(app, manager);
   addDiskBalanceRoutes(app, manager);
   addHaRoutes(app, manager);
+  addWhyRoutes(app, manager);
   addVmRoutes(app, manager);
   addPlanRoutes(app, manager);
   addRecoverRoutes(app, manager);

@@ -10,6 +10,7 @@ import { HoldfastError } from '../../model/errors.ts';
 import { addPrepareRestart } from '../host/prepare-restart.ts';
 import { addMaintenance } from '../operations/maintenance-commands.ts';
 import { addHostShutdown } from '../operations/shutdown-commands.ts';
+import { addHostWhy } from '../operations/why.ts';
 import { addJoining } from '../setup/join-commands.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { examples, note } from '../shell/help.ts';
@@ -26,6 +27,7 @@ export function hostCommands(open: OpenSession): Command {
   addJoining(host, open);
   addShareCaKey(host, open);
   addInspection(host, open);
+  addHostWhy(host, open);
   addMaintenance(host, open);
   addHostShutdown(host, open);
   addDeviceCommand(host, open);

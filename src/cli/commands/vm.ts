@@ -5,6 +5,7 @@ import type { VmReply } from '../../api/schema/vm.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { addTimeline } from '../history/timeline-command.ts';
 import { addMigrate } from '../operations/migrate-command.ts';
+import { addVmWhy } from '../operations/why.ts';
 import { addPowerCommands, pathsOf } from '../power/power-commands.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { confirm, isInteractive } from '../shell/confirm.ts';
@@ -57,6 +58,7 @@ export function vmCommands(open: OpenSession): Command {
     });
 
   addTimeline(vm, open);
+  addVmWhy(vm, open);
   addSet(vm, open);
   vm.addCommand(cdromCommands(open));
   addConsoleCommands(vm, open);

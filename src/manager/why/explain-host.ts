@@ -1,0 +1,70 @@
+// `host why`: a pure function from the facts about a host to the words that the CLI, the API and every other client show.
+
+import { type Intake, intakes } from '../../model/operations/explanation.ts';
+import type { HostExplanation } from './api.ts';
+import { finding } from './finding.ts';
+import { abilities, devices, downtime, failures, faultyLink } from './host-conditions.ts';
+import type { Condition, HostFacts } from './host-facts.ts';
+import { absence, contactsOf, partitions } from './host-networks.ts';
+import { viewpointOf } from './survey.ts';
+
+export function explainHost(facts: HostFacts): HostExplanation {
+  const { host, survey, report, at } = facts;
+  const conditions = conditionsOf(facts);
+  const takesVms = worst(conditions.map(({ vms }) => vms));
+  const takesData = worst(conditions.map(({ data }) => data));
+  const findings = conditions.map((it) => it.finding);
+  const isHealthy = findings.every(({ reason }) => reason === 'peer-partitioned');
+  if (isHealthy) findings.unshift(healthy(facts));
+  const main = findings[0] ?? healthy(facts);
+  const isGone = main.reason === 'down' || main.reason === 'unreachable';
+  const intake = intakeText(takesVms, takesData);
+  const seenHere = facts.hosts.find(({ name }) => name === host.name) ?? host;
+  return {
+    summary: isGone ? main.text : `${main.text.slice(0, -1)}; ${intake}.`,
+    name: host.name,
+    // The master of a small partition is a master only there.
+    state: main.reason === 'ha-partition' || report === null ? seenHere.state : host.state,
+    reason: main.reason,
+    haNetwork: contactsOf(facts, 'ha'),
+    storageNetwork: contactsOf(facts, 'storage'),
+    ...{ takesVms, takesData, findings, view: viewpointOf(survey), at },
+  };
+}
+
+/** The gravest comes first. What a host reported before it went down is out of date. */
+function conditionsOf(facts: HostFacts): Condition[] {
+  const absent = absence(facts);
+  if (absent !== null && facts.report === null) return [absent, ...downtime(facts)];
+  const gaps = absent === null ? partitions(facts) : [absent];
+  const isOwn = ({ finding }: Condition) => finding.reason !== 'peer-partitioned';
+  const others = [failures, downtime, faultyLink, devices, abilities].flatMap((of) => of(facts));
+  return [...gaps.filter(isOwn), ...others, ...gaps.filter((gap) => !isOwn(gap))];
+}
+
+function healthy({ host }: HostFacts) {
+  const role = host.state === 'master' ? 'the HA master' : 'connected to the HA master';
+  const isKnown = host.state === 'master' || host.state === 'connectedToMaster';
+  const vms = `${host.vms} ${host.vms === 1 ? 'VM' : 'VMs'}`;
+  return finding('healthy', `${host.name} is ${isKnown ? role : 'up'} and runs ${vms}`);
+}
+
+function worst(all: readonly (Intake | undefined)[]): Intake {
+  return intakes.findLast((intake) => all.includes(intake)) ?? 'yes';
+}
+
+function intakeText(vms: Intake, data: Intake): string {
+  if (vms === data) {
+    const both = {
+      yes: 'VMs and data',
+      limited: 'VMs and data only with limits',
+      no: 'no VMs or data',
+    };
+    return `the host takes ${both[vms]}`;
+  }
+  const part = (intake: Intake, what: string) =>
+    ({ yes: what, limited: `${what} only with limits`, no: `no ${what}` })[intake];
+  const but = vms === 'yes' || data === 'yes' ? 'but' : 'and';
+  const parts = [part(vms, 'VMs'), part(data, 'new data')];
+  return `the host takes ${(data === 'yes' ? parts.toReversed() : parts).join(`, ${but} `)}`;
+}

@@ -1,0 +1,46 @@
+// `vm why`: a pure function from the facts about a VM to the words that the CLI, the API and every other client show.
+
+import type { HostId } from '../../model/ids.ts';
+import type { VmExplanation } from '../../model/operations/explanation.ts';
+import { finding, run } from './finding.ts';
+import { viewpointOf } from './survey.ts';
+import type { VmFacts } from './vm-facts.ts';
+import { risksOf } from './vm-risks.ts';
+import { guestVerdict, type Verdict } from './vm-with-guest.ts';
+import { guestlessVerdict } from './vm-without-guest.ts';
+
+export function explainVm(facts: VmFacts): VmExplanation {
+  const { view, info, place, survey, at } = facts;
+  const { state, main, wouldStartOn = null } = verdictOf(facts);
+  const risks = view.lifecycle === 'ready' ? risksOf(facts) : [];
+  const clauses = main.reason === 'running' ? risks.flatMap(({ clause }) => clause ?? []) : [];
+  const but = `, but ${clauses.join(' and ')}.`;
+  return {
+    summary: clauses.length === 0 ? main.text : main.text.slice(0, -1) + but,
+    ...{ id: view.vm, name: view.name, state, reason: main.reason },
+    ...{ host: place?.host ?? null, protection: info.protection, wouldStartOn },
+    findings: [main, ...risks.map((risk) => risk.finding)],
+    ...{ view: viewpointOf(survey), at },
+  };
+}
+
+function verdictOf(facts: VmFacts): Verdict & { readonly wouldStartOn?: HostId } {
+  const { view, place, ref } = facts;
+  const { holder } = view.lock;
+  if (view.lifecycle === 'creating') {
+    const where = holder === null ? '' : ` through ${holder}`;
+    const main = finding('creating', `VM ${view.name} is being created or imported${where}`, {
+      next: 'It can be started when its disks are complete. If the creation fails, it is removed.',
+      hosts: holder === null ? [] : [holder],
+    });
+    return { state: 'creating', main };
+  }
+  if (view.lifecycle === 'removing') {
+    const main = finding('removing', `VM ${view.name} is being removed`, {
+      next: 'It disappears when the removal of all its objects is recorded.',
+      actions: [run('If this lasts, see which of its objects are left', `vm show ${ref}`)],
+    });
+    return { state: 'removing', main };
+  }
+  return place === null ? guestlessVerdict(facts) : guestVerdict(facts, place);
+}

@@ -1,0 +1,96 @@
+// Answers `vm why` and `host why` on this host: asks the other hosts what they see, collects the facts, and hands them to
+// the pure functions. A host that sees more of a VM explains it instead, so the answer is the same on both sides of a gap
+// in one network.
+
+import { HoldfastError, isError } from '../../model/errors.ts';
+import type { HostId, VmId } from '../../model/ids.ts';
+import type { VmExplanation } from '../../model/operations/explanation.ts';
+import { failing } from '../../peer/replies.ts';
+import type { Explainer, HostExplanation } from './api.ts';
+import { explainHost } from './explain-host.ts';
+import { explainVm } from './explain-vm.ts';
+import type { Observation } from './messages.ts';
+import { type SurveyOptions, Surveyor, viewpointOf } from './survey.ts';
+import { type VmFactSources, vmFacts } from './vm-facts.ts';
+
+/** Longer than a survey and a query of the lock together. */
+const explainTimeoutMs = 6000;
+
+type ExplainerOptions = SurveyOptions &
+  VmFactSources & { readonly isWitness: (host: HostId) => boolean };
+
+export function createExplainer(options: ExplainerOptions): Explainer {
+  const { views, ha, storage, settings, clock, timings } = options;
+  const surveyor = new Surveyor(options);
+
+  async function explainHere(vm: VmId): Promise<VmExplanation> {
+    const survey = await surveyor.survey({ vm });
+    return explainVm(await vmFacts(options, views.find(vm), survey));
+  }
+
+  for (const peer of surveyor.peers) {
+    peer.on('why.explainVm', (_from, { vm }, _payload, reply) => {
+      explainHere(vm).then((explanation) => reply.ok(explanation), failing(reply));
+    });
+  }
+
+  /** Another host may know a VM that this one does not. */
+  function idOrName(nameOrId: string): string {
+    try {
+      return views.find(nameOrId).vm;
+    } catch (error) {
+      if (isError(error, 'unknown-vm')) return nameOrId;
+      throw error;
+    }
+  }
+
+  async function vm(nameOrId: string): Promise<VmExplanation> {
+    const subject = idOrName(nameOrId);
+    const survey = await surveyor.survey({ vm: subject });
+    const { own } = survey;
+    const insight = (observation: Observation) => observation.vm?.insight ?? -1;
+    const best = survey.all.reduce((a, b) => (insight(b) > insight(a) ? b : a));
+    const here = viewpointOf(survey);
+    if (best !== own && best.vm !== null) {
+      const theirs = await surveyor
+        .peerFor(best.by, own)
+        .ask(best.by, 'why.explainVm', { vm: best.vm.id }, explainTimeoutMs)
+        .catch(() => null);
+      if (theirs !== null && here.limitation === null) return theirs;
+      if (theirs !== null) {
+        const limitation = `${here.limitation} This answer is from ${best.by}, which sees more of the VM.`;
+        return { ...theirs, view: { ...theirs.view, limitation } };
+      }
+    }
+    if (own.vm === null && here.limitation !== null) {
+      const todo = `${here.limitation} The VM may exist in another part.`;
+      throw new HoldfastError('unknown-vm', `${own.by} knows no VM ${nameOrId}`, { todo });
+    }
+    return explainVm(await vmFacts(options, views.find(subject), survey));
+  }
+
+  function member(name: string) {
+    const found = options.hosts().find((host) => host.name === name);
+    if (found !== undefined) return found;
+    throw new HoldfastError('unknown-host', `The cluster has no host ${name}`);
+  }
+
+  async function host(wanted: string): Promise<HostExplanation> {
+    const { name } = member(wanted);
+    const survey = await surveyor.survey({ host: name });
+    const report = survey.all.find(({ by }) => by === name) ?? null;
+    const locked = report === null ? storage.vms().filter(({ lock }) => lock.holder === name) : [];
+    return explainHost({
+      ...{ at: clock.wallTime(), survey, timings, report },
+      host: report?.self ?? member(name),
+      hosts: options.hosts(),
+      isWitness: options.isWitness(name),
+      silentForMs: ha.hosts().find((it) => it.host === name)?.silentForMs ?? null,
+      maintenance: settings.get('maintenance', name),
+      shutdown: settings.get('shutdown'),
+      lockedVms: locked.map((view) => view.name).sort(),
+    });
+  }
+
+  return { vm, host };
+}

@@ -1,0 +1,39 @@
+// Builders for the findings of an explanation.
+
+import type { Advice, Finding } from '../../model/operations/explanation.ts';
+
+/** One failed host can affect hundreds of others or of VMs, so lists and advice name only the first few. */
+const maxNamed = 5;
+
+/** `text` is a sentence without its full stop. */
+export function finding<Reason extends string>(
+  reason: Reason,
+  text: string,
+  more: Partial<Omit<Finding<Reason>, 'reason' | 'text'>> = {},
+): Finding<Reason> {
+  const nothing = { details: [], since: null, next: null, hosts: [], vms: [], object: null };
+  return { reason, text: sentence(text), ...nothing, actions: [], ...more };
+}
+
+export function sentence(text: string): string {
+  return text.endsWith('.') ? text : `${text}.`;
+}
+
+export function run(text: string, command: string): Advice {
+  return { text, command: `holdfast ${command}` };
+}
+
+export function byHand(text: string): Advice {
+  return { text, command: null };
+}
+
+export function named(names: readonly string[]): string {
+  const rest = names.length - maxNamed;
+  return rest > 1 ? `${names.slice(0, maxNamed).join(', ')} and ${rest} more` : names.join(', ');
+}
+
+export function inspectHosts(hosts: readonly string[]): Advice[] {
+  return hosts
+    .slice(0, maxNamed)
+    .map((host) => run(`See what is wrong with ${host}`, `host why ${host}`));
+}

@@ -1,0 +1,186 @@
+// What keeps a host that is up from taking VMs or data, beside its networks.
+
+import type { EventType } from '../../model/events.ts';
+import { blackHoleText } from '../../model/link-health.ts';
+import { drainText } from '../../model/operations/drain.ts';
+import { roundSize } from '../../model/quantities.ts';
+import { roughDuration } from '../../model/text/rough-duration.ts';
+import { byHand, finding, run } from './finding.ts';
+import type { Condition, HostFacts } from './host-facts.ts';
+
+function loggedAt({ report }: HostFacts, type: EventType): number | null {
+  return report?.events[type] ?? null;
+}
+
+const seeObjects = run('See which objects are affected', 'object list --problems');
+
+export function failures(facts: HostFacts): Condition[] {
+  const { name, storage, problem, state } = facts.host;
+  const conditions: Condition[] = [];
+  if (storage === 'failed') {
+    const text = `The store of ${name} has failed${problem === null ? '' : `: ${problem}`}`;
+    const failed = finding('store-failed', text, {
+      since: loggedAt(facts, 'storage.damaged') ?? loggedAt(facts, 'storage.deviceFailed'),
+      next: 'It does not vote and serves no replicas until its main device works again.',
+      actions: [
+        byHand(
+          'Repair or replace its main device. Move a damaged store aside, and never delete it',
+        ),
+        seeObjects,
+      ],
+    });
+    conditions.push({ finding: failed, vms: 'no', data: 'no' });
+  }
+  if (state === 'initializationError') {
+    const actions = [byHand('Correct what its log names, and restart its daemon')];
+    const text = `The HA agent of ${name} could not start`;
+    conditions.push({ finding: finding('agent-failed', text, { actions }), vms: 'no' });
+  } else if (state === 'election') {
+    const next = 'An election takes a few seconds. No VM is restarted until then.';
+    const actions = [byHand('If this lasts, check the HA network')];
+    const text = `${name} has no HA master, and takes part in an election`;
+    conditions.push({ finding: finding('no-master', text, { next, actions }) });
+  }
+  return conditions;
+}
+
+export function downtime(facts: HostFacts): Condition[] {
+  const { host, maintenance, shutdown } = facts;
+  const { name, drain, vms } = host;
+  const conditions: Condition[] = [];
+  if (drain === 'clusterShutdown' || drain === 'clusterStart') {
+    const stopped = finding('cluster-shutdown', `${name} ${drainText(drain)}`, {
+      since: shutdown?.since ?? null,
+      next: 'The VMs start again when the hosts have rebooted.',
+      actions: [run('End the cluster shutdown now', 'cluster shutdown --cancel')],
+    });
+    conditions.push({ finding: stopped, vms: 'no' });
+  } else if (drain === 'shutdown') {
+    const leaving = finding('shutting-down', `${name} ${drainText(drain)}`, {
+      since: loggedAt(facts, 'host.shuttingDown'),
+      next: 'Its guests migrate or are shut down. It takes VMs again when its daemon starts.',
+      actions: [run(`Keep it up: run this on ${name}`, 'host shutdown --cancel')],
+    });
+    conditions.push({ finding: leaving, vms: 'no' });
+  }
+  if (maintenance === null && drain !== 'maintenance') return conditions;
+  const left = vms === 0 ? '' : `, and still runs ${vms} ${vms === 1 ? 'VM' : 'VMs'}`;
+  const data = maintenance?.evacuateData ? 'move to other hosts' : 'stay on it';
+  const emptied = finding('maintenance', `${name} is in maintenance${left}`, {
+    details: [`Its replicas and votes ${data}. New ones go there only as a last resort.`],
+    since: maintenance?.since ?? null,
+    next: 'It takes no VMs until the maintenance is ended, even after a reboot.',
+    actions: [
+      ...(vms === 0 ? [] : [run('See why VMs are left', `host maintenance status ${name}`)]),
+      run('End the maintenance', `host maintenance off ${name}`),
+    ],
+  });
+  return [...conditions, { finding: emptied, vms: 'no', data: 'limited' }];
+}
+
+export function faultyLink(facts: HostFacts): Condition[] {
+  const { name, quarantine, blackHoles: hosts } = facts.host;
+  const mtu = byHand('Give the storage ports of all hosts and switches the same MTU');
+  if (quarantine === null) {
+    if (hosts.length === 0) return [];
+    const next = 'Writes over these paths wait.';
+    const text = `${name} has a faulty path: ${blackHoleText(hosts)}`;
+    return [{ finding: finding('path-black-hole', text, { next, hosts, actions: [mtu] }) }];
+  }
+  const cable = byHand('Check the cable, the bond and the switch port of its storage link');
+  const quarantined = finding('quarantined', `${name} is quarantined: ${quarantine.reason}`, {
+    details: ['It is the last choice for VMs, and HA restarts its protected VMs on healthy hosts.'],
+    since: loggedAt(facts, 'host.quarantined'),
+    next: `The quarantine ends in ${roughDuration(quarantine.remainingMs)}, unless the fault recurs.`,
+    hosts,
+    actions: [quarantine.cause === 'mtu' ? mtu : cable],
+  });
+  return [{ finding: quarantined, vms: 'limited' }];
+}
+
+export function devices(facts: HostFacts): Condition[] {
+  const { name, storage, devices: all } = facts.host;
+  if (storage === 'failed') return [];
+  const isUsable = all.some(({ problem, fill }) => problem === null && fill !== 'full');
+  const data = isUsable ? 'yes' : 'no';
+  // Events do not say which device they are about.
+  const sinceIfSole = (type: EventType, affected: readonly unknown[]) =>
+    affected.length === 1 ? loggedAt(facts, type) : null;
+  const failed = all.filter(({ problem }) => problem !== null);
+  const working = all.filter(({ problem }) => problem === null);
+  const filled = working.filter(({ fill }) => fill !== 'ok');
+  const slow = working.filter((device) => device.slow);
+  const which = (device: { readonly name: string }) => `Device ${device.name} of ${name}`;
+  const findings = [
+    ...failed.map((device) =>
+      finding('device-failed', `${which(device)} has failed: ${device.problem}`, {
+        since: sinceIfSole('storage.deviceFailed', failed),
+        next: 'Its replicas are resynchronised if it recovers, and are otherwise rebuilt elsewhere.',
+        actions: [byHand('Repair or replace the device'), seeObjects],
+      }),
+    ),
+    ...filled.map((device) => {
+      const isFull = device.fill === 'full';
+      const text = `${which(device)} is ${isFull ? 'full' : 'nearly full'}: ${roundSize(device.freeBytes)} free`;
+      return finding('device-full', text, {
+        since: sinceIfSole(isFull ? 'storage.hostFull' : 'storage.hostNearFull', filled),
+        next: isFull
+          ? 'It takes no new objects until it has space again.'
+          : 'When it is full, it takes no new objects.',
+        actions: [
+          byHand('Remove VMs, or add a device with `holdfast host add-device`'),
+          run('See which replicas could move to other devices', 'cluster balance --only disks'),
+        ],
+      });
+    }),
+    ...slow.map((device) =>
+      finding('device-slow', `${which(device)} is much slower than its peers`, {
+        since: sinceIfSole('storage.deviceSlow', slow),
+        next: 'Its replicas are moved to healthy devices where possible.',
+        actions: [byHand('Check or replace the device')],
+      }),
+    ),
+  ];
+  return findings.map((one) => ({ finding: one, data }));
+}
+
+export function abilities({ host, hosts, isWitness }: HostFacts): Condition[] {
+  const { name, capabilities, version } = host;
+  const conditions: Condition[] = [];
+  if (isWitness) {
+    const witness = finding('witness', `${name} is a witness, which only votes`);
+    conditions.push({ finding: witness, vms: 'no', data: 'no' });
+  }
+  if (capabilities?.fallbackReason !== undefined) {
+    const text = `${name} has no KVM, and emulates its guests: ${capabilities.fallbackReason}`;
+    const emulating = finding('emulating', text, {
+      next: 'Its guests are slow, and hosts with KVM are preferred to it.',
+      actions: [
+        run(`Find the cause: run this on ${name}`, 'doctor'),
+        byHand('Enable KVM, and restart its daemon'),
+      ],
+    });
+    conditions.push({ finding: emulating, vms: 'limited' });
+  }
+  const newer = hosts.find((other) => isOlder(version, other.version));
+  if (newer !== undefined) {
+    const text = `${name} runs release ${version}, and ${newer.name} runs ${newer.version}`;
+    const older = finding('older-release', text, {
+      next: 'It takes no VM that needs a newer release, and the upgrade cannot be finished.',
+      actions: [
+        byHand(`Install release ${newer.version} on ${name}, and restart its daemon`),
+        run('See what is left of the upgrade', 'cluster upgrade status'),
+      ],
+    });
+    conditions.push({ finding: older });
+  }
+  return conditions;
+}
+
+function isOlder(version: string | null, than: string | null): boolean {
+  if (version === null || than === null) return false;
+  const numbers = (text: string) => text.split('.').map((part) => Number.parseInt(part, 10));
+  const theirs = numbers(than);
+  const differences = numbers(version).map((part, index) => part - (theirs[index] ?? 0));
+  return (differences.find((difference) => difference !== 0) ?? 0) < 0;
+}

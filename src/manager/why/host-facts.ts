@@ -1,0 +1,35 @@
+// All that the explanation of a host rests on, and the form of what is found.
+
+import type { Timings } from '../../model/limits.ts';
+import type { Finding, HostReason, Intake } from '../../model/operations/explanation.ts';
+import type { SettingValues } from '../../model/operations/settings.ts';
+import type { HostInfo } from '../api.ts';
+import type { Observation } from './messages.ts';
+import type { Survey } from './survey.ts';
+
+export interface HostFacts {
+  /** Milliseconds since 1970. */
+  readonly at: number;
+  readonly survey: Survey;
+  readonly timings: Timings;
+  /** By the host's own report, if it has answered. */
+  readonly host: HostInfo;
+  /** Null if it has not answered. */
+  readonly report: Observation | null;
+  /** All hosts, as the answering host sees them. */
+  readonly hosts: readonly HostInfo[];
+  readonly isWitness: boolean;
+  /** Time since its last heartbeat on the HA network; null if it was never seen. */
+  readonly silentForMs: number | null;
+  readonly maintenance: SettingValues['maintenance'] | null;
+  readonly shutdown: SettingValues['shutdown'] | null;
+  /** The VMs whose locks still name it. */
+  readonly lockedVms: readonly string[];
+}
+
+/** A finding, with its effect on what the host takes; absent: none. */
+export interface Condition {
+  readonly finding: Finding<HostReason>;
+  readonly vms?: Intake;
+  readonly data?: Intake;
+}

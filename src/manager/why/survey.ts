@@ -1,0 +1,150 @@
+// Collects what each reachable host sees. A host that is missing on the HA network is asked over the storage network,
+// so an answer can look into another partition.
+
+import type { Ha } from '../../ha/api.ts';
+import { HoldfastError } from '../../model/errors.ts';
+import type { ClusterEvent } from '../../model/events.ts';
+import type { HostId } from '../../model/ids.ts';
+import type { Timings } from '../../model/limits.ts';
+import type { Viewpoint } from '../../model/operations/explanation.ts';
+import type { Peer } from '../../peer/peer.ts';
+import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { StorageAccess, VmView } from '../../storage/api/storage.ts';
+import type { EventLog } from '../../telemetry/event-log.ts';
+import type { HostInfo } from '../api.ts';
+import type { Upgrade } from '../settings/upgrade.ts';
+import { isOnHaNetwork, type VmViews } from '../vm/views.ts';
+import type { Observation, Subject, VmObservation, WhyMessages } from './messages.ts';
+
+const observeTimeoutMs = 1000;
+/** The feature level from which hosts ask each other. */
+const surveyLevel = 2;
+
+export interface SurveyOptions {
+  /** This host's peers on the HA network and on the storage network. */
+  readonly peer: Peer;
+  readonly storagePeer: Peer;
+  readonly ha: Ha;
+  readonly storage: StorageAccess;
+  readonly views: VmViews;
+  readonly events: EventLog;
+  readonly upgrade: Pick<Upgrade, 'level'>;
+  readonly clock: Clock;
+  readonly timings: Timings;
+  readonly hosts: () => readonly HostInfo[];
+}
+
+export interface Survey {
+  readonly own: Observation;
+  /** `own` comes first. */
+  readonly all: readonly Observation[];
+  readonly members: readonly HostId[];
+  /** False if the cluster's feature level is too low to ask the other hosts. */
+  readonly hasAsked: boolean;
+}
+
+export class Surveyor {
+  readonly peers: readonly [ha: TypedPeer<WhyMessages>, storage: TypedPeer<WhyMessages>];
+  readonly #options: SurveyOptions;
+
+  constructor(options: SurveyOptions) {
+    this.#options = options;
+    this.peers = [typedPeer(options.peer), typedPeer(options.storagePeer)];
+    for (const peer of this.peers) {
+      peer.on('why.observe', (_from, subject, _payload, reply) => reply.ok(this.#observe(subject)));
+    }
+  }
+
+  async survey(subject: Subject): Promise<Survey> {
+    const { ha, upgrade } = this.#options;
+    const before = this.#observe(subject);
+    const hasAsked = upgrade.level >= surveyLevel;
+    const reached = hasAsked ? new Set([...before.ha, ...before.storage]) : new Set<HostId>();
+    reached.delete(before.by);
+    const answers = await Promise.all(
+      [...reached].sort().map((host) =>
+        this.peerFor(host, before)
+          .ask(host, 'why.observe', subject, observeTimeoutMs)
+          .catch(() => []),
+      ),
+    );
+    const own = this.#observe(subject); // the answers may have taken a second
+    const members = ha.hosts().map(({ host }) => host);
+    return { own, all: [own, ...answers.flat()], members, hasAsked };
+  }
+
+  /** The HA network, unless the host is silent there and the storage network reaches it. */
+  peerFor(host: HostId, own: Observation): TypedPeer<WhyMessages> {
+    const [ha, storage] = this.peers;
+    const { suspectAfterMs } = this.#options.timings;
+    const silentForMs = this.#options.ha.hosts().find((it) => it.host === host)?.silentForMs;
+    const isOnHa = (silentForMs ?? suspectAfterMs) < suspectAfterMs && ha.isConnected(host);
+    return !isOnHa && own.storage.includes(host) ? storage : ha;
+  }
+
+  #observe(subject: Subject): Observation {
+    const { peer, ha, storage, timings, clock, hosts } = this.#options;
+    const by = peer.self;
+    const vm = 'vm' in subject ? this.#observeVm(subject.vm) : null;
+    const isSelf = 'host' in subject && subject.host === by;
+    const log = this.#options.events.all();
+    // Every host logs the quarantines of all hosts.
+    const isOwn = ({ type, text }: ClusterEvent) =>
+      type !== 'host.quarantined' || text.startsWith(`${by} `);
+    const isRelevant = (event: ClusterEvent) =>
+      vm === null ? isSelf && isOwn(event) : event.vm === vm.id;
+    return {
+      by,
+      master: ha.master(),
+      ha: ha.hosts().flatMap((host) => (isOnHaNetwork(host, timings) ? host.host : [])),
+      storage: [...new Set([by, ...storage.reachableHosts()])],
+      eventsSince: log[0]?.at ?? clock.wallTime(),
+      events: Object.fromEntries(log.filter(isRelevant).map(({ type, at }) => [type, at])),
+      vm,
+      self: isSelf ? (hosts().find(({ name }) => name === by) ?? null) : null,
+    };
+  }
+
+  #observeVm(nameOrId: string): VmObservation | null {
+    const { views, ha } = this.#options;
+    try {
+      const view = views.find(nameOrId);
+      return { id: view.vm, insight: this.#insight(view), failover: ha.failoverOf(view.vm) };
+    } catch (error) {
+      if (error instanceof HoldfastError) return null;
+      throw error;
+    }
+  }
+
+  /** Access to the record counts most, because without it a host cannot tell a stale guest from the VM. */
+  #insight(view: VmView): number {
+    const { storage, views } = this.#options;
+    const hasRecord = storage.accessibility([view.vm], 'namespace').get(view.vm)?.accessible;
+    const hasGuest = views.running(view) !== null;
+    return (
+      4 * Number(hasRecord === true) + 2 * Number(hasGuest) + Number(view.accessible.accessible)
+    );
+  }
+}
+
+export function viewpointOf({ own, all, members, hasAsked }: Survey): Viewpoint {
+  const missingOnHa = members.filter((host) => !own.ha.includes(host));
+  const missingOnStorage = members.filter((host) => !own.storage.includes(host));
+  const neither = missingOnHa.filter((host) => missingOnStorage.includes(host));
+  const only = (hosts: HostId[]) => hosts.filter((host) => !neither.includes(host));
+  const isSilent = (host: HostId) => hasAsked && !all.some(({ by }) => by === host);
+  const parts: [HostId[], (names: string) => string][] = [
+    [neither, (names) => `it reaches ${names} on neither network`],
+    [only(missingOnHa), (names) => `it does not reach ${names} on the HA network`],
+    [only(missingOnStorage), (names) => `it does not reach ${names} on the storage network`],
+    [only(members.filter(isSilent)), (names) => `${names} did not answer`],
+  ];
+  const gaps = parts.flatMap(([hosts, text]) => (hosts.length > 0 ? text(hosts.join(', ')) : []));
+  const texts = [
+    ...(gaps.length > 0 ? [`${own.by} sees only a part of the cluster: ${gaps.join('; ')}.`] : []),
+    ...(hasAsked ? [] : [`Until the upgrade is finished, ${own.by} does not ask other hosts.`]),
+  ];
+  const limitation = texts.length === 0 ? null : texts.join(' ');
+  return { answeredBy: own.by, master: own.master, missingOnHa, missingOnStorage, limitation };
+}

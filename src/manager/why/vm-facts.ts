@@ -1,0 +1,129 @@
+// All that the explanation of a VM rests on, and its collection from the modules of this host.
+
+import type { FailoverProgress, Ha, HaHostView, RunningVm } from '../../ha/api.ts';
+import type { RuleViolation } from '../../ha/moves/api.ts';
+import { type Need, placeable, type Target } from '../../ha/placement/placement.ts';
+import type { HostId } from '../../model/ids.ts';
+import type { Timings } from '../../model/limits.ts';
+import {
+  type ClusterSettings,
+  isDisarmed,
+  type SettingValues,
+} from '../../model/operations/settings.ts';
+import { restartFacts } from '../../model/protection.ts';
+import type { VmSpec } from '../../model/vm/vm.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { ObjectView, Storage, VmView } from '../../storage/api/storage.ts';
+import type { AdmissionControl, AdmissionPreview } from '../capacity/admission.ts';
+import type { VmInfo } from '../vm/info.ts';
+import type { VmViews } from '../vm/views.ts';
+import type { Survey } from './survey.ts';
+
+/** `failure` and `downForMs` are null if the master could not be asked. */
+export type Failover = Omit<FailoverProgress, 'failure' | 'downForMs'> & {
+  readonly failure: string | null;
+  readonly downForMs: number | null;
+};
+
+export interface VmFacts {
+  /** Milliseconds since 1970. */
+  readonly at: number;
+  readonly survey: Survey;
+  readonly timings: Timings;
+  readonly view: VmView;
+  readonly info: VmInfo;
+  /** What names the VM in a command: its id, if another VM has its name. */
+  readonly ref: string;
+  readonly place: { readonly host: HostId; readonly guest: RunningVm } | null;
+  readonly objects: readonly ObjectView[];
+  readonly servedBy: string | null;
+  /** How long the voters still protect the lock of a VM without a known guest; null if they could not be asked. */
+  readonly leaseLeftMs: number | null;
+  /** As the master of this host's partition has it. */
+  readonly failover: Failover | null;
+  readonly hosts: readonly HaHostView[];
+  readonly targets: readonly Target[];
+  readonly need: Need;
+  /** The definitions of the VMs that run on the targets. */
+  readonly specs: ReadonlyMap<string, VmSpec>;
+  /** What a user's start would come to; null if no host would be found. */
+  readonly start: AdmissionPreview | null;
+  readonly ruleObstacle: string | null;
+  readonly violation: RuleViolation | null;
+  readonly disarmed: SettingValues['disarmed'] | null;
+  readonly shutdown: SettingValues['shutdown'] | null;
+}
+
+export interface VmFactSources {
+  readonly storage: Storage;
+  readonly ha: Ha;
+  readonly views: VmViews;
+  readonly admission: AdmissionControl;
+  readonly settings: ClusterSettings;
+  readonly clock: Clock;
+  readonly timings: Timings;
+}
+
+export async function vmFacts(
+  sources: VmFactSources,
+  vm: VmView,
+  survey: Survey,
+): Promise<VmFacts> {
+  const { storage, ha, views, settings, clock, timings } = sources;
+  const leaseLeftMs = await leaseLeft(sources, vm);
+  const start = await tryStart(sources, vm);
+  const view = views.find(vm.vm); // it may have changed meanwhile
+  const place = views.running(view);
+  const hosts = ha.hosts();
+  const targets = ha.targets();
+  const rivals = place === null && start === null ? targets.flatMap(({ running }) => running) : [];
+  const namesakes = storage.vmsNamed(view.name).filter(({ name }) => name === view.name);
+  const at = clock.wallTime();
+  return {
+    ...{ at, survey, timings, view, place, leaseLeftMs, start, hosts, targets },
+    info: views.info(view),
+    ref: namesakes.length > 1 ? view.vm : view.name,
+    objects: storage.objects(view.vm),
+    servedBy: views.servedBy(view),
+    failover: failoverOf(ha, view, survey),
+    need: placeable(restartFacts(view.spec, view.needs), (name) =>
+      hosts.some(({ host }) => host === name),
+    ),
+    specs: new Map(
+      rivals.flatMap((it) => storage.vm(it.vm) ?? []).map((it) => [it.vm, it.spec] as const),
+    ),
+    ruleObstacle: place === null ? ha.dryRun(view.vm, () => ha.ruleObstacle(view.vm)) : null,
+    violation: ha.moves.violations().find((it) => it.vm === view.vm) ?? null,
+    disarmed: isDisarmed(settings, at) ? settings.get('disarmed') : null,
+    shutdown: settings.get('shutdown'),
+  };
+}
+
+async function leaseLeft({ storage, views }: VmFactSources, view: VmView): Promise<number | null> {
+  if (view.lock.holder === null || views.running(view) !== null) return 0;
+  if (storage.accessibility([view.vm], 'namespace').get(view.vm)?.accessible !== true) return null;
+  return storage.lockStatus(view.vm).then(
+    ({ remainingMs }) => remainingMs,
+    () => null,
+  );
+}
+
+async function tryStart(
+  { ha, views, admission }: VmFactSources,
+  view: VmView,
+): Promise<AdmissionPreview | null> {
+  if (view.lifecycle !== 'ready' || views.running(view) !== null) return null;
+  const place = (except: readonly HostId[]) => ha.dryRun(view.vm, () => ha.place(view.vm, except));
+  const best = place([]);
+  return best === null ? null : admission.preview(view.vm, best, place);
+}
+
+/** If the master has not answered, this host's copy of its wait list has at least the reason. */
+function failoverOf(ha: Ha, { vm, lock }: VmView, { all }: Survey): Failover | null {
+  const master = all.find(({ by }) => by === ha.master());
+  if (master !== undefined) return master.vm?.failover ?? null;
+  const wait = ha.waiting().find((it) => it.vm === vm);
+  if (wait === undefined) return null;
+  const unknown = { failure: null, downForMs: null, waitEndsInMs: null, target: null };
+  return { from: lock.holder, wait, ...unknown, failedAttempts: 0 };
+}

@@ -1,0 +1,242 @@
+// What keeps a VM from starting: its storage, or the lack of a host. The same obstacles stop HA and a user's start.
+
+import { fits, isSuited, type Target } from '../../ha/placement/placement.ts';
+import type { HostId } from '../../model/ids.ts';
+import { drainText } from '../../model/operations/drain.ts';
+import type { Advice, Finding, VmReason } from '../../model/operations/explanation.ts';
+import { formatSize, roundSize } from '../../model/quantities.ts';
+import { unmetRequirement, unmetText } from '../../model/vm/capabilities.ts';
+import { restartPriorities } from '../../model/vm/vm.ts';
+import { isOnline } from '../vm/views.ts';
+import { byHand, inspectHosts, named, run } from './finding.ts';
+import type { VmFacts } from './vm-facts.ts';
+
+export interface Obstacle
+  extends Partial<Pick<Finding<VmReason>, 'details' | 'hosts' | 'vms' | 'object'>> {
+  readonly reason: VmReason;
+  /** Completes "it waits for". */
+  readonly awaited: string;
+  /** A clause that says what is missing. */
+  readonly cause: string;
+  readonly actions: readonly Advice[];
+}
+
+/** The fields that a finding takes from an obstacle. */
+export function about({ details = [], hosts = [], vms = [], object = null, actions }: Obstacle) {
+  return { details, hosts, vms, object, actions };
+}
+
+/** Null if this host reaches all objects that the VM requires. */
+export function storageObstacle({ view, objects, ref, survey }: VmFacts): Obstacle | null {
+  if (view.accessible.accessible) return null;
+  const { text, hosts, object: id } = view.accessible;
+  const object = objects.find((it) => it.object === id);
+  const label = object?.kind === 'disk' ? object.name : 'namespace';
+  const isUp = (host: HostId) => survey.own.ha.includes(host);
+  const stale = (object?.components ?? []).filter(({ state }) => state === 'stale');
+  const isDataDisk = object?.kind === 'disk' && view.spec.disks[0]?.name !== label;
+  const hasRecord = objects.some((it) => it.kind === 'namespace' && it.accessible.accessible);
+  const actions = [
+    ...(hosts.length === 0
+      ? [run('List the objects that lack replicas or voters', 'object list --problems')]
+      : [
+          byHand(
+            hosts.every(isUp)
+              ? `Repair the storage network or the devices of ${named(hosts)}`
+              : `Bring back ${named(hosts)}, or repair the networks`,
+          ),
+        ]),
+    ...inspectHosts(hosts),
+    ...(isDataDisk && hasRecord
+      ? [run(`Let it start without ${label}`, `vm set ${ref} --disk ${label} --required no`)]
+      : []),
+    ...(hosts.some((host) => !isUp(host))
+      ? [run('If the hosts are lost permanently, see what can be recovered', `vm recover ${ref}`)]
+      : []),
+  ];
+  return {
+    ...{ reason: 'storage', awaited: 'storage', cause: text, hosts, actions },
+    object: object === undefined ? null : `${view.name}/${label}`,
+    details: stale.map(({ host }) => `The replica on ${host} has missed writes, and is not used.`),
+  };
+}
+
+export function shutdownObstacle({ shutdown, hosts }: VmFacts): Obstacle | null {
+  const isStarting = hosts.some(({ drain }) => drain === 'clusterStart');
+  const isStopped = hosts.some(({ drain }) => drain === 'clusterShutdown');
+  if (shutdown === null && !isStarting && !isStopped) return null;
+  const missing = hosts.filter((host) => !isOnline(host)).map(({ host }) => host);
+  const awaited = isStarting && missing.length > 0 ? missing : [];
+  return {
+    reason: 'cluster-shutdown',
+    awaited: 'the end of the cluster shutdown',
+    cause:
+      awaited.length > 0
+        ? `the cluster is starting, and ${named(awaited)} must come back first`
+        : 'the cluster is shut down until its hosts have rebooted',
+    hosts: awaited,
+    actions: [run('End the cluster shutdown now', 'cluster shutdown --cancel')],
+  };
+}
+
+/** Why placement finds no host. `masterText`: the master's words, if the VM is on its wait list. */
+export function hostObstacle(facts: VmFacts, masterText: string | null): Obstacle {
+  const { need, targets, ruleObstacle, ref } = facts;
+  const details = facts.hosts.flatMap(({ host }) => refusalOf(facts, host) ?? []);
+  const absent = facts.hosts
+    .filter((it) => !isOnline(it) || (it.memoryBytes > 0 && !targets.some(isOn(it.host))))
+    .map(({ host }) => host)
+    .filter((host) => need.affinity?.required !== true || need.affinity.hosts.includes(host));
+  const bringBack = inspectHosts(absent);
+  const common = { details, hosts: absent };
+  const drained = targets.filter((it) => it.isDraining && fits(need, { ...it, isDraining: false }));
+  if (ruleObstacle !== null) {
+    const actions = [...bringBack, ...drainObstacle(facts, drained).actions, ...ruleChanges(facts)];
+    return { ...common, ...byRule, cause: ruleObstacle, actions };
+  }
+  if (targets.some((target) => fits(need, target))) {
+    // The master plans for all waiting VMs, and for whole groups.
+    const cause = masterText ?? 'the free memory is reserved for VMs that are starting';
+    const actions = [...bringBack, run('See which other VMs wait', 'ha status')];
+    return { ...common, reason: 'capacity', awaited: 'capacity', cause, actions };
+  }
+  if (drained.length > 0) return { ...drainObstacle(facts, drained), details };
+  const suited = targets.filter((target) => isSuited(need, target));
+  const { affinity, ...anywhere } = need;
+  if (affinity?.required === true && targets.some((target) => fits(anywhere, target))) {
+    const isOne = affinity.hosts.length === 1;
+    const lack = suited.length === 0 ? 'cannot run it' : `${isOne ? 'lacks' : 'lack'} free memory`;
+    const cause = `its affinity allows only ${named(affinity.hosts)}, which ${lack}`;
+    const lift = run('Let it run on any host', `vm set ${ref} --unset affinity`);
+    const actions = [...bringBack, ...freeMemory(facts, suited).actions, lift];
+    return { ...common, ...byRule, cause, actions };
+  }
+  const unmet = unmetText(need.requires, targets);
+  if (unmet !== null && targets.every((it) => unmetRequirement(need.requires, it.offer) !== null)) {
+    const provide = byHand('Provide it on one of these hosts, or change the VM with `vm set`');
+    const actions = [...bringBack, provide];
+    return { ...common, reason: 'requirement', awaited: 'a suitable host', cause: unmet, actions };
+  }
+  const { vms, actions } = freeMemory(facts, suited);
+  const cpus = Math.max(0, ...targets.map((it) => (it.isDraining ? 0 : it.cpus)));
+  const lacksCpus = cpus > 0 && cpus < need.cpus;
+  const shrink = lacksCpus ? [run(`Give it fewer CPUs`, `vm set ${ref} --cpus ${cpus}`)] : [];
+  const shortage = lacksCpus
+    ? `it has ${need.cpus} CPUs, and the largest host has ${cpus}`
+    : memoryShortage(facts, suited);
+  return {
+    ...{ ...common, reason: 'capacity', awaited: 'capacity', vms },
+    cause: shortage,
+    actions: [...bringBack, ...actions, ...shrink],
+  };
+}
+
+const byRule = { reason: 'rule', awaited: 'a host that its rules allow' } as const;
+
+const isOn = (host: HostId) => (target: Target) => target.host === host;
+
+/** Commands that lift the VM's hard rules between VMs. */
+export function ruleChanges({ view: { spec }, ref }: VmFacts): Advice[] {
+  const unset = (option: string) => `vm set ${ref} --unset ${option}`;
+  return [
+    ...(spec.separateRequired === true
+      ? [run('Make its anti-affinity a preference', `vm set ${ref} --separate-required no`)]
+      : []),
+    ...(spec.separate === undefined
+      ? []
+      : [run('Take it out of its anti-affinity groups', unset('anti-affinity'))]),
+    ...(spec.together === undefined
+      ? []
+      : [run(`Take it out of the group ${spec.together}`, unset('together'))]),
+    ...(spec.affinity?.required === true ? [run('Let it run on any host', unset('affinity'))] : []),
+  ];
+}
+
+function drainObstacle({ hosts: all }: VmFacts, drained: readonly Target[]): Obstacle {
+  const hosts = drained.map(({ host }) => host);
+  const drainOf = (host: HostId) => all.find((it) => it.host === host)?.drain ?? 'maintenance';
+  const states = hosts.map((host) => `${host} ${drainText(drainOf(host))}`);
+  return {
+    ...{ reason: 'maintenance', awaited: 'a host', hosts },
+    cause: `only ${named(hosts)} could run it, and ${named(states)}`,
+    actions: hosts.map((host) =>
+      drainOf(host) === 'maintenance'
+        ? run(`End the maintenance of ${host}`, `host maintenance off ${host}`)
+        : run(`Keep ${host} up: run this there`, 'host shutdown --cancel'),
+    ),
+  };
+}
+
+function mostFree(targets: readonly Target[]): Target | undefined {
+  return targets.toSorted((a, b) => b.freeMemoryBytes - a.freeMemoryBytes)[0];
+}
+
+function memoryShortage({ need }: VmFacts, suited: readonly Target[]): string {
+  const best = mostFree(suited);
+  if (best === undefined) return 'no host is available';
+  return `it needs ${roundSize(need.memoryBytes)} of free memory, and the most is ${freeText(best)} (${best.host})`;
+}
+
+function freeText({ freeMemoryBytes }: Target): string {
+  return roundSize(Math.max(0, freeMemoryBytes));
+}
+
+/** Proposes the least important VMs whose memory would suffice, or else less memory. */
+function freeMemory(
+  facts: VmFacts,
+  suited: readonly Target[],
+): { readonly vms: readonly string[]; readonly actions: readonly Advice[] } {
+  const best = mostFree(suited);
+  if (best === undefined || best.freeMemoryBytes >= facts.need.memoryBytes)
+    return { vms: [], actions: [] };
+  const [stop] = suited
+    .flatMap((target) => evictionOn(facts, target) ?? [])
+    .sort((a, b) => b.rank - a.rank || a.vms.length - b.vms.length);
+  const stepBytes = 128 * 2 ** 20;
+  const fitBytes = Math.floor(best.freeMemoryBytes / stepBytes) * stepBytes;
+  const size = formatSize(fitBytes);
+  const actions = [
+    ...(stop === undefined
+      ? []
+      : [run(`Free memory on ${stop.host} by stopping VMs`, `vm stop ${stop.vms.join(' ')}`)]),
+    ...(fitBytes > 0 ? [run('Give it less memory', `vm set ${facts.ref} --memory ${size}`)] : []),
+  ];
+  return { vms: stop?.vms ?? [], actions };
+}
+
+/** `rank` is the index of the highest priority among the VMs. A VM that outranks this one, or that it starts after, is never proposed. */
+function evictionOn(
+  { specs, need, view }: VmFacts,
+  { host, running, freeMemoryBytes }: Target,
+): { host: HostId; vms: string[]; rank: number } | null {
+  const candidates = running
+    .flatMap(({ vm }) => specs.get(vm) ?? [])
+    .filter(({ name }) => view.spec.after?.includes(name) !== true)
+    .map((spec) => ({ spec, rank: restartPriorities.indexOf(spec.priority) }))
+    .filter(({ rank }) => rank >= restartPriorities.indexOf(view.spec.priority))
+    .sort((a, b) => b.rank - a.rank || b.spec.memoryBytes - a.spec.memoryBytes);
+  const vms: string[] = [];
+  let freeBytes = freeMemoryBytes;
+  for (const { spec, rank } of candidates) {
+    vms.push(spec.name);
+    freeBytes += spec.memoryBytes;
+    if (freeBytes >= need.memoryBytes) return { host, vms, rank };
+  }
+  return null;
+}
+
+/** Why one host cannot run the VM; null if only the rules between VMs may forbid it. */
+function refusalOf({ hosts, targets, need }: VmFacts, host: HostId): string | null {
+  const known = hosts.find((it) => it.host === host);
+  const target = targets.find(isOn(host));
+  const unmet = unmetRequirement(need.requires, target?.offer);
+  if (known === undefined || !isOnline(known)) return `${host} does not answer.`;
+  if (known.drain !== undefined) return `${host} ${drainText(known.drain)}.`;
+  if (known.memoryBytes === 0) return `${host} runs no VMs.`;
+  if (target === undefined) return `${host} lacks a network or its store.`;
+  if (need.affinity?.required === true && !need.affinity.hosts.includes(host))
+    return `${host} is not in its affinity.`;
+  if (unmet !== null) return `${host} has no ${unmet}.`;
+  if (target.cpus < need.cpus) return `${host} has only ${target.cpus} CPUs.`;
+  return fits(need, target) ? null : `${host} has ${freeText(target)} of free memory.`;
+}

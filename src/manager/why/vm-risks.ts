@@ -1,0 +1,124 @@
+// What makes a VM less safe than it should be, beside its state: missing protection, lost redundancy, a broken rule.
+
+import { disarmedText } from '../../model/operations/disarm.ts';
+import { drainText } from '../../model/operations/drain.ts';
+import type { Finding, VmReason } from '../../model/operations/explanation.ts';
+import { roughDuration } from '../../model/text/rough-duration.ts';
+import { finding, inspectHosts, run, sentence } from './finding.ts';
+import type { VmFacts } from './vm-facts.ts';
+import { ruleChanges } from './vm-obstacles.ts';
+
+export interface Risk {
+  /** Continues "it is running, but"; null if the main sentence has said it already. */
+  readonly clause: string | null;
+  readonly finding: Finding<VmReason>;
+}
+
+/** The gravest comes first. */
+export function risksOf(facts: VmFacts): Risk[] {
+  const isRunning = facts.place?.guest.state === 'running';
+  if (!isRunning) return redundancy(facts);
+  return [...protection(facts), ...redundancy(facts), ...placement(facts), ...detached(facts)];
+}
+
+function risk(clause: string | null, ...args: Parameters<typeof finding<VmReason>>): Risk[] {
+  return [{ clause, finding: finding(...args) }];
+}
+
+function protection({ view, info, ref, disarmed, survey, at }: VmFacts): Risk[] {
+  if (info.protection.status !== 'protected' && !view.spec.protected) {
+    return risk(null, 'unprotected', 'HA is disabled for it', {
+      next: 'If its host or its guest fails, it stays off.',
+      actions: [run('Protect it', `vm set ${ref} --protected yes`)],
+    });
+  }
+  if (info.protection.status !== 'protected') {
+    const text = `Its protection is pending: ${info.protection.reason}`;
+    return risk(null, 'protection-pending', text, {
+      next: 'It is protected as soon as a master can write its record.',
+    });
+  }
+  if (disarmed !== null) {
+    return risk('HA is disarmed', 'disarmed', disarmedText(disarmed.until, at), {
+      since: disarmed.since,
+      next: 'If the VM fails, it stays down until HA is armed.',
+      actions: [run('Arm HA', 'ha arm')],
+    });
+  }
+  if (survey.own.master !== null) return [];
+  return risk('no HA master is elected', 'no-master', 'No HA master is elected', {
+    next: 'An election takes a few seconds. No VM is restarted until then.',
+    actions: [run('If this lasts, check the HA network', `host why ${survey.own.by}`)],
+  });
+}
+
+function redundancy({ view, info, objects, ref, hosts: all, timings, at }: VmFacts): Risk[] {
+  const { state, text } = info.redundancy;
+  if (state === 'none') {
+    const single = objects.filter((it) => it.kind === 'disk' && it.policy.failuresToTolerate === 0);
+    return risk('it is not redundant', 'not-redundant', `It is not redundant: ${text}`, {
+      actions: single.map(({ name }) =>
+        run(`Mirror ${name}`, `disk set-policy ${ref}/${name} mirror`),
+      ),
+    });
+  }
+  if (state !== 'degraded') return [];
+  const affected = objects.filter(({ problems }) => problems.length > 0);
+  const parts = objects.flatMap(({ components, votes }) => [...components, ...votes]);
+  const lost = parts.filter((it) => it.state === 'absent' || it.state === 'degraded');
+  const hosts = [...new Set(lost.map(({ host }) => host))].sort();
+  const silences = all.flatMap(({ host, state, silentForMs }) =>
+    hosts.includes(host) && state === 'hostDown' ? (silentForMs ?? []) : [],
+  );
+  const resync = objects.find((it) => it.resync !== null)?.resync ?? null;
+  const left =
+    resync?.secondsLeft == null ? '' : ` in about ${roughDuration(1000 * resync.secondsLeft)}`;
+  const repair = `What is missing is rebuilt on other hosts after ${roughDuration(timings.repairDelayMs)} (longer during maintenance), if there are enough of them.`;
+  const next =
+    resync === null && hosts.length > 0
+      ? `It is resynchronised when its hosts and devices return. ${repair}`
+      : `Repair restores its redundancy${left}, if hosts and space suffice.`;
+  const label = (it: (typeof objects)[number]) => (it.kind === 'disk' ? it.name : 'namespace');
+  const worst = affected.find(({ kind }) => kind === 'disk') ?? affected[0];
+  return risk('its redundancy is reduced', 'degraded', `Its redundancy is reduced: ${text}`, {
+    ...{ hosts, next, since: silences.length === 0 ? null : at - Math.max(...silences) },
+    details: affected.flatMap((it) => it.problems.map((one) => sentence(`${label(it)}: ${one}`))),
+    object: worst === undefined ? null : `${view.name}/${label(worst)}`,
+    actions: [...inspectHosts(hosts), run('Follow the repair', 'object list --problems')],
+  });
+}
+
+function placement(facts: VmFacts): Risk[] {
+  const { violation, place, info, ref } = facts;
+  if (place === null || info.migration !== undefined) return [];
+  const { host } = place;
+  const drain = facts.hosts.find((it) => it.host === host)?.drain;
+  if (drain === 'maintenance') {
+    const text = `${host} ${drainText(drain)}, and the VM has not left it yet`;
+    return risk(`${host} ${drainText(drain)}`, 'maintenance', text, {
+      next: 'It keeps running there until another host can take it.',
+      hosts: [host],
+      actions: [
+        run('See why it has not moved', `host maintenance status ${host}`),
+        run('End the maintenance', `host maintenance off ${host}`),
+      ],
+    });
+  }
+  if (violation === null) return [];
+  return risk('it breaks a rule', 'rule', `It breaks a rule on ${host}: ${violation.rule}`, {
+    details: [sentence(`It is not migrated: ${violation.obstacle}`)],
+    next: 'It keeps running there until HA can migrate it.',
+    hosts: [host],
+    actions: [run('Remove the obstacle, and move it', `vm migrate ${ref}`), ...ruleChanges(facts)],
+  });
+}
+
+function detached({ view, info }: VmFacts): Risk[] {
+  return info.detached.flatMap((disk) =>
+    risk(`it lacks ${disk}`, 'disk-detached', `It was started without its optional ${disk}`, {
+      next: 'The disk is attached when it is accessible.',
+      object: `${view.name}/${disk}`,
+      actions: [run('See what the disk lacks', `object show ${view.name}/${disk}`)],
+    }),
+  );
+}

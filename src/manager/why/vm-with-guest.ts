@@ -1,0 +1,158 @@
+// Explains a VM that some host lists: it runs, migrates, hangs, is paused, or is starting or stopping.
+
+import { haLimits } from '../../ha/limits.ts';
+import type { EventType } from '../../model/events.ts';
+import { drainText } from '../../model/operations/drain.ts';
+import type { Finding, VmReason, VmState } from '../../model/operations/explanation.ts';
+import type { Migration } from '../../model/operations/migration.ts';
+import { roundSize } from '../../model/quantities.ts';
+import { roughDuration } from '../../model/text/rough-duration.ts';
+import { byHand, finding, inspectHosts, run, sentence } from './finding.ts';
+import type { VmFacts } from './vm-facts.ts';
+import { about, storageObstacle } from './vm-obstacles.ts';
+
+export interface Verdict {
+  readonly state: VmState;
+  readonly main: Finding<VmReason>;
+}
+
+type Place = NonNullable<VmFacts['place']>;
+
+export function guestVerdict(facts: VmFacts, place: Place): Verdict {
+  const { view, info, survey } = facts;
+  const { host, guest } = place;
+  const subject = `VM ${view.name}`;
+  const silentForMs = facts.hosts.find((it) => it.host === host)?.silentForMs ?? 0;
+  const hasAnswered = survey.all.some(({ by }) => by === host);
+  if (!hasAnswered && silentForMs >= facts.timings.suspectAfterMs) {
+    const text = `${subject} was ${guest.state} on ${host}, which has stopped answering`;
+    const then = isProtected(facts) ? ', and HA restarts the VM once its lease has expired' : '';
+    const main = finding('host-silent', text, {
+      ...{ since: facts.at - silentForMs, hosts: [host], actions: inspectHosts([host]) },
+      next: `After ${roughDuration(facts.timings.failAfterMs)} of silence ${host} counts as failed${then}.`,
+    });
+    return { state: 'unknown', main };
+  }
+  if (guest.state === 'paused') return { state: 'paused', main: paused(facts, place) };
+  if (guest.state === 'stopping') return { state: 'stopping', main: stopping(facts, place) };
+  if (guest.state === 'starting') {
+    const next = 'The host takes its lock, opens its disks and launches the guest.';
+    const main = finding('starting', `${subject} is starting on ${host}`, { next, hosts: [host] });
+    return { state: 'starting', main };
+  }
+  if (guest.hung) return { state: 'hung', main: hung(facts, place) };
+  if (info.migration !== undefined)
+    return { state: 'migrating', main: migrating(facts, info.migration) };
+  const blocked = storageObstacle(facts);
+  if (blocked !== null) {
+    const { cause, reason } = blocked;
+    const text = `${subject} is running on ${host}, but its disk I/O waits for storage: ${cause}`;
+    const next = 'Its I/O continues as soon as the object is accessible.';
+    return { state: 'running', main: finding(reason, text, { ...about(blocked), next }) };
+  }
+  const protection = isProtected(facts) ? 'is protected' : 'is not protected';
+  const main = finding('running', `${subject} is running on ${host} and ${protection}`, {
+    since: lastEvent(facts, place, 'vm.started', 'vm.migrated', 'vm.resumed'),
+    details: guest.wasHeard && !guest.ready ? ['Its guest has stopped sending heartbeats.'] : [],
+    hosts: [host],
+  });
+  return { state: 'running', main };
+}
+
+function isProtected({ info }: VmFacts): boolean {
+  return info.protection.status === 'protected';
+}
+
+/** When the guest's host last logged one of these events about the VM. */
+function lastEvent({ survey }: VmFacts, { host }: Place, ...types: EventType[]): number | null {
+  const events = survey.all.find(({ by }) => by === host)?.events ?? {};
+  const times = types.flatMap((type) => events[type] ?? []);
+  return times.length === 0 ? null : Math.max(...times);
+}
+
+function paused(facts: VmFacts, place: Place): Finding<VmReason> {
+  const { host } = place;
+  const { view, failover, disarmed } = facts;
+  const blocked = storageObstacle(facts);
+  const resumes = `It resumes when ${host} reaches a majority of its voters again`;
+  const isMoved = isProtected(facts) && blocked === null && disarmed === null;
+  const repair = [
+    byHand(`Repair the storage network of ${host}, or bring back the missing hosts`),
+    ...inspectHosts([...new Set([host, ...(blocked?.hosts ?? [])])]),
+  ];
+  const text = `VM ${view.name} is paused on ${host}, which cannot renew its lease`;
+  return finding('paused', blocked === null ? text : `${text}: ${blocked.cause}`, {
+    since: lastEvent(facts, place, 'vm.paused'),
+    details: failover?.wait == null ? [] : [sentence(`HA's restart waits: ${failover.wait.text}`)],
+    next: isMoved ? `${resumes}, unless HA has restarted it on another host.` : `${resumes}.`,
+    hosts: blocked?.hosts ?? [host],
+    object: blocked?.object ?? null,
+    actions: repair,
+  });
+}
+
+function stopping(facts: VmFacts, { host }: Place): Finding<VmReason> {
+  const { view, ref, timings } = facts;
+  const blocked = storageObstacle(facts);
+  if (blocked !== null) {
+    const text = `VM ${view.name} is stopping on ${host}, which cannot record that: ${blocked.cause}`;
+    const next = 'Its power-off is recorded when its objects are accessible again.';
+    return finding('stopping', text, {
+      next,
+      hosts: blocked.hosts ?? [],
+      actions: blocked.actions,
+    });
+  }
+  const drain = facts.hosts.find((it) => it.host === host)?.drain;
+  return finding('stopping', `VM ${view.name} is shutting down on ${host}`, {
+    details: drain === undefined ? [] : [`${host} ${drainText(drain)}.`],
+    next: `Its guest is killed if it has not shut down within ${roughDuration(timings.powerOffGraceMs)}.`,
+    hosts: [host],
+    actions: [run('Kill the guest now, like a power cut', `vm stop ${ref} --force`)],
+  });
+}
+
+function hung(facts: VmFacts, place: Place): Finding<VmReason> {
+  const { view, ref, disarmed } = facts;
+  const reasons: [boolean, string][] = [
+    [!isProtected(facts), 'the VM is not protected'],
+    [view.spec.whenHung === 'leave', 'its `whenHung` is `ignore`'],
+    [disarmed !== null, 'it is disarmed'],
+    [!view.accessible.accessible, "the VM's objects are inaccessible"],
+  ];
+  const leftAlone = reasons.find(([applies]) => applies)?.[1];
+  const text = `VM ${view.name} hangs on ${place.host}: its guest sends no heartbeat and does no disk I/O`;
+  return finding('hung', text, {
+    since: lastEvent(facts, place, 'vm.silent') ?? lastEvent(facts, place, 'vm.hung'),
+    next:
+      leftAlone === undefined
+        ? `HA restarts it, unless it has done so for ${haLimits.hungRestarts} hangs within the last hour.`
+        : `HA does not restart it, because ${leftAlone}.`,
+    hosts: [place.host],
+    actions: [
+      run("Read the guest's console", `vm logs ${ref}`),
+      run('Reset it', `vm reset ${ref}`),
+    ],
+  });
+}
+
+function migrating({ view, ref }: VmFacts, migration: Migration): Finding<VmReason> {
+  const { from, to, phase, reason, progress, startedAt } = migration;
+  const doing = phase === 'queued' ? 'is queued to migrate' : 'is migrating';
+  const left =
+    progress === null
+      ? []
+      : [`${roundSize(progress.remainingBytes)} of ${roundSize(progress.totalBytes)} are left.`];
+  const throttle = progress?.throttlePercent ?? 0;
+  return finding('migrating', `VM ${view.name} is running on ${from} and ${doing} to ${to}`, {
+    details: [
+      `The reason is \`${reason}\`, and the phase is \`${phase}\`.`,
+      ...left,
+      ...(throttle > 0 ? [`Its CPUs are throttled by ${throttle}% so that the copy ends.`] : []),
+    ],
+    since: startedAt,
+    next: `When its memory is copied, it pauses briefly and continues on ${to}.`,
+    hosts: [from, to],
+    actions: phase === 'switching' ? [] : [run(`Keep it on ${from}`, `vm migrate ${ref} --cancel`)],
+  });
+}

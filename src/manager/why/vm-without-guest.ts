@@ -1,0 +1,271 @@
+// Explains a VM that no host of this partition lists: HA is to restart it, or it is off, or its state is unknown.
+
+import type { HostId } from '../../model/ids.ts';
+import type { Advice, Finding, VmReason } from '../../model/operations/explanation.ts';
+import { roughDuration } from '../../model/text/rough-duration.ts';
+import { byHand, finding, inspectHosts, named, run, sentence } from './finding.ts';
+import type { Failover, VmFacts } from './vm-facts.ts';
+import {
+  about,
+  hostObstacle,
+  type Obstacle,
+  shutdownObstacle,
+  storageObstacle,
+} from './vm-obstacles.ts';
+import type { Verdict } from './vm-with-guest.ts';
+
+export function guestlessVerdict(facts: VmFacts): Verdict & { readonly wouldStartOn?: HostId } {
+  const { view, info, servedBy, leaseLeftMs, survey } = facts;
+  const { holder } = view.lock;
+  const { protection } = info;
+  const hasRecord = facts.objects.some((it) => it.kind === 'namespace' && it.accessible.accessible);
+  if (!hasRecord) return withoutRecord(facts);
+  const isHeld = holder !== null && leaseLeftMs !== 0;
+  if (isHeld && servedBy !== null) {
+    const main = finding('disk-served', `VM ${view.name} is off and cannot start: ${servedBy}`, {
+      next: 'It stays locked until that command ends.',
+      hosts: [holder],
+      actions: [byHand(`Disconnect the client, and end \`holdfast disk serve\` on ${holder}`)],
+    });
+    return { state: 'off', main };
+  }
+  if (isHeld && !survey.own.ha.includes(holder) && survey.own.storage.includes(holder)) {
+    const text = `VM ${view.name} is locked by ${holder}, which is in another partition of the HA network and probably runs it`;
+    const main = finding('other-partition', text, {
+      next: `No other host starts it while ${holder} renews its lease.`,
+      hosts: [holder],
+      actions: [run(`Ask on ${holder}`, `vm why ${facts.ref}`), ...inspectHosts([holder])],
+    });
+    return { state: 'unknown', main };
+  }
+  if (protection.status !== 'protected') return off(facts, isHeld ? holder : null);
+  if (protection.error !== undefined)
+    return { state: 'error', main: error(facts, protection.error) };
+  const main = awaitingRestart(facts);
+  const { failure = null, downForMs = null } = facts.failover ?? {};
+  // A guest that was shut down has not failed, and one whose lease is live may not have.
+  const isFailure = failure !== null && !['cluster-shutdown', 'lock'].includes(main.reason);
+  const details = [...(isFailure ? [sentence(failure)] : []), ...main.details];
+  const since = main.since ?? (downForMs === null ? null : facts.at - downForMs);
+  return { state: 'waiting', main: { ...main, details, since } };
+}
+
+function blocked(
+  lead: string,
+  obstacle: Obstacle,
+  more: Partial<Finding<VmReason>>,
+): Finding<VmReason> {
+  return finding(obstacle.reason, `${lead}: ${obstacle.cause}`, { ...about(obstacle), ...more });
+}
+
+/** Without a majority of its voters, this host cannot know what the hosts behind the gap do. */
+function withoutRecord(facts: VmFacts): Verdict {
+  const { view, failover, survey, at } = facts;
+  const obstacle = storageObstacle(facts) ?? {
+    ...{ reason: 'storage', awaited: 'storage' },
+    ...{ cause: 'its record cannot be read', actions: [] },
+  };
+  const unseen = survey.members.filter((host) => !survey.own.ha.includes(host));
+  const { holder } = view.lock;
+  const last = holder === null ? 'It was last known to be off.' : `It last ran on ${holder}.`;
+  const doubt = `If ${named(unseen)} ${unseen.length === 1 ? 'is' : 'are'} only cut off, it may be running there.`;
+  const lead =
+    unseen.length === 0
+      ? `VM ${view.name} is not running, and cannot start`
+      : `VM ${view.name} is not running on the hosts that ${survey.own.by} reaches, and cannot start there`;
+  const main = blocked(lead, obstacle, {
+    details: [last, ...(unseen.length === 0 ? [] : [doubt])],
+    since: failover?.downForMs == null ? null : at - failover.downForMs,
+    next:
+      failover === null
+        ? 'Its state is known again when a majority of its voters is reachable.'
+        : 'When its objects are accessible again, HA restarts it unless it runs already.',
+  });
+  const known = failover === null ? 'off' : 'waiting';
+  return { state: unseen.length === 0 ? known : 'unknown', main };
+}
+
+function error({ view, ref, survey }: VmFacts, text: string): Finding<VmReason> {
+  const times = survey.all.flatMap(({ events }) => events['failover.abandoned'] ?? []);
+  return finding('restart-limit', `VM ${view.name} is in the error state: ${text}`, {
+    since: times.length === 0 ? null : Math.max(...times),
+    next: 'HA does not restart it again.',
+    actions: [
+      ...readLogs(ref),
+      run('Remove the cause, then start it', `vm start ${ref}`),
+      run('Leave it off, and clear the error', `vm stop ${ref}`),
+    ],
+  });
+}
+
+function readLogs(ref: string): Advice[] {
+  return [
+    run("Read the guest's console", `vm logs ${ref}`),
+    run("Read QEMU's messages", `vm logs ${ref} --qemu`),
+  ];
+}
+
+function awaitingRestart(facts: VmFacts): Finding<VmReason> {
+  const { view, ref, failover, survey, disarmed } = facts;
+  const down = `VM ${view.name} is down`;
+  const giveUp = run('Give up its restart', `vm stop ${ref}`);
+  const startNow = (text: string) => (facts.start === null ? [] : [run(text, `vm start ${ref}`)]);
+  const waitsFor = (obstacle: Obstacle, since: number | null = null) =>
+    blocked(`${down} and waits for ${obstacle.awaited}`, obstacle, {
+      since,
+      next: 'HA restarts it as soon as that changes.',
+      actions: [...obstacle.actions, giveUp],
+    });
+  const shutdown = shutdownObstacle(facts);
+  if (shutdown !== null) return waitsFor(shutdown, facts.shutdown?.since ?? null);
+  const wait = failover?.wait ?? null;
+  if (wait?.reason === 'disarmed' || (disarmed !== null && failover === null)) {
+    const until = disarmed?.until ?? null;
+    const expiry = until === null ? '' : `, at the latest in ${roughDuration(until - facts.at)}`;
+    return finding('disarmed', `${down}, and HA does not restart it because HA is disarmed`, {
+      next: `HA restarts it when it is armed${expiry}.`,
+      actions: [run('Arm HA', 'ha arm'), ...startNow('Start only this VM'), giveUp],
+    });
+  }
+  const storage = storageObstacle(facts);
+  if (storage !== null) return waitsFor(storage);
+  if (survey.own.master === null) {
+    const text = `${down} and waits for the election of an HA master`;
+    return finding('no-master', text, {
+      next: 'An election takes a few seconds. Then the new master restarts it.',
+      actions: [run('If this lasts, check the HA network', `host why ${survey.own.by}`)],
+    });
+  }
+  if (failover === null || wait === null) {
+    const target = failover?.target ?? null;
+    const text = `${down}, and HA is restarting it${target === null ? '' : ` on ${target}`}`;
+    return finding('restarting', text, {
+      next: 'It runs again within seconds, or this answer names an obstacle.',
+      hosts: target === null ? [] : [target],
+    });
+  }
+  switch (wait.reason) {
+    case 'capacity':
+      return waitsFor(hostObstacle(facts, wait.text));
+    case 'storage': {
+      const actions = [run('See which hosts lack the storage network', 'host list')];
+      return waitsFor({ reason: 'storage', awaited: 'storage', cause: wait.text, actions });
+    }
+    case 'lock':
+      return awaitingLock(facts, wait.text);
+    case 'dependency':
+      return awaitingDependency(facts, failover, wait.text, startNow('Start it without waiting'));
+    case 'retry':
+      return finding(
+        'retry',
+        `${down} and waits for HA's next attempt: ${withoutDelay(wait.text)}`,
+        {
+          details: failedStarts(failover),
+          next: `HA tries again ${soon(failover.waitEndsInMs)}.`,
+          actions: [...readLogs(ref), ...startNow('Remove the cause, and try at once'), giveUp],
+        },
+      );
+  }
+}
+
+/** The wait list has the delay as it was at first, which is out of date. */
+function withoutDelay(text: string): string {
+  return text.replace(/; next attempt in .*$/, '');
+}
+
+function failedStarts({ failedAttempts: count }: Failover): string[] {
+  return count === 0 ? [] : [`${count} ${count === 1 ? 'attempt has' : 'attempts have'} failed.`];
+}
+
+function awaitingLock({ view, leaseLeftMs }: VmFacts, text: string): Finding<VmReason> {
+  const hosts = view.lock.holder === null ? [] : [view.lock.holder];
+  return finding('lock', `VM ${view.name} waits for its lock: ${text}`, {
+    details: ['Its guest may run until the lease expires, so no other host may start it earlier.'],
+    next: `Unless it is renewed, the lease expires ${soon(leaseLeftMs)}. Then HA restarts the VM.`,
+    hosts,
+    actions: inspectHosts(hosts),
+  });
+}
+
+function awaitingDependency(
+  { view }: VmFacts,
+  { waitEndsInMs }: Failover,
+  text: string,
+  startNow: readonly Advice[],
+): Finding<VmReason> {
+  const vms = (view.spec.after ?? []).filter((name) => text.includes(` ${name},`));
+  const limit = waitEndsInMs === null ? '' : `, or without it in ${roughDuration(waitEndsInMs)}`;
+  return finding('dependency', `VM ${view.name} is down and waits for another VM: ${text}`, {
+    next: `HA restarts it when that VM is ready${limit}.`,
+    vms,
+    actions: [
+      ...vms.map((name) => run(`See what holds up ${name}`, `vm why ${name}`)),
+      ...startNow,
+    ],
+  });
+}
+
+/** `holder`: the host whose lease has not expired. */
+function off(facts: VmFacts, holder: HostId | null): Verdict & { readonly wouldStartOn?: HostId } {
+  const { view, ref, start, leaseLeftMs, survey } = facts;
+  if (holder !== null) {
+    const text = `VM ${view.name} is locked by ${holder}, which does not report a guest`;
+    const main = finding('lock', text, {
+      next: `Unless it is renewed, the lease expires ${soon(leaseLeftMs)}. HA does not restart the VM.`,
+      hosts: [holder],
+      actions: inspectHosts([holder]),
+    });
+    return { state: 'unknown', main };
+  }
+  const failed = facts.hosts.find(
+    (it) => it.host === view.lock.holder && it.host !== survey.own.by,
+  );
+  const hasFailed = failed !== undefined && !survey.own.ha.includes(failed.host);
+  const lead = hasFailed
+    ? `VM ${view.name} is down, because ${failed.host} has failed and the VM was not protected`
+    : `VM ${view.name} is powered off`;
+  const failedAt = failed?.silentForMs == null ? null : facts.at - failed.silentForMs;
+  const common = {
+    since: hasFailed ? failedAt : poweredOffAt(facts),
+    next: 'It stays off until it is started.',
+  };
+  const obstacle = shutdownObstacle(facts) ?? storageObstacle(facts) ?? reserveObstacle(facts);
+  if (obstacle !== null || start === null) {
+    const what = obstacle ?? hostObstacle(facts, null);
+    return { state: 'off', main: blocked(`${lead}, and a start would fail`, what, common) };
+  }
+  const text = `${lead}; a start would place it on ${start.host}`;
+  const main = finding(hasFailed ? 'host-failed' : 'off', text, {
+    ...common,
+    details: start.breach === null ? [] : [sentence(`The start would break ${start.breach}`)],
+    hosts: hasFailed ? [failed.host] : [],
+    actions: [run('Start it', `vm start ${ref}`)],
+  });
+  return { state: 'off', main, wouldStartOn: start.host };
+}
+
+function reserveObstacle({ start }: VmFacts): Obstacle | null {
+  if (start?.isRefused !== true) return null;
+  return {
+    ...{ reason: 'reserve', awaited: 'capacity', cause: `it would break ${start.breach}` },
+    actions: [
+      byHand('Stop other VMs, or add a host'),
+      run('Let starts use the reserve, with a warning', 'cluster admission --action warn'),
+    ],
+  };
+}
+
+/** A host that is missing, or whose log is younger, may have run the VM later. */
+function poweredOffAt({ survey: { all, members } }: VmFacts): number | null {
+  const times = all.flatMap(({ events }) => events['vm.stopped'] ?? events['vm.created'] ?? []);
+  if (times.length === 0 || all.length < members.length) return null;
+  const at = Math.max(...times);
+  const isLast = all.every(
+    ({ events, eventsSince }) => eventsSince <= at && (events['vm.started'] ?? at) <= at,
+  );
+  return isLast ? at : null;
+}
+
+function soon(inMs: number | null): string {
+  return inMs === null || inMs <= 0 ? 'shortly' : `in ${roughDuration(inMs)}`;
+}
