@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { serveApi } from '../../src/api/server/server.ts';
+import { HoldfastError } from '../../src/model/errors.ts';
 import { FakeManager, silentLog } from './fake-manager.ts';
 import { runCaptured } from './run-cli.ts';
 
@@ -36,4 +37,20 @@ it('answers in the first line, and puts each command on a line of its own', asyn
   expect(JSON.parse((await run('vm why web -o json')).out)).toMatchObject({ reason: 'retry' });
   expect((await run('vm why other')).status).toBe(1);
   expect((await run('host why h2')).out).toMatch(/^h2 is down\.\n.*HA network +not seen by h1/s);
+});
+
+it('points to `vm why` when a start is refused', async () => {
+  const { manager, run } = await served();
+  await run('vm create web --memory 1GiB --disk 1GiB');
+  manager.startVm = () => Promise.reject(new HoldfastError('no-capacity', 'No host', { todo: '' }));
+  expect((await run('vm start web')).err).toContain('No host\n`holdfast vm why web` says more.\n');
+});
+
+it('points to `vm why` below the list only while a VM is held up', async () => {
+  const { manager, run } = await served();
+  await run('vm create web --memory 1GiB --disk 1GiB');
+  expect((await run('vm list')).out).not.toContain('vm why');
+  const vms = manager.vms();
+  manager.vms = () => vms.map((vm) => ({ ...vm, protection: { status: 'protected' } }));
+  expect((await run('vm list')).out).toContain('`holdfast vm why NAME`');
 });

@@ -1,6 +1,7 @@
 // `holdfast vm start|stop`, for one VM or several. The failure of one VM does not affect the others.
 
 import type { Command } from '@commander-js/extra-typings';
+import { ApiError } from '../../api/client/client.ts';
 import type { VmReply } from '../../api/schema/vm.ts';
 import { printable } from '../../model/text/printable.ts';
 import { assertUnused } from '../commands/existing-disks.ts';
@@ -29,7 +30,9 @@ export function addPowerCommands(vm: Command, open: OpenSession): void {
           if (power === 'off') await assertUnused(pathsOf(spec));
         },
         async act(name) {
-          const started = await client.startVm(name, on === undefined ? {} : { on });
+          const started = await client
+            .startVm(name, on === undefined ? {} : { on })
+            .catch((error: unknown) => Promise.reject(withWhy(error, name)));
           if (started.warning !== undefined && !session.json)
             session.io.err(`warning: ${printable(started.warning)}.\n`);
           return started;
@@ -59,6 +62,16 @@ export function addPowerCommands(vm: Command, open: OpenSession): void {
         text: ({ name, power }) => `VM ${name} is ${power}.\n`,
       });
     });
+}
+
+/** The refusals of a start that `vm why` explains. */
+const explained = ['no-capacity', 'rule-violation', 'inaccessible', 'lock-held'];
+
+function withWhy(error: unknown, name: string): unknown {
+  if (!(error instanceof ApiError) || !explained.includes(error.code)) return error;
+  const { code, message } = error;
+  const todo = `${error.todo} \`holdfast vm why ${name}\` says more.`.trimStart();
+  return new ApiError({ code, message, todo }, { cause: error });
 }
 
 /** Paths of the VM's disks that are not objects. */

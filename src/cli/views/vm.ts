@@ -11,7 +11,7 @@ import { deviceRows, pendingLines } from './vm-devices.ts';
 
 export function vmTable(io: Io, vms: readonly VmReply[]): string {
   if (vms.length === 0) return 'There are no VMs. Create one with `holdfast vm create`.\n';
-  return columns(
+  const table = columns(
     io,
     ['NAME', 'POWER', 'HOST', 'READY', 'PROTECTION', 'MEMORY', 'DISKS', 'ADDRESSES', 'NOTE'],
     vms.map((vm) => [
@@ -29,6 +29,14 @@ export function vmTable(io: Io, vms: readonly VmReply[]): string {
       noteText(vm),
     ]),
   );
+  if (!vms.some(isHeldUp)) return table;
+  return `${table}\n\`holdfast vm why NAME\` says why a VM is not running, and what you can do.\n`;
+}
+
+/** Whether the VM is not running although nobody has powered it off. */
+function isHeldUp({ power, protection }: VmReply): boolean {
+  if (power === 'off') return protection.status === 'protected';
+  return power === 'paused' || power === 'unknown';
 }
 
 export function vmText(io: Io, vm: VmDetailReply): string {

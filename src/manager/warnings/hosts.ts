@@ -42,7 +42,7 @@ function down({ name }: HostInfo, self: HostId): Warning {
 }
 
 function partitioned({ name, state, storage }: HostInfo, self: HostId): Warning[] {
-  const fix = `Repair the network; \`holdfast host list\` on ${name} shows what it reaches.`;
+  const fix = `Repair the network; \`holdfast host why ${name}\` shows who sees it.`;
   const code = 'host-partitioned';
   if (storage === 'unreachable') {
     return [{ code, text: `${name} does not answer ${self} on the storage network`, fix }];

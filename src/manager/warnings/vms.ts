@@ -44,17 +44,17 @@ function ofGuest({ name, power, host }: VmInfo, wait: Waiting | undefined): Warn
     return [{ code: 'vm-waiting', text: `VM ${name} is down, and HA is disarmed`, fix }];
   }
   if (wait !== undefined) {
-    const fix = `Provide what it waits for, or give up its restart: \`holdfast vm stop ${name}\`.`;
+    const fix = `\`holdfast vm why ${name}\` says what you can do. To give up its restart: \`holdfast vm stop ${name}\`.`;
     return [{ code: 'vm-waiting', text: `HA cannot restart VM ${name} yet: ${wait.text}`, fix }];
   }
   if (power !== 'paused') return [];
-  const fix = `Restore the storage network of ${host}; \`holdfast events\` there shows the cause.`;
+  const fix = `Restore the storage network of ${host}; \`holdfast vm why ${name}\` shows the cause.`;
   return [{ code: 'vm-paused', text: `VM ${name} is paused on ${host}`, fix }];
 }
 
 function ofObjects({ name, spec, redundancy: { state, text } }: VmInfo): Warning[] {
   if (state === 'inaccessible') {
-    const fix = `Bring back the missing hosts; \`holdfast vm show ${name}\` lists its objects.`;
+    const fix = `Bring back the missing hosts; \`holdfast vm why ${name}\` says what else you can do.`;
     return [{ code: 'vm-inaccessible', text: `VM ${name} is inaccessible: ${text}`, fix }];
   }
   if (state === 'degraded') {
