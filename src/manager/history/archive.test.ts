@@ -4,8 +4,10 @@ import type { HistoryEvent } from '../../model/operations/history.ts';
 import type { Log } from '../../ports/log.ts';
 import { Archive } from './archive.ts';
 import { historyLimits } from './limits.ts';
+import type { Found } from './messages.ts';
 import { searchArchive } from './search.ts';
 import { formatLines, parseLines } from './segment.ts';
+import { formatCursor, merged, type Position, parseCursor } from './selection.ts';
 
 const dayMs = 86_400_000;
 
@@ -15,10 +17,10 @@ function eventOf(host: string, sequence: number, at: number): HistoryEvent {
 
 /** An archive of `h1` whose timers fire when the test flushes. */
 async function opened(limits: object, files = new Map<string, string>()) {
-  const state = { wallTime: 100 * dayMs, isFull: false };
+  const state = { wallTime: 100 * dayMs, isFull: false, nowMs: 0, readMs: 0 };
   const timers = new Set<() => void>();
   const clock = {
-    now: () => 0,
+    now: () => state.nowMs,
     wallTime: () => state.wallTime,
     defer: queueMicrotask,
     after(_delayMs: number, callback: () => void) {
@@ -31,7 +33,10 @@ async function opened(limits: object, files = new Map<string, string>()) {
   const archive = new Archive(options);
   await archive.open({
     list: async () => [...files.keys()],
-    read: async (name) => files.get(name) ?? '',
+    async read(name) {
+      state.nowMs += state.readMs;
+      return files.get(name) ?? '';
+    },
     remove: async (name) => void files.delete(name),
     async append(name, text) {
       if (state.isFull) throw new Error('full');
@@ -53,7 +58,7 @@ async function opened(limits: object, files = new Map<string, string>()) {
     });
     return events.map(({ host, sequence }) => `${host}/${sequence}`).join(' ');
   }
-  return { archive, files, state, flush, found };
+  return { archive, options, files, state, flush, found };
 }
 
 it('reads the whole lines of a file that is cut anywhere, and those that a retry has appended', () => {
@@ -101,4 +106,25 @@ it('drops the oldest events that it cannot write, and writes the rest later', as
   await flush();
   expect(archive.problem).toBeNull();
   expect([...files.keys()]).toEqual(['h1.a1.5.log', 'h1.a1.7.log']);
+});
+
+it.each(['asc', 'desc'] as const)('pages %s through all events on a slow device', async (order) => {
+  const { archive, options, state, flush } = await opened({ segmentEvents: 3 });
+  const events = ['h1', 'h2'].flatMap((host, index) =>
+    Array.from({ length: 12 }, (_, n) =>
+      eventOf(host, n + 1, 99 * dayMs + Math.floor(n / (2 + index))),
+    ),
+  );
+  for (const event of events) archive.add(event);
+  await flush();
+  state.readMs = historyLimits.searchMs + 1;
+  const pages: (readonly HistoryEvent[])[] = [];
+  let after: Position | null = null;
+  do {
+    const found: Found = await searchArchive(archive, options, { order, after, limit: 99 });
+    pages.push(found.events);
+    after = found.end && parseCursor(formatCursor(found.end));
+  } while (after !== null && pages.length < 50);
+  expect(pages.length).toBeGreaterThan(2);
+  expect(pages.flat()).toEqual(merged(events, order));
 });

@@ -88,8 +88,9 @@ export class Archive {
     this.#flushAfter(limits.writeDelayMs);
   }
 
-  /** Resolves with null if the file cannot be read in time. While one read hangs, no other is begun. */
-  read(segment: Segment): Promise<readonly HistoryEvent[] | null> {
+  /** Resolves with null if the file cannot be read in time. While one read hangs, no other is begun. With `vms`,
+   * events of other VMs may be left out. */
+  read(segment: Segment, vms?: readonly string[]): Promise<readonly HistoryEvent[] | null> {
     const { clock, limits } = this.#options;
     const files = this.#files;
     if (segment.events !== null) return Promise.resolve(segment.events);
@@ -103,7 +104,7 @@ export class Archive {
       });
       void files
         .read(segment.name)
-        .then(parseLines)
+        .then((text) => parseLines(text, vms))
         .catch(() => (this.#segments.has(segment.name) ? null : []))
         .then((events) => {
           timer.cancel();

@@ -1,12 +1,14 @@
 // Searches the history of the whole cluster: every member searches its own events and its copies, and the answers are
 // merged. So a host that is down, was removed or has lost its files needs no special case.
 
+import { HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { HistoryGap, HistoryPage } from '../../model/operations/history.ts';
 import type { Found } from './messages.ts';
 import { gapAfter, type HistoryRpc } from './rpc.ts';
 import { comparator, formatCursor, merged, type Search } from './selection.ts';
 
+/** Rejects with `unknown-host` if the search names a host that is no member and has left no events. */
 export async function searchCluster(
   rpc: HistoryRpc,
   hosts: readonly HostId[],
@@ -29,22 +31,22 @@ export async function searchCluster(
   );
   const compare = comparator(search.order);
   const found = [...answers.values()];
-  // A page must not pass the last event of a host that has more.
-  const [end] = found
-    .flatMap(({ events, hasMore }) => (hasMore ? events.slice(-1) : []))
-    .sort(compare);
+  const known = new Set([...hosts, ...found.flatMap(({ lastAt }) => lastAt.map(([host]) => host))]);
+  const unknown = search.hosts?.find((host) => !known.has(host));
+  if (unknown !== undefined) {
+    throw new HoldfastError('unknown-host', `There is no host ${unknown}, and no event of one`);
+  }
+  // A page must not pass the position at which any host has stopped.
+  const [end] = found.flatMap((it) => it.end ?? []).sort(compare);
   const all = merged(
     found.flatMap(({ events }) => events),
     search.order,
-  );
-  const events = all
-    .filter((it) => end === undefined || compare(it, end) <= 0)
-    .slice(0, search.limit);
-  const last = events.at(-1);
-  const hasMore = end !== undefined || events.length < all.length;
+  ).filter((it) => end === undefined || compare(it, end) <= 0);
+  const events = all.slice(0, search.limit);
+  const next = events.length < all.length ? events.at(-1) : end;
   return {
     events,
-    next: hasMore && last !== undefined ? formatCursor(last) : null,
+    next: next === undefined ? null : formatCursor(next),
     gaps: gaps
       .filter(({ host }) => search.hosts?.includes(host) ?? true)
       .sort((a, b) => (a.host < b.host ? -1 : 1))

@@ -24,7 +24,7 @@ import { timelineOf, timelineTypes } from './timeline/timeline.ts';
 
 /** A timeline is derived from a VM's newest events: it reads no further page after so many, or after this time. */
 const timelineEvents = 2000;
-const timelineMs = 800;
+const timelineMs = 1500;
 
 export interface HistoryQuery extends EventFilter {
   /** Absent: `desc`, the newest first. */
@@ -34,9 +34,9 @@ export interface HistoryQuery extends EventFilter {
 }
 
 export interface History {
-  /** Rejects with `bad-request` for an unknown type or a malformed cursor. */
+  /** Rejects with `bad-request` for an unknown type or a malformed cursor, and with `unknown-host`. */
   search(query: HistoryQuery): Promise<HistoryPage>;
-  /** Reports the new events of all hosts until the returned function is called. Throws like `search`. */
+  /** Reports the new events of all hosts until the returned function is called. Throws `bad-request`. */
   follow(filter: EventFilter, listener: HistoryListener): () => void;
   /** Also finds a VM that was removed. Rejects with `unknown-vm`. */
   timeline(nameOrId: string): Promise<VmTimeline>;

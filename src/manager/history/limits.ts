@@ -32,7 +32,7 @@ export const historyLimits = {
   copyAttempts: 5,
   passOverMs: 30_000,
   replyChars: 256 * 1024,
-  /** A search begins no read after this time, and waits as long for one read. */
+  /** A search ends its page after this time, and waits as long for one read. */
   searchMs: 900,
   /** For each network. Twice this time is less than a client waits. */
   requestTimeoutMs: 2000,

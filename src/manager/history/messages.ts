@@ -2,7 +2,7 @@
 
 import type { HistoryEvent } from '../../model/operations/history.ts';
 import type { Message } from '../../peer/typed-peer.ts';
-import type { Search } from './selection.ts';
+import type { Position, Search } from './selection.ts';
 
 export interface RunPosition {
   readonly run: string;
@@ -11,7 +11,8 @@ export interface RunPosition {
 
 export interface Found {
   readonly events: readonly HistoryEvent[];
-  readonly hasMore: boolean;
+  /** The search stopped here, for the number of events, their size or its duration; null: there are no more. */
+  readonly end: Position | null;
   /** For each host of which the responder has events, the time of the last one. */
   readonly lastAt: readonly (readonly [host: string, at: number])[];
   /** Why the responder may lack events. */

@@ -5,7 +5,7 @@ import type { HistoryEvent } from '../../model/operations/history.ts';
 import type { Archive, ArchiveOptions } from './archive.ts';
 import type { Found, RunPosition } from './messages.ts';
 import type { Segment } from './segment.ts';
-import { comparator, fitting, matches, merged, type Search } from './selection.ts';
+import { comparator, fitting, matches, merged, type Position, type Search } from './selection.ts';
 
 export async function searchArchive(
   archive: Archive,
@@ -28,12 +28,18 @@ export async function searchArchive(
   const deadlineMs = clock.now() + limits.searchMs;
   let { problem } = archive;
   let found: HistoryEvent[] = [];
+  let stop: Position | null = null;
   for (const segment of segments) {
     const extra = found[limit];
     if (extra !== undefined && begin(segment) > sign * extra.at) break;
-    const isLate = segment.events === null && clock.now() > deadlineMs;
-    const events = isLate ? null : await archive.read(segment);
-    if (events === null) problem ??= 'some of its history files could not be read in time';
+    const before = begin(segment) - 0.5; // between two milliseconds
+    if (clock.now() > deadlineMs && (after === null || before > sign * after.at)) {
+      stop = { at: sign * before, host: '-', run: '0', sequence: 0 };
+      found = found.filter((event) => sign * event.at < before);
+      break;
+    }
+    const events = await archive.read(segment, search.vms);
+    if (events === null) problem ??= 'some of its history files cannot be read';
     const selected = (events ?? []).filter(
       (event) => matches(event, filter) && (after === null || compare(event, after) > 0),
     );
@@ -43,7 +49,8 @@ export async function searchArchive(
   const lastAt: Record<string, number> = Object.create(null);
   for (const { host, maxAt } of all) lastAt[host] = Math.max(lastAt[host] ?? 0, maxAt);
   const events = fitting(found.slice(0, limit), limits.replyChars);
-  return { events, hasMore: events.length < found.length, lastAt: Object.entries(lastAt), problem };
+  if (events.length < found.length) stop = events.at(-1) ?? null;
+  return { events, end: stop, lastAt: Object.entries(lastAt), problem };
 }
 
 /** The next events of one run after a position, from one segment; none at the end of the run. Segments that cannot be

@@ -15,10 +15,13 @@ export function formatLines(events: readonly HistoryEvent[]): string {
   return lines.map((json) => `${checksumOf(json)} ${json}\n`).join('');
 }
 
-/** Skips damaged lines, and those that the retry of a failed write has repeated. */
-export function parseLines(text: string): HistoryEvent[] {
+/** Skips damaged lines, and those that the retry of a failed write has repeated. With `vms`, it also skips most
+ * lines about other VMs, which is much faster than parsing them. */
+export function parseLines(text: string, vms?: readonly string[]): HistoryEvent[] {
+  const quoted = vms?.map((vm) => JSON.stringify(vm));
   const events: HistoryEvent[] = [];
   for (const line of text.split('\n')) {
+    if (quoted?.some((vm) => line.includes(vm)) === false) continue;
     const json = line.slice(9);
     if (!json.startsWith('{') || line.slice(0, 8) !== checksumOf(json)) continue;
     const event = JSON.parse(json) as HistoryEvent;

@@ -104,7 +104,7 @@ export interface TimelineEntry {
   readonly startedAt: number;
   /** The sum of the parts; null if the end is not known. */
   readonly durationMs: number | null;
-  /** How long the guest's processors did not run. */
+  /** From `startedAt` until the guest ran again, or its pause in a migration. */
   readonly downtimeMs: number | null;
   readonly from: HostId | null;
   readonly to: HostId | null;

@@ -191,6 +191,17 @@ it('restarts a VM while all history devices are hung or full, and writes the eve
   expect(events.slice(0, during.events.length)).toEqual(during.events);
 });
 
+it('gives no downtime for a failure that no host saw', async () => {
+  const { cluster, timeline } = await started({ hosts: 3 });
+  await cluster.runWeb({ disks });
+  for (const { virtual } of cluster.machines) virtual.cutPower();
+  await cluster.run(60_000);
+  await cluster.start();
+  await cluster.until(() => cluster.running('web').length === 1, 15_000);
+  await cluster.run(200);
+  expect(await timeline('host-2')).toMatchObject([{ outcome: 'restarted', downtimeMs: null }]);
+});
+
 it('writes and asks nothing before the upgrade is finished', async () => {
   const { cluster, files, search } = await started({ hosts: 3, isFirstRelease: true });
   expect(cluster.machines[0].virtual.build).toBe(firstRelease);

@@ -54,7 +54,7 @@ export const HistoryQuerySchema = closed({
       pattern: `^([1-9]\\d{0,2}|${maxPageEvents})$`,
       description: `a whole number from 1 to ${maxPageEvents}`,
     }),
-    'The most events on the page. A page may have fewer without being the last.',
+    'The most events on the page. A page may have fewer, or none, without being the last.',
     `\`${defaultPageEvents}\``,
   ),
   cursor: optional(
@@ -99,7 +99,9 @@ const Entry = closed({
   outcome: field(Type.Enum([...timelineOutcomes]), 'How it ended. `unknown`: no event says so.'),
   startedAt: number("Milliseconds since 1970. A failover starts at the VM's last sign of life."),
   durationMs: numberOrNull('Until its end, or until now if it is ongoing; null if not known.'),
-  downtimeMs: numberOrNull("How long the guest's processors did not run; null if not known."),
+  downtimeMs: numberOrNull(
+    'From `startedAt` until the guest ran again, or its pause in a migration; null if not known.',
+  ),
   from: textOrNull('The host that the VM ran on.'),
   to: textOrNull('The host that it ran on afterwards, or the target of the migration.'),
   text: text('What happened, as a sentence.'),

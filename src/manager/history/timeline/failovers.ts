@@ -24,6 +24,9 @@ import { type Mark, type Present, partsOf } from './parts.ts';
 /** A guest's host reports that it has resumed at about the time that the master sees it. */
 const resumeSlackMs = 5000;
 
+/** A master that has not seen a failure happen takes the moment of its detection for it. */
+const sameMomentMs = 100;
+
 const partAfter: Partial<Record<EventType, TimelinePartName>> = {
   'failover.lockFree': 'storage',
   'failover.accessible': 'placement',
@@ -62,7 +65,10 @@ export function failoverEntries(
     const end = endOf(failure, later) ?? restart?.event;
     const isOngoing = end === undefined && next === undefined && !present.isRunning;
     if (!isOutage(failure, end, isOngoing)) return [];
-    const marks = marksOf(failure);
+    const cause = causeOf(failure, events);
+    const { failedAt, detectedAt } = failure.first.details;
+    const isStartKnown = cause !== undefined || detectedAt - failedAt > sameMomentMs;
+    const marks = marksOf(failure, isStartKnown);
     const outcome = isOngoing ? 'ongoing' : ((end && outcomeAfter[end.type]) ?? 'unknown');
     const isRestarted = end !== undefined && outcome === 'restarted';
     const to = isRestarted ? targetOf(end) : null;
@@ -70,17 +76,26 @@ export function failoverEntries(
     if (end !== undefined && ready !== undefined) marks.push({ name: 'guestReady', at: end.at });
     const span = partsOf(marks, isOngoing ? present.now : ((ready ?? end)?.at ?? null));
     const bootMs = ready === undefined ? 0 : (span.parts.at(-1)?.durationMs ?? 0);
+    const telling = [end, cause].find(
+      (it) => it?.type === 'failover.abandoned' || it?.type === 'vm.shutDown',
+    );
     return {
       kind: 'outage' as const,
       outcome,
       ...span,
-      downtimeMs: isRestarted ? (span.durationMs ?? 0) - bootMs : null,
+      downtimeMs: isRestarted && isStartKnown ? (span.durationMs ?? 0) - bootMs : null,
       from: failure.first.details.from,
-      to,
-      text: (outcome === 'abandoned' ? end?.text : undefined) ?? failure.first.detected.text,
+      to: outcome === 'resumed' ? (end?.host ?? null) : to,
+      text: (telling ?? failure.first.detected).text,
       restart: isRestarted ? (restart?.reason ?? null) : null,
     };
   });
+}
+
+/** The event with which the VM's own host reported that the guest had stopped running. */
+function causeOf({ first }: Failure, events: readonly HistoryEvent[]): HistoryEvent | undefined {
+  const last = events.findLast(({ at, type }) => at <= first.detected.at && type.startsWith('vm.'));
+  return ['vm.exited', 'vm.paused', 'vm.shutDown'].includes(last?.type ?? '') ? last : undefined;
 }
 
 function endOf(failure: Failure, later: readonly HistoryEvent[]): HistoryEvent | undefined {
@@ -124,8 +139,9 @@ function readyOf(last: Report, to: HostId | null, later: readonly HistoryEvent[]
   return following?.type === 'vm.ready' ? following : undefined;
 }
 
-function marksOf({ first, reports }: Failure): Mark[] {
-  const marks: Mark[] = [{ name: 'detection', at: first.details.failedAt }];
+function marksOf({ first, reports }: Failure, isStartKnown: boolean): Mark[] {
+  const note = isStartKnown ? {} : { note: 'No host saw the failure, so it may have been earlier' };
+  const marks: Mark[] = [{ name: 'detection', at: first.details.failedAt, ...note }];
   for (const [index, { details, steps }] of reports.entries()) {
     const untilAt = reports[index + 1]?.detected.at ?? Number.POSITIVE_INFINITY;
     const { election, detectedAt } = details;

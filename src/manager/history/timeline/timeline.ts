@@ -14,6 +14,7 @@ export const timelineTypes: readonly (EventType | 'failover')[] = [
   'vm.paused',
   'vm.resumed',
   'vm.exited',
+  'vm.shutDown',
   'vm.stopped',
   'vm.removed',
   'vm.migrating',
