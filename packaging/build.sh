@@ -128,6 +128,7 @@ mkdir -p "$home" "$doc"
 add_runtime
 add_program
 add_manual
+install -D -m 644 -t "$tree/usr/share/holdfast/monitoring" monitoring/*
 add_completion
 add_control_files
 if ! (cd "$source" && env -u MAKEFLAGS dpkg-buildpackage --build=binary --no-sign --no-pre-clean) >"$work/log" 2>&1; then

@@ -12,7 +12,8 @@ demo='qemu-system-x86 qemu-utils gcc libc6-dev iproute2 xorriso'
 # To build the Debian image (file systems, partition table, boot loader) and to log in to its guests.
 debian="$demo mmdebstrap debian-archive-keyring e2fsprogs dosfstools mtools fdisk syslinux syslinux-common openssh-client"
 # To test: independent NBD clients and servers, fincore for the page cache, nftables and ping for the lab, and Btrfs.
-test="$debian libnbd-bin nbdkit fio util-linux-extra nftables iputils-ping btrfs-progs"
+# Prometheus checks the alert rules; its service is neither started nor enabled.
+test="$debian libnbd-bin nbdkit fio util-linux-extra nftables iputils-ping btrfs-progs prometheus"
 # To build the Debian package.
 package="$demo build-essential debhelper"
 # To test the package: its checker, and containers that boot systemd.
@@ -64,8 +65,19 @@ apt="$as_root env DEBIAN_FRONTEND=noninteractive apt-get -qq -o DPkg::Lock::Time
 # A package source that is unreachable may be one that is not needed here.
 $apt update || echo 'some package lists could not be fetched; continuing with the others' >&2
 log=$(mktemp)
-trap 'rm -f "$log"' EXIT
+policy=/usr/sbin/policy-rc.d
+own_policy=
+trap 'rm -f "$log"; [ -z "$own_policy" ] || $as_root rm -f $policy' EXIT
+trap 'exit 1' HUP INT TERM
+case " $missing " in *' prometheus '*) new_prometheus=yes ;; *) new_prometheus= ;; esac
+# Debian starts a service when it installs it, unless this script exits with 101.
+if [ -n "$new_prometheus" ] && [ ! -e $policy ]; then
+    own_policy=yes
+    printf '#!/bin/sh\ncase "$*" in *prometheus*) exit 101 ;; esac\n' | $as_root tee $policy >/dev/null
+    $as_root chmod 755 $policy
+fi
 if ! $apt install -y --no-install-recommends $missing >"$log" 2>&1; then
     cat "$log" >&2
     exit 1
 fi
+[ -z "$new_prometheus" ] || $as_root /usr/sbin/update-rc.d prometheus disable

@@ -77,6 +77,11 @@ const exampleInputs: Readonly<Record<string, object>> = {
   'GET /v1/objects': { problems: 'true' },
   'GET /v1/metadata': { service: 'backup', key: 'last' },
   'PUT /v1/metadata': { changes: [{ vm: 'web', service: 'backup', key: 'last', value: 3 }] },
+  'POST /v1/webhooks': {
+    name: 'chat',
+    url: 'https://chat.example.com/hooks/SECRET',
+    events: ['failover.*'],
+  },
   'POST /v1/policies': { name: 'gold', failuresToTolerate: 2 },
 };
 
@@ -85,6 +90,7 @@ const exampleParams: Readonly<Record<string, string>> = {
   ':disk': 'disk0',
   ':host': 'h3',
   ':policy': 'gold',
+  ':webhook': 'chat',
   ':object': 'web%2Fdisk0',
 };
 

@@ -16,7 +16,12 @@ const loaders = new Map<string, () => Promise<CommandGroup>>([
   ['object', async () => (await import('./commands/object.ts')).objectCommands],
   ['policy', async () => (await import('./commands/policy.ts')).policyCommands],
   ['events', async () => (await import('./commands/events.ts')).eventCommand],
+  ['webhook', async () => (await import('./monitoring/webhook-commands.ts')).webhookCommands],
   ['doctor', async () => (await import('./setup/doctor-command.ts')).doctorCommand],
+  [
+    'support-bundle',
+    async () => (await import('./monitoring/support-bundle-command.ts')).supportBundleCommand,
+  ],
   ['demo', async () => (await import('./demo/demo-command.ts')).demoCommand],
   ['sim', async () => (await import('./sim/sim-command.ts')).simCommands],
   ['lab', async () => (await import('./lab/lab-command.ts')).labCommands],

@@ -16,6 +16,7 @@ import { installationOf, type Members, openMembers } from '../platform/net/membe
 import { TlsMigrationStreams } from '../platform/net/migration-streams.ts';
 import { createStreams } from '../platform/net/streams.ts';
 import { createTlsTransport } from '../platform/net/tls-transport.ts';
+import { createWebhookSender } from '../platform/net/webhook-sender.ts';
 import { createRandom } from '../platform/random.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { DevicePort } from '../ports/device.ts';
@@ -158,6 +159,7 @@ async function runOnce(configFile: string): Promise<'stopped' | 'again'> {
       guests,
       consoles: createGuestConsoles({ runDir: config.runDir, clock, log }),
       history: historyFiles(paths.history),
+      webhookSender: createWebhookSender(),
       probe: probeLog(log.child('points')),
       restart,
     };

@@ -7,6 +7,7 @@ import { createDiskServices } from '../manager/disk/export.ts';
 import { ClusterHistory } from '../manager/history/history.ts';
 import { PlannedDowntime } from '../manager/maintenance/planned-downtime.ts';
 import { createManager } from '../manager/manager.ts';
+import { Webhooks } from '../manager/monitoring/webhooks.ts';
 import { createPolicies } from '../manager/policy/policies.ts';
 import { loadLevels } from '../manager/settings/level-setting.ts';
 import { ClusterUpgrade } from '../manager/settings/upgrade.ts';
@@ -179,6 +180,7 @@ class RunningHost implements Host {
   readonly #store: Store;
   readonly #upgrade: ClusterUpgrade;
   readonly #history: ClusterHistory;
+  readonly #webhooks: Webhooks;
   readonly #runner: Runner;
   readonly #ha: ReturnType<typeof createHa>;
   readonly #downtime: PlannedDowntime;
@@ -257,7 +259,15 @@ class RunningHost implements Host {
       members: memberNames,
       log: log.child('maintenance'),
     });
+    this.#webhooks = new Webhooks({
+      ...{ self, clock, events, settings: this.settings, upgrade: this.#upgrade },
+      cluster: options.cluster,
+      webhookSender: ports.webhookSender ?? null,
+      log: log.child('webhooks'),
+    });
     this.manager = createManager({
+      webhooks: this.#webhooks,
+      featureLevel: () => this.#upgrade.level,
       ...{ maintenance: this.#downtime.maintenance, shutdown: this.#downtime.shutdown },
       ...{ events, clock, timings },
       history: this.#history,
@@ -335,6 +345,7 @@ class RunningHost implements Host {
 
   async stop(): Promise<void> {
     this.#failedStore.stop();
+    this.#webhooks.stop();
     this.#upgrade.stop();
     this.#policies.stop();
     this.#downtime.stop();

@@ -32,6 +32,8 @@ import type { DiskService, DiskServiceRequest } from './disk/export.ts';
 import type { History } from './history/history.ts';
 import type { Maintenance, Shutdown } from './maintenance/api.ts';
 import type { Migrations } from './migration/migrations.ts';
+import type { MonitoringOf, SnapshotOf } from './monitoring/api.ts';
+import type { Webhooks } from './monitoring/webhooks.ts';
 import type { DiskBalancing } from './operations/disk-balancing.ts';
 import type { HaControl } from './operations/ha-control.ts';
 import type { VmPlanOf } from './plan/vm-plan.ts';
@@ -98,6 +100,9 @@ export interface ClusterStatus {
   /** What needs attention; empty if the cluster is healthy. */
   readonly warnings: readonly Warning[];
 }
+
+export type Snapshot = SnapshotOf<ClusterStatus>;
+export type Monitoring = MonitoringOf<ClusterStatus>;
 
 /** A new disk object (`sizeBytes`), or what exists at `path` on each host. */
 export interface DiskRequest {
@@ -256,6 +261,8 @@ export interface Manager extends VmRecoverer {
   readonly maintenance: Maintenance;
   readonly shutdown: Shutdown;
   readonly migrations: Migrations;
+  readonly monitoring: Monitoring;
+  readonly webhooks: Pick<Webhooks, 'list' | 'create' | 'remove' | 'test'>;
   readonly why: Explainer;
   readonly history: History;
   status(): ClusterStatus;

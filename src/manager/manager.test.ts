@@ -32,12 +32,14 @@ it('asks HA once for the list of all VMs, and not for each of them', () => {
   };
   const manager = createManager({
     peer: { self: host, on() {} } as unknown as Peer,
+    storagePeer: { on() {} },
     storage: {
       vms: () => vms as unknown as VmView[],
       redundancy: () => ({ state: 'redundant', tolerates: 1, text: null }),
     } as Pick<Storage, 'vms' | 'redundancy'>,
     ha: ha as unknown as Ha,
-    runner: { onUnrecorded() {}, onChange() {} },
+    runner: { onUnrecorded() {}, onChange() {}, migrations: { onChange() {} } },
+    events: { onEvent() {} },
     clock: { after() {} },
     diskServices: { servedBy: () => null },
     settings: memorySettings(),

@@ -24,6 +24,7 @@ import { createObjectViews } from './disk/objects.ts';
 import { withForwarding } from './forward/forwarding.ts';
 import { createHostRemoval } from './host/removal.ts';
 import { createMigrations } from './migration/migrations.ts';
+import { HostMonitoring } from './monitoring/monitoring.ts';
 import { byName } from './name-order.ts';
 import { createDiskBalancing } from './operations/disk-balancing.ts';
 import { createHaControl } from './operations/ha-control.ts';
@@ -59,6 +60,8 @@ interface ManagerOptions {
   readonly maintenance: Manager['maintenance'];
   readonly shutdown: Manager['shutdown'];
   readonly history: Manager['history'];
+  readonly webhooks: Manager['webhooks'];
+  readonly featureLevel: () => number;
   readonly diskServices: DiskServices;
   /** This host's peer on the HA network. */
   readonly peer: Peer;
@@ -192,6 +195,8 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
     maintenance: options.maintenance,
     shutdown: options.shutdown,
     history: options.history,
+    webhooks: options.webhooks,
+    monitoring: new HostMonitoring({ ...options, self, views, capacity, status: status.status }),
     migrations: createMigrations({ moves: ha.moves, views, upgrade: options.upgrade }),
     async stop() {
       consoles.stop();

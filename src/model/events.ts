@@ -26,6 +26,8 @@ export const eventTypes = {
   'balancing.changed': 'Automatic balancing was turned on or off.',
   'balancing.moving': 'Automatic balancing is migrating a VM.',
   'balancing.failed': 'A migration of automatic balancing was refused or failed.',
+  'webhook.created': 'A webhook was created.',
+  'webhook.removed': 'A webhook was removed.',
   'master.elected': 'A host became the HA master.',
   'master.abdicated': 'A host stepped down as the HA master.',
   'ha.disarmed': 'HA was disarmed: it restarts and moves nothing by itself.',

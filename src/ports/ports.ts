@@ -11,6 +11,7 @@ import type { Probe } from './probe.ts';
 import type { Random } from './random.ts';
 import type { Streams } from './streams.ts';
 import type { Transport } from './transport.ts';
+import type { WebhookSender } from './webhooks.ts';
 
 export interface HostPorts {
   readonly clock: Clock;
@@ -28,6 +29,8 @@ export interface HostPorts {
   readonly consoles?: GuestConsoles;
   /** Absent: the host keeps its events only in memory, and has them copied nowhere. */
   readonly history?: HistoryFiles;
+  /** Absent if the host cannot make HTTP requests. */
+  readonly webhookSender?: WebhookSender;
   /** Observes the protocols' probe points; a no-op in production. */
   readonly probe: Probe;
   /** Ends this host and starts it again, as if its daemon had been restarted. Returns at once. */

@@ -32,6 +32,7 @@ import { fakeCapacity } from './fake-capacity.ts';
 import { loneHistory } from './fake-history.ts';
 import { fakeMaintenance, fakeShutdown } from './fake-maintenance.ts';
 import { FakeMigrations } from './fake-migrations.ts';
+import { fakeMonitoring, loneWebhooks } from './fake-monitoring.ts';
 import { fakeWhy } from './fake-why.ts';
 
 export const silentLog: Log = {
@@ -47,6 +48,8 @@ export class FakeManager implements Manager {
   readonly policies: Policies = lonePolicies();
   readonly maintenance = fakeMaintenance();
   readonly capacity = fakeCapacity();
+  readonly monitoring = fakeMonitoring(() => this.status());
+  readonly webhooks = loneWebhooks();
   readonly shutdown = fakeShutdown();
   readonly why = fakeWhy();
   readonly ha = createHaControl({

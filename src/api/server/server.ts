@@ -13,6 +13,8 @@ import { addDiskRoutes } from './disk-routes.ts';
 import { addEventRoute, createEventStreams } from './event-stream.ts';
 import { addImportRoutes } from './import-routes.ts';
 import { listenPrivately } from './listen.ts';
+import { addMonitoringRoutes } from './monitoring/monitoring-routes.ts';
+import { addWebhookRoutes } from './monitoring/webhook-routes.ts';
 import { addCapacityRoutes } from './operations/capacity-routes.ts';
 import { addDiskBalanceRoutes } from './operations/disk-balance-routes.ts';
 import { addHaRoutes } from './operations/ha-routes.ts';
@@ -97,6 +99,8 @@ export function addRoutes(
   const streams = createEventStreams(heartbeatMs === undefined ? {} : { heartbeatMs });
   addEventRoute(app, manager, streams);
   addHistoryRoutes(app, manager, streams);
+  addWebhookRoutes(app, manager);
+  addMonitoringRoutes(app, manager);
   return {
     async close() {
       streams.close();

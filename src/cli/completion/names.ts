@@ -1,6 +1,7 @@
 // Asks the cluster for the names to complete. Someone waits at the keyboard, so this gives up quickly and in silence.
 
 import { type ApiClient, ApiError, createClient } from '../../api/client/client.ts';
+import { listWebhooks } from '../../api/client/operations/webhooks.ts';
 import { type ContextOptions, findContext } from '../shell/context.ts';
 import type { Io } from '../shell/io.ts';
 import type { NameKind } from './value-kinds.ts';
@@ -34,6 +35,7 @@ export async function clusterNames(
 async function namesOf(kind: NameKind, client: ApiClient): Promise<string[]> {
   if (kind === 'host') return (await client.hosts()).map(({ name }) => name);
   if (kind === 'policy') return (await client.policies()).map(({ name }) => name);
+  if (kind === 'webhook') return (await listWebhooks(client)).map(({ name }) => name);
   const vms = await client.vms();
   if (kind === 'vm') return vms.map(({ name }) => name);
   return vms.flatMap(({ name, spec }) => {

@@ -4,7 +4,7 @@
 import type { Argument, CommandUnknownOpts, Option } from '@commander-js/extra-typings';
 
 /** Things that only the cluster knows. */
-export type NameKind = 'vm' | 'host' | 'disk' | 'object' | 'policy';
+export type NameKind = 'vm' | 'host' | 'disk' | 'object' | 'policy' | 'webhook';
 
 export type ValueKind =
   | { readonly choices: readonly string[] }
@@ -26,7 +26,11 @@ const argumentKinds: Readonly<Record<string, NameKind>> = {
 };
 
 /** Groups whose `<name>` is one of their own. */
-const groupKinds: Readonly<Record<string, NameKind>> = { vm: 'vm', policy: 'policy' };
+const groupKinds: Readonly<Record<string, NameKind>> = {
+  vm: 'vm',
+  webhook: 'webhook',
+  policy: 'policy',
+};
 
 export function argumentKind(command: CommandUnknownOpts, argument: Argument): ValueKind {
   if (argument.argChoices !== undefined) return { choices: argument.argChoices };

@@ -69,7 +69,7 @@ export async function findSubject(
 }
 
 /** A context names only sockets. A host that was made with `--dir` has its socket in `data/run` of its directory. */
-async function searchHost(place: Place, sockets: readonly string[]): Promise<HostSearch> {
+export async function searchHost(place: Place, sockets: readonly string[]): Promise<HostSearch> {
   if (place.config !== undefined) return { kind: 'found', configFile: resolve(place.config) };
   if (place.dir !== undefined) return findHost(resolve(place.dir));
   const usual = await findHost();

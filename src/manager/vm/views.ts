@@ -41,6 +41,8 @@ export interface VmViews {
   /** Returns the VM's current state. Throws `unknown-vm`. */
   again(vm: VmId): VmInfo;
   infos(): VmInfo[];
+  /** Like `infos`, for a caller that pauses in between. VMs that are removed meanwhile are skipped. */
+  eachInfo(): Iterable<VmInfo>;
   /** Returns the power state of a VM that runs nowhere, as far as is known. */
   powerWhenNotRunning(view: VmView): PowerState;
   /** Describes who exports a disk of the VM; null if nobody does. */
@@ -71,8 +73,8 @@ export function createVmViews(options: {
     return placeOf(view, reports);
   }
 
-  /** Returns `info` of all VMs. It goes through the hosts' reports once, not once for each VM. */
-  function infos(): VmInfo[] {
+  /** Returns `info` for use on all VMs. It goes through the hosts' reports once, not once for each VM. */
+  function infoOfMany(): (view: VmView) => VmInfo {
     const reports = new Map<VmId, Place[]>();
     const now = haSnapshot();
     for (const { host, running } of now.hosts.values()) {
@@ -82,7 +84,15 @@ export function createVmViews(options: {
         else known.push({ host, guest });
       }
     }
-    return storage.vms().map((view) => info(view, placeOf(view, reports.get(view.vm) ?? []), now));
+    return (view) => info(view, placeOf(view, reports.get(view.vm) ?? []), now);
+  }
+
+  function* eachInfo(): Iterable<VmInfo> {
+    const infoOf = infoOfMany();
+    for (const vm of storage.vmIds()) {
+      const view = storage.vm(vm);
+      if (view !== null) yield infoOf(view);
+    }
   }
 
   function powerOf(view: VmView, at: Place | null, now = haSnapshot()): PowerState {
@@ -201,7 +211,8 @@ export function createVmViews(options: {
     running,
     info,
     again,
-    infos,
+    infos: () => storage.vms().map(infoOfMany()),
+    eachInfo,
     powerWhenNotRunning: (view) => powerOf(view, null),
     servedBy,
   };

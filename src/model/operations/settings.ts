@@ -16,6 +16,12 @@ export interface SettingValues {
   /** How many host failures the cluster keeps capacity for, and what becomes of a start that would use it. */
   readonly admission: { readonly hostFailures: number; readonly action: 'warn' | 'refuse' };
   readonly balancing: { readonly vms: boolean; readonly disks: boolean };
+  /** By name. The URL is a secret. */
+  readonly webhook: {
+    readonly url: string;
+    readonly events: readonly string[];
+    readonly createdAt: number;
+  };
   /** A `cluster shutdown` is under way. */
   readonly shutdown: {
     readonly id: string;

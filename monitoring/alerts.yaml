@@ -1,0 +1,239 @@
+# Prometheus alert rules for Holdfast. See docs/operating/monitoring.md.
+#
+# Scrape all hosts of a cluster in one job whose name begins with "holdfast". Each host reports its own view, and the
+# rules combine the views by job. A host counts as down if at least half of the scraped hosts say so.
+groups:
+  - name: holdfast
+    rules:
+      - alert: HoldfastScrapeFailed
+        expr: up{job=~"holdfast.*"} == 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: Prometheus cannot scrape {{ $labels.instance }}
+          runbook: >-
+            If the host is up, check `systemctl status holdfast` and `holdfast doctor` there, and whether the API
+            token has expired.
+
+      - alert: HoldfastHostDown
+        expr: |
+          avg by (job, host) (holdfast_host_up) <= 0.5
+          unless max by (job, host) (holdfast_host_maintenance) == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: Host {{ $labels.host }} is down
+          runbook: >-
+            HA restarts its protected VMs; check with `holdfast vm list`. Bring the host back. If it is lost
+            permanently, run `holdfast host remove {{ $labels.host }}`.
+
+      - alert: HoldfastHostUnreachable
+        expr: |
+          avg by (job, host, network) (holdfast_host_reachable) <= 0.5
+          and on (job, host) avg by (job, host) (holdfast_host_up) > 0.5
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: Host {{ $labels.host }} does not answer on the {{ $labels.network }} network
+          runbook: >-
+            Run `holdfast doctor` on the host, and repair its link. `holdfast host list` on each side shows what it
+            reaches.
+
+      - alert: HoldfastHostQuarantined
+        expr: max by (job, host) (holdfast_host_quarantined) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: Host {{ $labels.host }} is quarantined
+          runbook: >-
+            Its storage link flaps or drops large frames. `holdfast host show {{ $labels.host }}` says which. Check
+            cables and the MTU.
+
+      - alert: HoldfastNoMaster
+        expr: max by (job) (holdfast_has_master) == 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: No HA master is elected
+          runbook: >-
+            No VM is restarted. Check the HA network; `holdfast events` shows the elections.
+
+      - alert: HoldfastSeveralMasters
+        expr: sum by (job) (holdfast_is_master) > 1
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: The HA network is partitioned
+          runbook: >-
+            Each side manages the VMs that it reaches, and no VM runs twice. Compare `holdfast host list` on the
+            masters, and repair the network.
+
+      - alert: HoldfastHaDisarmed
+        expr: min by (job) (holdfast_ha_armed) == 0
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: HA has been disarmed for an hour
+          runbook: >-
+            VMs that fail are not restarted. When the work is finished, run `holdfast ha arm`.
+
+      - alert: HoldfastNoFailureTolerated
+        expr: |
+          max by (job) (holdfast_tolerated_host_failures) == 0
+          and max by (job) (holdfast_vms_by_protection{protection="protected"}) > 0
+          and min by (job) (holdfast_ha_armed) == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: One more host failure would leave protected VMs down
+          runbook: >-
+            `holdfast cluster what-if` lists the VMs and the causes. Bring back or add hosts, or stop VMs.
+
+      - alert: HoldfastVmsWaiting
+        expr: max by (job, reason) (holdfast_vms_waiting) > 0
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: HA cannot restart {{ $value }} VMs ({{ $labels.reason }})
+          runbook: >-
+            `holdfast ha status` says what each VM waits for. Provide that, or give up the restart with `holdfast vm
+            stop`.
+
+      - alert: HoldfastVmsInError
+        expr: max by (job) (holdfast_vms_by_protection{protection="error"}) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: HA has stopped restarting {{ $value }} VMs
+          runbook: >-
+            They have reached `maxRestarts`. Find the cause with `holdfast vm logs`, remove it, and run `holdfast vm
+            start`.
+
+      - alert: HoldfastVmsPaused
+        expr: max by (job) (holdfast_vms{state="paused"}) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $value }} VMs are paused"
+          runbook: >-
+            Their host has no lease, or cannot open their disks. Restore its storage network; `holdfast cluster
+            status` names the host.
+
+      - alert: HoldfastVmsInaccessible
+        expr: min by (job) (holdfast_vms_by_redundancy{redundancy="inaccessible"}) > 0
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: Every host finds at least {{ $value }} VMs inaccessible
+          runbook: >-
+            `holdfast object list --problems` names the missing hosts and devices. Bring them back. If they are lost,
+            see `holdfast vm recover`.
+
+      - alert: HoldfastVmsDegraded
+        expr: max by (job) (holdfast_vms_by_redundancy{redundancy="degraded"}) > 0
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} VMs have less redundancy than their policies ask for"
+          runbook: >-
+            `holdfast object list --problems` shows what is missing and the progress of repairs. Stop no further host
+            until they are finished.
+
+      - alert: HoldfastDeviceFailed
+        expr: max by (job, host, device) (holdfast_device_failed) == 1
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: Device {{ $labels.device }} of {{ $labels.host }} has failed
+          runbook: >-
+            `holdfast host show {{ $labels.host }}` gives the error. Repair or replace the device; its replicas are
+            rebuilt elsewhere after `repairDelay`.
+
+      - alert: HoldfastDeviceFull
+        expr: max by (job, host, device) (holdfast_device_full) == 1
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: Device {{ $labels.device }} of {{ $labels.host }} is full
+          runbook: >-
+            Writes to thin disks may soon find no space. Add a device with `holdfast host add-device`, or remove VMs.
+
+      - alert: HoldfastDeviceNearlyFull
+        expr: |
+          max by (job, host, device) (holdfast_device_near_full) == 1
+          unless max by (job, host, device) (holdfast_device_full) == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: Device {{ $labels.device }} of {{ $labels.host }} is nearly full
+          runbook: >-
+            Add a device with `holdfast host add-device`, or even out the devices with `holdfast cluster balance`.
+
+      - alert: HoldfastDeviceSlow
+        expr: max by (job, host, device) (holdfast_device_slow) == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: Device {{ $labels.device }} of {{ $labels.host }} is much slower than its peers
+          runbook: >-
+            Check its SMART data and the kernel log, and replace it. `holdfast host show {{ $labels.host }}` shows how
+            many components it still has.
+
+      - alert: HoldfastSlowRecovery
+        expr: |
+          sum by (job) (increase(holdfast_recovery_duration_seconds_count[30m]))
+          - sum by (job) (increase(holdfast_recovery_duration_seconds_bucket{le=~"60|60.0"}[30m])) > 0.5
+        labels:
+          severity: warning
+        annotations:
+          summary: A VM was down for more than a minute before HA restarted it
+          runbook: >-
+            `holdfast events` shows what the restart waited for.
+
+      - alert: HoldfastMigrationsFailing
+        expr: sum by (job) (increase(holdfast_migrations_ended_total{outcome=~"failed|lost"}[30m])) > 2.5
+        labels:
+          severity: warning
+        annotations:
+          summary: Live migrations keep failing
+          runbook: >-
+            `holdfast vm migrations` gives the errors. Check the storage network, and whether the guests change memory
+            faster than it is sent.
+
+      - alert: HoldfastWebhookLosingEvents
+        expr: sum by (job, webhook) (increase(holdfast_webhook_events_total{outcome!="delivered"}[30m])) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: Webhook {{ $labels.webhook }} has lost events
+          runbook: >-
+            Run `holdfast webhook test {{ $labels.webhook }}` on each host, and repair the receiver. `holdfast events`
+            still has the events.
+
+      - alert: HoldfastClusterWarning
+        expr: |
+          max by (job, code) (holdfast_warning_active{code=~"settings-damaged|store-failed|path-black-hole|host-emulating|vm-not-redundant|vm-breaks-rule|ca-key|reserve-broken"}) == 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: The cluster status has the warning {{ $labels.code }}
+          runbook: >-
+            `holdfast cluster status` gives the details and the fix. It shows the view of one host, so try each.

@@ -1,0 +1,60 @@
+// Renders one host's metrics in the Prometheus text format.
+
+import { Counter, Gauge, Histogram, Registry } from 'prom-client';
+import type { Observation } from '../../../manager/monitoring/api.ts';
+import { migrationReasons } from '../../../model/operations/migration.ts';
+import { type State, stateMetrics } from './state-metrics.ts';
+
+export class Metrics {
+  /** What accumulates between scrapes. */
+  readonly #observed = new Registry();
+  readonly #recoveries = new Histogram({
+    name: 'holdfast_recovery_duration_seconds',
+    help: 'Time from a failure to the restart of a VM, for the failovers of this host as master.',
+    buckets: [1, 2.5, 5, 7.5, 10, 15, 20, 30, 60, 120, 300, 900, 3600],
+    registers: [this.#observed],
+  });
+  readonly #migrations = new Counter({
+    name: 'holdfast_migrations_ended_total',
+    help: 'Live migrations from this host that have ended.',
+    labelNames: ['reason', 'outcome'],
+    registers: [this.#observed],
+  });
+  readonly #downtimes = new Histogram({
+    name: 'holdfast_migration_downtime_seconds',
+    help: 'How long guests were paused by completed migrations from this host.',
+    buckets: [0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10],
+    registers: [this.#observed],
+  });
+
+  constructor() {
+    for (const reason of migrationReasons) {
+      for (const outcome of ['completed', 'failed', 'cancelled', 'lost'])
+        this.#migrations.inc({ reason, outcome }, 0);
+    }
+  }
+
+  observe(observation: Observation): void {
+    if (observation.kind === 'recovery') {
+      this.#recoveries.observe(observation.durationMs / 1000);
+      return;
+    }
+    const { reason, phase, downtimeMs } = observation.migration;
+    this.#migrations.inc({ reason, outcome: phase });
+    if (downtimeMs !== null) this.#downtimes.observe(downtimeMs / 1000);
+  }
+
+  /** A new registry for each scrape, so that the series of VMs and hosts that are gone disappear. */
+  render(state: State): Promise<string> {
+    const registry = Registry.merge([this.#observed]);
+    for (const { name, help, labelNames, read } of stateMetrics) {
+      const samples = read(state).filter(([, value]) => value !== null);
+      // prom-client would report a metric without labels as 0.
+      if (samples.length === 0 && labelNames.length === 0) continue;
+      const options = { name, help, labelNames, registers: [registry] };
+      const metric = name.endsWith('_total') ? new Counter(options) : new Gauge(options);
+      for (const [labelValues, value] of samples) metric.labels(...labelValues).inc(Number(value));
+    }
+    return registry.metrics();
+  }
+}

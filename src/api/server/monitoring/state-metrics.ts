@@ -1,0 +1,274 @@
+// The metrics that are read from a snapshot at each scrape. Every value of a state label is present, with 0 if need be,
+// so that queries and alerts never meet a missing series. docs/operating/monitoring.md lists them.
+
+import type { HostInfo, Snapshot } from '../../../manager/api.ts';
+import type { Counts, GuestMeasurement } from '../../../manager/monitoring/api.ts';
+import type { WebhookInfo } from '../../../manager/monitoring/webhooks.ts';
+import { eventTypes } from '../../../model/events.ts';
+import type { DiskIo } from '../../../model/operations/disk-io.ts';
+import { redundancyStates } from '../../../model/redundancy.ts';
+import { warningCodes } from '../../../model/warnings.ts';
+import type { DeviceView } from '../../../storage/api/storage.ts';
+
+export interface State extends Snapshot {
+  readonly webhooks: readonly WebhookInfo[];
+}
+
+/** Null: unknown, so the series is left out. */
+type Value = number | boolean | null;
+type Sample = readonly [labelValues: readonly string[], value: Value];
+
+/** A name that ends in `_total` is a counter. */
+export interface StateMetric {
+  readonly name: string;
+  readonly help: string;
+  readonly labelNames: readonly string[];
+  readonly read: (state: State) => readonly Sample[];
+}
+
+/** Returns a function that defines metrics with one series for each item. */
+function per<Item>(
+  labelNames: readonly string[],
+  items: (state: State) => readonly (readonly [readonly string[], Item])[],
+): (name: string, help: string, value: (item: Item) => Value) => StateMetric {
+  return (name, help, value) => ({
+    ...{ name: `holdfast_${name}`, help, labelNames },
+    read: (state) => items(state).map(([labels, item]) => [labels, value(item)]),
+  });
+}
+
+function counted(
+  name: string,
+  help: string,
+  [label, keys]: readonly [string, readonly string[]],
+  counts: (state: State) => Counts<string>,
+): StateMetric {
+  const read = (state: State): Sample[] => {
+    const known = counts(state);
+    return keys.map((key) => [[key], known.get(key) ?? 0]);
+  };
+  return { name: `holdfast_${name}`, help, labelNames: [label], read };
+}
+
+function tally(keys: readonly string[]): Counts<string> {
+  const counts = new Map<string, number>();
+  for (const key of keys) counts.set(key, (counts.get(key) ?? 0) + 1);
+  return counts;
+}
+
+const isUp = ({ state, storage }: HostInfo): boolean =>
+  (state !== 'hostDown' && state !== 'unknown') || storage !== 'unreachable';
+
+const single = per<State>([], (state) => [[[], state]]);
+const perHost = per<HostInfo>(['host'], ({ status }) => status.hosts.map((it) => [[it.name], it]));
+// What a host reported before it became unreachable is out of date.
+const perDevice = per<DeviceView>(['host', 'device'], ({ status }) =>
+  status.hosts
+    .filter(({ storage }) => storage !== 'unreachable')
+    .flatMap(({ name, devices }) => devices.map((it) => [[name, it.name], it] as const)),
+);
+// Two VMs can have one name, if they were created on two sides of a partition.
+const perGuest = per<GuestMeasurement>(['vm', 'vm_id'], ({ guests }) =>
+  guests.map((it) => [[it.name, it.vm], it]),
+);
+const perDisk = per<DiskIo>(['vm', 'vm_id', 'disk'], ({ guests }) =>
+  guests.flatMap(({ name, vm, disks }) => disks.map((it) => [[name, vm, it.disk], it] as const)),
+);
+const perWebhook = per<WebhookInfo>(['webhook'], ({ webhooks }) =>
+  webhooks.map((it) => [[it.name], it]),
+);
+
+const clusterMetrics: readonly StateMetric[] = [
+  {
+    name: 'holdfast_info',
+    help: 'Always 1. The labels describe the scraped host.',
+    labelNames: ['cluster', 'host', 'version'],
+    read({ status: { cluster, answeredBy, hosts } }) {
+      const version = hosts.find(({ name }) => name === answeredBy)?.version ?? '';
+      return [[[cluster, answeredBy, version], 1]];
+    },
+  },
+  single('feature_level', 'The feature level of the cluster.', (it) => it.featureLevel),
+  single('has_master', 'Whether this host has an HA master.', (it) => it.status.master !== null),
+  single(
+    'is_master',
+    'Whether this host is the HA master.',
+    ({ status }) => status.master === status.answeredBy,
+  ),
+  single('ha_armed', 'Whether HA is armed.', (it) => it.isArmed),
+  single(
+    'tolerated_host_failures',
+    'How many host failures all running protected VMs survive.',
+    (it) => it.toleratedHostFailures,
+  ),
+  {
+    name: 'holdfast_warning_active',
+    help: 'Whether the cluster status has a warning with this code.',
+    labelNames: ['code'],
+    read: ({ status }) =>
+      warningCodes.map((code) => [[code], status.warnings.some((it) => it.code === code)]),
+  },
+  counted(
+    'events_total',
+    'Events of this host.',
+    ['type', Object.keys(eventTypes)],
+    (it) => it.events,
+  ),
+];
+
+const hostMetrics: readonly StateMetric[] = [
+  perHost('host_up', 'Whether the host answers on at least one network.', isUp),
+  {
+    name: 'holdfast_host_reachable',
+    help: 'Whether the host answers on the network: ha or storage.',
+    labelNames: ['host', 'network'],
+    read: ({ status, onHaNetwork }) =>
+      status.hosts.flatMap(({ name, storage }): Sample[] => [
+        [[name, 'ha'], onHaNetwork.has(name)],
+        [[name, 'storage'], storage !== 'unreachable'],
+      ]),
+  },
+  perHost('host_maintenance', 'Whether the host is in maintenance.', (it) => it.maintenance),
+  perHost('host_quarantined', 'Whether the host is quarantined.', (it) => it.quarantine !== null),
+  perHost('host_vms', 'Guests on the host.', (it) => it.vms),
+  perHost('host_cpus', 'CPUs that the host offers to guests.', (it) => it.cpus),
+  perHost('host_memory_bytes', 'Memory that the host offers to guests.', (it) => it.memoryBytes),
+  perDevice(
+    'device_failed',
+    'Whether the device is missing or has failed.',
+    (it) => it.problem !== null,
+  ),
+  perDevice('device_slow', 'Whether the device is much slower than its peers.', (it) => it.slow),
+  perDevice(
+    'device_near_full',
+    'Whether the device has reached nearFullAtPercent.',
+    (it) => it.fill !== 'ok',
+  ),
+  perDevice('device_full', 'Whether the device takes no new objects.', (it) => it.fill === 'full'),
+  perDevice('device_size_bytes', 'Capacity of the device.', (it) => it.totalBytes),
+  perDevice('device_free_bytes', 'Free space on the device.', (it) => it.freeBytes),
+  perDevice(
+    'device_provisioned_bytes',
+    'What the components on the device may grow to.',
+    (it) => it.provisionedBytes,
+  ),
+  perDevice(
+    'device_write_latency_seconds',
+    'Recent average time of a small write and its sync.',
+    ({ latencyMs }) => (latencyMs === null ? null : latencyMs / 1000),
+  ),
+];
+
+const vmMetrics: readonly StateMetric[] = [
+  counted(
+    'vms',
+    'VMs by power state.',
+    ['state', ['off', 'starting', 'running', 'paused', 'stopping', 'unknown']],
+    (it) => it.vmsByPower,
+  ),
+  counted(
+    'vms_by_protection',
+    'VMs by HA protection.',
+    ['protection', ['protected', 'pending', 'unprotected', 'error', 'unknown']],
+    (it) => it.vmsByProtection,
+  ),
+  counted(
+    'vms_by_redundancy',
+    'VMs by the redundancy of their objects.',
+    ['redundancy', redundancyStates],
+    (it) => it.vmsByRedundancy,
+  ),
+  counted(
+    'vms_waiting',
+    'Protected VMs that HA cannot restart yet.',
+    ['reason', ['storage', 'capacity', 'lock', 'dependency', 'retry', 'disarmed']],
+    ({ status }) => tally(status.waiting.map((it) => it.reason)),
+  ),
+  counted(
+    'migrations',
+    'Live migrations that are queued or running.',
+    ['phase', ['queued', 'preparing', 'copying', 'switching']],
+    ({ status }) => tally(status.migrations.map((it) => it.phase)),
+  ),
+  counted(
+    'objects',
+    'Storage objects by compliance with their policies.',
+    ['state', ['compliant', 'noncompliant', 'inaccessible']],
+    (it) => it.objects.byState,
+  ),
+  single(
+    'resync_objects',
+    'Objects with a replica that is being built or resynchronised.',
+    (it) => it.objects.resyncing,
+  ),
+  single(
+    'resync_remaining_bytes',
+    'Data that resyncs have left to copy.',
+    (it) => it.objects.resyncBytesLeft,
+  ),
+  single(
+    'resync_bytes_per_second',
+    'Sum of the mean speeds of the running resyncs.',
+    (it) => it.objects.resyncBytesPerSecond,
+  ),
+];
+
+const guestMetrics: readonly StateMetric[] = [
+  perGuest('vm_ready', 'Whether the guest sends heartbeats.', (it) => it.isReady),
+  perGuest('vm_cpus', 'Virtual CPUs of the guest.', (it) => it.cpus),
+  perGuest('vm_memory_bytes', 'Configured memory of the guest.', (it) => it.memoryBytes),
+  perGuest('vm_cpu_seconds_total', "CPU time of the guest's process.", ({ usage }) =>
+    usage === null ? null : usage.cpuMs / 1000,
+  ),
+  perGuest(
+    'vm_resident_memory_bytes',
+    "Resident memory of the guest's process.",
+    (it) => it.usage?.residentBytes ?? null,
+  ),
+  perDisk('vm_disk_reads_total', 'Completed reads from the disk.', (it) => it.reads),
+  perDisk('vm_disk_read_bytes_total', 'Data read from the disk.', (it) => it.readBytes),
+  perDisk('vm_disk_writes_total', 'Completed writes to the disk.', (it) => it.writes),
+  perDisk('vm_disk_written_bytes_total', 'Data written to the disk.', (it) => it.writtenBytes),
+];
+
+const webhookMetrics: readonly StateMetric[] = [
+  perWebhook('webhook_queued_events', 'Events that wait for delivery.', (it) => it.queued),
+  {
+    name: 'holdfast_webhook_events_total',
+    help: 'Events by outcome: delivered, failed or dropped.',
+    labelNames: ['webhook', 'outcome'],
+    read: ({ webhooks }) =>
+      webhooks.flatMap((it) =>
+        (['delivered', 'failed', 'dropped'] as const).map(
+          (outcome): Sample => [[it.name, outcome], it[outcome]],
+        ),
+      ),
+  },
+];
+
+function ofProcess(name: string, help: string, value: () => number): StateMetric {
+  return { name: `process_${name}`, help, labelNames: [], read: () => [[[], value()]] };
+}
+
+// Not prom-client's default metrics: their timers cannot be stopped, and they read files on the event loop.
+const processMetrics: readonly StateMetric[] = [
+  ofProcess('cpu_seconds_total', 'CPU time of the daemon.', () => {
+    const { user, system } = process.cpuUsage();
+    return (user + system) / 1e6;
+  }),
+  ofProcess('resident_memory_bytes', 'Resident memory of the daemon.', () =>
+    process.memoryUsage.rss(),
+  ),
+  ofProcess('start_time_seconds', 'When the daemon started, in Unix seconds.', () =>
+    Math.round(performance.timeOrigin / 1000),
+  ),
+];
+
+export const stateMetrics: readonly StateMetric[] = [
+  ...clusterMetrics,
+  ...hostMetrics,
+  ...vmMetrics,
+  ...guestMetrics,
+  ...webhookMetrics,
+  ...processMetrics,
+];

@@ -1,0 +1,123 @@
+// `holdfast support-bundle`: collects one host's logs and state into an archive, without secrets.
+
+import { open as openFile, rm } from 'node:fs/promises';
+import { hostname } from 'node:os';
+import { resolve } from 'node:path';
+import { Command, Option } from '@commander-js/extra-typings';
+import { createClient } from '../../api/client/client.ts';
+import { readConfig } from '../../daemon/config.ts';
+import { assembleBundle, type Manifest, type Source } from '../../daemon/support/bundle.ts';
+import {
+  configSource,
+  hostSources,
+  logSource,
+  machineSources,
+} from '../../daemon/support/host-sources.ts';
+import { searchHost } from '../setup/doctor-subject.ts';
+import type { OpenSession } from '../shell/command.ts';
+import { findContext } from '../shell/context.ts';
+import { UsageError } from '../shell/failure.ts';
+import { examples, note } from '../shell/help.ts';
+import type { Session } from '../shell/session.ts';
+
+/** Not the metadata of VMs, in which other services may keep anything. */
+const apiPaths = {
+  status: '/v1/cluster',
+  upgrade: '/v1/cluster/upgrade',
+  ha: '/v1/ha',
+  vms: '/v1/vms',
+  objects: '/v1/objects',
+  migrations: '/v1/migrations',
+  recoveries: '/v1/recoveries',
+  webhooks: '/v1/webhooks',
+  events: '/v1/history?order=desc&limit=1000',
+};
+
+export function supportBundleCommand(open: OpenSession) {
+  return new Command('support-bundle')
+    .description("Collect this host's logs and state into an archive, without secrets")
+    .argument('[file]', 'the archive to create (default: holdfast-support-HOST-TIME.tar.gz)')
+    .option('--dir <dir>', "the host's directory (default: /var/lib/holdfast)")
+    .addOption(
+      new Option('--config <file>', "the host's configuration file, instead of --dir").conflicts(
+        'dir',
+      ),
+    )
+    .option('--log <file>', "the daemon's output, if it was redirected to a file")
+    .addHelpText(
+      'after',
+      note(
+        'This also works while the daemon is down. Keys, tokens, password hashes, cloud-init data, webhook URLs, guest consoles and disk contents are left out. Names and addresses of hosts and VMs are included.',
+      ),
+    )
+    .addHelpText('after', examples('holdfast support-bundle', 'holdfast support-bundle h1.tar.gz'))
+    .action(async (file, options, command) => {
+      const session = open(command);
+      const { host, sources } = await findSources(session, options);
+      const now = new Date();
+      const stamp = now.toISOString().replace(/[-:]|\.\d+/g, '');
+      const path = resolve(file ?? `holdfast-support-${host}-${stamp}.tar.gz`);
+      const { archive, manifest } = await session.during(
+        'collecting',
+        assembleBundle(sources, now),
+      );
+      await writeNew(path, archive);
+      session.print({ file: path, ...manifest }, () => resultText(path, manifest));
+    });
+}
+
+async function findSources(
+  session: Session,
+  options: { readonly dir?: string; readonly config?: string; readonly log?: string },
+): Promise<{ readonly host: string; readonly sources: Source[] }> {
+  const isNamed = (options.dir ?? options.config) !== undefined;
+  const sockets = isNamed ? [] : (await findContext(session.options, session.io.env)).sockets;
+  const found = await searchHost(options, sockets);
+  if (found.kind === 'hidden')
+    throw new UsageError('Run the command as root, for example with sudo.');
+  if (found.kind !== 'found' && isNamed)
+    throw new UsageError(`There is no host in ${options.dir}.`);
+  const sources = machineSources();
+  if (options.log !== undefined) sources.push(logSource('output.log', options.log));
+  const config =
+    found.kind === 'found' ? await readConfig(found.configFile).catch(() => null) : null;
+  if (found.kind === 'found') sources.push(configSource(found.configFile));
+  if (config !== null) sources.push(...hostSources(config));
+  else {
+    const reason = 'no valid configuration of a host was found; `holdfast doctor` says why';
+    sources.push({ name: 'host/', read: () => Promise.reject(new Error(reason)) });
+  }
+  const asked = config === null ? sockets : [config.api.socket];
+  if (asked.length > 0) {
+    const client = createClient(asked);
+    for (const [name, path] of Object.entries(apiPaths))
+      sources.push({ name: `cluster/${name}.json`, read: () => client.ask(path) });
+  }
+  return { host: config?.name ?? hostname(), sources };
+}
+
+/** Never replaces a file, and leaves none if it fails. */
+async function writeNew(path: string, content: Buffer): Promise<void> {
+  const file = await openFile(path, 'wx', 0o600).catch(({ code }: NodeJS.ErrnoException) => {
+    throw new UsageError(
+      code === 'EEXIST' ? `${path} already exists.` : `Cannot create ${path} (${code}).`,
+    );
+  });
+  try {
+    await file.writeFile(content);
+  } catch (error) {
+    await rm(path, { force: true });
+    throw error;
+  } finally {
+    await file.close();
+  }
+}
+
+function resultText(path: string, { files, missing }: Manifest): string {
+  const reasons = [...new Set(missing.map(({ reason }) => reason))];
+  const gaps = reasons.map((reason) => {
+    const names = missing.filter((one) => one.reason === reason).map(({ name }) => name);
+    return `Not included: ${names.join(', ')}\n  ${reason.trim().replaceAll('\n', ' ')}\n`;
+  });
+  return `${gaps.join('')}Wrote ${files.length} files to ${path}. Review them before you share the archive.\n`;
+}

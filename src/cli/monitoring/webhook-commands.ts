@@ -1,0 +1,115 @@
+// `holdfast webhook create|list|test|remove`.
+
+import { readFile } from 'node:fs/promises';
+import { Command, Option } from '@commander-js/extra-typings';
+import {
+  createWebhook,
+  listWebhooks,
+  removeWebhook,
+  testWebhook,
+} from '../../api/client/operations/webhooks.ts';
+import type { WebhookRemovalReply, WebhookReply } from '../../api/schema/operations/webhooks.ts';
+import { plainName } from '../shell/arguments.ts';
+import type { OpenSession } from '../shell/command.ts';
+import { AlreadyReported, UsageError } from '../shell/failure.ts';
+import { examples, note } from '../shell/help.ts';
+import type { Io } from '../shell/io.ts';
+import { columns } from '../shell/tables.ts';
+import { showView, watchOption } from '../shell/watch.ts';
+
+export function webhookCommands(open: OpenSession): Command {
+  const webhook = new Command('webhook')
+    .description('Post chosen events to a URL')
+    .addHelpText('after', examples('holdfast webhook list'));
+
+  webhook
+    .command('create')
+    .description('Create a webhook')
+    .argument('<name>', 'name of the webhook: lower-case letters, digits, hyphens', plainName)
+    .addOption(new Option('--url <url>', 'the http or https URL').conflicts('urlFile'))
+    .option('--url-file <file>', 'read the URL from a file, to keep it off the command line')
+    .requiredOption(
+      '--events <types>',
+      "event types or groups, separated by commas: host.failed, 'failover.*', '*'",
+    )
+    .addHelpText('after', note('Each host posts its own events. The URL is never shown again.'))
+    .addHelpText(
+      'after',
+      examples(
+        "holdfast webhook create chat --url-file chat.url --events 'host.failed,failover.*'",
+      ),
+    )
+    .action(async (name, options, command) => {
+      const session = open(command);
+      const url = options.url ?? (await readUrl(options.urlFile));
+      const events = options.events.split(',').map((one) => one.trim());
+      const created = await createWebhook(await session.client(), { name, url, events });
+      const text = `Created webhook ${name}. Try it with \`holdfast webhook test ${name}\`.\n`;
+      session.print(created, () => text + pendingText(session.io, created));
+    });
+
+  webhook
+    .command('list')
+    .description('List the webhooks, with the deliveries of the answering host')
+    .addHelpText('after', examples('holdfast webhook list'))
+    .addOption(watchOption())
+    .action(async ({ watch }, command) => {
+      const session = open(command);
+      const text = (webhooks: readonly WebhookReply[]) => webhookTable(session.io, webhooks);
+      await showView(session, { watch, load: listWebhooks, text });
+    });
+
+  webhook
+    .command('test')
+    .description('Post a test message to a webhook')
+    .argument('<name>', 'name of the webhook')
+    .addHelpText('after', examples('holdfast webhook test chat'))
+    .action(async (name, _options, command) => {
+      const session = open(command);
+      const result = await session.during('posting', testWebhook(await session.client(), name));
+      session.print(result, ({ from, error }) =>
+        error === null
+          ? `${from} delivered a test message to webhook ${name}.\n`
+          : `${from} cannot deliver to webhook ${name}: ${error}.\n`,
+      );
+      if (!result.delivered) throw new AlreadyReported();
+    });
+
+  webhook
+    .command('remove')
+    .description('Remove a webhook')
+    .argument('<name>', 'name of the webhook')
+    .addHelpText('after', examples('holdfast webhook remove chat'))
+    .action(async (name, _options, command) => {
+      const session = open(command);
+      const removal = await removeWebhook(await session.client(), name);
+      const text = `Removed webhook ${name}.\n${pendingText(session.io, removal)}`;
+      session.print({ removed: name, ...removal }, () => text);
+    });
+  return webhook;
+}
+
+async function readUrl(file: string | undefined): Promise<string> {
+  if (file === undefined) throw new UsageError('Give the URL with --url or --url-file.');
+  const text = await readFile(file, 'utf8').catch(({ code }: NodeJS.ErrnoException) => {
+    throw new UsageError(`Cannot read ${file} (${code}).`);
+  });
+  return text.trim();
+}
+
+function pendingText(io: Io, { pendingOn }: WebhookRemovalReply): string {
+  if (pendingOn.length === 0) return '';
+  return `${io.style('yellow', `Not yet saved on ${pendingOn.join(', ')}.`)} A host gets the change when it is reached again.\n`;
+}
+
+function webhookTable(io: Io, webhooks: readonly WebhookReply[]): string {
+  if (webhooks.length === 0) return 'There are no webhooks.\n';
+  const rows = webhooks.map((one) => [
+    one.name,
+    one.origin,
+    one.events.join(','),
+    ...[one.delivered, one.queued, one.failed + one.dropped].map(String),
+    one.lastError ?? '',
+  ]);
+  return columns(io, ['NAME', 'ORIGIN', 'EVENTS', 'DELIVERED', 'QUEUED', 'LOST', 'ERROR'], rows);
+}

@@ -1,0 +1,60 @@
+// What a monitoring system can learn from one host: its view of the cluster as numbers, and whether it is ready.
+
+import type { EventType } from '../../model/events.ts';
+import type { HostId, VmId } from '../../model/ids.ts';
+import type { DiskIo } from '../../model/operations/disk-io.ts';
+import type { Migration } from '../../model/operations/migration.ts';
+import type { GuestUsage } from '../../ports/migration.ts';
+
+export interface GuestMeasurement {
+  readonly vm: VmId;
+  readonly name: string;
+  readonly cpus: number;
+  readonly memoryBytes: number;
+  readonly isReady: boolean;
+  /** Null: the driver cannot tell, or did not answer in time. */
+  readonly usage: GuestUsage | null;
+  readonly disks: readonly DiskIo[];
+}
+
+export type Counts<Key extends string> = ReadonlyMap<Key, number>;
+
+export interface ObjectTotals {
+  readonly byState: Counts<'compliant' | 'noncompliant' | 'inaccessible'>;
+  readonly resyncing: number;
+  readonly resyncBytesLeft: number;
+  readonly resyncBytesPerSecond: number;
+}
+
+/** Something that has ended on this host, and whose duration belongs in a histogram. */
+export type Observation =
+  | { readonly kind: 'recovery'; readonly durationMs: number }
+  | { readonly kind: 'migration'; readonly migration: Migration };
+
+/** `Status` is the cluster status, which the manager's interface defines. */
+export interface SnapshotOf<Status> {
+  /** With the warnings of the capacity forecast. */
+  readonly status: Status;
+  readonly isArmed: boolean;
+  readonly featureLevel: number;
+  readonly onHaNetwork: ReadonlySet<HostId>;
+  /** Null: the forecast was not finished in time. */
+  readonly toleratedHostFailures: number | null;
+  readonly vmsByPower: Counts<string>;
+  readonly vmsByProtection: Counts<string>;
+  readonly vmsByRedundancy: Counts<string>;
+  readonly objects: ObjectTotals;
+  /** Those of this host. */
+  readonly guests: readonly GuestMeasurement[];
+  /** The events of this host since its daemon started. */
+  readonly events: Counts<EventType>;
+}
+
+export interface MonitoringOf<Status> {
+  /** Callers at the same time share one snapshot. */
+  snapshot(): Promise<SnapshotOf<Status>>;
+  /** Whether this host has a master, a working store and a current directory. Takes no time that grows with the VMs. */
+  isReady(): Promise<boolean>;
+  /** Returns a function that removes the listener. */
+  onObservation(listener: (observation: Observation) => void): () => void;
+}

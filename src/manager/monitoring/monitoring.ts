@@ -1,0 +1,149 @@
+// Takes the snapshots behind `/metrics`. VMs and objects are counted in time slices, and only the guests of this host are
+// measured one by one, so that a scrape neither delays heartbeats nor grows with the size of the cluster.
+
+import { forEachOf, inSlices, type Work } from '../../ha/capacity/slices.ts';
+import type { VmId } from '../../model/ids.ts';
+import type { Timings } from '../../model/limits.ts';
+import { type ClusterSettings, isDisarmed } from '../../model/operations/settings.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { Storage } from '../../storage/api/storage.ts';
+import type { ClusterStatus, Monitoring, Snapshot, VmInfo } from '../api.ts';
+import type { Capacity } from '../capacity/capacity.ts';
+import { isOnHaNetwork, type VmViews } from '../vm/views.ts';
+import type { GuestMeasurement, ObjectTotals, Observation } from './api.ts';
+import { type ObservationSources, Observations } from './observations.ts';
+
+/** Well below Prometheus's default scrape timeout of 10 s. */
+const partTimeoutMs = 3000;
+
+interface MonitoringContext extends ObservationSources {
+  readonly self: string;
+  readonly storage: Storage;
+  readonly settings: ClusterSettings;
+  readonly timings: Timings;
+  readonly views: VmViews;
+  readonly capacity: Pick<Capacity, 'forecast'>;
+  readonly status: (vms: readonly VmInfo[]) => ClusterStatus;
+  readonly featureLevel: () => number;
+}
+
+export class HostMonitoring implements Monitoring {
+  readonly #context: MonitoringContext;
+  readonly #observations: Observations;
+  /** Guests whose usage is being read. A read that hangs is not repeated. */
+  readonly #reading = new Set<VmId>();
+  #snapshot: Promise<Snapshot> | null = null;
+  #directory: 'unknown' | 'catchingUp' | 'current' = 'unknown';
+
+  constructor(context: MonitoringContext) {
+    this.#context = context;
+    this.#observations = new Observations(context);
+  }
+
+  snapshot(): Promise<Snapshot> {
+    this.#snapshot ??= this.#takeSnapshot().finally(() => {
+      this.#snapshot = null;
+    });
+    return this.#snapshot;
+  }
+
+  async isReady(): Promise<boolean> {
+    const { self, ha, runner, storage, clock } = this.#context;
+    if (this.#directory === 'unknown') {
+      this.#directory = 'catchingUp';
+      const caughtUp = storage.caughtUp().then(
+        () => (this.#directory = 'current'),
+        () => (this.#directory = 'unknown'),
+      );
+      await within(clock, 100, caughtUp);
+    }
+    return (
+      this.#directory === 'current' &&
+      (ha.state === 'master' || ha.state === 'connectedToMaster') &&
+      !runner.hasLeft &&
+      storage.hosts().find(({ host }) => host === self)?.store !== 'failed'
+    );
+  }
+
+  onObservation(listener: (observation: Observation) => void): () => void {
+    return this.#observations.subscribe(listener);
+  }
+
+  async #takeSnapshot(): Promise<Snapshot> {
+    const { ha, settings, clock, timings, capacity } = this.#context;
+    const [forecast, guests] = await Promise.all([
+      within(clock, partTimeoutMs, capacity.forecast()),
+      this.#measureGuests(),
+    ]);
+    const vms: VmInfo[] = [];
+    const objects = await inSlices(clock, this.#visitVms(vms));
+    const status = this.#context.status(vms);
+    const reached = ha.hosts().filter((host) => isOnHaNetwork(host, timings));
+    return {
+      status: { ...status, warnings: [...status.warnings, ...(forecast?.warnings ?? [])] },
+      isArmed: !isDisarmed(settings, clock.wallTime()),
+      featureLevel: this.#context.featureLevel(),
+      onHaNetwork: new Set(reached.map(({ host }) => host)),
+      toleratedHostFailures: forecast?.tolerance.hostFailures ?? null,
+      vmsByPower: countBy(vms, ({ power }) => power),
+      vmsByProtection: countBy(vms, ({ protection }) =>
+        'error' in protection ? 'error' : protection.status,
+      ),
+      vmsByRedundancy: countBy(vms, ({ redundancy }) => redundancy.state),
+      objects,
+      guests,
+      events: new Map(this.#observations.events),
+    };
+  }
+
+  /** Fills `vms`, and counts their objects. */
+  *#visitVms(vms: VmInfo[]): Work<ObjectTotals> {
+    const byState = new Map<'compliant' | 'noncompliant' | 'inaccessible', number>();
+    const totals = { byState, resyncing: 0, resyncBytesLeft: 0, resyncBytesPerSecond: 0 };
+    yield* forEachOf(this.#context.views.eachInfo(), (vm) => {
+      vms.push(vm);
+      for (const { accessible, problems, resync } of this.#context.storage.objects(vm.id)) {
+        const compliance = problems.length === 0 ? 'compliant' : 'noncompliant';
+        const state = accessible.accessible ? compliance : 'inaccessible';
+        byState.set(state, (byState.get(state) ?? 0) + 1);
+        if (resync === null) continue;
+        totals.resyncing += 1;
+        totals.resyncBytesLeft += resync.bytesLeft;
+        totals.resyncBytesPerSecond += resync.bytesPerSecond;
+      }
+    });
+    return totals;
+  }
+
+  #measureGuests(): Promise<GuestMeasurement[]> {
+    const { runner, clock } = this.#context;
+    return Promise.all(
+      runner.running().map(async ({ vm, name, cpus, memoryBytes, ready }) => {
+        const usage = await within(clock, partTimeoutMs, this.#readUsage(vm));
+        return { vm, name, cpus, memoryBytes, isReady: ready, usage, disks: runner.diskIo(vm) };
+      }),
+    );
+  }
+
+  async #readUsage(vm: VmId): Promise<GuestMeasurement['usage']> {
+    if (this.#reading.has(vm)) return null;
+    this.#reading.add(vm);
+    const usage = await this.#context.runner.usage(vm).catch(() => null); // the guest may just have exited
+    this.#reading.delete(vm);
+    return usage;
+  }
+}
+
+/** Resolves with null if the work takes longer. */
+function within<Value>(clock: Clock, ms: number, work: Promise<Value>): Promise<Value | null> {
+  return new Promise((resolve, reject) => {
+    const timer = clock.after(ms, () => resolve(null));
+    void work.then(resolve, reject).finally(() => timer.cancel());
+  });
+}
+
+function countBy<Item>(items: readonly Item[], keyOf: (item: Item) => string): Map<string, number> {
+  const counts = new Map<string, number>();
+  for (const key of items.map(keyOf)) counts.set(key, (counts.get(key) ?? 0) + 1);
+  return counts;
+}

@@ -1,0 +1,113 @@
+import { expect, it } from 'vitest';
+import { memorySettings } from '../../../test/support/memory-settings.ts';
+import { SilentLog } from '../../../test/support/silent-log.ts';
+import { HoldfastError } from '../../model/errors.ts';
+import { hostId } from '../../model/ids.ts';
+import { maxWebhooks } from '../../model/operations/webhook.ts';
+import type { Clock } from '../../ports/clock.ts';
+import { createEventLog } from '../../telemetry/event-log.ts';
+import { maxQueuedEvents, retryDelaysMs } from './delivery-queue.ts';
+import { Webhooks } from './webhooks.ts';
+
+const url = 'https://user:pass@receiver.invalid:8443/secret-path';
+
+function fixture(require: () => void = () => {}) {
+  const timers = new Set<() => void>();
+  const delays: number[] = [];
+  const clock: Clock = {
+    ...{ now: () => 0, wallTime: () => 1000, defer: (callback) => callback() },
+    after(delayMs, callback) {
+      delays.push(delayMs);
+      timers.add(callback);
+      return { cancel: () => void timers.delete(callback) };
+    },
+  };
+  const log = new SilentLog();
+  const events = createEventLog(hostId('h1'), clock, log);
+  const receiver = { status: 200, posts: [] as { id: string; text: string }[] };
+  const webhooks = new Webhooks({
+    ...{ self: hostId('h1'), cluster: 'test', clock, log, events, upgrade: { require } },
+    settings: memorySettings(),
+    webhookSender: {
+      async post(_url, json) {
+        receiver.posts.push(JSON.parse(json));
+        return receiver.status;
+      },
+    },
+  });
+  /** Lets the pending posts end, after firing the retry timers. */
+  async function tick(): Promise<void> {
+    for (const callback of [...timers]) if (timers.delete(callback)) callback();
+    await new Promise((resolve) => setImmediate(resolve));
+  }
+  const texts = () => receiver.posts.map(({ text }) => text);
+  return { webhooks, events, receiver, delays, log, tick, texts };
+}
+
+it('posts the selected events in order, and repeats one with the same id', async () => {
+  const { webhooks, events, receiver, tick, texts } = fixture();
+  await webhooks.create({ name: 'chat', url, events: ['host.failed', 'failover.*'] });
+  receiver.status = 503;
+  events.emit('host.failed', 'a');
+  events.emit('host.up', 'not selected');
+  events.emit('failover.started', 'b');
+  await tick();
+  expect(webhooks.list()).toMatchObject([{ queued: 2, lastError: 'HTTP status 503' }]);
+  receiver.status = 204;
+  await tick();
+  expect(texts()).toEqual(['a', 'a', 'b']);
+  expect(new Set(receiver.posts.map(({ id }) => id)).size).toBe(2);
+  expect(receiver.posts[0]).toMatchObject({ cluster: 'test', host: 'h1', type: 'host.failed' });
+  expect(webhooks.list()).toMatchObject([
+    { origin: 'https://receiver.invalid:8443', queued: 0, delivered: 2, lastError: null },
+  ]);
+});
+
+it('gives an event up after its attempts, and at once if the receiver refuses it', async () => {
+  const { webhooks, events, receiver, delays, log, tick, texts } = fixture();
+  await webhooks.create({ name: 'chat', url, events: ['host.*'] });
+  receiver.status = 429;
+  events.emit('host.failed', 'a');
+  for (let round = 0; round < 2 * retryDelaysMs.length; round++) await tick();
+  expect(delays).toEqual(retryDelaysMs);
+  receiver.status = 404;
+  events.emit('host.failed', 'b');
+  await tick();
+  await tick();
+  expect(texts()).toEqual([...retryDelaysMs.map(() => 'a'), 'a', 'b']);
+  expect(webhooks.list()).toMatchObject([{ queued: 0, failed: 2 }]);
+  expect(JSON.stringify([log.lines, events.all()])).not.toContain('secret-path');
+});
+
+it('drops the oldest events of a full queue', async () => {
+  const { webhooks, events, tick, texts } = fixture();
+  await webhooks.create({ name: 'chat', url, events: ['host.failed'] });
+  for (let index = 0; index < maxQueuedEvents + 5; index++) events.emit('host.failed', `${index}`);
+  await tick();
+  expect(texts().slice(0, 3)).toEqual(['0', '6', '7']);
+  expect(webhooks.list()).toMatchObject([{ delivered: maxQueuedEvents, dropped: 5 }]);
+});
+
+it('posts nothing more to a webhook that was removed', async () => {
+  const { webhooks, events, receiver, tick, texts } = fixture();
+  await webhooks.create({ name: 'chat', url, events: ['host.failed'] });
+  receiver.status = 500;
+  events.emit('host.failed', 'a');
+  await tick();
+  await webhooks.remove('chat');
+  events.emit('host.failed', 'b');
+  await tick();
+  expect(texts()).toEqual(['a']);
+});
+
+it('refuses too many webhooks, and any below feature level 2', async () => {
+  const { webhooks } = fixture();
+  const create = (name: string) => webhooks.create({ name, url, events: ['*'] });
+  for (let index = 0; index < maxWebhooks; index++) await create(`w${index}`);
+  await expect(create('more')).rejects.toThrow(/at most/);
+  const old = fixture(() => {
+    throw new HoldfastError('upgrade-required', 'level 1');
+  });
+  await expect(old.webhooks.create({ name: 'w', url, events: ['*'] })).rejects.toThrow('level 1');
+  expect(old.webhooks.list()).toEqual([]);
+});

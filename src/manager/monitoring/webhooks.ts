@@ -1,0 +1,183 @@
+// Keeps the webhooks in the cluster settings, and posts this host's events to those that select them. Every host posts
+// what it has seen itself, so notifications need neither a master nor a quorum.
+
+import { HoldfastError } from '../../model/errors.ts';
+import type { ClusterEvent } from '../../model/events.ts';
+import type { HostId } from '../../model/ids.ts';
+import type {
+  ClusterSettings,
+  SettingValues,
+  SettingWrite,
+} from '../../model/operations/settings.ts';
+import { assertSelectors, maxWebhooks, selects } from '../../model/operations/webhook.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { Log } from '../../ports/log.ts';
+import type { WebhookSender } from '../../ports/webhooks.ts';
+import type { EventLog } from '../../telemetry/event-log.ts';
+import type { Upgrade } from '../settings/upgrade.ts';
+import { type Attempt, DeliveryQueue, type DeliveryStatus } from './delivery-queue.ts';
+
+type Webhook = SettingValues['webhook'];
+
+export interface WebhookRequest {
+  readonly name: string;
+  readonly url: string;
+  readonly events: readonly string[];
+}
+
+/** Without the URL, whose path or user part is usually a secret. The delivery status is that of this host. */
+export interface WebhookInfo extends DeliveryStatus {
+  readonly name: string;
+  /** Scheme, host and port. */
+  readonly origin: string;
+  readonly events: readonly string[];
+  readonly createdAt: number;
+}
+
+export interface WebhookTest {
+  readonly from: HostId;
+  readonly delivered: boolean;
+  readonly error: string | null;
+}
+
+interface WebhookOptions {
+  readonly self: HostId;
+  readonly cluster: string;
+  readonly settings: ClusterSettings;
+  readonly upgrade: Pick<Upgrade, 'require'>;
+  readonly events: Pick<EventLog, 'emit' | 'onEvent'>;
+  readonly clock: Clock;
+  readonly log: Log;
+  /** Null: this host cannot make HTTP requests. */
+  readonly webhookSender: WebhookSender | null;
+}
+
+const idle: DeliveryStatus = { queued: 0, delivered: 0, failed: 0, dropped: 0, lastError: null };
+
+export class Webhooks {
+  readonly #options: WebhookOptions;
+  readonly #queues = new Map<
+    string,
+    { readonly webhook: Webhook; readonly queue: DeliveryQueue }
+  >();
+  readonly #unsubscribe: readonly (() => void)[];
+  readonly #startedAt: number;
+  #sequence = 0;
+
+  constructor(options: WebhookOptions) {
+    this.#options = options;
+    this.#startedAt = Math.round(options.clock.wallTime());
+    this.#followSettings();
+    this.#unsubscribe = [
+      options.settings.onChange(() => this.#followSettings()),
+      options.events.onEvent((event) => this.#enqueue(event)),
+    ];
+  }
+
+  list(): WebhookInfo[] {
+    const all = [...this.#options.settings.all('webhook')];
+    return all.sort(([a], [b]) => (a < b ? -1 : 1)).map(([name, one]) => this.#info(name, one));
+  }
+
+  /** `url` must be normalised. Rejects with `name-in-use`, `bad-request`. */
+  async create({ name, url, events }: WebhookRequest): Promise<WebhookInfo & SettingWrite> {
+    const { settings, upgrade, clock } = this.#options;
+    upgrade.require(2, 'A webhook');
+    assertSelectors(events);
+    if (settings.get('webhook', name) !== null) {
+      throw new HoldfastError('name-in-use', `There is already a webhook ${name}`, {
+        todo: `To change it, remove it first: \`holdfast webhook remove ${name}\`.`,
+      });
+    }
+    if (settings.all('webhook').size >= maxWebhooks) {
+      const text = `A cluster has at most ${maxWebhooks} webhooks`;
+      throw new HoldfastError('bad-request', text, { todo: '' });
+    }
+    const webhook = { url, events: [...new Set(events)], createdAt: Math.round(clock.wallTime()) };
+    const written = await settings.set('webhook', webhook, name);
+    this.#options.events.emit('webhook.created', `Webhook ${name} was created`);
+    return { ...this.#info(name, webhook), ...written };
+  }
+
+  async remove(name: string): Promise<SettingWrite> {
+    this.#find(name);
+    const written = await this.#options.settings.set('webhook', null, name);
+    this.#options.events.emit('webhook.removed', `Webhook ${name} was removed`);
+    return written;
+  }
+
+  /** Posts a test message once, ahead of the queue. */
+  async test(name: string): Promise<WebhookTest> {
+    const { self, clock } = this.#options;
+    const { url } = this.#find(name);
+    const text = `This is a test of webhook ${name} from ${self}`;
+    const event = { at: clock.wallTime(), host: self, type: 'webhook.test', text };
+    const { error } = await this.#attempt(url, this.#payload(name, event));
+    return { from: self, delivered: error === null, error };
+  }
+
+  stop(): void {
+    for (const unsubscribe of this.#unsubscribe) unsubscribe();
+    for (const { queue } of this.#queues.values()) queue.stop();
+  }
+
+  #find(name: string): Webhook {
+    const webhook = this.#options.settings.get('webhook', name);
+    if (webhook !== null) return webhook;
+    throw new HoldfastError('unknown-object', `There is no webhook ${name}`, {
+      todo: '`holdfast webhook list` shows them.',
+    });
+  }
+
+  #info(name: string, { url, events, createdAt }: Webhook): WebhookInfo {
+    const [, scheme = '', host = ''] = /^(\w+:\/\/)(?:[^/]*@)?([^/]*)/.exec(url) ?? [];
+    const status = this.#queues.get(name)?.queue.status() ?? idle;
+    return { name, origin: scheme + host, events, createdAt, ...status };
+  }
+
+  /** A webhook that was removed or replaced loses its queue. */
+  #followSettings(): void {
+    const { settings, clock, log } = this.#options;
+    const wanted = settings.all('webhook');
+    for (const [name, { webhook, queue }] of this.#queues) {
+      if (JSON.stringify(wanted.get(name)) === JSON.stringify(webhook)) continue;
+      queue.stop();
+      this.#queues.delete(name);
+    }
+    for (const [name, webhook] of wanted) {
+      if (this.#queues.has(name)) continue;
+      const queue = new DeliveryQueue({
+        clock,
+        attempt: (json) => this.#attempt(webhook.url, json),
+        onFailed: (error) => log.warn(`cannot deliver an event to webhook ${name}: ${error}`),
+      });
+      this.#queues.set(name, { webhook, queue });
+    }
+  }
+
+  #enqueue(event: ClusterEvent): void {
+    for (const [name, { webhook, queue }] of this.#queues) {
+      if (webhook.events.some((selector) => selects(selector, event.type)))
+        queue.add(this.#payload(name, event));
+    }
+  }
+
+  #payload(webhook: string, event: { readonly at: number }): string {
+    const { self, cluster } = this.#options;
+    const id = `${self}-${this.#startedAt}-${++this.#sequence}`;
+    return JSON.stringify({ ...event, at: Math.round(event.at), id, cluster, webhook });
+  }
+
+  async #attempt(url: string, json: string): Promise<Attempt> {
+    const sender = this.#options.webhookSender;
+    if (sender === null) return { error: 'this host cannot send requests', isRetryable: false };
+    try {
+      const status = await sender.post(url, json);
+      if (status >= 200 && status < 300) return { error: null, isRetryable: false };
+      const isRetryable = status >= 500 || status === 408 || status === 429;
+      return { error: `HTTP status ${status}`, isRetryable };
+    } catch (error) {
+      return { error: (error as Error).message, isRetryable: true };
+    }
+  }
+}

@@ -1,0 +1,23 @@
+// Webhooks: URLs to which each host posts its own events.
+
+import { HoldfastError } from '../errors.ts';
+import { eventTypes } from '../events.ts';
+
+export const maxWebhooks = 16;
+export const maxWebhookUrlLength = 2048;
+
+/** A selector is an event type, a group such as `failover.*`, or `*`. */
+export function selects(selector: string, type: string): boolean {
+  if (selector === '*' || selector === type) return true;
+  return selector.endsWith('.*') && type.startsWith(selector.slice(0, -1));
+}
+
+export function assertSelectors(selectors: readonly string[]): void {
+  const types = Object.keys(eventTypes);
+  const unknown = selectors.find((selector) => !types.some((type) => selects(selector, type)));
+  if (unknown === undefined) return;
+  const groups = [...new Set(types.map((type) => type.replace(/\..*/, '.*')))];
+  throw new HoldfastError('bad-request', `There is no event type ${JSON.stringify(unknown)}`, {
+    todo: `Name a type such as host.failed, or a group: ${groups.join(', ')}.`,
+  });
+}
