@@ -9,11 +9,19 @@ import {
   ObjectInfoSchema,
   ObjectViewSchema,
 } from '../../src/api/schema/object.ts';
+import {
+  ApiTokenSchema,
+  IssuedTokenSchema,
+  RevokedTokenSchema,
+  UserChangeSchema,
+} from '../../src/api/schema/operations/access.ts';
 import { compileCheck, problemsText } from '../../src/api/schema/problems.ts';
 import { PolicyInfoSchema } from '../../src/api/schema/storage.ts';
 import { UpgradeStatusSchema } from '../../src/api/schema/upgrade.ts';
 import { VmDetailSchema, VmInfoSchema, VmSpecSchema } from '../../src/api/schema/vm.ts';
 import { StoragePolicySchema, VmRequestSchema } from '../../src/api/schema/vm-request.ts';
+import { addRemoteAccess, type RemoteOptions } from '../../src/api/server/access/remote-access.ts';
+import { roleFor } from '../../src/api/server/access/route-roles.ts';
 import { createApp } from '../../src/api/server/app.ts';
 import { type ApiOptions, addRoutes } from '../../src/api/server/server.ts';
 import { defaultSocket } from '../../src/cli/shell/context.ts';
@@ -38,12 +46,18 @@ const replyTypes: NamedTypes = {
   Component: ComponentSchema,
   Policy: PolicyInfoSchema,
   'Upgrade status': UpgradeStatusSchema,
+  'Changed user': UserChangeSchema,
+  'API token': ApiTokenSchema,
+  'New token': IssuedTokenSchema,
+  'Revoked token': RevokedTokenSchema,
   Event: ClusterEventSchema,
 };
 
 /** Types that are listed as additions to another. */
 const baseTypes: Readonly<Record<string, string>> = {
   'VM detail': 'VM',
+  'New token': 'API token',
+  'Revoked token': 'API token',
   'Named object': 'Object',
   'Assigned network card': 'Network card',
 };
@@ -82,6 +96,13 @@ const exampleInputs: Readonly<Record<string, object>> = {
     url: 'https://chat.example.com/hooks/SECRET',
     events: ['failover.*'],
   },
+  'PUT /v1/cluster/remote-access': { enabled: true },
+  'POST /v1/session': { user: 'alice', password: 'PASSWORD' },
+  'PUT /v1/session/password': { currentPassword: 'OLD', password: 'NEW' },
+  'POST /v1/users': { name: 'alice', role: 'operator', password: 'PASSWORD' },
+  'PUT /v1/users/:user/role': { role: 'viewer' },
+  'PUT /v1/users/:user/password': { password: 'PASSWORD' },
+  'POST /v1/tokens': { name: 'backup', user: 'alice' },
   'POST /v1/policies': { name: 'gold', failuresToTolerate: 2 },
 };
 
@@ -91,6 +112,7 @@ const exampleParams: Readonly<Record<string, string>> = {
   ':host': 'h3',
   ':policy': 'gold',
   ':webhook': 'chat',
+  ':user': 'alice',
   ':object': 'web%2Fdisk0',
 };
 
@@ -111,6 +133,7 @@ function registeredRoutes(): Route[] {
     if (method !== 'HEAD') routes.push({ method: String(method), url, schema: { ...schema } });
   });
   addRoutes(app, unused);
+  addRemoteAccess(app, { access: {} } as RemoteOptions, unused.log);
   return routes;
 }
 
@@ -158,7 +181,7 @@ function routeSection(route: Route): string[] {
   return [
     `### ${titleOf(route)}`,
     `${summary} ${details}`.trim(),
-    route.url.endsWith('/vnc') ? '' : block('sh', example(route)),
+    details.includes('Connection: Upgrade') ? '' : block('sh', example(route)),
     ...shape('Query', querystring as Schema | undefined, 'all'),
     ...shape('Body', body as Schema | undefined, route.method === 'PATCH' ? 'none' : 'all'),
     ...reply(route.schema),
@@ -180,7 +203,7 @@ function typeSection(name: string): string[] {
 export function apiPage(): string {
   const routes = registeredRoutes();
   return page('HTTP API', 'src/api', [
-    'Each host serves JSON over HTTP on a Unix socket (`api.socket` in its [configuration](configuration.md)), and answers for the part of the cluster that it can reach. Only the owner of the socket can open it, and may then do everything. The examples use this shell function:',
+    'Each host serves JSON over HTTP on a Unix socket (`api.socket` in its [configuration](configuration.md)), and answers for the part of the cluster that it can reach. Only the owner of the socket can open it, and may then do everything. With [remote access](../operating/remote-access.md), the same routes are served over HTTPS, and need a token with the role in the table. The examples use this shell function:',
     block(
       'sh',
       `api() { m=$1 p=$2; shift 2; curl -sN --unix-socket ${defaultSocket} -X "$m" "http://localhost$p" "$@"; }`,
@@ -193,8 +216,12 @@ export function apiPage(): string {
       '- While a request other than `GET` runs, the host sends `102 Processing` every 5 s.',
     ].join('\n'),
     table(
-      ['Route', 'Purpose'],
-      routes.map((route) => [link(code(titleOf(route))), route.schema.summary ?? '']),
+      ['Route', 'Role', 'Purpose'],
+      routes.map((route) => [
+        link(code(titleOf(route))),
+        roleFor(route.method, route.url),
+        route.schema.summary ?? '',
+      ]),
     ),
     '## Routes',
     ...routes.flatMap(routeSection),

@@ -16,6 +16,7 @@ const eventGroups: Readonly<Record<string, string>> = {
   vm: 'VMs',
   failover: 'Failover',
   storage: 'Storage',
+  audit: 'Audit',
 };
 
 export function eventsPage(): string {

@@ -17,6 +17,11 @@ const loaders = new Map<string, () => Promise<CommandGroup>>([
   ['policy', async () => (await import('./commands/policy.ts')).policyCommands],
   ['events', async () => (await import('./commands/events.ts')).eventCommand],
   ['webhook', async () => (await import('./monitoring/webhook-commands.ts')).webhookCommands],
+  ['user', async () => (await import('./access/user-commands.ts')).userCommands],
+  ['token', async () => (await import('./access/token-commands.ts')).tokenCommands],
+  ['login', async () => (await import('./access/login-commands.ts')).loginCommand],
+  ['logout', async () => (await import('./access/login-commands.ts')).logoutCommand],
+  ['api', async () => (await import('./access/api-command.ts')).apiCommands],
   ['doctor', async () => (await import('./setup/doctor-command.ts')).doctorCommand],
   [
     'support-bundle',

@@ -222,7 +222,21 @@ export const configSchema = group({
   tls,
   api: Type.Optional(
     group({
-      socket: field(path, 'The API socket, at most 107 bytes long.', '`RUNDIR/api.sock`'),
+      socket: optional(path, 'The API socket, at most 107 bytes long.', '`RUNDIR/api.sock`'),
+      listen: optional(
+        text('an address with a port, such as 0.0.0.0:7443'),
+        'Address and port for HTTPS, while remote access is on.',
+        "the host of `ha.address`, and the cluster's port",
+      ),
+      tls: Type.Optional(
+        group({
+          certificate: field(
+            path,
+            "Your own certificate for HTTPS, followed by its chain. Without `api.tls`, the host's certificate is used.",
+          ),
+          key: field(path, 'Its private key.'),
+        }),
+      ),
     }),
   ),
   capacity: Type.Optional(capacity),

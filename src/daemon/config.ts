@@ -4,7 +4,7 @@
 import { existsSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { stringify } from 'yaml';
-import { type NetworkName, readAddress } from '../model/address.ts';
+import { type Address, type NetworkName, parseAddress, readAddress } from '../model/address.ts';
 import { type DeviceClass, defaultDeviceClass } from '../model/device.ts';
 import type { HostKind } from '../model/host.ts';
 import { type HostId, hostId, type StoreId, storeId, type VmId, vmId } from '../model/ids.ts';
@@ -69,7 +69,11 @@ export interface HostConfig {
     /** Only on hosts that create join tokens. */
     readonly caKey: string | null;
   };
-  readonly api: { readonly socket: string };
+  readonly api: {
+    readonly socket: string;
+    readonly listen?: Address;
+    readonly tls?: { readonly certificate: string; readonly key: string };
+  };
   readonly capacity: {
     readonly cpus: number | null;
     readonly memoryBytes: number | null;
@@ -191,9 +195,9 @@ function interpret(settings: ConfigSettings, file: string, root: Place): HostCon
     complain(at, `the path ${path} is too long: ${limit}`);
   }
   const runDirAt = [settings.runDir === undefined ? 'dataDir' : 'runDir'];
-  if (settings.api) socketFits(['api', 'socket'], socket);
+  if (settings.api?.socket) socketFits(['api', 'socket'], socket);
   if (settings.kind !== 'witness') socketFits(runDirAt, guestSocket(runDir));
-  else if (!settings.api) socketFits(runDirAt, socket);
+  else if (!settings.api?.socket) socketFits(runDirAt, socket);
   const images = Object.entries(settings.hypervisor?.images ?? {}).map(
     ([key, image]): [string, BootImage] => {
       const path = ['hypervisor', 'images', key];
@@ -262,7 +266,7 @@ function interpret(settings: ConfigSettings, file: string, root: Place): HostCon
       key: absolute(settings.tls.key),
       caKey: optional(settings.tls.caKey),
     },
-    api: { socket },
+    api: { socket, ...httpsSettings(settings.api, absolute, complain) },
     capacity: {
       cpus,
       memoryBytes: size(['capacity', 'memory'], settings.capacity?.memory, limits.minMemoryBytes),
@@ -297,4 +301,20 @@ function interpretTimings(group: Place): Timings {
   const problem = group.isFaulty ? null : timingsProblem(timings);
   if (problem !== null) group.report(problem);
   return timings;
+}
+
+function httpsSettings(
+  api: { listen?: string; tls?: { certificate: string; key: string } } | undefined,
+  absolute: (path: string) => string,
+  complain: (at: Path, text: string) => void,
+): Omit<HostConfig['api'], 'socket'> {
+  const { listen: text, tls } = api ?? {};
+  const listen = text === undefined ? null : parseAddress(text);
+  if (text !== undefined && listen === null) {
+    complain(['api', 'listen'], 'expected an address with a port, such as 0.0.0.0:7443');
+  }
+  return {
+    ...(listen === null ? {} : { listen }),
+    ...(tls && { tls: { certificate: absolute(tls.certificate), key: absolute(tls.key) } }),
+  };
 }

@@ -43,6 +43,7 @@ import { createJoinTokens } from './join-tokens.ts';
 import { openMemberPorts } from './member-ports.ts';
 import { takePrecedence } from './precedence.ts';
 import { probeLog } from './probe-log.ts';
+import { remoteOptions } from './remote-access.ts';
 import { runDirInUse } from './run-dir.ts';
 import { serveUntilStopped } from './serve.ts';
 
@@ -194,6 +195,7 @@ async function runOnce(configFile: string): Promise<'stopped' | 'again'> {
       },
       log,
       socketPath: config.api.socket,
+      remote: remoteOptions(config, host, ports),
       stop: async () => host?.stop(),
     });
     if (end === 'stopped') await recordCleanStop();

@@ -1,6 +1,7 @@
 // Serves the API until a signal arrives or the host asks for a restart. The API is closed first, so that no client gets
 // half a reply, and then the host. The guests keep running under their guards, which is how the daemon is upgraded.
 
+import type { RemoteOptions } from '../api/server/access/remote-access.ts';
 import type { HostCommands } from '../api/server/cluster-routes.ts';
 import { type ApiServer, serveApi } from '../api/server/server.ts';
 import type { Manager } from '../manager/api.ts';
@@ -14,6 +15,7 @@ export interface Served {
   readonly hostCommands: HostCommands;
   readonly log: Log;
   readonly socketPath: string;
+  readonly remote?: RemoteOptions;
   /** Stops the host and leaves the guests alone. */
   stop(): Promise<void>;
 }

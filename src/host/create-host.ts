@@ -13,6 +13,7 @@ import { loadLevels } from '../manager/settings/level-setting.ts';
 import { ClusterUpgrade } from '../manager/settings/upgrade.ts';
 import type { DeviceClass } from '../model/device.ts';
 import { HoldfastError } from '../model/errors.ts';
+import type { ClusterEvent } from '../model/events.ts';
 import { type Build, type Levels, thisBuild } from '../model/feature-level.ts';
 import type { HostKind } from '../model/host.ts';
 import type { HostId, VmId } from '../model/ids.ts';
@@ -65,6 +66,8 @@ export interface HostOptions {
 export interface Host {
   readonly manager: Manager;
   readonly settings: ClusterSettings;
+  /** For events that the daemon observes outside the host's modules. */
+  addEvent(event: ClusterEvent): void;
   /** The cluster's feature level and floor, for hosts that join here. */
   levels(): Levels;
   /** Call this when a host has joined through this one. Changes that arrive by gossip need no call. */
@@ -117,6 +120,7 @@ export async function createHost(
   return {
     manager: host.manager,
     settings,
+    addEvent: (event) => events.add(event),
     levels: () => host.levels(),
     membersChanged: () => host.membersChanged(),
     shareCaKey: (hosts) => host.shareCaKey(hosts),
@@ -172,7 +176,7 @@ function openStore(base: Base): Promise<Store> {
   });
 }
 
-class RunningHost implements Host {
+class RunningHost implements Omit<Host, 'addEvent'> {
   readonly manager: Manager & { stop(): Promise<void> };
   readonly claimName: ClaimName;
   readonly settings: ClusterSettings;

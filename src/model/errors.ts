@@ -124,6 +124,27 @@ export const errorCatalogue = {
     meaning: 'The join token is invalid, expired or used, or the host cannot issue tokens.',
     todo: 'Create a token with `holdfast host token` on a host that has the key of the cluster CA.',
   },
+  unauthenticated: {
+    meaning:
+      'The API token or the password is missing or invalid, or a certificate is not the expected one.',
+    todo: 'Log in with `holdfast login URL`.',
+  },
+  forbidden: {
+    meaning: "The caller's role does not allow the request.",
+    todo: '',
+  },
+  'rate-limited': {
+    meaning: 'There are too many login attempts, or a user has too many open requests.',
+    todo: 'Try again in a minute.',
+  },
+  'unknown-user': {
+    meaning: 'No user has this name or id.',
+    todo: 'Run `holdfast user list` to see the users.',
+  },
+  'unknown-token': {
+    meaning: 'No valid API token that the caller may see has this id.',
+    todo: 'Run `holdfast token list` to see the tokens.',
+  },
   'no-master': {
     meaning: 'No HA master is elected, or the host that was asked is not the master.',
     todo: 'Wait for the election. If no master is elected, check the HA network.',

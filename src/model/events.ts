@@ -3,6 +3,7 @@
 
 import type { HostId, VmId } from './ids.ts';
 import type { JsonValue } from './json.ts';
+import type { AuditRecord } from './operations/access.ts';
 
 /** Every event type, with what it means. */
 export const eventTypes = {
@@ -97,6 +98,10 @@ export const eventTypes = {
   'storage.repaired': 'Bad blocks of a replica were rewritten from another replica.',
   'storage.unreadable': 'No replica has a good copy of a block.',
   'storage.voterReplaced': 'A voter of an object was replaced by another host.',
+  'audit.change': 'A change was requested over HTTPS or the API socket. The event has the result.',
+  'audit.console': "A VM's display was opened, or its serial console got input.",
+  'audit.login': 'A user logged in.',
+  'audit.refused': 'A login failed, or a user requested a change without the role for it.',
 } as const;
 
 export type EventType = keyof typeof eventTypes;
@@ -110,6 +115,7 @@ export interface ClusterEvent {
   readonly type: EventType;
   readonly vm?: VmId;
   readonly vmName?: string;
+  readonly audit?: AuditRecord;
   readonly text: string;
   /** Facts for programs; the keys depend on the type. */
   readonly details?: EventDetails;

@@ -3,7 +3,7 @@
 // so only a timeout detects one. A command that may have been sent is never retried on another host: it fails with
 // `outcome-unknown`.
 
-import { type IncomingMessage, request } from 'node:http';
+import type { IncomingMessage } from 'node:http';
 import { errorCatalogue } from '../../model/errors.ts';
 import type { StoragePolicy } from '../../model/policy.ts';
 import type {
@@ -27,6 +27,7 @@ import type { VmDetailReply, VmReply } from '../schema/vm.ts';
 import type { VmChangeBody } from '../schema/vm-change.ts';
 import type { VmRequestBody } from '../schema/vm-request.ts';
 import { type FollowOptions, readEvents } from './event-reader.ts';
+import { request } from './remote/transport.ts';
 import { followService, type ServeOptions } from './serve-client.ts';
 
 /** An error reply of a host, or a failure to reach one. */
@@ -117,6 +118,7 @@ export function createClient(sockets: readonly string[], options: ClientOptions 
   /** Tries one host after the other: a GET is safe to repeat. */
   async function askAny(
     path: string,
+    acceptedError?: string,
   ): Promise<{ readonly reply: unknown; readonly socket: string }> {
     const failures: string[] = [];
     const others = sockets.filter((socket) => socket !== preferred);
@@ -126,6 +128,8 @@ export function createClient(sockets: readonly string[], options: ClientOptions 
         preferred = socket;
         return { reply, socket };
       } catch (error) {
+        if (error instanceof ApiError && error.code === acceptedError)
+          return { reply: null, socket };
         if (!(error instanceof NoAnswer)) throw error;
         failures.push(`${socket}: ${error.message}`);
         preferred = null;
@@ -136,9 +140,14 @@ export function createClient(sockets: readonly string[], options: ClientOptions 
 
   const ask = async <Reply>(path: string): Promise<Reply> => (await askAny(path)).reply as Reply;
 
+  /** A host that asks for a login has answered. It refuses the command too, unless that is the login. */
+  async function answeringSocket(): Promise<string> {
+    return (await askAny('/v1/hosts', 'unauthenticated')).socket;
+  }
+
   /** Finds a host that answers, then sends the command to it, once. */
   async function command<Reply>(method: string, path: string, body: unknown): Promise<Reply> {
-    const { socket } = await askAny('/v1/hosts');
+    const socket = await answeringSocket();
     try {
       return (await exchange(socket, method, path, body, commandTimeoutMs)) as Reply;
     } catch (error) {
@@ -176,7 +185,7 @@ export function createClient(sockets: readonly string[], options: ClientOptions 
   return {
     ask,
     command,
-    answeringSocket: async () => (await askAny('/v1/hosts')).socket,
+    answeringSocket,
     cluster: () => ask('/v1/cluster'),
     hosts: () => ask('/v1/hosts'),
     vms: () => ask('/v1/vms'),
@@ -287,7 +296,7 @@ function exchange(
 
 type Refusal = Pick<ErrorReply, 'message'> & Partial<ErrorReply>;
 
-function parseReply(status: number, text: string): unknown {
+export function parseReply(status: number, text: string): unknown {
   let value: unknown;
   try {
     value = JSON.parse(text);

@@ -1,12 +1,13 @@
 // The client of the console routes. It stays with one host until that host stops answering, and then moves to the next
 // host of the context. Reads are repeated there; input is never sent twice.
 
-import { type IncomingMessage, type OutgoingHttpHeaders, request } from 'node:http';
+import type { IncomingMessage, OutgoingHttpHeaders } from 'node:http';
 import type { Socket } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import type { ErrorReply } from '../schema/common.ts';
 import { type ConsoleReply, type LogReply, vncProtocol } from '../schema/console.ts';
 import { type ApiClient, ApiError } from './client.ts';
+import { request } from './remote/transport.ts';
 
 /** Both exceed what a working host needs to report that the VM's host or its guest does not answer. */
 const readTimeoutMs = 8000;

@@ -2,9 +2,11 @@
 // recent events, so duplicates are skipped. Events have no sequence number, because each host has its own list: two
 // events are the same if their JSON is.
 
-import { type IncomingMessage, request } from 'node:http';
+import type { IncomingMessage } from 'node:http';
 import { setTimeout as delay } from 'node:timers/promises';
+import { HoldfastError } from '../../model/errors.ts';
 import type { EventReply } from '../schema/cluster.ts';
+import { request } from './remote/transport.ts';
 
 const retryMs = 200;
 /** A live host sends a keep-alive every 5 s. */
@@ -47,6 +49,7 @@ export async function* followLines(
         if (!signal?.aborted) onLost?.(`${socket}: the host ended the stream`);
       } catch (error) {
         if (signal?.aborted) return;
+        if (error instanceof HoldfastError) throw error;
         if (!open) continue; // no stream was lost: there never was one
         onLost?.(`${socket}: ${error instanceof Error ? error.message : String(error)}`);
       }
@@ -98,6 +101,9 @@ function openStream(
       clearTimeout(timer);
       if (response.statusCode === 200) return resolve(response);
       response.destroy();
+      if (response.statusCode === 401) {
+        return reject(new HoldfastError('unauthenticated', 'The token has expired or was revoked'));
+      }
       reject(new Error(`the host answered ${response.statusCode}`));
     });
     call.on('error', (error) => {

@@ -1,12 +1,14 @@
 // The client's side of an import (see `server/import-routes.ts`). The open connection keeps the import alive.
 
-import { type IncomingMessage, request } from 'node:http';
+import type { IncomingMessage } from 'node:http';
 import { createInterface } from 'node:readline';
 import type { ErrorReply } from '../schema/common.ts';
 import type { VmReply } from '../schema/vm.ts';
 import type { ImportBegun, ImportEnded } from '../schema/vm-change.ts';
 import type { VmRequestBody } from '../schema/vm-request.ts';
 import { ApiError, createClient } from './client.ts';
+import { withTunnels } from './remote/import-tunnel.ts';
+import { isRemote, request } from './remote/transport.ts';
 
 /** The host sends a keep-alive every 5 s. */
 const silenceMs = 30_000;
@@ -36,7 +38,11 @@ export async function importVm(
     const host = createClient([socketPath]);
     const cancel = (): void =>
       void host.command('DELETE', `/v1/imports/${id}`, null).catch(() => undefined);
-    const failure = await fill(disks, over.signal).then(
+    const write = (local: ImportBegun['disks']) => fill(local, over.signal);
+    const writing = isRemote(socketPath)
+      ? withTunnels(socketPath, { id, disks }, write)
+      : write(disks);
+    const failure = await writing.then(
       () => null,
       (error: unknown) => error as Error,
     );

@@ -1,11 +1,12 @@
 // The client side of a served disk. The open connection holds the export, and closing it ends the export at once. To
 // keep its writes, the client asks the host to finish instead, and reads on until the host has done so.
 
-import { type IncomingMessage, request } from 'node:http';
+import type { IncomingMessage } from 'node:http';
 import { createInterface } from 'node:readline';
 import { errorCatalogue } from '../../model/errors.ts';
 import type { ErrorReply } from '../schema/common.ts';
 import type { ServeEndReply, ServeReply, ServeRequestBody } from '../schema/disk.ts';
+import { request } from './remote/transport.ts';
 
 /** A live host sends a keep-alive every 5 s. */
 const silenceMs = 15_000;

@@ -15,6 +15,7 @@ import {
   textOrNull,
 } from './common.ts';
 import { CapabilitiesReply } from './devices.ts';
+import { AuditSchema } from './operations/access.ts';
 import { HostLoadSchema, ToleranceSchema } from './operations/capacity.ts';
 import { MigrationSchema } from './operations/migration.ts';
 
@@ -170,6 +171,7 @@ export const ClusterEventSchema = closed({
   type: text('The event type.'),
   vm: optional(Type.String(), 'Id of the VM that it concerns.'),
   vmName: optional(Type.String(), 'Name of that VM.'),
+  audit: optional(AuditSchema, 'The request, in `audit.*` events.'),
   text: text('What happened. The wording may change between releases.'),
   details: optional(
     Type.Record(Type.String(), Type.Unknown()),

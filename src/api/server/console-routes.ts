@@ -2,7 +2,6 @@
 // connection of its own: its output is the followed log, and its input is posted.
 
 import type { ServerResponse } from 'node:http';
-import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import type { Manager } from '../../manager/api.ts';
@@ -22,7 +21,7 @@ import {
 } from '../schema/console.ts';
 import { VmParamsSchema } from '../schema/vm-request.ts';
 import type { App } from './app.ts';
-import { assertUpgrade, routeUpgrades, switchProtocol } from './console-upgrade.ts';
+import { assertUpgrade, routeUpgrades, splice, switchProtocol } from './console-upgrade.ts';
 
 const params = VmParamsSchema;
 
@@ -104,7 +103,7 @@ function addSerialRoutes(app: App, manager: Manager, track: Track): void {
 }
 
 function addDisplayRoutes(app: App, manager: Manager, track: Track): void {
-  routeUpgrades(app, vncProtocol);
+  routeUpgrades(app);
   app.get(
     '/v1/vms/:vm/screenshot',
     { schema: { summary: 'Take a screenshot of the display.', params, returns: '`image/png`' } },
@@ -137,13 +136,6 @@ function addDisplayRoutes(app: App, manager: Manager, track: Track): void {
       await splice(request.raw.socket, display);
     },
   );
-}
-
-/** Copies in both directions until either ends. */
-async function splice(socket: Socket, display: Duplex): Promise<void> {
-  await Promise.race([pipeline(display, socket), pipeline(socket, display)]).catch(() => {});
-  display.destroy();
-  socket.destroy();
 }
 
 function channelStream(channel: ConsoleChannel): Duplex {

@@ -3,28 +3,59 @@
 
 import { type IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
+import { pipeline } from 'node:stream/promises';
 import { HoldfastError } from '../../model/errors.ts';
+import { vncProtocol } from '../schema/console.ts';
+import { nbdProtocol } from '../schema/operations/access.ts';
 import type { App } from './app.ts';
 
+const protocols: readonly (string | undefined)[] = [vncProtocol, nbdProtocol];
 const upgrades = new WeakSet<IncomingMessage>();
 
-export function routeUpgrades(app: App, protocol: string): void {
+const offerOf = (request: IncomingMessage) => request.headers.upgrade?.toLowerCase();
+
+export function routeUpgrades(app: App): void {
   app.server.on('upgrade', (request: IncomingMessage, socket: Socket, head: Buffer) => {
+    const isOurs = request.method === 'GET' && protocols.includes(offerOf(request));
+    if (isOurs) return routeUpgrade(app, request, socket, head);
+    // Other offers, such as h2c, are ignored: the request is parsed again as an ordinary one, with its body.
     socket.on('error', () => socket.destroy());
-    if (head.length > 0) socket.unshift(head);
-    if (request.headers.upgrade?.toLowerCase() !== protocol) {
-      // Other offers, such as h2c, are ignored: the request is parsed again as an ordinary one, with its body.
-      socket.unshift(headWithoutUpgrade(request));
-      app.server.emit('connection', socket);
-      return;
-    }
-    upgrades.add(request);
-    const response = new ServerResponse(request);
-    response.shouldKeepAlive = false;
-    response.assignSocket(socket);
-    response.once('finish', () => socket.destroySoon());
-    app.routing(request, response);
+    socket.unshift(Buffer.concat([headWithoutUpgrade(request), head]));
+    app.server.emit('connection', socket);
   });
+}
+
+/** Only a GET is routed: Node does not read the body of an upgrade request, and no timeout covers it. */
+export function routeUpgrade(
+  app: App,
+  request: IncomingMessage,
+  socket: Socket,
+  head: Buffer,
+  headers = new Map<string, string>(),
+): void {
+  socket.on('error', () => socket.destroy());
+  const response = new ServerResponse(request);
+  if (request.method !== 'GET' || !tryAssign(response, socket)) {
+    socket.destroy();
+    return;
+  }
+  if (head.length > 0) socket.unshift(head);
+  upgrades.add(request);
+  response.shouldKeepAlive = false;
+  response.setHeaders(headers);
+  response.once('finish', () => socket.destroySoon());
+  app.routing(request, response);
+}
+
+/** Fails if the client has pipelined this request behind one that is not answered yet. */
+function tryAssign(response: ServerResponse, socket: Socket): boolean {
+  try {
+    response.assignSocket(socket);
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 function headWithoutUpgrade({ method, url, httpVersion, headers }: IncomingMessage): Buffer {
@@ -35,7 +66,7 @@ function headWithoutUpgrade({ method, url, httpVersion, headers }: IncomingMessa
 }
 
 export function assertUpgrade(request: IncomingMessage, protocol: string): void {
-  if (upgrades.has(request)) return;
+  if (upgrades.has(request) && offerOf(request) === protocol) return;
   throw new HoldfastError('bad-request', 'This route needs a protocol upgrade', {
     todo: `Send the headers \`Connection: Upgrade\` and \`Upgrade: ${protocol}\`.`,
   });
@@ -45,4 +76,12 @@ export function assertUpgrade(request: IncomingMessage, protocol: string): void 
 export function switchProtocol({ socket }: IncomingMessage, protocol: string): void {
   const head = ['HTTP/1.1 101 Switching Protocols', 'Connection: Upgrade', `Upgrade: ${protocol}`];
   socket.write(`${head.join('\r\n')}\r\n\r\n`);
+}
+
+/** Copies in both directions until either ends. */
+export async function splice(socket: Socket, other: Duplex): Promise<void> {
+  socket.setMaxListeners(20); // two pipelines and TLS need more than the default
+  await Promise.race([pipeline(other, socket), pipeline(socket, other)]).catch(() => {});
+  other.destroy();
+  socket.destroy();
 }

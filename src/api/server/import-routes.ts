@@ -1,13 +1,17 @@
 // Routes that create a VM with content on its disks. The open connection of `POST /v1/imports` keeps the import alive.
 
 import type { ServerResponse } from 'node:http';
+import { connect } from 'node:net';
 import type { Manager } from '../../manager/api.ts';
 import type { VmImport } from '../../manager/vm/import.ts';
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import { NothingSchema } from '../schema/common.ts';
+import { DiskParamsSchema } from '../schema/disk.ts';
+import { nbdProtocol } from '../schema/operations/access.ts';
 import { type ImportBegun, ImportBegunSchema, type ImportEnded } from '../schema/vm-change.ts';
 import { VmParamsSchema, VmRequestSchema } from '../schema/vm-request.ts';
 import type { App } from './app.ts';
+import { assertUpgrade, splice, switchProtocol } from './console-upgrade.ts';
 import { toRequest } from './vm-routes.ts';
 
 const keepAliveMs = 5000;
@@ -83,10 +87,35 @@ export function addImportRoutes(app: App, manager: Manager): { close(): void } {
       return {};
     },
   );
+  addTunnelRoute(app, find);
   return {
     close() {
       const reason = new HoldfastError('stopped', 'The daemon is stopping');
       for (const work of open.values()) work.abort(reason);
     },
   };
+}
+
+function addTunnelRoute(app: App, find: (id: string) => VmImport): void {
+  app.get(
+    '/v1/imports/:vm/disks/:disk',
+    {
+      schema: {
+        summary: 'Connect to a disk of an import, from another machine.',
+        details: 'Send `Connection: Upgrade` and `Upgrade: nbd`.',
+        params: DiskParamsSchema,
+        returns: 'status 101, then raw NBD in both directions',
+      },
+    },
+    async ({ params, raw }, reply) => {
+      assertUpgrade(raw, nbdProtocol);
+      const disk = find(params.vm).disks.find(({ name }) => name === params.disk);
+      if (disk === undefined) {
+        throw new HoldfastError('unknown-object', `The import has no disk ${params.disk}`);
+      }
+      reply.hijack();
+      switchProtocol(raw, nbdProtocol);
+      await splice(raw.socket, connect(disk.socket));
+    },
+  );
 }

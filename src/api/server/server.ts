@@ -1,11 +1,12 @@
 // The API of one host: JSON over HTTP on a Unix socket. It validates requests and passes them to the manager; it
-// decides nothing. There are no users or roles: the socket's file mode (0600) is the only authentication, and no TCP
-// port is opened.
+// decides nothing. The socket's file mode (0600) is its only authentication. `access/` serves the same routes over
+// HTTPS, with users and roles.
 
 import { once } from 'node:events';
 import { unlink } from 'node:fs/promises';
 import type { Manager } from '../../manager/api.ts';
 import type { Log } from '../../ports/log.ts';
+import { addRemoteAccess, type RemoteOptions } from './access/remote-access.ts';
 import { type App, createApp } from './app.ts';
 import { addClusterRoutes, addHostRoutes, type HostCommands } from './cluster-routes.ts';
 import { addConsoleRoutes } from './console-routes.ts';
@@ -32,6 +33,8 @@ export interface ApiOptions {
   readonly manager: Manager;
   readonly hostCommands: HostCommands;
   readonly log: Log;
+  /** Absent: there are no users, no audit log and no HTTPS port. */
+  readonly remote?: RemoteOptions;
   /** Interval of keep-alives on an event stream, and while a command runs. */
   readonly heartbeatMs?: number;
 }
@@ -47,10 +50,12 @@ const closeTimeoutMs = 2000;
 export async function serveApi(options: ApiOptions): Promise<ApiServer> {
   const { socketPath, log } = options;
   const app = createApp(log, options.heartbeatMs);
+  const remote = options.remote && addRemoteAccess(app, options.remote, log);
   const routes = addRoutes(app, options);
   await app.ready();
   await listenPrivately(app.server, socketPath);
   log.info('the API is listening', { socket: socketPath });
+  remote?.start();
 
   let closing: Promise<void> | null = null;
   const close = async (): Promise<void> => {
@@ -61,7 +66,7 @@ export async function serveApi(options: ApiOptions): Promise<ApiServer> {
     app.server.closeIdleConnections();
     // Requests in progress may finish, but a power-off that waits for its guest must not delay the shutdown.
     const timeout = setTimeout(() => app.server.closeAllConnections(), closeTimeoutMs);
-    await closed;
+    await Promise.all([closed, remote?.close()]);
     clearTimeout(timeout);
     await app.close();
     await unlink(socketPath).catch(() => undefined);

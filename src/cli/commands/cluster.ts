@@ -4,6 +4,7 @@ import { Command, InvalidArgumentError } from '@commander-js/extra-typings';
 import type { ClusterReply } from '../../api/schema/cluster.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { warningCodes } from '../../model/warnings.ts';
+import { addRemoteAccess } from '../access/remote-access-commands.ts';
 import { addAdmission } from '../operations/admission.ts';
 import { addBalance } from '../operations/balance.ts';
 import { addClusterShutdown } from '../operations/shutdown-commands.ts';
@@ -53,6 +54,7 @@ export function clusterCommands(open: OpenSession): Command {
     });
   addClusterShutdown(cluster, open);
   addWhatIf(cluster, open);
+  addRemoteAccess(cluster, open);
   addAdmission(cluster, open);
   addBalance(cluster, open);
   cluster.addCommand(upgradeCommands(open));

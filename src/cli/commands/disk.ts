@@ -60,7 +60,7 @@ export function diskCommands(open: OpenSession): Command {
       const file = resolve(target);
       const format = options.format ?? formatOfName(file) ?? 'raw';
       const request = { ...place, file, format, overwrite: options.force === true };
-      const client = await session.client();
+      const client = await session.hostClient('disk export');
       const stop = interruption('The export', `${file} was not written.`);
       const sizeBytes = await exportDisk(session, client, request, stop.signal).finally(
         stop.release,
@@ -97,7 +97,7 @@ export function diskCommands(open: OpenSession): Command {
       process.once('SIGINT', interrupted).once('SIGTERM', interrupted);
       session.io.closed.addEventListener('abort', interrupted, { once: true });
       try {
-        const client = await session.client();
+        const client = await session.hostClient('disk serve');
         const body = { socket: resolve(socket), readOnly };
         const ended = await client.serveDisk(place, body, {
           signal: stop.signal,

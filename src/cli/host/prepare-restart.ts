@@ -30,7 +30,7 @@ export function addPrepareRestart(host: Command, open: OpenSession): void {
     .addHelpText('after', examples('holdfast host prepare-restart && systemctl restart holdfast'))
     .action(async (options, command) => {
       const session = open(command);
-      const client = await session.client();
+      const client = await session.hostClient('host prepare-restart');
       const { sockets } = await findContext(session.options, session.io.env);
       if (sockets.length > 1) {
         throw new UsageError(

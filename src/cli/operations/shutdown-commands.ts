@@ -35,7 +35,7 @@ export function addHostShutdown(host: Command, open: OpenSession): void {
     .addHelpText('after', examples('holdfast host shutdown && poweroff'))
     .action(async ({ timeout, cancel }, command) => {
       const session = open(command);
-      const calls = hostShutdown(await session.client());
+      const calls = hostShutdown(await session.hostClient('host shutdown'));
       const { sockets } = await findContext(session.options, session.io.env);
       if (sockets.length > 1) {
         throw new UsageError(

@@ -33,7 +33,8 @@ export async function findSubject(
     throw new UsageError('--dir and --config exclude each other.');
   }
   const isNamed = (place.dir ?? place.config) !== undefined;
-  const sockets = isNamed ? [] : (await findContext(session.options, session.io.env)).sockets;
+  const options = { ...session.options, ignoreLogin: true };
+  const sockets = isNamed ? [] : (await findContext(options, session.io.env)).sockets;
   const host = await searchHost(place, sockets);
   const dir =
     host.kind === 'found' ? dirname(host.configFile) : resolve(place.dir ?? defaultHostDir);

@@ -1,8 +1,7 @@
 // Finds the hosts that a command talks to. A context file lists the API sockets of several hosts, so that commands work
-// when one of them is down.
+// when one of them is down. After `holdfast login`, URLs take the place of the sockets.
 
 import { existsSync } from 'node:fs';
-import { homedir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { type Static, Type } from 'typebox';
 import { closed, field, optional } from '../../api/schema/common.ts';
@@ -10,6 +9,7 @@ import { YamlFile } from '../../reader/documents.ts';
 import { resolvePath } from '../../reader/scalars.ts';
 import { readBySchema } from '../../reader/schema.ts';
 import { readYamlText } from '../../reader/text-file.ts';
+import { configFolder, loadLogin } from '../access/login-file.ts';
 import { localContext } from '../setup/local-host.ts';
 import { FileError } from './failure.ts';
 import { mistakesOf } from './input.ts';
@@ -35,6 +35,8 @@ export const defaultSocket = '/run/holdfast/api.sock';
 export interface ContextOptions {
   readonly context?: string | undefined;
   readonly socket?: string | undefined;
+  /** For a command that examines this machine. */
+  readonly ignoreLogin?: boolean;
 }
 
 export async function findContext(
@@ -44,11 +46,9 @@ export async function findContext(
   if (options.socket !== undefined) return { sockets: [resolve(options.socket)] };
   const named = options.context ?? env['HOLDFAST_CONTEXT'];
   if (named !== undefined && named !== '') return readContext(named);
-  const usual = join(
-    env['XDG_CONFIG_HOME'] || join(env['HOME'] ?? homedir(), '.config'),
-    'holdfast',
-    'context',
-  );
+  const login = options.ignoreLogin ? null : await loadLogin(env);
+  if (login !== null) return { sockets: [...login.urls], todo: loginTodo };
+  const usual = join(configFolder(env), 'context');
   return existsSync(usual) ? readContext(usual) : localContext(defaultSocket);
 }
 
@@ -64,6 +64,9 @@ export async function readContext(file: string): Promise<Context> {
     throw new FileError(mistakesOf(error), contextTodo);
   }
 }
+
+const loginTodo =
+  'These are the hosts of your login. Log in at another, or run `holdfast logout` to use a local socket.';
 
 const contextTodo =
   'Name another file with --context or HOLDFAST_CONTEXT, or a socket with --socket.';

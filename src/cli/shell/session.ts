@@ -2,6 +2,7 @@
 // context.
 
 import { type ApiClient, createClient } from '../../api/client/client.ts';
+import { isRemote } from '../../api/client/remote/transport.ts';
 import { findContext } from './context.ts';
 import { UsageError } from './failure.ts';
 import { type OutputFormat, resultText } from './formats.ts';
@@ -22,6 +23,10 @@ export interface Session {
   readonly json: boolean;
   readonly options: GlobalOptions;
   client(): Promise<ApiClient>;
+  /** Whether `client` goes over HTTPS. */
+  isRemote(): Promise<boolean>;
+  /** As `client`, for a command that works only on a host, such as `disk serve`. */
+  hostClient(command: string): Promise<ApiClient>;
   /** Prints the command's result: as JSON or YAML, or as the text that `human` returns. */
   print<Value>(value: Value, human: (value: Value) => string): void;
   /** Shows `text` on standard error until `work` settles. */
@@ -31,7 +36,7 @@ export interface Session {
 export function createSession(io: Io, options: GlobalOptions): Session {
   const { output: format = 'table' } = options;
   const json = format !== 'table';
-  return {
+  const session: Session = {
     io,
     format,
     json,
@@ -42,6 +47,14 @@ export function createSession(io: Io, options: GlobalOptions): Session {
       }
       const { sockets, todo } = await findContext(options, io.env);
       return createClient(sockets, todo === undefined ? {} : { noAnswerTodo: todo });
+    },
+    isRemote: async () => (await findContext(options, io.env)).sockets.some(isRemote),
+    async hostClient(command) {
+      if (!(await session.isRemote())) return session.client();
+      throw new UsageError(
+        `\`holdfast ${command}\` works only on a host, not through \`holdfast login\`.`,
+        'Run it on the host. If you are logged in there, give --socket or run `holdfast logout`.',
+      );
     },
     print(value, human) {
       io.out(json ? resultText(format, value) : human(value));
@@ -67,4 +80,5 @@ export function createSession(io: Io, options: GlobalOptions): Session {
       }
     },
   };
+  return session;
 }

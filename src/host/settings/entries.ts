@@ -17,6 +17,8 @@ export type Entry = {
   readonly installation?: number;
   /** The entry wins over all that are not final, whatever their versions. */
   readonly final?: true;
+  /** Milliseconds since 1970. From then on the entry has no effect, and every host drops it. */
+  readonly expiresAt?: number;
 };
 
 /** By `idOf`. */
@@ -83,6 +85,7 @@ export function isEntry(value: unknown): value is Entry {
     typeof entry.version[1] === 'string' &&
     entry.value !== undefined &&
     (entry.installation === undefined || Number.isSafeInteger(entry.installation)) &&
+    (entry.expiresAt === undefined || typeof entry.expiresAt === 'number') &&
     (entry.final === undefined || entry.final === true)
   );
 }

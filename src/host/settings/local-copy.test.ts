@@ -13,7 +13,12 @@ function copyWith(members: readonly object[], write = async () => {}): LocalCopy
   const loaded = { entries: new Map(), incomplete: false };
   const lists = { list: () => members as Member[], removed: () => [] };
   return new LocalCopy(
-    { file: { read: async () => null, write }, loaded, members: lists },
+    {
+      file: { read: async () => null, write },
+      loaded,
+      members: lists,
+      clock: { wallTime: () => 0 },
+    },
     () => {},
   );
 }

@@ -1,6 +1,7 @@
 // This host's copy of the cluster settings: the entries in memory, and their file.
 
 import type { HostId } from '../../model/ids.ts';
+import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { SmallFile } from '../../ports/small-file.ts';
 import type { MemberList } from '../members.ts';
@@ -18,6 +19,7 @@ export interface LocalCopyOptions {
   /** What `loadSettings` found in the file. */
   readonly loaded: SettingsFile;
   readonly members: Pick<MemberList, 'list' | 'removed'>;
+  readonly clock: Pick<Clock, 'wallTime'>;
 }
 
 /** A file that cannot be read counts as empty and incomplete. */
@@ -63,12 +65,12 @@ export class LocalCopy {
   /** Entries of other hosts take effect at once, even if this host cannot save them: the others act on them.
    * `isComplete`: they are all that an undamaged host has and this one lacks. */
   receive(received: readonly Entry[], isComplete = false): void {
-    const live = received.filter((entry) => !this.#isOfFormerHost(entry));
+    const live = received.filter((entry) => !this.#isObsolete(entry));
     this.#adopt(merged(this.entries, live), this.isIncomplete && !isComplete);
   }
 
-  dropFormerHosts(): void {
-    const live = [...this.entries].filter(([, entry]) => !this.#isOfFormerHost(entry));
+  dropObsolete(): void {
+    const live = [...this.entries].filter(([, entry]) => !this.#isObsolete(entry));
     if (live.length < this.entries.size) this.#adopt(new Map(live), this.isIncomplete);
   }
 
@@ -89,6 +91,12 @@ export class LocalCopy {
   /** Resolves when all that has taken effect is durable. */
   save(): Promise<void> {
     return this.#inTurn(() => this.#write(this.#current));
+  }
+
+  #isObsolete(entry: Entry): boolean {
+    const { expiresAt } = entry;
+    const isExpired = expiresAt !== undefined && this.#options.clock.wallTime() >= expiresAt;
+    return isExpired || this.#isOfFormerHost(entry);
   }
 
   /** A host that is not known here may have just joined, so its entries are kept. */

@@ -112,7 +112,7 @@ export class GossipedSettings implements ClusterSettings {
 
   /** Must be called at the start, and after each change of the member list. */
   membersChanged(): void {
-    this.#copy.dropFormerHosts();
+    this.#copy.dropObsolete();
     if (this.#copy.entries.size > 0 || this.#copy.isIncomplete) this.#changed();
   }
 
@@ -122,16 +122,19 @@ export class GossipedSettings implements ClusterSettings {
   }
 
   #newEntry(kind: SettingKind, key: string, value: JsonValue): Entry {
-    const { isByHost = false, isRemovalFinal = false } = settingRules[kind] ?? {};
+    const { isByHost, isRemovalFinal, isCredential } = settingRules[kind] ?? {};
+    const credential = isCredential ? (value as { expiresAt: number; revoked: boolean }) : null;
+    const isFinal = (isRemovalFinal && value === null) || credential?.revoked;
     const installation = isByHost ? this.#copy.installationOf(key) : undefined;
     if (installation === null) throw new HoldfastError('unknown-host', `There is no host ${key}`);
     const entry: Entry = {
       ...{ kind, key, value },
       version: [nextCounter(this.#copy.entries), this.#options.self],
       ...(installation === undefined ? {} : { installation }),
-      ...(isRemovalFinal && value === null ? { final: true } : {}),
+      ...(isFinal ? { final: true } : {}),
+      ...(credential === null ? {} : { expiresAt: credential.expiresAt }),
     };
-    if (value !== null && this.#copy.entries.get(idOf(entry))?.final) {
+    if (!isFinal && this.#copy.entries.get(idOf(entry))?.final) {
       throw new HoldfastError('conflict', `${kind} ${key} was revoked permanently`);
     }
     return entry;
@@ -198,7 +201,10 @@ export class GossipedSettings implements ClusterSettings {
   #gossip(): void {
     const { clock, timings, log } = this.#options;
     this.#timer?.cancel();
-    this.#timer = clock.after(timings.directorySyncMs, () => this.#gossip());
+    this.#timer = clock.after(timings.directorySyncMs, () => {
+      this.#gossip();
+      this.#copy.dropObsolete();
+    });
     for (const peer of this.#peers) this.#compareWith(peer, peer.connected());
     this.#copy.save().then(
       () => {

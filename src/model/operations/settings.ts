@@ -2,6 +2,7 @@
 // never grants the right to run a VM. See docs/internals/protocols/settings.md.
 
 import type { HostId } from '../ids.ts';
+import type { Role, StoredToken } from './access.ts';
 
 /** The value of each kind of setting. Times are milliseconds since 1970. */
 export interface SettingValues {
@@ -30,6 +31,14 @@ export interface SettingValues {
     /** The hosts that were unreachable or shutting down when it was ordered. */
     readonly absent?: readonly string[];
   };
+  /** The hosts serve the API over HTTPS. */
+  readonly remoteAccess: { readonly port: number };
+  /** By the user's id, like the next two. */
+  readonly user: { readonly name: string; readonly createdAt: number };
+  readonly userRole: { readonly role: Role };
+  readonly userPassword: { readonly id: string; readonly hash: string };
+  /** By the token's id. */
+  readonly apiToken: StoredToken;
 }
 
 export type SettingKind = keyof SettingValues;
@@ -39,11 +48,16 @@ interface SettingRule {
   readonly isByHost?: boolean;
   /** A removed key can never be set again, not even by a host that has missed the removal. For revocations. */
   readonly isRemovalFinal?: boolean;
+  /** The value has `expiresAt` and `revoked`. A revoked one is final, and any is dropped when it has expired. */
+  readonly isCredential?: boolean;
 }
 
 /** The kinds that differ from a plain last-writer-wins entry. */
 export const settingRules: Readonly<Partial<Record<SettingKind, SettingRule>>> = {
   maintenance: { isByHost: true },
+  user: { isRemovalFinal: true },
+  userPassword: { isRemovalFinal: true },
+  apiToken: { isCredential: true },
 };
 
 export interface SettingWrite {

@@ -1,0 +1,63 @@
+// Sends one HTTP request to a host. The client names a host by the path of its Unix socket, or by an `https://` URL for
+// which credentials have been registered.
+
+import { X509Certificate } from 'node:crypto';
+import * as http from 'node:http';
+import * as https from 'node:https';
+import type { ConnectionOptions } from 'node:tls';
+
+export interface RemoteCredentials {
+  /** PEM of the pinned certificate; null: the system's trust store. */
+  readonly ca: string | null;
+  /** Null before the login. */
+  readonly token: string | null;
+}
+
+const remotes = new Map<string, RemoteCredentials>();
+
+export function isRemote(endpoint: string): boolean {
+  return endpoint.startsWith('https://');
+}
+
+export function registerRemote(url: string, credentials: RemoteCredentials): void {
+  remotes.set(url, credentials);
+}
+
+export function hostAndPort(url: string): { readonly host: string; readonly port: number } {
+  const { hostname, port } = new URL(url);
+  return { host: hostname.replace(/^\[|\]$/g, ''), port: Number(port || 443) };
+}
+
+/** As `http.request`, but `socketPath` may be the URL of a remote host. */
+export function request(
+  options: Omit<http.RequestOptions, 'headers'> & {
+    readonly socketPath: string;
+    readonly headers?: http.OutgoingHttpHeaders | undefined;
+  },
+  onResponse?: (response: http.IncomingMessage) => void,
+): http.ClientRequest {
+  const { socketPath, headers, ...rest } = options;
+  const remote = remotes.get(socketPath);
+  if (remote === undefined) return http.request(options, onResponse);
+  const authorization = remote.token === null ? {} : { authorization: `Bearer ${remote.token}` };
+  return https.request(
+    {
+      ...rest,
+      ...hostAndPort(socketPath),
+      ...trustOptions(remote.ca),
+      headers: { ...headers, ...authorization },
+    },
+    onResponse,
+  );
+}
+
+/** A cluster CA certifies only that cluster's hosts as servers, and by their names rather than their addresses. Any of
+ * them will do. Under any other CA the name must match. */
+function trustOptions(ca: string | null): ConnectionOptions {
+  if (ca === null) return { rejectUnauthorized: true };
+  const pinned = { ca, rejectUnauthorized: true, allowPartialTrustChain: true };
+  const isClusterCa = new X509Certificate(ca).subject.startsWith(
+    'O=Holdfast\nCN=Holdfast cluster ',
+  );
+  return isClusterCa ? { ...pinned, checkServerIdentity: () => undefined } : pinned;
+}

@@ -1,0 +1,84 @@
+// Reports each request that may change something to the audit log, whether it came over HTTPS or the Unix socket.
+
+import type { FastifyRequest } from 'fastify';
+import type { Access } from '../../../manager/access/access.ts';
+import type { AuditKind } from '../../../manager/access/audit.ts';
+import type { AuditRecord } from '../../../model/operations/access.ts';
+import type { App } from '../app.ts';
+import { errorReply } from '../error-replies.ts';
+import { isLocal, sourceOf, tokenOf } from './callers.ts';
+
+const readOnlyPosts = ['POST /v1/plans', 'POST /v1/cluster/what-if'];
+const consoles = ['POST /v1/vms/:vm/console/input', 'GET /v1/vms/:vm/vnc'];
+/** Their replies stay open, so they are recorded when they begin, and again if they are refused. */
+const streams = ['GET /v1/vms/:vm/vnc', 'POST /v1/imports', 'POST /v1/vms/:vm/disks/:disk/serve'];
+/** Only these are copied from a body or query: any other key may hold a secret. */
+const recordedKeys = 'name user role enabled port vm disk on to force boot policy protected'.split(
+  ' ',
+);
+const maxTextLength = 200;
+
+const routeOf = ({ method, routeOptions }: FastifyRequest): string =>
+  `${method} ${routeOptions.url}`;
+
+function kindOf(request: FastifyRequest): AuditKind | null {
+  const route = routeOf(request);
+  if (route === 'POST /v1/session') return 'login';
+  if (request.is404 || (tokenOf(request) === null && !isLocal(request))) return null;
+  if (consoles.includes(route)) return 'console';
+  const isRead = ['GET', 'HEAD'].includes(request.method) || readOnlyPosts.includes(route);
+  return isRead ? null : 'change';
+}
+
+export function addAuditHooks(app: App, access: Access): void {
+  const sources = new WeakMap<FastifyRequest, string>();
+  const errors = new WeakMap<FastifyRequest, string>();
+  const validated = new WeakSet<FastifyRequest>();
+
+  function record(request: FastifyRequest, result: string): void {
+    const kind = kindOf(request);
+    if (kind === null) return;
+    const token = tokenOf(request);
+    const fields = validated.has(request) ? fieldsOf(request) : {};
+    // The name in a failed login is recorded only if it is a user's: it may be a password in the wrong field.
+    const [named] = kind === 'login' ? access.users.named(String(fields['user'] ?? '')) : [];
+    access.audit(kind, {
+      user: token?.user ?? named?.name ?? null,
+      userId: token?.userId ?? null,
+      tokenId: token?.id ?? null,
+      source: sources.get(request) ?? sourceOf(request),
+      method: request.method,
+      // A user may give a whole token where its id is expected.
+      path: request.url
+        .replace(/\?.*/s, '')
+        .replace(/(holdfast-api-v1\.\w*)[^/]*/g, '$1')
+        .slice(0, maxTextLength),
+      fields: kind === 'login' ? {} : fields,
+      result,
+    });
+  }
+
+  // The address is gone once the client has disconnected, but the request goes on.
+  app.addHook('preParsing', async (request) => void sources.set(request, sourceOf(request)));
+  app.addHook('preHandler', async (request) => {
+    if (request.validationError === undefined) validated.add(request);
+    if (streams.includes(routeOf(request))) record(request, 'opened');
+  });
+  app.addHook('onError', async (request, _reply, error) => {
+    errors.set(request, errorReply(error).body.code);
+  });
+  app.addHook('onSend', async (request) => record(request, errors.get(request) ?? 'ok'));
+}
+
+function fieldsOf({ query, body, routeOptions }: FastifyRequest): AuditRecord['fields'] {
+  const fields: Record<string, string | number | boolean> = {};
+  // Only what a schema has checked is the request's meaning.
+  const { schema } = routeOptions;
+  const given = (schema?.body === undefined ? schema?.querystring && query : body) ?? {};
+  for (const key of recordedKeys) {
+    const value = (given as Record<string, unknown>)[key];
+    if (typeof value === 'string') fields[key] = value.slice(0, maxTextLength);
+    if (typeof value === 'number' || typeof value === 'boolean') fields[key] = value;
+  }
+  return fields;
+}

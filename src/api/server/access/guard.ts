@@ -1,0 +1,98 @@
+// Authenticates and authorises each request that comes over HTTPS, protocol upgrades included. A stream is checked again
+// for as long as it is open.
+
+import type { FastifyReply, FastifyRequest } from 'fastify';
+import type { Access } from '../../../manager/access/access.ts';
+import type { TokenInfo } from '../../../manager/access/tokens.ts';
+import { HoldfastError } from '../../../model/errors.ts';
+import { includesRole, type Role } from '../../../model/operations/access.ts';
+import type { App } from '../app.ts';
+import { isLocal, setToken } from './callers.ts';
+import { hostReach } from './host-reach.ts';
+import { roleFor } from './route-roles.ts';
+
+/** Requests in progress, streams included. */
+const maxRequestsPerUser = 128;
+/** Expiry comes without a notification. */
+const recheckMs = 1000;
+
+interface OpenRequest {
+  readonly reply: FastifyReply;
+  readonly token: TokenInfo;
+  readonly needed: Role;
+}
+
+export function addGuard(app: App, access: Access): { start(): void; close(): void } {
+  const open = new Map<FastifyRequest, OpenRequest>();
+
+  function authorise(request: FastifyRequest, needed: Role, what: string): TokenInfo {
+    const [, secret] = /^Bearer +(\S+)$/i.exec(request.headers.authorization ?? '') ?? [];
+    if (secret === undefined)
+      throw new HoldfastError('unauthenticated', 'This request needs a token');
+    const token = access.tokens.authenticate(secret);
+    setToken(request, token);
+    if (includesRole(token.role, needed)) return token;
+    const text = `${what} needs the role ${needed}; you are ${token.user} with the role ${token.role}`;
+    throw new HoldfastError('forbidden', text);
+  }
+
+  app.addHook('onRequest', async (request, reply) => {
+    if (isLocal(request)) return;
+    if (access.port() === null) throw new HoldfastError('stopped', 'Remote access is off');
+    const { url } = request.routeOptions;
+    const needed = url === undefined ? 'viewer' : roleFor(request.method, url);
+    if (needed === 'anyone') return;
+    const token = authorise(request, needed, 'This request');
+    const own = [...open.values()].filter((other) => other.token.userId === token.userId);
+    if (own.length >= maxRequestsPerUser) {
+      const text = `User ${token.user} has ${maxRequestsPerUser} open requests and streams`;
+      throw new HoldfastError('rate-limited', text, { todo: 'Close some of them.' });
+    }
+    open.set(request, { reply, token, needed });
+    reply.raw.once('close', () => open.delete(request));
+  });
+
+  app.addHook('preHandler', async (request) => {
+    if (isLocal(request) || request.is404) return;
+    const needed = roleFor(request.method, request.routeOptions.url ?? '');
+    if (needed === 'anyone') return;
+    // The token is checked again: it may have been revoked while the body arrived.
+    const reach = request.routeOptions.schema?.body === undefined ? null : validReach(request);
+    authorise(request, reach === null ? needed : 'admin', reach ?? 'This request');
+  });
+
+  app.addHook('onSend', async (request, reply) => {
+    if (reply.statusCode === 401 && !isLocal(request)) reply.header('www-authenticate', 'Bearer');
+  });
+
+  function recheck(): void {
+    for (const [request, { reply, token, needed }] of open) {
+      const { socket } = request.raw;
+      // A pipelined request whose turn never came gets no `close` event.
+      if (socket.destroyed) open.delete(request);
+      // A command that has begun runs to its end, so its caller may as well learn the result.
+      if (request.method !== 'GET' && !reply.sent) continue;
+      const role = access.port() === null ? undefined : access.tokens.valid(token.id)?.role;
+      const isAllowed = role !== undefined && includesRole(role, needed);
+      if (!isAllowed && !reply.raw.writableEnded) socket.destroy();
+    }
+  }
+
+  let timer: NodeJS.Timeout | undefined;
+  let unsubscribe: (() => void) | undefined;
+  return {
+    start() {
+      timer = setInterval(recheck, recheckMs).unref();
+      unsubscribe = access.onChange(recheck);
+    },
+    close() {
+      clearInterval(timer);
+      unsubscribe?.();
+    },
+  };
+}
+
+/** The handler refuses a body that has failed its schema. */
+function validReach(request: FastifyRequest): string | null {
+  return request.validationError === undefined ? hostReach(request.body) : null;
+}

@@ -1,0 +1,32 @@
+// Finds what in a request's body reaches a host itself rather than a VM. That needs `admin`, whatever the route needs.
+
+import type { NicRequestBody } from '../../schema/devices.ts';
+
+/** The keys of VM requests, changes and plans that matter here. */
+interface Body {
+  readonly boot?: string;
+  readonly disks?: unknown;
+  readonly nics?: readonly NicRequestBody[] | Readonly<Record<string, NicRequestBody | null>>;
+  readonly addNics?: readonly NicRequestBody[];
+  readonly vms?: unknown;
+}
+
+/** The firmware, and the built-in guest that a VM gets by default. */
+const openBoots = ['disk', 'counter'];
+
+const objectsIn = (list: unknown): object[] =>
+  Array.isArray(list) ? list.filter((one) => typeof one === 'object' && one !== null) : [];
+
+/** Returns the subject of "... needs the role admin", or null. The body must have passed its route's schema. */
+export function hostReach(body: unknown): string | null {
+  const { boot, disks, nics = [], addNics = [], vms } = (body ?? {}) as Body;
+  if (objectsIn(disks).some((disk) => 'path' in disk)) return 'A disk at a path';
+  if (boot !== undefined && !openBoots.includes(boot)) return 'A boot image';
+  const cards: NicRequestBody[] = objectsIn([...Object.values(nics), ...addNics]);
+  if (cards.some(({ forwards = [] }) => forwards.length > 0)) return 'A forwarded port';
+  // Such a guest can connect to its host's loopback services.
+  if (cards.some(({ user, restrict }) => user === true && restrict !== true)) {
+    return 'User networking without `restrict`';
+  }
+  return objectsIn(vms).reduce<string | null>((found, vm) => found ?? hostReach(vm), null);
+}

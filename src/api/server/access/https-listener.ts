@@ -1,0 +1,168 @@
+// The HTTPS port of one host. It follows the cluster setting, and hands its requests to the same routes as the Unix
+// socket. A port that cannot be opened is reported and retried; it never stops the daemon.
+
+import { X509Certificate } from 'node:crypto';
+import { once } from 'node:events';
+import { createServer, type Server } from 'node:https';
+import type { AddressInfo, Socket } from 'node:net';
+import type { Access } from '../../../manager/access/access.ts';
+import { formatAddress } from '../../../model/address.ts';
+import type { Log } from '../../../ports/log.ts';
+import type { App } from '../app.ts';
+import { routeUpgrade } from '../console-upgrade.ts';
+
+export interface HttpsOptions {
+  readonly address: string;
+  /** Null: the cluster's port. */
+  readonly port: number | null;
+  /** Reads the PEM texts, each time that the port is opened. `chain` begins with the server's certificate. */
+  credentials(): Promise<{ readonly chain: string; readonly key: string }>;
+}
+
+export interface ListenerStatus {
+  readonly url: string | null;
+  readonly fingerprint: string | null;
+  readonly problem: string | null;
+}
+
+const maxConnections = 2048;
+const maxConnectionsPerAddress = 256;
+const retryMs = 5000;
+/** The request that has closed the port still gets its reply. */
+const drainMs = 5000;
+
+const serverLimits = {
+  minVersion: 'TLSv1.3',
+  handshakeTimeout: 10_000,
+  headersTimeout: 10_000,
+  requestTimeout: 30_000,
+  connectionsCheckingInterval: 2000,
+  // The cursor of a log may have 64 KiB.
+  maxHeaderSize: 80 * 1024,
+} as const;
+
+/** No `Strict-Transport-Security`: it would apply to every other service under the host's name too. */
+const securityHeaders = new Map([
+  ['cache-control', 'no-store'],
+  ['content-security-policy', "default-src 'none'; frame-ancestors 'none'"],
+  ['cross-origin-resource-policy', 'same-origin'],
+  ['referrer-policy', 'no-referrer'],
+  ['x-content-type-options', 'nosniff'],
+  ['x-frame-options', 'DENY'],
+]);
+
+const closedStatus: ListenerStatus = { url: null, fingerprint: null, problem: null };
+
+export class HttpsListener {
+  readonly #app: App;
+  readonly #access: Access;
+  readonly #options: HttpsOptions;
+  readonly #log: Log;
+  readonly #byAddress = new Map<string, Set<Socket>>();
+  #open: { readonly server: Server; readonly port: number } | null = null;
+  #status = closedStatus;
+  #steps: Promise<void> = Promise.resolve();
+  #stopFollowing: (() => void) | null = null;
+
+  constructor(app: App, access: Access, options: HttpsOptions, log: Log) {
+    this.#app = app;
+    this.#access = access;
+    this.#options = options;
+    this.#log = log;
+  }
+
+  start(): void {
+    const unsubscribe = this.#access.onChange(() => void this.sync());
+    const retry = setInterval(() => void this.sync(), retryMs).unref();
+    this.#stopFollowing = () => {
+      unsubscribe();
+      clearInterval(retry);
+    };
+    void this.sync();
+  }
+
+  /** Opens, moves or closes the port as the setting says. Never rejects. */
+  async sync(): Promise<ListenerStatus> {
+    this.#steps = this.#steps.then(() => this.#step());
+    await this.#steps;
+    return this.#status;
+  }
+
+  async close(): Promise<void> {
+    this.#stopFollowing?.();
+    this.#stopFollowing = null;
+    await this.sync();
+    for (const socket of this.#connections()) socket.destroy();
+  }
+
+  async #step(): Promise<void> {
+    const setting = this.#stopFollowing === null ? null : this.#access.port();
+    const port = setting === null ? null : (this.#options.port ?? setting);
+    if (this.#open?.port === port) return;
+    this.#closePort();
+    if (port === null) {
+      this.#status = closedStatus;
+      return;
+    }
+    try {
+      this.#status = await this.#listen(port);
+      this.#log.info('the API is listening', { url: this.#status.url });
+    } catch (error) {
+      const problem = (error as Error).message;
+      if (problem !== this.#status.problem) this.#log.error(`cannot serve HTTPS: ${problem}`);
+      this.#status = { ...closedStatus, problem };
+    }
+  }
+
+  #closePort(): void {
+    if (this.#open === null) return;
+    this.#open.server.close();
+    this.#open = null;
+    const remaining = this.#connections();
+    setTimeout(() => {
+      for (const socket of remaining) socket.destroy();
+    }, drainMs).unref();
+  }
+
+  async #listen(port: number): Promise<ListenerStatus> {
+    const { chain, key } = await this.#options.credentials();
+    const last = chain.slice(Math.max(0, chain.lastIndexOf('-----BEGIN CERTIFICATE-----')));
+    const fingerprint = new X509Certificate(last).fingerprint256;
+    const server = createServer({ ...serverLimits, cert: chain, key }, (request, response) => {
+      response.setHeaders(securityHeaders);
+      this.#app.routing(request, response);
+    });
+    server.maxConnections = maxConnections;
+    server.on('connection', (socket: Socket) => this.#admit(socket));
+    server.on('upgrade', (request, socket: Socket, head: Buffer) => {
+      routeUpgrade(this.#app, request, socket, head, securityHeaders);
+    });
+    server.listen(port, this.#options.address);
+    await once(server, 'listening');
+    server.on('error', (error) => this.#log.warn(`HTTPS: ${error.message}`));
+    this.#open = { server, port };
+    const bound = server.address() as AddressInfo;
+    const url = `https://${formatAddress({ host: this.#options.address, port: bound.port })}`;
+    return { url, fingerprint, problem: null };
+  }
+
+  #admit(socket: Socket): void {
+    const address = socket.remoteAddress ?? '';
+    const sockets = this.#byAddress.get(address) ?? new Set();
+    if (sockets.size >= maxConnectionsPerAddress) {
+      socket.destroy();
+      return;
+    }
+    // Finds clients that have vanished with a console open.
+    socket.setKeepAlive(true, 60_000);
+    this.#byAddress.set(address, sockets.add(socket));
+    socket.once('close', () => {
+      sockets.delete(socket);
+      if (sockets.size === 0) this.#byAddress.delete(address);
+    });
+  }
+
+  #connections(): Socket[] {
+    return [...this.#byAddress.values()].flatMap((sockets) => [...sockets]);
+  }
+}

@@ -1,0 +1,37 @@
+// Adds access control and the HTTPS port to the API of one host.
+
+import type { Access } from '../../../manager/access/access.ts';
+import type { Log } from '../../../ports/log.ts';
+import type { App } from '../app.ts';
+import { addAccessRoutes } from './access-routes.ts';
+import { addAuditHooks } from './audit-hooks.ts';
+import { addGuard } from './guard.ts';
+import { HttpsListener, type HttpsOptions } from './https-listener.ts';
+
+export interface RemoteOptions {
+  readonly host: string;
+  readonly access: Access;
+  readonly https: HttpsOptions;
+}
+
+/** The hooks apply to every route of `app`. Call `start` when the application is ready. */
+export function addRemoteAccess(
+  app: App,
+  { host, access, https }: RemoteOptions,
+  log: Log,
+): { start(): void; close(): Promise<void> } {
+  const listener = new HttpsListener(app, access, https, log);
+  const guard = addGuard(app, access);
+  addAuditHooks(app, access);
+  addAccessRoutes(app, access, async () => ({ host, ...(await listener.sync()) }));
+  return {
+    start() {
+      guard.start();
+      listener.start();
+    },
+    async close() {
+      await listener.close();
+      guard.close();
+    },
+  };
+}

@@ -1,0 +1,76 @@
+// `holdfast cluster remote-access on|off|status`.
+
+import { type Command, InvalidArgumentError } from '@commander-js/extra-typings';
+import { accessCalls } from '../../api/client/remote/access.ts';
+import type { RemoteAccessReply } from '../../api/schema/operations/access.ts';
+import { defaultHttpsPort } from '../../model/operations/access.ts';
+import type { OpenSession } from '../shell/command.ts';
+import { AlreadyReported } from '../shell/failure.ts';
+import { examples, note } from '../shell/help.ts';
+import type { Io } from '../shell/io.ts';
+import { defined } from '../shell/settings.ts';
+import { changeText } from './texts.ts';
+
+export function addRemoteAccess(cluster: Command, open: OpenSession): void {
+  const group = cluster
+    .command('remote-access')
+    .description('Serve the API over HTTPS, for `holdfast login`')
+    .addHelpText('after', examples('holdfast cluster remote-access on'));
+
+  group
+    .command('status')
+    .description('Show whether the port is open, and how to log in at the host that answers')
+    .addHelpText('after', examples('holdfast cluster remote-access status'))
+    .action(async (_options, command) => {
+      const session = open(command);
+      const status = await accessCalls(await session.client()).remoteAccess();
+      session.print(status, () => `${statusText(session.io, status)}\n`);
+    });
+
+  group
+    .command('on')
+    .description('Open the HTTPS port on all hosts')
+    .option('--port <port>', `the port (default: ${defaultHttpsPort})`, portNumber)
+    .addHelpText(
+      'after',
+      note(
+        'Each host listens on its address in the HA network, unless its configuration has `api.listen`. Nobody can log in until you create a user. The exit status is 1 if the host that answers cannot listen.',
+      ),
+    )
+    .addHelpText('after', examples('holdfast cluster remote-access on --port 8443'))
+    .action(async ({ port }, command) => {
+      const session = open(command);
+      const calls = accessCalls(await session.client());
+      const change = await calls.setRemoteAccess({ enabled: true, ...defined({ port }) });
+      session.print(change, () => changeText(session.io, statusText(session.io, change), change));
+      if (change.problem !== null) throw new AlreadyReported();
+    });
+
+  group
+    .command('off')
+    .description('Close the HTTPS port on all hosts; users and tokens are kept')
+    .addHelpText('after', examples('holdfast cluster remote-access off'))
+    .action(async (_options, command) => {
+      const session = open(command);
+      const change = await accessCalls(await session.client()).setRemoteAccess({ enabled: false });
+      session.print(change, () => changeText(session.io, statusText(session.io, change), change));
+    });
+}
+
+function portNumber(text: string): number {
+  const port = /^\d{1,5}$/.test(text) ? Number(text) : 0;
+  if (port >= 1 && port <= 65_535) return port;
+  throw new InvalidArgumentError('Expected a port from 1 to 65535.');
+}
+
+function statusText(
+  io: Io,
+  { enabled, host, url, fingerprint, problem }: RemoteAccessReply,
+): string {
+  if (!enabled) return 'Remote access is off.';
+  if (url === null) {
+    return `Remote access is on, but ${io.style('red', `${host} cannot listen`)}: ${problem}`;
+  }
+  const login = `holdfast login ${url} --fingerprint ${fingerprint}`;
+  return `Remote access is on. To log in at ${host} as a user from \`holdfast user list\`, run:\n  ${login}`;
+}

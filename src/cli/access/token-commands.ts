@@ -1,0 +1,79 @@
+// `holdfast token ...`: API tokens for scripts. Join tokens are `holdfast host token`.
+
+import { Command, Option } from '@commander-js/extra-typings';
+import { accessCalls } from '../../api/client/remote/access.ts';
+import type { ApiTokenReply } from '../../api/schema/operations/access.ts';
+import { accessLimits, roles } from '../../model/operations/access.ts';
+import type { OpenSession } from '../shell/command.ts';
+import { examples, note } from '../shell/help.ts';
+import type { Io } from '../shell/io.ts';
+import { defined } from '../shell/settings.ts';
+import { columns } from '../shell/tables.ts';
+import { durationUpTo } from '../values/quantity-arguments.ts';
+import { isTokenText } from './login-file.ts';
+import { changeText, timeText } from './texts.ts';
+
+export function tokenCommands(open: OpenSession): Command {
+  const group = new Command('token')
+    .description('Manage API tokens for scripts')
+    .addHelpText('after', examples('holdfast token create backup', 'holdfast token list'));
+
+  group
+    .command('list')
+    .description('List your tokens and logins; as an admin, those of all users')
+    .addHelpText('after', examples('holdfast token list'))
+    .action(async (_options, command) => {
+      const session = open(command);
+      const tokens = await accessCalls(await session.client()).tokens();
+      session.print(tokens, () => tokensText(session.io, tokens));
+    });
+
+  group
+    .command('create')
+    .description('Create an API token, and print it once')
+    .argument('<name>', 'what the token is for')
+    .option('--user <user>', 'its user (default: yourself)')
+    .addOption(
+      new Option('--role <role>', "the highest role that it grants (default: its user's)").choices(
+        roles,
+      ),
+    )
+    .option(
+      '--expires-in <duration>',
+      'its lifetime, at most 366d (default: 30d)',
+      durationUpTo(accessLimits.maxTokenLifetimeMs),
+    )
+    .addHelpText('after', note('For the token with which a host joins, see `holdfast host token`.'))
+    .addHelpText(
+      'after',
+      examples('holdfast token create dashboard --user alice --role viewer --expires-in 90d'),
+    )
+    .action(async (name, { user, role, expiresIn }, command) => {
+      const session = open(command);
+      const body = { name, ...defined({ user, role, lifetimeMs: expiresIn }) };
+      const issued = await accessCalls(await session.client()).createToken(body);
+      const text = `Created token ${issued.id} for ${issued.user} (${issued.role}), valid until ${timeText(issued.expiresAt)}. It is not shown again.`;
+      if (!session.json) session.io.err(changeText(session.io, text, issued));
+      session.print(issued, () => `${issued.token}\n`);
+    });
+
+  group
+    .command('revoke')
+    .description('Revoke a token or a login permanently')
+    .argument('<id>', 'id of the token, see `holdfast token list`')
+    .addHelpText('after', examples('holdfast token revoke 5f0c1d2e3a4b6978'))
+    .action(async (text, _options, command) => {
+      const session = open(command);
+      const id = isTokenText(text) ? (text.split('.')[1] ?? '') : text;
+      const token = await accessCalls(await session.client()).revokeToken(id);
+      const done = `Revoked token ${token.id} of ${token.user}.`;
+      session.print(token, () => changeText(session.io, done, token));
+    });
+  return group;
+}
+
+function tokensText(io: Io, tokens: readonly ApiTokenReply[]): string {
+  if (tokens.length === 0) return 'No tokens.\n';
+  const rows = tokens.map((t) => [t.id, t.kind, t.name, t.user, t.role, timeText(t.expiresAt)]);
+  return columns(io, ['ID', 'KIND', 'NAME', 'USER', 'ROLE', 'EXPIRES'], rows);
+}

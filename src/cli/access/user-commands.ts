@@ -1,0 +1,124 @@
+// `holdfast user ...`: the users of the API over HTTPS.
+
+import { Argument, Command, Option } from '@commander-js/extra-typings';
+import { accessCalls } from '../../api/client/remote/access.ts';
+import type { UserReply } from '../../api/schema/operations/access.ts';
+import { roles } from '../../model/operations/access.ts';
+import type { OpenSession } from '../shell/command.ts';
+import { UsageError } from '../shell/failure.ts';
+import { examples, note } from '../shell/help.ts';
+import type { Io } from '../shell/io.ts';
+import { columns } from '../shell/tables.ts';
+import { passwordFileOption, readNewPassword, readPassword } from './prompts.ts';
+import { changeText, timeText } from './texts.ts';
+
+const rolesNote = note(
+  'A viewer reads. An operator also manages VMs and uses their consoles. An admin may do everything, which amounts to root on all hosts.',
+);
+
+export function userCommands(open: OpenSession): Command {
+  const group = new Command('user')
+    .description('Manage the users who may log in over HTTPS')
+    .addHelpText(
+      'after',
+      examples('holdfast user create alice --role admin', 'holdfast user list'),
+    );
+
+  group
+    .command('list')
+    .description('List the users')
+    .addHelpText('after', examples('holdfast user list'))
+    .action(async (_options, command) => {
+      const session = open(command);
+      const users = await accessCalls(await session.client()).users();
+      session.print(users, () => usersText(session.io, users));
+    });
+
+  group
+    .command('create')
+    .description('Create a user')
+    .argument('<name>', 'name of the user')
+    .addOption(
+      new Option('--role <role>', 'what the user may do').choices(roles).makeOptionMandatory(),
+    )
+    .addOption(passwordFileOption())
+    .addHelpText('after', rolesNote)
+    .addHelpText('after', examples('holdfast user create alice --role operator'))
+    .action(async (name, { role, passwordFile }, command) => {
+      const session = open(command);
+      const calls = accessCalls(await session.client());
+      const password = await readNewPassword(session.io, passwordFile);
+      const user = await calls.createUser({ name, role, password });
+      const text = `Created user ${user.name} with the role ${role}.`;
+      session.print(user, () => changeText(session.io, text, user));
+    });
+
+  group
+    .command('set-role')
+    .description("Change a user's role, also for present logins and tokens")
+    .argument('<user>', 'name or id of the user')
+    .addArgument(new Argument('<role>', 'the new role').choices(roles))
+    .addHelpText('after', rolesNote)
+    .addHelpText('after', examples('holdfast user set-role alice viewer'))
+    .action(async (name, role, _options, command) => {
+      const session = open(command);
+      const user = await accessCalls(await session.client()).setRole(name, role);
+      const text = `User ${user.name} has the role ${role}.`;
+      session.print(user, () => changeText(session.io, text, user));
+    });
+
+  addSetPassword(group, open);
+
+  group
+    .command('remove')
+    .description('Remove a user, and end all logins and tokens of that user')
+    .argument('<user>', 'name or id of the user')
+    .addHelpText('after', examples('holdfast user remove alice'))
+    .action(async (name, _options, command) => {
+      const session = open(command);
+      const user = await accessCalls(await session.client()).removeUser(name);
+      session.print(user, () => changeText(session.io, `Removed user ${user.name}.`, user));
+    });
+  return group;
+}
+
+function addSetPassword(group: Command, open: OpenSession): void {
+  group
+    .command('set-password')
+    .description("Change a password, which ends that user's logins but not the API tokens")
+    .argument('[user]', 'name or id of the user, for an admin (default: yourself)')
+    .addOption(passwordFileOption())
+    .option(
+      '--current-password-file <file>',
+      'for your own password: read the present one from here',
+    )
+    .addHelpText('after', examples('holdfast user set-password', 'holdfast user set-password bob'))
+    .action(async (name, { passwordFile, currentPasswordFile }, command) => {
+      const session = open(command);
+      const { io } = session;
+      if (name === undefined && !(await session.isRemote())) {
+        throw new UsageError('You are not logged in as a user.', 'Name the user.');
+      }
+      const calls = accessCalls(await session.client());
+      const changeOwn = async () => {
+        const current = await readPassword(io, 'Current password', currentPasswordFile);
+        return calls.changeOwnPassword(current, await readNewPassword(io, passwordFile));
+      };
+      const user = await (name === undefined
+        ? changeOwn()
+        : calls.setPassword(name, await readNewPassword(io, passwordFile)));
+      const text = `Changed the password of ${user.name}, who must log in again.`;
+      session.print(user, () => changeText(io, text, user));
+    });
+}
+
+function usersText(io: Io, users: readonly UserReply[]): string {
+  if (users.length === 0) return 'No users. Create one with `holdfast user create`.\n';
+  const rows = users.map(({ name, role, id, createdAt }) => [name, role, id, timeText(createdAt)]);
+  const duplicates = new Set(users.flatMap(({ name, duplicate }) => (duplicate ? [name] : [])));
+  const warnings = [...duplicates].map(
+    (name) =>
+      `${io.style('yellow', `Several users are named ${name}.`)} Remove all but one by id.\n`,
+  );
+  return columns(io, ['NAME', 'ROLE', 'ID', 'CREATED'], rows) + warnings.join('');
+}

@@ -1,0 +1,49 @@
+// The audit log, as events. Refusals are limited, so that someone who may change nothing cannot push the changes out of
+// the bounded history.
+
+import type { EventType } from '../../model/events.ts';
+import type { AuditRecord } from '../../model/operations/access.ts';
+import { printable } from '../../model/text/printable.ts';
+import type { AccessContext } from './context.ts';
+import { RateLimit } from './rate-limit.ts';
+
+const refusalsPerMinute = 10;
+const consoleIntervalMs = 10 * 60_000;
+
+/** `console`: typing is a request for each key, so only the first in a while is recorded. */
+export type AuditKind = 'change' | 'console' | 'login';
+
+export type Audit = (kind: AuditKind, record: AuditRecord) => void;
+
+export function createAudit({ self, clock, level, addEvent }: AccessContext): Audit {
+  const refusals = new RateLimit(clock, refusalsPerMinute);
+  const consoles = new RateLimit(clock, 1, consoleIntervalMs);
+  return (kind, audit) => {
+    if (level() < 2) return;
+    const { userId, tokenId, source, path, result } = audit;
+    const isDone = result === 'ok' || result === 'opened';
+    const isRefused = result === 'forbidden' || (kind === 'login' && !isDone);
+    if (isRefused && !refusals.take(kind === 'login' ? '' : (userId ?? ''))) return;
+    if (kind === 'console' && !consoles.take([tokenId, source, path, result].join(' '))) return;
+    const type: EventType = isRefused ? 'audit.refused' : `audit.${kind}`;
+    addEvent({
+      at: clock.wallTime(),
+      host: self,
+      type,
+      text: printable(textOf(kind, audit)),
+      audit,
+    });
+  };
+}
+
+function textOf(kind: AuditKind, audit: AuditRecord): string {
+  const { user, source, method, path, fields, result } = audit;
+  if (kind === 'login') {
+    if (result === 'ok') return `User ${user} logged in from ${source}`;
+    return `A login as ${user ?? 'an unknown user'} from ${source} failed: ${result}`;
+  }
+  const who = user === null ? 'The owner of the API socket' : `User ${user} at ${source}`;
+  const values = Object.entries(fields).map(([key, value]) => `${key}=${value}`);
+  const details = values.length === 0 ? '' : ` (${values.join(', ')})`;
+  return `${who} requested ${method} ${path}${details}: ${result}`;
+}

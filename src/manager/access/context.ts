@@ -1,0 +1,39 @@
+// What the parts of access control share.
+
+import { HoldfastError } from '../../model/errors.ts';
+import type { ClusterEvent } from '../../model/events.ts';
+import type { HostId } from '../../model/ids.ts';
+import type { ClusterSettings } from '../../model/operations/settings.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { Random } from '../../ports/random.ts';
+import type { Secrets } from '../../ports/secrets.ts';
+import type { Upgrade } from '../settings/upgrade.ts';
+
+export interface AccessContext {
+  readonly self: HostId;
+  readonly settings: ClusterSettings;
+  readonly secrets: Secrets;
+  readonly random: Pick<Random, 'id'>;
+  readonly clock: Pick<Clock, 'now' | 'wallTime'>;
+  readonly upgrade: Pick<Upgrade, 'require'>;
+  readonly level: () => number;
+  readonly addEvent: (event: ClusterEvent) => void;
+}
+
+/** A damaged copy of the settings may lack users and revocations, so nothing is decided from it. */
+export function assertIntact({ settings, self }: AccessContext): void {
+  if (!settings.isDamaged()) return;
+  throw new HoldfastError('inaccessible', `The settings of ${self} are damaged`, {
+    todo: 'Use another host. On this one, `holdfast cluster status` says how to restore them.',
+  });
+}
+
+export function assertWritable(context: AccessContext): void {
+  context.upgrade.require(2, 'Remote access');
+  assertIntact(context);
+}
+
+/** 64 random bits: hosts cannot agree on unique numbers without a quorum. */
+export function newId({ random }: AccessContext): string {
+  return random.id().slice(0, 16);
+}

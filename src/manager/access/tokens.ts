@@ -1,0 +1,173 @@
+// Bearer tokens, as cluster settings. Only the digest of a token's secret is stored. A token grants nothing by itself:
+// its user and that user's role are looked up at each use.
+
+import { HoldfastError } from '../../model/errors.ts';
+import {
+  accessLimits,
+  includesRole,
+  type Role,
+  type StoredToken,
+} from '../../model/operations/access.ts';
+import type { SettingWrite } from '../../model/operations/settings.ts';
+import { type AccessContext, assertIntact, assertWritable, newId } from './context.ts';
+import type { User, Users } from './users.ts';
+
+export interface TokenInfo {
+  readonly id: string;
+  readonly name: string;
+  readonly kind: 'login' | 'api';
+  readonly user: string;
+  readonly userId: string;
+  /** The lower of the token's role and its user's. */
+  readonly role: Role;
+  readonly createdAt: number;
+  readonly expiresAt: number;
+}
+
+export type IssuedToken = TokenInfo & SettingWrite & { readonly token: string };
+
+/** Who makes a request: the holder of a token, or with null the owner of the host's socket. */
+export type Caller = TokenInfo | null;
+
+interface TokenRequest {
+  readonly name: string;
+  readonly user?: string | undefined;
+  readonly role?: Role | undefined;
+  readonly lifetimeMs?: number | undefined;
+}
+
+const prefix = 'holdfast-api-v1';
+const isAdmin = (caller: Caller): boolean => caller === null || caller.role === 'admin';
+
+export class Tokens {
+  readonly #context: AccessContext;
+  readonly #users: Users;
+  /** The users of the tokens that are being saved, by token id. */
+  readonly #issuing = new Map<string, string>();
+
+  constructor(context: AccessContext, users: Users) {
+    this.#context = context;
+    this.#users = users;
+  }
+
+  /** Throws `unauthenticated` unless the token is valid now. */
+  authenticate(token: string): TokenInfo {
+    const { settings, secrets } = this.#context;
+    assertIntact(this.#context);
+    const [start, id = '', secret = '', ...rest] = token.split('.');
+    // The time that this comparison takes reveals only the digest, which does not help to find the secret.
+    const isGenuine = settings.get('apiToken', id)?.digest === secrets.digest(secret);
+    const info = start === prefix && rest.length === 0 && isGenuine ? this.valid(id) : null;
+    if (info !== null) return info;
+    throw new HoldfastError('unauthenticated', 'The token is invalid, expired or revoked');
+  }
+
+  /** Null if the token is unknown or has ended. */
+  valid(id: string): TokenInfo | null {
+    const { settings, clock } = this.#context;
+    const token = settings.get('apiToken', id);
+    if (token === null || token.revoked || clock.wallTime() >= token.expiresAt) return null;
+    const password = settings.get('userPassword', token.user)?.id;
+    if (token.password !== null && token.password !== password) return null;
+    const user = this.#users.byId(token.user);
+    return user === null ? null : infoOf(id, token, user);
+  }
+
+  /** An admin sees the tokens of all users. */
+  list(caller: Caller): TokenInfo[] {
+    return [...this.#context.settings.all('apiToken').keys()]
+      .flatMap((id) => this.valid(id) ?? [])
+      .filter(({ userId }) => isAdmin(caller) || userId === caller?.userId)
+      .sort((a, b) => a.createdAt - b.createdAt);
+  }
+
+  async create(caller: Caller, request: TokenRequest): Promise<IssuedToken> {
+    const { name, role = null, lifetimeMs = accessLimits.defaultTokenLifetimeMs } = request;
+    assertWritable(this.#context);
+    const user = this.#ownerFor(caller, request.user);
+    if (role !== null && !includesRole(user.role, role)) {
+      throw new HoldfastError('forbidden', `User ${user.name} is ${user.role}, not ${role}`);
+    }
+    return this.issue(user, { name, role, password: null }, lifetimeMs);
+  }
+
+  async issue(
+    user: User,
+    fields: Pick<StoredToken, 'name' | 'role' | 'password'>,
+    lifetimeMs: number,
+  ): Promise<IssuedToken> {
+    const { settings, secrets, clock } = this.#context;
+    this.#assertBelowLimits(user);
+    const id = newId(this.#context);
+    const secret = secrets.create();
+    const createdAt = Math.round(clock.wallTime());
+    const stored: StoredToken = {
+      ...fields,
+      ...{ user: user.id, digest: secrets.digest(secret), revoked: false },
+      ...{ createdAt, expiresAt: createdAt + lifetimeMs },
+    };
+    this.#issuing.set(id, user.id);
+    const written = await settings
+      .set('apiToken', stored, id)
+      .finally(() => this.#issuing.delete(id));
+    return { ...infoOf(id, stored, user), ...written, token: `${prefix}.${id}.${secret}` };
+  }
+
+  async revoke(caller: Caller, id: string): Promise<TokenInfo & SettingWrite> {
+    const { settings } = this.#context;
+    assertWritable(this.#context);
+    const info = this.list(caller).find((token) => token.id === id);
+    const stored = settings.get('apiToken', id);
+    if (info === undefined || stored === null) {
+      throw new HoldfastError('unknown-token', 'There is no valid token with this id');
+    }
+    if (caller?.kind === 'api' && !isAdmin(caller) && caller.id !== id) {
+      throw new HoldfastError('forbidden', 'An API token can revoke only itself', {
+        todo: 'Log in with your password.',
+      });
+    }
+    return { ...info, ...(await settings.set('apiToken', { ...stored, revoked: true }, id)) };
+  }
+
+  #ownerFor(caller: Caller, named: string | undefined): User {
+    if (caller === null || isAdmin(caller)) {
+      const owner = named ?? caller?.userId;
+      if (owner !== undefined) return this.#users.find(owner);
+      throw new HoldfastError('bad-request', 'A token needs a user', {
+        todo: 'Name one with --user.',
+      });
+    }
+    // Otherwise a token could outlive its own expiry and revocation, or shed its lower role.
+    if (caller.kind === 'api') {
+      throw new HoldfastError('forbidden', 'An API token cannot create tokens', {
+        todo: 'Log in with your password.',
+      });
+    }
+    if (named !== undefined && named !== caller.user && named !== caller.userId) {
+      throw new HoldfastError('forbidden', 'Only an admin can create a token for another user');
+    }
+    return this.#users.find(caller.userId);
+  }
+
+  #assertBelowLimits(user: User): void {
+    const { maxTokens, maxTokensPerUser } = accessLimits;
+    const stored = [...this.#context.settings.all('apiToken').values()];
+    const owners = [...stored.map((token) => token.user), ...this.#issuing.values()];
+    const own = owners.filter((id) => id === user.id).length;
+    if (own < maxTokensPerUser && owners.length < maxTokens) return;
+    const text =
+      own < maxTokensPerUser
+        ? `The cluster has ${maxTokens} tokens and logins`
+        : `User ${user.name} has ${maxTokensPerUser} tokens and logins`;
+    throw new HoldfastError('no-capacity', `${text}, which is the limit`, {
+      todo: 'Each counts until it expires, even if it was revoked. Scripts should reuse one token.',
+    });
+  }
+}
+
+function infoOf(id: string, token: StoredToken, user: User): TokenInfo {
+  const { name, createdAt, expiresAt } = token;
+  const role = token.role !== null && includesRole(user.role, token.role) ? token.role : user.role;
+  const kind = token.password === null ? 'api' : 'login';
+  return { id, name, kind, user: user.name, userId: user.id, role, createdAt, expiresAt };
+}

@@ -1,0 +1,128 @@
+// Users, as cluster settings. A user is three entries under a random id: name, role and password. A change of one thus
+// never undoes a change of another that was made in a different partition. Two partitions can each create a user of the
+// same name; these stay two users.
+
+import { HoldfastError } from '../../model/errors.ts';
+import { foldName } from '../../model/names.ts';
+import { accessLimits, type Role, roles } from '../../model/operations/access.ts';
+import type { SettingWrite } from '../../model/operations/settings.ts';
+import { type AccessContext, assertWritable, newId } from './context.ts';
+
+export interface User {
+  readonly id: string;
+  readonly name: string;
+  readonly role: Role;
+  readonly createdAt: number;
+}
+
+export interface UserInfo extends User {
+  /** Another user has the same name. */
+  readonly duplicate: boolean;
+}
+
+type UserChange = UserInfo & SettingWrite;
+
+export class Users {
+  readonly #context: AccessContext;
+  readonly #creating = new Set<string>();
+
+  constructor(context: AccessContext) {
+    this.#context = context;
+  }
+
+  /** Null also if the role has not arrived yet, or is one of a newer release. */
+  byId(id: string): User | null {
+    const { settings } = this.#context;
+    const user = settings.get('user', id);
+    const role = roles.find((one) => one === settings.get('userRole', id)?.role);
+    if (user === null || role === undefined) return null;
+    return { id, name: user.name, role, createdAt: user.createdAt };
+  }
+
+  named(name: string): User[] {
+    return [...this.#context.settings.all('user')]
+      .filter(([, user]) => foldName(user.name) === foldName(name))
+      .flatMap(([id]) => this.byId(id) ?? []);
+  }
+
+  list(): UserInfo[] {
+    return [...this.#context.settings.all('user').keys()]
+      .flatMap((id) => this.byId(id) ?? [])
+      .map((user) => this.#info(user))
+      .sort((a, b) => (a.name === b.name ? a.createdAt - b.createdAt : a.name < b.name ? -1 : 1));
+  }
+
+  find(nameOrId: string): User {
+    const byId = this.byId(nameOrId);
+    if (byId !== null) return byId;
+    const [user, ...others] = this.named(nameOrId);
+    if (user === undefined) throw new HoldfastError('unknown-user', `There is no user ${nameOrId}`);
+    if (others.length === 0) return user;
+    const ids = [user, ...others].map(({ id }) => id).join(', ');
+    throw new HoldfastError('conflict', `Several users are named ${nameOrId}: ${ids}`, {
+      todo: 'Give the id instead of the name. `holdfast user list` shows them.',
+    });
+  }
+
+  async create(request: { name: string; role: Role; password: string }): Promise<UserChange> {
+    const { name, role, password } = request;
+    const { settings, clock } = this.#context;
+    assertWritable(this.#context);
+    if (this.named(name).length > 0 || this.#creating.has(foldName(name))) {
+      throw new HoldfastError('name-in-use', `User ${name} already exists`);
+    }
+    if (settings.all('user').size >= accessLimits.maxUsers) {
+      const text = `A cluster has at most ${accessLimits.maxUsers} users`;
+      throw new HoldfastError('no-capacity', text, { todo: 'Remove one first.' });
+    }
+    this.#creating.add(foldName(name));
+    try {
+      const id = newId(this.#context);
+      const createdAt = Math.round(clock.wallTime());
+      // The name comes last: until then, there is no user.
+      await this.#writePassword(id, password);
+      await settings.set('userRole', { role }, id);
+      const written = await settings.set('user', { name, createdAt }, id);
+      return { ...this.#info({ id, name, role, createdAt }), ...written };
+    } finally {
+      this.#creating.delete(foldName(name));
+    }
+  }
+
+  async setRole(nameOrId: string, role: Role): Promise<UserChange> {
+    assertWritable(this.#context);
+    const user = this.find(nameOrId);
+    const written = await this.#context.settings.set('userRole', { role }, user.id);
+    return { ...this.#info({ ...user, role }), ...written };
+  }
+
+  /** Ends the user's logins. API tokens stay valid. */
+  async setPassword(nameOrId: string, password: string): Promise<UserChange> {
+    assertWritable(this.#context);
+    const user = this.find(nameOrId);
+    return { ...this.#info(user), ...(await this.#writePassword(user.id, password)) };
+  }
+
+  /** The removal is final, and ends all tokens of the user. */
+  async remove(nameOrId: string): Promise<UserChange> {
+    const { settings } = this.#context;
+    assertWritable(this.#context);
+    const user = this.#info(this.find(nameOrId));
+    const written = await settings.set('user', null, user.id);
+    await settings.set('userPassword', null, user.id);
+    return { ...user, ...written };
+  }
+
+  async #writePassword(user: string, password: string): Promise<SettingWrite> {
+    const { minPasswordLength: min, maxPasswordLength: max } = accessLimits;
+    if (password.length < min || password.length > max) {
+      throw new HoldfastError('bad-request', `A password must have ${min} to ${max} characters`);
+    }
+    const hash = await this.#context.secrets.hashPassword(password);
+    return this.#context.settings.set('userPassword', { id: newId(this.#context), hash }, user);
+  }
+
+  #info(user: User): UserInfo {
+    return { ...user, duplicate: this.named(user.name).length > 1 };
+  }
+}

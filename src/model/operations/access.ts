@@ -1,0 +1,58 @@
+// Role-based access control for the API over HTTPS: the roles, the limits, and what is stored about users and tokens.
+
+/** Each role may do all that the ones before it may. */
+export const roles = ['viewer', 'operator', 'admin'] as const;
+export type Role = (typeof roles)[number];
+
+export function includesRole(held: Role, needed: Role): boolean {
+  return roles.indexOf(held) >= roles.indexOf(needed);
+}
+
+const hourMs = 3_600_000;
+export const defaultHttpsPort = 7443;
+
+export const accessLimits = {
+  minPasswordLength: 12,
+  maxPasswordLength: 256,
+  maxUsers: 200,
+  /** Revoked tokens count until they expire, because they are stored until then. */
+  maxTokensPerUser: 200,
+  maxTokens: 2000,
+  loginLifetimeMs: 12 * hourMs,
+  defaultTokenLifetimeMs: 30 * 24 * hourMs,
+  maxTokenLifetimeMs: 366 * 24 * hourMs,
+  loginsPerAddressPerMinute: 10,
+  loginsPerUserPerMinute: 30,
+} as const;
+
+/** Times are milliseconds since 1970. */
+export type StoredToken = {
+  /** The id of its user. */
+  readonly user: string;
+  readonly name: string;
+  /** The digest of its secret. */
+  readonly digest: string;
+  /** The highest role that it grants; null: that of its user. */
+  readonly role: Role | null;
+  /** For the token of a login: the id of the password that was given. The token ends with that password. */
+  readonly password: string | null;
+  readonly createdAt: number;
+  readonly expiresAt: number;
+  readonly revoked: boolean;
+};
+
+/** Who made which request, from where, and with what result. */
+export type AuditRecord = {
+  /** Null: the owner of the host's socket, or an unknown name in a failed login. */
+  readonly user: string | null;
+  readonly userId: string | null;
+  readonly tokenId: string | null;
+  /** An IP address, or `socket`. */
+  readonly source: string;
+  readonly method: string;
+  readonly path: string;
+  /** Some fields of the body, which hold no secrets. */
+  readonly fields: Readonly<Record<string, string | number | boolean>>;
+  /** `ok`, `opened` for a console or stream, or the error code. */
+  readonly result: string;
+};
