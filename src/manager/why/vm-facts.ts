@@ -76,7 +76,8 @@ export async function vmFacts(
   const place = views.running(view);
   const hosts = ha.hosts();
   const targets = ha.targets();
-  const rivals = place === null && start === null ? targets.flatMap(({ running }) => running) : [];
+  const needsHost = place === null || place.guest.state === 'paused';
+  const rivals = needsHost && start === null ? targets.flatMap(({ running }) => running) : [];
   const namesakes = storage.vmsNamed(view.name).filter(({ name }) => name === view.name);
   const at = clock.wallTime();
   return {
@@ -92,7 +93,7 @@ export async function vmFacts(
     specs: new Map(
       rivals.flatMap((it) => storage.vm(it.vm) ?? []).map((it) => [it.vm, it.spec] as const),
     ),
-    ruleObstacle: place === null ? ha.dryRun(view.vm, () => ha.ruleObstacle(view.vm)) : null,
+    ruleObstacle: needsHost ? ha.dryRun(view.vm, () => ha.ruleObstacle(view.vm)) : null,
     violation: ha.moves.violations().find((it) => it.vm === view.vm) ?? null,
     disarmed: isDisarmed(settings, at) ? settings.get('disarmed') : null,
     shutdown: settings.get('shutdown'),

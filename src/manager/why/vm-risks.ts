@@ -8,7 +8,7 @@ import { finding, inspectHosts, run, sentence } from './finding.ts';
 import type { VmFacts } from './vm-facts.ts';
 import { ruleChanges } from './vm-obstacles.ts';
 
-export interface Risk {
+interface Risk {
   /** Continues "it is running, but"; null if the main sentence has said it already. */
   readonly clause: string | null;
   readonly finding: Finding<VmReason>;

@@ -3,13 +3,13 @@
 import { haLimits } from '../../ha/limits.ts';
 import type { EventType } from '../../model/events.ts';
 import { drainText } from '../../model/operations/drain.ts';
-import type { Finding, VmReason, VmState } from '../../model/operations/explanation.ts';
+import type { Advice, Finding, VmReason, VmState } from '../../model/operations/explanation.ts';
 import type { Migration } from '../../model/operations/migration.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { roughDuration } from '../../model/text/rough-duration.ts';
 import { byHand, finding, inspectHosts, run, sentence } from './finding.ts';
 import type { VmFacts } from './vm-facts.ts';
-import { about, storageObstacle } from './vm-obstacles.ts';
+import { about, hostObstacle, storageObstacle } from './vm-obstacles.ts';
 
 export interface Verdict {
   readonly state: VmState;
@@ -80,6 +80,8 @@ function paused(facts: VmFacts, place: Place): Finding<VmReason> {
     byHand(`Repair the storage network of ${host}, or bring back the missing hosts`),
     ...inspectHosts([...new Set([host, ...(blocked?.hosts ?? [])])]),
   ];
+  const shortage = failover?.wait?.reason === 'capacity' ? hostObstacle(facts, null) : null;
+  const isNew = ({ command }: Advice) => !repair.some((it) => it.command === command);
   const text = `VM ${view.name} is paused on ${host}, which cannot renew its lease`;
   return finding('paused', blocked === null ? text : `${text}: ${blocked.cause}`, {
     since: lastEvent(facts, place, 'vm.paused'),
@@ -87,7 +89,7 @@ function paused(facts: VmFacts, place: Place): Finding<VmReason> {
     next: isMoved ? `${resumes}, unless HA has restarted it on another host.` : `${resumes}.`,
     hosts: blocked?.hosts ?? [host],
     object: blocked?.object ?? null,
-    actions: repair,
+    actions: [...repair, ...(shortage?.actions.filter(isNew) ?? [])],
   });
 }
 

@@ -45,7 +45,10 @@ export function guestlessVerdict(facts: VmFacts): Verdict & { readonly wouldStar
   const { failure = null, downForMs = null } = facts.failover ?? {};
   // A guest that was shut down has not failed, and one whose lease is live may not have.
   const isFailure = failure !== null && !['cluster-shutdown', 'lock'].includes(main.reason);
-  const details = [...(isFailure ? [sentence(failure)] : []), ...main.details];
+  const details = [
+    ...(isFailure ? [sentence(`It began with this: ${failure}`)] : []),
+    ...main.details,
+  ];
   const since = main.since ?? (downForMs === null ? null : facts.at - downForMs);
   return { state: 'waiting', main: { ...main, details, since } };
 }

@@ -200,6 +200,18 @@ it('answers through each side of a partition, and says what it cannot see', asyn
   });
 });
 
+it('says how to make a host free for a paused VM', async () => {
+  const cluster = await WhyCluster.started({ hosts: 3 });
+  for (const number of [1, 2, 3])
+    await cluster.addVm(`vm${number}`, number, { memoryBytes: 5 * GiB });
+  cluster.world.isolate('storage', 'host-3');
+  await cluster.run(9000);
+  const paused = await cluster.why('vm3', 3);
+  expect(paused).toMatchObject({ state: 'paused', host: 'host-3' });
+  await cluster.follow(paused, 'vm stop');
+  await cluster.untilRunning('vm3');
+});
+
 it('asks nobody before an upgrade is finished, and still finds the other partition', async () => {
   const cluster = await WhyCluster.started({ hosts: 3, isFirstRelease: true });
   await cluster.addVm('web', 1);
