@@ -9,7 +9,7 @@ SANDBOX := $(NODE) scripts/sandbox.mjs
 SOURCES := $(shell find src -name '*.ts' -not -name '*.test.ts')
 
 .PHONY: reference build help setup demo check test lint test-unit test-e2e test-debian test-package test-long golden planted-bugs
-.PHONY: bench-sim bench-storage bench-failover bench-import soak explore crash-test test-migration format clean
+.PHONY: bench-sim bench-storage bench-failover bench-import soak explore crash-test test-migration test-monitoring format clean
 .PHONY: packages packages-debian packages-test node24 guest debian-image package package-root
 .DELETE_ON_ERROR:
 
@@ -84,6 +84,9 @@ crash-test: packages-test build ## kill real daemons under load and check for lo
 
 test-migration: packages-test build guest ## each fault at each step of a live migration, on real daemons; ARGS="-t storage"
 	@$(SANDBOX) $(NODE) $(VITEST) --project migration --disable-console-intercept $(ARGS)
+
+test-monitoring: packages-test build guest ## Prometheus scrapes three real daemons, and alerts when one dies
+	@$(SANDBOX) $(NODE) $(VITEST) --project monitoring
 
 reference: node_modules/.stamp node24 ## generate docs/reference from the code
 	@build/node24/bin/node --no-warnings scripts/reference.mjs

@@ -8,6 +8,7 @@
 // package  Installs the Debian package and the npm package, and uses them.
 // crash    The long kill -9 loop of `make crash-test`.
 // migration  The faults of `make test-migration`.
+// monitoring  Prometheus and real daemons, for `make test-monitoring`.
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { defineConfig } from 'vitest/config';
@@ -96,6 +97,14 @@ export default defineConfig({
           include: [`${packageTests}**/*.test.ts`],
           testTimeout: 15 * MINUTE_MS,
           hookTimeout: 15 * MINUTE_MS,
+        },
+      },
+      {
+        test: {
+          name: 'monitoring',
+          include: ['test/monitoring/*.run.ts'],
+          testTimeout: 5 * MINUTE_MS,
+          hookTimeout: 5 * MINUTE_MS,
         },
       },
       { test: { name: 'crash', include: ['test/crash/*.run.ts'] } },

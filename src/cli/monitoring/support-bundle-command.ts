@@ -1,6 +1,6 @@
 // `holdfast support-bundle`: collects one host's logs and state into an archive, without secrets.
 
-import { open as openFile, rm } from 'node:fs/promises';
+import { rmSync, writeFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
 import { Command, Option } from '@commander-js/extra-typings';
@@ -61,7 +61,7 @@ export function supportBundleCommand(open: OpenSession) {
         'collecting',
         assembleBundle(sources, now),
       );
-      await writeNew(path, archive);
+      writeNew(path, archive);
       session.print({ file: path, ...manifest }, () => resultText(path, manifest));
     });
 }
@@ -71,7 +71,8 @@ async function findSources(
   options: { readonly dir?: string; readonly config?: string; readonly log?: string },
 ): Promise<{ readonly host: string; readonly sources: Source[] }> {
   const isNamed = (options.dir ?? options.config) !== undefined;
-  const sockets = isNamed ? [] : (await findContext(session.options, session.io.env)).sockets;
+  const context = { ...session.options, ignoreLogin: true };
+  const sockets = isNamed ? [] : (await findContext(context, session.io.env)).sockets;
   const found = await searchHost(options, sockets);
   if (found.kind === 'hidden')
     throw new UsageError('Run the command as root, for example with sudo.');
@@ -96,20 +97,16 @@ async function findSources(
   return { host: config?.name ?? hostname(), sources };
 }
 
-/** Never replaces a file, and leaves none if it fails. */
-async function writeNew(path: string, content: Buffer): Promise<void> {
-  const file = await openFile(path, 'wx', 0o600).catch(({ code }: NodeJS.ErrnoException) => {
-    throw new UsageError(
-      code === 'EEXIST' ? `${path} already exists.` : `Cannot create ${path} (${code}).`,
-    );
-  });
+/** Never replaces a file, and leaves none if it fails. Synchronous, because reads from a device that hangs may have
+ * taken all threads of the pool. */
+function writeNew(path: string, content: Buffer): void {
   try {
-    await file.writeFile(content);
+    writeFileSync(path, content, { flag: 'wx', mode: 0o600 });
   } catch (error) {
-    await rm(path, { force: true });
+    const { code, syscall } = error as NodeJS.ErrnoException;
+    if (code === 'EEXIST') throw new UsageError(`${path} already exists.`);
+    if (syscall !== 'open') rmSync(path, { force: true });
     throw error;
-  } finally {
-    await file.close();
   }
 }
 

@@ -4,7 +4,14 @@
 const redacted = '[redacted]';
 
 /** Settings whose values are safe to show. Those of any other kind, also of a newer release, count as secrets. */
-const publicSettings = new Set(['maintenance', 'disarmed', 'admission', 'balancing', 'shutdown']);
+const publicSettings = new Set([
+  'maintenance',
+  'disarmed',
+  'admission',
+  'balancing',
+  'shutdown',
+  'remoteAccess',
+]);
 
 /** `append` is a guest's kernel command line. */
 const secretField = /^(cloudInit|userData|sshKeys|append|url|digest)$|password|secret|token$/i;
