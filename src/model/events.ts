@@ -101,7 +101,7 @@ export const eventTypes = {
   'audit.change': 'A change was requested over HTTPS or the API socket. The event has the result.',
   'audit.console': "A VM's display was opened, or its serial console got input.",
   'audit.login': 'A user logged in.',
-  'audit.refused': 'A login failed, or a user requested a change without the role for it.',
+  'audit.refused': 'A login or a change of an account failed, or a change was refused to its user.',
 } as const;
 
 export type EventType = keyof typeof eventTypes;

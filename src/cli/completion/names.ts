@@ -2,6 +2,7 @@
 
 import { type ApiClient, ApiError, createClient } from '../../api/client/client.ts';
 import { listWebhooks } from '../../api/client/operations/webhooks.ts';
+import { accessCalls } from '../../api/client/remote/access.ts';
 import { type ContextOptions, findContext } from '../shell/context.ts';
 import type { Io } from '../shell/io.ts';
 import type { NameKind } from './value-kinds.ts';
@@ -35,6 +36,7 @@ export async function clusterNames(
 async function namesOf(kind: NameKind, client: ApiClient): Promise<string[]> {
   if (kind === 'host') return (await client.hosts()).map(({ name }) => name);
   if (kind === 'policy') return (await client.policies()).map(({ name }) => name);
+  if (kind === 'user') return (await accessCalls(client).users()).map(({ name }) => name);
   if (kind === 'webhook') return (await listWebhooks(client)).map(({ name }) => name);
   const vms = await client.vms();
   if (kind === 'vm') return vms.map(({ name }) => name);

@@ -4,7 +4,7 @@
 import type { Argument, CommandUnknownOpts, Option } from '@commander-js/extra-typings';
 
 /** Things that only the cluster knows. */
-export type NameKind = 'vm' | 'host' | 'disk' | 'object' | 'policy' | 'webhook';
+export type NameKind = 'vm' | 'host' | 'disk' | 'object' | 'policy' | 'webhook' | 'user';
 
 export type ValueKind =
   | { readonly choices: readonly string[] }
@@ -29,6 +29,7 @@ const argumentKinds: Readonly<Record<string, NameKind>> = {
 const groupKinds: Readonly<Record<string, NameKind>> = {
   vm: 'vm',
   webhook: 'webhook',
+  user: 'user',
   policy: 'policy',
 };
 
@@ -50,6 +51,7 @@ export function optionKind({ argChoices, flags, long }: Option): ValueKind {
   if (placeholder === 'host') return { names: 'host' };
   if (placeholder === 'hosts') return { names: 'host', isList: true };
   if (placeholder === 'vms') return { names: 'vm', isList: true };
+  if (placeholder === 'user') return { names: 'user' };
   if (long === '--vm') return { names: 'vm' };
   return long === '--policy' ? { names: 'policy' } : null;
 }

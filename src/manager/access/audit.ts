@@ -7,11 +7,13 @@ import { printable } from '../../model/text/printable.ts';
 import type { AccessContext } from './context.ts';
 import { RateLimit } from './rate-limit.ts';
 
+const refusedResults = ['forbidden', 'unauthenticated', 'rate-limited'];
 const refusalsPerMinute = 10;
 const consoleIntervalMs = 10 * 60_000;
 
-/** `console`: typing is a request for each key, so only the first in a while is recorded. */
-export type AuditKind = 'change' | 'console' | 'login';
+/** `console`: typing is a request for each key, so only the first in a while is recorded. `account`: a change that
+ * every user may request, of the own password or tokens. */
+export type AuditKind = 'change' | 'account' | 'console' | 'login';
 
 export type Audit = (kind: AuditKind, record: AuditRecord) => void;
 
@@ -22,10 +24,13 @@ export function createAudit({ self, clock, level, addEvent }: AccessContext): Au
     if (level() < 2) return;
     const { userId, tokenId, source, path, result } = audit;
     const isDone = result === 'ok' || result === 'opened';
-    const isRefused = result === 'forbidden' || (kind === 'login' && !isDone);
+    const isOpenToAll = kind === 'login' || kind === 'account';
+    const isRefused = refusedResults.includes(result) || (isOpenToAll && !isDone);
     if (isRefused && !refusals.take(kind === 'login' ? '' : (userId ?? ''))) return;
     if (kind === 'console' && !consoles.take([tokenId, source, path, result].join(' '))) return;
-    const type: EventType = isRefused ? 'audit.refused' : `audit.${kind}`;
+    const type: EventType = isRefused
+      ? 'audit.refused'
+      : `audit.${kind === 'account' ? 'change' : kind}`;
     addEvent({
       at: clock.wallTime(),
       host: self,

@@ -257,6 +257,19 @@ it('records who changed what, from where, and the result', async () => {
   expect(events[1]?.audit).toMatchObject({ tokenId: operator.split('.')[1], source: '127.0.0.1' });
 });
 
+it('lets no viewer flood the audit log', async () => {
+  const { call, tokenOf, events } = await remoteHost();
+  const viewer = await tokenOf('viewer');
+  for (let round = 0; round < 6; round++) {
+    for (const route of ['DELETE /v1/tokens/x', 'POST /v1/ha/arm']) await call(route, viewer);
+  }
+  expect((await call('POST /v1/tokens', viewer, { name: 't' })).status).toBe(201);
+  expect(events.map(({ type }) => type)).toEqual([
+    ...Array(10).fill('audit.refused'),
+    'audit.change',
+  ]);
+});
+
 it('records a change whose client has left', async () => {
   const { send, tokenOf, events, manager } = await remoteHost();
   const createVm = manager.createVm.bind(manager);

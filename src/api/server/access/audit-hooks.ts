@@ -7,6 +7,7 @@ import type { AuditRecord } from '../../../model/operations/access.ts';
 import type { App } from '../app.ts';
 import { errorReply } from '../error-replies.ts';
 import { isLocal, sourceOf, tokenOf } from './callers.ts';
+import { roleFor } from './route-roles.ts';
 
 const readOnlyPosts = ['POST /v1/plans', 'POST /v1/cluster/what-if'];
 const consoles = ['POST /v1/vms/:vm/console/input', 'GET /v1/vms/:vm/vnc'];
@@ -27,7 +28,10 @@ function kindOf(request: FastifyRequest): AuditKind | null {
   if (request.is404 || (tokenOf(request) === null && !isLocal(request))) return null;
   if (consoles.includes(route)) return 'console';
   const isRead = ['GET', 'HEAD'].includes(request.method) || readOnlyPosts.includes(route);
-  return isRead ? null : 'change';
+  if (isRead) return null;
+  return roleFor(request.method, request.routeOptions.url ?? '') === 'viewer'
+    ? 'account'
+    : 'change';
 }
 
 export function addAuditHooks(app: App, access: Access): void {
