@@ -52,18 +52,29 @@ export function logSource(name: string, file: string): Source {
 export function hostSources({ dataDir, runDir, log }: HostConfig): Source[] {
   const { members, policies, level, starts, settings, history } = statePaths(dataDir);
   return [
-    ...[members, policies, level, starts].map(
-      (path): Source => ({ name: `host/${basename(path)}`, read: () => parsed(path, JSON.parse) }),
+    { name: 'host/members.json', read: () => parsed(members, JSON.parse) },
+    ...[policies, level, starts].map(
+      (path): Source => ({
+        name: `host/${basename(path)}`,
+        read: () => parsed(path, JSON.parse).catch(nullIfAbsent),
+      }),
     ),
     {
       name: 'host/settings.json',
-      read: async (redactor) => redactor.settings(await parsed(settings, JSON.parse)),
+      read: (redactor) =>
+        parsed(settings, JSON.parse).then((file) => redactor.settings(file), nullIfAbsent),
     },
     { name: 'system/disk-space', read: () => output('df', '--', dataDir) },
     ...(log.file === null ? [] : [logSource('daemon.log', log.file)]),
     { name: 'logs/history.log', read: () => newestFiles(history) },
     { name: 'logs/guests.log', read: () => guestLogs(runDir) },
   ];
+}
+
+/** For the files that a host writes only when it has something to keep in them. */
+function nullIfAbsent(error: NodeJS.ErrnoException): null {
+  if (error.code === 'ENOENT') return null;
+  throw error;
 }
 
 async function newestFiles(folder: string): Promise<string> {

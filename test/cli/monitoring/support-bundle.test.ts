@@ -80,6 +80,7 @@ it('collects logs and state without secrets, with and without the daemon', async
   ])
     expect(down.text).toContain(kept);
   expect(down.missing).toContain('cluster/status.json');
+  expect(down.missing.filter((name) => name.startsWith('host/'))).toEqual([]);
   expect(statSync(down.file).mode & 0o777).toBe(0o600);
 
   const manager = new FakeManager();
