@@ -27,7 +27,8 @@ function fixture(require: () => void = () => {}) {
   const receiver = { status: 200, posts: [] as { id: string; text: string }[] };
   const webhooks = new Webhooks({
     ...{ self: hostId('h1'), cluster: 'test', clock, log, events, upgrade: { require } },
-    settings: memorySettings(),
+    // The real settings notify in a later turn, and a webhook must work before that.
+    settings: { ...memorySettings(), onChange: () => () => {} },
     webhookSender: {
       async post(_url, json) {
         receiver.posts.push(JSON.parse(json));

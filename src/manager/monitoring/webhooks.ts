@@ -95,6 +95,7 @@ export class Webhooks {
     }
     const webhook = { url, events: [...new Set(events)], createdAt: Math.round(clock.wallTime()) };
     const written = await settings.set('webhook', webhook, name);
+    this.#followSettings(); // the settings call their listeners later
     this.#options.events.emit('webhook.created', `Webhook ${name} was created`);
     return { ...this.#info(name, webhook), ...written };
   }
@@ -102,6 +103,7 @@ export class Webhooks {
   async remove(name: string): Promise<SettingWrite> {
     this.#find(name);
     const written = await this.#options.settings.set('webhook', null, name);
+    this.#followSettings();
     this.#options.events.emit('webhook.removed', `Webhook ${name} was removed`);
     return written;
   }
