@@ -22,6 +22,7 @@ const argumentKinds: Readonly<Record<string, NameKind>> = {
   hosts: 'host',
   disk: 'disk',
   object: 'object',
+  user: 'user',
   policy: 'policy',
 };
 
@@ -29,7 +30,6 @@ const argumentKinds: Readonly<Record<string, NameKind>> = {
 const groupKinds: Readonly<Record<string, NameKind>> = {
   vm: 'vm',
   webhook: 'webhook',
-  user: 'user',
   policy: 'policy',
 };
 
