@@ -1,5 +1,5 @@
-// A real Debian server, from its import to the death of its host, with the commands that a user types. It needs the
-// image of `make debian-image`. Everything that talks to the guest runs in the namespace of the lab's client.
+// A real Debian server, from its import over a migration to the death of its host, with the commands that a user types.
+// It needs the image of `make debian-image`. Everything that talks to the guest runs in the namespace of the lab's client.
 
 import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
@@ -90,16 +90,28 @@ test('a Debian server survives its host with its address, its host key and every
   expect(await lab.holdfast(any, 'vm', 'show', 'web')).toMatch(/^Addresses:? +192\.0\.2\.50$/m);
   const identityBefore = await ssh(identity);
   const serviceBefore = await service();
-  const victim = cluster.host((await show(any)).host);
-  const survivor = cluster.hosts.find((host) => host !== victim);
-  expect(await lab.taps()).toEqual({ ...noTaps, [victim.name]: ['br0'] });
+  const survivor = cluster.host((await show(any)).host);
+  const victim = cluster.hosts.find((host) => host !== survivor);
+  expect(await lab.taps()).toEqual({ ...noTaps, [survivor.name]: ['br0'] });
 
-  // The host dies in the middle of the commits.
+  // It migrates in the middle of the commits. The SSH session, the guest agent and the consoles continue.
   const session = lab.spawnOnClient(...sshCommand(folder, 'yes', writer));
   const sessionEnded = once(session, 'close');
   let committed = 0;
   createInterface(session.stdout).on('line', (line) => (committed = Number(line) || committed));
   await expect.poll(() => committed, { ...patiently, interval: 50 }).toBeGreaterThan(200);
+  await lab.holdfast(any, 'vm', 'migrate', 'web', '--to', victim.name);
+  const atArrival = committed;
+  await expect.poll(() => committed, patiently).toBeGreaterThan(atArrival + 200);
+  await expect.poll(() => lab.taps(), patiently).toEqual({ ...noTaps, [victim.name]: ['br0'] });
+  await ssh('sudo ip address add 192.0.2.51/24 dev eth0; echo arrived | sudo tee /dev/ttyS0');
+  await expect
+    .poll(() => show(any), patiently)
+    .toMatchObject({ addresses: [address, '192.0.2.51'] });
+  expect(await lab.holdfast(any, 'vm', 'logs', 'web')).toContain('arrived');
+  await lab.holdfast(any, 'vm', 'screenshot', 'web', join(folder, 'screen.png'));
+
+  // Its new host dies while the commits go on.
   expect(session.exitCode).toBeNull();
   await victim.crash();
 

@@ -4,7 +4,7 @@ import type { VmRequest } from '../../../src/manager/api.ts';
 import { hostId } from '../../../src/model/ids.ts';
 import { Cluster } from '../../support/cluster.ts';
 
-export const MiB = 2 ** 20;
+const MiB = 2 ** 20;
 
 export function definition(name: string, rules: Partial<VmRequest> = {}): VmRequest {
   return { name, memoryBytes: 96 * MiB, disks: [{ sizeBytes: MiB }], ...rules };
