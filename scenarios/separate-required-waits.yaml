@@ -4,8 +4,20 @@ name: A VM rather waits than joins its rivals
 duration: 131s
 cluster: { hosts: 3 }
 vms:
-  - { name: a, powered: "off", antiAffinity: x, separateRequired: true, affinity: { hosts: [h1, h2] } }
-  - { name: b, powered: "off", antiAffinity: x, separateRequired: true, affinity: { hosts: [h1, h2] } }
+  - {
+      name: a,
+      powered: "off",
+      antiAffinity: x,
+      separateRequired: true,
+      affinity: { hosts: [h1, h2] },
+    }
+  - {
+      name: b,
+      powered: "off",
+      antiAffinity: x,
+      separateRequired: true,
+      affinity: { hosts: [h1, h2] },
+    }
   - { name: c, powered: "off", antiAffinity: x, separateRequired: true, affinity: { hosts: [h3] } }
 steps:
   - { at: 2s, powerOn: a }

@@ -4,22 +4,46 @@ tests:
   - name: a healthy cluster
     interval: 1m
     input_series:
-      - { series: 'up{job="holdfast",instance="h1"}', values: '1x70' }
-      - { series: 'holdfast_host_up{job="holdfast",instance="h1",host="h1"}', values: '1x70' }
-      - { series: 'holdfast_host_reachable{job="holdfast",instance="h1",host="h1",network="ha"}', values: '1x70' }
-      - { series: 'holdfast_has_master{job="holdfast",instance="h1"}', values: '1x70' }
-      - { series: 'holdfast_is_master{job="holdfast",instance="h1"}', values: '1x70' }
-      - { series: 'holdfast_is_master{job="holdfast",instance="h2"}', values: '0x70' }
-      - { series: 'holdfast_ha_armed{job="holdfast",instance="h1"}', values: '1x70' }
-      - { series: 'holdfast_tolerated_host_failures{job="holdfast",instance="h1"}', values: '1x70' }
-      - { series: 'holdfast_vms_by_protection{job="holdfast",instance="h1",protection="protected"}', values: '5x70' }
-      - { series: 'holdfast_vms{job="holdfast",instance="h1",state="running"}', values: '5x70' }
-      - { series: 'holdfast_vms_by_redundancy{job="holdfast",instance="h1",redundancy="redundant"}', values: '5x70' }
-      - { series: 'holdfast_device_full{job="holdfast",instance="h1",host="h1",device="/a"}', values: '0x70' }
-      - { series: 'holdfast_webhook_events_total{job="holdfast",instance="h1",webhook="chat",outcome="delivered"}', values: '0+1x70' }
-      - { series: 'holdfast_migrations_ended_total{job="holdfast",instance="h1",outcome="completed"}', values: '0+1x70' }
-      - { series: 'holdfast_recovery_duration_seconds_count{job="holdfast",instance="h1"}', values: '0+1x70' }
-      - { series: 'holdfast_recovery_duration_seconds_bucket{job="holdfast",instance="h1",le="60"}', values: '0+1x70' }
+      - { series: 'up{job="holdfast",instance="h1"}', values: "1x70" }
+      - { series: 'holdfast_host_up{job="holdfast",instance="h1",host="h1"}', values: "1x70" }
+      - {
+          series: 'holdfast_host_reachable{job="holdfast",instance="h1",host="h1",network="ha"}',
+          values: "1x70",
+        }
+      - { series: 'holdfast_has_master{job="holdfast",instance="h1"}', values: "1x70" }
+      - { series: 'holdfast_is_master{job="holdfast",instance="h1"}', values: "1x70" }
+      - { series: 'holdfast_is_master{job="holdfast",instance="h2"}', values: "0x70" }
+      - { series: 'holdfast_ha_armed{job="holdfast",instance="h1"}', values: "1x70" }
+      - { series: 'holdfast_tolerated_host_failures{job="holdfast",instance="h1"}', values: "1x70" }
+      - {
+          series: 'holdfast_vms_by_protection{job="holdfast",instance="h1",protection="protected"}',
+          values: "5x70",
+        }
+      - { series: 'holdfast_vms{job="holdfast",instance="h1",state="running"}', values: "5x70" }
+      - {
+          series: 'holdfast_vms_by_redundancy{job="holdfast",instance="h1",redundancy="redundant"}',
+          values: "5x70",
+        }
+      - {
+          series: 'holdfast_device_full{job="holdfast",instance="h1",host="h1",device="/a"}',
+          values: "0x70",
+        }
+      - {
+          series: 'holdfast_webhook_events_total{job="holdfast",instance="h1",webhook="chat",outcome="delivered"}',
+          values: "0+1x70",
+        }
+      - {
+          series: 'holdfast_migrations_ended_total{job="holdfast",instance="h1",outcome="completed"}',
+          values: "0+1x70",
+        }
+      - {
+          series: 'holdfast_recovery_duration_seconds_count{job="holdfast",instance="h1"}',
+          values: "0+1x70",
+        }
+      - {
+          series: 'holdfast_recovery_duration_seconds_bucket{job="holdfast",instance="h1",le="60"}',
+          values: "0+1x70",
+        }
     promql_expr_test:
       - expr: &firing sum without (alertstate, job, severity) (ALERTS{alertstate="firing"})
         eval_time: 70m
@@ -28,9 +52,12 @@ tests:
   - name: a dead host, whose networks raise no alerts of their own
     interval: 1m
     input_series:
-      - { series: 'up{job="holdfast",instance="h3"}', values: '1 0x9' }
-      - { series: 'holdfast_host_up{job="holdfast",instance="h1",host="h3"}', values: '1 0x9' }
-      - { series: 'holdfast_host_reachable{job="holdfast",instance="h1",host="h3",network="ha"}', values: '1 0x9' }
+      - { series: 'up{job="holdfast",instance="h3"}', values: "1 0x9" }
+      - { series: 'holdfast_host_up{job="holdfast",instance="h1",host="h3"}', values: "1 0x9" }
+      - {
+          series: 'holdfast_host_reachable{job="holdfast",instance="h1",host="h3",network="ha"}',
+          values: "1 0x9",
+        }
     promql_expr_test:
       - expr: *firing
         eval_time: 1m
@@ -44,14 +71,20 @@ tests:
   - name: an isolated host, which finds the others down
     interval: 1m
     input_series:
-      - { series: 'holdfast_host_up{job="holdfast",instance="h1",host="h1"}', values: '1x70' }
-      - { series: 'holdfast_host_up{job="holdfast",instance="h1",host="h3"}', values: '0x70' }
-      - { series: 'holdfast_host_up{job="holdfast",instance="h2",host="h1"}', values: '1x70' }
-      - { series: 'holdfast_host_up{job="holdfast",instance="h2",host="h3"}', values: '0x70' }
-      - { series: 'holdfast_host_up{job="holdfast",instance="h3",host="h1"}', values: '0x70' }
-      - { series: 'holdfast_host_up{job="holdfast",instance="h3",host="h3"}', values: '1x70' }
-      - { series: 'holdfast_vms_by_redundancy{job="holdfast",instance="h1",redundancy="inaccessible"}', values: '0x70' }
-      - { series: 'holdfast_vms_by_redundancy{job="holdfast",instance="h3",redundancy="inaccessible"}', values: '5x70' }
+      - { series: 'holdfast_host_up{job="holdfast",instance="h1",host="h1"}', values: "1x70" }
+      - { series: 'holdfast_host_up{job="holdfast",instance="h1",host="h3"}', values: "0x70" }
+      - { series: 'holdfast_host_up{job="holdfast",instance="h2",host="h1"}', values: "1x70" }
+      - { series: 'holdfast_host_up{job="holdfast",instance="h2",host="h3"}', values: "0x70" }
+      - { series: 'holdfast_host_up{job="holdfast",instance="h3",host="h1"}', values: "0x70" }
+      - { series: 'holdfast_host_up{job="holdfast",instance="h3",host="h3"}', values: "1x70" }
+      - {
+          series: 'holdfast_vms_by_redundancy{job="holdfast",instance="h1",redundancy="inaccessible"}',
+          values: "0x70",
+        }
+      - {
+          series: 'holdfast_vms_by_redundancy{job="holdfast",instance="h3",redundancy="inaccessible"}',
+          values: "5x70",
+        }
     promql_expr_test:
       - expr: *firing
         eval_time: 5m
@@ -61,8 +94,11 @@ tests:
   - name: a host that is off for maintenance
     interval: 1m
     input_series:
-      - { series: 'holdfast_host_up{job="holdfast",instance="h1",host="h3"}', values: '0x70' }
-      - { series: 'holdfast_host_maintenance{job="holdfast",instance="h1",host="h3"}', values: '1x70' }
+      - { series: 'holdfast_host_up{job="holdfast",instance="h1",host="h3"}', values: "0x70" }
+      - {
+          series: 'holdfast_host_maintenance{job="holdfast",instance="h1",host="h3"}',
+          values: "1x70",
+        }
     promql_expr_test:
       - expr: *firing
         eval_time: 5m
@@ -71,11 +107,17 @@ tests:
   - name: faulty networks
     interval: 1m
     input_series:
-      - { series: 'holdfast_host_up{job="holdfast",instance="h1",host="h3"}', values: '1x70' }
-      - { series: 'holdfast_host_reachable{job="holdfast",instance="h1",host="h3",network="ha"}', values: '0x70' }
-      - { series: 'holdfast_is_master{job="holdfast",instance="h1"}', values: '1x70' }
-      - { series: 'holdfast_is_master{job="holdfast",instance="h3"}', values: '1x70' }
-      - { series: 'holdfast_host_quarantined{job="holdfast",instance="h1",host="h2"}', values: '1x70' }
+      - { series: 'holdfast_host_up{job="holdfast",instance="h1",host="h3"}', values: "1x70" }
+      - {
+          series: 'holdfast_host_reachable{job="holdfast",instance="h1",host="h3",network="ha"}',
+          values: "0x70",
+        }
+      - { series: 'holdfast_is_master{job="holdfast",instance="h1"}', values: "1x70" }
+      - { series: 'holdfast_is_master{job="holdfast",instance="h3"}', values: "1x70" }
+      - {
+          series: 'holdfast_host_quarantined{job="holdfast",instance="h1",host="h2"}',
+          values: "1x70",
+        }
     promql_expr_test:
       - expr: *firing
         eval_time: 6m
@@ -87,7 +129,7 @@ tests:
   - name: no master
     interval: 1m
     input_series:
-      - { series: 'holdfast_has_master{job="holdfast",instance="h1"}', values: '0x70' }
+      - { series: 'holdfast_has_master{job="holdfast",instance="h1"}', values: "0x70" }
     promql_expr_test:
       - expr: *firing
         eval_time: 2m
@@ -97,9 +139,12 @@ tests:
   - name: a disarm, which explains why no failure is tolerated
     interval: 1m
     input_series:
-      - { series: 'holdfast_ha_armed{job="holdfast",instance="h1"}', values: '0x70' }
-      - { series: 'holdfast_tolerated_host_failures{job="holdfast",instance="h1"}', values: '0x70' }
-      - { series: 'holdfast_vms_by_protection{job="holdfast",instance="h1",protection="protected"}', values: '1x70' }
+      - { series: 'holdfast_ha_armed{job="holdfast",instance="h1"}', values: "0x70" }
+      - { series: 'holdfast_tolerated_host_failures{job="holdfast",instance="h1"}', values: "0x70" }
+      - {
+          series: 'holdfast_vms_by_protection{job="holdfast",instance="h1",protection="protected"}',
+          values: "1x70",
+        }
     promql_expr_test:
       - expr: *firing
         eval_time: 30m
@@ -112,10 +157,16 @@ tests:
   - name: no spare capacity
     interval: 1m
     input_series:
-      - { series: 'holdfast_ha_armed{job="holdfast",instance="h1"}', values: '1x70' }
-      - { series: 'holdfast_tolerated_host_failures{job="holdfast",instance="h1"}', values: '0x70' }
-      - { series: 'holdfast_vms_by_protection{job="holdfast",instance="h1",protection="protected"}', values: '1x70' }
-      - { series: 'holdfast_warning_active{job="holdfast",instance="h1",code="reserve-broken"}', values: '1x70' }
+      - { series: 'holdfast_ha_armed{job="holdfast",instance="h1"}', values: "1x70" }
+      - { series: 'holdfast_tolerated_host_failures{job="holdfast",instance="h1"}', values: "0x70" }
+      - {
+          series: 'holdfast_vms_by_protection{job="holdfast",instance="h1",protection="protected"}',
+          values: "1x70",
+        }
+      - {
+          series: 'holdfast_warning_active{job="holdfast",instance="h1",code="reserve-broken"}',
+          values: "1x70",
+        }
     promql_expr_test:
       - expr: *firing
         eval_time: 16m
@@ -126,7 +177,10 @@ tests:
   - name: an ordinary failover
     interval: 1m
     input_series:
-      - { series: 'holdfast_vms_waiting{job="holdfast",instance="h1",reason="lock"}', values: '0 3 0x9' }
+      - {
+          series: 'holdfast_vms_waiting{job="holdfast",instance="h1",reason="lock"}',
+          values: "0 3 0x9",
+        }
     promql_expr_test:
       - expr: *firing
         eval_time: 1m
@@ -138,11 +192,23 @@ tests:
   - name: VMs in trouble
     interval: 1m
     input_series:
-      - { series: 'holdfast_vms_waiting{job="holdfast",instance="h1",reason="capacity"}', values: '1x70' }
-      - { series: 'holdfast_vms_by_protection{job="holdfast",instance="h1",protection="error"}', values: '1x70' }
-      - { series: 'holdfast_vms{job="holdfast",instance="h1",state="paused"}', values: '1x70' }
-      - { series: 'holdfast_vms_by_redundancy{job="holdfast",instance="h1",redundancy="inaccessible"}', values: '1x70' }
-      - { series: 'holdfast_vms_by_redundancy{job="holdfast",instance="h1",redundancy="degraded"}', values: '1x70' }
+      - {
+          series: 'holdfast_vms_waiting{job="holdfast",instance="h1",reason="capacity"}',
+          values: "1x70",
+        }
+      - {
+          series: 'holdfast_vms_by_protection{job="holdfast",instance="h1",protection="error"}',
+          values: "1x70",
+        }
+      - { series: 'holdfast_vms{job="holdfast",instance="h1",state="paused"}', values: "1x70" }
+      - {
+          series: 'holdfast_vms_by_redundancy{job="holdfast",instance="h1",redundancy="inaccessible"}',
+          values: "1x70",
+        }
+      - {
+          series: 'holdfast_vms_by_redundancy{job="holdfast",instance="h1",redundancy="degraded"}',
+          values: "1x70",
+        }
     promql_expr_test:
       - expr: *firing
         eval_time: 31m
@@ -156,8 +222,14 @@ tests:
   - name: a device that fills up
     interval: 1m
     input_series:
-      - { series: 'holdfast_device_near_full{job="holdfast",instance="h1",host="h1",device="/a"}', values: '1x70' }
-      - { series: 'holdfast_device_full{job="holdfast",instance="h1",host="h1",device="/a"}', values: '0x20 1x20' }
+      - {
+          series: 'holdfast_device_near_full{job="holdfast",instance="h1",host="h1",device="/a"}',
+          values: "1x70",
+        }
+      - {
+          series: 'holdfast_device_full{job="holdfast",instance="h1",host="h1",device="/a"}',
+          values: "0x20 1x20",
+        }
     promql_expr_test:
       - expr: *firing
         eval_time: 16m
@@ -171,8 +243,14 @@ tests:
   - name: a device that slows down and fails
     interval: 1m
     input_series:
-      - { series: 'holdfast_device_slow{job="holdfast",instance="h1",host="h1",device="/a"}', values: '1x20 0x20' }
-      - { series: 'holdfast_device_failed{job="holdfast",instance="h1",host="h1",device="/a"}', values: '0x20 1x20' }
+      - {
+          series: 'holdfast_device_slow{job="holdfast",instance="h1",host="h1",device="/a"}',
+          values: "1x20 0x20",
+        }
+      - {
+          series: 'holdfast_device_failed{job="holdfast",instance="h1",host="h1",device="/a"}',
+          values: "0x20 1x20",
+        }
     promql_expr_test:
       - expr: *firing
         eval_time: 16m
@@ -186,10 +264,22 @@ tests:
   - name: counters that rise once
     interval: 1m
     input_series:
-      - { series: 'holdfast_recovery_duration_seconds_count{job="holdfast",instance="h1"}', values: '0 2x70' }
-      - { series: 'holdfast_recovery_duration_seconds_bucket{job="holdfast",instance="h1",le="60"}', values: '0 1x70' }
-      - { series: 'holdfast_migrations_ended_total{job="holdfast",instance="h1",outcome="failed"}', values: '0 3x70' }
-      - { series: 'holdfast_webhook_events_total{job="holdfast",instance="h1",webhook="chat",outcome="dropped"}', values: '0 1x70' }
+      - {
+          series: 'holdfast_recovery_duration_seconds_count{job="holdfast",instance="h1"}',
+          values: "0 2x70",
+        }
+      - {
+          series: 'holdfast_recovery_duration_seconds_bucket{job="holdfast",instance="h1",le="60"}',
+          values: "0 1x70",
+        }
+      - {
+          series: 'holdfast_migrations_ended_total{job="holdfast",instance="h1",outcome="failed"}',
+          values: "0 3x70",
+        }
+      - {
+          series: 'holdfast_webhook_events_total{job="holdfast",instance="h1",webhook="chat",outcome="dropped"}',
+          values: "0 1x70",
+        }
     promql_expr_test:
       - expr: *firing
         eval_time: 5m
