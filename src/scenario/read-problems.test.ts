@@ -367,7 +367,7 @@ describe('checks', () => {
     ],
     [
       'at: 1s, vm: db, state: waiting, for: luck',
-      '.for: expected storage, capacity, lock, dependency or retry, found "luck"',
+      '.for: expected storage, capacity, lock, dependency, retry or disarmed, found "luck"',
     ],
     ['at: 1s, vm: "x-*", state: running', '.vm: no VM matches x-*'],
     [

@@ -15,7 +15,9 @@ test('a guest whose monitor never answers does not count as running for ever', a
     runDir: tempFolder(),
     clock: quick, // a start may take 3 s
   });
-  const guest = await driver.start(launchOf(null, { deadlineMs: clock.now() + 1500 }));
+  const guest = await driver.start(
+    launchOf(null, { boot: 'disk', deadlineMs: clock.now() + 1500 }),
+  );
   expect(guest.state).toBe('paused');
   const seen = events(guest);
   await guest.resume(clock.now() + farMs);

@@ -31,7 +31,9 @@ test('a guest that has not confirmed its pause is not taken for paused', async (
     runDir,
     clock: quick,
   });
-  const guest = await driver.start(launchOf(null, { deadlineMs: clock.now() + farMs }));
+  const guest = await driver.start(
+    launchOf(null, { boot: 'disk', deadlineMs: clock.now() + farMs }),
+  );
   const told: string[] = [];
   guest.handle(({ type }) => told.push(type));
   const pid = await until(() =>

@@ -8,7 +8,7 @@ import { createGuestDriver } from '../../src/qemu/driver.ts';
 import { compileGuard, processesWith } from '../qemu/support.ts';
 import { bootImages, clock, log } from './guests.ts';
 
-/** A clock whose timers fire ten times as fast. */
+/** A clock whose timers fire ten times as fast. Start its guests without a boot image, whose probe could time out. */
 export const quick: Clock = { ...clock, after: (ms, callback) => clock.after(ms / 10, callback) };
 
 /** A driver whose guests are this program, with the path of the QMP socket as its last argument. */
