@@ -121,7 +121,7 @@ export interface Guest {
   /** Kills the guest, paused or not, unless it has exited, and removes its files. Resolves when no process of the guest
    * is left. */
   kill(): Promise<void>;
-  /** An earlier daemon was migrating it, so its processors may stand still until its next `resume`. `recover` tries to
+  /** An earlier daemon was migrating it, so its processors may be stopped until its next `resume`. `recover` tries to
    * pause such a guest, but does not wait long for that. */
   readonly wasMigrating?: boolean;
   /** Set from `startIncoming` until the guest is activated. */

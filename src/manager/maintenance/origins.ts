@@ -1,5 +1,5 @@
 // The host to which a VM returns after maintenance or a reboot of that host. It is kept in the VM's metadata, so it
-// outlives every daemon and master. A user who moves or stops the VM has chosen anew, which ends the return.
+// outlives every daemon and master. A user who moves or stops the VM has made a new choice, which ends the return.
 
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';

@@ -62,7 +62,7 @@ export interface Migration extends MigrationOrder {
   /** Milliseconds since 1970; for people. */
   readonly startedAt: number;
   readonly endedAt: number | null;
-  /** How long the guest's processors stood still; null unless it has completed. */
+  /** How long the guest's processors were stopped; null unless it has completed. */
   readonly downtimeMs: number | null;
   /** Why it did not complete. */
   readonly error: string | null;

@@ -20,7 +20,7 @@ import { type HandoverEnd, SourceHandover } from './source-handover.ts';
 import { Abort, atMost } from './waiting.ts';
 
 const prepareTimeoutMs = 60_000;
-/** How long the guest's processors may stand still for the flush and the rest of the stream. */
+/** How long the guest's processors may be stopped for the flush and the rest of the stream. */
 const switchTimeoutMs = 10_000;
 
 export type MigratingGuest = Guest & Required<Pick<Guest, 'machineState' | 'migrate'>>;

@@ -128,7 +128,7 @@ export class LockHandover {
     return stored?.serial === serial && stored.isUsed === true;
   }
 
-  /** The guest stands still meanwhile, so this does not poll. */
+  /** The guest is paused meanwhile, so this does not poll. */
   #hold(record: NamespaceRecord): Promise<void> {
     const { clock, timings, holder, locks } = this.#parts;
     const { vm } = record;
