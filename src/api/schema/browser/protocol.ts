@@ -1,0 +1,23 @@
+// What a browser and a host agree on besides JSON schemas. It imports nothing, so that the web UI can bundle it.
+//
+//   GET /v1/vms/:vm/console/websocket?lines=N   binary messages: serial output and input; text messages: SerialStatus
+//   GET /v1/vms/:vm/vnc/websocket               binary messages: RFB
+//
+// A browser does not reveal why a handshake was refused, so ask `GET /v1/vms/:vm/console?device=...` first. Once a
+// WebSocket is open, an error closes it with 4000 plus the HTTP status as the code, and the message as the reason.
+
+export const csrfHeader = 'x-csrf-token';
+
+/** A login link is `https://HOST/#login=SECRET`. A browser never sends the fragment to a server. */
+export const loginFragment = '#login=';
+
+export const closeCodeBase = 4000;
+export const maxWebSocketMessageBytes = 64 * 1024;
+
+/** Sent first, and whenever it changes. The serial console follows its VM through restarts and migrations. */
+export interface SerialStatus {
+  readonly host: string | null;
+  readonly power: string;
+  /** Why there is no output at present, or why the last input was dropped. */
+  readonly problem: string | null;
+}
