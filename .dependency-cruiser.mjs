@@ -46,6 +46,7 @@ export const mayImport = {
   simulator: [
     ...core,
     'scenario/affected-hosts.ts',
+    'scenario/ceph/step-kinds.ts',
     'scenario/operations/step-kinds.ts',
     'scenario/operations/text.ts',
     'scenario/run-counts.ts',

@@ -50,6 +50,7 @@ function ofStep(step: Step, guest: Scenario['cluster']['guest']): string | null 
     case 'serveDisk':
     case 'removeHost':
     case 'dropLargeFrames':
+    case 'freezeHost':
     case 'imageDisk':
     case 'restoreDisk':
       return 'only the simulator supports this step';

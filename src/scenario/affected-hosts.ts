@@ -13,6 +13,8 @@ export function affectedHosts(
     case 'stopDaemon':
     case 'restartDaemon':
     case 'freeze':
+    case 'freezeHost':
+    case 'cutFromCeph':
     case 'failDisk':
     case 'slowDisk':
     case 'flakyDisk':

@@ -137,6 +137,7 @@ const options: Field<Readonly<Record<string, number>>> = (place) => {
 export function readCluster(place: Place | null): {
   readonly cluster: ScenarioCluster | undefined;
   readonly names: HostNames;
+  readonly hasCeph: boolean;
 } {
   let names = createHostNames(null);
   const hosts: Field<readonly ScenarioHost[]> = (inner) => {
@@ -158,6 +159,6 @@ export function readCluster(place: Place | null): {
     backend: optional(oneOf('builtin', 'ceph'), defaultCluster.backend),
     guest: optional(oneOf('qemu', 'process'), defaultCluster.guest),
   };
-  const cluster = place === null ? undefined : complete(parts(place, shape), shape);
-  return { cluster, names };
+  const read = place === null ? {} : parts(place, shape);
+  return { cluster: complete(read, shape), names, hasCeph: read.backend === 'ceph' };
 }

@@ -2,6 +2,7 @@
 
 import { limits } from '../model/limits.ts';
 import type { Place } from '../reader/place.ts';
+import { cephForms } from './ceph/read.ts';
 import {
   duration,
   each,
@@ -28,8 +29,9 @@ export function readSteps(
   time: Field<number>,
   hosts: HostNames,
   vms: VmNames,
+  hasCeph: boolean,
 ): readonly (Step | undefined)[] {
-  return place === null ? [] : (each(place, stepField(time, hosts, vms)) ?? []);
+  return place === null ? [] : (each(place, stepField(time, hosts, vms, hasCeph)) ?? []);
 }
 
 /** `disk0`, `disk1`, ... */
@@ -45,7 +47,12 @@ const healed = oneOf('ha', 'storage', 'all');
 type HostStepKind = 'crash' | 'boot' | 'stopDaemon' | 'startDaemon' | 'restartDaemon';
 type DiskStepKind = 'failDisk' | 'repairDisk' | 'fillDisk' | 'freeDisk' | 'imageDisk';
 
-function stepField(time: Field<number>, hostNames: HostNames, vmNames: VmNames): Field<Step> {
+function stepField(
+  time: Field<number>,
+  hostNames: HostNames,
+  vmNames: VmNames,
+  hasCeph: boolean,
+): Field<Step> {
   const { hosts, host, groups } = hostNames;
   const { vm } = vmNames;
   const at = required(time);
@@ -86,6 +93,12 @@ function stepField(time: Field<number>, hostNames: HostNames, vmNames: VmNames):
       host,
       { at, network: required(network) },
       (host, { at: atMs, network }): Step => ({ atMs, kind, host, network }),
+    );
+  const freeze = (kind: 'freeze' | 'freezeHost') =>
+    form(
+      host,
+      { at, for: required(duration(1)) },
+      (host, { at: atMs, for: forMs }): Step => ({ atMs, kind, host, forMs }),
     );
   const onGuest = (kind: 'killGuest' | 'hangGuest') =>
     form(vm, { at }, (vm, { at: atMs }): Step => ({ atMs, kind, vm }));
@@ -135,12 +148,8 @@ function stepField(time: Field<number>, hostNames: HostNames, vmNames: VmNames):
       host,
       via,
     })),
-    freeze: form(host, { at, for: required(duration(1)) }, (host, { at: atMs, for: forMs }) => ({
-      atMs,
-      kind: 'freeze',
-      host,
-      forMs,
-    })),
+    freeze: freeze('freeze'),
+    freezeHost: freeze('freezeHost'),
     killGuest: onGuest('killGuest'),
     hangGuest: onGuest('hangGuest'),
     powerOff: ofUser('powerOff'),
@@ -208,5 +217,6 @@ function stepField(time: Field<number>, hostNames: HostNames, vmNames: VmNames):
     pullDisk: ofPart('pullDisk'),
     plugDisk: ofPart('plugDisk'),
     ...operationForms(time, hostNames, vmNames),
+    ...cephForms(time, hostNames, hasCeph),
   });
 }

@@ -12,6 +12,7 @@ import {
 import { hint } from '../reader/nearest.ts';
 import type { Place } from '../reader/place.ts';
 import { diskSizeAt } from '../reader/scalars.ts';
+import { needsCeph } from './ceph/read.ts';
 import { defaultVm, gibibyte } from './defaults.ts';
 import {
   boolean,
@@ -66,11 +67,12 @@ const diskShape = {
   format: orNull(line),
   policy: orNull(policy),
   required: optional(boolean, true),
+  storage: orNull(oneOf('builtin', 'ceph')),
 };
 type Disk = Read<typeof diskShape>;
 
 const sizedDisk = (size: number): Disk => ({
-  ...{ size, from: null, path: null, format: null, policy: null, required: true },
+  ...{ size, from: null, path: null, format: null, policy: null, required: true, storage: null },
 });
 
 const disk: Field<Disk> = (place) => {
@@ -94,7 +96,7 @@ export function storageShape(pinned: Field<readonly string[]>) {
     storageHosts: renamed(orNull(pinned), { components: pinned, hosts: pinned }),
     objectHosts: renamed(optional(pins, {}), { objects: pins }),
     required: orNull(distinctList(line, 1)),
-    storage: orNull(oneOf('object', 'shared')),
+    storage: orNull(oneOf('object', 'shared', 'ceph')),
   };
 }
 
@@ -104,7 +106,17 @@ function isShared({ storage, disks = [] }: Partial<Storage>): boolean {
   return storage === 'shared' || disks.some(({ path }) => path !== null);
 }
 
-export function storageOf(read: Storage) {
+/** The names of the disks on Ceph. A disk's own key decides, then the VM's, then the cluster's backend. */
+function cephDisksOf(read: Partial<Storage>, hasCeph: boolean): string[] {
+  if (isShared(read)) return [];
+  const isDefault = hasCeph && read.storage !== 'object';
+  return (read.disks ?? []).flatMap(({ storage }, index) =>
+    (storage === null ? isDefault : storage === 'ceph') ? [`disk${index}`] : [],
+  );
+}
+
+export function storageOf(read: Storage, hasCeph: boolean) {
+  const cephDisks = cephDisksOf(read, hasCeph);
   const named = read.disks.map((one, index) => ({ ...one, name: `disk${index}` }));
   const own = named.flatMap(({ name, policy }) => (policy === null ? [] : [[name, policy]]));
   const needed = named.filter(({ required }) => required).map(({ name }) => name);
@@ -116,15 +128,22 @@ export function storageOf(read: Storage) {
     objects: read.objectHosts,
     required: needed.length === named.length ? read.required : ['namespace', ...needed],
     storage: isShared(read) ? 'shared' : 'object',
+    ...(cephDisks.length === 0 ? {} : { cephDisks }),
   } satisfies Partial<ScenarioVm>;
 }
 
 /** `place` is the VM. */
-export function checkStorage(place: Place, read: Partial<Storage>, names: HostNames): void {
+export function checkStorage(
+  place: Place,
+  read: Partial<Storage>,
+  names: HostNames,
+  hasCeph: boolean,
+): void {
   if (isShared(read)) {
     checkShared(place, read);
     return;
   }
+  checkCeph(place, read, hasCeph);
   if (place.has('required') && read.disks?.some(({ required }) => !required)) {
     place.child('required').report('a disk has its own key required; use only one of the two');
   }
@@ -143,6 +162,21 @@ export function checkStorage(place: Place, read: Partial<Storage>, names: HostNa
   checkHosts(place, read, names);
 }
 
+function checkCeph(place: Place, read: Partial<Storage>, hasCeph: boolean): void {
+  if (!hasCeph && read.storage === 'ceph') place.child('storage').report(needsCeph);
+  const onCeph = cephDisksOf(read, hasCeph);
+  for (const [index, { policy }] of (read.disks ?? []).entries()) {
+    const name = `disk${index}`;
+    if (!onCeph.includes(name)) continue;
+    const at = place.at(['disks', index]);
+    if (!hasCeph) at.child('storage').report(needsCeph);
+    if (policy !== null) at.child('policy').report('a disk on Ceph has no policy');
+    if (read.objectHosts?.[name] !== undefined) {
+      givenKey(place, objectHostsKeys).child(name).report('a disk on Ceph has no hosts');
+    }
+  }
+}
+
 function checkShared(place: Place, { disks = [], storage }: Partial<Storage>): void {
   const none = 'a VM on shared storage has no disk objects';
   for (const key of ['policy', ...storageHostsKeys, ...objectHostsKeys, 'required']) {
@@ -150,7 +184,8 @@ function checkShared(place: Place, { disks = [], storage }: Partial<Storage>): v
   }
   for (const [index, { path }] of disks.entries()) {
     const at = place.at(['disks', index]);
-    for (const key of ['policy', 'required']) if (at.has(key)) at.child(key).report(none);
+    for (const key of ['policy', 'required', 'storage'])
+      if (at.has(key)) at.child(key).report(none);
     if (storage === 'shared' || (storage === null && path !== null)) continue;
     at.report('in a scenario, either all disks of a VM are on shared storage or none is');
   }

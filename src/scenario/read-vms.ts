@@ -117,6 +117,7 @@ interface VmEntry {
 export function readVms(
   place: Place | null,
   hosts: HostNames,
+  hasCeph: boolean,
 ): { readonly vms: readonly ScenarioVm[] | undefined; readonly names: VmNames } {
   const items =
     place === null || place.isEmpty
@@ -125,7 +126,7 @@ export function readVms(
   const shape = vmShape(hosts);
   const entries = (items ?? []).map((item): VmEntry => {
     const read = parts(item, shape, hardwareKeys);
-    checkStorage(item, read, hosts);
+    checkStorage(item, read, hosts, hasCeph);
     if (read.separateRequired === true && read.antiAffinity === null) {
       item.child('separateRequired').report('needs an antiAffinity group');
     }
@@ -135,7 +136,7 @@ export function readVms(
   const names = createVmNames(all, groupsOf(entries));
   const afters = entries.map((entry) => readAfter(entry, names));
   checkCircles(entries, afters);
-  const vms = entries.flatMap((entry, index) => expand(entry, afters[index], shape) ?? []);
+  const vms = entries.flatMap((entry, index) => expand(entry, afters[index], shape, hasCeph) ?? []);
   return { vms: all !== null && vms.length === all.length ? vms : undefined, names };
 }
 
@@ -232,12 +233,13 @@ function expand(
   { read, names }: VmEntry,
   after: readonly string[] | undefined,
   shape: VmShape,
+  hasCeph: boolean,
 ): ScenarioVm[] | undefined {
   const whole = complete(read, shape);
   if (whole === undefined || names === null || after === undefined) return undefined;
   const { on, cpus, memory, priority, readyWhen, affinity, isolationResponse, whenHung } = whole;
   const vm = {
-    ...{ on, cpus, memoryBytes: memory, ...storageOf(whole), protected: whole.protected },
+    ...{ on, cpus, memoryBytes: memory, ...storageOf(whole, hasCeph), protected: whole.protected },
     ...{ priority, after, separate: whole.antiAffinity, readyWhen, affinity },
     ...(whole.separateRequired ? { separateRequired: true as const } : {}),
     ...(whole.together === null ? {} : { together: whole.together }),

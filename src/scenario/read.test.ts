@@ -15,7 +15,7 @@ cluster:
   options: {leaseDuration: 4s}     # any cluster option of the product
   drift: {h1: 0.5%}                # clock rates, simulator only
   loss: {storage: 0.1%, ha: 0%}    # random loss
-  backend: builtin                 # | ceph (lab only)
+  backend: builtin                 # | ceph
   guest: qemu                      # | process (lab only)
 strategies:                        # optional; left out = the product's own
   protection: namespace-metadata   # | central-file | per-vm-file | witness-file | segmented-file

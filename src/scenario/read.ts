@@ -57,10 +57,10 @@ export function readScenario(
 ): Scenario {
   const yaml = new YamlFile(text, file);
   const top = parts(yaml.onlyDocument(), shape);
-  const { cluster, names: hosts } = readCluster(top.cluster ?? null);
-  const { vms, names } = readVms(top.vms ?? null, hosts);
+  const { cluster, names: hosts, hasCeph } = readCluster(top.cluster ?? null);
+  const { vms, names } = readVms(top.vms ?? null, hosts, hasCeph);
   const time = timeBefore(top.duration ?? null);
-  const readOrNot = readSteps(top.steps ?? null, time, hosts, names);
+  const readOrNot = readSteps(top.steps ?? null, time, hosts, names, hasCeph);
   const steps = readOrNot.filter((step) => step !== undefined);
   const expect = readChecks(top.expect ?? null, time, hosts, names, readOrNot).filter(
     (check) => check !== undefined,

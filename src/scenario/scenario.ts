@@ -6,6 +6,7 @@ import type { HostKind } from '../model/host.ts';
 import type { StoragePolicy } from '../model/policy.ts';
 import type { WaitReason } from '../model/recovery.ts';
 import { type HaRules, type HostAffinity, type RestartPriority, rulesOf } from '../model/vm/vm.ts';
+import type { CephStep } from './ceph/step-kinds.ts';
 import type { OperationStep, RequestKind } from './operations/step-kinds.ts';
 
 export interface Scenario {
@@ -54,6 +55,7 @@ export interface ScenarioCluster {
   readonly drift: Readonly<Record<string, number>>;
   /** Probability that a frame is lost, per network. */
   readonly loss: Readonly<Record<Network, number>>;
+  /** `ceph` adds the cluster that `scenarioCeph` describes. */
   readonly backend: 'builtin' | 'ceph';
   readonly guest: 'qemu' | 'process';
 }
@@ -99,6 +101,8 @@ export interface ScenarioVm {
   /** Objects that must be accessible for the VM to be; null: all. */
   readonly required: readonly string[] | null;
   readonly storage: 'object' | 'shared';
+  /** The disks that are on Ceph instead of the object store, by `disk0`, ...; absent: none. */
+  readonly cephDisks?: readonly string[];
   readonly protected: boolean;
   readonly priority: RestartPriority;
   /** Names of the VMs that must run first (with `count` expanded). */
@@ -143,6 +147,8 @@ export type StepKind =
   /** Removes the host from the cluster permanently; `via`: the host that is asked. */
   | { readonly kind: 'removeHost'; readonly host: string; readonly via: string | null }
   | { readonly kind: 'freeze'; readonly host: string; readonly forMs: number }
+  /** Stalls the daemon, the guards and the guests. The guests resume first, before their guards can pause them. */
+  | { readonly kind: 'freezeHost'; readonly host: string; readonly forMs: number }
   | { readonly kind: 'killGuest'; readonly vm: string }
   | { readonly kind: 'hangGuest'; readonly vm: string }
   | { readonly kind: 'powerOff'; readonly vm: string; readonly via: string | null }
@@ -176,7 +182,8 @@ export type StepKind =
   | ({ readonly kind: 'restoreDisk'; readonly of: string } & OnDevice)
   | { readonly kind: 'pullDisk'; readonly host: string; readonly device: string }
   | { readonly kind: 'plugDisk'; readonly host: string; readonly device: string }
-  | OperationStep;
+  | OperationStep
+  | CephStep;
 
 /** Without the name of a device, the step affects the main one. */
 interface OnDevice {

@@ -1,6 +1,8 @@
 // The description of a step in the trace of a run.
 
 import { policyText } from '../model/policy.ts';
+import { isCephStep } from './ceph/step-kinds.ts';
+import { cephStepText } from './ceph/text.ts';
 import { operationText } from './operations/text.ts';
 import type { Network, NetworkChoice, Step, StepKind } from './scenario.ts';
 
@@ -35,6 +37,8 @@ export function stepText(step: StepKind | Step): string {
       return `an administrator removes ${step.host} from the cluster${at(step)}`;
     case 'freeze':
       return `the daemon of ${step.host} stalls for ${step.forMs / 1000} s`;
+    case 'freezeHost':
+      return `${step.host} freezes for ${step.forMs / 1000} s, with its guests and their guards`;
     case 'killGuest':
       return `the guest of ${step.vm} is killed`;
     case 'hangGuest':
@@ -80,7 +84,7 @@ export function stepText(step: StepKind | Step): string {
     case 'plugDisk':
       return `${disk(step)} is plugged back in`;
     default:
-      return operationText(step);
+      return isCephStep(step) ? cephStepText(step) : operationText(step);
   }
 }
 

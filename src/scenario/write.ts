@@ -3,6 +3,8 @@
 
 import { Document, isCollection, isMap, isSeq } from 'yaml';
 import { formatSize } from '../model/quantities.ts';
+import { isCephStep } from './ceph/step-kinds.ts';
+import { cephKeys } from './ceph/write.ts';
 import { checkText, matching, percentText, timeText } from './check-text.ts';
 import {
   defaultCluster,
@@ -47,7 +49,7 @@ export function writeScenario(scenario: Scenario, comment: readonly string[] = [
     duration: durationMs === defaultDurationMs(steps, expect) ? undefined : timeText(durationMs),
     cluster: writeCluster(cluster),
     strategies: unlessEmpty(changes(strategies, productStrategies)),
-    vms: unlessEmpty(grouped(vms)),
+    vms: unlessEmpty(grouped(vms, cluster.backend === 'ceph')),
     steps: unlessEmpty(steps.map(writeStep)),
     expect: unlessEmpty(expect.flatMap((check) => writeCheck(check, names))),
   });
@@ -103,7 +105,7 @@ function writeDevice({ name, class: deviceClass, diskBytes }: ScenarioDevice): P
 // --- VMs -----------------------------------------------------------------------------------------
 
 /** Makes one entry with a count of equal VMs `x-1`, `x-2`, ... that follow each other. */
-function grouped(vms: readonly ScenarioVm[]): Plain[] {
+function grouped(vms: readonly ScenarioVm[], hasCeph: boolean): Plain[] {
   const entries: Plain[] = [];
   for (let index = 0; index < vms.length; ) {
     const vm = vms[index] as ScenarioVm;
@@ -112,13 +114,13 @@ function grouped(vms: readonly ScenarioVm[]): Plain[] {
     const isNext = (next: ScenarioVm | undefined) =>
       next?.name === `${base}-${count + 1}` && same({ ...next, name: vm.name }, vm);
     while (base !== null && base !== '' && isNext(vms[index + count])) count += 1;
-    entries.push(count > 1 ? writeVm(vm, base ?? vm.name, count) : writeVm(vm, vm.name, 1));
+    entries.push(writeVm(vm, count > 1 ? (base ?? vm.name) : vm.name, count, hasCeph));
     index += count;
   }
   return entries;
 }
 
-function writeVm(vm: ScenarioVm, name: string, count: number): Plain {
+function writeVm(vm: ScenarioVm, name: string, count: number, hasCeph: boolean): Plain {
   const { memoryBytes, policy, objects, after, powered } = vm;
   return without({
     name,
@@ -131,7 +133,8 @@ function writeVm(vm: ScenarioVm, name: string, count: number): Plain {
     storageHosts: vm.components ?? undefined,
     objectHosts: unlessEmpty(objects),
     required: vm.required ?? undefined,
-    storage: changed(vm.storage, defaultVm.storage),
+    storage:
+      hasCeph && vm.cephDisks === undefined ? vm.storage : changed(vm.storage, defaultVm.storage),
     protected: changed(vm.protected, defaultVm.protected),
     priority: changed(vm.priority, defaultVm.priority),
     after: unlessEmpty(after),
@@ -147,11 +150,13 @@ function writeVm(vm: ScenarioVm, name: string, count: number): Plain {
   });
 }
 
-function writeDisks({ disksBytes, diskPolicies }: ScenarioVm): PlainOrNot {
+function writeDisks({ disksBytes, diskPolicies, cephDisks }: ScenarioVm): PlainOrNot {
   if (diskPolicies === undefined && same(disksBytes, defaultVm.disksBytes)) return undefined;
   return disksBytes.map(formatSize).map((size, index) => {
     const policy = diskPolicies?.[`disk${index}`];
-    return policy === undefined ? size : { size, policy: { ...policy } };
+    const storage = cephDisks?.includes(`disk${index}`) === false ? 'builtin' : undefined;
+    if (policy === undefined && storage === undefined) return size;
+    return without({ size, policy: policy && { ...policy }, storage });
   });
 }
 
@@ -160,6 +165,7 @@ function writeDisks({ disksBytes, diskPolicies }: ScenarioVm): PlainOrNot {
 function writeStep(step: Step): Plain {
   const at = timeText(step.atMs);
   if (isOperation(step)) return without({ at, ...operationKeys(step) });
+  if (isCephStep(step)) return without({ at, ...cephKeys(step) });
   switch (step.kind) {
     case 'partition':
       return { at, partition: step.network, groups: step.groups };
@@ -172,7 +178,8 @@ function writeStep(step: Step): Plain {
     case 'heal':
       return { at, heal: step.network === 'both' ? 'all' : step.network };
     case 'freeze':
-      return { at, freeze: step.host, for: timeText(step.forMs) };
+    case 'freezeHost':
+      return { at, [step.kind]: step.host, for: timeText(step.forMs) };
     case 'prepareRestart':
       return { at, prepareRestart: step.host, for: timeText(step.forMs) };
     case 'slowDisk':

@@ -1,5 +1,6 @@
 // Applies steps to the simulated world. Each step of a scenario, and each fault of a plan, is one call of `apply`.
 
+import { type CephStep, isCephStep } from '../../scenario/ceph/step-kinds.ts';
 import {
   isOperation,
   type OperationStep,
@@ -18,6 +19,7 @@ import { requestOf } from './set-up.ts';
 export function apply(world: World, step: StepKind, vms: readonly ScenarioVm[]): Request {
   world.tell(stepText(step));
   if (isOperation(step)) return applyOperation(world, step);
+  if (isCephStep(step)) throw new Error('the simulator has no Ceph');
   switch (step.kind) {
     case 'powerOff':
     case 'powerOn':
@@ -41,7 +43,7 @@ export function apply(world: World, step: StepKind, vms: readonly ScenarioVm[]):
   }
 }
 
-type Fault = Exclude<StepKind, OperationStep | { readonly kind: RequestKind }>;
+type Fault = Exclude<StepKind, OperationStep | CephStep | { readonly kind: RequestKind }>;
 
 function inject(world: World, step: Fault): void {
   switch (step.kind) {
