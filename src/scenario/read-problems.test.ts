@@ -76,7 +76,7 @@ describe('keys', () => {
     ],
     [
       'steps: [{at: 1s}]',
-      /^line 6: steps\[0\]: a step needs one of the keys partition, block, .* or failStart$/,
+      /^line 6: steps\[0\]: a step needs one of the keys partition, block, .* or restoreKey$/,
     ],
     [
       'steps: [{at: 1s, crash: h1, boot: h1}]',
