@@ -104,13 +104,17 @@ export interface ClusterStatus {
 export type Snapshot = SnapshotOf<ClusterStatus>;
 export type Monitoring = MonitoringOf<ClusterStatus>;
 
-/** A new disk object (`sizeBytes`), or what exists at `path` on each host. */
+/** A new disk (`sizeBytes`), an existing RBD `image`, or what exists at `path` on each host. */
 export interface DiskRequest {
   readonly sizeBytes?: number;
   readonly policy?: string | StoragePolicy;
   readonly required?: boolean;
   readonly path?: string;
   readonly format?: DiskFormat;
+  /** A storage's name, or `builtin`. Absent: the default storage, but the built-in store for a disk with a policy. */
+  readonly storage?: string;
+  /** An image of `storage`, which is adopted in place. */
+  readonly image?: string;
 }
 
 /** The VM that a user asks for, and where to place its objects. Names of policies are resolved against the cluster's

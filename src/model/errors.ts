@@ -16,6 +16,10 @@ export const errorCatalogue = {
     meaning: 'No storage object, disk or policy has this name or id.',
     todo: 'Run `holdfast object list` or `holdfast policy list` to see what exists.',
   },
+  'unknown-storage': {
+    meaning: 'No storage has this name.',
+    todo: 'Run `holdfast storage list` to see the storages.',
+  },
   'name-in-use': {
     meaning: 'The name, MAC address or disk path is already taken.',
     todo: '',
@@ -111,6 +115,10 @@ export const errorCatalogue = {
   'path-unusable': {
     meaning: 'The host lacks what the VM needs, such as a disk path, a bridge or a CPU model.',
     todo: 'Fix it on that host, or start the VM elsewhere with `holdfast vm start --on HOST`.',
+  },
+  'storage-refused': {
+    meaning: 'Ceph cannot be used with this key, configuration or pool, or a library is missing.',
+    todo: '',
   },
   'guest-failed': {
     meaning: 'The guest could not be started.',

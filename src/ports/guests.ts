@@ -2,6 +2,7 @@
 // pauses the guest when the latest deadline set by the daemon has passed; only `resume` undoes that.
 
 import type { Epoch, VmId } from '../model/ids.ts';
+import type { CephAccess } from '../model/storage/storage.ts';
 import type { HostCapabilities } from '../model/vm/capabilities.ts';
 import type { CloudInit } from '../model/vm/cloud-init.ts';
 import type { Hardware } from '../model/vm/hardware.ts';
@@ -24,7 +25,15 @@ export interface ServedDisk {
   readonly socket: string;
 }
 
-export type GuestDisk = ServedDisk | PathDisk;
+/** An RBD image, which the guest's process opens for writing, with a Ceph client of its own. That client never changes
+ * its address: once it is blocklisted, its I/O fails for good. The key must not appear in a command line or a log. */
+export interface RbdGuestDisk {
+  readonly name: string;
+  readonly image: string;
+  readonly ceph: CephAccess;
+}
+
+export type GuestDisk = ServedDisk | PathDisk | RbdGuestDisk;
 
 export interface GuestLaunch {
   readonly vm: VmId;
@@ -88,9 +97,13 @@ export interface Guest {
   readonly hasSentHeartbeat: boolean;
   /** The guest's agent has since closed its port, so missing heartbeats do not indicate a hang. */
   readonly hasAgentStopped: boolean;
-  /** I/O on the guest's disks at paths, which bypasses the daemon; null if unknown at the moment. A request in flight
-   * may not be counted until it completes. */
+  /** I/O on the guest's disks at paths and on Ceph, which bypasses the daemon; null if unknown at the moment. A request
+   * in flight may not be counted until it completes. */
   pathActivity(): Promise<DiskActivity | null>;
+  /** Lets the processors of a guest with RBD disks run for the first time. Until then its process has the images open,
+   * but writes nothing, not even after `resume`. It never lifts a pause by the guard: a paused guest begins at its next
+   * `resume`. Not called for incoming guests, which `activate` starts. */
+  begin?(): Promise<void>;
   /** Sets a later deadline; never resumes a paused guest. */
   extend(deadlineMs: number): void;
   /** Like `extend`. Resolves when the guard has the deadline and the guest is running, and rejects otherwise. */
@@ -148,11 +161,11 @@ export interface GuestDriver {
   /** Returns why no guest can boot from `boot` on this machine now, or null if no reason is known. */
   bootProblem(boot: GuestLaunch['boot']): Promise<string | null>;
   /** Starts a guest. Rejects with `guest-failed`, `path-unusable` or `no-capacity`, and then leaves no process
-   * behind. */
+   * behind. A guest with RBD disks has opened them when this resolves, and waits for `Guest.begin`. */
   start(launch: GuestLaunch): Promise<Guest>;
   /** Like `start`, for a guest that waits for its state from another host. The launch has the source's epoch. */
   startIncoming?(launch: GuestLaunch, request: IncomingRequest): Promise<Guest>;
-  /** Returns the guests that an earlier daemon left under their guards. Incoming ones that were never activated are
+  /** Returns the guests that an earlier daemon left under their guards. Those that were never activated or begun are
    * killed instead, and an outgoing migration is ended as by `abort`. */
   recover(): Promise<Guest[]>;
   /** Returns at once, and returns the same object until something has changed. */

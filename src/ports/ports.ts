@@ -4,6 +4,7 @@ import type { Clock } from './clock.ts';
 import type { GuestConsoles } from './consoles.ts';
 import type { DevicePort } from './device.ts';
 import type { LocalDisk } from './disk.ts';
+import type { CephPort } from './disk-provider.ts';
 import type { GuestDriver } from './guests.ts';
 import type { HistoryFiles } from './history-files.ts';
 import type { Log } from './log.ts';
@@ -25,6 +26,8 @@ export interface HostPorts {
   readonly devices?: readonly DevicePort[];
   readonly streams: Streams;
   readonly guests: GuestDriver;
+  /** Absent if the host cannot use Ceph. */
+  readonly ceph?: CephPort;
   /** Absent if guests have no consoles. */
   readonly consoles?: GuestConsoles;
   /** Absent: the host keeps its events only in memory, and has them copied nowhere. */

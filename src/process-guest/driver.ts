@@ -46,6 +46,8 @@ function unsupportedDevice({ nics = [], cdrom, cloudInit }: GuestLaunch): string
 
 function diskArguments(launch: GuestLaunch, disk: GuestDisk): string[] {
   if ('socket' in disk) return ['--disk', disk.name, disk.socket];
+  if ('image' in disk)
+    throw guestFailed(`VM ${launch.name}: a process-guest cannot open RBD images`);
   if (disk.format === 'raw') return ['--file', disk.name, disk.path];
   throw guestFailed(
     `VM ${launch.name}: a process-guest cannot read the ${disk.format} format of ${disk.name}`,

@@ -273,7 +273,7 @@ class QemuDriver implements GuestDriver {
   async #pathKinds(launch: GuestLaunch): Promise<ReadonlyMap<string, PathKind>> {
     const kinds = new Map<string, PathKind>();
     for (const disk of launch.disks) {
-      if ('socket' in disk) continue;
+      if (!('path' in disk)) continue;
       const kind = await this.#paths.probe(disk.path);
       if (typeof kind !== 'string') throw this.#unusable(launch, disk, kind.problem);
       kinds.set(disk.path, kind);

@@ -60,6 +60,16 @@ const DiskSpec = Type.Union([
     path: text('Path of a disk on shared storage.'),
     format: field(DiskFormat, 'Format of a disk on shared storage.'),
   }),
+  closed({
+    name: Type.String(),
+    storage: text('Name of the Ceph storage that holds the disk.'),
+    image: text('Name of the RBD image.'),
+    sizeBytes: integer('Size of the RBD image.'),
+    adopted: optional(
+      Type.Literal(true),
+      'The image existed before the VM, and is not removed with it.',
+    ),
+  }),
 ]);
 
 export const VmSpecSchema = closed({
@@ -67,7 +77,7 @@ export const VmSpecSchema = closed({
   cpus: integer('Number of vCPUs.'),
   memoryBytes: integer('Memory size.'),
   boot: text('`disk`, or the name of a boot image.'),
-  disks: field(Type.Array(DiskSpec), 'Disk objects, and disks on shared storage.'),
+  disks: field(Type.Array(DiskSpec), 'Disk objects, and disks at paths and on Ceph.'),
   protected: boolean('Whether HA restarts the VM after a failure.'),
   hardware: optional(
     HardwareReply,

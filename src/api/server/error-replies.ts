@@ -8,6 +8,7 @@ const statuses: Partial<Record<ErrorCode, number>> = {
   'unknown-vm': 404,
   'unknown-host': 404,
   'unknown-object': 404,
+  'unknown-storage': 404,
   'name-in-use': 409,
   'bad-request': 400,
   'policy-unsatisfiable': 422,

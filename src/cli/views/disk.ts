@@ -30,15 +30,16 @@ export function diskEntries(vms: readonly VmReply[], objects: readonly ObjectRep
     spec.disks.map((disk): DiskEntry => {
       const object = byDisk.get(`${id}/${disk.name}`);
       const isPath = 'path' in disk;
+      const isObject = 'policy' in disk;
       return {
         vm,
         disk: disk.name,
-        kind: isPath ? 'path' : (disk.media ?? 'disk'),
+        kind: isPath ? 'path' : ((isObject ? disk.media : undefined) ?? 'disk'),
         sizeBytes: isPath ? null : disk.sizeBytes,
-        policy: isPath ? null : (object ?? disk).policy,
-        required: isPath || disk.required !== false,
+        policy: isObject ? (object ?? disk).policy : null,
+        required: !isObject || disk.required !== false,
         hosts: [...new Set(object?.components.map(({ host }) => host))],
-        state: isPath ? null : stateOf(object),
+        state: isObject ? stateOf(object) : null,
         problems: object?.problems ?? [],
         path: isPath ? disk.path : null,
         format: isPath ? disk.format : null,

@@ -9,6 +9,7 @@ import { formatOf } from '../../model/vm/path-disk.ts';
 import {
   cdromOf,
   type DiskSpec,
+  isObjectDisk,
   isPathDisk,
   type ObjectDisk,
   type VmSpec,
@@ -59,7 +60,7 @@ export async function diffDisks(
     }
     const mismatch = mismatchOf(disk, wanted);
     if (mismatch !== null) diff.immutable.push(mismatch);
-    if (mismatch !== null || isPathDisk(disk)) continue;
+    if (mismatch !== null || !isObjectDisk(disk)) continue;
     const own = wanted.policy && (await policies.resolve(`disks[${index}].policy`, wanted.policy));
     compare(disk, own || common || undefined, wanted.required !== false);
   }

@@ -2,6 +2,7 @@
 // never grants the right to run a VM. See docs/internals/protocols/settings.md.
 
 import type { HostId } from '../ids.ts';
+import type { StorageDefinition } from '../storage/storage.ts';
 import type { Role, StoredToken } from './access.ts';
 
 /** The value of each kind of setting. Times are milliseconds since 1970. */
@@ -23,6 +24,10 @@ export interface SettingValues {
     readonly events: readonly string[];
     readonly createdAt: number;
   };
+  /** By name. It holds a secret. */
+  readonly storage: StorageDefinition;
+  /** The storage of new disks that name none; not set: the built-in store. */
+  readonly defaultStorage: { readonly name: string };
   /** A `cluster shutdown` is under way. */
   readonly shutdown: {
     readonly id: string;

@@ -15,6 +15,8 @@ export type HostCapabilities = {
   readonly cpuModels: readonly string[];
   /** The names of its boot images. Only for warnings: release 0.2.0 does not announce them. */
   readonly bootImages?: readonly string[];
+  /** Its guests can open RBD images. QEMU needs the package `qemu-block-extra` for that. */
+  readonly hasRbdDriver?: boolean;
 };
 
 export type Requirements = {

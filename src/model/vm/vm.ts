@@ -8,6 +8,7 @@ import type { CloudInit } from './cloud-init.ts';
 import type { Hardware } from './hardware.ts';
 import { isBridged, type Nic } from './nic.ts';
 import type { PathDisk } from './path-disk.ts';
+import type { RbdDisk } from './rbd-disk.ts';
 
 /** `disk`: the firmware boots from the first disk. Anything else is the name of a boot image that the hosts'
  * configuration defines (kernel, initial RAM disk, command line). */
@@ -32,14 +33,26 @@ export const cdromName = 'cdrom';
 export const bootDevices = ['disk', 'cdrom', 'net'] as const;
 export type BootDevice = (typeof bootDevices)[number];
 
-export type DiskSpec = ObjectDisk | PathDisk;
+export type DiskSpec = ObjectDisk | PathDisk | RbdDisk;
 
 export function isPathDisk(disk: DiskSpec): disk is PathDisk {
   return 'path' in disk;
 }
 
+export function isRbdDisk(disk: DiskSpec): disk is RbdDisk {
+  return 'image' in disk;
+}
+
+export function isObjectDisk(disk: DiskSpec): disk is ObjectDisk {
+  return !isPathDisk(disk) && !isRbdDisk(disk);
+}
+
+export function rbdDisks(disks: readonly DiskSpec[]): RbdDisk[] {
+  return disks.filter(isRbdDisk);
+}
+
 export function objectDisks(disks: readonly DiskSpec[]): ObjectDisk[] {
-  return disks.filter((disk): disk is ObjectDisk => !isPathDisk(disk));
+  return disks.filter(isObjectDisk);
 }
 
 /** False if the VM boots from its first disk but does not require it. Without that disk its guest would run and do
@@ -52,7 +65,7 @@ export function canBoot({
   readonly disks?: readonly DiskSpec[];
 }): boolean {
   const [first] = disks;
-  return boot !== 'disk' || first === undefined || isPathDisk(first) || first.required !== false;
+  return boot !== 'disk' || first === undefined || !isObjectDisk(first) || first.required !== false;
 }
 
 /** Returns the specification kept in a VM's record; empty if the record is incomplete. */

@@ -115,6 +115,7 @@ function nodeArguments(
     const empty = { driver: 'null-co', 'node-name': emptyNodeName(name), size: 0 };
     return [...blockdev(empty), ...blockdev(placeholderNode(name, emptyNodeName(name)))];
   }
+  if ('image' in disk) throw new Error(`${name} is an RBD image, which this driver cannot open`);
   return blockdev(
     'path' in disk ? pathNode(disk, kinds.get(disk.path) ?? 'file', image) : nbdNode(disk),
   );

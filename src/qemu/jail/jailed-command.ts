@@ -158,7 +158,7 @@ export async function jailedCommand(
   const images = new Map<string, ImageLayer>();
   const diskFiles = new Map<string, readonly string[]>();
   for (const disk of launch.disks) {
-    if ('socket' in disk) continue;
+    if (!('path' in disk)) continue;
     const chain = await imageChain(disk, kinds.get(disk.path) ?? 'file', search).catch(
       (error: Error) => {
         throw new HoldfastError(

@@ -10,7 +10,7 @@ import {
   type DetachedDisks,
   detachedKey,
   diskName,
-  isPathDisk,
+  isObjectDisk,
   runnerService,
   specOf,
   withSpec,
@@ -50,7 +50,7 @@ export function withRequired(
   const others = optional.filter((one) => one !== object);
   const now = required ? others : [...others, object];
   const disks = (specOf(record).disks ?? []).map((one) => {
-    if (one.name !== disk || isPathDisk(one)) return one;
+    if (one.name !== disk || !isObjectDisk(one)) return one;
     const { required: _, ...plain } = one;
     return required ? plain : { ...plain, required };
   });

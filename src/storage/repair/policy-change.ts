@@ -13,7 +13,7 @@ import {
   type NamespaceRecord,
   underPolicy,
 } from '../../model/record.ts';
-import { isPathDisk, objectDisks, pathDisks, specOf } from '../../model/vm/vm.ts';
+import { isObjectDisk, objectDisks, pathDisks, specOf } from '../../model/vm/vm.ts';
 import type { Directory } from '../directory/directory.ts';
 import { assertSupported } from '../directory/needs.ts';
 import type { Records } from '../directory/records.ts';
@@ -140,7 +140,7 @@ export function followed(
   // To lower the tolerance, all disks of the VM must be known.
   const isKnown = current.disks.every((object: ObjectId) => disks.some(({ id }) => id === object));
   const said = (spec.disks ?? []).map((disk) => {
-    if (isPathDisk(disk)) return disk;
+    if (!isObjectDisk(disk)) return disk;
     const policy = policyOf(disk.name);
     if (policy === undefined || isSamePolicy(policy, disk.policy)) return disk;
     // If the record said less than it tolerates, the rest would later seem to be its creator's choice.

@@ -195,6 +195,7 @@ export class Program {
 
   #open(disk: GuestDisk): DiskClient {
     const { time, streams } = this.#with;
+    if ('image' in disk) throw new Error(`${disk.name} is an RBD image, which has no model`);
     if (!('path' in disk)) return new NbdClient(time, streams, disk.socket, this.#process);
     const client = this.#with.sharedDisk(disk.path).open(this.#writer.epoch, this.#process);
     this.#paths.push(client.activity);

@@ -1,0 +1,34 @@
+// Named storages: Ceph pools that hold VM disks as RBD images. A definition is a cluster setting.
+
+/** Names the built-in store wherever a storage can be chosen. No definition has this name. */
+export const builtInStorage = 'builtin';
+
+/** The `needs` entry of a VM that has, or is getting, a disk on Ceph. */
+export const rbdNeed = 'rbd';
+
+/** The value of the setting `storage`. It never enters a VM's record, and `key` never leaves the hosts. */
+export type StorageDefinition = {
+  readonly type: 'ceph';
+  /** The text of the `ceph.conf` that clients use, without keys and without paths of any one host. */
+  readonly conf: string;
+  readonly pool: string;
+  /** Without `client.`. */
+  readonly user: string;
+  /** The cephx secret, in base64. */
+  readonly key: string;
+  /** The Ceph cluster's id, as `storage add` found it. */
+  readonly fsid?: string;
+  readonly createdAt: number;
+};
+
+/** What a client needs to connect. The key is behind a function, so that no JSON or log of this object has it. */
+export interface CephAccess extends Omit<StorageDefinition, 'type' | 'key' | 'createdAt'> {
+  /** The storage's name. */
+  readonly name: string;
+  readonly key: () => string;
+}
+
+export function accessOf(name: string, definition: StorageDefinition): CephAccess {
+  const { conf, pool, user, key, fsid } = definition;
+  return { name, conf, pool, user, key: () => key, ...(fsid === undefined ? {} : { fsid }) };
+}

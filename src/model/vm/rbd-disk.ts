@@ -1,0 +1,19 @@
+// A disk that is an RBD image in a named storage. QEMU opens it itself. See docs/internals/protocols/ceph.md.
+
+import type { VmId } from '../ids.ts';
+
+export interface RbdDisk {
+  readonly name: string;
+  /** The name of the storage, whose definition is a cluster setting. */
+  readonly storage: string;
+  /** The name of the image in the storage's pool. */
+  readonly image: string;
+  readonly sizeBytes: number;
+  /** The image existed before the VM, and is not removed with it. */
+  readonly adopted?: true;
+}
+
+/** The name of an image that Holdfast creates. */
+export function imageNameOf(vm: VmId, disk: string): string {
+  return `holdfast-${vm}-${disk}`;
+}

@@ -1,0 +1,121 @@
+// Disk providers: what Holdfast asks of the storage behind a disk, apart from the guest's own I/O. The built-in store and
+// paths implement `DiskProvider`; a Ceph pool implements `ImageProvider`. See docs/internals/protocols/ceph.md.
+//
+// No call blocks the event loop, and each settles in bounded time even if the storage is silent. Calls reject with a
+// `HoldfastError` whose message has no secret:
+//
+//   refused, and nothing has changed
+//     `unknown-object`    there is no such disk
+//     `name-in-use`       the disk exists already
+//     `conflict`          the disk is in use or has snapshots
+//     `bad-request`       the provider cannot do this, or a value is invalid
+//     `disk-full`         the storage is full
+//     `storage-refused`   wrong key, capability, configuration or pool, or a missing library
+//     `inaccessible`      the storage cannot be reached, and nothing was sent
+//   timed out
+//     `timeout`           a call that only reads
+//     `outcome-unknown`   a change, which may have happened or may still happen at any later time
+
+import type { StorageProblem } from '../model/storage/problem.ts';
+import type { CephAccess } from '../model/storage/storage.ts';
+
+export interface DiskDescription {
+  /** Null if the provider cannot tell. */
+  readonly sizeBytes: number | null;
+}
+
+export interface ProbeResult {
+  /** Null: this host can use all the disks that it asked about. */
+  readonly problem: StorageProblem | null;
+  /** Those of the disks that are known to be usable despite the problem, such as small images with no object in the
+   * affected placement groups. Empty if there is no problem. */
+  readonly unaffected: readonly string[];
+}
+
+/** A disk is named by a string: an image's name, a path, or `VM-ID/DISK` in the built-in store. */
+export interface DiskProvider {
+  /** The calls that it supports besides `describe` and `probe`. The others reject with `bad-request`. */
+  readonly supports: readonly ('create' | 'remove' | 'resize' | 'fence')[];
+  /** The new disk reads as zeros. */
+  create(disk: string, sizeBytes: number): Promise<void>;
+  /** Resolves if there is no such disk. Also removes what an interrupted `create` or `remove` has left. */
+  remove(disk: string): Promise<void>;
+  /** Grows the disk. A smaller size is a `bad-request`. */
+  resize(disk: string, sizeBytes: number): Promise<void>;
+  describe(disk: string): Promise<DiskDescription>;
+  /** Whether this host can use these disks now. Never rejects, and resolves soon after `timeoutMs` at the latest. A pool
+   * is probed as a whole, also for an empty list: the cost does not grow with the number of images, and it is not
+   * checked that they exist. */
+  probe(disks: readonly string[], timeoutMs: number): Promise<ProbeResult>;
+  /** Shuts former writers out. When it resolves, no write of theirs can take effect after a read or write of a client
+   * that connects later, and such a client does not wait for a lock that they held. It may be repeated. */
+  fence(request: FenceRequest): Promise<void>;
+}
+
+export interface FenceRequest {
+  /** The disks that the clients may have open. They need not exist any more. */
+  readonly disks: readonly string[];
+  /** Addresses from `clients`. Nobody else is fenced. They need not be connected. */
+  readonly clients: readonly string[];
+  /** How long they stay on the blocklist. Breaking their locks must not shorten this. */
+  readonly forMs: number;
+}
+
+export interface ImageDescription extends DiskDescription {
+  readonly sizeBytes: number;
+}
+
+/** An image that the daemon itself has open, for import and export. It has a connection of its own, so that fencing it
+ * harms nothing else. */
+export interface OpenImage {
+  readonly sizeBytes: number;
+  /** The address to fence, as `clients` would give it. */
+  readonly client: string;
+  read(offset: number, length: number): Promise<Uint8Array>;
+  write(offset: number, data: Uint8Array): Promise<void>;
+  /** The range then reads as zeros, and its space is released where possible. */
+  zero(offset: number, length: number): Promise<void>;
+  flush(): Promise<void>;
+  /** The parts of the range that may hold data, in ascending order. The rest reads as zeros. */
+  allocated(offset: number, length: number): Promise<{ offset: number; length: number }[]>;
+  /** Flushes first. */
+  close(): Promise<void>;
+}
+
+export interface StorageCheck {
+  readonly fsid: string;
+  /** What the key may not do. Empty if it has all capabilities that Holdfast needs. */
+  readonly denied: readonly ('read' | 'write' | 'blocklist')[];
+}
+
+export interface PoolUsage {
+  readonly storedBytes: number;
+  readonly availableBytes: number;
+}
+
+/** One Ceph pool. It connects on first use, and again after a failure or after its own client was blocklisted. */
+export interface ImageProvider extends DiskProvider {
+  describe(image: string): Promise<ImageDescription>;
+  /** The addresses (`10.0.0.1:0/3271458`) of the clients that have the image open for writing: its watchers, without
+   * this provider's own connection. A client is listed from the moment its open returns until it closes the image, is
+   * fenced, or has been silent for 30 s. */
+  clients(image: string): Promise<string[]>;
+  /** The image's metadata whose keys begin with `prefix`. */
+  getMetadata(image: string, prefix: string): Promise<Record<string, string>>;
+  /** Sets keys one by one; null removes a key. It must not take the image's exclusive lock from a running guest. */
+  setMetadata(image: string, values: Readonly<Record<string, string | null>>): Promise<void>;
+  /** The names of all images of the pool. */
+  list(): Promise<string[]>;
+  open(image: string, options: { readonly readOnly: boolean }): Promise<OpenImage>;
+  /** Tries what Holdfast will do with the key, and leaves nothing behind. Rejects if it cannot connect or has no pool. */
+  check(): Promise<StorageCheck>;
+  usage(): Promise<PoolUsage>;
+  /** Never rejects, and does not wait for Ceph. Later calls reject with `stopped`. */
+  close(): Promise<void>;
+}
+
+export interface CephPort {
+  /** Returns at once. The first call of any provider loads librados and librbd; if they are missing, `probe` reports
+   * `missing-package`. */
+  connect(access: CephAccess): ImageProvider;
+}
