@@ -3,8 +3,8 @@ import fc from 'fast-check';
 import { Type } from 'typebox';
 import { describe, expect, it } from 'vitest';
 import { editableDocument, YamlFile } from './documents.ts';
+import { resolvePath } from './paths.ts';
 import { InvalidFile } from './problems.ts';
-import { resolvePath } from './scalars.ts';
 import { readBySchema } from './schema.ts';
 
 const closed = { additionalProperties: false };

@@ -1,8 +1,6 @@
 // Reads the kinds of single values that all files share. Each function returns the value, or reports a problem and
 // returns undefined.
 
-import { homedir } from 'node:os';
-import { resolve } from 'node:path';
 import { limits } from '../model/limits.ts';
 import {
   booleanSyntax,
@@ -62,13 +60,4 @@ export function wordAt<Word extends string>(
 ): Word | undefined {
   const text = place.text()?.toLowerCase();
   return words.find((word) => word.toLowerCase() === text);
-}
-
-/** Makes a path of a file in `folder` absolute. No shell has expanded its `~`. */
-export function resolvePath(folder: string, path: string): string {
-  return resolve(folder, withHome(path));
-}
-
-export function withHome(path: string): string {
-  return /^~(\/|$)/.test(path) ? homedir() + path.slice(1) : path;
 }

@@ -6,6 +6,7 @@ import { stat } from 'node:fs/promises';
 import { getSystemErrorMap } from 'node:util';
 import { HoldfastError } from '../model/errors.ts';
 import { roundSize } from '../model/quantities.ts';
+import { badByte, hasBadBytes, notUtf8 } from './bad-bytes.ts';
 import { fileLabel, InvalidFile, type Problem } from './problems.ts';
 
 export interface FileKind {
@@ -13,14 +14,6 @@ export interface FileKind {
   readonly what: string;
   readonly maxBytes: number;
 }
-
-/** Stands for bytes that are not UTF-8. It is half of a surrogate pair, which no decoded text contains. */
-const badByte = '\udcff';
-const badBytes = /\p{Cs}/u;
-
-export const notUtf8 = 'this line is not UTF-8, perhaps Latin-1; save the file as UTF-8';
-
-export const hasBadBytes = (text: string): boolean => badBytes.test(text);
 
 /** Returns the text with Unix line ends; `-` is standard input. Rejects with `bad-request`. */
 export async function readText(file: string, kind: FileKind): Promise<string> {

@@ -11,8 +11,8 @@ import {
   type Scalar,
   type YAMLMap,
 } from 'yaml';
+import { hasBadBytes, notUtf8 } from './bad-bytes.ts';
 import type { ParsedYaml } from './syntax.ts';
-import { hasBadBytes, notUtf8 } from './text-file.ts';
 
 /** The types of a plain value in YAML's core schema. */
 export type Plain = string | number | boolean | null;

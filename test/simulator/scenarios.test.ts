@@ -6,7 +6,8 @@ import { crc32 } from 'node:zlib';
 import { expect, test } from 'vitest';
 import { inOwnTurn, settlePromises } from '../../src/platform/promises.ts';
 import { readScenario } from '../../src/scenario/read.ts';
-import { runScenario } from '../../src/simulator/run/run.ts';
+import { runScenario, scenarioScript } from '../../src/simulator/run/run.ts';
+import { playInTurns } from '../../src/simulator/run/script.ts';
 import { scenarioFiles } from './scenario-files.ts';
 import { Transitions } from './transitions.ts';
 
@@ -54,12 +55,21 @@ test.each(scenarioFiles())('%s', async (_name, file) => {
   expect(transitions).toBe(readFileSync(golden, 'utf8'));
 });
 
-test('the same seed gives the same trace, times included', async () => {
+test('the same seed gives the same trace, times included, also when played in turns', async () => {
   const text = readFileSync('scenarios/3-failover-a-host-dies.yaml', 'utf8');
-  const [first, second] = [await simulate(text), await simulate(text)];
+  const first = await simulate(text);
+  const trace: string[] = [];
+  const script = scenarioScript(readScenario(text), {
+    settle: () => {},
+    crc32,
+    realTime: () => 0,
+    log: (line) => trace.push(line),
+    camera: { everyMs: 250, capture: () => {} },
+  });
+  const second = await playInTurns(script, () => inOwnTurn(() => {}));
   expect(first.trace.length).toBeGreaterThan(10);
-  expect(second.trace).toEqual(first.trace);
-  expect(second.run.result).toEqual(first.run.result);
+  expect(trace).toEqual(first.trace);
+  expect(second.result).toEqual(first.run.result);
 });
 
 test('a `never` check fails on a state that began before its span', async () => {

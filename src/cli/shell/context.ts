@@ -6,7 +6,7 @@ import { dirname, join, resolve } from 'node:path';
 import { type Static, Type } from 'typebox';
 import { closed, field, optional } from '../../api/schema/common.ts';
 import { YamlFile } from '../../reader/documents.ts';
-import { resolvePath } from '../../reader/scalars.ts';
+import { resolvePath } from '../../reader/paths.ts';
 import { readBySchema } from '../../reader/schema.ts';
 import { readYamlText } from '../../reader/text-file.ts';
 import { configFolder, loadLogin } from '../access/login-file.ts';

@@ -7,6 +7,7 @@ import type { VmId } from '../../model/ids.ts';
 import { Invariants, type Violation } from '../checkers/invariants.ts';
 import { layoutProblems } from '../checkers/layouts.ts';
 import { liveness } from '../checkers/liveness.ts';
+import { play } from '../run/script.ts';
 import { createWorld, setUp } from '../run/set-up.ts';
 import type { Machine } from '../world/machine.ts';
 import type { World } from '../world/world.ts';
@@ -56,7 +57,7 @@ export function explore(plan: Plan, options: ExploreOptions): Exploration {
   const faults = new Faults(world, plan);
   const violations = () => relevant(plan, invariants.violations);
   const isBroken = () => violations().length > 0;
-  let livenessProblems = setUp(world, scenario);
+  let livenessProblems = play(setUp(world, scenario));
   if (livenessProblems.length === 0 && !isBroken()) {
     tellStory(world, plan, faults, isBroken);
     if (options.skipsRecovery !== true)

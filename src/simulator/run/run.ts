@@ -1,5 +1,5 @@
 // Runs a scenario on virtual time: sets the world up for time 0, applies the steps at their times, and evaluates the
-// checks. It all happens in one synchronous call, which must be made outside any promise (`inOwnTurn`).
+// checks. `runScenario` does it all in one synchronous call, which must be made outside any promise (`inOwnTurn`).
 
 import { affectedHosts } from '../../scenario/affected-hosts.ts';
 import type { CheckResult, Scenario, ScenarioResult } from '../../scenario/scenario.ts';
@@ -9,6 +9,7 @@ import { countingPartsFor, partsFor } from '../strategies/strategies.ts';
 import type { Observer, World } from '../world/world.ts';
 import { Checks } from './checks.ts';
 import { RunRecord } from './record.ts';
+import { play, type Script } from './script.ts';
 import { createWorld, type SetUpOptions, setUp } from './set-up.ts';
 import { apply } from './steps.ts';
 
@@ -19,6 +20,8 @@ export interface RunOptions extends Omit<SetUpOptions, 'parts'> {
   readonly isComparison?: boolean;
   /** Observes the world from time 0 on. */
   readonly observer?: Observer;
+  /** Looks at the world at least this often, and after each step. */
+  readonly camera?: { readonly everyMs: number; capture(world: World, atMs: number): void };
 }
 
 export interface ScenarioRun {
@@ -32,6 +35,10 @@ export interface ScenarioRun {
 const sampleMs = 100;
 
 export function runScenario(scenario: Scenario, options: RunOptions): ScenarioRun {
+  return play(scenarioScript(scenario, options));
+}
+
+export function* scenarioScript(scenario: Scenario, options: RunOptions): Script<ScenarioRun> {
   const startedMs = options.realTime();
   const shared = createShared();
   const parts = options.isComparison === true ? countingPartsFor : partsFor;
@@ -42,14 +49,15 @@ export function runScenario(scenario: Scenario, options: RunOptions): ScenarioRu
   const invariants = new Invariants(world);
   const record = new RunRecord(world);
   const checks = new Checks(world, scenario.expect, record);
-  const problems = setUp(world, scenario);
+  const problems = yield* setUp(world, scenario);
+  const zeroMs = world.time.now();
   record.begin();
   if (options.observer !== undefined) world.observe(options.observer);
 
   const hostsOfGuest = (vm: string) =>
     world.machines.filter((one) => one.guest(vm) !== null).map(({ name }) => name);
-  for (const atMs of moments(scenario)) {
-    world.advanceTo(atMs);
+  for (const atMs of moments(scenario, options.camera?.everyMs)) {
+    yield { time: world.time, untilMs: zeroMs + atMs };
     if (atMs % sampleMs === 0) checks.sample();
     // A check at the time of a step sees the state before the step.
     for (const check of scenario.expect)
@@ -61,6 +69,7 @@ export function runScenario(scenario: Scenario, options: RunOptions): ScenarioRu
       checks.applied(step, apply(world, step, scenario.vms));
     }
     checks.beginSpans(atMs);
+    options.camera?.capture(world, atMs);
   }
   invariants.finish();
   const results = [...setUpResult(problems, scenario), ...checks.results(scenario.pending)];
@@ -103,8 +112,11 @@ function setUpResult(problems: readonly string[], { pending }: Scenario): CheckR
 }
 
 /** All times at which something is done or checked, in order and without duplicates. */
-function moments(scenario: Scenario): number[] {
+function moments(scenario: Scenario, everyMs?: number): number[] {
   const times = new Set<number>([scenario.durationMs]);
+  if (everyMs !== undefined) {
+    for (let atMs = 0; atMs < scenario.durationMs; atMs += everyMs) times.add(atMs);
+  }
   for (const step of scenario.steps) times.add(step.atMs);
   for (const check of scenario.expect) {
     if ('atMs' in check) times.add(check.atMs);

@@ -16,6 +16,7 @@ import type { Workload } from '../world/guest/program.ts';
 import type { Machine } from '../world/machine.ts';
 import type { Process } from '../world/process.ts';
 import { World } from '../world/world.ts';
+import { advance, advanceUntil, fulfilled, type Script } from './script.ts';
 
 type OwnDisks = Pick<VmRequest, 'disks' | 'policy'>;
 
@@ -63,27 +64,27 @@ export function createWorld(scenario: Scenario, options: SetUpOptions): World {
 }
 
 /** Brings the world to time 0. Failures are written to the trace, and returned. */
-export function setUp(world: World, scenario: Scenario): string[] {
+export function* setUp(world: World, scenario: Scenario): Script<string[]> {
   const problems: string[] = [];
   const { time } = world;
   for (const machine of world.machines) machine.powerOn();
   const isUp = () =>
     world.machines.every((one) => (one.host?.manager.status().master ?? null) !== null);
-  if (!time.advanceUntil(isUp, upWithinMs)) problems.push('the cluster does not come up');
-  time.advance(2 * world.options.timings.heartbeatIntervalMs); // all hosts have exchanged heartbeats
-  if (!time.advanceUntil(() => reachEachOther(world), upWithinMs, 100)) {
+  if (!(yield* advanceUntil(time, isUp, upWithinMs))) problems.push('the cluster does not come up');
+  yield* advance(time, 2 * world.options.timings.heartbeatIntervalMs); // all hosts have exchanged heartbeats
+  if (!(yield* advanceUntil(time, () => reachEachOther(world), upWithinMs, 100))) {
     problems.push('not all hosts reach each other');
   }
   const make = (vm: ScenarioVm, via: Machine) => makeVm(world, vm, via);
   const files = hiddenVms(scenario.strategies, scenario.cluster.hosts);
-  problems.push(...inBatches(world, [...files, ...scenario.vms], 'made', make));
-  time.advance(1000); // what was announced has arrived
+  problems.push(...(yield* inBatches(world, [...files, ...scenario.vms], 'made', make)));
+  yield* advance(time, 1000); // what was announced has arrived
   const on = scenario.vms.filter(
     (vm) => vm.powered && !problems.some((it) => it.startsWith(`${vm.name} `)),
   );
-  problems.push(...inBatches(world, on, 'started', startVm));
+  problems.push(...(yield* inBatches(world, on, 'started', startVm)));
   const shallBeProtected = on.filter((vm) => vm.protected).map((vm) => vm.name);
-  if (!time.advanceUntil(() => areProtected(world, shallBeProtected), upWithinMs, 100)) {
+  if (!(yield* advanceUntil(time, () => areProtected(world, shallBeProtected), upWithinMs, 100))) {
     problems.push('not all VMs are protected');
   }
   world.begin();
@@ -91,12 +92,12 @@ export function setUp(world: World, scenario: Scenario): string[] {
   return problems;
 }
 
-function inBatches(
+function* inBatches(
   world: World,
   vms: readonly ScenarioVm[],
   what: string,
   act: (vm: ScenarioVm, via: Machine) => Promise<unknown>,
-): string[] {
+): Script<string[]> {
   const problems: string[] = [];
   for (let from = 0; from < vms.length; from += atOnce) {
     const batch = vms.slice(from, from + atOnce).map((vm, index) => {
@@ -108,7 +109,7 @@ function inBatches(
         );
       });
     });
-    world.time.await(Promise.all(batch), callWithinMs);
+    yield* fulfilled(world.time, Promise.all(batch), callWithinMs);
   }
   return problems;
 }

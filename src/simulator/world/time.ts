@@ -187,6 +187,12 @@ export class VirtualTime {
     return true;
   }
 
+  /** Runs events that are due by `untilMs` for as long as the condition holds. */
+  runWhile(condition: () => boolean, untilMs: number): void {
+    this.#settle();
+    while (condition() && this.step(untilMs));
+  }
+
   /** Runs until the promise has settled, and returns its value or throws its error. Throws if that takes more than
    * `limitMs`. */
   await<T>(promise: Promise<T>, limitMs = 60_000): T {
@@ -203,9 +209,7 @@ export class VirtualTime {
         outcome.state = 'broken';
       },
     );
-    const endMs = this.#nowMs + limitMs;
-    this.#settle();
-    while (outcome.state === 'open' && this.step(endMs));
+    this.runWhile(() => outcome.state === 'open', this.#nowMs + limitMs);
     if (outcome.state === 'kept') return outcome.value as T;
     if (outcome.state === 'broken') throw outcome.error;
     throw new Error(`no answer after ${limitMs} ms of virtual time`);
