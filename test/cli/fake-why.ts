@@ -27,6 +27,14 @@ export function fakeWhy(): Explainer {
         ...{ findings: [main], view, at },
       };
     },
+    async networks() {
+      const network = { partitions: [[h1]], brokenLinks: [], unknown: [h2] };
+      const hosts = [
+        { name: h1, isWitness: false, hasAnswered: true, master: h1 },
+        { name: h2, isWitness: false, hasAnswered: false, master: null },
+      ];
+      return { hosts, ha: network, storage: network, view };
+    },
     async host(name) {
       const main = finding('down', `${name} is down`);
       const contacts = { seenBy: [], notSeenBy: [h1] };

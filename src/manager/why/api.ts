@@ -1,13 +1,33 @@
 // `vm why` and `host why` as the API sees them.
 
 import type { HostState } from '../../ha/api.ts';
-import type { HostExplanationOf, VmExplanation } from '../../model/operations/explanation.ts';
+import type { HostId } from '../../model/ids.ts';
+import type {
+  HostExplanationOf,
+  Viewpoint,
+  VmExplanation,
+} from '../../model/operations/explanation.ts';
+import type { NetworkPartitions } from '../../model/operations/partitions.ts';
 
 export type HostExplanation = HostExplanationOf<HostState>;
+
+export interface ClusterNetworks {
+  readonly hosts: readonly {
+    readonly name: HostId;
+    readonly isWitness: boolean;
+    readonly hasAnswered: boolean;
+    /** By its own report. */
+    readonly master: HostId | null;
+  }[];
+  readonly ha: NetworkPartitions;
+  readonly storage: NetworkPartitions;
+  readonly view: Viewpoint;
+}
 
 export interface Explainer {
   /** Rejects with `unknown-vm`. */
   vm(nameOrId: string): Promise<VmExplanation>;
   /** Rejects with `unknown-host`. */
   host(name: string): Promise<HostExplanation>;
+  networks(): Promise<ClusterNetworks>;
 }

@@ -6,10 +6,11 @@ import { HoldfastError, isError } from '../../model/errors.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { VmExplanation } from '../../model/operations/explanation.ts';
 import { failing } from '../../peer/replies.ts';
-import type { Explainer, HostExplanation } from './api.ts';
+import type { ClusterNetworks, Explainer, HostExplanation } from './api.ts';
 import { explainHost } from './explain-host.ts';
 import { explainVm } from './explain-vm.ts';
 import type { Observation } from './messages.ts';
+import { networksOf } from './networks.ts';
 import { type SurveyOptions, Surveyor, viewpointOf } from './survey.ts';
 import { type VmFactSources, vmFacts } from './vm-facts.ts';
 
@@ -92,5 +93,17 @@ export function createExplainer(options: ExplainerOptions): Explainer {
     });
   }
 
-  return { vm, host };
+  // Every open page of the web UI asks, so callers share the survey that is under way.
+  let surveying: Promise<ClusterNetworks> | null = null;
+  function networks(): Promise<ClusterNetworks> {
+    surveying ??= surveyor
+      .survey({ host: options.peer.self })
+      .then((survey) => networksOf(survey, options.isWitness))
+      .finally(() => {
+        surveying = null;
+      });
+    return surveying;
+  }
+
+  return { vm, host, networks };
 }

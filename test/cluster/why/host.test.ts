@@ -21,8 +21,16 @@ it('blames the host that is cut off, whichever host is asked', async () => {
       findings: [{ reason: 'healthy' }, { reason: 'peer-partitioned', hosts: ['host-3'] }],
     });
   }
+  expect(await cluster.wait(cluster.at(3).why.networks())).toMatchObject({
+    ha: { partitions: [['host-1', 'host-2', 'host-3']], unknown: [] },
+    storage: { partitions: [['host-1', 'host-2'], ['host-3']], unknown: [] },
+  });
   cluster.world.isolate('ha', 'host-3');
   await cluster.run(5000);
+  expect(await cluster.wait(cluster.at(3).why.networks())).toMatchObject({
+    hosts: [{ hasAnswered: false }, { hasAnswered: false }, { hasAnswered: true }],
+    storage: { partitions: [['host-3']], unknown: ['host-1', 'host-2'] },
+  });
   expect(await cluster.whyHost(3, 3)).toMatchObject({
     state: 'networkIsolated',
     reason: 'isolated',

@@ -9,6 +9,7 @@ import {
 } from '../../../model/operations/explanation.ts';
 import { HostInfoSchema } from '../cluster.ts';
 import {
+  boolean,
   closed,
   type DeepReadonly,
   field,
@@ -82,5 +83,37 @@ export const HostExplanationSchema = closed({
   ...explanation(hostReasons),
 });
 
+const Groups = Type.Array(Type.Array(Type.String()));
+
+const Network = closed({
+  partitions: field(
+    Groups,
+    'Groups of hosts that are connected, directly or through others; the largest first.',
+  ),
+  brokenLinks: field(
+    Groups,
+    'Pairs within a partition that are not connected directly in both directions.',
+  ),
+  unknown: texts('Hosts that did not answer, and that no answering host reaches on this network.'),
+});
+
+export const ClusterNetworksSchema = closed({
+  hosts: field(
+    Type.Array(
+      closed({
+        name: text('Name of the host.'),
+        isWitness: boolean('It only votes.'),
+        hasAnswered: boolean('It was reached on either network, and reported what it sees.'),
+        master: textOrNull('Its HA master; null if it has none, or did not answer.'),
+      }),
+    ),
+    'All hosts.',
+  ),
+  ha: field(Network, 'The HA network.'),
+  storage: field(Network, 'The storage network.'),
+  view: field(Viewpoint, 'How much of the cluster the answering host reaches itself.'),
+});
+
+export type ClusterNetworksReply = DeepReadonly<Static<typeof ClusterNetworksSchema>>;
 export type VmExplanationReply = DeepReadonly<Static<typeof VmExplanationSchema>>;
 export type HostExplanationReply = DeepReadonly<Static<typeof HostExplanationSchema>>;

@@ -13,6 +13,7 @@ export const declaredRoles: Readonly<Record<Requirement, readonly string[]>> = {
     'GET /v1/cluster/admission',
     'GET /v1/cluster/balance',
     'GET /v1/cluster/balance/disks',
+    'GET /v1/cluster/networks',
     'GET /v1/cluster/ok-to-stop',
     'GET /v1/cluster/remote-access',
     'GET /v1/cluster/shutdown',

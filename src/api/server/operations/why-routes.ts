@@ -1,8 +1,10 @@
-// Routes that explain the state of a VM or of a host.
+// Routes that explain the state of a VM, of a host or of the networks.
 
 import type { Manager } from '../../../manager/api.ts';
 import { HostParamsSchema } from '../../schema/cluster.ts';
 import {
+  type ClusterNetworksReply,
+  ClusterNetworksSchema,
   type HostExplanationReply,
   HostExplanationSchema,
   type VmExplanationReply,
@@ -33,5 +35,16 @@ export function addWhyRoutes(app: App, manager: Manager): void {
       },
     },
     ({ params }): Promise<HostExplanationReply> => manager.why.host(params.host),
+  );
+  app.get(
+    '/v1/cluster/networks',
+    {
+      schema: {
+        summary: 'List the partitions of the HA network and of the storage network.',
+        details: 'It asks every host that it reaches on either network what that host sees.',
+        returns: ClusterNetworksSchema,
+      },
+    },
+    (): Promise<ClusterNetworksReply> => manager.why.networks(),
   );
 }
