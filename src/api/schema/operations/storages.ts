@@ -1,0 +1,152 @@
+// Schemas of named storages: the built-in store, and Ceph pools.
+
+import { type Static, Type } from 'typebox';
+import {
+  boolean,
+  closed,
+  type DeepReadonly,
+  Flag,
+  field,
+  integer,
+  Name,
+  nullable,
+  optional,
+  text,
+  textOrNull,
+  texts,
+  VmName,
+} from '../common.ts';
+
+export const StorageParamsSchema = closed({ storage: Name });
+
+// The manager checks these values, because a validation error would repeat them.
+const Unchecked = Type.String({ description: 'text' });
+const conf = field(
+  Unchecked,
+  'The text of `ceph.conf`. Only a safe list of client options is kept, and `mon_host` is required.',
+);
+const key = field(Unchecked, 'The cephx key, in base64. It is never shown again.');
+const user = field(Unchecked, 'The Ceph user, with or without `client.`.');
+const force = optional(
+  Flag,
+  'Accept hosts that are down or fail the check, if at least one host passes it.',
+  '`false`',
+);
+
+export const StorageRequestSchema = closed({
+  name: field(Name, 'The name of the storage.'),
+  conf,
+  pool: field(Unchecked, 'The pool that holds the RBD images.'),
+  user,
+  key,
+  force,
+});
+
+export const StorageChangeSchema = closed({
+  conf: Type.Optional(conf),
+  user: Type.Optional(user),
+  key: Type.Optional(key),
+  force,
+});
+
+const HostAccess = closed({
+  host: text('Name of the host.'),
+  state: field(
+    Type.Enum(['ok', 'failed', 'unknown']),
+    'Whether it can use the storage; `unknown` if it did not answer.',
+  ),
+  problem: textOrNull('Why it cannot.'),
+});
+
+const bytesOrNull = (meaning: string) => field(nullable(Type.Number()), meaning);
+
+const storage = {
+  name: text('The name of the storage; `builtin` for the built-in store.'),
+  type: field(Type.Enum(['builtin', 'ceph']), 'The kind of storage.'),
+  isDefault: boolean('New disks that name no storage are created here.'),
+  state: field(
+    Type.Enum(['ok', 'degraded', 'unavailable']),
+    '`degraded`: some hosts that answer cannot use it. `unavailable`: none can.',
+  ),
+  pool: textOrNull('The Ceph pool.'),
+  user: textOrNull('The Ceph user, without `client.`.'),
+  fsid: textOrNull('Id of the Ceph cluster.'),
+  conf: textOrNull('The `ceph.conf` that the hosts use.'),
+  storedBytes: bytesOrNull(
+    'Ceph: data in the pool, without replicas. Built-in: used device space.',
+  ),
+  availableBytes: bytesOrNull('Free space, counted in the same way.'),
+  provisionedBytes: integer('Sum of the sizes of its disks.'),
+  disks: integer('Number of VM disks on it.'),
+  vms: texts('Names of the VMs with a disk on it.'),
+  hosts: field(Type.Array(HostAccess), 'The hosts that run VMs.'),
+};
+
+const written = {
+  durableOn: texts('Hosts that have saved the change.'),
+  pendingOn: texts('Hosts that have not. They get it when they are reached again.'),
+};
+
+export const StorageSchema = closed(storage);
+export const StorageWriteSchema = closed(written);
+export const StorageSavedSchema = closed({
+  ...storage,
+  ...written,
+  ignoredOptions: texts('Options of `conf` that were not kept.'),
+});
+
+export const StorageRecoveryRequestSchema = closed({
+  vms: optional(
+    Type.Array(VmName, { minItems: 1, maxItems: 1000, description: 'a list of VM names' }),
+    'Recover only the VMs with these names or ids.',
+    'all',
+  ),
+  dryRun: optional(Flag, 'Only report what would be done.', '`false`'),
+  acceptDataLoss: optional(
+    Flag,
+    'Also recover VMs that had disks outside Ceph. Those disks are left out.',
+    '`false`',
+  ),
+  start: optional(Flag, 'Start the VMs that were protected.', '`false`'),
+});
+
+const FoundVm = closed({
+  name: text('Name of the VM.'),
+  formerId: text('Its id in the cluster that wrote the metadata.'),
+  cluster: text('Name of that cluster.'),
+  id: textOrNull('Its id in this cluster.'),
+  outcome: field(
+    Type.Enum(['recovered', 'recoverable', 'present', 'refused']),
+    '`recoverable`: only in a dry run. `present`: this cluster has the VM already.',
+  ),
+  refusal: textOrNull('Why it is not recovered.'),
+  wasProtected: boolean('It was powered on and protected by HA.'),
+  started: boolean('It was started by this request.'),
+  disks: field(
+    Type.Array(
+      closed({
+        name: text('Name of the disk in the former VM.'),
+        image: textOrNull('`STORAGE/IMAGE`; null if the disk cannot be brought back.'),
+        problem: textOrNull('Why it cannot.'),
+      }),
+    ),
+    'Its disks.',
+  ),
+  notes: texts('What differs from the former VM, and why it was not started.'),
+});
+
+export const StorageRecoverySchema = closed({
+  vms: field(Type.Array(FoundVm), 'The VMs that the images describe.'),
+  skipped: field(
+    Type.Array(closed({ image: text('Name of the image.'), reason: text('What is wrong.') })),
+    'Images whose metadata cannot be read or understood.',
+  ),
+});
+
+export type StorageRequestBody = DeepReadonly<Static<typeof StorageRequestSchema>>;
+export type StorageChangeBody = DeepReadonly<Static<typeof StorageChangeSchema>>;
+export type StorageReply = DeepReadonly<Static<typeof StorageSchema>>;
+export type StorageWriteReply = DeepReadonly<Static<typeof StorageWriteSchema>>;
+export type StorageSavedReply = DeepReadonly<Static<typeof StorageSavedSchema>>;
+export type StorageRecoveryBody = DeepReadonly<Static<typeof StorageRecoveryRequestSchema>>;
+export type StorageRecoveryReply = DeepReadonly<Static<typeof StorageRecoverySchema>>;
