@@ -15,6 +15,7 @@ import {
   RevokedTokenSchema,
   UserChangeSchema,
 } from '../../src/api/schema/operations/access.ts';
+import { TaskSchema } from '../../src/api/schema/operations/tasks.ts';
 import { compileCheck, problemsText } from '../../src/api/schema/problems.ts';
 import { PolicyInfoSchema } from '../../src/api/schema/storage.ts';
 import { UpgradeStatusSchema } from '../../src/api/schema/upgrade.ts';
@@ -50,6 +51,7 @@ const replyTypes: NamedTypes = {
   'API token': ApiTokenSchema,
   'New token': IssuedTokenSchema,
   'Revoked token': RevokedTokenSchema,
+  Task: TaskSchema,
   Event: ClusterEventSchema,
 };
 

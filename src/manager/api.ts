@@ -38,6 +38,7 @@ import type { DiskBalancing } from './operations/disk-balancing.ts';
 import type { HaControl } from './operations/ha-control.ts';
 import type { VmPlanOf } from './plan/vm-plan.ts';
 import type { Upgrade } from './settings/upgrade.ts';
+import type { Tasks } from './tasks/tasks.ts';
 import type { HardwareRequest } from './vm/hardware.ts';
 import type { VmImport } from './vm/import.ts';
 import type { VmInfo } from './vm/info.ts';
@@ -269,6 +270,7 @@ export interface Manager extends VmRecoverer {
   readonly webhooks: Pick<Webhooks, 'list' | 'create' | 'remove' | 'test'>;
   readonly why: Explainer;
   readonly history: History;
+  readonly tasks: Tasks;
   status(): ClusterStatus;
   hosts(): HostInfo[];
   /** Removes a host that does not answer from the cluster permanently: its votes and replicas move. Rejects with

@@ -31,6 +31,7 @@ import { createHaControl } from './operations/ha-control.ts';
 import { planVms } from './plan/planner.ts';
 import type { Upgrade } from './settings/upgrade.ts';
 import { createStatus } from './status.ts';
+import { Tasks } from './tasks/tasks.ts';
 import { createVmChanges } from './vm/change.ts';
 import { createVmControl } from './vm/control.ts';
 import { createVmCreation } from './vm/create.ts';
@@ -95,6 +96,13 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
   const power = new VmPower({ ...options, views, inUse, admission, assertAwakeSince });
   const { objects, object } = createObjectViews({ self, storage, views });
   const status = createStatus({ ...options, self, views });
+  const tasks = new Tasks({
+    ...options,
+    self,
+    peers: [peer, options.storagePeer],
+    hosts: () => ha.hosts().map(({ host }) => host),
+    moves: ha.moves,
+  });
   servePowerRequests(options);
 
   /** Throws if this host has stalled since: the user may have retried on another host meanwhile. */
@@ -195,6 +203,7 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
     maintenance: options.maintenance,
     shutdown: options.shutdown,
     history: options.history,
+    tasks,
     webhooks: options.webhooks,
     monitoring: new HostMonitoring({ ...options, self, views, capacity, status: status.status }),
     migrations: createMigrations({ moves: ha.moves, views, upgrade: options.upgrade }),
@@ -202,6 +211,7 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
       consoles.stop();
       capacity.stop();
       imports.stop();
+      tasks.stop();
     },
     ...status,
     why: createExplainer({ ...options, views, admission, hosts: status.hosts }),

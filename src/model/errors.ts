@@ -20,6 +20,10 @@ export const errorCatalogue = {
     meaning: 'No storage has this name.',
     todo: 'Run `holdfast storage list` to see the storages.',
   },
+  'unknown-task': {
+    meaning: 'No task has this id. A host forgets old tasks, and all of them when it restarts.',
+    todo: 'Run `holdfast task list` to see the tasks.',
+  },
   'name-in-use': {
     meaning: 'The name, MAC address or disk path is already taken.',
     todo: '',
@@ -59,6 +63,14 @@ export const errorCatalogue = {
   conflict: {
     meaning: 'The current state does not allow the operation, or changed during it.',
     todo: '',
+  },
+  'precondition-failed': {
+    meaning: 'What the request would change is no longer as its `If-Match` header expects.',
+    todo: 'Nothing was changed. Read it again, and repeat the change if it still applies.',
+  },
+  'idempotency-key-reused': {
+    meaning: 'The `Idempotency-Key` of the request was used for a different request.',
+    todo: 'Use a new key for each request, and the same key only to retry it.',
   },
   'already-running': {
     meaning: 'The VM is running, and the operation needs it powered off.',

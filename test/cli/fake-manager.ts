@@ -31,7 +31,7 @@ import { memorySettings } from '../support/memory-settings.ts';
 import { fakeCapacity } from './fake-capacity.ts';
 import { loneHistory } from './fake-history.ts';
 import { fakeMaintenance, fakeShutdown } from './fake-maintenance.ts';
-import { FakeMigrations } from './fake-migrations.ts';
+import { FakeMigrations, loneTasks } from './fake-migrations.ts';
 import { fakeMonitoring, loneWebhooks } from './fake-monitoring.ts';
 import { fakeWhy } from './fake-why.ts';
 
@@ -59,6 +59,7 @@ export class FakeManager implements Manager {
     clock: { wallTime: () => Date.UTC(2026, 0, 31, 12) },
   });
   readonly migrations = new FakeMigrations();
+  readonly tasks = loneTasks(this.migrations);
   /** What the store answers about the balance of disks, in turn. The last answer stays. */
   diskBalances: DiskBalance[] = [{ moves: [], isRunning: false, blocker: null, error: null }];
   readonly diskBalancing = createDiskBalancing({

@@ -1,9 +1,26 @@
 // The migrations of the fake manager. A test decides how each one goes on.
 
 import type { Migrations } from '../../src/manager/migration/migrations.ts';
+import { Tasks } from '../../src/manager/tasks/tasks.ts';
 import { HoldfastError } from '../../src/model/errors.ts';
 import { hostId, vmId } from '../../src/model/ids.ts';
 import type { Migration, MigrationRequest } from '../../src/model/operations/migration.ts';
+import type { Clock } from '../../src/ports/clock.ts';
+
+/** The real tasks, of a host that never meets another. Their pauses are a hundred times shorter. */
+export function loneTasks(moves: Migrations): Tasks {
+  const clock: Clock = {
+    now: () => performance.now(),
+    wallTime: () => Date.now(),
+    after(delayMs, callback) {
+      const timer = setTimeout(callback, delayMs / 100).unref();
+      return { cancel: () => clearTimeout(timer) };
+    },
+    defer: queueMicrotask,
+  };
+  const alone = { self: hostId('host-1'), peers: [], hosts: () => [], featureLevel: () => 2 };
+  return new Tasks({ ...alone, clock, moves });
+}
 
 export class FakeMigrations implements Migrations {
   readonly calls: unknown[][] = [];

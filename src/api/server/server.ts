@@ -26,6 +26,7 @@ import { addWhyRoutes } from './operations/why-routes.ts';
 import { addPlanRoutes } from './plan-routes.ts';
 import { addRecoverRoutes } from './recover-routes.ts';
 import { addStorageRoutes } from './storage-routes.ts';
+import { addTaskRoutes } from './tasks/task-routes.ts';
 import { addVmRoutes } from './vm-routes.ts';
 
 export interface ApiOptions {
@@ -97,6 +98,7 @@ export function addRoutes(
   addPlanRoutes(app, manager);
   addRecoverRoutes(app, manager);
   addMigrationRoutes(app, manager);
+  addTaskRoutes(app, manager);
   const imports = addImportRoutes(app, manager);
   const consoles = addConsoleRoutes(app, manager);
   const disks = addDiskRoutes(app, manager);

@@ -1,0 +1,12 @@
+// The task protocol. Its requests travel on the HA network, or else on the storage network. All may be repeated.
+
+import type { Task } from '../../model/operations/task.ts';
+import type { Message } from '../../peer/typed-peer.ts';
+
+export interface TaskMessages {
+  /** The receiver's own tasks. */
+  'tasks.list': Message<null, readonly Task[]>;
+  'tasks.get': Message<{ readonly id: string }, Task>;
+  /** The sender has checked the user's role. */
+  'tasks.cancel': Message<{ readonly id: string }, Task>;
+}

@@ -1,0 +1,41 @@
+// A live migration as a task. HA's master keeps the migrations, so their tasks outlive the host that was asked.
+
+import { hasEnded, type Migration, type MigrationPhase } from '../../model/operations/migration.ts';
+import type { Task, TaskProgress, TaskState } from '../../model/operations/task.ts';
+
+const phases: Readonly<Record<MigrationPhase, readonly [TaskState, string]>> = {
+  queued: ['queued', 'Waiting for its turn'],
+  preparing: ['running', 'Preparing the target'],
+  copying: ['running', 'Copying memory'],
+  switching: ['running', 'Switching over'],
+  completed: ['succeeded', ''],
+  failed: ['failed', ''],
+  cancelled: ['cancelled', ''],
+  lost: ['failed', ''],
+};
+
+export function migrationTask(migration: Migration): Task {
+  const { id, vm, name, from, to, reason, phase, startedAt, endedAt, downtimeMs } = migration;
+  const [state] = phases[phase];
+  const hasFailed = hasEnded(migration) && state !== 'succeeded';
+  const message = `VM ${name} was not migrated to ${to}: ${migration.error ?? phase}`;
+  return {
+    id,
+    kind: 'vm.migrate',
+    title: `Migrate VM ${name} from ${from} to ${to}${reason === 'user' ? '' : ` (${reason})`}`,
+    ...{ host: from, vm, vmName: name, user: null, state },
+    progress: progressOf(migration),
+    cancelRole: hasEnded(migration) || phase === 'switching' ? null : 'operator',
+    ...{ startedAt, endedAt },
+    result: state === 'succeeded' ? { host: to, downtimeMs } : null,
+    error: hasFailed ? { code: 'migration-failed', message, todo: '' } : null,
+  };
+}
+
+function progressOf({ phase, progress }: Migration): TaskProgress {
+  const [, text] = phases[phase];
+  if (phase === 'completed') return { percent: 100, text };
+  const { totalBytes = 0, remainingBytes = 0 } = progress ?? {};
+  if (totalBytes === 0) return { percent: null, text };
+  return { percent: Math.max(0, Math.floor(100 * (1 - remainingBytes / totalBytes))), text };
+}

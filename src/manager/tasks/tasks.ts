@@ -1,0 +1,153 @@
+// The tasks of the whole cluster, through any host: those in each host's registry, and the migrations.
+
+import type { Moves } from '../../ha/moves/api.ts';
+import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
+import type { HostId } from '../../model/ids.ts';
+import {
+  hasTaskEnded,
+  type MissingHost,
+  type Task,
+  taskLimits,
+} from '../../model/operations/task.ts';
+import type { Peer } from '../../peer/peer.ts';
+import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
+import { type Clock, pause } from '../../ports/clock.ts';
+import type { TaskMessages } from './messages.ts';
+import { migrationTask } from './migration-task.ts';
+import { hostOfTask, notCancellable, TaskRegistry, unknownTask } from './registry.ts';
+
+type Name = keyof TaskMessages;
+type Request<Type extends Name> = TaskMessages[Type]['request'];
+type Response<Type extends Name> = TaskMessages[Type]['response'];
+
+interface TasksOptions {
+  readonly self: HostId;
+  readonly clock: Clock;
+  /** In the order of preference. */
+  readonly peers: readonly Peer[];
+  readonly hosts: () => readonly HostId[];
+  readonly moves: Pick<Moves, 'list' | 'get' | 'cancel'>;
+  readonly featureLevel: () => number;
+}
+
+export interface TaskList {
+  readonly tasks: readonly Task[];
+  readonly missing: readonly MissingHost[];
+}
+
+export class Tasks {
+  /** Registers an operation of this host. */
+  readonly start: TaskRegistry['start'];
+  readonly #options: TasksOptions;
+  readonly #own: TaskRegistry;
+  readonly #peers: readonly TypedPeer<TaskMessages>[];
+  #isStopped = false;
+
+  constructor(options: TasksOptions) {
+    this.#options = options;
+    const own = new TaskRegistry(options.self, options.clock);
+    this.#own = own;
+    this.start = own.start.bind(own);
+    this.#peers = options.peers.map((peer) => typedPeer<TaskMessages>(peer));
+    this.#serve('tasks.list', async () => this.#listOwn());
+    this.#serve('tasks.get', async ({ id }) => own.get(id));
+    this.#serve('tasks.cancel', ({ id }) => own.cancel(id));
+  }
+
+  /** In no particular order. */
+  async list(): Promise<TaskList> {
+    const { self, hosts, moves } = this.#options;
+    const missing: MissingHost[] = [];
+    const askHost = (host: HostId): Promise<readonly Task[]> =>
+      this.#ask(host, 'tasks.list', null).catch((error: unknown) => {
+        missing.push({ host, text: `${asHoldfastError(error).message}.` });
+        return [];
+      });
+    const others = hosts().filter((host) => host !== self);
+    const [migrations, ...lists] = await Promise.all([moves.list(), ...others.map(askHost)]);
+    return {
+      tasks: [...this.#listOwn(), ...lists.flat(), ...migrations.map(migrationTask)],
+      missing: missing.sort((a, b) => (a.host < b.host ? -1 : 1)),
+    };
+  }
+
+  async get(id: string): Promise<Task> {
+    const host = this.#keeper(id);
+    if (host === this.#options.self) return this.#own.get(id);
+    if (host !== null) return this.#ask(host, 'tasks.get', { id });
+    return this.#options.moves.get(id).then(migrationTask, (error: unknown) => {
+      throw isError(error, 'unknown-object') ? unknownTask(id) : error;
+    });
+  }
+
+  /** Rejects with `conflict` if the task has ended or cannot be cancelled. It may run on while it cleans up. */
+  async cancel(id: string): Promise<Task> {
+    const host = this.#keeper(id);
+    if (host === this.#options.self) return this.#own.cancel(id);
+    if (host !== null) return this.#ask(host, 'tasks.cancel', { id });
+    const task = await this.get(id);
+    if (task.cancelRole === null || task.vm === null) throw notCancellable(task);
+    await this.#options.moves.cancel(task.vm);
+    return this.get(id);
+  }
+
+  /** For a task that follows its operation by polling. Rejects once the daemon is stopping. */
+  async pause(ms: number): Promise<void> {
+    if (!this.#isStopped) await pause(this.#options.clock, ms);
+    if (this.#isStopped) throw new HoldfastError('stopped', 'The daemon is stopping');
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  #listOwn(): Task[] {
+    const all = this.#own.list();
+    all.sort((a, b) => Number(hasTaskEnded(a)) - Number(hasTaskEnded(b)));
+    return all.slice(0, taskLimits.maxListed);
+  }
+
+  /** Null: the task is a migration. */
+  #keeper(id: string): HostId | null {
+    const { self, hosts } = this.#options;
+    const name = hostOfTask(id);
+    if (name === null) return null;
+    const host = [self, ...hosts()].find((one) => one === name);
+    if (host === undefined) throw unknownTask(id);
+    return host;
+  }
+
+  #serve<Type extends Name>(
+    type: Type,
+    handle: (body: Request<Type>) => Promise<Response<Type>>,
+  ): void {
+    for (const peer of this.#peers) {
+      peer.on(type, (_from, body, _payload, reply) => {
+        handle(body).then(
+          (response) => reply.ok(response),
+          (error: unknown) => reply.fail(asHoldfastError(error, 'internal')),
+        );
+      });
+    }
+  }
+
+  async #ask<Type extends Name>(
+    host: HostId,
+    type: Type,
+    body: Request<Type>,
+  ): Promise<Response<Type>> {
+    if (this.#options.featureLevel() < taskLimits.level) {
+      const text = `${host} was not asked: the tasks of other hosts need \`holdfast cluster upgrade finish\``;
+      throw new HoldfastError('upgrade-required', text);
+    }
+    for (const peer of this.#peers) {
+      if (!peer.isConnected(host)) continue;
+      try {
+        return await peer.ask(host, type, body, taskLimits.requestTimeoutMs);
+      } catch (error) {
+        if (!isError(error, 'timeout') && !isError(error, 'unreachable')) throw error;
+      }
+    }
+    throw new HoldfastError('unreachable', `${host} does not answer`);
+  }
+}
