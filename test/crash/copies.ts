@@ -33,6 +33,10 @@ export function unnamedFiles(
   );
 }
 
+export function layoutOf({ components }: ObjectReply): string {
+  return components.map(({ component, host, state }) => `${component} ${host} ${state}`).join(', ');
+}
+
 /** What is wrong with the copies of this disk; null: nothing. It must be in sync. */
 export function difference(folder: string, object: ObjectReply): string | null {
   const digests = new Map<number, { component: string; digest: string }>();

@@ -8,8 +8,9 @@
 
 import { copyFileSync, mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
+import type { ObjectReply } from '../../src/api/schema/storage.ts';
 import { SeededRandom } from '../support/seeded-random.ts';
-import { difference, unnamedFiles } from './copies.ts';
+import { difference, layoutOf, unnamedFiles } from './copies.ts';
 import { CounterLoad } from './counter-load.ts';
 import { Daemons } from './daemons.ts';
 import { DiskLoad } from './disk-load.ts';
@@ -242,22 +243,35 @@ class World {
 
   async #compareCopies(): Promise<void> {
     const { folder } = this.#daemons.cluster;
-    const client = this.#daemons.client(this.#random.pick(this.#daemons.hosts));
     for (const { vm } of disks) {
-      let state = '';
-      const isInSync = await within(patienceMs, async () => {
-        const object = await client.object(`${vm}/disk0`);
-        state = object.components.map((one) => `${one.host} ${one.state}`).join(', ');
-        return object.components.every((one) => one.state === 'active');
+      let layouts: string[] = [];
+      let found = null as string | null;
+      const isCompared = await within(patienceMs, async () => {
+        const before = await this.#views(vm);
+        layouts = [...new Set(before.map(layoutOf))];
+        const [object] = before;
+        // A host's view may be behind, and still list a replica that a rebuild has replaced and deleted.
+        if (layouts.length > 1 || object.components.some(({ state }) => state !== 'active')) {
+          return false;
+        }
+        found = difference(folder, object);
+        return (await this.#views(vm)).every((after) => layoutOf(after) === layouts[0]);
       });
-      if (!isInSync) {
-        this.#findings.violation(`${vm}/disk0 is not in sync again: ${state}`);
+      if (!isCompared) {
+        this.#findings.violation(`${vm}/disk0 is not in sync again: ${layouts.join(' or ')}`);
         continue;
       }
-      const found = difference(folder, await client.object(`${vm}/disk0`));
-      if (found !== null) this.#findings.violation(`${vm}/disk0: ${found}`);
+      if (found !== null) {
+        this.#findings.violation(`${vm}/disk0: ${found}; every host shows ${layouts[0]}`);
+        this.#keepLogs();
+      }
       this.#findings.count('disks whose copies were compared in the files');
     }
+  }
+
+  #views(vm: string): Promise<ObjectReply[]> {
+    const daemons = this.#daemons;
+    return Promise.all(daemons.hosts.map((host) => daemons.client(host).object(`${vm}/disk0`)));
   }
 
   async #findLeftovers(): Promise<void> {
