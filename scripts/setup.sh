@@ -1,7 +1,7 @@
 #!/bin/sh
 # Installs the Debian packages that are missing; silent if none is.
 #
-# Usage: scripts/setup.sh demo|debian|test|package|test-package|bench
+# Usage: scripts/setup.sh demo|ceph|debian|test|package|test-package|bench
 #
 # Root installs directly, other users through sudo. If neither is possible, the script prints the command to run.
 set -eu
@@ -9,27 +9,30 @@ set -eu
 # To run: QEMU and its image tools; a C compiler with the static C library for the guest and the guard; `ip` for tap
 # devices; xorriso for cloud-init seeds.
 demo='qemu-system-x86 qemu-utils gcc libc6-dev iproute2 xorriso'
+# To run Ceph in the lab, and guests on it. Its services are neither started nor enabled.
+ceph="$demo ceph-mon ceph-mgr ceph-osd ceph-common qemu-block-extra nftables"
 # To build the Debian image (file systems, partition table, boot loader) and to log in to its guests.
 debian="$demo mmdebstrap debian-archive-keyring e2fsprogs dosfstools mtools fdisk syslinux syslinux-common openssh-client"
 # To test: independent NBD clients and servers, fincore for the page cache, nftables and ping for the lab, and Btrfs.
 # Prometheus checks the alert rules; its service is neither started nor enabled.
-test="$debian libnbd-bin nbdkit fio util-linux-extra nftables iputils-ping btrfs-progs prometheus"
+test="$debian $ceph libnbd-bin nbdkit fio util-linux-extra iputils-ping btrfs-progs prometheus"
 # To build the Debian package.
 package="$demo build-essential debhelper"
 # To test the package: its checker, and containers that boot systemd.
 test_package="$test $package lintian systemd-container"
 # To benchmark: the systems that Holdfast is compared with.
-bench="$demo nbdkit fio etcd-server ceph-mon ceph-mgr ceph-osd ceph-common"
+bench="$ceph nbdkit fio etcd-server"
 
 case ${1:-} in
 demo) packages=$demo ;;
+ceph) packages=$ceph ;;
 debian) packages=$debian ;;
 test) packages=$test ;;
 package) packages=$package ;;
 test-package) packages=$test_package ;;
 bench) packages=$bench ;;
 *)
-    echo 'usage: scripts/setup.sh demo|debian|test|package|test-package|bench' >&2
+    echo 'usage: scripts/setup.sh demo|ceph|debian|test|package|test-package|bench' >&2
     exit 2
     ;;
 esac
@@ -41,7 +44,7 @@ if ! command -v dpkg-query >/dev/null || ! command -v apt-get >/dev/null; then
 fi
 
 missing=
-for package in $packages; do
+for package in $(printf '%s\n' $packages | awk '!seen[$0]++'); do
     status=$(dpkg-query -W -f='${db:Status-Status}' "$package" 2>/dev/null || true)
     [ "$status" = installed ] || missing="$missing $package"
 done
@@ -70,10 +73,16 @@ own_policy=
 trap 'rm -f "$log"; [ -z "$own_policy" ] || $as_root rm -f $policy' EXIT
 trap 'exit 1' HUP INT TERM
 case " $missing " in *' prometheus '*) new_prometheus=yes ;; *) new_prometheus= ;; esac
+ceph_units() {
+    for unit in /lib/systemd/system/ceph*.target /lib/systemd/system/ceph-crash.service /lib/systemd/system/rbdmap.service; do
+        [ ! -e "$unit" ] || printf '%s ' "${unit##*/}"
+    done
+}
+units_before=$(ceph_units)
 # Debian starts a service when it installs it, unless this script exits with 101.
-if [ -n "$new_prometheus" ] && [ ! -e $policy ]; then
+if [ ! -e $policy ]; then
     own_policy=yes
-    printf '#!/bin/sh\ncase "$*" in *prometheus*) exit 101 ;; esac\n' | $as_root tee $policy >/dev/null
+    printf '#!/bin/sh\ncase "$*" in *prometheus* | *ceph* | *rbdmap*) exit 101 ;; esac\n' | $as_root tee $policy >/dev/null
     $as_root chmod 755 $policy
 fi
 if ! $apt install -y --no-install-recommends $missing >"$log" 2>&1; then
@@ -81,3 +90,7 @@ if ! $apt install -y --no-install-recommends $missing >"$log" 2>&1; then
     exit 1
 fi
 [ -z "$new_prometheus" ] || $as_root /usr/sbin/update-rc.d prometheus disable
+command -v systemctl >/dev/null || exit 0
+for unit in $(ceph_units); do
+    case " $units_before" in *" $unit "*) ;; *) $as_root systemctl --quiet disable "$unit" ;; esac
+done

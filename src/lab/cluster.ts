@@ -4,11 +4,12 @@
 import { type ApiClient, createClient } from '../api/client/client.ts';
 import { defaultHost } from '../scenario/defaults.ts';
 import type { Scenario, ScenarioHost, Step } from '../scenario/scenario.ts';
+import { LabCeph } from './ceph/lab-ceph.ts';
 import { LabHost } from './host.ts';
 import type { HostSettings } from './infra/config-file.ts';
 import { makeGuestNetwork } from './infra/guest-network.ts';
 import { LinkFaults } from './infra/link-faults.ts';
-import { inHost, makeNamespaces } from './infra/namespaces.ts';
+import { inHost, type LabNetwork, makeNamespaces } from './infra/namespaces.ts';
 import type { LabRecord } from './labs.ts';
 import { run } from './program.ts';
 import { waitUntil } from './waiting.ts';
@@ -35,6 +36,8 @@ export class LabCluster {
   readonly scenario: Scenario;
   readonly hosts: readonly LabHost[];
   readonly linkFaults: LinkFaults;
+  /** Null unless the scenario has `backend: ceph`. */
+  readonly ceph: LabCeph | null;
   /** A client that asks whichever host answers. */
   readonly client: ApiClient;
   readonly #options: ClusterOptions;
@@ -45,6 +48,7 @@ export class LabCluster {
     this.scenario = options.scenario;
     this.hosts = hosts;
     this.linkFaults = linkFaults;
+    this.ceph = options.scenario.cluster.backend === 'ceph' ? new LabCeph(options.lab) : null;
     this.client = createClient(hosts.map((host) => host.socket));
   }
 
@@ -53,7 +57,8 @@ export class LabCluster {
     const { cluster } = scenario;
     const names = cluster.hosts.map(({ name }) => name);
     const linkFaults = new LinkFaults(names, cluster.networks, cluster.loss);
-    const { networks } = linkFaults;
+    const networks: LabNetwork[] = [...linkFaults.networks];
+    if (cluster.backend === 'ceph') networks.push('ceph');
     await makeNamespaces({ lab: lab.id, hosts: names, networks });
     if (options.guestNetwork === true) await makeGuestNetwork(lab.id, names);
     const hosts = cluster.hosts.map(
@@ -61,8 +66,12 @@ export class LabCluster {
     );
     const made = new LabCluster(options, hosts, linkFaults);
     await made.filter();
-    say(`${names.length} hosts in ${lab.folder}, each with ${networks.join(' and ')} network`);
-    await made.#bringUp();
+    say(
+      `${names.length} hosts in ${lab.folder}, each with ${linkFaults.networks.join(' and ')} network`,
+    );
+    // Both must have settled before a failure makes the caller remove the lab.
+    const started = await Promise.allSettled([made.#bringUp(), made.#startCeph()]);
+    for (const one of started) if (one.status === 'rejected') throw one.reason;
     return made;
   }
 
@@ -82,6 +91,12 @@ export class LabCluster {
     const apply = (host: LabHost) =>
       run([...inHost(id, host.name), 'nft', '-f', '-'], this.linkFaults.rules(host.name));
     await Promise.all(this.hosts.map(apply));
+  }
+
+  async #startCeph(): Promise<void> {
+    if (this.ceph === null) return;
+    await this.ceph.start();
+    this.#options.say(`Ceph is up; ${this.ceph.conf} and ${this.ceph.keyring} lead to it`);
   }
 
   async #bringUp(): Promise<void> {

@@ -21,6 +21,7 @@ import {
   besideHosts,
   inHost,
   inodeOf,
+  type LabNetwork,
   namespaceOf,
   processesIn,
   setLinks,
@@ -38,7 +39,7 @@ export interface HostOptions {
   readonly labFolder: string;
   readonly index: number;
   readonly host: ScenarioHost;
-  readonly networks: readonly Network[];
+  readonly networks: readonly LabNetwork[];
 }
 
 /** The part of the configuration that `cluster init` and `host join` write for the built-in guest
@@ -315,7 +316,7 @@ export function guestIn(args: readonly string[], vms: readonly string[]): string
 
 /** A name that no device in a scenario can have. */
 const mainDevice = '.main';
-const guestPrograms = /^(qemu-system-|process-guest$)/;
+const guestPrograms = /^(qemu-system-|process-guest(-rbd)?$)/;
 
 function watch(child: ChildProcess, onEnd: (why: string) => void): void {
   child.once('error', (error) => onEnd(error.message));

@@ -4,6 +4,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { prepareRestart } from '../api/client/restart.ts';
 import type { StoragePolicy } from '../model/policy.ts';
+import { isCephStep } from '../scenario/ceph/step-kinds.ts';
 import { isOperation } from '../scenario/operations/step-kinds.ts';
 import type { Step } from '../scenario/scenario.ts';
 import { preparedText, stepText } from '../scenario/step-text.ts';
@@ -16,6 +17,7 @@ export async function apply(step: Step, world: World): Promise<void> {
   const { cluster } = world;
   world.trace(stepText(step));
   if (isOperation(step)) return applyOperation(step, world);
+  if (isCephStep(step)) return cluster.ceph?.apply(step);
   switch (step.kind) {
     case 'partition':
       cluster.linkFaults.partition(step.network, step.groups);

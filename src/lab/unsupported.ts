@@ -18,7 +18,6 @@ export function unsupportedFeatures(text: string, scenario: Scenario): string[] 
   if (root.child('cluster').has('drift')) {
     problems.push('cluster.drift: all lab hosts share one clock');
   }
-  if (cluster.backend === 'ceph') problems.push('cluster.backend: ceph is not implemented');
   for (const vm of vms) problems.push(...ofVm(vm, cluster.guest));
   for (const step of steps) {
     const why = ofStep(step, cluster.guest);

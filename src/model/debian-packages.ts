@@ -13,6 +13,10 @@ const debianPackages: Readonly<Record<string, string>> = {
   nsenter: 'util-linux',
   'ssh-keygen': 'openssh-client',
   xz: 'xz-utils',
+  ceph: 'ceph-common',
+  'ceph-mon': 'ceph-mon',
+  'ceph-mgr': 'ceph-mgr',
+  'ceph-osd': 'ceph-osd',
 };
 
 /** Returns the command that installs those of `names` whose package is known; empty if there is none. */

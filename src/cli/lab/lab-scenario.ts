@@ -1,5 +1,6 @@
 // Reads a scenario file for the lab. Rejects what only the simulator supports, and checks the machine's prerequisites.
 
+import { cephPrograms } from '../../lab/ceph/local-ceph.ts';
 import { unsupportedFeatures } from '../../lab/unsupported.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { Scenario } from '../../scenario/scenario.ts';
@@ -31,6 +32,7 @@ async function needMachine(io: Io, scenario: Scenario): Promise<void> {
   }
   const isQemu = scenario.cluster.guest === 'qemu';
   const programs = ['ip', 'nft', 'nsenter', ...(isQemu ? ['qemu-system-x86_64'] : [])];
+  if (scenario.cluster.backend === 'ceph') programs.push(...cephPrograms);
   const standIn = isQemu ? [] : (['process-guest'] as const);
   try {
     await prepareMachine(io, 'The lab', programs, ['guard', 'guest', ...standIn]);

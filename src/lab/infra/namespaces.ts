@@ -13,23 +13,26 @@ const prefix = 'hflab';
 
 export const networkNames = ['storage', 'ha'] as const satisfies readonly Network[];
 
+/** With `backend: ceph`, a third network leads to Ceph. */
+export type LabNetwork = Network | 'ceph';
+
 export interface NamespacePlan {
   readonly lab: string;
   readonly hosts: readonly string[];
   /** The existing networks; with one shared network that is `storage`, which then serves as both. */
-  readonly networks: readonly Network[];
+  readonly networks: readonly LabNetwork[];
 }
 
 export const namespaceOf = (lab: string, host: string): string => `${prefix}-${lab}-${host}`;
 const switchOf = (lab: string): string => `${prefix}-${lab}.net`;
-export const interfaceOf = (network: Network): string => `${network}0`;
+export const interfaceOf = (network: LabNetwork): string => `${network}0`;
 
 /** Arguments to put before a command that belongs to no host, and ends with the lab. */
 export const besideHosts = (lab: string): string[] => inNamespace(switchOf(lab));
 
 /** The address of the host with this index, counted from 0. */
-export function addressOf(network: Network, index: number): string {
-  return `10.77.${networkNames.indexOf(network) + 1}.${index + 1}`;
+export function addressOf(network: LabNetwork, index: number): string {
+  return `10.77.${[...networkNames, 'ceph'].indexOf(network) + 1}.${index + 1}`;
 }
 
 /** Arguments to put before a command that is to run in the host's namespace. */
@@ -72,7 +75,7 @@ export async function makeNamespaces({ lab, hosts, networks }: NamespacePlan): P
 export async function setLinks(
   lab: string,
   host: string,
-  networks: readonly Network[],
+  networks: readonly LabNetwork[],
   up: boolean,
 ): Promise<void> {
   const lines = networks.map(

@@ -1,0 +1,215 @@
+// A real Ceph cluster from Debian's packages, for the lab, tests and benchmarks: a monitor, a manager and a few OSDs
+// (BlueStore on sparse files), with cephx and one RBD pool.
+//
+// Every command names the cluster's own ceph.conf and monitor, so none can reach another Ceph.
+
+import { type ChildProcess, spawn } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
+import { once } from 'node:events';
+import { closeSync, mkdirSync, openSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { HoldfastError } from '../../model/errors.ts';
+import { run } from '../program.ts';
+import {
+  type CephPlan,
+  clientConf,
+  daemonConf,
+  keyringEntry,
+  monitorOf,
+  newKey,
+} from './ceph-config.ts';
+
+export interface LocalCephOptions extends CephPlan {
+  /** Arguments to put before every command, to run it in a network namespace. */
+  readonly prefix?: readonly string[];
+}
+
+/** The programs that `LocalCeph` runs. */
+export const cephPrograms = ['ceph', 'ceph-mon', 'ceph-mgr', 'ceph-osd'] as const;
+
+const commandTimeoutSeconds = 120;
+
+export class LocalCeph {
+  /** The ceph.conf for clients. */
+  readonly conf: string;
+  /** A user with the capabilities that the manual asks for, and its keyring. */
+  readonly user = 'holdfast';
+  readonly key = newKey();
+  readonly keyring: string;
+  /** The ceph.conf of the daemons and the administrator. */
+  readonly adminConf: string;
+  readonly pool: string;
+  readonly fsid = randomUUID();
+  readonly osds: readonly number[];
+  readonly #options: LocalCephOptions;
+  readonly #daemons = new Map<string, ChildProcess>();
+
+  constructor(options: LocalCephOptions) {
+    this.#options = options;
+    this.conf = join(options.folder, 'ceph.conf');
+    this.keyring = join(options.folder, `${this.user}.keyring`);
+    this.pool = options.pool.name;
+    this.osds = Array.from({ length: options.osds }, (_, id) => id);
+    this.adminConf = join(options.folder, 'admin.conf');
+  }
+
+  /** Resolves when the pool takes writes. Call `stop` even if it rejects. */
+  async start(): Promise<void> {
+    const { folder, pool } = this.#options;
+    this.#writeFiles();
+    const uuids = this.osds.map(() => randomUUID());
+    const monitor = async (): Promise<void> => {
+      const monmap = join(folder, 'monmap');
+      const member = ['--addv', 'a', monitorOf(this.#options)];
+      await this.#run('monmaptool', ['--create', '--fsid', this.fsid, ...member, monmap]);
+      await this.#run('ceph-mon', ['--mkfs', '-i', 'a', '--monmap', monmap]);
+      this.startMonitor();
+      const groups = pool.placementGroups;
+      await this.#script([
+        ...uuids.map((uuid, id) => `osd new ${uuid} ${id}`),
+        `osd pool create ${pool.name} ${groups} ${groups}`,
+        `osd pool application enable ${pool.name} rbd`,
+      ]);
+    };
+    const format = (uuid: string, id: number) =>
+      this.#run('ceph-osd', ['-i', String(id), '--mkfs', '--osd-uuid', uuid, '--no-mon-config']);
+    const made = await Promise.allSettled([monitor(), ...uuids.map(format)]);
+    for (const one of made) if (one.status === 'rejected') throw one.reason;
+    for (const id of this.osds) this.startOsd(id);
+    this.#startDaemon('mgr', 'x');
+    // A listing asks every placement group, so it returns when all are active.
+    await this.#run('rados', ['-p', pool.name, 'ls']);
+  }
+
+  /** Runs `ceph` as the administrator, and resolves with its output. */
+  ceph(...args: readonly string[]): Promise<string> {
+    return this.#run('ceph', args);
+  }
+
+  /** Runs `rbd` as the administrator, in the pool. */
+  rbd(...args: readonly string[]): Promise<string> {
+    return this.#run('rbd', ['-p', this.pool, ...args]);
+  }
+
+  /** The processes of the daemons that run. */
+  get pids(): number[] {
+    return [...this.#daemons.values()].flatMap(({ pid }) => pid ?? []);
+  }
+
+  startMonitor(): void {
+    this.#startDaemon('mon', 'a');
+  }
+
+  stopMonitor(): Promise<void> {
+    return this.#kill('mon.a');
+  }
+
+  startOsd(id: number): void {
+    this.#startDaemon('osd', String(id));
+  }
+
+  /** With SIGKILL. The other OSDs find its port closed, and report it at once. If none is left, nobody does. */
+  stopOsd(id: number): Promise<void> {
+    return this.#kill(`osd.${id}`);
+  }
+
+  freezeOsd(id: number): void {
+    this.#daemons.get(`osd.${id}`)?.kill('SIGSTOP');
+  }
+
+  thawOsd(id: number): void {
+    this.#daemons.get(`osd.${id}`)?.kill('SIGCONT');
+  }
+
+  /** Lowers the ratio at which OSDs count as full below what they hold, or restores it. They notice within seconds. */
+  async setFull(isFull: boolean): Promise<void> {
+    const ratios = { nearfull: 0.85, backfillfull: 0.9, full: 0.95 };
+    const commands = Object.entries(ratios).map(
+      ([name, ratio]) => `osd set-${name}-ratio ${isFull ? 0.00001 : ratio}`,
+    );
+    await this.#script(commands);
+  }
+
+  async revokeKey(): Promise<void> {
+    await this.ceph('auth', 'rm', `client.${this.user}`);
+  }
+
+  async restoreKey(): Promise<void> {
+    await this.ceph('auth', 'import', '-i', this.keyring);
+  }
+
+  /** The daemons have been sent SIGKILL when this returns its promise. */
+  async stop(): Promise<void> {
+    await Promise.all([...this.#daemons.keys()].map((name) => this.#kill(name)));
+  }
+
+  #userEntry(): string {
+    const capabilities = { mon: 'profile rbd', osd: `profile rbd pool=${this.pool}` };
+    return keyringEntry(`client.${this.user}`, this.key, capabilities);
+  }
+
+  #writeFiles(): void {
+    const { folder } = this.#options;
+    for (const name of ['mon', 'mgr', ...this.osds.map((id) => `osd-${id}`)]) {
+      mkdirSync(join(folder, name), { recursive: true, mode: 0o700 });
+    }
+    const all = 'allow *';
+    const keys = [
+      keyringEntry('mon.', newKey(), { mon: all }),
+      keyringEntry('client.admin', newKey(), { mon: all, osd: all, mgr: all }),
+      keyringEntry('mgr.x', newKey(), { mon: 'allow profile mgr', osd: all }),
+      this.#userEntry(),
+      ...this.osds.map((id) =>
+        keyringEntry(`osd.${id}`, newKey(), { mon: 'allow profile osd', mgr: all, osd: all }),
+      ),
+    ];
+    const write = (path: string, text: string) => writeFileSync(path, text, { mode: 0o600 });
+    write(join(folder, 'keyring'), keys.join(''));
+    write(this.keyring, this.#userEntry());
+    write(this.conf, clientConf(this.#options, this.fsid));
+    write(this.adminConf, daemonConf(this.#options, this.fsid));
+  }
+
+  #command(program: string, args: readonly string[]): string[] {
+    const own = ['-c', this.adminConf, '-m', monitorOf(this.#options)];
+    return [...(this.#options.prefix ?? []), 'env', '-u', 'CEPH_ARGS', program, ...own, ...args];
+  }
+
+  #run(program: string, args: readonly string[], input = ''): Promise<string> {
+    const limit = ['timeout', '--signal=KILL', String(commandTimeoutSeconds)];
+    return run([...limit, ...this.#command(program, args)], input);
+  }
+
+  /** Runs several commands in one `ceph`, whose start takes longer than they do. It ignores their errors, so the
+   * pool is listed at the end. */
+  async #script(commands: readonly string[]): Promise<void> {
+    const lines = [...commands, 'osd pool ls'];
+    const output = await this.#run('ceph', [], `${lines.join('\n')}\n`);
+    if (output.split('\n').includes(this.pool)) return;
+    throw new HoldfastError('internal', `Ceph has no pool ${this.pool}: ${output}`);
+  }
+
+  #startDaemon(type: 'mon' | 'mgr' | 'osd', id: string): void {
+    const name = `${type}.${id}`;
+    if (this.#daemons.has(name)) return;
+    const log = openSync(join(this.#options.folder, `${name}.log`), 'a', 0o600);
+    const [program = '', ...args] = this.#command(`ceph-${type}`, ['-f', '-i', id]);
+    // A group of its own: Ctrl-C is for the lab, which then ends everything in order.
+    const child = spawn(program, args, { detached: true, stdio: ['ignore', log, log] });
+    closeSync(log);
+    this.#daemons.set(name, child);
+    const forget = (): void => {
+      if (this.#daemons.get(name) === child) this.#daemons.delete(name);
+    };
+    child.once('error', forget).once('exit', forget).unref();
+  }
+
+  async #kill(name: string): Promise<void> {
+    const child = this.#daemons.get(name);
+    if (child === undefined) return;
+    child.ref();
+    const exited = once(child, 'exit');
+    child.kill('SIGKILL');
+    await exited;
+  }
+}
