@@ -13,7 +13,7 @@ SOURCES := $(shell find src -name '*.ts' -not -name '*.test.ts')
 .PHONY: packages packages-debian packages-test node24 guest debian-image package package-root
 .DELETE_ON_ERROR:
 
-build: dist/.built dist/qemu/guard dist/process-guest/process-guest ## compile the program into dist/
+build: dist/.built dist/web/index.html dist/qemu/guard dist/process-guest/process-guest ## compile the program into dist/
 
 help: ## list the targets
 	@sed -n 's/^\([a-z0-9-]*\):.* ## /\1|/p' Makefile | awk -F'|' '{ printf "  %-15s %s\n", $$1, $$2 }'
@@ -124,6 +124,10 @@ $(NODE24):
 dist/.built: $(SOURCES) tsconfig.json tsconfig.build.json scripts/bundle.mjs bin/cache.mjs node_modules/.stamp
 	@npm run --silent compile
 	@touch $@
+
+# The simulator page bundles the core and the scenarios.
+dist/web/index.html: $(shell find web scenarios -type f -not -name '*.log') $(SOURCES) scripts/build-web.mjs node_modules/.stamp
+	@$(NODE) scripts/build-web.mjs
 
 # Renamed into place, because the old binary may be running.
 # src/qemu/guard must hold no TypeScript: it would be compiled into a directory at this path.

@@ -1,0 +1,43 @@
+// Reads server-sent events. `EventSource` hides keep-alives, without which a host that has vanished looks like a quiet one.
+
+import { send } from './client.ts';
+
+/** The host sends a keep-alive every 5 s. */
+const silenceMs = 15_000;
+
+export interface StreamListener {
+  opened(): void;
+  message(type: string, data: unknown): void;
+}
+
+/** Ends when the stream ends, fails, falls silent or is aborted. */
+export async function readEventStream(
+  url: string,
+  listener: StreamListener,
+  signal: AbortSignal,
+): Promise<void> {
+  const silent = new AbortController();
+  let timer = setTimeout(() => silent.abort(), silenceMs);
+  try {
+    const { body } = await send('GET', url, { signal: AbortSignal.any([signal, silent.signal]) });
+    if (body === null) return;
+    listener.opened();
+    const reader = body.pipeThrough(new TextDecoderStream()).getReader();
+    let rest = '';
+    for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
+      clearTimeout(timer);
+      timer = setTimeout(() => silent.abort(), silenceMs);
+      const messages = (rest + chunk.value).split('\n\n');
+      rest = messages.pop() ?? '';
+      for (const message of messages) {
+        const [, type = 'message', data] = /^(?:event: (\w+)\n)?data: (.*)$/s.exec(message) ?? [];
+        if (data !== undefined) listener.message(type, JSON.parse(data));
+      }
+    }
+  } catch {
+    // The caller connects again, whatever the cause.
+  } finally {
+    clearTimeout(timer);
+    silent.abort();
+  }
+}

@@ -1,0 +1,80 @@
+// The live state of the cluster. Events say that something has changed; the state itself is then read from the API.
+
+import { signal } from '@preact/signals';
+import type { ClusterReply } from '../../../src/api/schema/cluster.ts';
+import type {
+  HistoryEventReply,
+  HistoryGapReply,
+} from '../../../src/api/schema/operations/history.ts';
+import { api, ownChanges } from './client.ts';
+import { readEventStream } from './event-stream.ts';
+import { startRefresher } from './refresher.ts';
+
+const reconnectMs = 2000;
+const clusterPollMs = 5000;
+
+/** `GET /v1/cluster`, kept up to date; undefined until its first reply. */
+export const cluster = signal<ClusterReply | undefined>(undefined);
+/** The hosts whose events cannot be followed. */
+export const gaps = signal<readonly HistoryGapReply[]>([]);
+/** When the connection to the host was lost; null while there is one. */
+export const lostAt = signal<number | null>(null);
+
+/** Null: events may have been missed, or this page has changed something. */
+type Listener = (event: HistoryEventReply | null) => void;
+const listeners = new Set<Listener>();
+
+/** Calls `listener` with each new event of the cluster. Returns the function that ends this. */
+export function onEvent(listener: Listener): () => void {
+  listeners.add(listener);
+  return () => void listeners.delete(listener);
+}
+
+function emit(event: HistoryEventReply | null): void {
+  for (const listener of listeners) listener(event);
+}
+
+async function follow(signal: AbortSignal): Promise<void> {
+  const listener = {
+    opened() {
+      lostAt.value = null;
+      gaps.value = [];
+      emit(null);
+    },
+    message(type: string, data: unknown) {
+      if (type === 'gaps') gaps.value = data as HistoryGapReply[];
+      else if (type === 'message') emit(data as HistoryEventReply);
+    },
+  };
+  while (!signal.aborted) {
+    await readEventStream('/v1/history/stream', listener, signal);
+    if (signal.aborted) return;
+    lostAt.value ??= Date.now();
+    await new Promise((resolve) => setTimeout(resolve, reconnectMs));
+  }
+}
+
+/** Keeps the signals of this module up to date. Returns the function that ends this. */
+export function startLive(): () => void {
+  const status = startRefresher(async (signal) => {
+    cluster.value = await api
+      .get<ClusterReply>('/v1/cluster', { signal })
+      .catch(() => cluster.value);
+  }, clusterPollMs);
+  let stream = new AbortController();
+  // A browser opens at most six connections to a host, so hidden tabs give up their stream.
+  const connect = (): void => {
+    stream.abort();
+    stream = new AbortController();
+    if (!document.hidden) void follow(stream.signal);
+  };
+  const ends = [onEvent(status.request), ownChanges.subscribe(() => emit(null)), status.stop];
+  document.addEventListener('visibilitychange', connect);
+  connect();
+  return () => {
+    document.removeEventListener('visibilitychange', connect);
+    stream.abort();
+    for (const end of ends) end();
+    lostAt.value = null;
+  };
+}

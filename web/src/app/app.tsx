@@ -1,0 +1,44 @@
+// The application: the login, or the page that the address names.
+
+import { Compass } from 'lucide-preact';
+import { useEffect } from 'preact/hooks';
+import { ErrorBoundary, LocationProvider, Route, Router } from 'preact-iso';
+import { startLive } from '../api/live.ts';
+import { loadSession } from '../api/session.ts';
+import { Confirmations } from '../components/dialog.tsx';
+import { Page } from '../components/page.tsx';
+import { EmptyState } from '../components/states.tsx';
+import { Toasts } from '../components/toast.tsx';
+import { Layout } from './layout.tsx';
+import { pages } from './routes.ts';
+
+function NotFound() {
+  return (
+    <Page title="Not found">
+      <EmptyState icon={Compass} title="There is no page at this address." />
+    </Page>
+  );
+}
+
+export function App() {
+  useEffect(() => void loadSession(), []);
+  useEffect(startLive, []);
+  return (
+    <LocationProvider>
+      <Layout>
+        <ErrorBoundary>
+          <Router>
+            {[
+              ...Object.entries(pages).map(([path, page]) => (
+                <Route path={path} component={page} />
+              )),
+              <Route default component={NotFound} />,
+            ]}
+          </Router>
+        </ErrorBoundary>
+      </Layout>
+      <Confirmations />
+      <Toasts />
+    </LocationProvider>
+  );
+}

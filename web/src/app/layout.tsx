@@ -1,0 +1,70 @@
+// The frame around every page: the navigation, the user, and the state of the connection.
+
+import { Menu, Moon, Sun } from 'lucide-preact';
+import type { ComponentChildren } from 'preact';
+import { useEffect, useRef, useState } from 'preact/hooks';
+import { useLocation } from 'preact-iso';
+import { cluster } from '../api/live.ts';
+import { session } from '../api/session.ts';
+import { Button } from '../components/button.tsx';
+import { navigation } from './routes.ts';
+import { isDark, toggleTheme } from './theme.ts';
+
+export function Layout({ children }: { children: ComponentChildren }) {
+  const { path } = useLocation();
+  const [isMenuOpen, setMenuOpen] = useState(false);
+  const main = useRef<HTMLElement>(null);
+  const section = `/${path.split('/')[1] ?? ''}`;
+  useEffect(() => setMenuOpen(false), [path]);
+
+  return (
+    <div class="shell">
+      <header class="sidebar" data-open={isMenuOpen}>
+        <button type="button" class="skip button" onClick={() => main.current?.focus()}>
+          Skip to content
+        </button>
+        <div class="brand">
+          <img src="/favicon.svg" alt="" width={30} height={30} />
+          <div>
+            <strong>Holdfast</strong>
+            <small>
+              {cluster.value && `${cluster.value.cluster} · via ${cluster.value.answeredBy}`}
+            </small>
+          </div>
+          <button
+            type="button"
+            class="menu-toggle button button-quiet"
+            aria-label="Menu"
+            aria-expanded={isMenuOpen}
+            onClick={() => setMenuOpen(!isMenuOpen)}
+          >
+            <Menu size={20} aria-hidden="true" />
+          </button>
+        </div>
+        <nav aria-label="Main">
+          {navigation.map(({ label, href, icon: Icon }) => (
+            <a key={href} href={href} aria-current={href === section ? 'page' : undefined}>
+              <Icon size={18} aria-hidden="true" />
+              {label}
+            </a>
+          ))}
+        </nav>
+        <div class="account">
+          <div>
+            <strong>{session.value?.user}</strong>
+            <small>{session.value?.role}</small>
+          </div>
+          <Button
+            variant="quiet"
+            icon={isDark.value ? Sun : Moon}
+            label={isDark.value ? 'Use the light theme' : 'Use the dark theme'}
+            onClick={toggleTheme}
+          />
+        </div>
+      </header>
+      <main ref={main} tabIndex={-1}>
+        {children}
+      </main>
+    </div>
+  );
+}

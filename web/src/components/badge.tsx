@@ -1,0 +1,15 @@
+// A state in a word. The colour repeats the word and never replaces it.
+
+import type { ComponentChildren } from 'preact';
+
+export type Tone = 'neutral' | 'good' | 'info' | 'warning' | 'danger';
+
+export function Badge({
+  tone = 'neutral',
+  children,
+}: {
+  tone?: Tone;
+  children: ComponentChildren;
+}) {
+  return <span class={`badge tone-${tone}`}>{children}</span>;
+}

@@ -1,0 +1,42 @@
+// The boxes that pages are made of.
+
+import type { ComponentChildren } from 'preact';
+
+interface CardProps {
+  readonly title?: string;
+  readonly actions?: ComponentChildren;
+  /** No padding, for a table. */
+  readonly flush?: boolean;
+  readonly children: ComponentChildren;
+}
+
+export function Card({ title, actions, flush = false, children }: CardProps) {
+  return (
+    <section class="card">
+      {title !== undefined && (
+        <header class="card-header">
+          <h2>{title}</h2>
+          {actions && <div class="row">{actions}</div>}
+        </header>
+      )}
+      <div class={flush ? undefined : 'card-body'}>{children}</div>
+    </section>
+  );
+}
+
+/** Names and values. An entry that is `false` is left out. */
+export function Facts(props: { items: readonly (readonly [string, ComponentChildren] | false)[] }) {
+  return (
+    <dl class="facts">
+      {props.items.map(
+        (item) =>
+          item && (
+            <div key={item[0]}>
+              <dt>{item[0]}</dt>
+              <dd>{item[1]}</dd>
+            </div>
+          ),
+      )}
+    </dl>
+  );
+}

@@ -1,0 +1,120 @@
+// Modal dialogs, on the browser's own element, which traps and restores the focus and closes on Escape.
+
+import { signal } from '@preact/signals';
+import type { ComponentChildren } from 'preact';
+import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { type ApiError, asApiError } from '../api/client.ts';
+import { Button } from './button.tsx';
+import { TextField } from './fields.tsx';
+import { ErrorState } from './states.tsx';
+import { toastError } from './toast.tsx';
+
+interface DialogProps {
+  readonly title: string;
+  readonly children: ComponentChildren;
+  readonly onClose: () => void;
+  /** The dialog is busy until this ends. It then closes, or shows the failure. Without it there is only "Close". */
+  readonly onSubmit?: () => unknown;
+  readonly submitLabel?: string;
+  readonly isDestructive?: boolean;
+  readonly disabledReason?: string | null | undefined;
+}
+
+/** Open for as long as it is rendered. */
+export function Dialog(props: DialogProps) {
+  const { title, onClose, onSubmit } = props;
+  const element = useRef<HTMLDialogElement>(null);
+  const titleId = useId();
+  const [isBusy, setBusy] = useState(false);
+  const [error, setError] = useState<ApiError | null>(null);
+  useLayoutEffect(() => element.current?.showModal(), []);
+  const close = () => element.current?.close();
+
+  async function submit(): Promise<void> {
+    setBusy(true);
+    setError(null);
+    try {
+      await onSubmit?.();
+      close();
+    } catch (thrown) {
+      // A failure after the dialog was dismissed must not pass unseen.
+      if (element.current?.open) setError(asApiError(thrown));
+      else toastError(thrown);
+    } finally {
+      setBusy(false);
+    }
+  }
+
+  return (
+    <dialog ref={element} class="dialog" aria-labelledby={titleId} onClose={onClose}>
+      <form
+        onSubmit={(event) => {
+          event.preventDefault();
+          if (!isBusy && !props.disabledReason) void submit();
+        }}
+      >
+        <h2 id={titleId}>{title}</h2>
+        <div class="dialog-body stack">{props.children}</div>
+        {error && <ErrorState error={error} />}
+        <div class="dialog-actions">
+          <Button onClick={close}>{onSubmit ? 'Cancel' : 'Close'}</Button>
+          {onSubmit && (
+            <Button
+              type="submit"
+              variant={props.isDestructive ? 'danger' : 'primary'}
+              isBusy={isBusy}
+              disabledReason={props.disabledReason}
+            >
+              {props.submitLabel ?? 'Save'}
+            </Button>
+          )}
+        </div>
+      </form>
+    </dialog>
+  );
+}
+
+interface Question {
+  readonly title: string;
+  readonly body: ComponentChildren;
+  /** The verb on the button, such as `Remove`. */
+  readonly action: string;
+  readonly isDestructive?: boolean;
+  /** What the user must type first, where data would be lost. */
+  readonly typeToConfirm?: string;
+  /** Runs once the user agrees. The dialog shows its failure. */
+  readonly run: () => unknown;
+}
+
+const question = signal<Question | null>(null);
+
+/** Asks before an action. */
+export function confirm(asked: Question): void {
+  question.value = asked;
+}
+
+function Confirmation({ asked }: { asked: Question }) {
+  const { typeToConfirm: word } = asked;
+  const [typed, setTyped] = useState('');
+  return (
+    <Dialog
+      title={asked.title}
+      submitLabel={asked.action}
+      isDestructive={asked.isDestructive ?? true}
+      disabledReason={word === undefined || typed === word ? null : `Type ${word} first.`}
+      onSubmit={asked.run}
+      onClose={() => {
+        if (question.value === asked) question.value = null;
+      }}
+    >
+      <div>{asked.body}</div>
+      {word !== undefined && (
+        <TextField label={`Type ${word} to confirm`} value={typed} onChange={setTyped} />
+      )}
+    </Dialog>
+  );
+}
+
+export function Confirmations() {
+  return question.value && <Confirmation key={question.value} asked={question.value} />;
+}

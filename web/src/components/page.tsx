@@ -1,0 +1,58 @@
+// The frame of a page: its heading, its actions and its tabs. It also sets the title of the browser's tab.
+
+import type { ComponentChildren } from 'preact';
+import { useEffect } from 'preact/hooks';
+
+interface PageProps {
+  readonly title: string;
+  /** Shown after the title. */
+  readonly badges?: ComponentChildren;
+  readonly subtitle?: ComponentChildren;
+  readonly parent?: { readonly label: string; readonly href: string };
+  readonly actions?: ComponentChildren;
+  readonly children: ComponentChildren;
+}
+
+export function Page({ title, badges, subtitle, parent, actions, children }: PageProps) {
+  useEffect(() => {
+    document.title = `${title} · Holdfast`;
+  }, [title]);
+  return (
+    <div class="page">
+      <header class="page-header">
+        <div class="page-heading">
+          {parent && (
+            <a class="page-parent" href={parent.href}>
+              {parent.label}
+            </a>
+          )}
+          <div class="row">
+            <h1>{title}</h1>
+            {badges}
+          </div>
+          {subtitle && <p class="muted">{subtitle}</p>}
+        </div>
+        {actions && <div class="row">{actions}</div>}
+      </header>
+      {children}
+    </div>
+  );
+}
+
+interface TabsProps {
+  readonly label: string;
+  readonly tabs: readonly { label: string; href: string; isCurrent: boolean }[];
+}
+
+/** Tabs are links, so that each has an address. */
+export function Tabs({ label, tabs }: TabsProps) {
+  return (
+    <nav class="tabs" aria-label={label}>
+      {tabs.map((tab) => (
+        <a key={tab.href} href={tab.href} aria-current={tab.isCurrent ? 'page' : undefined}>
+          {tab.label}
+        </a>
+      ))}
+    </nav>
+  );
+}

@@ -1,0 +1,82 @@
+// What stands in for content that is loading, absent or refused, and notices within a page.
+
+import { CircleAlert, CircleCheck, Info, type LucideIcon, TriangleAlert } from 'lucide-preact';
+import type { ComponentChildren } from 'preact';
+import type { ApiError } from '../api/client.ts';
+import type { Resource } from '../api/resource.ts';
+import type { Tone } from './badge.tsx';
+
+const icons: Readonly<Record<Tone, LucideIcon>> = {
+  neutral: Info,
+  info: Info,
+  good: CircleCheck,
+  warning: TriangleAlert,
+  danger: CircleAlert,
+};
+
+export function Notice(props: { tone?: Tone; title?: string; children?: ComponentChildren }) {
+  const { tone = 'info', title, children } = props;
+  const Icon = icons[tone];
+  return (
+    <div class={`notice tone-${tone}`}>
+      <Icon size={18} aria-hidden="true" />
+      <div>
+        {title !== undefined && <strong>{title}</strong>}
+        {children && <div>{children}</div>}
+      </div>
+    </div>
+  );
+}
+
+/** A sentence of the API, whose commands are between backticks. It stays text. */
+export function Sentence({ text }: { text: string }) {
+  return text.split(/`([^`]+)`/).map((part, index) => (index % 2 ? <code>{part}</code> : part));
+}
+
+export function ErrorState({ error }: { error: ApiError }) {
+  return (
+    <div role="alert">
+      <Notice tone="danger" title={error.message}>
+        {error.todo !== '' && <Sentence text={error.todo} />}
+      </Notice>
+    </div>
+  );
+}
+
+export function EmptyState(props: {
+  icon?: LucideIcon;
+  title: string;
+  children?: ComponentChildren;
+}) {
+  const { icon: Icon, title, children } = props;
+  return (
+    <div class="empty">
+      {Icon && <Icon size={28} aria-hidden="true" />}
+      <strong>{title}</strong>
+      {children}
+    </div>
+  );
+}
+
+export function Loading() {
+  return (
+    <div class="empty loading" role="status">
+      <span class="spinner" /> Loading…
+    </div>
+  );
+}
+
+/** Shows a resource once it has loaded. A lost host has its own banner, so that error is not repeated over old data. */
+export function Loaded<Reply>(props: {
+  resource: Resource<Reply>;
+  children: (data: Reply) => ComponentChildren;
+}) {
+  const { data, error } = props.resource;
+  if (data === undefined) return error ? <ErrorState error={error} /> : <Loading />;
+  return (
+    <>
+      {error && error.status !== 0 && <ErrorState error={error} />}
+      {props.children(data)}
+    </>
+  );
+}

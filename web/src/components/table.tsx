@@ -1,0 +1,118 @@
+// A table whose columns can be sorted. It scrolls sideways if it must.
+
+import { ArrowDown, ArrowUp } from 'lucide-preact';
+import type { ComponentChildren } from 'preact';
+import { useMemo, useState } from 'preact/hooks';
+
+export interface Column<Row> {
+  readonly header: string;
+  readonly cell: (row: Row) => ComponentChildren;
+  /** Makes the column sortable. */
+  readonly sortBy?: (row: Row) => string | number;
+  readonly align?: 'end';
+  /** Left out on a narrow screen. */
+  readonly secondary?: boolean;
+  readonly width?: string;
+}
+
+export interface Sort {
+  readonly header: string;
+  readonly isDescending: boolean;
+}
+
+const collator = new Intl.Collator('en', { numeric: true });
+
+export function sortRows<Row>(
+  rows: readonly Row[],
+  columns: readonly Column<Row>[],
+  sort: Sort | null,
+): readonly Row[] {
+  const keyOf = columns.find((column) => column.header === sort?.header)?.sortBy;
+  if (sort === null || keyOf === undefined) return rows;
+  const sign = sort.isDescending ? -1 : 1;
+  const compare = (a: string | number, b: string | number) =>
+    typeof a === 'string' ? collator.compare(a, String(b)) : a - Number(b);
+  return rows
+    .map((row) => ({ row, key: keyOf(row) }))
+    .sort((a, b) => (a.key === b.key ? 0 : sign * compare(a.key, b.key)))
+    .map(({ row }) => row);
+}
+
+const classOf = <Row,>(column: Column<Row>) =>
+  `${column.align === 'end' ? 'end' : ''} ${column.secondary ? 'secondary' : ''}`;
+
+export function HeaderCells<Row>(props: {
+  columns: readonly Column<Row>[];
+  sort: Sort | null;
+  onSort: (sort: Sort) => void;
+}) {
+  return props.columns.map((column) => {
+    const { header } = column;
+    const isDescending = props.sort?.header === header ? props.sort.isDescending : null;
+    const Arrow = isDescending ? ArrowDown : ArrowUp;
+    const order = isDescending ? 'descending' : 'ascending';
+    return (
+      <th
+        key={header}
+        scope="col"
+        class={classOf(column)}
+        style={{ width: column.width }}
+        aria-sort={isDescending === null ? undefined : order}
+      >
+        {column.sortBy ? (
+          <button
+            type="button"
+            onClick={() => props.onSort({ header, isDescending: isDescending === false })}
+          >
+            {header}
+            {isDescending !== null && <Arrow size={13} aria-hidden="true" />}
+          </button>
+        ) : (
+          header
+        )}
+      </th>
+    );
+  });
+}
+
+export function Cells<Row>({ columns, row }: { columns: readonly Column<Row>[]; row: Row }) {
+  return columns.map((column) => (
+    <td key={column.header} class={classOf(column)}>
+      {column.cell(row)}
+    </td>
+  ));
+}
+
+interface TableProps<Row> {
+  /** What the table lists, for screen readers. Unique on its page. */
+  readonly label: string;
+  readonly columns: readonly Column<Row>[];
+  readonly rows: readonly Row[];
+  readonly rowKey: (row: Row) => string;
+  /** Shown instead of a table without rows. */
+  readonly empty?: ComponentChildren;
+}
+
+export function Table<Row>({ label, columns, rows, rowKey, empty }: TableProps<Row>) {
+  const [sort, setSort] = useState<Sort | null>(null);
+  const sorted = useMemo(() => sortRows(rows, columns, sort), [rows, columns, sort]);
+  if (rows.length === 0 && empty !== undefined) return <>{empty}</>;
+  return (
+    <div class="table-scroll" role="group" aria-label={label} tabIndex={0}>
+      <table class="table">
+        <thead>
+          <tr>
+            <HeaderCells columns={columns} sort={sort} onSort={setSort} />
+          </tr>
+        </thead>
+        <tbody>
+          {sorted.map((row) => (
+            <tr key={rowKey(row)}>
+              <Cells columns={columns} row={row} />
+            </tr>
+          ))}
+        </tbody>
+      </table>
+    </div>
+  );
+}
