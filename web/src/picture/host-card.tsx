@@ -1,0 +1,193 @@
+// A host and a VM in the cluster picture.
+
+import { Crown, Eye } from 'lucide-preact';
+import type { ComponentChildren } from 'preact';
+import { path } from '../api/client.ts';
+import type { Tone } from '../components/badge.tsx';
+import type { Card } from './layout.ts';
+import type { Scene, SceneVm } from './scene.ts';
+import { hostLabel, isAbsent } from './scene-text.ts';
+
+export const vmTones: Readonly<Record<SceneVm['state'], Tone>> = {
+  running: 'good',
+  starting: 'info',
+  stopping: 'info',
+  migrating: 'info',
+  paused: 'warning',
+  unknown: 'neutral',
+};
+
+/** SVG text does not wrap or end in an ellipsis. Names often differ only at their ends, so the middle goes. */
+function fitted(text: string, width: number, charWidth: number): string {
+  const most = Math.max(3, Math.floor(width / charWidth));
+  const tail = Math.floor((most - 1) / 2);
+  return text.length <= most ? text : `${text.slice(0, most - 1 - tail)}…${text.slice(-tail)}`;
+}
+
+function MaybeLink(props: {
+  href: string | null;
+  label: string;
+  skip?: boolean;
+  children: ComponentChildren;
+}) {
+  const content = (
+    <>
+      <title>{props.label}</title>
+      {props.children}
+    </>
+  );
+  if (props.href === null) return <g>{content}</g>;
+  // In SVG the attribute's case matters.
+  const focus = props.skip ? { tabindex: -1 } : {};
+  return (
+    <a href={props.href} aria-label={props.label} {...focus}>
+      {content}
+    </a>
+  );
+}
+
+export function HostCard({
+  scene,
+  card,
+  isCompact,
+}: {
+  scene: Scene;
+  card: Card;
+  isCompact: boolean;
+}) {
+  const { host, width, height, more } = card;
+  const { text, tone } = hostLabel(scene, host);
+  const isViewpoint = scene.viewpoint === host.name;
+  const label = [host.name, text, host.isMaster && 'master', isViewpoint && 'this host']
+    .filter(Boolean)
+    .join(', ');
+  const hasWord = !isCompact && width >= 150 && host.name.length * 8.4 < width - 96;
+  const badgeWidth = host.isMaster ? (hasWord ? 72 : 20) : 0;
+  const inset = isCompact ? 8 : 10;
+  const [nameY, stateY, barY] = isCompact ? [20, 37, 45] : [23, 43, 53];
+  const barWidth = width - 16;
+  return (
+    <MaybeLink href={scene.viewpoint === null ? null : path`/hosts/${host.name}`} label={label}>
+      <g
+        class={`host tone-${tone}`}
+        data-absent={isAbsent(host)}
+        transform={`translate(${card.x} ${card.y})`}
+      >
+        <rect class="host-box" width={width} height={height} rx={9} />
+        <text class="host-name" x={inset} y={nameY}>
+          {fitted(host.name, width - 2 * inset - badgeWidth, isCompact ? 7.4 : 8.4)}
+        </text>
+        {host.isMaster && (
+          <g class="host-master" transform={`translate(${width - 7 - badgeWidth} ${nameY - 15})`}>
+            <rect width={badgeWidth} height={20} rx={10} />
+            <Crown x={hasWord ? 8 : 4} y={4} size={12} strokeWidth={2.5} />
+            {hasWord && (
+              <text x={24} y={14}>
+                Master
+              </text>
+            )}
+          </g>
+        )}
+        <text class="host-state" x={inset} y={stateY}>
+          {text}
+        </text>
+        {isViewpoint && width >= 104 && (
+          <Eye class="host-eye" x={width - 24} y={stateY - 11} size={14} />
+        )}
+        {host.memoryShare !== null && (
+          <g>
+            <rect class="host-bar" x={8} y={barY} width={barWidth} height={4} rx={2} />
+            <rect
+              class="host-memory"
+              x={8}
+              y={barY}
+              width={barWidth * Math.min(1, host.memoryShare)}
+              height={4}
+              rx={2}
+            />
+          </g>
+        )}
+        {more && (
+          <text
+            class="host-more"
+            x={more.x - card.x + (isCompact ? 0 : 8)}
+            y={more.y - card.y + more.height / 2 + 4}
+          >
+            +{more.count}
+            {isCompact ? '' : ' more'}
+          </text>
+        )}
+      </g>
+    </MaybeLink>
+  );
+}
+
+export function VmChip(props: {
+  chip: Card['chips'][number];
+  isCompact: boolean;
+  isLinked: boolean;
+}) {
+  const { x, y, width, height, vm } = props.chip;
+  const note = vm.state === 'running' || width < 150 ? '' : vm.state;
+  return (
+    <g
+      class={`chip tone-${vmTones[vm.state]}`}
+      data-state={vm.state}
+      style={{ transform: `translate(${x}px, ${y}px)` }}
+    >
+      <MaybeLink
+        href={props.isLinked ? path`/vms/${vm.name}` : null}
+        label={`${vm.name}, ${vm.state}`}
+        skip
+      >
+        {props.isCompact ? (
+          <Mark state={vm.state} x={0} y={0} size={width} />
+        ) : (
+          <>
+            <rect class="chip-box" width={width} height={height} rx={5} />
+            <Mark state={vm.state} x={7} y={7} size={8} />
+            <text x={21} y={15}>
+              {fitted(vm.name, width - 27 - note.length * 6, 6.9)}
+            </text>
+            <text class="chip-note" x={width - 7} y={15}>
+              {note}
+            </text>
+          </>
+        )}
+      </MaybeLink>
+    </g>
+  );
+}
+
+/** The shape says the state too, for those who cannot tell the colours apart. */
+export function Mark({
+  state,
+  x,
+  y,
+  size,
+}: {
+  state: SceneVm['state'];
+  x: number;
+  y: number;
+  size: number;
+}) {
+  const [half, bar] = [size / 2, size * 0.38];
+  if (state === 'running' || state === 'unknown') {
+    const isHollow = state === 'unknown';
+    return (
+      <circle
+        class={isHollow ? 'mark-hollow' : 'mark'}
+        cx={x + half}
+        cy={y + half}
+        r={half - (isHollow ? 0.75 : 0)}
+      />
+    );
+  }
+  const pause = `M${x} ${y}h${bar}v${size}h${-bar}zM${x + size} ${y}h${-bar}v${size}h${bar}z`;
+  return (
+    <path
+      class="mark"
+      d={state === 'paused' ? pause : `M${x} ${y}l${size} ${half}l${-size} ${half}z`}
+    />
+  );
+}

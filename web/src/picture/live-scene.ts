@@ -1,0 +1,63 @@
+// The scene of a real cluster, as the answering host sees it.
+
+import type { ClusterReply, HostReply } from '../../../src/api/schema/cluster.ts';
+import type { ClusterNetworksReply } from '../../../src/api/schema/operations/why.ts';
+import type { VmReply } from '../../../src/api/schema/vm.ts';
+import type { Scene, SceneHost, SceneVm } from './scene.ts';
+
+/** The memory of the VMs on each host. */
+export function memoryByHost(vms: readonly VmReply[]): Map<string, number> {
+  const used = new Map<string, number>();
+  for (const { host, power, spec } of vms) {
+    if (host !== null && power !== 'off') used.set(host, (used.get(host) ?? 0) + spec.memoryBytes);
+  }
+  return used;
+}
+
+function problemOf({ storage, quarantine, diskFill }: HostReply): string | null {
+  if (storage === 'failed') return 'Store failed';
+  if (quarantine) return 'Quarantined';
+  return diskFill === 'full' ? 'Devices full' : null;
+}
+
+export function liveScene(
+  cluster: ClusterReply,
+  networks: ClusterNetworksReply,
+  vms: readonly VmReply[],
+): Scene {
+  const { ha, storage, view } = networks;
+  const unseen = ha.unknown.filter((host) => storage.unknown.includes(host));
+  // As in `host why`: a minority cannot tell dead hosts from a partition.
+  const seesMajority = 2 * unseen.length < networks.hosts.length;
+  const used = memoryByHost(vms);
+  const infos = new Map(cluster.hosts.map((host) => [host.name, host]));
+  const hosts = networks.hosts.map(({ name, isWitness, hasAnswered, master }): SceneHost => {
+    const info = infos.get(name);
+    const isMissing = view.missingOnHa.includes(name) && view.missingOnStorage.includes(name);
+    const absence = seesMajority && unseen.includes(name) ? 'down' : 'unreachable';
+    const hasMemory =
+      info !== undefined && info.memoryBytes > 0 && !view.missingOnHa.includes(name);
+    return {
+      name,
+      state: isMissing ? absence : hasAnswered && master === null ? 'election' : 'up',
+      isMaster: hasAnswered
+        ? master === name
+        : !unseen.includes(name) && networks.hosts.some((it) => it.master === name),
+      isWitness,
+      inMaintenance: info?.maintenance === true,
+      problem: info === undefined ? null : problemOf(info),
+      memoryShare: hasMemory && !isWitness ? (used.get(name) ?? 0) / info.memoryBytes : null,
+    };
+  });
+  return {
+    viewpoint: view.answeredBy,
+    hosts,
+    vms: vms.flatMap(({ name, host, power, migration }): SceneVm[] => {
+      if (host === null || power === 'off') return [];
+      return [{ name, host, state: power === 'running' && migration ? 'migrating' : power }];
+    }),
+    waiting: cluster.waiting,
+    ha,
+    storage,
+  };
+}

@@ -1,0 +1,45 @@
+// What the cluster picture shows. The overview builds a scene from the API, and the simulator one for each frame.
+
+import type { NetworkPartitions } from '../../../src/model/operations/partitions.ts';
+
+export type NetworkName = 'ha' | 'storage';
+
+export interface SceneHost {
+  readonly name: string;
+  /** `unreachable`: it is down or in another partition, and the viewer cannot tell which. */
+  readonly state: 'up' | 'election' | 'unreachable' | 'down' | 'stalled' | 'noDaemon';
+  readonly isMaster: boolean;
+  readonly isWitness: boolean;
+  readonly inMaintenance: boolean;
+  /** A few words on a fault that the other fields do not cover. */
+  readonly problem: string | null;
+  /** The share of its memory that its VMs take; null if unknown. */
+  readonly memoryShare: number | null;
+}
+
+export interface SceneVm {
+  readonly name: string;
+  readonly host: string;
+  readonly state: 'running' | 'starting' | 'stopping' | 'migrating' | 'paused' | 'unknown';
+}
+
+export interface Scene {
+  /** The host whose view this is; null for the true state of a simulation. */
+  readonly viewpoint: string | null;
+  readonly hosts: readonly SceneHost[];
+  readonly vms: readonly SceneVm[];
+  /** Protected VMs that are down, with what their restart waits for. */
+  readonly waiting: readonly { readonly name: string; readonly reason: string }[];
+  readonly ha: NetworkPartitions;
+  readonly storage: NetworkPartitions;
+}
+
+export function vmsByHost({ vms }: Scene): Map<string, SceneVm[]> {
+  const groups = new Map<string, SceneVm[]>();
+  for (const vm of vms) {
+    const group = groups.get(vm.host);
+    if (group === undefined) groups.set(vm.host, [vm]);
+    else group.push(vm);
+  }
+  return groups;
+}

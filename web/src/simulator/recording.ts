@@ -1,0 +1,30 @@
+// A finished simulation as the page plays it, and the messages between the page and its worker.
+
+import type { ScenarioResult } from '../../../src/scenario/scenario.ts';
+import type { Scene } from '../picture/scene.ts';
+
+export interface Frame {
+  readonly atMs: number;
+  readonly scene: Scene;
+}
+
+export interface LogLine {
+  readonly atMs: number;
+  /** A host and its module, or `world` for what the scenario does. */
+  readonly source: string;
+  readonly text: string;
+}
+
+export interface Recording {
+  readonly result: ScenarioResult;
+  /** One for each change, in order; the first is at 0. */
+  readonly frames: readonly Frame[];
+  readonly log: readonly LogLine[];
+  readonly steps: readonly { readonly atMs: number; readonly text: string }[];
+}
+
+/** The worker gets the text of a scenario file. */
+export type WorkerReply =
+  | { readonly kind: 'progress'; readonly share: number }
+  | { readonly kind: 'done'; readonly recording: Recording }
+  | { readonly kind: 'failed'; readonly message: string };

@@ -1,0 +1,54 @@
+// The outages and migrations of one VM, the newest first, kept up to date.
+
+import { History } from 'lucide-preact';
+import { useState } from 'preact/hooks';
+import type { VmTimelineReply } from '../../../src/api/schema/operations/history.ts';
+import { path } from '../api/client.ts';
+import { type Resource, useResource } from '../api/resource.ts';
+import { Button } from '../components/button.tsx';
+import { Card } from '../components/card.tsx';
+import { Gaps } from '../components/gaps.tsx';
+import { EmptyState, Loaded } from '../components/states.tsx';
+import { TimelineEntry } from './timeline-entry.tsx';
+
+const pageEntries = 20;
+
+/** `vm` is a name or an id. */
+function useTimeline(vm: string): Resource<VmTimelineReply> {
+  return useResource(path`/v1/vms/${vm}/timeline`, {
+    when: (event) => event.vm === vm || event.vmName === vm || event.type.startsWith('host.'),
+  });
+}
+
+export function VmTimeline({ vm }: { vm: string }) {
+  const [shown, setShown] = useState(pageEntries);
+  return (
+    <Loaded resource={useTimeline(vm)}>
+      {({ name, entries, truncated, gaps }) => (
+        <div class="stack">
+          {entries.length === 0 && (
+            <Card flush>
+              <EmptyState icon={History} title="No outages or migrations">
+                Each failover and migration of {name} appears here, with where its time went.
+              </EmptyState>
+            </Card>
+          )}
+          {entries
+            .map((entry, index) => <TimelineEntry key={index} entry={entry} />)
+            .slice(-shown)
+            .reverse()}
+          {entries.length > shown && (
+            <Button onClick={() => setShown(shown + pageEntries)}>Show older</Button>
+          )}
+          {truncated && entries.length <= shown && (
+            <p class="muted">
+              Older entries are left out.{' '}
+              <a href={path`/events?vm=${name}`}>See the events of {name}.</a>
+            </p>
+          )}
+          <Gaps what="Events" gaps={gaps} />
+        </div>
+      )}
+    </Loaded>
+  );
+}
