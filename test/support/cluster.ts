@@ -11,8 +11,11 @@ import { type Timings, timings } from '../../src/model/limits.ts';
 import { isPathDisk } from '../../src/model/vm/vm.ts';
 import { inOwnTurn, settlePromises } from '../../src/platform/promises.ts';
 import type { Point } from '../../src/ports/probe.ts';
+import { scenarioCeph } from '../../src/scenario/ceph/step-kinds.ts';
 import { Invariants } from '../../src/simulator/checkers/invariants.ts';
 import type { InvariantName } from '../../src/simulator/checkers/violation.ts';
+import { cephDefinition } from '../../src/simulator/world/ceph/ceph.ts';
+import type { PoolShape } from '../../src/simulator/world/ceph/rados.ts';
 import type { DeviceSize } from '../../src/simulator/world/disk/devices.ts';
 import type { VirtualGuest } from '../../src/simulator/world/guest/guest.ts';
 import type { Machine as VirtualMachine } from '../../src/simulator/world/machine.ts';
@@ -48,6 +51,8 @@ export class Cluster {
     /** Further devices of each host, beside its main one. */
     readonly devices?: readonly DeviceSize[];
     readonly timings?: Partial<Timings>;
+    /** Guests can open images on `world.ceph`, which has this shape; `true`: 3 OSDs, `size` 3 and `min_size` 2. */
+    readonly ceph?: true | PoolShape;
     /** The cluster was created by the first release, and its hosts run that until a test gives them another build. */
     readonly isFirstRelease?: boolean;
   }) {
@@ -65,6 +70,9 @@ export class Cluster {
       })),
       networks: 'separate',
       loss: { storage: 0, ha: 0 },
+      ...(options.ceph === undefined
+        ? {}
+        : { ceph: options.ceph === true ? scenarioCeph : options.ceph }),
       timings: { ...timings, ...options.timings },
       workload: this.workload,
       settle: settlePromises(),
@@ -105,6 +113,13 @@ export class Cluster {
     const found = this.machines.find((one) => one.name === name);
     if (found === undefined) throw new Error(`no machine ${name}`);
     return found;
+  }
+
+  /** Defines `world.ceph` as a storage on all hosts, without the checks of `storage add`. */
+  async addCeph(name: string = scenarioCeph.storage): Promise<void> {
+    const host = this.world.answering()?.host;
+    if (host == null) throw new Error('no daemon is up');
+    await this.wait(host.settings.set('storage', cephDefinition, name));
   }
 
   /** Makes the VM `web` with these disks, by default on the first three hosts. All hosts have heard of it when this

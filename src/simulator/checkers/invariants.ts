@@ -16,6 +16,7 @@ import { Disarm } from './disarm.ts';
 import { Disks } from './disks.ts';
 import { Guests } from './guests.ts';
 import { HardRules } from './hard-rules.ts';
+import { Images } from './images.ts';
 import { Ledger } from './ledger.ts';
 import { Protection } from './protection.ts';
 import { Registers } from './registers.ts';
@@ -36,6 +37,7 @@ export class Invariants implements Observer {
   onViolation: ((violation: Violation) => void) | null = null;
   readonly ledger = new Ledger();
   readonly rules: HardRules;
+  readonly images: Images;
   readonly #disarm: Disarm;
   readonly #world: Pick<World, 'nowMs'>;
   readonly #counts = new Map<InvariantName, number>();
@@ -48,7 +50,7 @@ export class Invariants implements Observer {
   readonly #lastAcknowledgedMs = new Map<string, number>();
   readonly #removedVms = new Set<VmId>();
 
-  constructor(world: Pick<World, 'nowMs' | 'machines' | 'observe'>) {
+  constructor(world: Pick<World, 'nowMs' | 'machines' | 'observe' | 'ceph'>) {
     this.#world = world;
     const report = (name: InvariantName, text: string) => this.#violated(name, text);
     const { ledger } = this;
@@ -59,6 +61,7 @@ export class Invariants implements Observer {
     this.#guests = new Guests(ledger, report);
     this.#disks = new Disks(ledger, copies, (vm) => this.#guests.readEpoch(vm), report);
     this.rules = new HardRules(ledger, world.machines, report);
+    this.images = new Images(world.ceph, ledger, report);
     this.#disarm = new Disarm(world.machines, report);
     this.#removals = new Removals(report);
     this.#protection = new Protection(
@@ -157,7 +160,7 @@ export class Invariants implements Observer {
     this.#disarm.sample(this.#world.nowMs());
     this.#removals.used(writer.vm);
     this.#guests.hasRead(writer.vm, writer.epoch);
-    if (!writer.hasOnPath(stamp.disk)) this.#disks.acknowledged(writer, stamp, isDurable);
+    if (!writer.bypassesStore(stamp.disk)) this.#disks.acknowledged(writer, stamp, isDurable);
   }
 
   emitted(_machine: Machine, { type, vm }: ClusterEvent): void {

@@ -22,6 +22,8 @@ export const invariantNames = [
   'no-lost-write',
   /** A write of an older epoch changes nothing that a newer one has begun to read. */
   'no-stale-write',
+  /** The Ceph client of the guest that holds its VM's lock is never blocklisted. */
+  'owner-never-fenced',
   /** Each record's history is linearizable: that of a single copy. */
   'linearizable-registers',
   /** A committed record has a majority of the voters, and keeps it. */

@@ -5,6 +5,7 @@ import type { HostParts } from '../../host/create-host.ts';
 import type { VmRequest } from '../../manager/api.ts';
 import { type HostId, hostId } from '../../model/ids.ts';
 import { type Timings, timings } from '../../model/limits.ts';
+import { scenarioCeph } from '../../scenario/ceph/step-kinds.ts';
 import {
   haRulesOf,
   objectDisksOf,
@@ -12,6 +13,7 @@ import {
   type ScenarioVm,
 } from '../../scenario/scenario.ts';
 import { hiddenVms } from '../strategies/hidden-vms.ts';
+import { cephDefinition } from '../world/ceph/ceph.ts';
 import type { Workload } from '../world/guest/program.ts';
 import type { Machine } from '../world/machine.ts';
 import type { Process } from '../world/process.ts';
@@ -53,6 +55,7 @@ export function createWorld(scenario: Scenario, options: SetUpOptions): World {
     hosts: cluster.hosts.map((host) => ({ ...host, drift: cluster.drift[host.name] ?? 0 })),
     networks: cluster.networks,
     loss: cluster.loss,
+    ...(cluster.backend === 'ceph' ? { ceph: scenarioCeph } : {}),
     timings: timingsOf(scenario),
     workload: options.workload ?? defaultWorkload,
     turnMs: options.turnMs ?? 0,
@@ -75,6 +78,7 @@ export function* setUp(world: World, scenario: Scenario): Script<string[]> {
   if (!(yield* advanceUntil(time, () => reachEachOther(world), upWithinMs, 100))) {
     problems.push('not all hosts reach each other');
   }
+  if (scenario.cluster.backend === 'ceph') addCeph(world);
   const make = (vm: ScenarioVm, via: Machine) => makeVm(world, vm, via);
   const files = hiddenVms(scenario.strategies, scenario.cluster.hosts);
   problems.push(...(yield* inBatches(world, [...files, ...scenario.vms], 'made', make)));
@@ -90,6 +94,13 @@ export function* setUp(world: World, scenario: Scenario): Script<string[]> {
   world.begin();
   for (const problem of problems) world.tell(problem);
   return problems;
+}
+
+function addCeph(world: World): void {
+  const added = world
+    .answering()
+    ?.host?.settings.set('storage', cephDefinition, scenarioCeph.storage);
+  if (added !== undefined) world.time.await(added, callWithinMs);
 }
 
 function* inBatches(
@@ -140,7 +151,12 @@ function disksOf(vm: ScenarioVm): OwnDisks {
   if (storage === 'shared') {
     return { disks: disksBytes.map((_, index) => ({ path: `/shared/${name}/disk${index}` })) };
   }
-  return { disks: objectDisksOf(vm), policy };
+  const disks = objectDisksOf(vm).map((disk, index) =>
+    vm.cephDisks?.includes(`disk${index}`) === true
+      ? { sizeBytes: disk.sizeBytes, storage: scenarioCeph.storage }
+      : disk,
+  );
+  return { disks, policy };
 }
 
 async function startVm(vm: ScenarioVm, via: Machine): Promise<void> {

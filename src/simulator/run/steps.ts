@@ -11,6 +11,7 @@ import { preparedText, stepText } from '../../scenario/step-text.ts';
 import type { VirtualGuest } from '../world/guest/guest.ts';
 import type { Machine } from '../world/machine.ts';
 import type { World } from '../world/world.ts';
+import { applyToCeph } from './ceph-steps.ts';
 import { applyOperation } from './operations.ts';
 import { ask, type Request } from './requests.ts';
 import { requestOf } from './set-up.ts';
@@ -19,7 +20,10 @@ import { requestOf } from './set-up.ts';
 export function apply(world: World, step: StepKind, vms: readonly ScenarioVm[]): Request {
   world.tell(stepText(step));
   if (isOperation(step)) return applyOperation(world, step);
-  if (isCephStep(step)) throw new Error('the simulator has no Ceph');
+  if (isCephStep(step)) {
+    applyToCeph(world.ceph, step);
+    return null;
+  }
   switch (step.kind) {
     case 'powerOff':
     case 'powerOn':
@@ -91,6 +95,8 @@ function toMachine(world: World, machine: Machine, step: MachineStep): void {
         machine.thawDaemon();
       });
       return;
+    case 'freezeHost':
+      return machine.freezeFor(step.forMs);
     case 'failDisk':
       disk.isFailed = true;
       return;

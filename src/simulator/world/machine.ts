@@ -5,7 +5,7 @@ import { createHost, type Host, type HostOptions, type HostParts } from '../../h
 import type { Member } from '../../host/members.ts';
 import type { Manager } from '../../manager/api.ts';
 import type { DeviceClass } from '../../model/device.ts';
-import { HoldfastError } from '../../model/errors.ts';
+import type { HoldfastError } from '../../model/errors.ts';
 import type { ClusterEvent } from '../../model/events.ts';
 import {
   type Build,
@@ -17,21 +17,22 @@ import { epoch, type HostId, type VmId, vmId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
 import type { HostCapabilities } from '../../model/vm/capabilities.ts';
 import { cpuModels } from '../../model/vm/hardware.ts';
-import type { Guest, GuestDriver, GuestLaunch } from '../../ports/guests.ts';
+import type { GuestLaunch } from '../../ports/guests.ts';
 import type { Log, LogFields } from '../../ports/log.ts';
-import type { IncomingRequest, OutgoingRequest } from '../../ports/migration.ts';
 import type { Point } from '../../ports/probe.ts';
 import type { SmallFile } from '../../ports/small-file.ts';
+import type { VirtualCeph } from './ceph/ceph.ts';
+import { VirtualProvider } from './ceph/provider.ts';
 import { type DeviceSize, VirtualDevice, virtualCluster } from './disk/devices.ts';
 import { VirtualDisk } from './disk/disk.ts';
 import type { VirtualHistoryFiles } from './disk/history-files.ts';
 import type { SharedDisk } from './disk/shared-disk.ts';
 import type { DiskTruth, Stamp } from './guest/disk-truth.ts';
 import { DiskUser } from './guest/disk-user.ts';
-import { type GuestSurroundings, VirtualGuest } from './guest/guest.ts';
-import { GuestHandle } from './guest/guest-handle.ts';
+import type { GuestSurroundings, VirtualGuest } from './guest/guest.ts';
+import { Hypervisor } from './guest/hypervisor.ts';
 import type { GuestLoad } from './guest/load.ts';
-import { StreamReceiver, StreamSender } from './guest/migration.ts';
+import type { StreamReceiver } from './guest/migration.ts';
 import type { DisksOfVm, DiskWriter, ProgramSurroundings, Workload } from './guest/program.ts';
 import type { VirtualNetwork } from './network.ts';
 import { MachineClock, Process } from './process.ts';
@@ -47,6 +48,7 @@ export interface Surroundings {
   readonly random: SeededRandom;
   readonly storageNetwork: VirtualNetwork;
   readonly haNetwork: VirtualNetwork;
+  readonly ceph: VirtualCeph;
   machine(name: string): Machine;
   areLinked(choice: 'storage', a: HostId, b: HostId): boolean;
   /** All hosts that have ever joined. */
@@ -89,8 +91,8 @@ export interface MachineSize {
   readonly devices?: readonly DeviceSize[];
 }
 
-/** From the order to start a guest until its process runs. */
-const spawnMs = 100;
+/** When a frozen host wakes, its guests execute this long before their guards and the daemon do. */
+const guardLagMs = 1200;
 /** A daemon that could not start is started again after this time, as by a service manager. */
 const restartMs = 5000;
 /** A daemon that was asked to stop is killed after this time. */
@@ -104,7 +106,7 @@ export class Machine {
   readonly guests = new Map<VmId, VirtualGuest>();
   /** Guests that wait for their memory from another host, and have never run here. */
   readonly incoming = new Map<VirtualGuest, StreamReceiver>();
-  #receivers = 0;
+  readonly #hypervisor: Hypervisor;
   readonly #diskUsers = new Set<DiskUser>();
   /** The daemon, once it is up. */
   host: Host | null = null;
@@ -154,7 +156,7 @@ export class Machine {
   /** Content of the machine's policy file. */
   #policies: string | null = null;
   readonly #world: Surroundings;
-  readonly #cpus: number;
+  readonly cpus: number;
   /** Passed to its next daemon. */
   capacityOptions: Pick<HostOptions, 'thresholds' | 'spareAfterMs'> = {};
   readonly #diskClass: DeviceClass | undefined;
@@ -168,7 +170,7 @@ export class Machine {
   constructor(world: Surroundings, member: Member, size: MachineSize, drift: number) {
     this.#world = world;
     this.member = member;
-    this.#cpus = size.cpus;
+    this.cpus = size.cpus;
     this.memoryBytes = size.memoryBytes;
     this.#drift = drift;
     this.#random = world.random.stream(`machine ${member.name}`);
@@ -183,6 +185,12 @@ export class Machine {
     });
     this.streams = new LocalStreams(world.time);
     this.#clock = new MachineClock(world.time, drift);
+    this.#hypervisor = new Hypervisor(this, {
+      time: world.time,
+      surroundings: (launch) => this.#guestSurroundings(launch),
+      machine: (name) => world.machine(name),
+      isLinked: (target) => world.areLinked('storage', this.name, target),
+    });
   }
 
   get name(): HostId {
@@ -244,7 +252,8 @@ export class Machine {
     this.#endDaemon(true);
     for (const guest of [...this.guests.values()]) guest.exit(false, 'power');
     this.guests.clear();
-    this.#killIncoming();
+    this.#hypervisor.killIncoming();
+    this.#world.ceph.rados.powerLost(this.name);
     for (const disk of this.disks) disk.cutPower();
   }
 
@@ -359,6 +368,20 @@ export class Machine {
     this.#process?.thaw();
   }
 
+  /** Stalls the daemon, the guests and their guards. */
+  freezeFor(forMs: number): void {
+    const { time } = this.#world;
+    const guests = [...this.guests.values(), ...this.incoming.keys()];
+    const daemon = this.#process;
+    daemon?.freeze();
+    for (const guest of guests) guest.freezeWithGuard();
+    time.after(forMs, () => {
+      if (daemon?.isFrozen === true) this.#world.tell(`${this.name} wakes up`);
+      for (const guest of guests) guest.thawWithGuard(guardLagMs);
+      time.after(guardLagMs, () => daemon?.thaw());
+    });
+  }
+
   /** Replaces the main device by an empty one; the daemon does not survive that. */
   replaceDisk(): void {
     this.#endDaemon(false);
@@ -443,7 +466,8 @@ export class Machine {
         disk: this.disk.attach(process),
         devices: this.devices.map((device) => device.port(process)),
         streams: this.streams.attach(process),
-        guests: this.#driver(process),
+        guests: this.#hypervisor.driver(process),
+        ceph: { connect: (access) => new VirtualProvider(world.ceph, name, process, access) },
         ...(this.history === null ? {} : { history: this.history.attach(process) }),
         restart: (reason) => {
           if (!process.isAlive) return;
@@ -526,94 +550,11 @@ export class Machine {
     return new Promise((resolve) => void this.#world.time.after(ms, resolve, process));
   }
 
-  #driver(process: Process): GuestDriver {
-    const cpus = this.#cpus;
-    return {
-      accelerator: 'none',
-      capabilities: () => this.capabilities,
-      capacity: () => ({ cpus, memoryBytes: this.memoryBytes }),
-      recover: async () => {
-        if (this.recoverMs > 0) await this.#pause(this.recoverMs, process);
-        this.#killIncoming();
-        const handles = [...this.guests.values()].map((guest) => this.#handle(guest, process));
-        for (const guest of this.guests.values()) guest.continueProcessors();
-        return handles;
-      },
-      bootProblem: async () => this.bootProblem,
-      pathHead: async () => null,
-      pathProblem: async () => {
-        if (this.pathLookMs > 0) await this.#pause(this.pathLookMs, process);
-        return this.sharedStorageProblem;
-      },
-      start: (launch) => this.#spawn(launch, null, process),
-      startIncoming: (launch, request) => this.#spawn(launch, request, process),
-    };
-  }
-
-  #spawn(launch: GuestLaunch, request: IncomingRequest | null, process: Process): Promise<Guest> {
-    const world = this.#world;
-    return new Promise((resolve, reject) => {
-      const spawn = () => {
-        const refuse = (why: string) =>
-          reject(new HoldfastError('guest-failed', `${launch.name} ${why}`));
-        if (this.startFailure !== null) return reject(this.startFailure);
-        if (world.time.now() < (this.startsFailUntilMs.get(launch.name) ?? 0)) {
-          return refuse('exited while it was starting');
-        }
-        const all = [...this.guests.values(), ...this.incoming.keys()];
-        if (all.some(({ vm, state }) => vm === launch.vm && state !== 'exited')) {
-          return refuse('has a guest here already');
-        }
-        // The guard refuses a guest that it would have to stop at once.
-        if (launch.deadlineMs <= this.#clock.now()) return refuse('is past its deadline');
-        const guest = new VirtualGuest(this.#guestSurroundings(launch), launch, request !== null);
-        if (request === null) {
-          this.guests.set(launch.vm, guest);
-          world.guestChanged(this, guest);
-        } else if (request.machine === guest.hardware) {
-          this.#receivers += 1;
-          this.incoming.set(guest, new StreamReceiver(world.time, process, guest, this.#receivers));
-        } else {
-          guest.kill();
-          return refuse(`was built with other hardware than it has: ${guest.hardware}`);
-        }
-        const handle = this.#handle(guest, process);
-        // The start resolves when the guest answers, or when its guard has stopped it.
-        const look = (leftMs: number) => {
-          if (leftMs <= 0 || guest.state !== 'running') resolve(handle);
-          else world.time.after(Math.min(leftMs, 100), () => look(leftMs - 100), process);
-        };
-        if (this.comesUpMs < Number.POSITIVE_INFINITY) look(this.comesUpMs);
-      };
-      world.time.after(spawnMs, spawn, process);
-    });
-  }
-
-  #handle(guest: VirtualGuest, daemon: Process): GuestHandle {
-    const world = this.#world;
-    const send = (sent: VirtualGuest, { target, endpoint, ...limits }: OutgoingRequest) => {
-      const receivers = [...world.machine(target).incoming.values()];
-      const receiver = receivers.find((one) => one.endpoint === endpoint);
-      if (receiver === undefined) {
-        throw new HoldfastError('guest-failed', `${target} does not accept the stream`);
-      }
-      const isLinked = () => world.areLinked('storage', this.name, target);
-      return new StreamSender(
-        { time: world.time, daemon, guest: sent, receiver, isLinked },
-        limits,
-      );
-    };
-    const receiver = this.incoming.get(guest);
-    return new GuestHandle(guest, daemon, receiver === undefined ? { send } : { send, receiver });
-  }
-
-  #killIncoming(): void {
-    for (const guest of this.incoming.keys()) guest.kill();
-  }
-
   #guestSurroundings(launch: GuestLaunch): GuestSurroundings {
     return {
       ...this.#programSurroundings(launch),
+      host: this.name,
+      ceph: this.#world.ceph,
       clock: this.#clock,
       load: this.#world.load(launch.name),
       changed: (guest) => this.#guestChanged(guest),

@@ -10,6 +10,8 @@ import type { HostKind } from '../../model/host.ts';
 import { type HostId, hostId, type VmId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
 import type { Point } from '../../ports/probe.ts';
+import { VirtualCeph } from './ceph/ceph.ts';
+import type { PoolShape } from './ceph/rados.ts';
 import { SharedDisk } from './disk/shared-disk.ts';
 import { DiskTruth, type Stamp } from './guest/disk-truth.ts';
 import type { VirtualGuest } from './guest/guest.ts';
@@ -36,6 +38,8 @@ export interface WorldOptions {
   /** `shared`: a fault of one network also affects the other. */
   readonly networks: 'separate' | 'shared';
   readonly loss: { readonly storage: number; readonly ha: number };
+  /** Absent: Ceph has the shape that scenarios use, and the hosts' guests cannot open images. */
+  readonly ceph?: PoolShape;
   readonly timings: Timings;
   readonly workload: Workload;
   /** Turn of the daemons' event loops, see `Process`. */
@@ -81,6 +85,7 @@ export class World implements Surroundings {
   readonly random: SeededRandom;
   readonly storageNetwork: VirtualNetwork;
   readonly haNetwork: VirtualNetwork;
+  readonly ceph: VirtualCeph;
   members: readonly Member[];
   readonly machines: readonly Machine[];
   /** The true time of time 0; null until then. */
@@ -100,6 +105,7 @@ export class World implements Surroundings {
     const stream = (name: string) => this.random.stream(name);
     this.storageNetwork = new VirtualNetwork(this.time, stream('storage network'));
     this.haNetwork = new VirtualNetwork(this.time, stream('HA network'));
+    this.ceph = new VirtualCeph(this.time, stream('Ceph'), options.ceph);
     this.storageNetwork.manners.loss = loss.storage;
     this.haNetwork.manners.loss = loss.ha;
     this.members = options.hosts.map(({ name, kind, site = null }) => ({
@@ -111,6 +117,9 @@ export class World implements Surroundings {
     }));
     this.machines = options.hosts.map((host, index) => {
       const machine = new Machine(this, this.members[index] as Member, host, host.drift);
+      if (options.ceph !== undefined) {
+        machine.capabilities = { ...machine.capabilities, hasRbdDriver: true };
+      }
       const watcher = {
         wrote: (file: string, offset: number, bytes: Uint8Array) => {
           for (const one of this.#observers) one.wrote?.(machine, file, offset, bytes);

@@ -34,7 +34,7 @@ export class DiskUser implements DiskWriter {
     this.#program.boot();
   }
 
-  hasOnPath(): boolean {
+  bypassesStore(): boolean {
     return false;
   }
 

@@ -68,6 +68,10 @@ export class GuestHandle implements Guest {
     return this.#daemon.isAlive && this.state !== 'exited' ? this.#guest.usage() : null;
   }
 
+  async begin(): Promise<void> {
+    if (this.#daemon.isAlive) this.#guest.begin();
+  }
+
   extend(deadlineMs: number): void {
     if (this.#daemon.isAlive) this.#guest.extend(deadlineMs);
   }

@@ -2,7 +2,7 @@
 // guest at the deadline even if no daemon runs.
 
 import { HoldfastError } from '../../../model/errors.ts';
-import type { Epoch, VmId } from '../../../model/ids.ts';
+import type { Epoch, HostId, VmId } from '../../../model/ids.ts';
 import type {
   DiskActivity,
   Guest,
@@ -11,6 +11,8 @@ import type {
   ServedDisk,
 } from '../../../ports/guests.ts';
 import type { GuestUsage } from '../../../ports/migration.ts';
+import type { VirtualCeph } from '../ceph/ceph.ts';
+import { GuestImage } from '../ceph/guest-image.ts';
 import { type MachineClock, Process } from '../process.ts';
 import type { Receiver } from '../time.ts';
 import type { GuestLoad } from './load.ts';
@@ -24,6 +26,8 @@ import {
 } from './program.ts';
 
 export interface GuestSurroundings extends ProgramSurroundings {
+  readonly host: HostId;
+  readonly ceph: VirtualCeph;
   readonly clock: MachineClock;
   readonly load: GuestLoad;
   /** Called after each change of the guest's state. */
@@ -48,6 +52,10 @@ export class VirtualGuest implements DiskWriter {
   readonly #with: GuestSurroundings;
   readonly #process: Process;
   readonly #disks: AttachedDisk[];
+  readonly #images = new Map<string, GuestImage>();
+  /** A guest with disks on Ceph has opened them, and waits for `begin`. */
+  #isHeld = false;
+  #isFrozenWithGuard = false;
   #state: Guest['state'] = 'running';
   #deadlineMs: number;
   readonly #program: Program;
@@ -79,8 +87,46 @@ export class VirtualGuest implements DiskWriter {
     this.#disks = launch.disks.map((disk) => ({ number: numberOf(disk.name), disk }));
     this.#deadlineMs = launch.deadlineMs;
     this.#armGuard();
+    for (const disk of launch.disks) {
+      if (!('image' in disk)) continue;
+      const { ceph, host } = surroundings;
+      const failed = () =>
+        this.#tell({ type: 'ioError', disk: disk.name, detail: 'its client is blocklisted' });
+      this.#images.set(
+        disk.name,
+        new GuestImage(ceph, ceph.newClient(host, this.#process, this), disk, failed),
+      );
+    }
     this.#program = this.#newProgram();
-    if (!isIncoming) this.#program.boot();
+    this.#isHeld = !isIncoming && this.#images.size > 0;
+    if (!isIncoming && !this.#isHeld) this.#program.boot();
+  }
+
+  /** Opens its disks on Ceph. Calls back once: with why one cannot be opened, or with null; at once if it has none. */
+  openImages(done: (problem: string | null) => void): void {
+    const next = ([image, ...rest]: readonly GuestImage[]): void => {
+      if (image === undefined) return done(null);
+      image.open((problem) => (problem === null ? next(rest) : done(problem)));
+    };
+    next([...this.#images.values()]);
+  }
+
+  get isHeld(): boolean {
+    return this.#isHeld;
+  }
+
+  begin(): void {
+    if (!this.#isHeld) return;
+    this.#isHeld = false;
+    const boot = () => {
+      this.#useImages();
+      this.#program.boot();
+    };
+    this.#with.time.after(0, boot, this.#process);
+  }
+
+  #useImages(): void {
+    for (const { session } of this.#images.values()) session.use();
   }
 
   get isIncoming(): boolean {
@@ -125,6 +171,7 @@ export class VirtualGuest implements DiskWriter {
     this.isHung = memory.isHung;
     this.#isIncoming = false;
     this.#deadlineMs = deadlineMs;
+    this.#useImages();
     this.#program.resumeFrom(memory);
     this.#enter('running');
     this.#armGuard();
@@ -136,8 +183,8 @@ export class VirtualGuest implements DiskWriter {
     return this.#disks.map((disk) => `disk${disk.number}`);
   }
 
-  hasOnPath(number: number): boolean {
-    return this.#disks.some((one) => one.number === number && 'path' in one.disk);
+  bypassesStore(number: number): boolean {
+    return this.#disks.some((one) => one.number === number && !('socket' in one.disk));
   }
 
   get state(): Guest['state'] {
@@ -166,11 +213,34 @@ export class VirtualGuest implements DiskWriter {
 
   /** Stops the guest's processors at once. */
   pause(): void {
+    this.#isFrozenWithGuard = false;
     this.#stand();
+  }
+
+  /** Its whole host stalls. The guest counts as paused. */
+  freezeWithGuard(): void {
+    this.#isFrozenWithGuard ||= this.#state === 'running';
+    this.#stand();
+  }
+
+  /** If its deadline has passed, the guest still executes for `guardLagMs`. It counts as paused even then: the guard's
+   * invariants do not hold for such a host, but those of the disks must. */
+  thawWithGuard(guardLagMs: number): void {
+    if (!this.#isFrozenWithGuard) return;
+    this.resume(this.#deadlineMs);
+    this.#isFrozenWithGuard = false;
+    if (this.#state !== 'paused') return;
+    this.#process.thaw();
+    this.#with.time.after(guardLagMs, () => {
+      if (this.#state !== 'paused') return;
+      this.#process.freeze();
+      this.#tell({ type: 'paused' });
+    });
   }
 
   resume(deadlineMs: number): void {
     if (this.#state !== 'paused' || deadlineMs <= this.#with.clock.now()) return;
+    this.#isFrozenWithGuard = false;
     this.#deadlineMs = deadlineMs;
     this.#enter('running');
     this.#armGuard();
@@ -197,7 +267,10 @@ export class VirtualGuest implements DiskWriter {
     if (this.isHung) return;
     this.#with.time.after(
       300,
-      () => this.exit(!this.restarts, 'the guest powered itself off'),
+      () => {
+        for (const { session } of this.#images.values()) session.close();
+        this.exit(!this.restarts, 'the guest powered itself off');
+      },
       this.#process,
     );
   }
@@ -245,19 +318,26 @@ export class VirtualGuest implements DiskWriter {
   }
 
   #newProgram(): Program {
-    return new Program(this.#with, this.#process, this.#disks, this, {
-      isHung: () => this.isHung,
-      read: () => {
-        this.hasRead = true;
+    return new Program(
+      this.#with,
+      this.#process,
+      this.#disks,
+      this,
+      {
+        isHung: () => this.isHung,
+        read: () => {
+          this.hasRead = true;
+        },
+        heartbeat: (line) => {
+          this.wasHeard ||= this.#daemon !== null;
+          this.#tell({ type: 'heartbeat', line });
+        },
+        gaveUp: () => {
+          this.#hasGivenUp = true;
+        },
       },
-      heartbeat: (line) => {
-        this.wasHeard ||= this.#daemon !== null;
-        this.#tell({ type: 'heartbeat', line });
-      },
-      gaveUp: () => {
-        this.#hasGivenUp = true;
-      },
-    });
+      this.#images,
+    );
   }
 
   #armGuard(): void {

@@ -4,6 +4,7 @@
 import type { Epoch, VmId } from '../../../model/ids.ts';
 import type { Timer } from '../../../ports/clock.ts';
 import type { DiskActivity, GuestDisk, GuestLaunch } from '../../../ports/guests.ts';
+import type { GuestImage } from '../ceph/guest-image.ts';
 import type { DiskClient, SharedDisk } from '../disk/shared-disk.ts';
 import type { Process } from '../process.ts';
 import type { SeededRandom } from '../random.ts';
@@ -35,8 +36,8 @@ export interface DiskWriter {
   readonly vm: VmId;
   readonly name: string;
   readonly epoch: Epoch;
-  /** Whether the disk of this number lies at a path, and is not an object. */
-  hasOnPath(number: number): boolean;
+  /** Whether the disk of this number lies at a path or on Ceph, and is not an object. */
+  bypassesStore(number: number): boolean;
 }
 
 export type DisksOfVm = Pick<GuestLaunch, 'vm' | 'name' | 'disks'>;
@@ -90,6 +91,8 @@ export class Program {
   /** Numbers of the VM's disks that it uses: the guest may have been started without some. */
   readonly #numbers: number[];
   readonly #clients: DiskClient[];
+  /** The writer's disks on Ceph, by name. */
+  readonly #images: ReadonlyMap<string, GuestImage>;
   readonly #paths: DiskActivity[] = [];
   /** Disks from this index on were attached while the guest ran, and have not been read yet. */
   #known: number;
@@ -110,7 +113,9 @@ export class Program {
     disks: readonly AttachedDisk[],
     writer: DiskWriter,
     events: ProgramEvents,
+    images: ReadonlyMap<string, GuestImage> = new Map(),
   ) {
+    this.#images = images;
     this.#with = surroundings;
     this.#process = process;
     this.#writer = writer;
@@ -165,7 +170,7 @@ export class Program {
     const clients = order.map((number) => {
       const index = this.#numbers.indexOf(number);
       const { disk } = this.#disks[index] as AttachedDisk;
-      return 'path' in disk ? this.#open(disk) : (this.#clients[index] as DiskClient);
+      return 'socket' in disk ? (this.#clients[index] as DiskClient) : this.#open(disk);
     });
     this.#numbers.splice(0, order.length, ...order);
     this.#clients.splice(0, order.length, ...clients);
@@ -195,9 +200,12 @@ export class Program {
 
   #open(disk: GuestDisk): DiskClient {
     const { time, streams } = this.#with;
-    if ('image' in disk) throw new Error(`${disk.name} is an RBD image, which has no model`);
-    if (!('path' in disk)) return new NbdClient(time, streams, disk.socket, this.#process);
-    const client = this.#with.sharedDisk(disk.path).open(this.#writer.epoch, this.#process);
+    if ('socket' in disk) return new NbdClient(time, streams, disk.socket, this.#process);
+    const client =
+      'path' in disk
+        ? this.#with.sharedDisk(disk.path).open(this.#writer.epoch, this.#process)
+        : this.#images.get(disk.name);
+    if (client === undefined) throw new Error(`${disk.name} is not open`);
     this.#paths.push(client.activity);
     return client;
   }

@@ -1,0 +1,85 @@
+// Checks the invariants of disks on Ceph, which knows nothing of Holdfast's locks: a former instance's writes never land
+// once its successor uses the image, and fencing never hits the present owner.
+
+import type { VmId } from '../../model/ids.ts';
+import { rbdDisks, specOf } from '../../model/vm/vm.ts';
+import type { CephObserver, VirtualCeph } from '../world/ceph/ceph.ts';
+import type { CephClient, Image } from '../world/ceph/image.ts';
+import type { Ledger } from './ledger.ts';
+import type { Report } from './violation.ts';
+
+export class Images implements CephObserver {
+  readonly #ceph: VirtualCeph;
+  readonly #ledger: Ledger;
+  readonly #report: Report;
+  /** The newest instance that has begun to use each image. */
+  readonly #users = new Map<Image, CephClient>();
+
+  constructor(ceph: VirtualCeph, ledger: Ledger, report: Report) {
+    this.#ceph = ceph;
+    this.#ledger = ledger;
+    this.#report = report;
+    ceph.observers.push(this);
+  }
+
+  imageUsed(image: Image, client: CephClient): void {
+    const before = this.#users.get(image)?.guest;
+    const { guest } = client;
+    // A guest whose host was frozen may begin after its successor.
+    const isLate = guest !== null && before?.vm === guest.vm && before.epoch > guest.epoch;
+    if (!isLate) this.#users.set(image, client);
+    if (this.#ceph.rados.isBlocklisted(client.address)) this.blocklisted(client);
+  }
+
+  imageWritten(image: Image, client: CephClient): void {
+    const user = this.#users.get(image) ?? client;
+    if (user === client) return;
+    this.#report(
+      'no-stale-write',
+      `a write of ${describe(client)} reached image ${image.name} after ${describe(user)} had begun to use it`,
+    );
+  }
+
+  blocklisted(client: CephClient): void {
+    const { guest, host } = client;
+    if (guest === null || guest.state === 'exited' || guest.isIncoming) return;
+    const lock = this.#ledger.namespace(guest.vm)?.lock;
+    if (lock?.holder !== host || lock.epoch !== guest.epoch) return;
+    this.#report(
+      'owner-never-fenced',
+      `${describe(client)} holds its VM's lock, and is blocklisted`,
+    );
+  }
+
+  imageRemoved(image: Image): void {
+    const record = this.#ledger
+      .namespaces()
+      .find(({ vm }) => this.#imagesOf(vm).includes(image.name));
+    if (record?.lifecycle !== 'ready') return;
+    this.#report(
+      'removed-by-user',
+      `image ${image.name} was removed, but VM ${record.name} has it`,
+    );
+  }
+
+  /** The images that Holdfast has created and that no VM has. */
+  orphans(): string[] {
+    const named = new Set(this.#ledger.namespaces().flatMap(({ vm }) => this.#imagesOf(vm)));
+    return [...this.#ceph.images.keys()].filter(
+      (name) => name.startsWith(ownPrefix) && !named.has(name),
+    );
+  }
+
+  #imagesOf(vm: VmId): string[] {
+    const record = this.#ledger.namespace(vm);
+    return record === null ? [] : rbdDisks(specOf(record).disks ?? []).map(({ image }) => image);
+  }
+}
+
+const ownPrefix = 'holdfast-';
+
+function describe({ guest, host }: CephClient): string {
+  return guest === null
+    ? `the daemon of ${host}`
+    : `${guest.name} on ${host} (epoch ${guest.epoch})`;
+}

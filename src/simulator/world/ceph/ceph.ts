@@ -1,0 +1,163 @@
+// The simulated Ceph cluster that hosts share: RADOS, the images of its pool, and Holdfast's key. Tests inject faults
+// here and in `rados`. See docs/internals/simulator.md, "Ceph".
+
+import { HoldfastError } from '../../../model/errors.ts';
+import type { HostId } from '../../../model/ids.ts';
+import type { StorageProblem } from '../../../model/storage/problem.ts';
+import type { CephAccess, StorageDefinition } from '../../../model/storage/storage.ts';
+import type { StorageCheck } from '../../../ports/disk-provider.ts';
+import { scenarioCeph } from '../../../scenario/ceph/step-kinds.ts';
+import type { Process } from '../process.ts';
+import type { SeededRandom } from '../random.ts';
+import type { VirtualTime } from '../time.ts';
+import { type CephClient, Image } from './image.ts';
+import { groupCount, type PoolShape, Rados } from './rados.ts';
+
+export interface CephObserver {
+  /** The client may read and write the image from now on. */
+  imageUsed?(image: Image, client: CephClient): void;
+  /** A write has taken effect. */
+  imageWritten?(image: Image, client: CephClient): void;
+  /** The monitors have put the client on the blocklist. */
+  blocklisted?(client: CephClient): void;
+  imageRemoved?(image: Image): void;
+}
+
+/** What `storage add` stores for this cluster. */
+export const cephDefinition = {
+  type: 'ceph',
+  conf: '[global]\nmon_host = 10.0.2.1\n',
+  pool: scenarioCeph.pool,
+  user: 'holdfast',
+  key: 'AQBob2xkZmFzdBAAdmlydHVhbC1jZXBoLWtleQ==',
+  fsid: '00000000-0000-4000-8000-00000000cef0',
+  createdAt: 0,
+} as const satisfies StorageDefinition;
+
+const allGroups = Array.from({ length: groupCount }, (_, group) => group);
+
+export class VirtualCeph {
+  readonly rados: Rados;
+  readonly time: VirtualTime;
+  readonly random: SeededRandom;
+  readonly images = new Map<string, Image>();
+  readonly observers: CephObserver[] = [];
+  /** Each call of a provider, in order. */
+  readonly calls: { readonly host: HostId; readonly call: string }[] = [];
+  /** Guests that are connected carry on. New connections and the calls of providers are refused. */
+  isKeyRevoked = false;
+  denied: StorageCheck['denied'] = [];
+  /** Hosts without librados. */
+  readonly lacksLibrary = new Set<string>();
+  /** By the name of a provider's method: how much later its requests reach Ceph. They time out and still arrive. */
+  readonly delaysMs = new Map<string, number>();
+  capacityBytes = 2 ** 40;
+  readonly #clients = new Map<string, CephClient>();
+  readonly #hosts: HostId[] = [];
+
+  constructor(time: VirtualTime, random: SeededRandom, shape: PoolShape = scenarioCeph) {
+    this.time = time;
+    this.random = random;
+    this.rados = new Rados(time, random, shape);
+  }
+
+  addImage(name: string, sizeBytes: number): Image {
+    const image = new Image(name, sizeBytes);
+    this.images.set(name, image);
+    return image;
+  }
+
+  image(name: string): Image {
+    const image = this.images.get(name);
+    if (image === undefined) throw new HoldfastError('unknown-object', `there is no image ${name}`);
+    return image;
+  }
+
+  newClient(host: HostId, process: Process, guest: CephClient['guest']): CephClient {
+    if (!this.#hosts.includes(host)) this.#hosts.push(host);
+    const address = `10.0.2.${101 + this.#hosts.indexOf(host)}:0/${this.#clients.size + 1}`;
+    const client = { address, host, process, guest };
+    this.#clients.set(address, client);
+    return client;
+  }
+
+  watchers(image: Image): CephClient[] {
+    return image
+      .watchers(this.time.now())
+      .filter(({ address }) => !this.rados.isBlocklisted(address));
+  }
+
+  /** Blocklists the addresses, and calls back when the OSDs of the images know it and the clients' locks are broken. */
+  fence(
+    addresses: readonly string[],
+    images: readonly Image[],
+    forMs: number,
+    done: () => void,
+  ): void {
+    const { rados } = this;
+    const epoch = rados.blocklist(addresses, forMs);
+    const clients = addresses.flatMap((address) => this.#clients.get(address) ?? []);
+    for (const client of clients) for (const one of this.observers) one.blocklisted?.(client);
+    const groups = images.flatMap((image) => image.groups());
+    const isKnown = () =>
+      rados.haveMap(groups, epoch) && groups.every((one) => rados.isActive(one));
+    rados.when(isKnown, () => {
+      for (const image of images) for (const client of clients) image.evict(client);
+      done();
+    });
+  }
+
+  /** Why the host cannot connect now; null: it can. */
+  connectProblem(host: string, access: CephAccess | null = null): StorageProblem | null {
+    const { pool, user, key, fsid } = cephDefinition;
+    if (this.lacksLibrary.has(host)) {
+      return { kind: 'missing-package', detail: 'librbd is not installed', package: 'librbd1' };
+    }
+    if (!this.rados.reachesMonitors(host)) {
+      return { kind: 'no-monitors', detail: 'no monitor answers' };
+    }
+    if ((access?.fsid ?? fsid) !== fsid) {
+      return { kind: 'bad-config', detail: 'the monitors belong to another cluster' };
+    }
+    if (this.isKeyRevoked || (access !== null && (access.user !== user || access.key() !== key))) {
+      return { kind: 'denied', detail: 'the monitors reject the key' };
+    }
+    if (access === null || access.pool === pool) return null;
+    return { kind: 'no-pool', detail: `there is no pool ${access.pool}` };
+  }
+
+  /** Why the host cannot use the whole pool now; null: it can. `groups`: the affected placement groups. */
+  problem(
+    host: string,
+    access: CephAccess | null = null,
+  ): { readonly problem: StorageProblem; readonly groups: readonly number[] } | null {
+    const { rados } = this;
+    const refusal = this.connectProblem(host, access);
+    if (refusal !== null) return { problem: refusal, groups: allGroups };
+    if (rados.isFull) {
+      return { problem: { kind: 'full', detail: 'the pool is full' }, groups: allGroups };
+    }
+    const silent = rados.silentOsds(host);
+    const inactive = allGroups.filter((group) => !rados.isActive(group));
+    const groups = allGroups.filter(
+      (group) => inactive.includes(group) || rados.acting(group).some((id) => silent.includes(id)),
+    );
+    if (groups.length === 0) return null;
+    const named = (some: readonly number[]) => some.map((group) => `1.${group.toString(16)}`);
+    const problem: StorageProblem =
+      inactive.length > 0
+        ? {
+            kind: 'inactive',
+            detail: 'placement groups are inactive',
+            placementGroups: named(inactive),
+            osds: rados.downOsds,
+          }
+        : {
+            kind: 'unresponsive',
+            detail: 'OSDs do not answer',
+            placementGroups: named(groups),
+            osds: silent,
+          };
+    return { problem, groups };
+  }
+}

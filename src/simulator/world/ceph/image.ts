@@ -1,0 +1,80 @@
+// A simulated RBD image as the OSDs store it: data, metadata, watchers and the owner of the exclusive lock.
+
+import type { Epoch, VmId } from '../../../model/ids.ts';
+import { Pages } from '../disk/pages.ts';
+import type { Process } from '../process.ts';
+import { SeededRandom } from '../random.ts';
+import { groupCount, type Sender } from './rados.ts';
+
+/** One connection to Ceph. */
+export interface CephClient extends Sender {
+  readonly process: Process;
+  /** Null: the client is a daemon's. */
+  readonly guest: {
+    readonly vm: VmId;
+    readonly name: string;
+    readonly epoch: Epoch;
+    readonly state: 'running' | 'paused' | 'exited';
+    readonly isIncoming: boolean;
+  } | null;
+}
+
+export interface Watch {
+  heardMs: number;
+  /** The client's writes that have no reply yet. It does not give the lock away before they have. */
+  writesInFlight: number;
+}
+
+/** Smaller than RBD's 4 MiB, so that small disks span several placement groups too. */
+const objectBytes = 2 ** 19;
+export const watchTimeoutMs = 30_000;
+
+export class Image {
+  readonly name: string;
+  sizeBytes: number;
+  readonly data = new Pages();
+  readonly metadata = new Map<string, string>();
+  /** The clients that have opened it for writing and have not closed it. */
+  readonly watches = new Map<CephClient, Watch>();
+  lockOwner: CephClient | null = null;
+  /** The placement group of its header. */
+  readonly headerGroup: number;
+
+  constructor(name: string, sizeBytes: number) {
+    this.name = name;
+    this.sizeBytes = sizeBytes;
+    this.headerGroup = headerGroupOf(name);
+  }
+
+  /** The placement groups of the range; by default, all that the image has. */
+  groups(offset = 0, length = this.sizeBytes): number[] {
+    const first = Math.floor(offset / objectBytes);
+    const count = Math.min(groupCount, Math.ceil((offset + length) / objectBytes) - first);
+    return Array.from(
+      { length: count },
+      (_, index) => (this.headerGroup + first + index) % groupCount,
+    );
+  }
+
+  read(offset: number, length: number): Uint8Array {
+    const bytes = new Uint8Array(length);
+    this.data.read(offset, bytes);
+    return bytes;
+  }
+
+  watchers(nowMs: number): CephClient[] {
+    return [...this.watches].flatMap(([client, { heardMs }]) =>
+      nowMs - heardMs < watchTimeoutMs ? [client] : [],
+    );
+  }
+
+  /** Ends the client's watch, and its lock if it has that. */
+  evict(client: CephClient): void {
+    this.watches.delete(client);
+    if (this.lockOwner === client) this.lockOwner = null;
+  }
+}
+
+export function headerGroupOf(image: string): number {
+  return new SeededRandom(image).below(groupCount);
+}

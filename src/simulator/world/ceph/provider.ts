@@ -1,0 +1,315 @@
+// One daemon's provider for the simulated Ceph pool. A change that times out stays under way, and takes effect when Ceph
+// can serve it.
+
+import { HoldfastError } from '../../../model/errors.ts';
+import type { HostId } from '../../../model/ids.ts';
+import type { CephAccess } from '../../../model/storage/storage.ts';
+import type {
+  FenceRequest,
+  ImageDescription,
+  ImageProvider,
+  OpenImage,
+  PoolUsage,
+  ProbeResult,
+  StorageCheck,
+} from '../../../ports/disk-provider.ts';
+import type { Process } from '../process.ts';
+import { cephDefinition, type VirtualCeph } from './ceph.ts';
+import { type CephClient, headerGroupOf, type Image } from './image.ts';
+import type { RadosRequest } from './rados.ts';
+import { ImageSession } from './session.ts';
+
+const callTimeoutMs = 5000;
+/** The monitors take this long to commit a new osdmap. */
+const commitMs = { least: 50, most: 600 };
+/** The placement group of the pool's list of images. */
+const directoryGroup = 0;
+const pageBytes = 4096;
+
+/** Settles a call with what the function returns or throws. */
+type Finish<T> = (result: () => T) => void;
+
+export class VirtualProvider implements ImageProvider {
+  readonly supports = ['create', 'remove', 'resize', 'fence'] as const;
+  readonly #ceph: VirtualCeph;
+  readonly #client: CephClient;
+  readonly #access: CephAccess;
+  #isClosed = false;
+
+  constructor(ceph: VirtualCeph, host: HostId, daemon: Process, access: CephAccess) {
+    this.#ceph = ceph;
+    this.#client = ceph.newClient(host, daemon, null);
+    this.#access = access;
+  }
+
+  create(name: string, sizeBytes: number): Promise<void> {
+    return this.#request('create', 'write', [directoryGroup, headerGroupOf(name)], () => {
+      if (this.#ceph.images.has(name))
+        throw new HoldfastError('name-in-use', `image ${name} exists already`);
+      this.#ceph.addImage(name, sizeBytes);
+    });
+  }
+
+  remove(name: string): Promise<void> {
+    const ceph = this.#ceph;
+    const groups = ceph.images.get(name)?.groups() ?? [headerGroupOf(name)];
+    return this.#request('remove', 'change', [directoryGroup, ...groups], () => {
+      const image = ceph.images.get(name);
+      if (image === undefined) return;
+      if (ceph.watchers(image).length > 0)
+        throw new HoldfastError('conflict', `image ${name} is in use`);
+      ceph.images.delete(name);
+      for (const one of ceph.observers) one.imageRemoved?.(image);
+    });
+  }
+
+  resize(name: string, sizeBytes: number): Promise<void> {
+    return this.#onHeader('resize', 'write', name, (image) => {
+      if (sizeBytes < image.sizeBytes)
+        throw new HoldfastError('bad-request', `image ${name} cannot shrink`);
+      image.sizeBytes = sizeBytes;
+    });
+  }
+
+  describe(name: string): Promise<ImageDescription> {
+    return this.#onHeader('describe', 'read', name, ({ sizeBytes }) => ({ sizeBytes }));
+  }
+
+  clients(name: string): Promise<string[]> {
+    return this.#onHeader('clients', 'read', name, (image) =>
+      this.#ceph.watchers(image).map(({ address }) => address),
+    );
+  }
+
+  getMetadata(name: string, prefix: string): Promise<Record<string, string>> {
+    return this.#onHeader('getMetadata', 'read', name, ({ metadata }) =>
+      Object.fromEntries([...metadata].filter(([key]) => key.startsWith(prefix))),
+    );
+  }
+
+  setMetadata(name: string, values: Readonly<Record<string, string | null>>): Promise<void> {
+    return this.#onHeader('setMetadata', 'write', name, ({ metadata }) => {
+      for (const [key, value] of Object.entries(values)) {
+        if (value === null) metadata.delete(key);
+        else metadata.set(key, value);
+      }
+    });
+  }
+
+  list(): Promise<string[]> {
+    return this.#request('list', 'read', [directoryGroup], () =>
+      [...this.#ceph.images.keys()].sort(),
+    );
+  }
+
+  check(): Promise<StorageCheck> {
+    const { fsid } = cephDefinition;
+    return this.#call('check', 'read', (finish) =>
+      finish(() => ({ fsid, denied: this.#ceph.denied })),
+    );
+  }
+
+  usage(): Promise<PoolUsage> {
+    const { images, rados, capacityBytes } = this.#ceph;
+    const storedBytes = [...images.values()].reduce((sum, { data }) => sum + data.heldBytes, 0);
+    const availableBytes = rados.isFull ? 0 : capacityBytes - storedBytes;
+    return this.#call('usage', 'read', (finish) => finish(() => ({ storedBytes, availableBytes })));
+  }
+
+  probe(names: readonly string[], timeoutMs: number): Promise<ProbeResult> {
+    const ceph = this.#ceph;
+    const { host, process } = this.#client;
+    const result = (): ProbeResult => {
+      const found = ceph.problem(host, this.#access);
+      if (found === null) return { problem: null, unaffected: [] };
+      const isUnaffected = (name: string) =>
+        ceph.images
+          .get(name)
+          ?.groups()
+          .every((group) => !found.groups.includes(group)) === true;
+      return { problem: found.problem, unaffected: names.filter(isUnaffected) };
+    };
+    const first = result();
+    const isSilent =
+      first.problem?.kind === 'no-monitors' || first.problem?.kind === 'unresponsive';
+    return new Promise((resolve) => {
+      ceph.time.after(
+        isSilent ? timeoutMs : 2,
+        () => resolve(isSilent ? result() : first),
+        process,
+      );
+    });
+  }
+
+  fence({ disks, clients, forMs }: FenceRequest): Promise<void> {
+    const ceph = this.#ceph;
+    const { rados, random, time } = ceph;
+    const { host } = this.#client;
+    return this.#call('fence', 'change', (finish) => {
+      if (ceph.denied.includes('blocklist'))
+        return finish(refuse('storage-refused', 'the key may not blocklist'));
+      const commit = () => {
+        const images = disks.flatMap((name) => ceph.images.get(name) ?? []);
+        ceph.fence(clients, images, forMs, () =>
+          rados.travel(host, 'osds', () => finish(() => {})),
+        );
+      };
+      const delayMs = commitMs.least + random.next() * (commitMs.most - commitMs.least);
+      rados.travel(host, 'monitors', () => void time.after(delayMs, commit));
+    });
+  }
+
+  async open(name: string, { readOnly }: { readonly readOnly: boolean }): Promise<OpenImage> {
+    const { host, process } = this.#client;
+    const session = new ImageSession(this.#ceph, this.#ceph.newClient(host, process, null), name);
+    const opening = this.#call<void>('open', 'read', (finish) =>
+      session.open(readOnly, (error) =>
+        finish(error === null ? () => {} : refuse(error.code, error.message)),
+      ),
+    );
+    opening.catch(() => session.close());
+    await opening;
+    if (!readOnly) session.use();
+    return this.#opened(session, readOnly);
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+  }
+
+  #opened(session: ImageSession, isReadOnly: boolean): OpenImage {
+    const { image } = session;
+    const fenced = refuse('storage-refused', `the client of image ${image.name} is blocklisted`);
+    const write = (offset: number, length: number, data: Uint8Array | null) =>
+      this.#timed<void>('write', 'write', (finish) => {
+        if (isReadOnly || offset + length > image.sizeBytes) {
+          return finish(
+            refuse('bad-request', `image ${image.name} cannot be written at ${offset}`),
+          );
+        }
+        session.write(offset, length, data, (isFenced) => finish(isFenced ? fenced : () => {}));
+      });
+    return {
+      sizeBytes: image.sizeBytes,
+      client: session.client.address,
+      read: (offset, length) =>
+        this.#timed('read', 'read', (finish) =>
+          session.read(offset, length, (data) => finish(data === null ? fenced : () => data)),
+        ),
+      write: (offset, data) => write(offset, data.length, data),
+      zero: (offset, length) => write(offset, length, null),
+      flush: async () => {},
+      allocated: (offset, length) =>
+        this.#timed('allocated', 'read', (finish) =>
+          session.read(offset, 1, (data) =>
+            finish(data === null ? fenced : () => allocatedIn(image, offset, length)),
+          ),
+        ),
+      close: () =>
+        this.#timed('close', 'change', (finish) => session.close(() => finish(() => {}))),
+    };
+  }
+
+  #onHeader<T>(
+    call: string,
+    kind: RadosRequest['kind'],
+    name: string,
+    serve: (image: Image) => T,
+  ): Promise<T> {
+    return this.#request(call, kind, [headerGroupOf(name)], () => serve(this.#ceph.image(name)));
+  }
+
+  #request<T>(
+    call: string,
+    kind: RadosRequest['kind'],
+    groups: readonly number[],
+    serve: () => T,
+  ): Promise<T> {
+    const { rados } = this.#ceph;
+    return this.#call(call, kind, (finish) => {
+      if (kind === 'write' && rados.isFull) return finish(refuse('disk-full', 'the pool is full'));
+      rados.send(this.#client, { groups, kind }, () => {
+        const result = attempt(serve);
+        rados.travel(this.#client.host, 'osds', () => finish(result));
+      });
+    });
+  }
+
+  /** Like `#timed`, for a call that needs the monitors and a valid key. */
+  #call<T>(
+    call: string,
+    kind: RadosRequest['kind'],
+    send: (finish: Finish<T>) => void,
+  ): Promise<T> {
+    if (this.#isClosed)
+      return Promise.reject(new HoldfastError('stopped', 'the provider is closed'));
+    const { time, denied } = this.#ceph;
+    const problem = this.#ceph.connectProblem(this.#client.host, this.#access);
+    const right = kind === 'read' ? 'read' : 'write';
+    return this.#timed(call, kind, (finish) => {
+      if (problem?.kind === 'no-monitors') {
+        time.after(callTimeoutMs / 2, () => finish(refuse('inaccessible', problem.detail)));
+      } else if (problem !== null) finish(refuse('storage-refused', problem.detail));
+      else if (call !== 'check' && denied.includes(right)) {
+        finish(refuse('storage-refused', `the key may not ${right}`));
+      } else send(finish);
+    });
+  }
+
+  #timed<T>(
+    call: string,
+    kind: RadosRequest['kind'],
+    send: (finish: Finish<T>) => void,
+  ): Promise<T> {
+    const { time, calls, delaysMs } = this.#ceph;
+    const { host, process } = this.#client;
+    if (!process.isAlive) return new Promise(() => {});
+    calls.push({ host, call });
+    return new Promise<() => T>((resolve) => {
+      const late = refuse(
+        kind === 'read' ? 'timeout' : 'outcome-unknown',
+        `Ceph did not answer within ${callTimeoutMs / 1000} s`,
+      );
+      const timer = time.after(callTimeoutMs, () => resolve(late), process);
+      const finish: Finish<T> = (result) => {
+        timer.cancel();
+        time.after(0.1, () => resolve(result), process);
+      };
+      time.after(delaysMs.get(call) ?? 0, () => send(finish));
+    }).then((result) => result());
+  }
+}
+
+function refuse(code: HoldfastError['code'], message: string): () => never {
+  return () => {
+    throw new HoldfastError(code, message);
+  };
+}
+
+/** Runs the function now, and returns one that repeats its outcome. */
+function attempt<T>(serve: () => T): () => T {
+  try {
+    const value = serve();
+    return () => value;
+  } catch (error) {
+    if (!(error instanceof HoldfastError)) throw error;
+    return refuse(error.code, error.message);
+  }
+}
+
+function allocatedIn(
+  { data }: Image,
+  offset: number,
+  length: number,
+): { offset: number; length: number }[] {
+  const ranges: { offset: number; length: number }[] = [];
+  for (const page of [...data.indices()].sort((a, b) => a - b)) {
+    const from = Math.max(offset, page * pageBytes);
+    const to = Math.min(offset + length, (page + 1) * pageBytes);
+    const last = ranges.at(-1);
+    if (to <= from) continue;
+    if (last !== undefined && last.offset + last.length === from) last.length += to - from;
+    else ranges.push({ offset: from, length: to - from });
+  }
+  return ranges;
+}

@@ -1,0 +1,150 @@
+// An image that one client has open, as librbd handles it. It keeps a watch on the header, and takes the exclusive lock
+// before a write. An owner that runs gives the lock away on request, so the lock alone keeps no second writer out. An
+// owner that is silent keeps it until its watch has timed out, and is then blocklisted.
+
+import { HoldfastError } from '../../../model/errors.ts';
+import type { VirtualCeph } from './ceph.ts';
+import { type CephClient, headerGroupOf, type Image, type Watch } from './image.ts';
+import type { RadosRequest } from './rados.ts';
+
+const pingMs = 5000;
+const lockRetryMs = 100;
+/** Ceph's default for the blocklist entry of a broken lock. */
+const brokenLockMs = 3_600_000;
+
+export class ImageSession {
+  readonly client: CephClient;
+  readonly #ceph: VirtualCeph;
+  readonly #name: string;
+  #image: Image | null = null;
+  readonly #watch: Watch = { heardMs: 0, writesInFlight: 0 };
+  #isClosed = false;
+
+  constructor(ceph: VirtualCeph, client: CephClient, name: string) {
+    this.#ceph = ceph;
+    this.client = client;
+    this.#name = name;
+  }
+
+  /** Only after `open` has succeeded. */
+  get image(): Image {
+    if (this.#image === null) throw new Error(`${this.#name} is not open`);
+    return this.#image;
+  }
+
+  open(isReadOnly: boolean, done: (error: HoldfastError | null) => void): void {
+    const groups = [headerGroupOf(this.#name)];
+    const register = () => {
+      this.#image = this.#ceph.images.get(this.#name) ?? null;
+      if (isReadOnly || this.#image === null || this.#isClosed) return;
+      this.#image.watches.set(this.client, this.#watch);
+      this.#ping();
+    };
+    this.#request({ groups, kind: isReadOnly ? 'read' : 'change' }, register, () =>
+      done(
+        this.#image === null
+          ? new HoldfastError('unknown-object', `there is no image ${this.#name}`)
+          : null,
+      ),
+    );
+  }
+
+  /** The client begins to use the image. */
+  use(): void {
+    for (const one of this.#ceph.observers) one.imageUsed?.(this.image, this.client);
+  }
+
+  /** `done` gets null if the client is fenced. */
+  read(offset: number, length: number, done: (data: Uint8Array | null) => void): void {
+    const { image } = this;
+    let data: Uint8Array | null = null;
+    const read = () => {
+      data = image.read(offset, length);
+    };
+    this.#request({ groups: image.groups(offset, length), kind: 'read' }, read, () => done(data));
+  }
+
+  /** Without `data`, the range is zeroed. */
+  write(
+    offset: number,
+    length: number,
+    data: Uint8Array | null,
+    done: (isFenced: boolean) => void,
+  ): void {
+    const { image } = this;
+    const sent = data?.slice(); // the sender may use its memory again
+    const write = () => {
+      if (sent === undefined) image.data.discard(offset, length);
+      else image.data.write(offset, sent);
+      for (const one of this.#ceph.observers) one.imageWritten?.(image, this.client);
+    };
+    this.#lock((isFenced) => {
+      if (isFenced) return done(true);
+      this.#watch.writesInFlight += 1;
+      this.#request({ groups: image.groups(offset, length), kind: 'write' }, write, (isFenced) => {
+        this.#watch.writesInFlight -= 1;
+        done(isFenced);
+      });
+    });
+  }
+
+  /** Gives up the watch and the lock, which a process that is killed does not. */
+  close(done: () => void = () => {}): void {
+    this.#isClosed = true;
+    const image = this.#image;
+    if (image === null) return done();
+    this.#request(
+      { groups: [image.headerGroup], kind: 'change' },
+      () => image.evict(this.client),
+      done,
+    );
+  }
+
+  #request(request: RadosRequest, serve: () => void, done: (isFenced: boolean) => void): void {
+    const { rados } = this.#ceph;
+    const { host, process } = this.client;
+    rados.send(this.client, request, (isFenced) => {
+      if (!isFenced) serve();
+      rados.travel(host, 'osds', () => process.receive(() => done(isFenced)));
+    });
+  }
+
+  #ping(): void {
+    const { time, rados } = this.#ceph;
+    if (this.#isClosed) return;
+    if (rados.reachesOsds(this.client.host)) this.#watch.heardMs = time.now();
+    time.after(pingMs, () => this.#ping(), this.client.process);
+  }
+
+  #lock(done: (isFenced: boolean) => void): void {
+    const { image, client } = this;
+    if (image.lockOwner === client) return done(false);
+    const take = () => {
+      const owner = image.lockOwner;
+      if (owner === null || this.#yields(owner)) image.lockOwner = client;
+      else this.#breakIfDead(owner);
+    };
+    this.#request({ groups: [image.headerGroup], kind: 'change' }, take, (isFenced) => {
+      if (isFenced || image.lockOwner === client) return done(isFenced);
+      this.#ceph.time.after(lockRetryMs, () => this.#lock(done), client.process);
+    });
+  }
+
+  #yields(owner: CephClient): boolean {
+    const { rados } = this.#ceph;
+    const { process, host, address } = owner;
+    const answers = process.isAlive && !process.isFrozen && rados.reachesOsds(host);
+    return (
+      answers &&
+      !rados.isBlocklisted(address) &&
+      this.image.watches.get(owner)?.writesInFlight === 0
+    );
+  }
+
+  #breakIfDead(owner: CephClient): void {
+    const ceph = this.#ceph;
+    if (ceph.watchers(this.image).includes(owner) || !ceph.rados.reachesMonitors(this.client.host))
+      return;
+    ceph.fence([owner.address], [this.image], brokenLockMs, () => {});
+  }
+}

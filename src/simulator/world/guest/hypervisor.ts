@@ -1,0 +1,160 @@
+// The guest driver of a simulated machine: it starts guests, finds those that an earlier daemon left, and connects the
+// streams of migrations.
+
+import { HoldfastError } from '../../../model/errors.ts';
+import type { HostId, VmId } from '../../../model/ids.ts';
+import type { HostCapabilities } from '../../../model/vm/capabilities.ts';
+import type { Guest, GuestDriver, GuestLaunch } from '../../../ports/guests.ts';
+import type { IncomingRequest, OutgoingRequest } from '../../../ports/migration.ts';
+import type { Process } from '../process.ts';
+import type { VirtualTime } from '../time.ts';
+import { type GuestSurroundings, VirtualGuest } from './guest.ts';
+import { GuestHandle } from './guest-handle.ts';
+import { StreamReceiver, StreamSender } from './migration.ts';
+
+/** The part of `Machine` that the driver reads. Tests change it at any time. */
+interface GuestHost {
+  readonly guests: Map<VmId, VirtualGuest>;
+  readonly incoming: Map<VirtualGuest, StreamReceiver>;
+  readonly cpus: number;
+  readonly memoryBytes: number;
+  readonly capabilities: HostCapabilities;
+  readonly startFailure: HoldfastError | null;
+  readonly startsFailUntilMs: ReadonlyMap<string, number>;
+  readonly comesUpMs: number;
+  readonly bootProblem: string | null;
+  readonly sharedStorageProblem: string | null;
+  readonly pathLookMs: number;
+  readonly recoverMs: number;
+}
+
+interface HypervisorWorld {
+  readonly time: VirtualTime;
+  surroundings(launch: GuestLaunch): GuestSurroundings;
+  machine(name: string): GuestHost;
+  isLinked(target: HostId): boolean;
+}
+
+/** From the order to start a guest until its process runs. */
+const spawnMs = 100;
+
+export class Hypervisor {
+  readonly #host: GuestHost;
+  readonly #world: HypervisorWorld;
+  #receivers = 0;
+
+  constructor(host: GuestHost, world: HypervisorWorld) {
+    this.#host = host;
+    this.#world = world;
+  }
+
+  driver(daemon: Process): GuestDriver {
+    const host = this.#host;
+    const pause = (ms: number) =>
+      new Promise<void>((resolve) => void this.#world.time.after(ms, resolve, daemon));
+    return {
+      accelerator: 'none',
+      capabilities: () => host.capabilities,
+      capacity: () => ({ cpus: host.cpus, memoryBytes: host.memoryBytes }),
+      recover: async () => {
+        if (host.recoverMs > 0) await pause(host.recoverMs);
+        this.killIncoming();
+        for (const guest of [...host.guests.values()]) if (guest.isHeld) guest.kill();
+        const handles = [...host.guests.values()].map((guest) => this.#handle(guest, daemon));
+        for (const guest of host.guests.values()) guest.continueProcessors();
+        return handles;
+      },
+      bootProblem: async () => host.bootProblem,
+      pathHead: async () => null,
+      pathProblem: async () => {
+        if (host.pathLookMs > 0) await pause(host.pathLookMs);
+        return host.sharedStorageProblem;
+      },
+      start: (launch) => this.#start(launch, null, daemon),
+      startIncoming: (launch, request) => this.#start(launch, request, daemon),
+    };
+  }
+
+  killIncoming(): void {
+    for (const guest of this.#host.incoming.keys()) guest.kill();
+  }
+
+  #start(launch: GuestLaunch, request: IncomingRequest | null, daemon: Process): Promise<Guest> {
+    const { time } = this.#world;
+    return new Promise((resolve, reject) => {
+      const spawn = () => {
+        const guest = this.#spawn(launch, request, daemon);
+        if (guest instanceof HoldfastError) return reject(guest);
+        const handle = this.#handle(guest, daemon);
+        // The start resolves when the guest answers, or when its guard has stopped it.
+        const look = (leftMs: number) => {
+          if (leftMs <= 0 || guest.state !== 'running') resolve(handle);
+          else time.after(Math.min(leftMs, 100), () => look(leftMs - 100), daemon);
+        };
+        const opened = (problem: string | null) => {
+          if (problem !== null) {
+            guest.kill();
+            reject(failure(launch, `cannot open its image: ${problem}`));
+          } else if (this.#host.comesUpMs < Number.POSITIVE_INFINITY) look(this.#host.comesUpMs);
+        };
+        guest.openImages((problem) => daemon.receive(() => opened(problem)));
+      };
+      time.after(spawnMs, spawn, daemon);
+    });
+  }
+
+  #spawn(
+    launch: GuestLaunch,
+    request: IncomingRequest | null,
+    daemon: Process,
+  ): VirtualGuest | HoldfastError {
+    const { time } = this.#world;
+    const { guests, incoming, startFailure, startsFailUntilMs } = this.#host;
+    if (startFailure !== null) return startFailure;
+    if (time.now() < (startsFailUntilMs.get(launch.name) ?? 0)) {
+      return failure(launch, 'exited while it was starting');
+    }
+    const all = [...guests.values(), ...incoming.keys()];
+    if (all.some(({ vm, state }) => vm === launch.vm && state !== 'exited')) {
+      return failure(launch, 'has a guest here already');
+    }
+    const surroundings = this.#world.surroundings(launch);
+    // The guard refuses a guest that it would have to stop at once.
+    if (launch.deadlineMs <= surroundings.clock.now())
+      return failure(launch, 'is past its deadline');
+    const guest = new VirtualGuest(surroundings, launch, request !== null);
+    if (request === null) {
+      guests.set(launch.vm, guest);
+      surroundings.changed(guest);
+    } else if (request.machine === guest.hardware) {
+      this.#receivers += 1;
+      incoming.set(guest, new StreamReceiver(time, daemon, guest, this.#receivers));
+    } else {
+      guest.kill();
+      return failure(launch, `was built with other hardware than it has: ${guest.hardware}`);
+    }
+    return guest;
+  }
+
+  #handle(guest: VirtualGuest, daemon: Process): GuestHandle {
+    const world = this.#world;
+    const send = (sent: VirtualGuest, { target, endpoint, ...limits }: OutgoingRequest) => {
+      const receivers = [...world.machine(target).incoming.values()];
+      const receiver = receivers.find((one) => one.endpoint === endpoint);
+      if (receiver === undefined) {
+        throw new HoldfastError('guest-failed', `${target} does not accept the stream`);
+      }
+      const isLinked = () => world.isLinked(target);
+      return new StreamSender(
+        { time: world.time, daemon, guest: sent, receiver, isLinked },
+        limits,
+      );
+    };
+    const receiver = this.#host.incoming.get(guest);
+    return new GuestHandle(guest, daemon, receiver === undefined ? { send } : { send, receiver });
+  }
+}
+
+function failure({ name }: GuestLaunch, why: string): HoldfastError {
+  return new HoldfastError('guest-failed', `${name} ${why}`);
+}
