@@ -23,6 +23,9 @@ import type { Log } from '../ports/log.ts';
 import type { HostPorts } from '../ports/ports.ts';
 import type { SmallFile } from '../ports/small-file.ts';
 import type { Runner } from '../runner/api.ts';
+import { ImageIndex } from '../runner/ceph/image-index.ts';
+import { Storages } from '../runner/ceph/storages.ts';
+import { createVmImages } from '../runner/ceph/vm-images.ts';
 import { createRunner } from '../runner/runner.ts';
 import type { FullnessThresholds } from '../storage/devices/fullness.ts';
 import { createStore, type Store } from '../storage/store.ts';
@@ -108,8 +111,15 @@ export async function createHost(
     log: log.child('settings'),
     requireLevel: (): void => host.requireLevel(2, 'This setting'),
   });
-  const base = { ports, options, build, log, events, loaded, networks, settings };
+  const storages = new Storages({
+    ...{ self, settings, clock: ports.clock, ceph: ports.ceph, emit: events.emit },
+    runsVms: options.kind !== 'witness',
+    hasRbdDriver: () => ports.guests.capabilities().hasRbdDriver === true,
+    imagesIn: (name): readonly string[] => images.of(name),
+  });
+  const base = { ports, options, build, log, events, loaded, networks, settings, storages };
   const store = await openStore(base);
+  const images = new ImageIndex(store, ports.clock);
   const host = new RunningHost(base, store, parts);
   try {
     await host.start();
@@ -140,6 +150,7 @@ interface Base {
   readonly loaded: Awaited<ReturnType<typeof loadLevels>>;
   readonly networks: Networks;
   readonly settings: GossipedSettings;
+  readonly storages: Storages;
 }
 
 function openStore(base: Base): Promise<Store> {
@@ -162,6 +173,7 @@ function openStore(base: Base): Promise<Store> {
       members.list().map(({ name, kind, site = null }) => ({ host: name, kind, site })),
     isRemoved: (host) => members.isRemoved(host),
     settings,
+    images: createVmImages(base.storages, clock, log.child('ceph')),
     socketPath: options.socketPath,
     capacityBytes: options.capacityBytes,
     ...(options.thresholds === undefined ? {} : { thresholds: options.thresholds }),
@@ -234,6 +246,7 @@ class RunningHost implements Omit<Host, 'addEvent'> {
       ...{ self, kind, clock, probe, timings, emit },
       storage: store,
       guests: ports.guests,
+      storages: base.storages,
       peer: networks.storage,
       requireLevel: (level, feature) => this.#upgrade.require(level, feature),
       log: log.child('runner'),
@@ -334,6 +347,7 @@ class RunningHost implements Omit<Host, 'addEvent'> {
     this.#history.checkLevel();
     networks.storage.start();
     this.#applyMembers();
+    this.#base.storages.start();
     // First adopt the guests of an earlier daemon. Until then no lock that names this host may be released as unused,
     // and nothing may be started here.
     await this.#runner.adoptGuests();
@@ -358,6 +372,7 @@ class RunningHost implements Omit<Host, 'addEvent'> {
     await this.manager.stop();
     await this.#diskServices.stop();
     await this.#runner.detach();
+    this.#base.storages.stop();
     await Promise.all([this.#store.stop(), this.#history.stop()]);
     await this.#base.networks.stop();
   }

@@ -132,6 +132,10 @@ export const errorCatalogue = {
     meaning: 'Ceph cannot be used with this key, configuration or pool, or a library is missing.',
     todo: '',
   },
+  'storage-unavailable': {
+    meaning: "A host cannot use a Ceph storage now, or cannot fence a VM's former client.",
+    todo: 'Run `holdfast status` to see what the hosts find, and check Ceph with `ceph status`.',
+  },
   'guest-failed': {
     meaning: 'The guest could not be started.',
     todo: 'If QEMU was started, `holdfast vm logs VM --qemu` shows its messages.',

@@ -4,13 +4,14 @@
 import { crc32 } from './crc32.ts';
 import { HoldfastError } from './errors.ts';
 import type { ObjectRecord } from './record.ts';
+import { rbdNeed } from './storage/storage.ts';
 import { version } from './version.ts';
 
 /** The highest level that this build supports. */
 export const supportedLevel = 2;
 
 /** The entries of a record's `needs` that this build understands. */
-export const knownNeeds: readonly string[] = [];
+export const knownNeeds: readonly string[] = [rbdNeed];
 
 export type Build = {
   readonly version: string;

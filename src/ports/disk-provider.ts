@@ -63,6 +63,9 @@ export interface FenceRequest {
 
 export interface ImageDescription extends DiskDescription {
   readonly sizeBytes: number;
+  /** It has the feature `exclusive-lock`. The source of a live migration must then be fenced, or its lock would block
+   * the target for 30 s. Images that Holdfast creates should not have it. */
+  readonly hasExclusiveLock?: boolean;
 }
 
 /** An image that the daemon itself has open, for import and export. It has a connection of its own, so that fencing it

@@ -42,6 +42,7 @@ export class Adopter {
     const entry = vms.newEntry(vm, name, epoch, guest.state === 'paused' ? 'paused' : 'running');
     // The earlier daemon may have paused it for a hand-over, whose target may still try to take the lock.
     entry.isYielded = guest.state === 'paused' || guest.wasMigrating === true;
+    if (guest.state === 'exited') entry.exit = 'killed'; // its event does not tell a forced power-off from a shutdown
     vms.add(entry);
     guestEvents.attach(entry, guest);
     // Adopt the lock even if the guest has exited. Until its exit is recorded, the lock must not be released as unused.

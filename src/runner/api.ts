@@ -9,6 +9,8 @@ import type { RestartReason } from '../model/restart.ts';
 import type { Offer } from '../model/vm/capabilities.ts';
 import type { Boot, GuestState } from '../model/vm/vm.ts';
 import type { GuestUsage } from '../ports/migration.ts';
+import type { ImageWriters } from './ceph/image-writers.ts';
+import type { Storages } from './ceph/storages.ts';
 
 /** One row of a host's VM list. Hosts send these rows to each other. */
 export interface RunningVm {
@@ -119,6 +121,9 @@ export interface RestartPreparation {
 }
 
 export interface Runner extends VmRunner, GuestControl {
+  readonly storages: Storages;
+  /** Whoever writes to a VM's RBD images goes through this, as its guest does. */
+  readonly imageWriters: ImageWriters;
   /** Adopts the guests that an earlier daemon left. */
   adoptGuests(): Promise<void>;
   /** Lets the guests run for `forMs` from now even if this daemon ends. */

@@ -6,23 +6,26 @@ import type { HostId } from '../model/ids.ts';
 import type { HostCapabilities, Offer } from '../model/vm/capabilities.ts';
 import type { GuestDriver } from '../ports/guests.ts';
 import type { Emit } from '../telemetry/event-log.ts';
+import type { Storages } from './ceph/storages.ts';
 
 export function createOffer(options: {
   readonly self: HostId;
   readonly kind: HostKind;
   readonly guests: GuestDriver;
+  readonly storages: Pick<Storages, 'states'>;
   readonly emit: Emit;
 }): () => Offer | undefined {
-  const { self, kind, guests, emit } = options;
+  const { self, kind, guests, storages, emit } = options;
   let known: HostCapabilities | undefined;
   let offer: Offer | undefined;
   return () => {
     if (kind === 'witness') return undefined;
     const now = guests.capabilities();
-    if (now === known) return offer;
+    const states = storages.states();
+    if (now === known && states === offer?.storages) return offer;
     const isFallback = now.fallbackReason !== undefined && known?.fallbackReason === undefined;
     known = now;
-    offer = { ...now, features: knownNeeds };
+    offer = { ...now, features: knownNeeds, ...(states === undefined ? {} : { storages: states }) };
     if (isFallback) {
       const effect = 'Its guests are slow, and HA uses it last';
       emit('host.emulating', `${self} emulates its guests: ${now.fallbackReason}. ${effect}`);

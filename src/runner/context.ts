@@ -17,6 +17,7 @@ import type {
   StorageMetadata,
 } from '../storage/api/storage.ts';
 import type { Emit } from '../telemetry/event-log.ts';
+import type { Storages } from './ceph/storages.ts';
 
 export type RunnerStorage = StorageLocks &
   StorageHandover &
@@ -31,6 +32,7 @@ export interface RunnerContext {
   readonly kind: HostKind;
   readonly storage: RunnerStorage;
   readonly guests: GuestDriver;
+  readonly storages: Storages;
   /** Connects to the other hosts over the storage network. */
   readonly peer: Peer;
   /** Throws if the cluster's feature level is lower. */

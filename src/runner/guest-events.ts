@@ -86,6 +86,7 @@ export class GuestEvents {
         return;
       }
       case 'exited':
+        entry.exit ??= event.clean ? 'clean' : 'killed';
         if (entry.onExit !== null) entry.onExit();
         else if (event.clean) this.#poweredItselfOff(entry, event.detail);
         else {

@@ -3,11 +3,12 @@
 
 import type { VmId } from '../model/ids.ts';
 import type { Timings } from '../model/limits.ts';
-import type { PathDisk } from '../model/vm/path-disk.ts';
+import { type DiskSpec, imagesOf, isObjectDisk, pathDisks } from '../model/vm/vm.ts';
 import type { Clock } from '../ports/clock.ts';
-import type { DiskActivity, Guest, GuestDriver } from '../ports/guests.ts';
+import type { DiskActivity, Guest } from '../ports/guests.ts';
 import type { OpenDisks } from '../storage/api/storage.ts';
 import type { Emit } from '../telemetry/event-log.ts';
+import type { RunnerContext } from './context.ts';
 import { HangWatch } from './hang-watch.ts';
 import { GuestHeartbeat } from './heartbeat.ts';
 
@@ -58,17 +59,20 @@ export function watchGuest(options: {
 }
 
 /** Returns a guest's disk activity; null if that is unknown now. A guest without disks gives null, too: its silence
- * alone does not prove that it is hung. */
+ * alone does not prove that it is hung. So does one that may be waiting for a path or for Ceph. */
 export async function activityOf(
   guest: Guest,
   disks: OpenDisks,
-  paths: readonly PathDisk[],
-  guests: Pick<GuestDriver, 'pathProblem'>,
+  defined: readonly DiskSpec[],
+  { guests, storages }: Pick<RunnerContext, 'guests' | 'storages'>,
 ): Promise<DiskActivity | null> {
-  if (disks.disks.length + paths.length === 0) return null;
+  const isAllServed = defined.every(isObjectDisk);
+  if (isAllServed && disks.disks.length === 0) return null;
   const served = disks.activity();
-  if (paths.length === 0) return served;
-  for (const { path } of paths) if ((await guests.pathProblem(path)) !== null) return null;
+  if (isAllServed) return served;
+  if (storages.problemOf(imagesOf(defined)) !== null) return null;
+  for (const { path } of pathDisks(defined))
+    if ((await guests.pathProblem(path)) !== null) return null;
   const own = await guest.pathActivity();
   if (own === null) return null;
   return { requests: served.requests + own.requests, inFlight: served.inFlight + own.inFlight };

@@ -3,7 +3,7 @@
 // VM, and two steps of one VM never overlap.
 
 import type { Epoch, HostId, VmId } from '../model/ids.ts';
-import { type GuestState, pathDisks, type VmSpec } from '../model/vm/vm.ts';
+import { type GuestState, type VmSpec } from '../model/vm/vm.ts';
 import type { Timer } from '../ports/clock.ts';
 import type { DiskActivity, Guest } from '../ports/guests.ts';
 import type { OpenDisks } from '../storage/api/storage.ts';
@@ -22,6 +22,8 @@ export interface LocalVm extends GuestWatch {
   /** The specification that the guest runs with; null until the directory shows it. Later changes are not in it. */
   spec: VmSpec | null;
   guest: Guest | null;
+  /** `clean`: the guest has shut down by itself, so it has no I/O in flight. Null until it ends. */
+  exit: 'clean' | 'killed' | null;
   /** IP addresses that the guest agent reported last. */
   addresses: readonly string[];
   disks: OpenDisks | null;
@@ -121,6 +123,7 @@ export class LocalVms {
       },
       spec: null,
       guest: null,
+      exit: null,
       addresses: [],
       disks: null,
       start: null,
@@ -286,6 +289,6 @@ export class LocalVms {
     const { guest, disks, life } = entry;
     const spec = this.spec(entry);
     if (guest === null || disks === null || spec === null || !life.is('running')) return null;
-    return activityOf(guest, disks, pathDisks(spec.disks), this.#context.guests);
+    return activityOf(guest, disks, spec.disks, this.#context);
   }
 }

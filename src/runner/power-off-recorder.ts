@@ -13,7 +13,7 @@ import { rulesOf } from '../model/vm/vm.ts';
 import type { PowerListener, RecordElsewhere } from './api.ts';
 import type { RunnerContext } from './context.ts';
 import type { LocalVm, LocalVms } from './local-vms.ts';
-import { closeDisks, killAndCloseDisks } from './teardown.ts';
+import { closeDisks, killAndCloseDisks, powerOffGuest, type Teardown } from './teardown.ts';
 
 /** Lock options that end the protection in the change that takes the lock, so that HA does not start the VM any more,
  * whatever happens next. */
@@ -24,11 +24,18 @@ export class PowerOffRecorder {
   recordElsewhere: RecordElsewhere = async () => false;
   readonly #context: RunnerContext;
   readonly #vms: LocalVms;
+  readonly #teardown: Teardown;
   readonly #onPoweredOff: PowerListener;
 
-  constructor(context: RunnerContext, vms: LocalVms, onPoweredOff: PowerListener) {
+  constructor(
+    context: RunnerContext,
+    vms: LocalVms,
+    teardown: Teardown,
+    onPoweredOff: PowerListener,
+  ) {
     this.#context = context;
     this.#vms = vms;
+    this.#teardown = teardown;
     this.#onPoweredOff = onPoweredOff;
   }
 
@@ -37,8 +44,9 @@ export class PowerOffRecorder {
    * exited, so that the power-off is not forgotten. */
   async record(entry: LocalVm): Promise<void> {
     const { storage, log } = this.#context;
-    if (entry.guest?.state !== 'exited') await entry.guest?.powerOff();
+    if (entry.guest?.state !== 'exited') await powerOffGuest(entry);
     await closeDisks(entry);
+    this.#teardown.noteClientsEnded(entry);
     this.#onPoweredOff(entry.vm, entry.epoch);
     try {
       await storage.unlock(entry.vm, entry.epoch, { ...this.#unprotected(entry) });

@@ -7,7 +7,7 @@ import type { LockOptions } from '../storage/api/storage.ts';
 import type { RunnerContext } from './context.ts';
 import { isSuperseded, type LocalVm, type LocalVms } from './local-vms.ts';
 import { lockToKeepOff, type PowerOffRecorder } from './power-off-recorder.ts';
-import type { Teardown } from './teardown.ts';
+import { powerOffGuest, type Teardown } from './teardown.ts';
 
 interface Parts {
   readonly vms: LocalVms;
@@ -172,7 +172,7 @@ export class PowerOff {
   async #finish(entry: LocalVm, timedOut: boolean): Promise<void> {
     const { vms, recorder } = this.#parts;
     const finish = async () => {
-      if (entry.guest?.state !== 'exited') await entry.guest?.powerOff();
+      if (entry.guest?.state !== 'exited') await powerOffGuest(entry);
       const how = timedOut ? 'was killed: its guest did not shut down' : 'was powered off';
       this.#context.emit('vm.stopped', `VM ${entry.name} ${how}`, entry);
       await recorder.record(entry);

@@ -1,6 +1,7 @@
 // Runs VMs on this host. This file wires the runner's parts together, from the bottom up:
 //
 //   local-vms            the table of this host's VMs, each with its queue of steps
+//   ceph/                probes storages, and fences the former writers of RBD images
 //   teardown             kills a guest, closes its disks, releases its lock
 //   power-off-recorder   makes a power-off durable
 //   fencing              pauses, resumes and kills guests as their leases demand
@@ -14,6 +15,7 @@
 import { Adopter } from './adopt.ts';
 import type { PowerListener, Runner } from './api.ts';
 import { createOffer } from './capabilities.ts';
+import { ImageWriters } from './ceph/image-writers.ts';
 import type { RunnerContext } from './context.ts';
 import { Fencing } from './fencing.ts';
 import { createGuestControl } from './guest-control.ts';
@@ -35,22 +37,34 @@ export function createRunner(context: RunnerContext): Runner {
   const poweredOff = powerEvent();
   const offer = createOffer(context);
   const vms = new LocalVms(context);
-  const teardown = new Teardown(context, vms);
-  const recorder = new PowerOffRecorder(context, vms, poweredOff.emit);
+  const writers = new ImageWriters(context);
+  const teardown = new Teardown(context, vms, writers);
+  const recorder = new PowerOffRecorder(context, vms, teardown, poweredOff.emit);
   const fencing = new Fencing(context, vms, teardown);
   const disks = new GuestDisks(context, vms, teardown);
   const guestEvents = new GuestEvents(context, { vms, teardown, fencing, recorder });
   const admission = new Admission(context, { vms, offer, hasLeft: () => fencing.hasLeft });
-  const shared = { vms, teardown, fencing, disks, guestEvents, onPoweredOn: poweredOn.emit };
+  const shared = {
+    vms,
+    writers,
+    teardown,
+    fencing,
+    disks,
+    guestEvents,
+    onPoweredOn: poweredOn.emit,
+  };
   const starter = new Starter(context, { ...shared, admission });
   const adopter = new Adopter(context, shared);
   const powerOff = new PowerOff(context, { vms, teardown, recorder });
   const outgoing = new OutgoingMigrations(context, vms, fencing);
   const incoming = new IncomingMigrations(context, { ...shared, admission });
   storage.onLease(fencing);
+  context.storages.onChange(() => vms.notify());
 
   return {
     ...createGuestControl(context, { vms, admission, starter, powerOff }),
+    storages: context.storages,
+    imageWriters: writers,
     start: (vm, options) => starter.start(vm, options),
     async stopVm(vm, { force }) {
       await (outgoing.interrupt(vm, 'the VM is being stopped') ?? incoming.pending(vm));

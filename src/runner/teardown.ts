@@ -3,6 +3,7 @@
 
 import { asHoldfastError } from '../model/errors.ts';
 import type { Epoch } from '../model/ids.ts';
+import type { ImageWriters } from './ceph/image-writers.ts';
 import type { RunnerContext } from './context.ts';
 import type { LocalVm, LocalVms } from './local-vms.ts';
 
@@ -10,6 +11,11 @@ export async function killAndCloseDisks(entry: LocalVm): Promise<void> {
   await entry.guest?.kill();
   entry.guest = null;
   await closeDisks(entry);
+}
+
+export function powerOffGuest(entry: LocalVm): Promise<void> | undefined {
+  entry.exit ??= 'killed';
+  return entry.guest?.powerOff();
 }
 
 export async function closeDisks(entry: LocalVm): Promise<void> {
@@ -22,17 +28,26 @@ export async function closeDisks(entry: LocalVm): Promise<void> {
 export class Teardown {
   readonly #context: RunnerContext;
   readonly #vms: LocalVms;
+  readonly #writers: ImageWriters;
 
-  constructor(context: RunnerContext, vms: LocalVms) {
+  constructor(context: RunnerContext, vms: LocalVms, writers: ImageWriters) {
     this.#context = context;
     this.#vms = vms;
+    this.#writers = writers;
   }
 
   /** `locked`: the epoch of the lock to release; null if none was taken. */
   async run(entry: LocalVm, locked: Epoch | null): Promise<void> {
     await killAndCloseDisks(entry);
+    this.noteClientsEnded(entry);
     if (locked !== null) await this.releaseLock(entry, locked);
     this.#vms.remove(entry);
+  }
+
+  /** Call it when the guest's process is gone. Nothing waits for the note. */
+  noteClientsEnded({ vm, epoch, exit }: LocalVm): void {
+    const state = exit === 'clean' ? 'idle' : 'killed';
+    void this.#writers.ended(vm, (client) => client.epoch === epoch, state);
   }
 
   /** Does not reject: the store retries in the background. */

@@ -14,6 +14,7 @@ import type { Log } from '../ports/log.ts';
 import type { Probe } from '../ports/probe.ts';
 import type { Random } from '../ports/random.ts';
 import type { Streams } from '../ports/streams.ts';
+import type { VmImages } from './api/catalog.ts';
 import { createComponentStore } from './component/store.ts';
 import { defaultThresholds } from './devices/fullness.ts';
 import { measured } from './devices/measured-disk.ts';
@@ -79,6 +80,8 @@ export interface StoreOptions extends DeviceOptions {
   readonly isRemoved: (host: HostId) => boolean;
   /** Absent: nothing is set. */
   readonly settings?: Pick<ClusterSettings, 'get' | 'all' | 'onChange'>;
+  /** Absent: no VM has a disk on Ceph. */
+  readonly images?: VmImages;
   /** Path of the socket that serves a disk of a VM. */
   readonly socketPath: (vm: VmId, disk: string) => string;
   readonly emit: (
@@ -299,6 +302,7 @@ function addVmObjects(parts: WithViews) {
   const components = wireComponents(parts);
   const remover = new VmRemover({
     ...{ self, directory, records, locks, holder },
+    images: options.images,
     fetchFromAll: (objects) => sync.fetchFrom(memberHosts(), objects),
     isGone: ({ host, store }) => absence.isGone(host, store),
     isRemoved: ({ host }) => options.isRemoved(host),
@@ -306,6 +310,7 @@ function addVmObjects(parts: WithViews) {
   });
   const creator = new VmCreator({
     ...{ peer, random, log, directory, records, locks, holder, remover, sites },
+    images: options.images,
     marksPins: () => floorOf(parts.journal).floor() >= 2,
     caughtUp: sync.caughtUp,
     placementHosts: () => hostViews.placementHosts(),
@@ -313,6 +318,7 @@ function addVmObjects(parts: WithViews) {
   });
   const janitor = new Janitor({
     ...{ self, clock, log, directory, records, creator, remover, isReachable },
+    images: options.images,
     intervalMs: timings.directorySyncMs,
     members: memberHosts,
   });

@@ -12,6 +12,7 @@ import {
   Flag,
   field,
   integer,
+  nullable,
   optional,
   text,
   texts,
@@ -162,6 +163,23 @@ export const HardwareReply = closed({
   ),
 });
 
+const StorageStateReply = closed({
+  problem: field(
+    nullable(
+      closed({
+        kind: text('Such as `no-monitors`, `inactive` or `missing-package`.'),
+        detail: text('The same for people.'),
+        pool: optional(Type.String(), 'The pool of the storage.'),
+        placementGroups: optional(Type.Array(Type.String()), 'The affected placement groups.'),
+        osds: optional(Type.Array(Type.Integer()), 'The OSDs that are down or do not answer.'),
+        package: optional(Type.String(), 'The Debian package to install.'),
+      }),
+    ),
+    'Why the host cannot use the storage; null if it can.',
+  ),
+  unaffected: optional(Type.Array(Type.String()), 'Images that it can use despite the problem.'),
+});
+
 export const CapabilitiesReply = closed({
   accelerator: text('`kvm`, or `tcg` for emulation.'),
   fallbackReason: optional(Type.String(), 'Why KVM is not used although it was not disabled.'),
@@ -174,7 +192,12 @@ export const CapabilitiesReply = closed({
   machineTypes: texts('Machine types that its QEMU has.'),
   cpuModels: texts('CPU models that it can run.'),
   bootImages: optional(Type.Array(Type.String()), 'Boot images in its configuration.'),
+  hasRbdDriver: optional(Type.Boolean(), 'Its guests can open RBD images.'),
   features: optional(Type.Array(Type.String()), 'Optional VM features that its release supports.'),
+  storages: optional(
+    Type.Record(Type.String(), StorageStateReply),
+    'By name, what its last probe of each Ceph storage has found.',
+  ),
 });
 
 export type NicRequestBody = DeepReadonly<Static<typeof NicRequest>>;

@@ -35,6 +35,7 @@ const statuses: Partial<Record<ErrorCode, number>> = {
   'no-capacity': 507,
   'disk-full': 507,
   inaccessible: 503,
+  'storage-unavailable': 503,
   unreachable: 503,
   'no-master': 503,
   stopped: 503,

@@ -4,8 +4,9 @@
 import type { ApiClient } from '../../api/client/client.ts';
 import type { HostReply } from '../../api/schema/cluster.ts';
 import type { VmReply } from '../../api/schema/vm.ts';
+import { imageProblem } from '../../model/storage/problem.ts';
 import { printable } from '../../model/text/printable.ts';
-import { unmetRequirement } from '../../model/vm/capabilities.ts';
+import { type Offer, unmetRequirement } from '../../model/vm/capabilities.ts';
 import { requirementsOf, type VmSpec } from '../../model/vm/vm.ts';
 import type { Session } from '../shell/session.ts';
 
@@ -40,8 +41,12 @@ function lacksImage({ capabilities }: HostReply, boot: string): boolean {
 
 function lackOf(host: HostReply, spec: VmReply['spec']): string | null {
   const { name, cpus, memoryBytes, capabilities } = host;
-  const offer = capabilities === null ? undefined : { features: [], ...capabilities };
-  const unmet = unmetRequirement(requirementsOf(spec as VmSpec), offer);
+  const offer = capabilities === null ? undefined : ({ features: [], ...capabilities } as Offer);
+  const requires = requirementsOf(spec as VmSpec);
+  // Other problems of a storage pass by themselves.
+  const isLasting =
+    imageProblem(requires?.images, offer?.storages)?.problem.kind === 'missing-package';
+  const unmet = unmetRequirement(isLasting ? requires : { ...requires, images: {} }, offer);
   if (unmet !== null) return `${name} has no ${unmet}`;
   if (lacksImage(host, spec.boot)) return `${name} has no boot image ${printable(spec.boot)}`;
   return spec.cpus > cpus || spec.memoryBytes > memoryBytes ? `${name} is too small` : null;

@@ -2,7 +2,7 @@
 
 import type { Ha } from '../../ha/api.ts';
 import type { VmId } from '../../model/ids.ts';
-import { pathDisks, type VmSpec } from '../../model/vm/vm.ts';
+import { pathDisks, rbdDisks, type VmSpec } from '../../model/vm/vm.ts';
 import type { Runner } from '../../runner/api.ts';
 import type { Creation, StorageCatalog } from '../../storage/api/storage.ts';
 import type { Emit } from '../../telemetry/event-log.ts';
@@ -12,6 +12,7 @@ import { assertCloudInit } from './cloud-init.ts';
 import { assertSomeHostCanRun, withNewHardware } from './hardware.ts';
 import { changedNics, macOwners } from './nics.ts';
 import { assertFitsOtherRules, assertPlacementRules, normalised } from './placement-rules.ts';
+import { withDefaultStorage, withImages } from './rbd-disks.ts';
 import { assertBootOrder, assertNotMedium, assertPathFormats, assertRules } from './rules.ts';
 import { assertPathsFree, toSpec } from './spec.ts';
 
@@ -47,7 +48,7 @@ export function createVmCreation(options: {
 }): VmCreation {
   const { storage, ha, runner, policies, upgrade, emit } = options;
 
-  /** Adds what exists from feature level 1 on. `vm` is set if the VM has network cards. */
+  /** Adds what exists from feature level 1 on. `vm` is set if the VM has network cards or images. */
   function withDevices(base: VmSpec, request: VmRequest, vm: VmId | undefined): VmSpec {
     const { nics: addNics = [], cloudInit, bootOrder } = request;
     const nics = vm === undefined ? [] : changedNics(vm, [], { addNics }, macOwners(storage.vms()));
@@ -64,20 +65,24 @@ export function createVmCreation(options: {
     return spec;
   }
 
-  async function define(request: VmRequest): Promise<{ spec: VmSpec; id: VmId | undefined }> {
+  async function define(asked: VmRequest): Promise<{ spec: VmSpec; id: VmId | undefined }> {
+    const request = withDefaultStorage(asked, runner.storages.defaultStorage());
     const hasNics = (request.nics?.length ?? 0) > 0;
     for (const [key, feature] of Object.entries(levelOneFeatures)) {
       const isUsed = key === 'nics' ? hasNics : request[key as keyof VmRequest] !== undefined;
       if (isUsed) upgrade.require(1, feature);
     }
-    const base = normalised(await toSpec(request, policies));
+    let base = normalised(await toSpec(request, policies));
+    const hasImages = rbdDisks(base.disks).length > 0;
+    if (hasImages) upgrade.require(2, 'A disk on Ceph');
     assertPlacementRules(base, upgrade);
     await assertNotMedium(base.boot, runner);
     if (pathDisks(base.disks).length > 0) await assertPathFormats(request.disks, runner);
-    if (hasNics) await storage.caughtUp(); // for the MAC addresses of other VMs
+    if (hasNics || hasImages) await storage.caughtUp(); // for the MAC addresses and images of other VMs
     assertRules(base, ha.hosts());
     assertPathsFree(base, () => storage.vms());
-    const id = hasNics ? storage.newVmId() : undefined;
+    const id = hasNics || hasImages ? storage.newVmId() : undefined;
+    if (hasImages) base = await withImages(base, id as VmId, runner.storages, () => storage.vms());
     return { spec: upgrade.level >= 1 ? withDevices(base, request, id) : base, id };
   }
 

@@ -77,9 +77,9 @@ export function withChangedHardware(spec: VmSpec, wanted: HardwareRequest, hosts
   return { ...spec, hardware: withCards({ ...before, machineType, cpuModel }, spec) };
 }
 
-/** Throws if no host has all that the VM requires. */
+/** Throws if no host has all that the VM requires. Access to its storage may come and go, and is not checked. */
 export function assertSomeHostCanRun(spec: VmSpec, hosts: Hosts): void {
-  const requires = requirementsOf(spec);
+  const requires = requirementsOf({ ...spec, disks: [] });
   if (hosts.some(({ offer }) => unmetRequirement(requires, offer) === null)) return;
   const online = hosts.filter(({ offer }) => offer !== undefined);
   const why = unmetText(requires, online) ?? 'no host that runs VMs is online';

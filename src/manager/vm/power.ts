@@ -3,14 +3,15 @@
 
 import type { Ha } from '../../ha/api.ts';
 import { unknownOutcomes } from '../../ha/messages.ts';
-import { placeable } from '../../ha/placement/placement.ts';
+import { placeable, type Target } from '../../ha/placement/placement.ts';
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
 import { drainText } from '../../model/operations/drain.ts';
 import { formatSize } from '../../model/quantities.ts';
+import { imageProblem, isNotProbed, noAccessText } from '../../model/storage/problem.ts';
 import { unmetRequirement, unmetText } from '../../model/vm/capabilities.ts';
-import { requirementsOf } from '../../model/vm/vm.ts';
+import { imagesOf, requirementsOf } from '../../model/vm/vm.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import { type Clock, pause } from '../../ports/clock.ts';
@@ -23,6 +24,7 @@ import type { VmInfo } from './info.ts';
 import { isOnline, type VmViews } from './views.ts';
 
 const responseTimeoutMs = 60_000;
+const firstProbeWaitMs = 4000;
 
 interface VmPowerOptions {
   readonly peer: Peer;
@@ -63,6 +65,7 @@ export class VmPower {
         todo: 'Run `holdfast host list` to see the hosts.',
       });
     }
+    await this.#awaitFirstProbes(view);
     if (on !== undefined)
       return this.#startOn(view.vm, on, admission.isOn ? await this.#admit(view, on) : null);
     // A host refuses the VM if it has just admitted a rival that this host does not know of yet.
@@ -81,6 +84,20 @@ export class VmPower {
         refusing.push(target);
         refusal = asHoldfastError(error);
       }
+    }
+  }
+
+  /** A storage that was added a moment ago, or a host that has just started, has no result to report yet. */
+  async #awaitFirstProbes({ spec }: VmView): Promise<void> {
+    const { ha, clock } = this.#options;
+    const images = imagesOf(spec.disks);
+    const isPending = ({ offer }: Target): boolean => {
+      const found = imageProblem(images, offer?.storages);
+      return found !== null && isNotProbed(found.problem);
+    };
+    const deadlineMs = clock.now() + firstProbeWaitMs;
+    while (images !== undefined && ha.targets().some(isPending) && clock.now() < deadlineMs) {
+      await pause(clock, 100);
     }
   }
 
@@ -252,6 +269,8 @@ function noHost({ vm, name, spec, needs }: VmView, ha: Ha): HoldfastError {
     .hosts()
     .filter((host) => isOnline(host) && host.memoryBytes > 0 && host.drain === undefined);
   const requires = requirementsOf(spec, needs);
+  const noAccess = noAccessText(requires?.images, online);
+  if (noAccess !== null) return new HoldfastError('storage-unavailable', `VM ${name}: ${noAccess}`);
   const unmet = unmetText(requires, online);
   if (unmet !== null && online.every(({ offer }) => unmetRequirement(requires, offer) !== null)) {
     const todo = '`holdfast host show NAME` lists what a host offers.';

@@ -6,11 +6,14 @@ import { limits } from '../../model/limits.ts';
 import { vmNameRule } from '../../model/names.ts';
 import type { StoragePolicy } from '../../model/policy.ts';
 import { formatSize } from '../../model/quantities.ts';
+import { builtInStorage } from '../../model/storage/storage.ts';
 import { formatOf, isPlainPath } from '../../model/vm/path-disk.ts';
+import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
 import {
   canBoot,
   cdromName,
   type DiskSpec,
+  isObjectDisk,
   isPathDisk,
   objectDisks,
   pathDisks,
@@ -36,7 +39,7 @@ export async function toSpec(request: VmRequest, policies: PolicyResolver): Prom
   if (request.policy !== undefined && objectDisks(disks).length === 0) {
     throw refused(
       'policy',
-      'the VM has only disks at paths, and a storage policy does not apply to those',
+      'the VM has only disks at paths or on Ceph, and a storage policy does not apply to those',
     );
   }
   if (!canBoot({ boot: request.boot, disks })) {
@@ -67,15 +70,16 @@ function toCdrom(imageBytes: number, policy: StoragePolicy): DiskSpec {
 }
 
 export async function toDisk(
-  { sizeBytes, policy, required, path, format }: DiskRequest,
+  request: DiskRequest,
   index: number,
   common: StoragePolicy,
   policies: PolicyResolver,
 ): Promise<DiskSpec> {
+  const { sizeBytes, policy, required, path, format, storage, image } = request;
   const key = `disks[${index}]`;
   const name = `disk${index}`;
   if (path !== undefined) {
-    for (const [other, value] of Object.entries({ sizeBytes, policy, required })) {
+    for (const [other, value] of Object.entries({ sizeBytes, policy, required, storage, image })) {
       if (value !== undefined) {
         throw refused(
           `${key}.${other}`,
@@ -92,6 +96,9 @@ export async function toDisk(
     return { name, path, format: format ?? formatOf(path) };
   }
   if (format !== undefined) throw refused(`${key}.format`, 'only a disk with a `path` has one');
+  if (image !== undefined || (storage ?? builtInStorage) !== builtInStorage) {
+    return toRbdDisk(request, key, name);
+  }
   if (sizeBytes === undefined) {
     throw refused(key, 'expected sizeBytes for a new disk, or the path of an existing one');
   }
@@ -102,6 +109,36 @@ export async function toDisk(
     policy: policy === undefined ? common : await policies.resolve(`${key}.policy`, policy),
     ...(required === false ? { required } : {}),
   };
+}
+
+/** Leaves the name of a new image empty, and the size of an adopted one 0: see `withImages`. Checks that need no cluster
+ * do not know the default storage, so it may be empty too. */
+function toRbdDisk(request: DiskRequest, key: string, name: string): RbdDisk {
+  const { sizeBytes, policy, required, storage = '', image } = request;
+  if (policy !== undefined) {
+    throw refused(
+      `${key}.policy`,
+      'not allowed for a disk on Ceph, whose pool sets its redundancy',
+    );
+  }
+  if (required === false) throw refused(`${key}.required`, 'a disk on Ceph is always required');
+  if (image === undefined) {
+    if (sizeBytes === undefined) {
+      throw refused(key, 'expected sizeBytes for a new disk, or the name of an existing image');
+    }
+    withinSize(`${key}.sizeBytes`, sizeBytes, limits.minDiskBytes, limits.maxDiskBytes);
+    const blocks = Math.ceil(sizeBytes / limits.blockBytes);
+    return { name, storage, image: '', sizeBytes: blocks * limits.blockBytes };
+  }
+  if (storage === builtInStorage) throw refused(`${key}.image`, 'only a Ceph storage has images');
+  if (sizeBytes !== undefined) {
+    throw refused(`${key}.sizeBytes`, 'not allowed for an existing image, which has its size');
+  }
+  if (!/^[^\p{Cc}/@]{1,200}$/u.test(image)) {
+    const expected = 'the name of an RBD image without its pool or a snapshot';
+    throw refused(`${key}.image`, `expected ${expected}, found ${JSON.stringify(image)}`);
+  }
+  return { name, storage, image, sizeBytes: 0, adopted: true };
 }
 
 /** Throws if two VMs, or two disks of one VM, would write to the same path: nothing would keep them apart. This
@@ -127,7 +164,11 @@ export function assertPathsFree(spec: VmSpec, others: () => readonly VmView[]): 
 /** Throws if the disk is not an object of the store: Holdfast can neither serve it nor set anything for it. */
 export function assertObjectDisk({ name, spec }: VmView, disk: string): void {
   const found = spec.disks.find((one) => one.name === disk);
-  if (found === undefined || !isPathDisk(found)) return;
+  if (found === undefined || isObjectDisk(found)) return;
+  if (!isPathDisk(found)) {
+    const text = `disk: ${disk} of VM ${name} is an image in storage ${found.storage}, not an object of the built-in store`;
+    throw new HoldfastError('bad-request', text);
+  }
   throw new HoldfastError(
     'bad-request',
     `disk: ${disk} of VM ${name} is ${found.path}, which Holdfast neither stores nor serves`,

@@ -23,6 +23,8 @@ export type StorageProblem = {
   readonly kind: StorageProblemKind;
   /** A clause for people, without the lists below and without secrets. */
   readonly detail: string;
+  /** The host adds it to what the provider reports. */
+  readonly pool?: string;
   /** The affected placement groups, such as `2.1f`, in ascending order. */
   readonly placementGroups?: readonly string[];
   /** The OSDs that are down (`inactive`) or do not answer (`unresponsive`), in ascending order. */
@@ -30,3 +32,90 @@ export type StorageProblem = {
   /** The Debian package to install (`missing-package`). */
   readonly package?: string;
 };
+
+/** What a host announces about one storage. */
+export type StorageState = {
+  /** Null: the host can use it. */
+  readonly problem: StorageProblem | null;
+  /** Images that the host can use despite the problem. */
+  readonly unaffected?: readonly string[];
+};
+
+/** By the storage's name. */
+export type StorageStates = Readonly<Record<string, StorageState>>;
+
+/** The images of a VM, by the name of their storage. */
+export type ImagesByStorage = Readonly<Record<string, readonly string[]>>;
+
+export interface ImageProblem {
+  readonly storage: string;
+  readonly problem: StorageProblem;
+}
+
+/** The problem of a storage whose definition has not reached the host, or whose first probe has not ended. */
+export const notProbed: StorageProblem = { kind: 'unusable', detail: 'it has not been probed yet' };
+
+export function isNotProbed({ detail }: StorageProblem): boolean {
+  return detail === notProbed.detail;
+}
+
+/** Returns what keeps a host that announces these states from using one of the images; null if nothing does. */
+export function imageProblem(
+  images: ImagesByStorage | undefined,
+  states: StorageStates | undefined,
+): ImageProblem | null {
+  for (const [storage, names] of Object.entries(images ?? {})) {
+    const state = states !== undefined && Object.hasOwn(states, storage) ? states[storage] : null;
+    const { problem, unaffected = [] } = state ?? { problem: notProbed };
+    if (problem !== null && !names.every((name) => unaffected.includes(name))) {
+      return { storage, problem };
+    }
+  }
+  return null;
+}
+
+/** A text names this many placement groups or OSDs. */
+const maxListed = 8;
+
+function listed(items: readonly string[]): string {
+  const more = items.length - maxListed;
+  return items.slice(0, maxListed).join(', ') + (more > 0 ? ` and ${more} more` : '');
+}
+
+/** Such as `placement groups of pool vms are inactive (placement groups 2.1, 2.7; osd.0 down)`. */
+export function problemText(problem: StorageProblem): string {
+  const { kind, detail, pool, placementGroups = [], osds = [] } = problem;
+  const groups = placementGroups.length === 1 ? 'placement group' : 'placement groups';
+  const state = kind === 'inactive' ? 'down' : 'not answering';
+  const facts = [
+    ...(pool === undefined || detail.includes(`pool ${pool}`) ? [] : [`pool ${pool}`]),
+    ...(placementGroups.length === 0 ? [] : [`${groups} ${listed(placementGroups)}`]),
+    ...(osds.length === 0 ? [] : [`${listed(osds.map((osd) => `osd.${osd}`))} ${state}`]),
+    ...(problem.package === undefined || detail.includes(problem.package)
+      ? []
+      : [`install the package ${problem.package}`]),
+  ];
+  return facts.length === 0 ? detail : `${detail} (${facts.join('; ')})`;
+}
+
+/** Says why none of these hosts can use the images; null if one can, or if there are no hosts. */
+export function noAccessText(
+  images: ImagesByStorage | undefined,
+  hosts: readonly {
+    readonly host: string;
+    readonly offer?: { readonly storages?: StorageStates } | undefined;
+  }[],
+): string | null {
+  const hostsByText = new Map<string, string[]>();
+  for (const { host, offer } of hosts) {
+    const found = imageProblem(images, offer?.storages);
+    if (found === null) return null;
+    const text = `storage ${found.storage}: ${problemText(found.problem)}`;
+    hostsByText.set(text, [...(hostsByText.get(text) ?? []), host]);
+  }
+  const [first] = hostsByText.keys();
+  if (hostsByText.size <= 1) return first === undefined ? null : `no host can use ${first}`;
+  return [...hostsByText]
+    .map(([text, names]) => `${names.sort().join(', ')} cannot use ${text}`)
+    .join('; ');
+}

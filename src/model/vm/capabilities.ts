@@ -1,5 +1,12 @@
 // What a host can offer to guests, what a VM requires of its host, and whether the two match.
 
+import {
+  type ImagesByStorage,
+  imageProblem,
+  problemText,
+  type StorageStates,
+} from '../storage/problem.ts';
+
 export type HostCapabilities = {
   /** `kvm`, or `tcg` for emulation. Drivers without QEMU use other words. */
   readonly accelerator: string;
@@ -28,12 +35,16 @@ export type Requirements = {
   readonly cpuModel?: string;
   /** The `needs` of the VM's record: features that the host's build must know. */
   readonly needs?: readonly string[];
+  /** Its RBD images, all of which the host must be able to use. */
+  readonly images?: ImagesByStorage;
 };
 
 /** What a host announces to the others. */
 export type Offer = HostCapabilities & {
   /** The `needs` that its build knows. */
   readonly features: readonly string[];
+  /** What its probes of the storages have found. Absent: there are none. */
+  readonly storages?: StorageStates;
 };
 
 /** Returns what the host lacks, such as `bridge br0`; null if it can run the VM. A host that has announced nothing
@@ -59,7 +70,10 @@ export function unmetRequirement(
   for (const [bridge, mtu] of Object.entries(requires.bridgeMtus ?? {})) {
     if (mtu > (offer?.bridgeMtus?.[bridge] ?? 1500)) return `MTU of ${mtu} on bridge ${bridge}`;
   }
-  return null;
+  const found = imageProblem(requires.images, offer?.storages);
+  return found === null
+    ? null
+    : `access to storage ${found.storage}: ${problemText(found.problem)}`;
 }
 
 /** Says which hosts lack what, such as `h2, h3 have no bridge br0`; null if none lacks anything. */

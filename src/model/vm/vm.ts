@@ -3,6 +3,7 @@
 import type { ObjectId } from '../ids.ts';
 import type { StoragePolicy } from '../policy.ts';
 import type { NamespaceRecord } from '../record.ts';
+import type { ImagesByStorage } from '../storage/problem.ts';
 import type { Requirements } from './capabilities.ts';
 import type { CloudInit } from './cloud-init.ts';
 import type { Hardware } from './hardware.ts';
@@ -49,6 +50,16 @@ export function isObjectDisk(disk: DiskSpec): disk is ObjectDisk {
 
 export function rbdDisks(disks: readonly DiskSpec[]): RbdDisk[] {
   return disks.filter(isRbdDisk);
+}
+
+/** Undefined if none of the disks is on Ceph. */
+export function imagesOf(disks: readonly DiskSpec[]): ImagesByStorage | undefined {
+  if (!disks.some(isRbdDisk)) return undefined;
+  const images = new Map<string, string[]>();
+  for (const { storage, image } of rbdDisks(disks)) {
+    images.set(storage, [...(images.get(storage) ?? []), image]);
+  }
+  return Object.fromEntries(images);
 }
 
 export function objectDisks(disks: readonly DiskSpec[]): ObjectDisk[] {
@@ -177,7 +188,11 @@ export function cdromOf({ disks }: Pick<VmSpec, 'disks'>): ObjectDisk | null {
 
 /** Returns what a host must offer to run the VM; undefined: any host can. */
 export function requirementsOf(
-  { nics = [], hardware }: Pick<VmSpec, 'nics' | 'hardware'>,
+  {
+    nics = [],
+    hardware,
+    disks = [],
+  }: Pick<VmSpec, 'nics' | 'hardware'> & Partial<Pick<VmSpec, 'disks'>>,
   needs: readonly string[] = [],
 ): Requirements | undefined {
   const bridged = nics.filter(isBridged);
@@ -187,6 +202,7 @@ export function requirementsOf(
   const mtus = bridged
     .flatMap(({ bridge, mtu }) => (mtu === undefined ? [] : [[bridge, mtu] as const]))
     .sort(([, a], [, b]) => a - b);
+  const images = imagesOf(disks);
   const requires: Requirements = {
     ...(mtus.length === 0 ? {} : { bridgeMtus: Object.fromEntries(mtus) }),
     ...(bridges.length === 0 ? {} : { bridges }),
@@ -195,6 +211,7 @@ export function requirementsOf(
       ? {}
       : { machineType: hardware.machineType, cpuModel: hardware.cpuModel }),
     ...(needs.length === 0 ? {} : { needs }),
+    ...(images === undefined ? {} : { images }),
   };
   return Object.keys(requires).length === 0 ? undefined : requires;
 }

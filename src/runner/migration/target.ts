@@ -5,13 +5,14 @@
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import type { Epoch, HostId } from '../../model/ids.ts';
 import { drainText } from '../../model/operations/drain.ts';
-import { objectDisks } from '../../model/vm/vm.ts';
+import { objectDisks, rbdDisks } from '../../model/vm/vm.ts';
 import { pause, type Timer } from '../../ports/clock.ts';
 import type { Guest } from '../../ports/guests.ts';
 import type { IncomingMigration } from '../../ports/migration.ts';
 import type { MigrationStep } from '../../ports/probe.ts';
 import type { HandoverTicket, ParkedDisks } from '../../storage/api/storage.ts';
 import type { PowerListener } from '../api.ts';
+import type { ImageWriters } from '../ceph/image-writers.ts';
 import type { RunnerContext } from '../context.ts';
 import type { Fencing } from '../fencing.ts';
 import type { GuestDisks } from '../guest-disks.ts';
@@ -32,6 +33,7 @@ const unlistedMs = 100;
 export interface TargetParts {
   readonly vms: LocalVms;
   readonly admission: Admission;
+  readonly writers: ImageWriters;
   readonly teardown: Teardown;
   readonly fencing: Fencing;
   readonly disks: GuestDisks;
@@ -59,6 +61,8 @@ export class MigrationTarget {
   #parked: ParkedDisks | null = null;
   #guest: Guest | null = null;
   #receiver: Receiver | null = null;
+  /** The Ceph clients of the guest here, once the VM's record lists them. */
+  #clients: readonly string[] = [];
   #isLoaded = false;
   #silence: Timer | null = null;
   #discarding: Promise<void> | null = null;
@@ -127,8 +131,8 @@ export class MigrationTarget {
   }
 
   async #prepare(): Promise<Prepared> {
-    const { self, storage, guests, clock } = this.#context;
-    const { vms, admission } = this.#parts;
+    const { self, storage, guests, storages, clock } = this.#context;
+    const { vms, admission, writers } = this.#parts;
     const { vm, epoch, spec, disks, machine, accelerator } = this.request;
     const { from } = this;
     this.#abort.assertNone();
@@ -145,7 +149,9 @@ export class MigrationTarget {
     const ticket = await storage.requestTicket(vm, from, epoch);
     this.#abort.assertNone();
     const missing = this.#absentDisks().map((name) => ({ name, reason: 'the guest lacks it' }));
-    const launch = launchOf(spec, { disks: parked.disks, missing });
+    const launch = launchOf(spec, { disks: parked.disks, missing }, storages);
+    const images = rbdDisks(spec.disks);
+    const before = images.length === 0 ? null : await writers.watchers(view.name, images);
     const deadlineMs = clock.now() + receiveForMs;
     const source = { source: from, machine };
     this.#guest =
@@ -154,6 +160,10 @@ export class MigrationTarget {
     const incoming = guest?.incoming ?? null;
     if (guest === null || incoming === null) {
       throw new HoldfastError('conflict', `${self} cannot receive guests`);
+    }
+    // From here on, a host that takes the VM over fences the guests of both hosts.
+    if (before !== null) {
+      this.#clients = await writers.listOpened({ vm, name: view.name, epoch }, before, []);
     }
     this.#receiver = { guest, incoming, parked, ticket };
     return { endpoint: incoming.endpoint, ticket };
@@ -227,6 +237,7 @@ export class MigrationTarget {
     entry.start?.assertMay('launch');
     if (deadlineMs === null) throw new HoldfastError('inaccessible', 'its lease lapsed');
     const activated = incoming.activate(epoch, deadlineMs);
+    if (this.#clients.length > 0) void this.#parts.writers.migrated(entry, this.#clients);
     this.#parked = null;
     disks.openParked(entry, parked);
     await activated;
@@ -268,6 +279,13 @@ export class MigrationTarget {
       log.info(`${spec.name}: discarding its migration from ${this.from}: ${why}`, { vm });
       await this.#preparing;
       await this.#killGuest();
+      if (this.#resuming === null) {
+        void this.#parts.writers.ended(
+          vm,
+          ({ address }) => this.#clients.includes(address),
+          'idle',
+        );
+      }
       await this.#parked?.close().catch((error: unknown) => log.debug(String(error)));
       this.#parts.vms.unreserve(vm);
       this.#onEnded();

@@ -5,9 +5,10 @@ import { HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { type DrainReason, drainText } from '../../model/operations/drain.ts';
 import { formatSize, roundSize } from '../../model/quantities.ts';
+import { problemText } from '../../model/storage/problem.ts';
 import { type Offer, unmetRequirement } from '../../model/vm/capabilities.ts';
 import { unusableText } from '../../model/vm/path-disk.ts';
-import { pathDisks, requirementsOf, type VmSpec } from '../../model/vm/vm.ts';
+import { imagesOf, pathDisks, requirementsOf, type VmSpec } from '../../model/vm/vm.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { RunnerContext } from '../context.ts';
 import { isSuperseded, type LocalVm, type LocalVms } from '../local-vms.ts';
@@ -69,9 +70,11 @@ export class Admission {
   }
 
   /** Throws `path-unusable` if this host lacks a capability that the VM requires, or cannot use its boot image or one
-   * of its disks at paths. Another host may be able to. */
+   * of its disks at paths. Another host may be able to. Throws `storage-unavailable` if it cannot use one of its RBD images. */
   async assertResources({ name, spec, needs }: VmView): Promise<void> {
     const { self, guests } = this.#context;
+    const images = imagesOf(spec.disks);
+    if (this.#context.storages.problemOf(images) !== null) await this.assertStorages(name, spec);
     const unmet = unmetRequirement(requirementsOf(spec, needs), this.#parts.offer());
     if (unmet !== null) {
       throw new HoldfastError('path-unusable', `VM ${name}: ${self} has no ${unmet}`);
@@ -86,6 +89,17 @@ export class Admission {
       if (problem === null) continue;
       throw new HoldfastError('path-unusable', unusableText(name, disk, self, problem));
     }
+  }
+
+  /** Probes the storages of the VM's images, and throws `storage-unavailable` if this host cannot use one of them. */
+  async assertStorages(name: string, { disks }: VmSpec): Promise<void> {
+    const { self, storages } = this.#context;
+    const images = imagesOf(disks);
+    await storages.refresh(Object.keys(images ?? {}));
+    const found = storages.problemOf(images);
+    if (found === null) return;
+    const text = `VM ${name}: ${self} cannot use storage ${found.storage}: ${problemText(found.problem)}`;
+    throw new HoldfastError('storage-unavailable', text);
   }
 
   /** Throws if this host could not start a running VM again, as it is defined now. */

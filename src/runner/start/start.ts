@@ -5,11 +5,12 @@
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { Epoch, VmId } from '../../model/ids.ts';
 import { restartKey } from '../../model/restart.ts';
-import { runnerService, type VmSpec } from '../../model/vm/vm.ts';
+import { rbdDisks, runnerService, type VmSpec } from '../../model/vm/vm.ts';
 import type { Guest } from '../../ports/guests.ts';
 import type { LockOptions, OpenDisks, VmView } from '../../storage/api/storage.ts';
 import { recordAbsentDisks } from '../absent-disks.ts';
 import type { PowerListener, StartOptions } from '../api.ts';
+import type { ImageWriters } from '../ceph/image-writers.ts';
 import type { RunnerContext } from '../context.ts';
 import type { Fencing } from '../fencing.ts';
 import type { GuestDisks } from '../guest-disks.ts';
@@ -26,6 +27,7 @@ const drainTimeoutMs = 10_000;
 interface Parts {
   readonly vms: LocalVms;
   readonly admission: Admission;
+  readonly writers: ImageWriters;
   readonly teardown: Teardown;
   readonly fencing: Fencing;
   readonly disks: GuestDisks;
@@ -97,7 +99,12 @@ export class Starter {
       entry.disks = await disks.open(entry);
       await recordAbsentDisks(this.#context, { vm, name: view.name, epoch }, entry.disks.missing);
 
-      const guest = await this.#launch(start, epoch, entry.spec, entry.disks);
+      // Changes to disks and the CD-ROM drive take effect at once, so these come from the current record.
+      const spec = { ...entry.spec, disks: (storage.vm(vm) ?? view).spec.disks };
+      const usesCeph = rbdDisks(spec.disks).length + this.#parts.writers.listed(vm).length > 0;
+      const guest = usesCeph
+        ? await this.#launchOnCeph(start, epoch, spec, entry.disks)
+        : await this.#launch(start, epoch, spec, entry.disks);
 
       const deadlineMs = this.#run(start, epoch, guest);
       if (deadlineMs === null) await fencing.pause(entry);
@@ -140,7 +147,7 @@ export class Starter {
     spec: VmSpec,
     disks: OpenDisks,
   ): Promise<Guest> {
-    const { storage, guests, probe } = this.#context;
+    const { storage, guests, storages, probe } = this.#context;
     const { vm, name } = view;
     const deadlineMs = storage.leaseDeadline(vm);
     if (deadlineMs === null) {
@@ -148,9 +155,28 @@ export class Starter {
     }
     probe.reached({ at: 'guest.starting', vm, epoch });
     cancellation.assertMay('launch');
-    // Changes to disks and the CD-ROM drive take effect at once, so these come from the current record.
-    const defined = { ...spec, disks: (storage.vm(vm) ?? view).spec.disks };
-    return guests.start({ vm, epoch, ...launchOf(defined, disks), deadlineMs });
+    return guests.start({ vm, epoch, ...launchOf(spec, disks, storages), deadlineMs });
+  }
+
+  /** Fences the former writers of the VM's images, and lets the guest begin only when the record lists its clients. */
+  async #launchOnCeph(start: Start, epoch: Epoch, spec: VmSpec, disks: OpenDisks): Promise<Guest> {
+    const { writers, admission } = this.#parts;
+    const { entry, view, cancellation } = start;
+    const locked = { vm: view.vm, name: view.name, epoch };
+    const images = rbdDisks(spec.disks);
+    const fenced = await writers.fenceFormer(locked);
+    const before = await writers.watchers(view.name, images);
+    const guest = await this.#launch(start, epoch, spec, disks).catch(async (error: unknown) => {
+      await admission.assertStorages(view.name, spec); // then it is not the VM's fault
+      throw error;
+    });
+    entry.guest = guest; // the teardown of a failed start kills it, and its lease reaches its guard
+    const deadlineMs = this.#context.storage.leaseDeadline(view.vm);
+    if (deadlineMs !== null && !entry.isLost) guest.extend(deadlineMs);
+    await writers.listOpened(locked, before, fenced);
+    cancellation.assertMay('run');
+    if (images.length > 0) await guest.begin?.();
+    return guest;
   }
 
   /** Takes over the guest's process. Returns the deadline of the lease, which may have been extended or have lapsed

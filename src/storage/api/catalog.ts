@@ -3,7 +3,7 @@
 
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
-import type { Lifecycle, Lock } from '../../model/record.ts';
+import type { Lifecycle, Lock, NamespaceRecord } from '../../model/record.ts';
 import type { Boot, VmSpec } from '../../model/vm/vm.ts';
 import type { Accessibility } from './access.ts';
 
@@ -56,6 +56,16 @@ export interface Creation {
   /** With `fill`: for each disk, whether it may exceed the free space. By default none may, because its content could
    * fill the device under running guests. */
   readonly mayOvercommit?: readonly boolean[];
+}
+
+/** The RBD images of VMs, which the store does not hold. It has them created and removed with their VMs' objects, while
+ * the VM's record names them. Adopted images are neither created nor removed. */
+export interface VmImages {
+  create(record: NamespaceRecord): Promise<void>;
+  /** May be repeated. `isCleanup`: no user has asked for it. */
+  remove(record: NamespaceRecord, isCleanup: boolean): Promise<void>;
+  /** Whether `remove` has a chance on this host now. */
+  canRemove(record: NamespaceRecord): boolean;
 }
 
 /** Places a VM in the space that the earlier ones of the trial have left, and throws what `createVm` would. `isFilled`:

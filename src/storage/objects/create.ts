@@ -10,7 +10,7 @@ import type { Peer } from '../../peer/peer.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Random } from '../../ports/random.ts';
-import type { Creation, TrialPlacement, VmPlacement } from '../api/catalog.ts';
+import type { Creation, TrialPlacement, VmImages, VmPlacement } from '../api/catalog.ts';
 import type { ComponentMessages } from '../block/messages.ts';
 import type { Directory } from '../directory/directory.ts';
 import type { Records } from '../directory/records.ts';
@@ -19,7 +19,7 @@ import type { Locks } from '../lock/locks.ts';
 import { needsMoreStripes } from '../placement/shortage.ts';
 import type { Sites } from '../placement/sites.ts';
 import { type PlanContext, planVm, type VmPlan } from './plan.ts';
-import { dropLease, type VmRemover } from './remove.ts';
+import { dropLease, hasImages, type VmRemover } from './remove.ts';
 
 const createTimeoutMs = 5000;
 
@@ -34,6 +34,7 @@ interface VmCreatorOptions {
   readonly locks: Locks;
   readonly holder: LeaseHolder;
   readonly remover: VmRemover;
+  readonly images: VmImages | undefined;
   readonly placementHosts: () => PlanContext['hosts'];
   readonly members: () => PlanContext['members'];
   readonly marksPins?: () => boolean;
@@ -70,6 +71,7 @@ export class VmCreator {
         await this.#createComponents(disk);
         await records.create(disk);
       }
+      if (hasImages(namespace)) await this.#options.images?.create(namespace);
       if (creation.fill !== undefined) {
         this.#assertNameOurs(namespace); // before the long part
         await creation.fill(vm, namespace.lock.epoch);
@@ -178,9 +180,13 @@ export class VmCreator {
         isOurs(current) ? { ...current, lifecycle: 'removing' } : current,
       );
       if (committed.lifecycle === 'ready') return true;
-      if (committed.lock.epoch !== lock.epoch) return false; // another host removes it
+      if (committed.lock.epoch !== lock.epoch) {
+        // Another host removes it, and may have looked for the images before this one created them.
+        if (hasImages(committed)) await this.#options.images?.remove(committed, true);
+        return false;
+      }
     }
-    await remover.removeObjects(namespace);
+    await remover.removeObjects(namespace, true);
     return false;
   }
 }

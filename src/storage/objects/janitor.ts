@@ -1,16 +1,23 @@
 // Garbage collection of objects: VMs whose creation or removal was interrupted, and orphaned disks of removed VMs. Of
-// an object's voters, the first reachable one does the work.
+// an object's voters, the first reachable one does the work; for a VM with RBD images, any that can use Ceph.
 
 import { isError } from '../../model/errors.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
-import { type DiskRecord, isQuorum, type ObjectRecord, votingOf } from '../../model/record.ts';
+import {
+  type DiskRecord,
+  isQuorum,
+  type NamespaceRecord,
+  type ObjectRecord,
+  votingOf,
+} from '../../model/record.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
+import type { VmImages } from '../api/catalog.ts';
 import type { StoreReachable } from '../directory/accessibility.ts';
 import type { Directory } from '../directory/directory.ts';
 import type { Records } from '../directory/records.ts';
 import type { VmCreator } from './create.ts';
-import { isIncomplete, type VmRemover } from './remove.ts';
+import { hasImages, isIncomplete, type VmRemover } from './remove.ts';
 
 /** Pause after a failed attempt to remove an incomplete VM. */
 const retryMs = 60_000;
@@ -24,6 +31,7 @@ interface JanitorOptions {
   readonly records: Records;
   readonly creator: VmCreator;
   readonly remover: VmRemover;
+  readonly images: VmImages | undefined;
   readonly members: () => readonly HostId[];
   readonly isReachable: StoreReachable;
 }
@@ -70,7 +78,7 @@ export class Janitor {
       if (clock.now() - sinceMs < intervalMs) continue;
       const record = directory.namespace(vm);
       if (record === null || remover.isRemoving(vm) || creator.isCreating(record.name)) continue;
-      if (!this.#isFirstReachableVoter(record)) continue;
+      if (!this.#isResponsibleFor(record)) continue;
       remover.remove(vm, true).then(
         () => log.info(`removed VM ${record.name}, which was stuck in state ${record.lifecycle}`),
         (error: unknown) => {
@@ -105,6 +113,13 @@ export class Janitor {
     const hasQuorum = isQuorum(disk, ({ host, store }) => isReachable(host, store));
     if (!hasQuorum || !this.#isFirstReachableVoter(disk)) return null;
     return records.writeTombstone(disk.id, disk.vm, votingOf(disk));
+  }
+
+  /** The first voter may be a witness, or lack Ceph's libraries. The VM's lock keeps the others apart. */
+  #isResponsibleFor(record: NamespaceRecord): boolean {
+    const { self, images } = this.#options;
+    if (!hasImages(record)) return this.#isFirstReachableVoter(record);
+    return record.voters.some(({ host }) => host === self) && images?.canRemove(record) === true;
   }
 
   #isFirstReachableVoter({ voters }: ObjectRecord): boolean {

@@ -18,7 +18,8 @@ import {
   type DiskRecord,
   type NamespaceRecord,
 } from '../../model/record.ts';
-import { objectDisks, pathDisks, type VmSpec } from '../../model/vm/vm.ts';
+import { rbdNeed } from '../../model/storage/storage.ts';
+import { isObjectDisk, objectDisks, rbdDisks, type VmSpec } from '../../model/vm/vm.ts';
 import type { Random } from '../../ports/random.ts';
 import type { Creation, VmPlacement } from '../api/catalog.ts';
 import type { ReplicaShape } from '../placement/offers.ts';
@@ -152,6 +153,7 @@ class Planner {
       revision: revision(0),
       policy,
       voters: placed.voters,
+      ...(rbdDisks(spec.disks).length === 0 ? {} : { needs: [rbdNeed] }),
       lifecycle: 'creating',
       lock: { holder: self, epoch: epoch(1) },
       metadata: {},
@@ -219,9 +221,9 @@ class Planner {
 }
 
 /** How many failures the namespace object tolerates by default: one, if the cluster has enough hosts for that. With a
- * disk at a path always one: such a disk outlives any host, and the cluster may get more hosts. */
+ * disk at a path or on Ceph always one: such a disk outlives any host, and the cluster may get more hosts. */
 function defaultFailures({ disks }: VmSpec, memberCount: number): number {
-  if (pathDisks(disks).length > 0) return 1;
+  if (!disks.every(isObjectDisk)) return 1;
   return Math.min(1, Math.floor((memberCount - 1) / 2));
 }
 

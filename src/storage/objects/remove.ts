@@ -12,6 +12,8 @@ import {
   type Voting,
   votingOf,
 } from '../../model/record.ts';
+import { rbdNeed } from '../../model/storage/storage.ts';
+import type { VmImages } from '../api/catalog.ts';
 import { type Directory, requireVm } from '../directory/directory.ts';
 import type { Records } from '../directory/records.ts';
 import type { LeaseHolder } from '../lock/holder.ts';
@@ -25,6 +27,7 @@ interface VmRemoverOptions {
   readonly records: Records;
   readonly locks: Locks;
   readonly holder: LeaseHolder;
+  readonly images: VmImages | undefined;
   /** The voter is not expected to come back. */
   readonly isGone: (voter: Voter) => boolean;
   /** The voter's host was removed from the cluster: no member accepts its messages any more. */
@@ -58,7 +61,7 @@ export class VmRemover {
       try {
         await locks.changeLocked(vm, epoch, (current) => ({ ...current, lifecycle: 'removing' }));
         isCommitted = true;
-        await this.removeObjects(directory.namespace(vm) ?? record);
+        await this.removeObjects(directory.namespace(vm) ?? record, isCleanup);
       } catch (error) {
         await locks.unlock(vm, epoch).catch(() => undefined);
         if (!isCommitted) throw error;
@@ -73,8 +76,11 @@ export class VmRemover {
 
   /** Removes the disks first: as long as the namespace object exists, what remains can be found. A disk whose voters do
    * not come back does not block the removal of its VM; if they come back after all, the disk is removed then. */
-  async removeObjects(namespace: NamespaceRecord): Promise<void> {
-    const { directory, records, holder, isGone } = this.#options;
+  async removeObjects(namespace: NamespaceRecord, isCleanup: boolean): Promise<void> {
+    const { directory, records, holder, images, isGone } = this.#options;
+    if (hasImages(namespace)) {
+      await images?.remove(directory.namespace(namespace.vm) ?? namespace, isCleanup);
+    }
     for (const object of namespace.disks) {
       const voting = directory.disk(object) ?? initialVoting(namespace, object);
       if (directory.isDeleted(object)) continue;
@@ -112,7 +118,7 @@ export class VmRemover {
   }
 
   /** Removes a VM without a vote, and so without its lock. Disks that still have a majority are removed like those of
-   * any removed VM. */
+   * any removed VM. Its RBD images are kept: nobody can tell who uses them, and the VM can be recovered from them. */
   async #abandonVm({ id, vm, name, disks }: NamespaceRecord, isCleanup: boolean): Promise<void> {
     const { directory, records, holder } = this.#options;
     // The VM may have other voters by now, and may run: one of the members knows.
@@ -134,6 +140,10 @@ export class VmRemover {
 export function dropLease(holder: LeaseHolder, vm: VmId): void {
   holder.drop(vm);
   holder.forget(vm);
+}
+
+export function hasImages({ needs }: NamespaceRecord): boolean {
+  return needs?.includes(rbdNeed) === true;
 }
 
 /** A lifecycle that this build does not know was written by a newer one, and is left alone. */

@@ -13,7 +13,7 @@ import {
   type NamespaceRecord,
   underPolicy,
 } from '../../model/record.ts';
-import { isObjectDisk, objectDisks, pathDisks, specOf } from '../../model/vm/vm.ts';
+import { isObjectDisk, objectDisks, specOf } from '../../model/vm/vm.ts';
 import type { Directory } from '../directory/directory.ts';
 import { assertSupported } from '../directory/needs.ts';
 import type { Records } from '../directory/records.ts';
@@ -151,7 +151,7 @@ export function followed(
   const needed = Math.max(0, ...disks.map((disk) => disk.policy.failuresToTolerate));
   const kept = tolerated > saidBefore ? tolerated : Math.min(1, tolerated);
   // A disk at a path outlives any host, and the cluster may get more hosts.
-  const ofPaths = pathDisks(spec.disks ?? []).length > 0 ? 1 : 0;
+  const ofPaths = (spec.disks ?? []).every(isObjectDisk) ? 0 : 1;
   const least = Math.min(kept, Math.max(ofPaths, Math.floor((members - 1) / 2)));
   const wanted = isKnown ? Math.max(needed, least) : Math.max(needed, tolerated);
   const isSaid = said.every((disk, index) => disk === spec.disks?.[index]);

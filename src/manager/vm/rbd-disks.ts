@@ -1,0 +1,89 @@
+// The part of a new VM's definition that needs Ceph: the default storage, the names of new images, and the size of
+// adopted ones.
+
+import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
+import type { VmId } from '../../model/ids.ts';
+import { isNotProbed, problemText } from '../../model/storage/problem.ts';
+import { imageNameOf, type RbdDisk } from '../../model/vm/rbd-disk.ts';
+import { isRbdDisk, rbdDisks, type VmSpec } from '../../model/vm/vm.ts';
+import type { Storages } from '../../runner/ceph/storages.ts';
+import type { VmView } from '../../storage/api/storage.ts';
+import type { DiskRequest, VmRequest } from '../api.ts';
+import { refused } from './refused.ts';
+
+/** Settings that only the built-in store has choose it, whatever the default is. */
+export function withDefaultStorage(request: VmRequest, storage: string | null): VmRequest {
+  if (storage === null) return request;
+  const isStoreAsked = (request.policy ?? request.hosts) !== undefined;
+  const disks = request.disks.map((disk, index): DiskRequest => {
+    if ((disk.storage ?? disk.path) !== undefined) return disk;
+    const pin = request.objectHosts?.[`disk${index}`];
+    const isObject = isStoreAsked || (disk.policy ?? pin) !== undefined || disk.required === false;
+    return isObject && disk.image === undefined ? disk : { ...disk, storage };
+  });
+  return { ...request, disks };
+}
+
+/** Completes the RBD disks that `toSpec` has left open, or refuses them. */
+export async function withImages(
+  spec: VmSpec,
+  vm: VmId,
+  storages: Storages,
+  others: () => readonly VmView[],
+): Promise<VmSpec> {
+  assertImagesFree(spec, others);
+  const disks = spec.disks.map(async (disk, index) => {
+    if (!isRbdDisk(disk)) return disk;
+    if (disk.storage === '') throw refused(`disks[${index}].storage`, 'an image needs its storage');
+    if (disk.adopted === true) return await adopted(disk, `disks[${index}].image`, storages);
+    await assertUsable(disk.storage, storages);
+    return { ...disk, image: imageNameOf(vm, disk.name) };
+  });
+  return { ...spec, disks: await Promise.all(disks) };
+}
+
+async function adopted(disk: RbdDisk, key: string, storages: Storages): Promise<RbdDisk> {
+  const { storage, image } = disk;
+  const provider = storages.provider(storage);
+  const { sizeBytes } = await provider.describe(image).catch((error: unknown) => {
+    if (!isError(error, 'unknown-object')) throw asHoldfastError(error);
+    throw refused(key, `storage ${storage} has no image ${image}`);
+  });
+  const clients = await provider.clients(image);
+  if (clients.length === 0) return { ...disk, sizeBytes };
+  const text = `Image ${image} of storage ${storage} is in use by ${clients.join(', ')}`;
+  const todo = 'Stop its user first. Ceph lists a client that was killed for 30 s more.';
+  throw new HoldfastError('conflict', text, { todo });
+}
+
+/** Refuses before anything is written, so that no half-made VM waits for Ceph. A host without QEMU's driver can still
+ * create images. */
+async function assertUsable(storage: string, storages: Storages): Promise<void> {
+  storages.access(storage); // throws if there is none
+  const problemNow = () => storages.problemOf({ [storage]: [''] })?.problem;
+  if (problemNow() !== undefined) await storages.refresh([storage]);
+  const problem = problemNow();
+  if (problem === undefined || isNotProbed(problem) || problem.kind === 'missing-package') return;
+  const text = `Storage ${storage} cannot be used now: ${problemText(problem)}`;
+  throw new HoldfastError(problem.kind === 'full' ? 'disk-full' : 'storage-unavailable', text, {
+    todo: `Run \`holdfast storage show ${storage}\` to see what each host finds.`,
+  });
+}
+
+/** This catches mistakes and guarantees nothing: the directory may lag, and two storages may name one pool. */
+function assertImagesFree(spec: VmSpec, others: () => readonly VmView[]): void {
+  const disks = rbdDisks(spec.disks).filter((disk) => disk.adopted === true);
+  if (disks.length === 0) return;
+  const keyOf = ({ storage, image }: RbdDisk) => `${storage}/${image}`;
+  const users = new Map(
+    others().flatMap((vm) => rbdDisks(vm.spec.disks).map((it) => [keyOf(it), `VM ${vm.name}`])),
+  );
+  for (const disk of disks) {
+    const user = users.get(keyOf(disk));
+    if (user !== undefined) {
+      const text = `${disk.name} of VM ${spec.name}: image ${disk.image} is already used by ${user}`;
+      throw new HoldfastError('name-in-use', text);
+    }
+    users.set(keyOf(disk), `its ${disk.name}`);
+  }
+}

@@ -1,0 +1,24 @@
+// The Ceph clients that may have a VM's images open, as the VM's record lists them. A client is listed before it may
+// write, and stays listed until it is fenced. See docs/internals/protocols/ceph.md.
+
+import type { Epoch, HostId } from '../ids.ts';
+import type { JsonValue } from '../json.ts';
+
+/** The key of the list in the metadata of the runner's service. */
+export const cephClientsKey = 'cephClients';
+
+export type CephClient = {
+  readonly storage: string;
+  readonly image: string;
+  readonly address: string;
+  readonly host: HostId;
+  /** The epoch of the VM's lock when the client was listed. */
+  readonly epoch: Epoch;
+  /** Absent: its process may be alive, and may write. `killed`: its process is gone, but its last writes may still be on
+   * their way. `idle`: it has no write in flight, and never sends another. */
+  readonly state?: 'killed' | 'idle';
+};
+
+export function readClients(value: JsonValue | undefined): readonly CephClient[] {
+  return Array.isArray(value) ? (value as readonly CephClient[]) : [];
+}

@@ -1,0 +1,78 @@
+// Fences the former writers of a VM's RBD images: puts the clients that the VM's record lists on Ceph's blocklist. The
+// caller holds the VM's lock. The safety argument is in docs/internals/protocols/ceph.md.
+
+import { HoldfastError, isError } from '../../model/errors.ts';
+import type { CephClient } from '../../model/storage/clients.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { Storages } from './storages.ts';
+
+/** For a process that may be frozen, and wake up at any time. */
+const aliveForMs = 365 * 24 * 3_600_000;
+/** For a process that is gone. Its kernel stops retransmitting within minutes. */
+const goneForMs = 3_600_000;
+/** Short enough that the master gets an answer to its start order. */
+const callTimeoutMs = 6000;
+
+export class ImageFence {
+  readonly #storages: Storages;
+  readonly #clock: Clock;
+
+  constructor(storages: Storages, clock: Clock) {
+    this.#storages = storages;
+    this.#clock = clock;
+  }
+
+  /** The addresses of the clients that have the image open. */
+  async watchers(storage: string, image: string): Promise<string[]> {
+    const clients = this.#storages.provider(storage).clients(image);
+    return await this.#inTime(clients, `image ${image} of storage ${storage} does not answer`);
+  }
+
+  /** Resolves when none of these clients can write any more, or holds a lock. Returns those that had to be blocklisted
+   * for that. If it rejects, some of them may be. */
+  async fence(clients: readonly CephClient[]): Promise<CephClient[]> {
+    const isNeeded = await Promise.all(clients.map((client) => this.#isNeeded(client)));
+    const needed = clients.filter((_, index) => isNeeded[index]);
+    const names = [...new Set(needed.map(({ storage }) => storage))];
+    await Promise.all(
+      names.map((name) =>
+        this.#blocklist(
+          name,
+          needed.filter(({ storage }) => storage === name),
+        ),
+      ),
+    );
+    return needed;
+  }
+
+  /** An idle client that was killed is harmless, but its watch keeps its lock and its image in use for half a minute. */
+  async #isNeeded({ storage, image, address, state }: CephClient): Promise<boolean> {
+    if (state !== 'idle') return true;
+    if (this.#storages.isUndefined(storage)) return false;
+    try {
+      return (await this.watchers(storage, image)).includes(address);
+    } catch (error) {
+      if (isError(error, 'unknown-object')) return false;
+      throw error;
+    }
+  }
+
+  /** One request for all, because each change of the osdmap can take a second. */
+  #blocklist(storage: string, clients: readonly CephClient[]): Promise<void> {
+    const fenced = this.#storages.provider(storage).fence({
+      disks: [...new Set(clients.map(({ image }) => image))],
+      clients: [...new Set(clients.map(({ address }) => address))],
+      forMs: clients.some(({ state }) => state === undefined) ? aliveForMs : goneForMs,
+    });
+    return this.#inTime(fenced, `storage ${storage} has not confirmed the blocklist`);
+  }
+
+  #inTime<Result>(call: Promise<Result>, text: string): Promise<Result> {
+    return new Promise((resolve, reject) => {
+      const timer = this.#clock.after(callTimeoutMs, () =>
+        reject(new HoldfastError('timeout', text)),
+      );
+      call.then(resolve, reject).finally(() => timer.cancel());
+    });
+  }
+}

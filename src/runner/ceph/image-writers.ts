@@ -1,0 +1,214 @@
+// Who may write to a VM's RBD images. A new holder of the VM's lock fences all clients that the record lists, and lists
+// its own before they write. The safety argument is in docs/internals/protocols/ceph.md.
+
+import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
+import type { Epoch, VmId } from '../../model/ids.ts';
+import { type JsonValue, sameJson } from '../../model/json.ts';
+import { type CephClient, cephClientsKey, readClients } from '../../model/storage/clients.ts';
+import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
+import { runnerService } from '../../model/vm/vm.ts';
+import { pause } from '../../ports/clock.ts';
+import type { RunnerContext } from '../context.ts';
+import { ImageFence } from './image-fence.ts';
+
+/** Ceph drops the watch of a client that is silent for 30 s. A list that is taken later may lack the guest's client. */
+const maxOpenMs = 20_000;
+const editAttempts = 5;
+const editPauseMs = 50;
+
+type Image = Pick<RbdDisk, 'storage' | 'image'>;
+
+/** A VM whose lock is held at this epoch, by this host or by the source of a migration to it. */
+export interface LockedVm {
+  readonly vm: VmId;
+  readonly name: string;
+  readonly epoch: Epoch;
+}
+
+/** The watchers of images before a guest's process opens them. */
+export interface Watchers {
+  readonly atMs: number;
+  readonly images: readonly (Image & { readonly addresses: readonly string[] })[];
+}
+
+export class ImageWriters {
+  readonly #context: RunnerContext;
+  readonly #fence: ImageFence;
+
+  constructor(context: RunnerContext) {
+    this.#context = context;
+    this.#fence = new ImageFence(context.storages, context.clock);
+  }
+
+  /** The clients that the VM's record lists. Just after this host has taken the lock, none is missing. */
+  listed(vm: VmId): readonly CephClient[] {
+    return readClients(this.#value(vm));
+  }
+
+  /** Fences the clients of earlier holders of the lock. Call it after the lock is taken, and before an image is opened.
+   * Pass its result to `list` or `listOpened`. Rejects with `storage-unavailable`. */
+  async fenceFormer({ vm, name, epoch }: LockedVm): Promise<readonly CephClient[]> {
+    // A host that stalled here may have lost the lock, and must not hit the clients of its successor.
+    const former = this.listed(vm).filter((client) => client.epoch < epoch);
+    const fenced = await this.#fence.fence(former).catch((error: unknown) => {
+      const hosts = [...new Set(former.map(({ host }) => host))].join(', ');
+      const text = `VM ${name}: its former Ceph client on ${hosts} cannot be fenced`;
+      throw unavailable(`${text}: ${asHoldfastError(error).message}`, error);
+    });
+    if (fenced.length > 0) {
+      const clients = fenced.map(({ address, host }) => `${address} on ${host}`).join(', ');
+      const text = `The former Ceph clients of VM ${name} are blocklisted: ${clients}`;
+      const details = { clients: fenced.map(({ address }) => address) };
+      this.#context.emit('vm.fenced', text, { vm, name }, details);
+    }
+    return former;
+  }
+
+  /** Call it before a guest's process opens the images. */
+  async watchers(name: string, disks: readonly Image[]): Promise<Watchers> {
+    const images = await Promise.all(
+      disks.map(async ({ storage, image }) => {
+        const addresses = await this.#fence.watchers(storage, image).catch((error: unknown) => {
+          if (!isError(error, 'unknown-object')) {
+            throw unavailable(`VM ${name}: ${asHoldfastError(error).message}`, error);
+          }
+          const text = `VM ${name}: its image ${image} does not exist in storage ${storage}`;
+          throw new HoldfastError('guest-failed', text, { todo: '' });
+        });
+        return { storage, image, addresses };
+      }),
+    );
+    return { atMs: this.#context.clock.now(), images };
+  }
+
+  /** Lists the clients that have opened the images since `before`: those of the guest are among them. Returns their
+   * addresses. The guest may write once this has resolved. */
+  async listOpened(
+    locked: LockedVm,
+    before: Watchers,
+    fenced: readonly CephClient[],
+  ): Promise<readonly string[]> {
+    const after = await this.watchers(locked.name, before.images);
+    const opened = after.images.flatMap(({ storage, image, addresses }, index) => {
+      const added = addresses.filter((one) => !before.images[index]?.addresses.includes(one));
+      if (added.length === 0 || after.atMs - before.atMs > maxOpenMs) {
+        throw unavailable(
+          `VM ${locked.name}: Ceph does not show its guest as a client of ${image}`,
+        );
+      }
+      return added.map((address) => ({ storage, image, address }));
+    });
+    await this.list(locked, opened, fenced);
+    return opened.map(({ address }) => address);
+  }
+
+  /** Adds clients of this host to the record, and drops those that were `fenced`. Rejects unless the lock is still held
+   * at the epoch. */
+  list(
+    { vm, epoch }: LockedVm,
+    opened: readonly (Image & { readonly address: string })[],
+    fenced: readonly CephClient[] = [],
+  ): Promise<void> {
+    const host = this.#context.self;
+    const own = opened.map(({ storage, image, address }) => {
+      return { storage, image, address, host, epoch };
+    });
+    const isReplaced = (client: CephClient) =>
+      [...fenced, ...own].some((one) => isSameEntry(one, client));
+    return this.#edit(vm, (clients) => [...clients.filter((it) => !isReplaced(it)), ...own], epoch);
+  }
+
+  /** Notes that these clients of this host have ended, which spares or shortens their fence. Never rejects: without
+   * the note they are fenced as if they were alive. */
+  async ended(
+    vm: VmId,
+    which: (client: CephClient) => boolean,
+    state: 'killed' | 'idle',
+  ): Promise<void> {
+    const isEnded = (client: CephClient) =>
+      client.host === this.#context.self && client.state === undefined && which(client);
+    await this.#tryEdit(vm, (clients) =>
+      clients.map((it) => (isEnded(it) ? { ...it, state } : it)),
+    );
+  }
+
+  /**
+   * For the target of a migration, once it holds the lock. The source's guest has drained its I/O, and never runs again.
+   * It is not fenced, unless it may hold an image's exclusive lock: it is stopped, so it would not hand that over.
+   * Never rejects.
+   */
+  async migrated({ vm, name, epoch }: LockedVm, own: readonly string[]): Promise<void> {
+    const { self, storages, log } = this.#context;
+    const isOwn = (client: CephClient) => client.host === self && own.includes(client.address);
+    const isLeft = (client: CephClient) =>
+      client.epoch < epoch && client.state === undefined && !own.includes(client.address);
+    const left = this.listed(vm).filter(isLeft);
+    const noted = this.#tryEdit(
+      vm,
+      (clients) =>
+        clients.flatMap((client): CephClient[] => {
+          if (isOwn(client)) return [{ ...client, epoch }];
+          if (isLeft(client)) return [{ ...client, state: 'idle' }];
+          return client.state === 'idle' && client.epoch < epoch - keptMigrations ? [] : [client];
+        }),
+      epoch,
+    );
+    try {
+      const images = await Promise.all(
+        left.map(({ storage, image }) => storages.provider(storage).describe(image)),
+      );
+      const locking = left.filter((_, index) => images[index]?.hasExclusiveLock === true);
+      await this.#fence.fence(locking.map((client) => ({ ...client, state: 'killed' })));
+    } catch (error) {
+      log.warn(`${name}: its writes wait until Ceph expires its former lock: ${String(error)}`);
+    }
+    await noted;
+  }
+
+  #value(vm: VmId): JsonValue {
+    const { storage } = this.#context;
+    const { values, lastKnown } = storage.getMetadata(
+      runnerService,
+      cephClientsKey,
+      [vm],
+      'namespace',
+    );
+    return (values[0] ?? lastKnown[0])?.value ?? null;
+  }
+
+  #tryEdit(vm: VmId, edit: Edit, heldAtEpoch?: Epoch): Promise<void> {
+    return this.#edit(vm, edit, heldAtEpoch).catch((error: unknown) => {
+      this.#context.log.debug(`cannot update the list of Ceph clients: ${String(error)}`, { vm });
+    });
+  }
+
+  /** A compare-and-swap, so that no host drops a client that it has not seen. */
+  async #edit(vm: VmId, edit: Edit, heldAtEpoch?: Epoch): Promise<void> {
+    const { storage, clock } = this.#context;
+    for (let attempt = 1; ; attempt += 1) {
+      const expected = this.#value(vm);
+      const value = edit(readClients(expected));
+      if (heldAtEpoch === undefined && sameJson(value, readClients(expected))) return;
+      const condition = heldAtEpoch === undefined ? { expected } : { expected, heldAtEpoch };
+      try {
+        return await storage.setMetadata(vm, runnerService, cephClientsKey, value, condition);
+      } catch (error) {
+        if (!isError(error, 'conflict') || attempt === editAttempts) throw error;
+        await pause(clock, editPauseMs);
+      }
+    }
+  }
+}
+
+type Edit = (clients: readonly CephClient[]) => readonly CephClient[];
+
+/** The idle clients of this many migrations stay listed, because their watches may not have expired yet. */
+const keptMigrations = 2;
+
+function isSameEntry(a: CephClient, b: CephClient): boolean {
+  return a.address === b.address && a.host === b.host && a.epoch === b.epoch;
+}
+
+function unavailable(text: string, cause?: unknown): HoldfastError {
+  return new HoldfastError('storage-unavailable', text, { cause });
+}

@@ -1,0 +1,229 @@
+// This host's connections to the storages that the cluster settings define, and what its probes have found. A storage
+// is probed as a whole, so the cost does not depend on the number of images. Nothing waits for a probe: placement and
+// admission read its last result. Without a storage, this does nothing and loads nothing.
+
+import { HoldfastError } from '../../model/errors.ts';
+import type { HostId } from '../../model/ids.ts';
+import type { ClusterSettings } from '../../model/operations/settings.ts';
+import {
+  type ImageProblem,
+  type ImagesByStorage,
+  imageProblem,
+  notProbed,
+  problemText,
+  type StorageProblem,
+  type StorageState,
+  type StorageStates,
+} from '../../model/storage/problem.ts';
+import { accessOf, type CephAccess, type StorageDefinition } from '../../model/storage/storage.ts';
+import type { Clock, Timer } from '../../ports/clock.ts';
+import type { CephPort, ImageProvider, ProbeResult } from '../../ports/disk-provider.ts';
+import type { Emit } from '../../telemetry/event-log.ts';
+
+const probeIntervalMs = 2000;
+/** While there is a problem, VMs may be waiting for its end. */
+const troubledProbeIntervalMs = 1000;
+const probeTimeoutMs = 3000;
+/** Every list of VMs that the host sends names the unaffected images. Further ones count as affected. */
+const maxUnaffected = 256;
+
+const noLibrary: StorageProblem = {
+  kind: 'missing-package',
+  detail: 'librbd is not installed',
+  package: 'librbd1',
+};
+const noDriver: StorageProblem = {
+  kind: 'missing-package',
+  detail: 'QEMU has no rbd driver',
+  package: 'qemu-block-extra',
+};
+
+export interface StoragesOptions {
+  readonly self: HostId;
+  /** A witness connects only on demand, and probes nothing. */
+  readonly runsVms: boolean;
+  readonly ceph: CephPort | undefined;
+  readonly settings: Pick<ClusterSettings, 'all' | 'get' | 'onChange' | 'isDamaged'>;
+  readonly hasRbdDriver: () => boolean;
+  /** The images of all known VMs in this storage. */
+  readonly imagesIn: (storage: string) => readonly string[];
+  readonly clock: Clock;
+  readonly emit: Emit;
+}
+
+interface Connection {
+  readonly definition: StorageDefinition;
+  readonly access: CephAccess;
+  provider: ImageProvider | null;
+  state: StorageState;
+  probing: Promise<void> | null;
+  timer: Timer | null;
+}
+
+export class Storages {
+  readonly #options: StoragesOptions;
+  readonly #connections = new Map<string, Connection>();
+  readonly #listeners: (() => void)[] = [];
+  #states: StorageStates | undefined;
+  #unsubscribe: (() => void) | null = null;
+
+  constructor(options: StoragesOptions) {
+    this.#options = options;
+  }
+
+  start(): void {
+    this.#unsubscribe = this.#options.settings.onChange(() => this.#followSettings());
+    this.#followSettings();
+  }
+
+  stop(): void {
+    this.#unsubscribe?.();
+    this.#unsubscribe = null;
+    for (const connection of this.#connections.values()) disconnect(connection);
+    this.#connections.clear();
+  }
+
+  /** The storage of new disks that name none; null: the built-in store. */
+  defaultStorage(): string | null {
+    const name = this.#options.settings.get('defaultStorage')?.name;
+    return name !== undefined && this.#options.settings.get('storage', name) !== null ? name : null;
+  }
+
+  /** Whether the settings say that there is no such storage. Damaged settings say nothing. */
+  isUndefined(name: string): boolean {
+    const { settings } = this.#options;
+    return settings.get('storage', name) === null && !settings.isDamaged();
+  }
+
+  /** Throws `unknown-storage`. */
+  access(name: string): CephAccess {
+    return this.#connection(name).access;
+  }
+
+  /** The provider is shared: do not close it. Throws `unknown-storage` or `storage-refused`. */
+  provider(name: string): ImageProvider {
+    const { self, ceph } = this.#options;
+    const connection = this.#connection(name);
+    if (ceph === undefined) {
+      const text = `${self} cannot use storage ${name}: ${problemText(noLibrary)}`;
+      throw new HoldfastError('storage-refused', text);
+    }
+    connection.provider ??= ceph.connect(connection.access);
+    return connection.provider;
+  }
+
+  /** The same object until something has changed. Undefined: there are no storages. */
+  states(): StorageStates | undefined {
+    return this.#states;
+  }
+
+  /** What kept this host from using one of the images at the last probe. */
+  problemOf(images: ImagesByStorage | undefined): ImageProblem | null {
+    return imageProblem(images, this.#states);
+  }
+
+  /** Probes now, or joins the probes that are under way. Never rejects. */
+  async refresh(names: readonly string[]): Promise<void> {
+    const connections = names.flatMap((name) => this.#connections.get(name) ?? []);
+    if (this.#options.runsVms) await Promise.all(connections.map((one) => this.#probe(one)));
+  }
+
+  onChange(listener: () => void): void {
+    this.#listeners.push(listener);
+  }
+
+  #connection(name: string): Connection {
+    this.#followSettings(); // a setting that was just written may not have been announced yet
+    const connection = this.#connections.get(name);
+    if (connection !== undefined) return connection;
+    throw new HoldfastError('unknown-storage', `There is no storage named ${name}`);
+  }
+
+  #followSettings(): void {
+    if (this.#unsubscribe === null) return;
+    const defined = this.#options.settings.all('storage');
+    let hasChanged = false;
+    for (const [name, connection] of this.#connections) {
+      if (JSON.stringify(defined.get(name)) === JSON.stringify(connection.definition)) continue;
+      disconnect(connection);
+      this.#connections.delete(name);
+      hasChanged = true;
+    }
+    const added: Connection[] = [];
+    for (const [name, definition] of defined) {
+      // A newer release may define other types.
+      if (this.#connections.has(name) || definition.type !== 'ceph') continue;
+      const idle = { provider: null, probing: null, timer: null, state: { problem: notProbed } };
+      const connection = { definition, access: accessOf(name, definition), ...idle };
+      this.#connections.set(name, connection);
+      added.push(connection);
+    }
+    if (!this.#options.runsVms) return;
+    if (hasChanged || added.length > 0) this.#publish();
+    for (const connection of added) void this.#probe(connection);
+  }
+
+  #probe(connection: Connection): Promise<void> {
+    connection.timer?.cancel();
+    connection.probing ??= this.#ask(connection).then((result) => {
+      connection.probing = null;
+      if (this.#connections.get(connection.access.name) !== connection) return;
+      const intervalMs = result.problem === null ? probeIntervalMs : troubledProbeIntervalMs;
+      connection.timer = this.#options.clock.after(intervalMs, () => void this.#probe(connection));
+      this.#found(connection, result);
+    });
+    return connection.probing;
+  }
+
+  async #ask(connection: Connection): Promise<ProbeResult> {
+    const { ceph, hasRbdDriver, imagesIn } = this.#options;
+    if (ceph === undefined) return { problem: noLibrary, unaffected: [] };
+    try {
+      connection.provider ??= ceph.connect(connection.access);
+      const result = await connection.provider.probe(
+        imagesIn(connection.access.name),
+        probeTimeoutMs,
+      );
+      const lacksDriver = result.problem?.kind !== 'missing-package' && !hasRbdDriver();
+      return lacksDriver ? { problem: noDriver, unaffected: [] } : result;
+    } catch (error) {
+      return { problem: { kind: 'unusable', detail: String(error) }, unaffected: [] };
+    }
+  }
+
+  #found(connection: Connection, { problem, unaffected }: ProbeResult): void {
+    const { self, emit } = this.#options;
+    const { name, pool } = connection.access;
+    const before = connection.state.problem;
+    const state: StorageState =
+      problem === null
+        ? { problem }
+        : {
+            problem: problem.kind === 'missing-package' ? problem : { ...problem, pool },
+            ...(unaffected.length === 0 ? {} : { unaffected: unaffected.slice(0, maxUnaffected) }),
+          };
+    if (JSON.stringify(state) === JSON.stringify(connection.state)) return;
+    connection.state = state;
+    const wasKind = before === notProbed ? undefined : before?.kind;
+    if (state.problem !== null && state.problem.kind !== wasKind) {
+      const text = `${self} cannot use storage ${name}: ${problemText(state.problem)}`;
+      emit('storage.unavailable', text, undefined, { storage: name, kind: state.problem.kind });
+    } else if (state.problem === null && wasKind !== undefined) {
+      emit('storage.available', `${self} can use storage ${name} again`, undefined, {
+        storage: name,
+      });
+    }
+    this.#publish();
+  }
+
+  #publish(): void {
+    const states = [...this.#connections].map(([name, { state }]) => [name, state] as const);
+    this.#states = states.length === 0 ? undefined : Object.fromEntries(states);
+    for (const listener of this.#listeners) listener();
+  }
+}
+
+function disconnect({ timer, provider }: Connection): void {
+  timer?.cancel();
+  void provider?.close();
+}

@@ -1,0 +1,72 @@
+// Creates and removes the RBD images of a VM, for the store, which calls this under the VM's lock while the VM's record
+// names them. An interrupted creation or removal is thus completed like that of any disk.
+
+import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
+import type { NamespaceRecord } from '../../model/record.ts';
+import { cephClientsKey, readClients } from '../../model/storage/clients.ts';
+import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
+import { rbdDisks, runnerService, specOf } from '../../model/vm/vm.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { Log } from '../../ports/log.ts';
+import type { VmImages } from '../../storage/api/storage.ts';
+import { ImageFence } from './image-fence.ts';
+import type { Storages } from './storages.ts';
+
+/** A creation that timed out may still take effect when Ceph recovers. So its image is removed again at this interval,
+ * until that has succeeded a few times. */
+const lateCreationPollMs = 30_000;
+const lateCreationRemovals = 3;
+
+export function createVmImages(storages: Storages, clock: Clock, log: Log): VmImages {
+  const fence = new ImageFence(storages, clock);
+  const imagesOf = (record: NamespaceRecord) => rbdDisks(specOf(record).disks ?? []);
+  const owned = (record: NamespaceRecord) => imagesOf(record).filter((it) => it.adopted !== true);
+
+  function removeLater(disk: RbdDisk, left: number): void {
+    if (left === 0) return;
+    clock.after(lateCreationPollMs, () => {
+      const remove = async () => await storages.provider(disk.storage).remove(disk.image);
+      remove().then(
+        () => removeLater(disk, left - 1),
+        (error: unknown) => isError(error, 'unknown-storage') || removeLater(disk, left),
+      );
+    });
+  }
+
+  return {
+    async create(record) {
+      for (const disk of owned(record)) {
+        try {
+          await storages.provider(disk.storage).create(disk.image, disk.sizeBytes);
+        } catch (error) {
+          const { code, message, todo } = asHoldfastError(error);
+          const text = `Cannot create ${disk.name} in storage ${disk.storage}: ${message}`;
+          if (code !== 'outcome-unknown') throw new HoldfastError(code, text, { todo });
+          removeLater(disk, lateCreationRemovals);
+          throw new HoldfastError('storage-unavailable', text);
+        }
+      }
+    },
+
+    async remove(record, isCleanup) {
+      // Only a user may give up on the images: this host may simply not have the definition yet.
+      const isKept = ({ storage, image }: Pick<RbdDisk, 'storage' | 'image'>): boolean => {
+        if (isCleanup || !storages.isUndefined(storage)) return false;
+        log.warn(`image ${image} of VM ${record.name} is kept: there is no storage ${storage}`);
+        return true;
+      };
+      // An adopted image may get another user, and a client's watch would keep any image from being removed.
+      const clients = readClients(record.metadata[runnerService]?.[cephClientsKey]);
+      await fence.fence(clients.filter((client) => !isKept(client)));
+      for (const disk of owned(record)) {
+        if (!isKept(disk)) await storages.provider(disk.storage).remove(disk.image);
+      }
+    },
+
+    canRemove: (record) =>
+      imagesOf(record).every(({ storage }) => {
+        const problem = storages.problemOf({ [storage]: [''] })?.problem;
+        return problem === undefined || problem.kind === 'full';
+      }),
+  };
+}
