@@ -19,6 +19,7 @@ const loaders = new Map<string, () => Promise<CommandGroup>>([
   ['webhook', async () => (await import('./monitoring/webhook-commands.ts')).webhookCommands],
   ['user', async () => (await import('./access/user-commands.ts')).userCommands],
   ['token', async () => (await import('./access/token-commands.ts')).tokenCommands],
+  ['ui', async () => (await import('./access/ui-command.ts')).uiCommand],
   ['login', async () => (await import('./access/login-commands.ts')).loginCommand],
   ['logout', async () => (await import('./access/login-commands.ts')).logoutCommand],
   ['api', async () => (await import('./access/api-command.ts')).apiCommands],

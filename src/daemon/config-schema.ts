@@ -228,6 +228,11 @@ export const configSchema = group({
         'Address and port for HTTPS, while remote access is on.',
         "the host of `ha.address`, and the cluster's port",
       ),
+      url: optional(
+        text('a URL such as https://h1.example.com:7443'),
+        'Where browsers reach this host, for login links and for moving on from a failed host.',
+        'the address on which it listens',
+      ),
       tls: Type.Optional(
         group({
           certificate: field(

@@ -73,6 +73,7 @@ export interface HostConfig {
   readonly api: {
     readonly socket: string;
     readonly listen?: Address;
+    readonly url?: string;
     readonly tls?: { readonly certificate: string; readonly key: string };
   };
   readonly capacity: {
@@ -305,7 +306,7 @@ function interpretTimings(group: Place): Timings {
 }
 
 function httpsSettings(
-  api: { listen?: string; tls?: { certificate: string; key: string } } | undefined,
+  api: { listen?: string; url?: string; tls?: { certificate: string; key: string } } | undefined,
   absolute: (path: string) => string,
   complain: (at: Path, text: string) => void,
 ): Omit<HostConfig['api'], 'socket'> {
@@ -314,7 +315,12 @@ function httpsSettings(
   if (text !== undefined && listen === null) {
     complain(['api', 'listen'], 'expected an address with a port, such as 0.0.0.0:7443');
   }
+  const url = api?.url !== undefined && URL.canParse(api.url) ? new URL(api.url) : null;
+  if (api?.url !== undefined && (url?.protocol !== 'https:' || url.href !== `${url.origin}/`)) {
+    complain(['api', 'url'], 'expected a URL without a path, such as https://h1.example.com:7443');
+  }
   return {
+    ...(url === null ? {} : { url: url.origin }),
     ...(listen === null ? {} : { listen }),
     ...(tls && { tls: { certificate: absolute(tls.certificate), key: absolute(tls.key) } }),
   };

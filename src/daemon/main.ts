@@ -195,7 +195,7 @@ async function runOnce(configFile: string): Promise<'stopped' | 'again'> {
       },
       log,
       socketPath: config.api.socket,
-      remote: remoteOptions(config, host, ports),
+      remote: remoteOptions(config, host, members, ports),
       stop: async () => host?.stop(),
     });
     if (end === 'stopped') await recordCleanStop();

@@ -2,6 +2,7 @@
 // The first full host creates the cluster, and the others join with tokens.
 
 import { type ApiClient, createClient } from '../api/client/client.ts';
+import { accessCalls } from '../api/client/remote/access.ts';
 import { defaultHost } from '../scenario/defaults.ts';
 import type { Scenario, ScenarioHost, Step } from '../scenario/scenario.ts';
 import { LabCeph } from './ceph/lab-ceph.ts';
@@ -10,6 +11,7 @@ import type { HostSettings } from './infra/config-file.ts';
 import { makeGuestNetwork } from './infra/guest-network.ts';
 import { LinkFaults } from './infra/link-faults.ts';
 import { inHost, type LabNetwork, makeNamespaces } from './infra/namespaces.ts';
+import { relayHttps } from './infra/relay.ts';
 import type { LabRecord } from './labs.ts';
 import { run } from './program.ts';
 import { waitUntil } from './waiting.ts';
@@ -23,6 +25,8 @@ export interface ClusterOptions {
   readonly guestIntervalMs: number | null;
   /** Whether the hosts get a bridge for guests (guest-network.ts). */
   readonly guestNetwork?: boolean;
+  /** Whether remote access is on, and a browser on this machine can reach the hosts (relay.ts). */
+  readonly ui?: boolean;
   /** Absent: the first host finds out which one works. */
   readonly accelerator?: string;
   readonly signal: AbortSignal;
@@ -40,6 +44,8 @@ export class LabCluster {
   readonly ceph: LabCeph | null;
   /** A client that asks whichever host answers. */
   readonly client: ApiClient;
+  /** With `ui`: where a browser on this machine reaches each host. */
+  readonly urls = new Map<string, string>();
   readonly #options: ClusterOptions;
 
   private constructor(options: ClusterOptions, hosts: readonly LabHost[], linkFaults: LinkFaults) {
@@ -70,8 +76,13 @@ export class LabCluster {
       `${names.length} hosts in ${lab.folder}, each with ${linkFaults.networks.join(' and ')} network`,
     );
     // Both must have settled before a failure makes the caller remove the lab.
+    if (options.ui === true) {
+      const urls = await relayHttps(lab.id, networks.includes('ha') ? 'ha' : 'storage', names.length);
+      for (const [index, name] of names.entries()) made.urls.set(name, urls[index] as string);
+    }
     const started = await Promise.allSettled([made.#bringUp(), made.#startCeph()]);
     for (const one of started) if (one.status === 'rejected') throw one.reason;
+    if (options.ui === true) await accessCalls(made.client).setRemoteAccess({ enabled: true });
     return made;
   }
 
@@ -130,6 +141,8 @@ export class LabCluster {
 
   async #make(host: LabHost, settings: HostSettings, token: string | null): Promise<void> {
     await host.make(settings, token);
+    const url = this.urls.get(host.name);
+    if (url !== undefined) host.configure({ api: { url } });
     const { guestIntervalMs } = this.#options;
     if (guestIntervalMs !== null) host.appendToGuests(`holdfast.interval_ms=${guestIntervalMs}`);
     if (this.scenario.steps.some(({ kind }) => kind === 'setLoad' || kind === 'failStart')) {

@@ -17,6 +17,7 @@ export interface PersistentLabOptions {
   readonly scenario: Scenario;
   /** See `ClusterOptions`. */
   readonly guestIntervalMs: number | null;
+  readonly ui: boolean;
   readonly signal: AbortSignal;
   readonly say: (text: string) => void;
 }
@@ -26,8 +27,8 @@ export const contextOf = (lab: Pick<LabRecord, 'folder'>): string =>
 export const socketOf = (lab: Pick<LabRecord, 'folder'>, host: string): string =>
   join(lab.folder, host, 'run', 'api.sock');
 
-/** Brings the lab up; resolves when all its VMs run and are protected. */
-export async function bringUp(options: PersistentLabOptions): Promise<void> {
+/** Brings the lab up; resolves when all its VMs run and are protected, with the hosts' URLs if `ui` is set. */
+export async function bringUp(options: PersistentLabOptions): Promise<Record<string, string>> {
   const { lab, scenario, guestIntervalMs, signal, say } = options;
   const died = new AbortController();
   const ended = AbortSignal.any([signal, died.signal]);
@@ -35,6 +36,7 @@ export async function bringUp(options: PersistentLabOptions): Promise<void> {
     lab,
     scenario,
     guestIntervalMs,
+    ui: options.ui,
     signal: ended,
     say,
     onDaemonExit: (host, why) => {
@@ -58,4 +60,5 @@ export async function bringUp(options: PersistentLabOptions): Promise<void> {
   }
   const sockets = lab.hosts.map((host) => socketOf(lab, host));
   writeFileSync(contextOf(lab), stringify({ sockets }), { mode: 0o600 });
+  return Object.fromEntries(cluster.urls);
 }

@@ -21,6 +21,7 @@ import {
 } from '../schema/console.ts';
 import { VmParamsSchema } from '../schema/vm-request.ts';
 import type { App } from './app.ts';
+import { addConsoleSockets } from './browser/console-sockets.ts';
 import { assertUpgrade, routeUpgrades, splice, switchProtocol } from './console-upgrade.ts';
 
 const params = VmParamsSchema;
@@ -37,8 +38,10 @@ export function addConsoleRoutes(app: App, manager: Manager): { close(): void } 
   };
   addSerialRoutes(app, manager, track);
   addDisplayRoutes(app, manager, track);
+  const sockets = addConsoleSockets(app, manager);
   return {
     close() {
+      sockets.close();
       for (const response of open) response.destroy();
     },
   };

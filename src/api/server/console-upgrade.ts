@@ -10,7 +10,8 @@ import { vncProtocol } from '../schema/console.ts';
 import { nbdProtocol } from '../schema/operations/access.ts';
 import type { App } from './app.ts';
 
-const protocols: readonly (string | undefined)[] = [vncProtocol, nbdProtocol];
+export const webSocketProtocol = 'websocket';
+const protocols: readonly (string | undefined)[] = [vncProtocol, nbdProtocol, webSocketProtocol];
 const upgrades = new WeakSet<IncomingMessage>();
 
 const offerOf = (request: IncomingMessage) => request.headers.upgrade?.toLowerCase();

@@ -25,6 +25,7 @@ export function addUp(command: Command, open: OpenSession): void {
       "Milliseconds between a guest's writes; 0 for no pause",
       millisecondsUpTo(3_600_000),
     )
+    .option('--ui', 'Turn remote access on, and relay a loopback port to each host')
     .addHelpText('after', examples('holdfast lab up scenarios/3-failover-a-host-dies.yaml'))
     .action(async (file, options, called) => {
       const session = open(called);
@@ -36,7 +37,14 @@ export function addUp(command: Command, open: OpenSession): void {
       const stop = interruption('The lab');
       const say = (text: string): void => io.err(`${text}\n`);
       const guestIntervalMs = options.guestInterval ?? null;
-      const work = bringUp({ lab, scenario, guestIntervalMs, signal: stop.signal, say });
+      const work = bringUp({
+        lab,
+        scenario,
+        guestIntervalMs,
+        ui: options.ui === true,
+        signal: stop.signal,
+        say,
+      });
       try {
         await Promise.race([work, stop.promise]);
       } catch (error) {
@@ -48,7 +56,11 @@ export function addUp(command: Command, open: OpenSession): void {
         stop.release();
         await reaper.dismiss();
       }
-      session.print({ ...lab, context: contextOf(lab) }, () => explain(lab));
+      const urls = await work;
+      session.print(
+        { ...lab, context: contextOf(lab), urls },
+        () => explain(lab) + explainUi(lab, urls),
+      );
     });
 }
 
@@ -63,6 +75,13 @@ Show it, or remove it, with:
   holdfast lab status
   holdfast lab down
 `;
+}
+
+function explainUi(lab: LabRecord, urls: Readonly<Record<string, string>>): string {
+  const lines = Object.entries(urls).map(([host, url]) => `  ${host}  ${url}\n`);
+  if (lines.length === 0) return '';
+  const login = `For a login link, run:\n  holdfast --context ${contextOf(lab)} ui\n`;
+  return `The hosts serve the web UI at:\n${lines.join('')}${login}`;
 }
 
 export function addStatus(command: Command, open: OpenSession): void {

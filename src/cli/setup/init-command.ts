@@ -60,7 +60,7 @@ export function addInit(cluster: Command, open: OpenSession): void {
       await finishNewHost(session, {
         ...{ made, name, addresses, options },
         headline: `Created cluster ${made.cluster} with host ${name}.`,
-        next: 'To add a host, run `holdfast host token`.\n',
+        next: 'To add a host, run `holdfast host token`.\nTo open the web UI, run `holdfast ui --enable`.\n',
       });
     });
 }

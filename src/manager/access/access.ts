@@ -4,6 +4,7 @@ import { defaultHttpsPort } from '../../model/operations/access.ts';
 import type { SettingWrite } from '../../model/operations/settings.ts';
 import { type Audit, createAudit } from './audit.ts';
 import { type AccessContext, assertWritable } from './context.ts';
+import { LoginLinks } from './login-links.ts';
 import { Logins } from './logins.ts';
 import { Tokens } from './tokens.ts';
 import { Users } from './users.ts';
@@ -12,6 +13,7 @@ export interface Access {
   readonly users: Users;
   readonly tokens: Tokens;
   readonly logins: Logins;
+  readonly links: LoginLinks;
   readonly audit: Audit;
   /** The port on which the hosts serve HTTPS; null while remote access is off. */
   port(): number | null;
@@ -28,6 +30,7 @@ export function createAccess(context: AccessContext): Access {
   return {
     ...{ users, tokens, port },
     logins: new Logins(context, users, tokens),
+    links: new LoginLinks(context, users, tokens),
     audit: createAudit(context),
     async setEnabled(enabled, wanted = port() ?? defaultHttpsPort) {
       assertWritable(context);

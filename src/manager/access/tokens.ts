@@ -84,7 +84,7 @@ export class Tokens {
   async create(caller: Caller, request: TokenRequest): Promise<IssuedToken> {
     const { name, role = null, lifetimeMs = accessLimits.defaultTokenLifetimeMs } = request;
     assertWritable(this.#context);
-    const user = this.#ownerFor(caller, request.user);
+    const user = this.ownerFor(caller, request.user);
     if (role !== null && !includesRole(user.role, role)) {
       throw new HoldfastError('forbidden', `User ${user.name} is ${user.role}, not ${role}`);
     }
@@ -129,7 +129,8 @@ export class Tokens {
     return { ...info, ...(await settings.set('apiToken', { ...stored, revoked: true }, id)) };
   }
 
-  #ownerFor(caller: Caller, named: string | undefined): User {
+  /** The user for whom the caller may have a new credential. */
+  ownerFor(caller: Caller, named: string | undefined): User {
     if (caller === null || isAdmin(caller)) {
       const owner = named ?? caller?.userId;
       if (owner !== undefined) return this.#users.find(owner);
@@ -139,12 +140,15 @@ export class Tokens {
     }
     // Otherwise a token could outlive its own expiry and revocation, or shed its lower role.
     if (caller.kind === 'api') {
-      throw new HoldfastError('forbidden', 'An API token cannot create tokens', {
+      throw new HoldfastError('forbidden', 'An API token cannot create tokens or login links', {
         todo: 'Log in with your password.',
       });
     }
     if (named !== undefined && named !== caller.user && named !== caller.userId) {
-      throw new HoldfastError('forbidden', 'Only an admin can create a token for another user');
+      throw new HoldfastError(
+        'forbidden',
+        'Only an admin can create a token or link for another user',
+      );
     }
     return this.#users.find(caller.userId);
   }

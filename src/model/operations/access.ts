@@ -19,6 +19,9 @@ export const accessLimits = {
   maxTokensPerUser: 200,
   maxTokens: 2000,
   loginLifetimeMs: 12 * hourMs,
+  loginLinkLifetimeMs: 5 * 60_000,
+  /** On each host. A further link replaces the oldest. */
+  maxLoginLinksPerUser: 16,
   defaultTokenLifetimeMs: 30 * 24 * hourMs,
   maxTokenLifetimeMs: 366 * 24 * hourMs,
   loginsPerAddressPerMinute: 10,

@@ -38,6 +38,8 @@ export interface SettingValues {
   };
   /** The hosts serve the API over HTTPS. */
   readonly remoteAccess: { readonly port: number };
+  /** By host: where it serves HTTPS, if that is not the default. */
+  readonly hostUrl: { readonly url: string };
   /** By the user's id, like the next two. */
   readonly user: { readonly name: string; readonly createdAt: number };
   readonly userRole: { readonly role: Role };
@@ -60,6 +62,7 @@ interface SettingRule {
 /** The kinds that differ from a plain last-writer-wins entry. */
 export const settingRules: Readonly<Partial<Record<SettingKind, SettingRule>>> = {
   maintenance: { isByHost: true },
+  hostUrl: { isByHost: true },
   user: { isRemovalFinal: true },
   userPassword: { isRemovalFinal: true },
   apiToken: { isCredential: true },

@@ -95,7 +95,9 @@ it('walks all routes with each role and with none', async () => {
 
 it('gives viewers no change but that of their own account, and no console', () => {
   const open = [...declaredRoles.anyone, ...declaredRoles.viewer];
-  const others = open.filter((route) => !/^GET |\/v1\/(session|tokens)/.test(route));
+  const others = open.filter(
+    (route) => !/^GET |\/v1\/(session|browser-session|login-links|tokens)/.test(route),
+  );
   expect(others).toEqual(['POST /v1/cluster/what-if']);
   expect(open.filter((route) => /console|logs|vnc|screenshot|users/.test(route))).toEqual([]);
   const belowAdmin = [...open, ...declaredRoles.operator];
@@ -285,7 +287,7 @@ it('records a change whose client has left', async () => {
 
 it('sends security headers, and limits bodies, streams, tokens and connections', async () => {
   const { call, send, tokenOf, access, url } = await remoteHost();
-  expect((await call('GET /nothing', null)).headers).toMatchObject({
+  expect((await call('GET /v1/nothing', null)).headers).toMatchObject({
     'content-security-policy': "default-src 'none'; frame-ancestors 'none'",
     'x-content-type-options': 'nosniff',
     'cache-control': 'no-store',

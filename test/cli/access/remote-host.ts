@@ -65,7 +65,16 @@ export async function remoteHost({
     },
     remote: {
       ...{ host: 'host-1', access },
-      https: { address: '127.0.0.1', port: 0, credentials: async () => credentials, ...https },
+      hostUrls: (port) => [{ name: 'host-2', url: `https://host-2:${port}` }],
+      https: {
+        url: null,
+        webFolder: join(folder, 'web'),
+        announce: async () => {},
+        address: '127.0.0.1',
+        port: 0,
+        credentials: async () => credentials,
+        ...https,
+      },
     },
   });
   onTestFinished(async () => {

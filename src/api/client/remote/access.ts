@@ -1,6 +1,7 @@
 // Client calls for users, tokens, logins and the HTTPS port.
 
 import type { Role } from '../../../model/operations/access.ts';
+import type { LoginLinkReply, LoginLinkRequest } from '../../schema/browser/session.ts';
 import type {
   ApiTokenReply,
   IssuedTokenReply,
@@ -18,6 +19,7 @@ export interface AccessCalls {
   remoteAccess(): Promise<RemoteAccessReply>;
   setRemoteAccess(body: { enabled: boolean; port?: number }): Promise<RemoteAccessChangeReply>;
   login(user: string, password: string): Promise<IssuedTokenReply>;
+  createLoginLink(body: LoginLinkRequest): Promise<LoginLinkReply>;
   session(): Promise<ApiTokenReply>;
   logout(): Promise<RevokedTokenReply>;
   changeOwnPassword(currentPassword: string, password: string): Promise<UserChangeReply>;
@@ -37,6 +39,7 @@ export function accessCalls(client: ApiClient): AccessCalls {
     remoteAccess: () => client.ask('/v1/cluster/remote-access'),
     setRemoteAccess: (body) => client.command('PUT', '/v1/cluster/remote-access', body),
     login: (user, password) => client.command('POST', '/v1/session', { user, password }),
+    createLoginLink: (body) => client.command('POST', '/v1/login-links', body),
     session: () => client.ask('/v1/session'),
     logout: () => client.command('DELETE', '/v1/session', null),
     changeOwnPassword: (currentPassword, password) =>

@@ -99,6 +99,7 @@ const remoteAccess = {
   host: text('The host that answered. The following fields describe it.'),
   url: textOrNull('Where it listens.'),
   fingerprint: textOrNull('SHA-256 of the last certificate in its chain, normally the CA.'),
+  certificateFingerprint: textOrNull('SHA-256 of its own certificate, which a browser shows.'),
   problem: textOrNull('Why it does not listen although it should.'),
 };
 export const RemoteAccessSchema = closed(remoteAccess);

@@ -10,9 +10,13 @@ import { isLocal, sourceOf, tokenOf } from './callers.ts';
 import { roleFor } from './route-roles.ts';
 
 const readOnlyPosts = ['POST /v1/plans', 'POST /v1/cluster/what-if'];
-const consoles = ['POST /v1/vms/:vm/console/input', 'GET /v1/vms/:vm/vnc'];
+const logins = ['POST /v1/session', 'POST /v1/browser-session'];
+const consoleStreams = ['vnc', 'vnc/websocket', 'console/websocket'].map(
+  (path) => `GET /v1/vms/:vm/${path}`,
+);
+const consoles = ['POST /v1/vms/:vm/console/input', ...consoleStreams];
 /** Their replies stay open, so they are recorded when they begin, and again if they are refused. */
-const streams = ['GET /v1/vms/:vm/vnc', 'POST /v1/imports', 'POST /v1/vms/:vm/disks/:disk/serve'];
+const streams = [...consoleStreams, 'POST /v1/imports', 'POST /v1/vms/:vm/disks/:disk/serve'];
 /** Only these are copied from a body or query: any other key may hold a secret. */
 const recordedKeys = 'name user role enabled port vm disk on to force boot policy protected'.split(
   ' ',
@@ -24,7 +28,7 @@ const routeOf = ({ method, routeOptions }: FastifyRequest): string =>
 
 function kindOf(request: FastifyRequest): AuditKind | null {
   const route = routeOf(request);
-  if (route === 'POST /v1/session') return 'login';
+  if (logins.includes(route)) return 'login';
   if (request.is404 || (tokenOf(request) === null && !isLocal(request))) return null;
   if (consoles.includes(route)) return 'console';
   const isRead = ['GET', 'HEAD'].includes(request.method) || readOnlyPosts.includes(route);

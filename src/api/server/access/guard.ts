@@ -7,6 +7,7 @@ import type { TokenInfo } from '../../../manager/access/tokens.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import { includesRole, type Role } from '../../../model/operations/access.ts';
 import type { App } from '../app.ts';
+import { assertIntended, assertSameOrigin, sessionCookie } from '../browser/cookie.ts';
 import { isLocal, setToken } from './callers.ts';
 import { hostReach } from './host-reach.ts';
 import { roleFor } from './route-roles.ts';
@@ -22,15 +23,22 @@ interface OpenRequest {
   readonly needed: Role;
 }
 
-export function addGuard(app: App, access: Access): { start(): void; close(): void } {
+export function addGuard(
+  app: App,
+  access: Access,
+  publicUrl: () => string | null,
+): { start(): void; close(): void } {
   const open = new Map<FastifyRequest, OpenRequest>();
 
   function authorise(request: FastifyRequest, needed: Role, what: string): TokenInfo {
-    const [, secret] = /^Bearer +(\S+)$/i.exec(request.headers.authorization ?? '') ?? [];
+    const { authorization } = request.headers;
+    const cookie = authorization === undefined ? sessionCookie(request) : null;
+    const secret = cookie ?? /^Bearer +(\S+)$/i.exec(authorization ?? '')?.[1];
     if (secret === undefined)
       throw new HoldfastError('unauthenticated', 'This request needs a token');
     const token = access.tokens.authenticate(secret);
     setToken(request, token);
+    if (cookie !== null) assertIntended(request, cookie);
     if (includesRole(token.role, needed)) return token;
     const text = `${what} needs the role ${needed}; you are ${token.user} with the role ${token.role}`;
     throw new HoldfastError('forbidden', text);
@@ -41,6 +49,7 @@ export function addGuard(app: App, access: Access): { start(): void; close(): vo
     if (access.port() === null) throw new HoldfastError('stopped', 'Remote access is off');
     const { url } = request.routeOptions;
     const needed = url === undefined ? 'viewer' : roleFor(request.method, url);
+    if (needed !== 'anyone' || request.method === 'POST') assertSameOrigin(request, publicUrl());
     if (needed === 'anyone') return;
     const token = authorise(request, needed, 'This request');
     const own = [...open.values()].filter((other) => other.token.userId === token.userId);

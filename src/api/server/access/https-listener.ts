@@ -9,12 +9,19 @@ import type { Access } from '../../../manager/access/access.ts';
 import { formatAddress } from '../../../model/address.ts';
 import type { Log } from '../../../ports/log.ts';
 import type { App } from '../app.ts';
+import { isForWebUi, WebFiles } from '../browser/web-files.ts';
 import { routeUpgrade } from '../console-upgrade.ts';
 
 export interface HttpsOptions {
   readonly address: string;
   /** Null: the cluster's port. */
   readonly port: number | null;
+  /** Where clients reach the port; null: at its address. */
+  readonly url: string | null;
+  /** The built web UI. */
+  readonly webFolder: string;
+  /** Tells the other hosts the URL, each time that the port is opened. */
+  announce(): Promise<void>;
   /** Reads the PEM texts, each time that the port is opened. `chain` begins with the server's certificate. */
   credentials(): Promise<{ readonly chain: string; readonly key: string }>;
 }
@@ -22,6 +29,7 @@ export interface HttpsOptions {
 export interface ListenerStatus {
   readonly url: string | null;
   readonly fingerprint: string | null;
+  readonly certificateFingerprint: string | null;
   readonly problem: string | null;
 }
 
@@ -51,7 +59,12 @@ const securityHeaders = new Map([
   ['x-frame-options', 'DENY'],
 ]);
 
-const closedStatus: ListenerStatus = { url: null, fingerprint: null, problem: null };
+const closedStatus: ListenerStatus = {
+  url: null,
+  fingerprint: null,
+  certificateFingerprint: null,
+  problem: null,
+};
 
 export class HttpsListener {
   readonly #app: App;
@@ -128,9 +141,11 @@ export class HttpsListener {
     const { chain, key } = await this.#options.credentials();
     const last = chain.slice(Math.max(0, chain.lastIndexOf('-----BEGIN CERTIFICATE-----')));
     const fingerprint = new X509Certificate(last).fingerprint256;
+    const web = new WebFiles(this.#options.webFolder);
     const server = createServer({ ...serverLimits, cert: chain, key }, (request, response) => {
       response.setHeaders(securityHeaders);
-      this.#app.routing(request, response);
+      if (isForWebUi(request)) void web.serve(request, response);
+      else this.#app.routing(request, response);
     });
     server.maxConnections = maxConnections;
     server.on('connection', (socket: Socket) => this.#admit(socket));
@@ -143,7 +158,11 @@ export class HttpsListener {
     this.#open = { server, port };
     const bound = server.address() as AddressInfo;
     const url = `https://${formatAddress({ host: this.#options.address, port: bound.port })}`;
-    return { url, fingerprint, problem: null };
+    this.#options.announce().catch((error: Error) => {
+      this.#log.warn(`cannot publish the URL of this host: ${error.message}`);
+    });
+    const certificateFingerprint = new X509Certificate(chain).fingerprint256;
+    return { url: this.#options.url ?? url, fingerprint, certificateFingerprint, problem: null };
   }
 
   #admit(socket: Socket): void {

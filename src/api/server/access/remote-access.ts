@@ -1,29 +1,34 @@
 // Adds access control and the HTTPS port to the API of one host.
 
-import type { Access } from '../../../manager/access/access.ts';
 import type { Log } from '../../../ports/log.ts';
 import type { App } from '../app.ts';
+import {
+  addBrowserSessionRoutes,
+  addLoginLinkRoute,
+  type SessionOptions,
+} from '../browser/session-routes.ts';
 import { addAccessRoutes } from './access-routes.ts';
 import { addAuditHooks } from './audit-hooks.ts';
 import { addGuard } from './guard.ts';
 import { HttpsListener, type HttpsOptions } from './https-listener.ts';
 
-export interface RemoteOptions {
-  readonly host: string;
-  readonly access: Access;
+export interface RemoteOptions extends SessionOptions {
   readonly https: HttpsOptions;
 }
 
 /** The hooks apply to every route of `app`. Call `start` when the application is ready. */
 export function addRemoteAccess(
   app: App,
-  { host, access, https }: RemoteOptions,
+  options: RemoteOptions,
   log: Log,
 ): { start(): void; close(): Promise<void> } {
+  const { host, access, https } = options;
   const listener = new HttpsListener(app, access, https, log);
-  const guard = addGuard(app, access);
+  const guard = addGuard(app, access, () => https.url);
   addAuditHooks(app, access);
   addAccessRoutes(app, access, async () => ({ host, ...(await listener.sync()) }));
+  addBrowserSessionRoutes(app, options);
+  addLoginLinkRoute(app, options, () => listener.sync());
   return {
     start() {
       guard.start();

@@ -6,7 +6,7 @@ import type { Role } from '../../../model/operations/access.ts';
 export type Requirement = Role | 'anyone';
 
 export const declaredRoles: Readonly<Record<Requirement, readonly string[]>> = {
-  anyone: ['POST /v1/session', 'GET /healthz', 'GET /readyz'],
+  anyone: ['POST /v1/browser-session', 'POST /v1/session', 'GET /healthz', 'GET /readyz'],
   viewer: [
     'GET /metrics',
     'GET /v1/cluster',
@@ -43,6 +43,9 @@ export const declaredRoles: Readonly<Record<Requirement, readonly string[]>> = {
     'GET /v1/vms/:vm/timeline',
     'GET /v1/vms/:vm/why',
     // These concern only the caller's own account, unless the caller is an admin.
+    'GET /v1/browser-session',
+    'DELETE /v1/browser-session',
+    'POST /v1/login-links',
     'GET /v1/session',
     'DELETE /v1/session',
     'PUT /v1/session/password',
@@ -66,6 +69,7 @@ export const declaredRoles: Readonly<Record<Requirement, readonly string[]>> = {
     'POST /v1/vms/:vm/cdrom',
     'GET /v1/vms/:vm/console',
     'POST /v1/vms/:vm/console/input',
+    'GET /v1/vms/:vm/console/websocket',
     'POST /v1/vms/:vm/disks/:disk/policy',
     'GET /v1/vms/:vm/logs',
     'POST /v1/vms/:vm/migrate',
@@ -77,6 +81,7 @@ export const declaredRoles: Readonly<Record<Requirement, readonly string[]>> = {
     'POST /v1/vms/:vm/start',
     'POST /v1/vms/:vm/stop',
     'GET /v1/vms/:vm/vnc',
+    'GET /v1/vms/:vm/vnc/websocket',
   ],
   admin: [
     'PATCH /v1/cluster/admission',

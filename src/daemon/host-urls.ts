@@ -1,0 +1,40 @@
+// Where each host serves HTTPS. That follows from its address in the HA network and the cluster's port, unless its
+// configuration says otherwise. Only then does a host publish its URL, as a cluster setting.
+
+import { formatAddress, parseAddress } from '../model/address.ts';
+import type { ClusterSettings } from '../model/operations/settings.ts';
+import type { Members } from '../platform/net/members.ts';
+import type { HostConfig } from './config.ts';
+
+const wildcards = ['0.0.0.0', '::'];
+
+/** Null if the configuration leaves it at the default. */
+export function configuredUrl({ api, ha }: Pick<HostConfig, 'api' | 'ha'>): string | null {
+  if (api.url !== undefined) return api.url;
+  if (api.listen === undefined) return null;
+  const { host, port } = api.listen;
+  return wildcards.includes(host)
+    ? urlAt(ha.address, port)
+    : urlAt(formatAddress(api.listen), port);
+}
+
+export function hostUrls(
+  members: Pick<Members, 'list'>,
+  settings: ClusterSettings,
+  port: number,
+): { name: string; url: string }[] {
+  return members.list().map(({ name, haAddress }) => ({
+    name,
+    url: settings.get('hostUrl', name)?.url ?? urlAt(haAddress, port),
+  }));
+}
+
+export async function publishUrl(config: HostConfig, settings: ClusterSettings): Promise<void> {
+  const url = configuredUrl(config);
+  if (url === (settings.get('hostUrl', config.name)?.url ?? null)) return;
+  await settings.set('hostUrl', url === null ? null : { url }, config.name);
+}
+
+function urlAt(address: string, port: number): string {
+  return `https://${formatAddress({ host: parseAddress(address)?.host ?? 'localhost', port })}`;
+}

@@ -1,0 +1,87 @@
+// One-time login links. Their secrets are kept only in the memory of the host that has made them: without a quorum,
+// that is the only way to ensure that each is used once.
+
+import { HoldfastError } from '../../model/errors.ts';
+import { accessLimits } from '../../model/operations/access.ts';
+import { type AccessContext, assertWritable } from './context.ts';
+import type { Caller, IssuedToken, Tokens } from './tokens.ts';
+import type { User, Users } from './users.ts';
+
+/** Whom a link logs in if the owner of the socket names nobody. */
+const socketUser = 'root';
+
+interface PendingLink {
+  readonly user: string;
+  /** The id of the user's password, and of the token that asked for the link. The link ends with either. */
+  readonly password: string;
+  readonly token: string | null;
+  readonly deadlineMs: number;
+}
+
+export interface LoginLink {
+  readonly secret: string;
+  readonly user: User;
+  readonly userCreated: boolean;
+  readonly expiresAt: number;
+}
+
+export class LoginLinks {
+  readonly #context: AccessContext;
+  readonly #users: Users;
+  readonly #tokens: Tokens;
+  /** By the digest of the secret, oldest first. */
+  readonly #pending = new Map<string, PendingLink>();
+
+  constructor(context: AccessContext, users: Users, tokens: Tokens) {
+    this.#context = context;
+    this.#users = users;
+    this.#tokens = tokens;
+  }
+
+  async create(caller: Caller, named?: string): Promise<LoginLink> {
+    const { secrets, settings, clock } = this.#context;
+    const { loginLinkLifetimeMs, maxLoginLinksPerUser } = accessLimits;
+    assertWritable(this.#context);
+    const isDefault = caller === null && named === undefined;
+    const userCreated = isDefault && this.#users.named(socketUser).length === 0;
+    if (userCreated) {
+      await this.#users.create({ name: socketUser, role: 'admin', password: secrets.create() });
+    }
+    const user = this.#tokens.ownerFor(caller, isDefault ? socketUser : named);
+    const own = [...this.#pending].filter(([, link]) => link.user === user.id);
+    for (const [digest] of own.slice(0, 1 - maxLoginLinksPerUser)) this.#pending.delete(digest);
+    const secret = secrets.create();
+    this.#pending.set(secrets.digest(secret), {
+      user: user.id,
+      password: settings.get('userPassword', user.id)?.id ?? '',
+      token: caller?.id ?? null,
+      deadlineMs: clock.now() + loginLinkLifetimeMs,
+    });
+    const expiresAt = Math.round(clock.wallTime()) + loginLinkLifetimeMs;
+    return { secret, user, userCreated, expiresAt };
+  }
+
+  async redeem(secret: string, source: string): Promise<IssuedToken> {
+    assertWritable(this.#context);
+    const digest = this.#context.secrets.digest(secret);
+    const link = this.#pending.get(digest);
+    this.#pending.delete(digest);
+    const user = link !== undefined && this.#isValid(link) ? this.#users.byId(link.user) : null;
+    if (link === undefined || user === null) {
+      throw new HoldfastError('unauthenticated', 'This login link has expired or was used', {
+        todo: 'Run `holdfast ui` for a new one.',
+      });
+    }
+    const fields = { name: `by link from ${source}`, role: null, password: link.password };
+    return this.#tokens.issue(user, fields, accessLimits.loginLifetimeMs);
+  }
+
+  #isValid({ user, password, token, deadlineMs }: PendingLink): boolean {
+    const { settings, clock } = this.#context;
+    if (clock.now() >= deadlineMs) return false;
+    if (settings.get('userPassword', user)?.id !== password) return false;
+    if (token === null) return true;
+    const asker = this.#tokens.valid(token);
+    return asker !== null && (asker.userId === user || asker.role === 'admin');
+  }
+}
