@@ -16,7 +16,7 @@ import type { RestartReason } from '../model/restart.ts';
 import type { HostCapabilities } from '../model/vm/capabilities.ts';
 import type { CloudInit } from '../model/vm/cloud-init.ts';
 import type { DiskFormat } from '../model/vm/path-disk.ts';
-import type { Boot, BootDevice, HaRules, VmSpec } from '../model/vm/vm.ts';
+import type { Boot, BootDevice, HaRules, Idempotency, VmSpec } from '../model/vm/vm.ts';
 import type { Warning } from '../model/warnings.ts';
 import type { RestartPreparation } from '../runner/api.ts';
 import type {
@@ -39,6 +39,7 @@ import type { HaControl } from './operations/ha-control.ts';
 import type { VmPlanOf } from './plan/vm-plan.ts';
 import type { Upgrade } from './settings/upgrade.ts';
 import type { Tasks } from './tasks/tasks.ts';
+import type { VmCondition } from './vm/condition.ts';
 import type { HardwareRequest } from './vm/hardware.ts';
 import type { VmImport } from './vm/import.ts';
 import type { VmInfo } from './vm/info.ts';
@@ -135,6 +136,8 @@ export interface VmRequest extends VmPlacement, HardwareRequest, Partial<HaRules
   readonly cloudInit?: CloudInit;
   /** Accept placement rules that contradict those of other VMs. */
   readonly skipRuleCheck?: boolean;
+  /** If a VM was created with this key, the result is that VM. */
+  readonly idempotency?: Idempotency;
 }
 
 type Settable = Pick<VmSpec, 'name' | 'cpus' | 'memoryBytes' | 'boot' | 'protected' | 'priority'>;
@@ -280,6 +283,8 @@ export interface Manager extends VmRecoverer {
   /** Gets a longer lease for the guests of this host, so that they run on for `forMs` without their daemon. */
   prepareRestart(forMs: number): Promise<RestartPreparation>;
   vms(): VmInfo[];
+  /** Like `vms`, but other work runs in between. */
+  listVms(): Promise<VmInfo[]>;
   /** By name or id; throws `unknown-vm`. */
   vm(nameOrId: string): VmDetail;
   /** Like `vm`, but answered by a host that reaches the VM's objects if this one does not. */
@@ -297,12 +302,12 @@ export interface Manager extends VmRecoverer {
   importVm(request: VmRequest): Promise<VmImport>;
   /** Checks definitions, and says what it takes to make the VMs match them. Changes nothing. */
   planVms(definitions: readonly VmDefinition[]): Promise<VmPlan[]>;
-  changeVm(nameOrId: string, change: VmChange): Promise<VmInfo>;
+  changeVm(nameOrId: string, change: VmChange, condition?: VmCondition): Promise<VmInfo>;
   /** Shuts the guest down and starts the VM again, so that pending changes take effect. */
   rebootVm(nameOrId: string): Promise<VmInfo>;
   /** Presses the reset button. */
   resetVm(nameOrId: string): Promise<VmInfo>;
-  setCdromEjected(nameOrId: string, ejected: boolean): Promise<VmInfo>;
+  setCdromEjected(nameOrId: string, ejected: boolean, condition?: VmCondition): Promise<VmInfo>;
   /** Resolves when the guest's process runs. `on`: the host to start it on. */
   startVm(nameOrId: string, options: { readonly on?: HostId }): Promise<VmInfo>;
   /** Asks the guest to shut down; kills it after a grace period, or at once with `force`. */
@@ -315,16 +320,21 @@ export interface Manager extends VmRecoverer {
     policy: string | StoragePolicy,
   ): Promise<ObjectInfo>;
   /** Sets whether the VM needs this disk to be started and to be accessible. */
-  setRequired(nameOrId: string, disk: string, required: boolean): Promise<VmInfo>;
+  setRequired(
+    nameOrId: string,
+    disk: string,
+    required: boolean,
+    condition?: VmCondition,
+  ): Promise<VmInfo>;
   /** Sets what the VM boots from, from its next start on: `disk`, or a boot image of the hosts. */
-  setBoot(nameOrId: string, boot: Boot): Promise<VmInfo>;
+  setBoot(nameOrId: string, boot: Boot, condition?: VmCondition): Promise<VmInfo>;
   /** Returns the values of a key for the VMs named, or for all that are accessible. Throws `unknown-vm`. */
   metadata(service: string, key: string, vms?: readonly string[]): MetadataReply;
   /** Like `metadata`, but named VMs that this host does not reach are read by a host that does. */
   readMetadata(service: string, key: string, vms?: readonly string[]): Promise<MetadataReply>;
   /** Applies each change independently of the others. The outcomes are in the order of the requests. */
   setMetadata(changes: readonly MetadataRequest[]): Promise<MetadataOutcome[]>;
-  removeVm(nameOrId: string): Promise<void>;
+  removeVm(nameOrId: string, condition?: VmCondition): Promise<void>;
   /** Serves a disk of a VM from this host. Rejects with `already-running` or `lock-held` if the VM is not powered
    * off. */
   serveDisk(nameOrId: string, request: DiskServiceRequest): Promise<DiskService>;

@@ -2,6 +2,7 @@
 // carried out here or on the host that it concerns. Any host can be asked; each answers for what it can reach.
 
 import type { Ha } from '../ha/api.ts';
+import { collect, inSlices } from '../ha/capacity/slices.ts';
 import { asHoldfastError, HoldfastError, isError } from '../model/errors.ts';
 import type { HostId } from '../model/ids.ts';
 import type { Timings } from '../model/limits.ts';
@@ -25,7 +26,7 @@ import { withForwarding } from './forward/forwarding.ts';
 import { createHostRemoval } from './host/removal.ts';
 import { createMigrations } from './migration/migrations.ts';
 import { HostMonitoring } from './monitoring/monitoring.ts';
-import { byName } from './name-order.ts';
+import { sortedByName } from './name-order.ts';
 import { createDiskBalancing } from './operations/disk-balancing.ts';
 import { createHaControl } from './operations/ha-control.ts';
 import { planVms } from './plan/planner.ts';
@@ -33,9 +34,11 @@ import type { Upgrade } from './settings/upgrade.ts';
 import { createStatus } from './status.ts';
 import { Tasks } from './tasks/tasks.ts';
 import { createVmChanges } from './vm/change.ts';
+import { specCheck, type VmCondition } from './vm/condition.ts';
 import { createVmControl } from './vm/control.ts';
 import { createVmCreation } from './vm/create.ts';
-import { createVmImports } from './vm/import.ts';
+import { IdempotentCreation } from './vm/idempotency.ts';
+import { createVmImports, finishedImport } from './vm/import.ts';
 import { assertAccessible, createInUseChecks } from './vm/in-use.ts';
 import { createVmMetadata } from './vm/metadata.ts';
 import { VmPower } from './vm/power.ts';
@@ -86,6 +89,7 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
   const emit: Emit = (...event) => events.emit(...event);
   const creation = createVmCreation({ ...options, emit });
   const { create } = creation;
+  const keys = new IdempotentCreation(storage);
   const changes = createVmChanges({ ...options, emit });
   const control = createVmControl({ ...options, views });
   const imports = createVmImports({ ...options, self });
@@ -128,7 +132,7 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
     return diskServices.serve(view, request);
   }
 
-  async function removeVm(nameOrId: string): Promise<void> {
+  async function removeVm(nameOrId: string, condition?: VmCondition): Promise<void> {
     const view = find(nameOrId);
     const at = running(view);
     // A power-off that cannot be recorded now may never be: the store decides whether the VM can be removed.
@@ -140,13 +144,17 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
     }
     await inUse.assertNotExported(view);
     inUse.assertNotProtected(view);
-    await storage.removeVm(view.vm);
+    await storage.removeVm(view.vm, specCheck(view.vm, condition));
     events.emit('vm.removed', `VM ${view.name} was removed`, { vm: view.vm, name: view.name });
   }
 
-  async function setCdromEjected(nameOrId: string, ejected: boolean): Promise<VmInfo> {
+  async function setCdromEjected(
+    nameOrId: string,
+    ejected: boolean,
+    condition?: VmCondition,
+  ): Promise<VmInfo> {
     const { vm, name } = find(nameOrId);
-    await changes.setCdromEjected(find(vm), ejected);
+    await changes.setCdromEjected(find(vm), ejected, condition);
     await control(find(vm), 'syncCdrom').catch((error: unknown) => {
       if (isError(error, 'not-running')) return;
       const { code, message } = asHoldfastError(error, 'internal');
@@ -218,16 +226,21 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
     caughtUp: () => storage.caughtUp(),
     removeHost: createHostRemoval({ ...options, objects: () => objects({}), assertAwakeSince }),
     prepareRestart: (forMs) => options.runner.prepareRestart(forMs),
-    vms: () => infos().sort(byName),
+    vms: () => sortedByName(infos()),
+    listVms: async () => sortedByName(await inSlices(options.clock, collect(views.eachInfo()))),
     vm: detail,
     showVm: async (nameOrId) => detail(nameOrId),
     objects,
     object,
-    createVm: async (request) => again(await create(request)),
+    createVm: (request) =>
+      keys.once(request.idempotency, async () => again(await create(request)), again),
     planVms: (definitions) => planVms({ ...options, views, creation, changes }, definitions),
-    importVm: (request) => imports.begin((fill) => create(request, fill)),
+    importVm(request) {
+      const begin = () => imports.begin((fill) => create(request, fill));
+      return keys.once(request.idempotency, begin, finishedImport);
+    },
     ...createVmRecoverer({ storage, views, imports, create }),
-    changeVm: (nameOrId, change) => after(nameOrId, (view) => changes.change(view, change)),
+    changeVm: (nameOrId, ...change) => after(nameOrId, (view) => changes.change(view, ...change)),
     rebootVm: (nameOrId) => after(nameOrId, (view) => control(view, 'reboot')),
     resetVm: (nameOrId) => after(nameOrId, (view) => control(view, 'reset')),
     setCdromEjected,
@@ -236,13 +249,13 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
     serveDisk,
     setDiskPolicy,
     ...createVmMetadata(storage, find),
-    async setRequired(nameOrId, disk, required) {
+    async setRequired(nameOrId, disk, required, condition) {
       const view = find(nameOrId);
       assertObjectDisk(view, disk);
-      await storage.changeSpec(view.vm, { disk, required });
+      await storage.changeSpec(view.vm, { disk, required }, specCheck(view.vm, condition));
       return again(view.vm);
     },
-    setBoot: (nameOrId, boot) => after(nameOrId, (view) => changes.setBoot(view, boot)),
+    setBoot: (nameOrId, ...boot) => after(nameOrId, (view) => changes.setBoot(view, ...boot)),
     removeVm,
     recoveries: () => ha.recoveries(),
     events: () => events.all(),

@@ -8,6 +8,21 @@ export function byName(a: { readonly name: string }, b: { readonly name: string 
   return compareNames(a.name, b.name);
 }
 
+/** A text whose code units sort as `compareNames` does. */
+export function nameKey(name: string): string {
+  return `${sortKey(name)}\0${name}`;
+}
+
+/** Like sorting `byName`, and many times faster for a long list. */
+export function sortedByName<Item extends { readonly name: string }>(
+  items: readonly Item[],
+): Item[] {
+  return items
+    .map((item) => ({ item, key: nameKey(item.name) }))
+    .sort((a, b) => compare(a.key, b.key))
+    .map(({ item }) => item);
+}
+
 /** A number sorts by its length first. Names are too short for a length of three digits. */
 function sortKey(name: string): string {
   return name

@@ -3,6 +3,7 @@
 
 import { HoldfastError } from '../model/errors.ts';
 import { vmId } from '../model/ids.ts';
+import { specOf, type VmSpec } from '../model/vm/vm.ts';
 import type {
   Storage,
   StorageAccess,
@@ -81,13 +82,15 @@ function catalogApi(parts: StoreParts): StorageCatalog {
     newVmId: () => vmId(random.id()),
     createVm: (spec, placement = {}, creation = {}) => creator.create(spec, placement, creation),
     trialPlacement: () => creator.trial(),
-    async changeSpec(vm, change) {
+    async changeSpec(vm, change, check) {
       await records.changeNamespace(vm, (current) => {
         assertSupported(current);
+        check?.(specOf(current) as VmSpec);
         return changedSpec(current, change);
       });
     },
-    removeVm: (vm) => remover.remove(vm),
+    removeVm: (vm, check) =>
+      remover.remove(vm, false, (current) => check?.(specOf(current) as VmSpec)),
   };
 }
 

@@ -164,6 +164,10 @@ export class FakeManager implements Manager {
     ];
   }
 
+  async listVms(): Promise<VmInfo[]> {
+    return this.vms();
+  }
+
   vms(): VmInfo[] {
     return [...this.known.values()];
   }

@@ -7,15 +7,12 @@ import { hostId, vmId } from '../../src/model/ids.ts';
 import type { Migration, MigrationRequest } from '../../src/model/operations/migration.ts';
 import type { Clock } from '../../src/ports/clock.ts';
 
-/** The real tasks, of a host that never meets another. Their pauses are a hundred times shorter. */
+/** The real tasks, of a host that never meets another. They never poll. */
 export function loneTasks(moves: Migrations): Tasks {
   const clock: Clock = {
     now: () => performance.now(),
     wallTime: () => Date.now(),
-    after(delayMs, callback) {
-      const timer = setTimeout(callback, delayMs / 100).unref();
-      return { cancel: () => clearTimeout(timer) };
-    },
+    after: () => ({ cancel() {} }),
     defer: queueMicrotask,
   };
   const alone = { self: hostId('host-1'), peers: [], hosts: () => [], featureLevel: () => 2 };

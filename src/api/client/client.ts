@@ -58,11 +58,21 @@ export interface ObjectQuery {
   readonly problems?: boolean;
 }
 
+/** Makes a series of changes of one thing depend on what was read. Each change updates `etag`. */
+export interface Precondition {
+  etag: string;
+}
+
 export interface ApiClient {
   /** Sends a GET to the first host that answers. For the modules in `client/`, like the next two. */
   ask<Reply>(path: string): Promise<Reply>;
   /** Sends a command to one host that answers, once. A null body sends none. */
-  command<Reply>(method: string, path: string, body: unknown): Promise<Reply>;
+  command<Reply>(
+    method: string,
+    path: string,
+    body: unknown,
+    condition?: Precondition,
+  ): Promise<Reply>;
   /** Returns the socket of a host that answers now. */
   answeringSocket(): Promise<string>;
   cluster(): Promise<ClusterReply>;
@@ -74,11 +84,16 @@ export interface ApiClient {
   createVm(body: VmRequestBody): Promise<VmReply>;
   startVm(nameOrId: string, options?: { readonly on?: string }): Promise<VmReply>;
   stopVm(nameOrId: string, options?: { readonly force?: boolean }): Promise<VmReply>;
-  changeVm(nameOrId: string, change: VmChangeBody): Promise<VmReply>;
+  changeVm(nameOrId: string, change: VmChangeBody, condition?: Precondition): Promise<VmReply>;
   rebootVm(nameOrId: string): Promise<VmReply>;
   resetVm(nameOrId: string): Promise<VmReply>;
   setCdromEjected(nameOrId: string, ejected: boolean): Promise<VmReply>;
-  setRequired(nameOrId: string, disk: string, required: boolean): Promise<VmReply>;
+  setRequired(
+    nameOrId: string,
+    disk: string,
+    required: boolean,
+    condition?: Precondition,
+  ): Promise<VmReply>;
   setBoot(nameOrId: string, boot: string): Promise<VmReply>;
   /** `policy` is the name of a storage policy, or its settings. */
   setDiskPolicy(
@@ -146,10 +161,15 @@ export function createClient(sockets: readonly string[], options: ClientOptions 
   }
 
   /** Finds a host that answers, then sends the command to it, once. */
-  async function command<Reply>(method: string, path: string, body: unknown): Promise<Reply> {
+  async function command<Reply>(
+    method: string,
+    path: string,
+    body: unknown,
+    condition?: Precondition,
+  ): Promise<Reply> {
     const socket = await answeringSocket();
     try {
-      return (await exchange(socket, method, path, body, commandTimeoutMs)) as Reply;
+      return (await exchange(socket, method, path, body, commandTimeoutMs, condition)) as Reply;
     } catch (error) {
       if (!(error instanceof NoAnswer)) throw error;
       if (!error.maybeSent) throw noHostAnswers([`${socket}: ${error.message}`], options);
@@ -193,13 +213,14 @@ export function createClient(sockets: readonly string[], options: ClientOptions 
     createVm: (body) => command('POST', '/v1/vms', body),
     startVm: (nameOrId, body = {}) => command('POST', `${vmPath(nameOrId)}/start`, body),
     stopVm: (nameOrId, body = {}) => command('POST', `${vmPath(nameOrId)}/stop`, body),
-    changeVm: (nameOrId, change) => command('PATCH', vmPath(nameOrId), change),
+    changeVm: (nameOrId, change, condition) =>
+      command('PATCH', vmPath(nameOrId), change, condition),
     rebootVm: (nameOrId) => command('POST', `${vmPath(nameOrId)}/reboot`, {}),
     resetVm: (nameOrId) => command('POST', `${vmPath(nameOrId)}/reset`, {}),
     setCdromEjected: (nameOrId, ejected) =>
       command('POST', `${vmPath(nameOrId)}/cdrom`, { ejected }),
-    setRequired: (nameOrId, disk, required) =>
-      command('POST', `${vmPath(nameOrId)}/required`, { disk, required }),
+    setRequired: (nameOrId, disk, required, condition) =>
+      command('POST', `${vmPath(nameOrId)}/required`, { disk, required }, condition),
     setBoot: (nameOrId, boot) => command('POST', `${vmPath(nameOrId)}/boot`, { boot }),
     setDiskPolicy: (nameOrId, disk, policy) =>
       command('POST', `${vmPath(nameOrId)}/disks/${encodeURIComponent(disk)}/policy`, { policy }),
@@ -255,6 +276,7 @@ function exchange(
   path: string,
   body: unknown,
   timeoutMs: number,
+  condition?: Precondition,
 ): Promise<unknown> {
   return new Promise((resolve, reject) => {
     const text = body === null ? null : JSON.stringify(body);
@@ -269,6 +291,7 @@ function exchange(
           ? {}
           : { 'content-type': 'application/json', 'content-length': Buffer.byteLength(text) },
     });
+    if (condition !== undefined) call.setHeader('if-match', condition.etag);
     const timer = setTimeout(
       () => call.destroy(new Error(`no answer within ${timeoutMs / 1000} s`)),
       timeoutMs,
@@ -281,6 +304,7 @@ function exchange(
     call.once('error', fail);
     call.on('information', () => timer.refresh());
     call.once('response', (response) => {
+      if (condition !== undefined) condition.etag = response.headers.etag ?? condition.etag;
       readText(response).then((answer) => {
         clearTimeout(timer);
         try {

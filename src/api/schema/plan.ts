@@ -35,6 +35,7 @@ export type PlanRequestBody = DeepReadonly<Static<typeof PlanRequestSchema>>;
 export const VmPlanSchema = closed({
   name: text('Name of the VM.'),
   id: textOrNull('Its id, if it exists.'),
+  etag: optional(Type.String(), 'For `If-Match` in an update: the `ETag` of what was compared.'),
   action: field(Type.Enum(['create', 'update', 'none', 'refuse']), 'What has to be done.'),
   differences: field(
     Type.Array(

@@ -87,6 +87,13 @@ export const VmSpecSchema = closed({
   cloudInit: optional(CloudInit, 'The cloud-init settings.'),
   bootOrder: optional(BootOrder, 'What the firmware tries, in this order.'),
   version: optional(Type.Integer(), 'Counts the changes that HA must know of.'),
+  idempotency: optional(
+    closed({
+      key: text('Digest of the `Idempotency-Key`.'),
+      request: text('Digest of the request.'),
+    }),
+    'Present if the VM was created with that header.',
+  ),
   ...haRules,
   priority: field(Priority, 'Order in which HA restarts VMs.'),
 });

@@ -14,6 +14,8 @@ import { HoldfastError } from '../../model/errors.ts';
 import type { Log } from '../../ports/log.ts';
 import type { ErrorReply } from '../schema/common.ts';
 import { compileCheck, problemsText } from '../schema/problems.ts';
+import { addConventions } from './conventions/conventions.ts';
+import type { Convention } from './conventions/headers.ts';
 import { errorReply } from './error-replies.ts';
 import { parseJsonExactly } from './json-body.ts';
 
@@ -25,6 +27,7 @@ declare module 'fastify' {
     details?: string;
     /** The reply, a list of such, or a description if it is not JSON; absent: `{}`. */
     returns?: TSchema | readonly [TSchema] | string;
+    supports?: readonly Convention[];
   }
 }
 
@@ -47,6 +50,7 @@ export function createApp(log: Log, keepAliveMs = 5000): App {
     routerOptions: { maxParamLength: 256 },
   }).withTypeProvider<TypeBoxTypeProvider>();
   parseJsonExactly(app);
+  addConventions(app);
   app.setValidatorCompiler(({ schema }) => {
     const check = compileCheck(schema);
     return (value: unknown) => {

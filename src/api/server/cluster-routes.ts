@@ -1,6 +1,7 @@
 // Routes for the cluster as a whole, its upgrade and its hosts.
 
 import type { Manager } from '../../manager/api.ts';
+import { removeHostTask } from '../../manager/tasks/cluster-tasks.ts';
 import { limits } from '../../model/limits.ts';
 import {
   type CaKeyShareReply,
@@ -28,6 +29,7 @@ import {
 } from '../schema/restart.ts';
 import { type UpgradeReply, UpgradeStatusSchema } from '../schema/upgrade.ts';
 import type { App } from './app.ts';
+import { replyAfterTask } from './tasks/task-replies.ts';
 
 /** What the daemon itself does for the API, rather than the manager. */
 export interface HostCommands {
@@ -139,11 +141,12 @@ export function addHostRoutes(app: App, manager: Manager, commands: HostCommands
         summary: 'Remove a host that is down, permanently.',
         params: HostParamsSchema,
         querystring: HostRemovalSchema,
+        supports: ['task', 'respond-async'],
       },
     },
-    async (request) => {
-      await manager.removeHost(request.params.host, { force: request.query.force === 'true' });
-      return {};
-    },
+    ({ params, query }, reply) =>
+      replyAfterTask(manager, reply, (user) =>
+        removeHostTask(manager, user, params.host, { force: query.force === 'true' }),
+      ),
   );
 }

@@ -5,6 +5,7 @@ import type { ServerResponse } from 'node:http';
 import { isAbsolute } from 'node:path';
 import type { Manager } from '../../manager/api.ts';
 import type { DiskService } from '../../manager/disk/export.ts';
+import { diskPolicyTask } from '../../manager/tasks/vm-tasks.ts';
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import {
   DiskParamsSchema,
@@ -17,6 +18,7 @@ import {
 import { ObjectInfoSchema } from '../schema/object.ts';
 import type { ObjectReply } from '../schema/storage.ts';
 import type { App } from './app.ts';
+import { namingTask } from './tasks/task-replies.ts';
 
 const heartbeatMs = 5000;
 
@@ -35,12 +37,15 @@ export function addDiskRoutes(app: App, manager: Manager): DiskRoutes {
         summary: "Change a disk's storage policy. The data moves in the background.",
         params: DiskParamsSchema,
         body: DiskPolicyRequestSchema,
+        supports: ['task'],
         returns: ObjectInfoSchema,
       },
     },
-    (request): Promise<ObjectReply> => {
+    async (request, reply): Promise<ObjectReply> => {
       const { vm, disk } = request.params;
-      return manager.setDiskPolicy(vm, disk, request.body.policy);
+      const object = await manager.setDiskPolicy(vm, disk, request.body.policy);
+      namingTask(reply, (user) => diskPolicyTask(manager, user, object));
+      return object;
     },
   );
   app.post(

@@ -3,6 +3,7 @@
 import type { ServerResponse } from 'node:http';
 import { connect } from 'node:net';
 import type { Manager } from '../../manager/api.ts';
+import { importVmTask } from '../../manager/tasks/vm-tasks.ts';
 import type { VmImport } from '../../manager/vm/import.ts';
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import { NothingSchema } from '../schema/common.ts';
@@ -12,6 +13,8 @@ import { type ImportBegun, ImportBegunSchema, type ImportEnded } from '../schema
 import { VmParamsSchema, VmRequestSchema } from '../schema/vm-request.ts';
 import type { App } from './app.ts';
 import { assertUpgrade, splice, switchProtocol } from './console-upgrade.ts';
+import { withIdempotency } from './conventions/vm-conditions.ts';
+import { namingTask } from './tasks/task-replies.ts';
 import { toRequest } from './vm-routes.ts';
 
 const keepAliveMs = 5000;
@@ -56,11 +59,13 @@ export function addImportRoutes(app: App, manager: Manager): { close(): void } {
         details:
           'The reply is lines of JSON; empty lines are keep-alives. Write the content to the sockets in the first line, then call `finish`. The last line is `{created: VM}` or `{ended: ERROR}`. If the connection closes before, the VM is removed.',
         body: VmRequestSchema,
+        supports: ['idempotency-key', 'task'],
         returns: ImportBegunSchema,
       },
     },
     async (request, reply) => {
-      const work = await manager.importVm(toRequest(request.body));
+      const wanted = withIdempotency(manager, request, toRequest(request.body));
+      const work = await namingTask(reply, (user) => importVmTask(manager, user, wanted)).begun;
       reply.hijack();
       await follow(work, reply.raw);
     },

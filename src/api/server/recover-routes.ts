@@ -1,6 +1,7 @@
 // Routes that show what is left of an inaccessible VM, and make a new VM from it.
 
 import type { Manager } from '../../manager/api.ts';
+import { recoverVmTask } from '../../manager/tasks/vm-tasks.ts';
 import {
   type RecoveredVmReply,
   RecoveredVmSchema,
@@ -10,6 +11,7 @@ import {
 } from '../schema/recover.ts';
 import { VmParamsSchema as params } from '../schema/vm-request.ts';
 import type { App } from './app.ts';
+import { replyAfterTask } from './tasks/task-replies.ts';
 
 export function addRecoverRoutes(app: App, manager: Manager): void {
   app.get(
@@ -32,12 +34,19 @@ export function addRecoverRoutes(app: App, manager: Manager): void {
           'The original and its components are not changed. The reply comes when all data is copied.',
         params,
         body: RecoveryRequestSchema,
+        supports: ['task', 'respond-async'],
         returns: RecoveredVmSchema,
       },
     },
-    async (request, reply): Promise<RecoveredVmReply> => {
-      reply.code(201);
-      return manager.recoverVm(request.params.vm, request.body);
-    },
+    ({ params: { vm }, body }, reply) =>
+      replyAfterTask(
+        manager,
+        reply,
+        (user) => recoverVmTask(manager, user, vm, body),
+        (done): Promise<RecoveredVmReply> => {
+          reply.code(201);
+          return done;
+        },
+      ),
   );
 }

@@ -1,6 +1,8 @@
 // Routes that list, create, change, start, stop and remove VMs.
 
+import type { FastifyReply } from 'fastify';
 import type { Manager, VmRequest } from '../../manager/api.ts';
+import { createVmTask, vmActionTask } from '../../manager/tasks/vm-tasks.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { hostId } from '../../model/ids.ts';
 import { NothingSchema } from '../schema/common.ts';
@@ -16,6 +18,8 @@ import {
   VmRequestSchema,
 } from '../schema/vm-request.ts';
 import type { App } from './app.ts';
+import { conditionOf, tagged, withIdempotency } from './conventions/vm-conditions.ts';
+import { replyAfterTask } from './tasks/task-replies.ts';
 
 const params = VmParamsSchema;
 
@@ -25,16 +29,32 @@ export function addVmRoutes(app: App, manager: Manager): void {
   addSettingsRoutes(app, manager);
 }
 
+function act(
+  manager: Manager,
+  reply: FastifyReply,
+  action: Parameters<typeof vmActionTask>[2],
+  work: Parameters<typeof vmActionTask>[3],
+): Promise<object> {
+  return replyAfterTask(manager, reply, (user) => vmActionTask(manager, user, action, work));
+}
+
 function addInventoryRoutes(app: App, manager: Manager): void {
   app.get(
     '/v1/vms',
     { schema: { summary: 'List the VMs.', returns: [VmInfoSchema] } },
-    (): readonly VmReply[] => manager.vms(),
+    (): Promise<readonly VmReply[]> => manager.listVms(),
   );
   app.get(
     '/v1/vms/:vm',
-    { schema: { summary: 'Get a VM with its objects.', params, returns: VmDetailSchema } },
-    (request): Promise<VmDetailReply> => manager.showVm(request.params.vm),
+    {
+      schema: {
+        summary: 'Get a VM with its objects.',
+        params,
+        returns: VmDetailSchema,
+        supports: ['etag'],
+      },
+    },
+    (request, reply): Promise<VmDetailReply> => tagged(reply, manager.showVm(request.params.vm)),
   );
   app.post(
     '/v1/vms',
@@ -42,22 +62,35 @@ function addInventoryRoutes(app: App, manager: Manager): void {
       schema: {
         summary: 'Create a VM, powered off (status 201).',
         body: VmRequestSchema,
+        supports: ['etag', 'idempotency-key', 'task', 'respond-async'],
         returns: VmInfoSchema,
       },
     },
-    async (request, reply): Promise<VmReply> => {
-      reply.code(201);
-      return manager.createVm(toRequest(request.body));
+    (request, reply) => {
+      const wanted = withIdempotency(manager, request, toRequest(request.body));
+      return replyAfterTask(
+        manager,
+        reply,
+        (user) => createVmTask(manager, user, wanted),
+        (done): Promise<VmReply> => tagged(reply.code(201), done),
+      );
     },
   );
   app.delete(
     '/v1/vms/:vm',
     {
-      schema: { summary: 'Remove a VM that is powered off, and destroy its disk objects.', params },
+      schema: {
+        summary: 'Remove a VM that is powered off, and destroy its disk objects.',
+        params,
+        supports: ['if-match', 'task', 'respond-async'],
+      },
     },
-    async (request) => {
-      await manager.removeVm(request.params.vm);
-      return {};
+    (request, reply) => {
+      const { vm } = request.params;
+      const condition = conditionOf(manager, request);
+      return act(manager, reply, { verb: 'remove', vm }, () =>
+        manager.removeVm(vm, ...condition).then(() => null),
+      );
     },
   );
 }
@@ -65,11 +98,19 @@ function addInventoryRoutes(app: App, manager: Manager): void {
 function addPowerRoutes(app: App, manager: Manager): void {
   app.post(
     '/v1/vms/:vm/start',
-    { schema: { summary: 'Start a VM.', params, body: StartRequestSchema, returns: VmInfoSchema } },
-    (request): Promise<VmReply> => {
-      const { on } = request.body;
-      return manager.startVm(request.params.vm, on === undefined ? {} : { on: hostId(on) });
+    {
+      schema: {
+        summary: 'Start a VM.',
+        params,
+        body: StartRequestSchema,
+        supports: ['task', 'respond-async'],
+        returns: VmInfoSchema,
+      },
     },
+    ({ params: { vm }, body: { on } }, reply) =>
+      act(manager, reply, { verb: 'start', vm }, () =>
+        manager.startVm(vm, on === undefined ? {} : { on: hostId(on) }),
+      ),
   );
   app.post(
     '/v1/vms/:vm/stop',
@@ -78,23 +119,26 @@ function addPowerRoutes(app: App, manager: Manager): void {
         summary: 'Shut a VM down.',
         params,
         body: StopRequestSchema,
+        supports: ['task', 'respond-async'],
         returns: VmInfoSchema,
       },
     },
-    (request): Promise<VmReply> =>
-      manager.stopVm(request.params.vm, { force: request.body.force ?? false }),
+    ({ params: { vm }, body: { force = false } }, reply) =>
+      act(manager, reply, { verb: 'stop', vm }, () => manager.stopVm(vm, { force })),
   );
   app.post(
     '/v1/vms/:vm/reboot',
     {
       schema: {
         summary: 'Shut a VM down and start it again, with its pending changes.',
+        supports: ['task', 'respond-async'],
         params,
         body: NothingSchema,
         returns: VmInfoSchema,
       },
     },
-    (request): Promise<VmReply> => manager.rebootVm(request.params.vm),
+    ({ params: { vm } }, reply) =>
+      act(manager, reply, { verb: 'reboot', vm }, () => manager.rebootVm(vm)),
   );
   app.post(
     '/v1/vms/:vm/reset',
@@ -120,14 +164,16 @@ function addSettingsRoutes(app: App, manager: Manager): void {
           'Absent fields stay as they are. Memory, CPUs, network cards, hardware and boot settings take effect at the next start; until then the reply lists them in `pending`.',
         params,
         body: VmChangeSchema,
+        supports: ['etag', 'if-match'],
         returns: VmInfoSchema,
       },
     },
-    (request): Promise<VmReply> => {
+    (request, reply): Promise<VmReply> => {
       if (Object.keys(request.body).length === 0) {
         throw new HoldfastError('bad-request', 'The request contains no change');
       }
-      return manager.changeVm(request.params.vm, request.body);
+      const condition = conditionOf(manager, request);
+      return tagged(reply, manager.changeVm(request.params.vm, request.body, ...condition));
     },
   );
   app.post(
@@ -137,10 +183,14 @@ function addSettingsRoutes(app: App, manager: Manager): void {
         summary: 'Set what a VM boots. This works at every feature level.',
         params,
         body: BootRequestSchema,
+        supports: ['etag', 'if-match'],
         returns: VmInfoSchema,
       },
     },
-    (request): Promise<VmReply> => manager.setBoot(request.params.vm, request.body.boot),
+    (request, reply): Promise<VmReply> => {
+      const condition = conditionOf(manager, request);
+      return tagged(reply, manager.setBoot(request.params.vm, request.body.boot, ...condition));
+    },
   );
   app.post(
     '/v1/vms/:vm/required',
@@ -149,12 +199,14 @@ function addSettingsRoutes(app: App, manager: Manager): void {
         summary: 'Make a disk required or optional.',
         params,
         body: RequiredRequestSchema,
+        supports: ['etag', 'if-match'],
         returns: VmInfoSchema,
       },
     },
-    (request): Promise<VmReply> => {
+    (request, reply): Promise<VmReply> => {
       const { disk, required } = request.body;
-      return manager.setRequired(request.params.vm, disk, required);
+      const condition = conditionOf(manager, request);
+      return tagged(reply, manager.setRequired(request.params.vm, disk, required, ...condition));
     },
   );
   app.post(
@@ -164,10 +216,15 @@ function addSettingsRoutes(app: App, manager: Manager): void {
         summary: 'Eject or insert the CD-ROM.',
         params,
         body: CdromRequestSchema,
+        supports: ['etag', 'if-match'],
         returns: VmInfoSchema,
       },
     },
-    (request): Promise<VmReply> => manager.setCdromEjected(request.params.vm, request.body.ejected),
+    (request, reply): Promise<VmReply> => {
+      const { ejected } = request.body;
+      const condition = conditionOf(manager, request);
+      return tagged(reply, manager.setCdromEjected(request.params.vm, ejected, ...condition));
+    },
   );
 }
 

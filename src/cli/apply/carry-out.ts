@@ -27,15 +27,19 @@ export async function carryOut(session: Session, client: ApiClient, step: Step):
 async function update(
   client: ApiClient,
   id: string,
-  { change, disks }: VmPlanReply,
+  { etag, change, disks }: VmPlanReply,
 ): Promise<VmReply> {
+  // What somebody else has changed since the plan was made is not overwritten.
+  const condition = etag === undefined ? undefined : { etag };
   // A disk has to be required before the VM boots from it, and until it no longer does.
   for (const { disk, required } of disks) {
-    if (required === true) await client.setRequired(id, disk, required);
+    if (required === true) await client.setRequired(id, disk, required, condition);
   }
-  if (Object.keys(change).length > 0) await client.changeVm(id, change);
-  for (const { disk, required, policy } of disks) {
-    if (required === false) await client.setRequired(id, disk, required);
+  if (Object.keys(change).length > 0) await client.changeVm(id, change, condition);
+  for (const { disk, required } of disks) {
+    if (required === false) await client.setRequired(id, disk, required, condition);
+  }
+  for (const { disk, policy } of disks) {
     if (policy !== undefined) await client.setDiskPolicy(id, disk, policy);
   }
   return client.vm(id);

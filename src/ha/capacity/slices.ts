@@ -29,3 +29,9 @@ export function* forEachOf<Item>(items: Iterable<Item>, visit: (item: Item) => v
     if (++count % 128 === 0) yield;
   }
 }
+
+export function* collect<Item>(items: Iterable<Item>): Work<Item[]> {
+  const all: Item[] = [];
+  yield* forEachOf(items, (item) => all.push(item));
+  return all;
+}

@@ -4,7 +4,7 @@ import { HoldfastError } from '../../model/errors.ts';
 import { type HostId, objectId, type VmId } from '../../model/ids.ts';
 import type { ObjectView, StorageCatalog, StorageInventory } from '../../storage/api/storage.ts';
 import type { Manager, ObjectInfo } from '../api.ts';
-import { byName } from '../name-order.ts';
+import { sortedByName } from '../name-order.ts';
 import type { VmViews } from '../vm/views.ts';
 
 export function createObjectViews(options: {
@@ -21,8 +21,7 @@ export function createObjectViews(options: {
 
   function objects(which: { readonly vm?: string; readonly problems?: boolean }): ObjectInfo[] {
     const views = which.vm === undefined ? storage.vms() : [find(which.vm)];
-    return views
-      .sort(byName)
+    return sortedByName(views)
       .flatMap((view) => objectsOf(view.vm, view.name))
       .filter((object) => which.problems !== true || object.problems.length > 0);
   }

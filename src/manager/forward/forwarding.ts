@@ -47,9 +47,10 @@ export function withForwarding<Local extends Manager>(
   }
 
   /** Another host resolves a name only when the probe arrives, so it might name a VM that is newer than the request. */
-  async function removeUnknownVm(nameOrId: string): Promise<void> {
+  async function removeUnknownVm(...args: Arguments<'removeVm'>): Promise<void> {
+    const [nameOrId] = args;
     const { host, vm } = (await awake(proxies.routes([nameOrId])))(nameOrId);
-    if (host !== null && vm === nameOrId) return rpc.call(host, 'removeVm', [vm]);
+    if (host !== null && vm === nameOrId) return rpc.call(host, 'removeVm', args);
     throw new HoldfastError('unknown-vm', `There is no VM ${nameOrId}`, {
       todo: `${host} knows a VM of this name. To remove it from here, use its id, ${vm}.`,
     });
@@ -107,10 +108,10 @@ export function withForwarding<Local extends Manager>(
     setRequired: routed('setRequired'),
     setCdromEjected: routed('setCdromEjected'),
     setDiskPolicy: routed('setDiskPolicy'),
-    removeVm: (name) =>
+    removeVm: (name, ...condition) =>
       proxies.mayHelp([name]) && !proxies.knows(name)
-        ? removeUnknownVm(name)
-        : routed('removeVm')(name),
+        ? removeUnknownVm(name, ...condition)
+        : routed('removeVm')(name, ...condition),
     async readMetadata(service, key, names) {
       if (names === undefined || !proxies.mayHelp(names)) {
         return local.readMetadata(service, key, names);

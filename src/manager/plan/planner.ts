@@ -6,6 +6,7 @@ import { hasLabels } from '../../ha/placement/rule-index.ts';
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { foldName } from '../../model/names.ts';
+import { vmEntityTag } from '../../model/vm/entity-tag.ts';
 import { canBoot, pathDisks, type VmSpec } from '../../model/vm/vm.ts';
 import type { Storage, VmView } from '../../storage/api/storage.ts';
 import type { Policies, VmDefinition, VmPlan, VmRequest } from '../api.ts';
@@ -137,7 +138,9 @@ class Planner {
       refusals.push(refusalOf(error));
     }
     const action = refusals.length > 0 ? 'refuse' : differences.length > 0 ? 'update' : 'none';
-    return { name, id, action, differences, change, disks, notes, refusals };
+    const isTagged = action === 'update' && this.#options.upgrade.level >= 2;
+    const etag = isTagged ? { etag: vmEntityTag(id, spec) } : {};
+    return { name, id, ...etag, action, differences, change, disks, notes, refusals };
   }
 
   /** The checks of a single request know only the VMs that exist. */

@@ -29,6 +29,8 @@ export interface VmPlanOf<Change> {
   readonly name: string;
   /** Null if there is no such VM yet. */
   readonly id: VmId | null;
+  /** The entity tag of the definition that was compared. Only in a plan to update, from feature level 2 on. */
+  readonly etag?: string;
   readonly action: 'create' | 'update' | 'none' | 'refuse';
   readonly differences: readonly Difference[];
   readonly change: Change;

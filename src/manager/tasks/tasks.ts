@@ -14,7 +14,15 @@ import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import { type Clock, pause } from '../../ports/clock.ts';
 import type { TaskMessages } from './messages.ts';
 import { migrationTask } from './migration-task.ts';
-import { hostOfTask, notCancellable, TaskRegistry, unknownTask } from './registry.ts';
+import {
+  hostOfTask,
+  notCancellable,
+  type StartedTask,
+  type TaskControl,
+  TaskRegistry,
+  type TaskSpec,
+  unknownTask,
+} from './registry.ts';
 
 type Name = keyof TaskMessages;
 type Request<Type extends Name> = TaskMessages[Type]['request'];
@@ -41,6 +49,7 @@ export class Tasks {
   readonly #options: TasksOptions;
   readonly #own: TaskRegistry;
   readonly #peers: readonly TypedPeer<TaskMessages>[];
+  readonly #following = new Map<string, StartedTask<object>>();
   #isStopped = false;
 
   constructor(options: TasksOptions) {
@@ -91,14 +100,61 @@ export class Tasks {
     return this.get(id);
   }
 
-  /** For a task that follows its operation by polling. Rejects once the daemon is stopping. */
-  async pause(ms: number): Promise<void> {
-    if (!this.#isStopped) await pause(this.#options.clock, ms);
-    if (this.#isStopped) throw new HoldfastError('stopped', 'The daemon is stopping');
+  get host(): HostId {
+    return this.#options.self;
+  }
+
+  /** Of this host's own tasks. */
+  activeCount(): number {
+    return this.#own.list().filter((task) => !hasTaskEnded(task)).length;
+  }
+
+  /** Starts a task for an operation that runs by itself. `poll` resolves with the result, or with null while there is
+   * none. A `subject` that a task of this kind is following already gets no second one. */
+  follow(
+    subject: string,
+    spec: TaskSpec,
+    poll: (task: TaskControl) => Promise<object | null>,
+  ): StartedTask<object> {
+    const key = `${spec.kind} ${subject}`;
+    const started =
+      this.#following.get(key) ??
+      this.start(spec, (task) => this.#poll(task, poll).finally(() => this.#following.delete(key)));
+    this.#following.set(key, started);
+    return started;
+  }
+
+  /** Calls `report` regularly until `work` settles. */
+  during<Result>(work: Promise<Result>, report: () => void): Promise<Result> {
+    const tick = (): void => {
+      if (this.#isStopped) return;
+      report();
+      timer = this.#options.clock.after(taskLimits.pollMs, tick);
+    };
+    let timer = this.#options.clock.after(0, tick);
+    return work.finally(() => timer.cancel());
   }
 
   stop(): void {
     this.#isStopped = true;
+  }
+
+  async #poll(
+    task: TaskControl,
+    poll: (task: TaskControl) => Promise<object | null>,
+  ): Promise<object> {
+    for (;;) {
+      await pause(this.#options.clock, taskLimits.pollMs);
+      if (this.#isStopped) throw new HoldfastError('stopped', 'The daemon is stopping');
+      try {
+        const result = await poll(task);
+        if (result !== null) return result;
+      } catch (error) {
+        const { code, message } = asHoldfastError(error);
+        if (code !== 'timeout' && code !== 'unreachable' && code !== 'no-master') throw error;
+        task.progress(message);
+      }
+    }
   }
 
   #listOwn(): Task[] {

@@ -11,6 +11,7 @@ import type { SpecEditor, StorageCatalog, VmView } from '../../storage/api/stora
 import type { Emit } from '../../telemetry/event-log.ts';
 import type { VmChange } from '../api.ts';
 import type { Upgrade } from '../settings/upgrade.ts';
+import { specCheck, type VmCondition } from './condition.ts';
 import {
   assertSomeHostCanRun,
   assertSomeHostIsLargeEnough,
@@ -29,11 +30,11 @@ import { assertBootOrder, assertNotMedium, assertRules } from './rules.ts';
 import { assertName, within, withinSize } from './spec.ts';
 
 export interface VmChanges {
-  change(view: VmView, change: VmChange): Promise<void>;
+  change(view: VmView, change: VmChange, condition?: VmCondition): Promise<void>;
   /** Returns the definition that `change` would store, or rejects as it would before it compares rules. */
   check(view: VmView, change: VmChange): Promise<VmSpec>;
-  setBoot(view: VmView, boot: string): Promise<void>;
-  setCdromEjected(view: VmView, ejected: boolean): Promise<void>;
+  setBoot(view: VmView, boot: string, condition?: VmCondition): Promise<void>;
+  setCdromEjected(view: VmView, ejected: boolean, condition?: VmCondition): Promise<void>;
 }
 
 export function createVmChanges(options: {
@@ -121,13 +122,17 @@ export function createVmChanges(options: {
     return editor(vm, wanted);
   }
 
-  async function change({ vm, name, spec }: VmView, request: VmChange): Promise<void> {
+  async function change(
+    { vm, name, spec }: VmView,
+    request: VmChange,
+    condition?: VmCondition,
+  ): Promise<void> {
     const { skipRuleCheck = false, ...wanted } = request;
     const edit = await checkedEditor(vm, wanted);
     if (!skipRuleCheck && contradictingFields.some((field) => wanted[field] != null)) {
       await assertFitsOtherRules(options, { ...edit(storage.vm(vm)?.spec ?? spec), vm });
     }
-    await storage.changeSpec(vm, edit);
+    await storage.changeSpec(vm, edit, specCheck(vm, condition));
     const now = wanted.name ?? name;
     const was = now === name ? '' : ` (formerly ${name})`;
     const fields = Object.keys(wanted).join(', ');
@@ -138,23 +143,25 @@ export function createVmChanges(options: {
   return {
     change,
     check: async ({ vm, spec }, wanted) => (await checkedEditor(vm, wanted))(spec),
-    async setBoot({ vm }, boot) {
+    async setBoot({ vm }, boot, condition) {
       await assertBootable(boot);
-      if (upgrade.level >= 1) await storage.changeSpec(vm, (spec) => ({ ...spec, boot }));
-      else await storage.changeSpec(vm, { boot });
+      const check = specCheck(vm, condition);
+      if (upgrade.level >= 1) await storage.changeSpec(vm, (spec) => ({ ...spec, boot }), check);
+      else await storage.changeSpec(vm, { boot }, check);
     },
-    async setCdromEjected({ vm, name, spec }, ejected) {
+    async setCdromEjected({ vm, name, spec }, ejected, condition) {
       const cdrom = cdromOf(spec);
       if (cdrom === null) {
         const todo = 'A VM gets one when it is created: `holdfast vm create --cdrom FILE`.';
         throw new HoldfastError('bad-request', `VM ${name} has no CD-ROM`, { todo });
       }
-      await storage.changeSpec(vm, (current) => ({
+      const edit: SpecEditor = (current) => ({
         ...current,
         disks: current.disks.map((disk) =>
           disk.name === cdrom.name ? { ...disk, ejected } : disk,
         ),
-      }));
+      });
+      await storage.changeSpec(vm, edit, specCheck(vm, condition));
       const text = `The CD-ROM of VM ${name} was ${ejected ? 'ejected' : 'inserted'}`;
       emit('vm.changed', text, { vm, name });
     },

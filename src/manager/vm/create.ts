@@ -91,7 +91,7 @@ export function createVmCreation(options: {
     if (request.skipRuleCheck !== true) {
       await assertFitsOtherRules(options, { ...spec, vm: spec.name as VmId });
     }
-    const vm = await storage.createVm(spec, request, {
+    const vm = await storage.createVm({ ...spec, ...keyOf(request) }, request, {
       ...(id === undefined ? {} : { vm: id }),
       ...(fill === undefined ? {} : { fill, mayOvercommit }),
     });
@@ -100,4 +100,8 @@ export function createVmCreation(options: {
   };
 
   return { create, check: async (request) => (await define(request)).spec };
+}
+
+function keyOf({ idempotency }: VmRequest): Pick<VmSpec, 'idempotency'> {
+  return idempotency === undefined ? {} : { idempotency };
 }

@@ -24,9 +24,15 @@ export interface VmImport {
   readonly disks: OpenDisks['disks'];
   /** Resolves when the VM is ready. Rejects, after the clean-up, if the import has failed or was aborted. */
   readonly done: Promise<void>;
+  writtenBytes(): number;
   /** Says that all content has been written. */
   finish(): void;
   abort(reason: HoldfastError): void;
+}
+
+/** The import of a VM that exists already. */
+export function finishedImport(vm: VmId): VmImport {
+  return { vm, disks: [], done: Promise.resolve(), writtenBytes: () => 0, finish() {}, abort() {} };
 }
 
 export interface VmImports {
@@ -42,6 +48,7 @@ export interface VmImports {
 class Filling {
   reason: HoldfastError | null = null;
   timer: Timer | null = null;
+  io: OpenDisks['io'] = () => [];
   finish: () => void = () => {};
   #aborted: () => void = () => {};
   readonly finished = new Promise<void>((resolve) => {
@@ -128,6 +135,7 @@ export function createVmImports(options: {
       for (const { name, reason } of opened.missing) {
         filling.abort(new HoldfastError('inaccessible', `${name} cannot be opened: ${reason}`));
       }
+      filling.io = () => opened.io();
       watch(vm, filling, clock.now());
       if (filling.reason === null) onOpen(opened.disks);
       await Promise.race([filling.finished, filling.aborted]);
@@ -145,6 +153,7 @@ export function createVmImports(options: {
         listen();
         const filling = new Filling();
         const controls = {
+          writtenBytes: () => filling.io().reduce((sum, disk) => sum + disk.writtenBytes, 0),
           finish: () => filling.finish(),
           abort: (reason: HoldfastError) => filling.abort(reason),
         };

@@ -15,6 +15,9 @@ export const taskLimits = {
   keepMs: 24 * 3600 * 1000,
   /** Tasks in one host's answer; those in progress come first. */
   maxListed: 500,
+  /** With so many in progress, a host begins no more for clients that do not wait. */
+  maxAsync: 256,
+  pollMs: 500,
   maxTextLength: 500,
   requestTimeoutMs: 2000,
 } as const;

@@ -170,7 +170,12 @@ export interface VmSpec extends HaRules {
   readonly bootOrder?: readonly BootDevice[];
   /** Counts the changes that HA must know of; absent: 0. */
   readonly version?: number;
+  /** From feature level 2 on, if the VM was created with an idempotency key. */
+  readonly idempotency?: Idempotency;
 }
+
+/** Digests of a client's idempotency key, and of the request that it came with. */
+export type Idempotency = { readonly key: string; readonly request: string };
 
 /** The fields whose changes take effect at the VM's next start. */
 export const startFields = [

@@ -76,6 +76,9 @@ export type TrialPlacement = (spec: VmSpec, placement: VmPlacement, isFilled: bo
  * the list of disks. Needs feature level 1. */
 export type SpecEditor = (current: VmSpec) => VmSpec;
 
+/** Throws to refuse a change. It runs in the same step as the change, may be called several times and must be pure. */
+export type SpecCheck = (current: VmSpec) => void;
+
 /** The changes that every release supports. They work at feature level 0, so they leave the specification's version
  * and the protection state alone. */
 export type SpecPatch =
@@ -108,7 +111,7 @@ export interface StorageCatalog {
   trialPlacement(): TrialPlacement;
   /** Changes a VM's specification; with an editor, also its protection state in the same step. Rejects as
    * `setMetadata` does. */
-  changeSpec(vm: VmId, change: SpecEditor | SpecPatch): Promise<void>;
+  changeSpec(vm: VmId, change: SpecEditor | SpecPatch, check?: SpecCheck): Promise<void>;
   /** Removes a VM that is powered off. Rejects with `lock-held` if it runs. */
-  removeVm(vm: VmId): Promise<void>;
+  removeVm(vm: VmId, check?: SpecCheck): Promise<void>;
 }

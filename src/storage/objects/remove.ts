@@ -49,17 +49,31 @@ export class VmRemover {
   }
 
   /** `isCleanup`: no user asked for this; the directory says that some host left the VM incomplete. The register
-   * decides, because this host may have missed that the VM was completed and that others have used it since. */
-  async remove(vm: VmId, isCleanup = false): Promise<void> {
+   * decides, because this host may have missed that the VM was completed and that others have used it since.
+   * `check` throws to refuse the removal. */
+  async remove(
+    vm: VmId,
+    isCleanup = false,
+    check: (current: NamespaceRecord) => void = () => {},
+  ): Promise<void> {
     const { self, directory, locks } = this.#options;
     const record = requireVm(directory, vm, self);
-    if (this.#hasLostQuorum(record, isCleanup)) return this.#abandonVm(record, isCleanup);
+    if (this.#hasLostQuorum(record, isCleanup)) {
+      check(record);
+      return this.#abandonVm(record, isCleanup);
+    }
     this.#removing.add(vm);
     try {
-      const epoch = await locks.lock(vm, {}, isCleanup ? assertIncomplete : assertNotProtected);
+      const epoch = await locks.lock(vm, {}, (current) => {
+        (isCleanup ? assertIncomplete : assertNotProtected)(current);
+        check(current);
+      });
       let isCommitted = false;
       try {
-        await locks.changeLocked(vm, epoch, (current) => ({ ...current, lifecycle: 'removing' }));
+        await locks.changeLocked(vm, epoch, (current) => {
+          check(current);
+          return { ...current, lifecycle: 'removing' };
+        });
         isCommitted = true;
         await this.removeObjects(directory.namespace(vm) ?? record, isCleanup);
       } catch (error) {

@@ -1,6 +1,7 @@
 // Routes that rebalance disks.
 
 import type { Manager } from '../../../manager/api.ts';
+import { diskBalanceTask } from '../../../manager/tasks/cluster-tasks.ts';
 import { NothingSchema } from '../../schema/common.ts';
 import {
   type AutoDiskBalancingReply,
@@ -9,6 +10,7 @@ import {
   DiskBalanceSchema,
 } from '../../schema/operations/disk-balance.ts';
 import type { App } from '../app.ts';
+import { namingTask } from '../tasks/task-replies.ts';
 
 export function addDiskBalanceRoutes(app: App, manager: Manager): void {
   app.get(
@@ -27,10 +29,15 @@ export function addDiskBalanceRoutes(app: App, manager: Manager): void {
       schema: {
         summary: 'Begin to carry out these moves, one at a time.',
         body: NothingSchema,
+        supports: ['task'],
         returns: DiskBalanceSchema,
       },
     },
-    (): Promise<DiskBalanceReply> => manager.diskBalancing.apply(),
+    async (_request, reply): Promise<DiskBalanceReply> => {
+      const plan = await manager.diskBalancing.apply();
+      namingTask(reply, (user) => diskBalanceTask(manager, user, plan));
+      return plan;
+    },
   );
   app.put(
     '/v1/cluster/balance/disks/auto',

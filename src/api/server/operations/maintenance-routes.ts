@@ -1,6 +1,11 @@
 // Routes for maintenance, and for the shutdown of a host or of the cluster.
 
 import type { Manager } from '../../../manager/api.ts';
+import {
+  clusterShutdownTask,
+  hostShutdownTask,
+  maintenanceTask,
+} from '../../../manager/tasks/cluster-tasks.ts';
 import { HostParamsSchema } from '../../schema/cluster.ts';
 import {
   type ClusterShutdownReply,
@@ -17,6 +22,7 @@ import {
   StopVerdictSchema,
 } from '../../schema/operations/maintenance.ts';
 import type { App } from '../app.ts';
+import { namingTask, replyAfterTask } from '../tasks/task-replies.ts';
 
 export function addMaintenanceRoutes(app: App, manager: Manager): void {
   app.get(
@@ -38,11 +44,15 @@ export function addMaintenanceRoutes(app: App, manager: Manager): void {
         details: 'The VMs move afterwards. It fails with `conflict` if objects depend on the host.',
         params: HostParamsSchema,
         body: MaintenanceRequestSchema,
+        supports: ['task'],
         returns: MaintenanceStatusSchema,
       },
     },
-    (request): Promise<MaintenanceReply> =>
-      manager.maintenance.set(request.params.host, request.body),
+    async ({ params, body }, reply): Promise<MaintenanceReply> => {
+      const status = await manager.maintenance.set(params.host, body);
+      if (status.on) namingTask(reply, (user) => maintenanceTask(manager, user, status));
+      return status;
+    },
   );
   app.get(
     '/v1/cluster/ok-to-stop',
@@ -70,10 +80,12 @@ function addHostShutdownRoutes(app: App, manager: Manager): void {
         summary: 'Empty this host before it is powered off.',
         details: 'The reply comes when that is done. A second request joins the first.',
         body: HostShutdownRequestSchema,
+        supports: ['task', 'respond-async'],
         returns,
       },
     },
-    (request): Promise<HostShutdownReply> => manager.shutdown.host(request.body),
+    ({ body }, reply) =>
+      replyAfterTask(manager, reply, (user) => hostShutdownTask(manager, user, body)),
   );
   app.get(
     path,
@@ -97,10 +109,12 @@ function addClusterShutdownRoutes(app: App, manager: Manager): void {
         summary: 'Shut down all guests until the cluster is back.',
         details: 'The reply comes when they have stopped or the time is up. Check `vms` in it.',
         body: ClusterShutdownRequestSchema,
+        supports: ['task', 'respond-async'],
         returns,
       },
     },
-    (request): Promise<ClusterShutdownReply> => manager.shutdown.cluster(request.body),
+    ({ body }, reply) =>
+      replyAfterTask(manager, reply, (user) => clusterShutdownTask(manager, user, body)),
   );
   app.get(
     path,

@@ -22,6 +22,7 @@ export function addMigrationRoutes(app: App, manager: Manager): void {
           "The reply comes when the migration is queued. It lists the VM's own migration, and then those of its `together` group.",
         params,
         body: MigrationRequestSchema,
+        supports: ['task'],
         returns: [MigrationSchema],
       },
     },
@@ -29,7 +30,7 @@ export function addMigrationRoutes(app: App, manager: Manager): void {
       const { to, ...rest } = request.body;
       const target = to === undefined ? {} : { to: hostId(to) };
       const migrations = await manager.migrations.start(request.params.vm, { ...rest, ...target });
-      reply.code(202);
+      reply.code(202).header('holdfast-task', migrations[0]?.id);
       return migrations;
     },
   );

@@ -1,0 +1,73 @@
+// Gives each GET route that returns a list the parameters `limit` and `cursor`. The reply stays a list, and a `Link`
+// header names the next page. Without them the list is whole, in the route's own order.
+
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import type { FastifyReply, FastifyRequest, RouteOptions } from 'fastify';
+import { type TObject, Type } from 'typebox';
+import { nameKey } from '../../../manager/name-order.ts';
+import { pageQuery } from '../../schema/operations/paging.ts';
+import { type PageQuery, pageOf, timeKey } from './paging.ts';
+
+/** What identifies and orders the items of the lists. */
+interface Item {
+  readonly id?: string;
+  readonly name?: string;
+  readonly vm?: string;
+  readonly vmName?: string;
+  readonly label?: string;
+  readonly kind?: string;
+  readonly startedAt?: number;
+  readonly recovery?: { readonly failedAtMs: number };
+}
+
+const byNameAndId = ({ name = '', id = '' }: Item): string => `${nameKey(name)}\0${id}`;
+
+const sortKeys: Readonly<Record<string, (item: Item) => string>> = {
+  '/v1/migrations': ({ startedAt = 0, id }) => `${timeKey(startedAt, 'asc')} ${id}`,
+  '/v1/recoveries': ({ recovery, vm }) => `${timeKey(recovery?.failedAtMs ?? 0, 'asc')} ${vm}`,
+  '/v1/objects': ({ vmName = '', vm, kind, label = '' }) =>
+    `${nameKey(vmName)}\0${vm}\0${kind === 'namespace' ? '' : nameKey(label)}`,
+};
+
+/** About a millisecond of serialisation. */
+const itemsPerTurn = 250;
+
+export function addPaging(route: RouteOptions): void {
+  const { method, url, schema = {}, handler } = route;
+  const own = schema.querystring as TObject | undefined;
+  if (method !== 'GET' && method !== 'HEAD') return;
+  if (!Array.isArray(schema.returns) || own?.properties['limit'] !== undefined) return;
+  // A route without parameters of its own has always ignored unknown ones.
+  const querystring = Type.Object(
+    { ...own?.properties, ...pageQuery },
+    own === undefined ? {} : { additionalProperties: false },
+  );
+  route.schema = { ...schema, querystring };
+  route.handler = async function paged(request, reply) {
+    const all = (await handler.call(this, request, reply)) as readonly Item[];
+    const query = request.query as PageQuery;
+    if (query.limit === undefined && query.cursor === undefined) return serialised(all, reply);
+    const { items, next } = pageOf(all, sortKeys[url] ?? byNameAndId, query);
+    if (next !== null) reply.header('link', `<${withCursor(request, next)}>; rel="next"`);
+    return serialised(items, reply);
+  };
+}
+
+function withCursor({ url }: FastifyRequest, cursor: string): string {
+  const { pathname, searchParams } = new URL(url, 'http://host');
+  searchParams.set('cursor', cursor);
+  return `${pathname}?${searchParams.toString()}`;
+}
+
+/** Serialises a long list in several turns of the event loop. */
+async function serialised(items: readonly Item[], reply: FastifyReply): Promise<unknown> {
+  if (items.length <= itemsPerTurn) return items;
+  const parts: Buffer[] = [];
+  for (let at = 0; at < items.length; at += itemsPerTurn) {
+    await nextTurn();
+    const inner = JSON.stringify(items.slice(at, at + itemsPerTurn)).slice(1, -1);
+    parts.push(Buffer.from(`${at === 0 ? '[' : ','}${inner}`));
+  }
+  reply.type('application/json; charset=utf-8');
+  return Buffer.concat([...parts, Buffer.from(']')]);
+}

@@ -1,0 +1,63 @@
+// `ETag` and `If-Match` for cluster settings. Settings have no quorum, so the comparison is with the answering host's
+// copy. It is atomic with the write among the requests to this host, which take turns, but not with a change that
+// another host has accepted and not yet passed on.
+
+import type { FastifyReply, FastifyRequest, RouteOptions } from 'fastify';
+import { HoldfastError } from '../../../model/errors.ts';
+import { entityTag } from '../../../model/vm/entity-tag.ts';
+import { ifMatchOf } from './headers.ts';
+
+/** By path: the keys that are the setting, in the replies of both its read and its write. */
+const settingKeys: Readonly<Record<string, readonly string[]>> = {
+  '/v1/cluster/admission': ['reserve'],
+  '/v1/cluster/remote-access': ['port'],
+  '/v1/hosts/:host/maintenance': ['host', 'on', 'since', 'evacuateData'],
+};
+
+export class SettingTags {
+  readonly #readers = new Map<string, RouteOptions['handler']>();
+  /** The last write of each setting, until it has ended. */
+  readonly #writes = new Map<string, Promise<unknown>>();
+
+  addTo(route: RouteOptions): void {
+    const { method, url, handler } = route;
+    const keys = settingKeys[url];
+    if (keys === undefined) return;
+    const isRead = method === 'GET' || method === 'HEAD';
+    if (isRead) this.#readers.set(url, handler);
+    const tagOf = (value: unknown) =>
+      entityTag(keys.map((key) => (value as Record<string, unknown>)[key]));
+    const answer = async (request: FastifyRequest, reply: FastifyReply): Promise<unknown> => {
+      const expected = isRead ? null : ifMatchOf(request);
+      if (expected !== null) {
+        const current: unknown = await this.#readers.get(url)?.call(request.server, request, reply);
+        if (!expected.includes(tagOf(current))) {
+          const text = 'The setting has changed since it was read';
+          throw new HoldfastError('precondition-failed', text);
+        }
+      }
+      const value: unknown = await handler.call(request.server, request, reply);
+      reply.header('etag', tagOf(value));
+      return value;
+    };
+    const own = route.schema?.supports ?? [];
+    route.schema = {
+      ...route.schema,
+      supports: isRead ? [...own, 'etag'] : [...own, 'etag', 'if-match'],
+    };
+    route.handler = (request, reply) =>
+      isRead
+        ? answer(request, reply)
+        : this.#inTurn(JSON.stringify([url, request.params]), () => answer(request, reply));
+  }
+
+  #inTurn(setting: string, write: () => Promise<unknown>): Promise<unknown> {
+    const result = (this.#writes.get(setting) ?? Promise.resolve()).then(write);
+    const forget = (): void => {
+      if (this.#writes.get(setting) === ended) this.#writes.delete(setting);
+    };
+    const ended: Promise<void> = result.then(forget, forget);
+    this.#writes.set(setting, ended);
+    return result;
+  }
+}

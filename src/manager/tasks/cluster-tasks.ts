@@ -1,0 +1,127 @@
+// The long operations on hosts and on the whole cluster, as tasks.
+
+import { HoldfastError } from '../../model/errors.ts';
+import type { Manager } from '../api.ts';
+import type {
+  ClusterShutdownStatus,
+  HostShutdownStatus,
+  MaintenanceStatus,
+  ShutdownRequest,
+} from '../maintenance/api.ts';
+import type { DiskBalanceStatus } from '../operations/disk-balancing.ts';
+import type { StartedTask, TaskControl } from './registry.ts';
+
+type User = string | null;
+
+const counted = (count: number, noun: string): string =>
+  `${count} ${noun}${count === 1 ? '' : 's'}`;
+
+/** Shows work that is counted down. It may grow on the way. */
+function countdown(total: number): (task: TaskControl, left: number, text: string) => void {
+  let most = total;
+  return (task, left, text) => {
+    most = Math.max(most, left);
+    task.progress(text, most === 0 ? null : (100 * (most - left)) / most);
+  };
+}
+
+function dataLeft({ evacuateData, replicas, votes }: MaintenanceStatus): number {
+  return evacuateData ? replicas + votes : 0;
+}
+
+function maintenanceText(status: MaintenanceStatus): string {
+  const { host, confirmed, vms, replicas, votes, dataProblem } = status;
+  if (!confirmed) return `Waiting for ${host} to answer`;
+  const blocked = vms.find(({ state }) => state === 'blocked');
+  if (blocked !== undefined) return `VM ${blocked.name} cannot leave: ${blocked.problem}`;
+  if (vms.length > 0) return `${counted(vms.length, 'VM')} left`;
+  return dataProblem ?? `${counted(replicas, 'replica')} and ${counted(votes, 'vote')} left`;
+}
+
+/** Follows a host whose maintenance has begun, until it is empty. Cancelling ends the maintenance. */
+export function maintenanceTask(
+  { tasks, maintenance }: Manager,
+  user: User,
+  first: MaintenanceStatus,
+): StartedTask<object> {
+  const { host } = first;
+  const show = countdown(first.vms.length + dataLeft(first));
+  const cancel = () => maintenance.set(host, { on: false });
+  const spec = { kind: 'host.maintenance', title: `Empty ${host} for maintenance`, user, cancel };
+  return tasks.follow(host, spec, async (task) => {
+    const status = await maintenance.status(host);
+    if (!status.on) throw new HoldfastError('stopped', `The maintenance of ${host} was ended`);
+    const left = status.vms.length + dataLeft(status);
+    if (status.confirmed && left === 0) return { host };
+    show(task, left, maintenanceText(status));
+    return null;
+  });
+}
+
+/** Follows the moves of replicas that have begun. */
+export function diskBalanceTask(
+  { tasks, diskBalancing }: Manager,
+  user: User,
+  plan: DiskBalanceStatus,
+): StartedTask<object> {
+  const show = countdown(plan.moves.length);
+  const spec = { kind: 'cluster.balance-disks', title: 'Rebalance the disks', user };
+  return tasks.follow('', spec, async (task) => {
+    const { moves, isRunning, error } = await diskBalancing.status();
+    const [move] = moves;
+    if (isRunning && move !== undefined) {
+      show(task, moves.length, `Moving a replica of ${move.disk} to ${move.to}`);
+      return null;
+    }
+    if (plan.isRunning && error !== null) throw new HoldfastError('conflict', error);
+    return { moves: plan.isRunning ? plan.moves.length : 0 };
+  });
+}
+
+export function removeHostTask(
+  manager: Manager,
+  user: User,
+  host: string,
+  options: { readonly force: boolean },
+): StartedTask<void> {
+  return manager.tasks.start({ kind: 'host.remove', title: `Remove host ${host}`, user }, () =>
+    manager.removeHost(host, options),
+  );
+}
+
+export function hostShutdownTask(
+  { tasks, shutdown }: Manager,
+  user: User,
+  request: ShutdownRequest,
+): StartedTask<HostShutdownStatus> {
+  const show = countdown(0);
+  const title = `Prepare ${tasks.host} for its shutdown`;
+  return tasks.start(
+    { kind: 'host.shutdown', title, user, cancel: () => shutdown.cancelHost() },
+    (task) =>
+      tasks.during(shutdown.host(request), () => {
+        const { phase, vms } = shutdown.hostStatus();
+        const text = `${counted(vms.length, 'VM')} left`;
+        show(task, vms.length, phase === 'waiting' ? 'Other hosts still need this one' : text);
+      }),
+    ({ migrated, stopped }) => ({ migrated: migrated.length, stopped: stopped.length }),
+  );
+}
+
+export function clusterShutdownTask(
+  { tasks, shutdown }: Manager,
+  user: User,
+  request: ShutdownRequest,
+): StartedTask<ClusterShutdownStatus> {
+  const show = countdown(0);
+  const cancel = () => shutdown.cancelCluster();
+  return tasks.start(
+    { kind: 'cluster.shutdown', title: 'Shut down all guests', user, cancel },
+    (task) =>
+      tasks.during(shutdown.cluster(request), () => {
+        const { vms } = shutdown.clusterStatus();
+        show(task, vms.length, `${counted(vms.length, 'guest')} left`);
+      }),
+    ({ vms, unconfirmed }) => ({ stillRunning: vms.length, unconfirmed }),
+  );
+}

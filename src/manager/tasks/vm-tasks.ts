@@ -1,0 +1,131 @@
+// The long operations on one VM, as tasks.
+
+import { HoldfastError } from '../../model/errors.ts';
+import { policyText } from '../../model/policy.ts';
+import { roundSize } from '../../model/quantities.ts';
+import type {
+  Manager,
+  ObjectInfo,
+  RecoveredVm,
+  RecoveryRequest,
+  VmInfo,
+  VmRequest,
+} from '../api.ts';
+import type { VmImport } from '../vm/import.ts';
+import type { StartedTask, TaskControl, TaskVm } from './registry.ts';
+
+type User = string | null;
+
+const verbs = { start: 'Start', stop: 'Stop', reboot: 'Reboot', remove: 'Remove' } as const;
+
+/** This host may not know the VM, and yet forward the request to one that does. */
+function named(manager: Manager, nameOrId: string): TaskVm {
+  try {
+    const { id, name } = manager.vm(nameOrId);
+    return { vm: id, name };
+  } catch {
+    return { vm: null, name: nameOrId };
+  }
+}
+
+function created(task: TaskControl, vm: VmInfo): VmInfo {
+  task.setVm({ vm: vm.id, name: vm.name });
+  return vm;
+}
+
+/** Resolves with null for a VM that is gone afterwards. */
+export function vmActionTask(
+  manager: Manager,
+  user: User,
+  action: { readonly verb: keyof typeof verbs; readonly vm: string },
+  work: () => Promise<VmInfo | null>,
+): StartedTask<VmInfo | null> {
+  const vm = named(manager, action.vm);
+  const spec = {
+    kind: `vm.${action.verb}`,
+    title: `${verbs[action.verb]} VM ${vm.name}`,
+    vm,
+    user,
+  };
+  return manager.tasks.start(spec, work, (info) => info && { power: info.power, host: info.host });
+}
+
+export function createVmTask(
+  manager: Manager,
+  user: User,
+  request: VmRequest,
+): StartedTask<VmInfo> {
+  const { name } = request;
+  return manager.tasks.start(
+    { kind: 'vm.create', title: `Create VM ${name}`, vm: { vm: null, name }, user },
+    async (task) => created(task, await manager.createVm(request)),
+    ({ id }) => ({ vm: id }),
+  );
+}
+
+export function recoverVmTask(
+  manager: Manager,
+  user: User,
+  original: string,
+  request: RecoveryRequest,
+): StartedTask<RecoveredVm> {
+  const vm = named(manager, original);
+  return manager.tasks.start(
+    { kind: 'vm.recover', title: `Recover VM ${vm.name} as ${request.name}`, vm, user },
+    () => manager.recoverVm(original, request),
+    (recovered) => ({ vm: recovered.vm.id }),
+  );
+}
+
+/** `begun` resolves when the disks can be written. The task lasts until the VM is ready or removed. */
+export function importVmTask(
+  manager: Manager,
+  user: User,
+  request: VmRequest,
+): { readonly id: string; readonly begun: Promise<VmImport> } {
+  const { name } = request;
+  const begun = manager.importVm(request);
+  const reason = new HoldfastError('stopped', 'The import was cancelled');
+  const cancel = (): void => void begun.then((work) => work.abort(reason)).catch(() => undefined);
+  const spec = { kind: 'vm.import', title: `Import VM ${name}`, vm: { vm: null, name }, user };
+  const { id } = manager.tasks.start({ ...spec, cancel, cancelRole: 'operator' }, async (task) => {
+    task.progress('Creating the disks');
+    const work = await begun;
+    task.setVm({ vm: work.vm, name });
+    // The client skips zeros, so only it knows how much is left.
+    await manager.tasks.during(work.done, () =>
+      task.progress(`${roundSize(work.writtenBytes())} written`),
+    );
+    return { vm: work.vm };
+  });
+  return { id, begun };
+}
+
+/** Follows a disk whose policy has been changed, until it complies. */
+export function diskPolicyTask(
+  manager: Manager,
+  user: User,
+  disk: ObjectInfo,
+): StartedTask<object> {
+  const vm = { vm: disk.vm, name: disk.vmName };
+  const title = `Apply the storage policy of ${disk.vmName}/${disk.label}`;
+  return manager.tasks.follow(
+    disk.object,
+    { kind: 'disk.policy', title, vm, user },
+    async (task) => {
+      const { policy, problems, resync, next } = manager.object(disk.object);
+      if (problems.length === 0 && resync === null && next.length === 0) {
+        return { policy: policyText(policy) };
+      }
+      if (resync === null) task.progress(problems.join('; '));
+      else {
+        const { bytesDone, bytesLeft } = resync;
+        task.progress(
+          `${roundSize(bytesLeft)} left to copy`,
+          (100 * bytesDone) / (bytesDone + bytesLeft),
+        );
+      }
+      return null;
+    },
+  );
+}

@@ -1,0 +1,16 @@
+// Entity tags (RFC 9110, section 8.8.3), with which a client makes a change depend on what it has read.
+
+import { crc32 } from '../crc32.ts';
+import type { VmSpec } from './vm.ts';
+
+const encoder = new TextEncoder();
+
+/** With its quotes. `count` tells values apart that were changed and changed back. */
+export function entityTag(value: unknown, count = 0): string {
+  return `"${count}-${crc32(encoder.encode(JSON.stringify(value))).toString(16)}"`;
+}
+
+/** It stands for the definition of this very VM, and is the same on every host. */
+export function vmEntityTag(vm: string, spec: Pick<VmSpec, 'version'>): string {
+  return entityTag([vm, spec], spec.version);
+}
