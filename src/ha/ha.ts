@@ -496,7 +496,7 @@ class HaModule implements Ha {
     for (const { host, beat } of this.#membership.members()) {
       this.#quarantines.update(host, beat?.link?.quarantine ?? null);
     }
-    this.#evacuation.advance(this.#disarm.current === null ? link.quarantine : null, nowMs);
+    this.#evacuation.advance(link.quarantine, this.#disarm.current === null, nowMs);
   }
 
   #reviewProtection(nowMs: number): void {

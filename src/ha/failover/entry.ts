@@ -148,6 +148,10 @@ interface PlacementHistory {
   unreachedPoll: { readonly hosts: string; readonly intervalMs: number } | null;
   /** Why a target in `tried` could not use a path that the VM needs; null if none refused for that reason. */
   pathError: string | null;
+  /** Why a target in `tried` could not use Ceph or fence the VM's former guest; null if none refused for that reason. */
+  storageError: string | null;
+  /** How often all targets have refused for that reason. These are not failed attempts. */
+  storageRounds: number;
   /** The last answers to `ha.canReach`, until a placement has used them. */
   reach: Reach | null;
   /** How often a host that may be needed has not answered `ha.canReach` in time. */
@@ -182,6 +186,8 @@ export class Entry {
     unreached: new Map(),
     unreachedPoll: null,
     pathError: null,
+    storageError: null,
+    storageRounds: 0,
     reach: null,
     reachTimeouts: 0,
     blockedSinceMs: null,

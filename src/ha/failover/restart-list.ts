@@ -3,6 +3,7 @@
 // allows another start there. A VM for which there is no host moves to the wait list.
 
 import type { HostId, VmId } from '../../model/ids.ts';
+import { noAccessText } from '../../model/storage/problem.ts';
 import type { LockStatus } from '../../storage/api/storage.ts';
 import { haLimits } from '../limits.ts';
 import { noHostText } from '../placement/no-host.ts';
@@ -250,7 +251,11 @@ export class RestartList {
   /** No target is left for the VM. If one of them refused it for an unusable path, this counts as a failed start. */
   #noCapacity({ entry, freeLock }: Listed, { capacities, nowMs }: Round): void {
     const pollMs = recordUnreached(entry, capacities);
-    const { pathError } = entry.placement;
+    const { pathError, storageError } = entry.placement;
+    const noAccess = noAccessText(entry.candidate.requires?.images, capacities);
+    if (noAccess !== null || storageError !== null) {
+      return this.#waitList.awaitStorage(entry, noAccess, nowMs);
+    }
     if (pathError !== null) {
       return this.#waitList.retryStart(entry, null, { text: pathError, freeLock }, nowMs);
     }

@@ -109,6 +109,13 @@ export class StartOutcomes {
     nowMs: number,
   ): void {
     const { placement } = entry;
+    if (code === 'storage-unavailable') {
+      // Ceph is to blame, not the VM. The other hosts are tried at once; then it waits for storage.
+      placement.storageError = text;
+      placement.tried.set(target, Number.POSITIVE_INFINITY);
+      const wait = { reason: 'retry', text, freeLock } as const;
+      return this.#waitList.add(entry, wait, nowMs, { isSilent: true });
+    }
     this.#reportFailed(entry, target, text, nowMs);
     switch (code) {
       case 'no-capacity': {

@@ -74,6 +74,19 @@ export class WaitList {
     } else this.retryLater(entry, attempt, nowMs);
   }
 
+  /** Makes the VM wait for Ceph, without a failed attempt. `noAccess`: what the hosts' probes show. If they show nothing,
+   * the targets have refused for a reason that only another start can check, such as a fence that Ceph denies. */
+  awaitStorage(entry: Entry, noAccess: string | null, nowMs: number): void {
+    const { placement } = entry;
+    const text = noAccess ?? placement.storageError ?? '';
+    placement.storageError = null;
+    entry.reconsiderHosts();
+    if (noAccess === null) placement.storageRounds += 1;
+    const pauseMs =
+      noAccess === null ? this.backOffMs(placement.storageRounds) : haLimits.retryMinMs;
+    this.add(entry, { reason: 'storage', text, notBeforeMs: nowMs + pauseMs }, nowMs);
+  }
+
   /** Exponential back-off with jitter, between half and all of the delay, so that many VMs do not retry at once. */
   backOffMs(attempt: number): number {
     const wholeMs = Math.min(haLimits.retryMaxMs, haLimits.retryMinMs * 2 ** (attempt - 1));
@@ -99,7 +112,13 @@ export class WaitList {
       case 'storage': {
         if (!isDue && !hasStorageChanged) return null;
         const access = world.accessibility([entry.vm]).get(entry.vm);
-        return access?.accessible === true ? 'storage accessible' : null;
+        if (access?.accessible === true) return 'storage accessible';
+        // What is wrong with Ceph changes while the VM waits: a frozen OSD is marked down, for example.
+        const hasImages = entry.candidate.requires?.images !== undefined;
+        if (hasImages && access !== undefined && access.text !== wait.text) {
+          this.add(entry, { reason: 'storage', text: access.text }, nowMs);
+        }
+        return null;
       }
       case 'capacity':
         if (isDue) entry.reconsiderHosts();

@@ -30,6 +30,7 @@ import { type HungGuest, HungGuests } from './hung-guests.ts';
 import { Monitor } from './monitor.ts';
 import { PartitionVmAccess } from './partition-vm-access.ts';
 import { Protector } from './protector.ts';
+import { StorageAccessView } from './storage-access.ts';
 
 interface MasterOptions {
   readonly self: HostId;
@@ -66,6 +67,7 @@ export class Master {
   readonly #failover: Failover;
   readonly #events: FailoverEvents;
   readonly #hung: HungGuests;
+  readonly #images: StorageAccessView;
   /** VMs whose protection state must be read again; null: all of them. */
   #staleStates: Set<VmId> | null = null;
   #isComparisonDue = true;
@@ -95,9 +97,13 @@ export class Master {
       onAttempts: (vm, attempts, state) =>
         this.#failover.attemptsRead(vm, attempts, clock.now(), state),
     });
+    this.#images = new StorageAccessView(
+      () => targets.reported(self),
+      (vm) => this.#monitor.state(vm)?.requires?.images,
+    );
     this.#failover = new Failover(
       {
-        accessibility: (vms) => vmAccess.accessibility(vms),
+        accessibility: (vms) => this.#images.narrow(vmAccess.accessibility(vms)),
         lock: (vm) => this.#lock(vm),
         disarm: options.disarm,
         targets: () => targets.list(clock.now(), self),
@@ -168,6 +174,7 @@ export class Master {
     // there. So nothing is placed until the next comparison has found such VMs.
     const mayPlace =
       !isReady || this.#comparedDepartures === this.#options.membership.vms.departures;
+    if (!this.#failover.isIdle && this.#images.hasChanged()) this.#failover.storageChanged(null);
     for (const action of this.#failover.advance(nowMs, mayPlace)) this.#act(action);
   }
 

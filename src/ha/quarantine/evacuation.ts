@@ -1,4 +1,4 @@
-// Evacuation: a quarantined host hands its protected VMs over to healthy hosts. It pauses a guest and withholds its
+// Evacuation: a host that is quarantined, or cut off from Ceph, hands its protected VMs over to healthy hosts. It pauses a guest and withholds its
 // lease for a while. To the master that is a VM on a host that is cut off, which it restarts elsewhere. The guest is
 // killed only when another host has taken its lock; if none does, it resumes. A `together` group is handed over as a
 // whole or not at all.
@@ -15,6 +15,7 @@ import type { Membership } from '../membership/membership.ts';
 import { fits, placeable, type Target } from '../placement/placement.ts';
 import type { RuleCheck } from '../placement/rule-check.ts';
 import type { VmRules } from '../placement/rule-index.ts';
+import { CutOffVms } from './cut-off-vms.ts';
 
 /** How long a guest stays paused for another host to take its lock. */
 const handoverMs = 20_000;
@@ -28,7 +29,7 @@ const recentLapseMs = 60_000;
 interface EvacuationOptions {
   readonly self: HostId;
   readonly storage: HaStorage;
-  readonly runner: Pick<VmRunner, 'running'>;
+  readonly runner: Pick<VmRunner, 'running' | 'offer'>;
   readonly membership: Membership;
   /** The hosts on which this host's master can start VMs. */
   readonly targets: () => readonly Target[];
@@ -52,6 +53,7 @@ interface History {
 
 export class Evacuation {
   readonly #options: EvacuationOptions;
+  readonly #cutOff = new CutOffVms();
   readonly #histories = new Map<VmId, History>();
 
   constructor(options: EvacuationOptions) {
@@ -64,16 +66,32 @@ export class Evacuation {
     if (row !== undefined) this.#history(row).lapsedAtMs = nowMs;
   }
 
-  /** Call it once per heartbeat interval, with this host's quarantine. */
-  advance(quarantine: Quarantine | null, nowMs: number): void {
-    const { self, storage, runner, isProtected, emit } = this.#options;
+  /** Call it once per heartbeat interval, with this host's quarantine. Nothing is handed over while HA is disarmed. */
+  advance(quarantine: Quarantine | null, isArmed: boolean, nowMs: number): void {
+    const { self, storage, runner, targets } = this.#options;
     for (const [vm, { lapsedAtMs, offeredAtMs }] of this.#histories) {
       if (nowMs - Math.max(lapsedAtMs, offeredAtMs) >= retryMs) this.#histories.delete(vm);
     }
+    const cutOff = this.#cutOff.update({ self, storage, runner, targets }, nowMs);
+    if (!isArmed) return;
+    if (cutOff.size > 0)
+      this.#handOver(this.#refuges([]), ({ vm }) => cutOff.get(vm) ?? null, nowMs);
     if (quarantine === null) return;
     // The quarantine outlasts the fault, and a guest on a repaired link is healthy.
     if (quarantine.cause === 'mtu' && !storage.dropsLargeFrames()) return;
-    const refuges = this.#refuges();
+    const isSpared = (row: RunningVm) =>
+      quarantine.cause === 'flapping' && nowMs - this.#history(row).lapsedAtMs > recentLapseMs;
+    const why = (row: RunningVm) => (isSpared(row) ? null : `${self} is quarantined`);
+    this.#handOver(this.#refuges([self]), why, nowMs);
+  }
+
+  /** `why` returns the reason for which a VM must leave; null if it need not. */
+  #handOver(
+    refuges: readonly Refuge[],
+    why: (row: RunningVm) => string | null,
+    nowMs: number,
+  ): void {
+    const { storage, runner, isProtected, emit } = this.#options;
     const sinceOfferMs = (row: RunningVm) => nowMs - this.#history(row).offeredAtMs;
     const offered = runner.running().filter((row) => sinceOfferMs(row) < handoverMs);
     const rows = new Map(runner.running().map((row) => [row.vm, row]));
@@ -89,8 +107,8 @@ export class Evacuation {
     for (const row of rows.values()) {
       if (slots <= 0) return;
       if (!mayOffer(row)) continue;
-      const { lapsedAtMs } = this.#history(row);
-      if (quarantine.cause === 'flapping' && nowMs - lapsedAtMs > recentLapseMs) continue;
+      const reason = why(row);
+      if (reason === null) continue;
       const vms = rules.movingWith(row.vm).filter((vm) => rows.has(vm));
       const group = vms.map((vm) => rows.get(vm));
       if (!group.every(mayOffer) || !this.#reserve(vms, refuges, rules)) continue;
@@ -98,20 +116,22 @@ export class Evacuation {
       for (const member of group) {
         const { vm, name } = member;
         this.#history(member).offeredAtMs = nowMs;
-        const text = `VM ${name} is paused for a restart on another host: ${self} is quarantined.`;
+        const text = `VM ${name} is paused for a restart on another host: ${reason}.`;
         emit('vm.evacuating', text, { id: vm, name });
         storage.withhold(vm, handoverMs);
       }
     }
   }
 
-  #refuges(): Refuge[] {
+  /** `faulty`: hosts whose storage link is faulty, besides the other quarantined ones. */
+  #refuges(faulty: readonly HostId[]): Refuge[] {
     const { self, membership, targets } = this.#options;
     const quarantined = membership.linked().filter(({ beat }) => beat?.link?.quarantine != null);
-    const unfit = [self, ...quarantined.map(({ host }) => host)];
+    const unfit = [...faulty, ...quarantined.map(({ host }) => host)];
     return targets().flatMap((target): Refuge[] => {
       const { beat = null, list = null } = membership.member(target.host) ?? {};
-      if (unfit.includes(target.host) || beat === null || list === null) return [];
+      if (target.host === self || unfit.includes(target.host) || beat === null || list === null)
+        return [];
       if (beat.reachable === 0) return []; // it has no store
       const avoided = [...unfit, ...(beat.link?.suspects ?? [])];
       const reaches = new Set(list.reaches.filter((one) => !avoided.includes(one)));
