@@ -7,11 +7,13 @@ import type { ClusterEvent } from '../../model/events.ts';
 import type { ObjectId, VmId } from '../../model/ids.ts';
 import type { ObjectRecord, Voting } from '../../model/record.ts';
 import type { Point } from '../../ports/probe.ts';
+import type { StepKind } from '../../scenario/scenario.ts';
 import type { Stamp } from '../world/guest/disk-truth.ts';
 import type { VirtualGuest } from '../world/guest/guest.ts';
 import type { DiskWriter } from '../world/guest/program.ts';
 import type { Machine } from '../world/machine.ts';
 import type { Observer, World } from '../world/world.ts';
+import { Bystanders } from './bystanders.ts';
 import { Disarm } from './disarm.ts';
 import { Disks } from './disks.ts';
 import { Guests } from './guests.ts';
@@ -38,6 +40,7 @@ export class Invariants implements Observer {
   readonly ledger = new Ledger();
   readonly rules: HardRules;
   readonly images: Images;
+  readonly #bystanders: Bystanders;
   readonly #disarm: Disarm;
   readonly #world: Pick<World, 'nowMs'>;
   readonly #counts = new Map<InvariantName, number>();
@@ -50,7 +53,7 @@ export class Invariants implements Observer {
   readonly #lastAcknowledgedMs = new Map<string, number>();
   readonly #removedVms = new Set<VmId>();
 
-  constructor(world: Pick<World, 'nowMs' | 'machines' | 'observe' | 'ceph'>) {
+  constructor(world: Pick<World, 'nowMs' | 'machines' | 'observe' | 'ceph' | 'options'>) {
     this.#world = world;
     const report = (name: InvariantName, text: string) => this.#violated(name, text);
     const { ledger } = this;
@@ -62,6 +65,8 @@ export class Invariants implements Observer {
     this.#disks = new Disks(ledger, copies, (vm) => this.#guests.readEpoch(vm), report);
     this.rules = new HardRules(ledger, world.machines, report);
     this.images = new Images(world.ceph, ledger, report);
+    const { loss } = world.options;
+    this.#bystanders = new Bystanders(ledger, loss.storage + loss.ha > 0, report);
     this.#disarm = new Disarm(world.machines, report);
     this.#removals = new Removals(report);
     this.#protection = new Protection(
@@ -135,7 +140,13 @@ export class Invariants implements Observer {
     }
   }
 
+  /** Null: the world is changed by something else than a step. */
+  stepApplied(step: StepKind | null): void {
+    this.#bystanders.stepApplied(step);
+  }
+
   guestChanged(machine: Machine, guest: VirtualGuest): void {
+    this.#bystanders.guestChanged(guest);
     this.#guests.changed(machine.name, guest);
     this.rules.guestChanged(machine, guest);
   }

@@ -8,7 +8,7 @@ import type { Voting } from '../../model/record.ts';
 import type { VirtualGuest } from '../world/guest/guest.ts';
 import type { World } from '../world/world.ts';
 import type { HardRules } from './hard-rules.ts';
-import { parts, Reachability, type Working, working } from './reachability.ts';
+import { canUseCeph, parts, Reachability, type Working, working } from './reachability.ts';
 import { waitingProblems } from './waiting.ts';
 
 export interface Expected {
@@ -16,7 +16,8 @@ export interface Expected {
   readonly shouldRun: boolean;
 }
 
-export type LiveWorld = Pick<World, 'machines' | 'areLinked' | 'nowMs' | 'options'>;
+export type LiveWorld = Pick<World, 'machines' | 'areLinked' | 'nowMs' | 'options'> &
+  Partial<Pick<World, 'ceph'>>;
 
 /** What the checkers have seen of a run. */
 export interface Seen {
@@ -128,7 +129,10 @@ function viewProblems(
     if (view === null) return [`${machine.name} does not know ${name}`];
     const problems = copyProblems(world, reach, machine.name, view);
     const { status } = view.protection;
-    if (view.spec.protected && reach.canUse(machine.name, view.id, view.objects)) {
+    const canUse =
+      canUseCeph(world, machine.name, view.spec) &&
+      reach.canUse(machine.name, view.id, view.objects);
+    if (view.spec.protected && canUse) {
       if (!view.accessible) problems.push(`${machine.name} considers ${name} inaccessible`);
       else if (status !== 'protected') problems.push(`${name} is ${status}, says ${machine.name}`);
     }

@@ -5,6 +5,7 @@ import type { Host } from '../../host/create-host.ts';
 import type { HostInfo } from '../../manager/api.ts';
 import type { HostId, ObjectId, VmId } from '../../model/ids.ts';
 import { isQuorum, majority, type Voter, type Voting } from '../../model/record.ts';
+import { rbdDisks, type VmSpec } from '../../model/vm/vm.ts';
 import type { ObjectView } from '../../storage/api/storage.ts';
 import type { Machine } from '../world/machine.ts';
 import type { World } from '../world/world.ts';
@@ -21,6 +22,15 @@ export function working(world: Pick<World, 'machines'>): Working[] {
     const { host, isFrozen } = machine;
     return host === null || isFrozen ? [] : [{ machine, host }];
   });
+}
+
+/** Whether Ceph lets the host run the VM; true if that has no disk there. */
+export function canUseCeph(
+  { ceph }: Partial<Pick<World, 'ceph'>>,
+  host: HostId,
+  { disks = [] }: Partial<VmSpec>,
+): boolean {
+  return rbdDisks(disks).length === 0 || (ceph?.problem(host) ?? null) === null;
 }
 
 type Network = 'storage' | 'ha';

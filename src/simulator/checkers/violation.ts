@@ -24,6 +24,8 @@ export const invariantNames = [
   'no-stale-write',
   /** The Ceph client of the guest that holds its VM's lock is never blocklisted. */
   'owner-never-fenced',
+  /** While only Ceph has failed, no guest on other storage is paused or ended. */
+  'ceph-spares-others',
   /** Each record's history is linearizable: that of a single copy. */
   'linearizable-registers',
   /** A committed record has a majority of the voters, and keeps it. */

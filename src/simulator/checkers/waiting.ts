@@ -4,9 +4,9 @@
 import type { HostId, VmId } from '../../model/ids.ts';
 import { objectDisks } from '../../model/vm/vm.ts';
 import type { World } from '../world/world.ts';
-import type { Reachability, Working } from './reachability.ts';
+import { canUseCeph, type Reachability, type Working } from './reachability.ts';
 
-type Seen = Pick<World, 'machines' | 'areLinked' | 'options'>;
+type Seen = Pick<World, 'machines' | 'areLinked' | 'options'> & Partial<Pick<World, 'ceph'>>;
 
 /** Returns what is wrong with the entries of all masters' wait lists. */
 export function waitingProblems(
@@ -44,7 +44,7 @@ function problemOf(
   if (runsOn !== undefined) return `it runs on ${runsOn.machine.name}`;
   switch (reason) {
     case 'storage': {
-      const able = targets.find((one) => canUse(reach, one, vm));
+      const able = targets.find((one) => canUse(world, reach, one, vm));
       return able === undefined ? null : `${able.machine.name} can use all its objects`;
     }
     case 'lock': {
@@ -55,7 +55,7 @@ function problemOf(
       return isThere ? null : 'it has no guest on any host';
     }
     case 'capacity': {
-      const roomy = targets.find((one) => hasRoom(world, one, vm) && canUse(reach, one, vm));
+      const roomy = targets.find((one) => hasRoom(world, one, vm) && canUse(world, reach, one, vm));
       return roomy === undefined ? null : `${roomy.machine.name} has capacity for it`;
     }
     default:
@@ -63,9 +63,9 @@ function problemOf(
   }
 }
 
-function canUse(reach: Reachability, { machine, host }: Working, vm: VmId): boolean {
+function canUse(world: Seen, reach: Reachability, { machine, host }: Working, vm: VmId): boolean {
   const spec = host.manager.vms().find((one) => one.id === vm)?.spec;
-  if (spec === undefined) return false;
+  if (spec === undefined || !canUseCeph(world, machine.name, spec)) return false;
   const objects = reach.objects(machine.name, vm);
   // The object of a disk may be known only to hosts that have no power.
   const areKnown = objectDisks(spec.disks).every(

@@ -2,6 +2,7 @@
 // applied, fault points become steps at the times when they fired, and the final healing is written out.
 
 import type { Scenario, ScenarioVm, Step, StepKind } from '../../scenario/scenario.ts';
+import { cephEnds } from './ceph/ending.ts';
 import type { Exploration } from './explore-run.ts';
 import type { Plan } from './plan.ts';
 
@@ -97,6 +98,7 @@ function recovery(plan: Plan, { done }: Exploration): StepKind[] {
         { kind: 'startDaemon', host },
       ];
     }),
+    ...cephEnds(scenario.cluster, plan.cutFromCeph),
     ...operationEnds(done.map(({ step }) => step)),
   ];
 }

@@ -319,6 +319,12 @@ function isDisturbance({ kind }: StepKind): boolean {
     'ha',
     'protect',
     'failStart',
+    'startOsd',
+    'thawOsd',
+    'startMonitors',
+    'freePool',
+    'restoreKey',
+    'reconnectToCeph',
   ];
   return !mends.includes(kind);
 }

@@ -4,14 +4,18 @@
 // pass.
 
 import type { VmId } from '../../model/ids.ts';
+import { specOf } from '../../model/vm/vm.ts';
 import { Invariants, type Violation } from '../checkers/invariants.ts';
 import { layoutProblems } from '../checkers/layouts.ts';
 import { liveness } from '../checkers/liveness.ts';
+import { canUseCeph } from '../checkers/reachability.ts';
+import { applyToCeph } from '../run/ceph-steps.ts';
 import { play } from '../run/script.ts';
 import { createWorld, setUp } from '../run/set-up.ts';
 import type { Machine } from '../world/machine.ts';
 import type { World } from '../world/world.ts';
 import { hasLostData } from './budget.ts';
+import { cephEnds } from './ceph/ending.ts';
 import { expectedVms, orphanProblems, reachable } from './expected-state.ts';
 import { type Done, Faults } from './faults.ts';
 import { endOperations, MigrationLeftovers } from './operations/ending.ts';
@@ -128,7 +132,9 @@ function recover(
   // A corrupt replica is a failure until it is repaired, and the cluster need not survive a second one.
   const isRotten = world.machines.some((one) => one.disks.some((disk) => disk.isRotten));
   const abandoned = isRotten ? [] : plan.abandoned;
+  invariants.stepApplied(null);
   healAll(world, plan, abandoned);
+  let cut = plan.cutFromCeph;
   const problems = () => {
     const { ledger, rules } = invariants;
     const isReachable = reachable(world, ledger, lost);
@@ -137,10 +143,13 @@ function recover(
     );
     const hasPlace = (vm: VmId) =>
       targets.some(
-        ({ name, guests }) => guests.get(vm)?.state === 'running' || rules.allows(vm, name),
+        ({ name, guests }) =>
+          canUseCeph(world, name, specOf(ledger.namespace(vm) ?? { files: {} })) &&
+          (guests.get(vm)?.state === 'running' || rules.allows(vm, name)),
       );
     const due = expectedVms(ledger, isReachable, hasPlace);
     const isWhole = abandoned.length === 0 && lost.size === 0;
+    if (cut !== undefined) return [...endOperations(world), ...liveness(world, due, invariants)];
     return [
       ...world.machines.flatMap((one) =>
         one.isShuttingDown ? [`${one.name} does not finish its shutdown`] : [],
@@ -150,6 +159,8 @@ function recover(
       ...(isWhole ? rules.splitGroups() : []),
       ...liveness(world, due, invariants),
       ...orphanProblems(ledger, isReachable),
+      // A VM that has lost its voters is removed without its images.
+      ...(isWhole ? invariants.images.orphans().map((name) => `image ${name} has no VM`) : []),
       ...(isWhole ? layoutProblems(ledger, due) : []),
     ];
   };
@@ -158,7 +169,14 @@ function recover(
   while (world.nowMs() < endMs) {
     advance(world, world.nowMs() + lookEachMs, isBroken);
     switchOffRemoved(world);
-    if (isBroken() || problems().length === 0) return [];
+    if (isBroken()) return [];
+    if (problems().length === 0) {
+      if (cut === undefined) return [];
+      world.tell(`${cut} reaches Ceph again`);
+      world.ceph.rados.reconnect(cut);
+      cut = undefined;
+      endMs = world.nowMs() + recoverWithinMs;
+    }
     // The time limit for the recovery restarts at the end of the pause, and of a host's shutdown.
     if (hasPause(world) || world.machines.some((one) => one.isShuttingDown))
       endMs = Math.min(latestMs, world.nowMs() + recoverWithinMs);
@@ -182,8 +200,13 @@ function isRemoved({ machines }: World, { name }: Machine): boolean {
   return machines.some((one) => one.removed.has(name));
 }
 
-function healAll(world: World, { scenario }: Plan, abandoned: readonly string[]): void {
+function healAll(
+  world: World,
+  { scenario, cutFromCeph }: Plan,
+  abandoned: readonly string[],
+): void {
   world.heal('both');
+  for (const step of cephEnds(scenario.cluster, cutFromCeph)) applyToCeph(world.ceph, step);
   for (const machine of world.machines) {
     const { disk, devices } = machine;
     for (const one of machine.disks) {

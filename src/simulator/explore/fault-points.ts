@@ -25,6 +25,9 @@ export type FaultPointAction =
   | 'isolate'
   | 'blackout'
   | 'overtaken'
+  | 'freezeHost'
+  | 'cutFromCeph'
+  | 'freezeOsd'
   | MigrationAction;
 
 export interface FaultPoint {
@@ -178,6 +181,17 @@ export function drawMigrationFaultPoints(
   });
 }
 
+/** Fault points around the start of a guest, where its Ceph client is recorded and the former one is fenced. */
+export function drawCephFaultPoints(random: SeededRandom, durationMs: number): FaultPoint[] {
+  const at = ['lock.taken', 'guest.starting', 'guest.started', ...handOverPoints] as const;
+  return Array.from({ length: random.pick([0, 1, 2, 4]) }, (_, index) => {
+    const own = random.stream(`point ${index}`);
+    const point = own.pick(own.chance(0.7) ? at.slice(0, 3) : at);
+    const action = own.pick(['freezeHost', 'freezeHost', 'cutFromCeph', 'freezeOsd'] as const);
+    return { ...drawFaultPoint(own, [[point, 1]], durationMs), action };
+  });
+}
+
 function drawFaultPointsFrom(
   random: SeededRandom,
   steps: readonly Step[],
@@ -244,7 +258,18 @@ export function stepsOf(
     case 'restartDaemon':
       return { begin: [{ kind: 'restartDaemon', host }], end: [], endAfterMs };
     case 'freeze':
-      return { begin: [{ kind: 'freeze', host, forMs: lastsMs }], end: [], endAfterMs };
+    case 'freezeHost':
+      return { begin: [{ kind: action, host, forMs: lastsMs }], end: [], endAfterMs };
+    case 'cutFromCeph':
+      return {
+        begin: [{ kind: action, host }],
+        end: [{ kind: 'reconnectToCeph', host }],
+        endAfterMs,
+      };
+    case 'freezeOsd': {
+      const osds = [0];
+      return { begin: [{ kind: action, osds }], end: [{ kind: 'thawOsd', osds }], endAfterMs };
+    }
     case 'isolate': {
       const end: StepKind = { kind: 'heal', network };
       return { begin: [{ kind: 'isolate', host, network }], end: [end], endAfterMs };

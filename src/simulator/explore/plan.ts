@@ -46,6 +46,8 @@ export interface Plan {
   readonly turnMs: number;
   /** Hosts that stay without power when the faults stop and all others are healed. */
   readonly abandoned: readonly string[];
+  /** A host that has no Ceph when the faults stop, until all VMs run without it. */
+  readonly cutFromCeph?: string;
 }
 
 const mebibyte = 2 ** 20;

@@ -78,7 +78,7 @@ export function* setUp(world: World, scenario: Scenario): Script<string[]> {
   if (!(yield* advanceUntil(time, () => reachEachOther(world), upWithinMs, 100))) {
     problems.push('not all hosts reach each other');
   }
-  if (scenario.cluster.backend === 'ceph') addCeph(world);
+  if (scenario.cluster.backend === 'ceph') yield* addCeph(world);
   const make = (vm: ScenarioVm, via: Machine) => makeVm(world, vm, via);
   const files = hiddenVms(scenario.strategies, scenario.cluster.hosts);
   problems.push(...(yield* inBatches(world, [...files, ...scenario.vms], 'made', make)));
@@ -96,11 +96,13 @@ export function* setUp(world: World, scenario: Scenario): Script<string[]> {
   return problems;
 }
 
-function addCeph(world: World): void {
+function* addCeph(world: World): Script<void> {
+  // An adopted image may have the feature, or an administrator may enable it.
+  world.ceph.createsWithLock = world.options.seed % 2 === 0;
   const added = world
     .answering()
     ?.host?.settings.set('storage', cephDefinition, scenarioCeph.storage);
-  if (added !== undefined) world.time.await(added, callWithinMs);
+  if (added !== undefined) yield* fulfilled(world.time, added, callWithinMs);
 }
 
 function* inBatches(

@@ -19,6 +19,7 @@ import { requestOf } from './set-up.ts';
 /** Applies the step and writes it to the trace, with any error that its user gets. `vms`: the VMs of the scenario. */
 export function apply(world: World, step: StepKind, vms: readonly ScenarioVm[]): Request {
   world.tell(stepText(step));
+  world.stepApplied(step);
   if (isOperation(step)) return applyOperation(world, step);
   if (isCephStep(step)) {
     applyToCeph(world.ceph, step);

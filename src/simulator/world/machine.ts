@@ -165,6 +165,7 @@ export class Machine {
   readonly streams: LocalStreams;
   #clock: MachineClock;
   #process: Process | null = null;
+  #isHostFrozen = false;
   #shutdown: { reboots: boolean } | null = null;
 
   constructor(world: Surroundings, member: Member, size: MachineSize, drift: number) {
@@ -365,11 +366,13 @@ export class Machine {
   }
 
   thawDaemon(): void {
-    this.#process?.thaw();
+    if (!this.#isHostFrozen) this.#process?.thaw();
   }
 
   /** Stalls the daemon, the guests and their guards. */
   freezeFor(forMs: number): void {
+    if (this.#isHostFrozen) return;
+    this.#isHostFrozen = true;
     const { time } = this.#world;
     const guests = [...this.guests.values(), ...this.incoming.keys()];
     const daemon = this.#process;
@@ -378,7 +381,10 @@ export class Machine {
     time.after(forMs, () => {
       if (daemon?.isFrozen === true) this.#world.tell(`${this.name} wakes up`);
       for (const guest of guests) guest.thawWithGuard(guardLagMs);
-      time.after(guardLagMs, () => daemon?.thaw());
+      time.after(guardLagMs, () => {
+        this.#isHostFrozen = false;
+        this.thawDaemon();
+      });
     });
   }
 

@@ -10,6 +10,7 @@ import type { HostKind } from '../../model/host.ts';
 import { type HostId, hostId, type VmId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
 import type { Point } from '../../ports/probe.ts';
+import type { StepKind } from '../../scenario/scenario.ts';
 import { VirtualCeph } from './ceph/ceph.ts';
 import type { PoolShape } from './ceph/rados.ts';
 import { SharedDisk } from './disk/shared-disk.ts';
@@ -56,6 +57,7 @@ export interface WorldOptions {
 /** Told of everything in the world, as it happens. */
 export interface Observer {
   reached?(machine: Machine, point: Point): void;
+  stepApplied?(step: StepKind): void;
   guestChanged?(machine: Machine, guest: VirtualGuest): void;
   misread?(machine: Machine, reader: DiskWriter, problem: string): void;
   /** After a migration, the guest has continued from an older state than another instance had reached. */
@@ -188,6 +190,10 @@ export class World implements Surroundings {
     }
     disk.passTo(vm);
     return disk;
+  }
+
+  stepApplied(step: StepKind): void {
+    for (const one of this.#observers) one.stepApplied?.(step);
   }
 
   /** Marks time 0: the set-up is complete. */

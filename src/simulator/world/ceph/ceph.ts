@@ -51,6 +51,8 @@ export class VirtualCeph {
   readonly lacksLibrary = new Set<string>();
   /** By the name of a provider's method: how much later its requests reach Ceph. They time out and still arrive. */
   readonly delaysMs = new Map<string, number>();
+  /** Whether the images that providers create have the feature `exclusive-lock`. Those of `addImage` have it. */
+  createsWithLock = false;
   capacityBytes = 2 ** 40;
   readonly #clients = new Map<string, CephClient>();
   readonly #hosts: HostId[] = [];

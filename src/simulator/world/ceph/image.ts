@@ -36,6 +36,8 @@ export class Image {
   readonly metadata = new Map<string, string>();
   /** The clients that have opened it for writing and have not closed it. */
   readonly watches = new Map<CephClient, Watch>();
+  /** The feature `exclusive-lock`. Without it, any client writes at any time. */
+  hasExclusiveLock = true;
   lockOwner: CephClient | null = null;
   /** The placement group of its header. */
   readonly headerGroup: number;

@@ -46,7 +46,7 @@ export class VirtualProvider implements ImageProvider {
     return this.#request('create', 'write', [directoryGroup, headerGroupOf(name)], () => {
       if (this.#ceph.images.has(name))
         throw new HoldfastError('name-in-use', `image ${name} exists already`);
-      this.#ceph.addImage(name, sizeBytes);
+      this.#ceph.addImage(name, sizeBytes).hasExclusiveLock = this.#ceph.createsWithLock;
     });
   }
 
@@ -72,7 +72,10 @@ export class VirtualProvider implements ImageProvider {
   }
 
   describe(name: string): Promise<ImageDescription> {
-    return this.#onHeader('describe', 'read', name, ({ sizeBytes }) => ({ sizeBytes }));
+    return this.#onHeader('describe', 'read', name, ({ sizeBytes, hasExclusiveLock }) => ({
+      sizeBytes,
+      hasExclusiveLock,
+    }));
   }
 
   clients(name: string): Promise<string[]> {

@@ -118,7 +118,7 @@ export class ImageSession {
 
   #lock(done: (isFenced: boolean) => void): void {
     const { image, client } = this;
-    if (image.lockOwner === client) return done(false);
+    if (!image.hasExclusiveLock || image.lockOwner === client) return done(false);
     const take = () => {
       const owner = image.lockOwner;
       if (owner === null || this.#yields(owner)) image.lockOwner = client;

@@ -111,6 +111,10 @@ export class VirtualGuest implements DiskWriter {
     next([...this.#images.values()]);
   }
 
+  get hasImages(): boolean {
+    return this.#images.size > 0;
+  }
+
   get isHeld(): boolean {
     return this.#isHeld;
   }

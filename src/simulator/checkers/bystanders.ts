@@ -1,0 +1,38 @@
+// Checks that Ceph's faults do not affect VMs on other storage. That can be told only while all steps so far have been
+// Ceph's.
+
+import { specOf } from '../../model/vm/vm.ts';
+import { isCephStep } from '../../scenario/ceph/step-kinds.ts';
+import type { StepKind } from '../../scenario/scenario.ts';
+import type { VirtualGuest } from '../world/guest/guest.ts';
+import type { Ledger } from './ledger.ts';
+import type { Report } from './violation.ts';
+
+export class Bystanders {
+  readonly #ledger: Ledger;
+  readonly #report: Report;
+  #faults: 'none' | 'ceph' | 'others';
+
+  /** `isLossy`: the networks lose packets, which can pause a guest too. */
+  constructor(ledger: Ledger, isLossy: boolean, report: Report) {
+    this.#ledger = ledger;
+    this.#report = report;
+    this.#faults = isLossy ? 'others' : 'none';
+  }
+
+  stepApplied(step: StepKind | null): void {
+    if (this.#faults !== 'others')
+      this.#faults = step !== null && isCephStep(step) ? 'ceph' : 'others';
+  }
+
+  guestChanged({ vm, name, state, hasImages }: VirtualGuest): void {
+    if (this.#faults !== 'ceph' || state === 'running' || hasImages) return;
+    const record = this.#ledger.namespace(vm);
+    // Such a VM may be moved because of another.
+    if (record === null || specOf(record).together !== undefined) return;
+    this.#report(
+      'ceph-spares-others',
+      `${name} has no disk on Ceph, and is ${state} although only Ceph has failed`,
+    );
+  }
+}
