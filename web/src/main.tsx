@@ -5,6 +5,8 @@ import './styles/base.css';
 import './styles/components.css';
 import './styles/layout.css';
 import { render } from 'preact';
+import { startSession } from './api/session.ts';
 import { App } from './app/app.tsx';
 
+startSession();
 render(<App />, document.getElementById('app') as HTMLElement);

@@ -1,6 +1,7 @@
 // Requests to the API of the host that served the page. Every failure is an `ApiError`.
 
 import { signal } from '@preact/signals';
+import { csrfHeader } from '../../../src/api/schema/browser/protocol.ts';
 import type { ErrorReply } from '../../../src/api/schema/common.ts';
 
 export class ApiError extends Error {
@@ -23,12 +24,14 @@ export function asApiError(error: unknown): ApiError {
   return new ApiError(0, { code: 'internal', message, todo: '' });
 }
 
-/** Counts the replies that said that the login has ended. */
-export const unauthorizedReplies = signal(0);
+export const csrfToken = signal('');
+/** Counts the signs that the session has ended, or that its role has changed. */
+export const doubtedSessions = signal(0);
 /** Counts the changes that this page has asked for, so that views refresh after each. */
 export const ownChanges = signal(0);
 
 export interface RequestOptions {
+  /** Sent as JSON, unless it is bytes. */
   readonly body?: unknown;
   readonly headers?: Readonly<Record<string, string>>;
   readonly signal?: AbortSignal;
@@ -45,10 +48,16 @@ export async function send(
   url: string,
   { body, headers, signal }: RequestOptions = {},
 ): Promise<Response> {
+  const isBytes = body instanceof Uint8Array;
+  const type = isBytes ? 'application/octet-stream' : 'application/json';
   const response = await fetch(url, {
     method,
-    headers: { ...(body === undefined ? {} : { 'content-type': 'application/json' }), ...headers },
-    body: body === undefined ? null : JSON.stringify(body),
+    headers: {
+      ...(body === undefined ? {} : { 'content-type': type }),
+      ...(method === 'GET' ? {} : { [csrfHeader]: csrfToken.peek() }),
+      ...headers,
+    },
+    body: isBytes ? (body as Uint8Array<ArrayBuffer>) : (JSON.stringify(body) ?? null),
     signal: signal ?? null,
   }).catch(() => {
     throw noAnswer(method);
@@ -57,13 +66,13 @@ export async function send(
   throw failure(response.status, await response.text().catch(() => ''));
 }
 
-export function noAnswer(method: string): ApiError {
+function noAnswer(method: string): ApiError {
   const todo = method === 'GET' ? '' : 'The request may have been carried out. Check first.';
   return new ApiError(0, { code: 'unreachable', message: 'The host does not answer.', todo });
 }
 
-export function failure(status: number, body: string): ApiError {
-  if (status === 401) unauthorizedReplies.value++;
+function failure(status: number, body: string): ApiError {
+  if (status === 401 || status === 403) doubtedSessions.value++;
   try {
     const reply = JSON.parse(body) as ErrorReply;
     if (typeof reply.message === 'string') return new ApiError(status, reply);

@@ -6,7 +6,7 @@ import type {
   HistoryEventReply,
   HistoryGapReply,
 } from '../../../src/api/schema/operations/history.ts';
-import { api, ownChanges } from './client.ts';
+import { api, doubtedSessions, ownChanges } from './client.ts';
 import { readEventStream } from './event-stream.ts';
 import { startRefresher } from './refresher.ts';
 
@@ -43,7 +43,10 @@ async function follow(signal: AbortSignal): Promise<void> {
     },
     message(type: string, data: unknown) {
       if (type === 'gaps') gaps.value = data as HistoryGapReply[];
-      else if (type === 'message') emit(data as HistoryEventReply);
+      if (type !== 'message') return;
+      const event = data as HistoryEventReply;
+      if (event.audit?.path.startsWith('/v1/users/')) doubtedSessions.value++;
+      emit(event);
     },
   };
   while (!signal.aborted) {
@@ -76,5 +79,6 @@ export function startLive(): () => void {
     stream.abort();
     for (const end of ends) end();
     lostAt.value = null;
+    cluster.value = undefined;
   };
 }

@@ -1,15 +1,22 @@
 // Who is logged in, and what that role may do. The server decides; this only explains beforehand.
 
 import { signal } from '@preact/signals';
-import type { ApiTokenReply } from '../../../src/api/schema/operations/access.ts';
-import { api } from './client.ts';
+import { loginFragment } from '../../../src/api/schema/browser/protocol.ts';
+import type {
+  BrowserLoginRequest,
+  BrowserSessionReply,
+} from '../../../src/api/schema/browser/session.ts';
+import { type ApiError, api, asApiError, csrfToken, doubtedSessions } from './client.ts';
 
-export type Role = ApiTokenReply['role'];
+export type Role = BrowserSessionReply['role'];
+
+const url = '/v1/browser-session';
+const ranks: Readonly<Record<Role, number>> = { viewer: 0, operator: 1, admin: 2 };
 
 /** Undefined until it is known; null if nobody is logged in. */
-export const session = signal<ApiTokenReply | null | undefined>(undefined);
-
-const ranks: Readonly<Record<Role, number>> = { viewer: 0, operator: 1, admin: 2 };
+export const session = signal<BrowserSessionReply | null | undefined>(undefined);
+/** Why the login page is shown, if there is more to say than that nobody is logged in. */
+export const loginProblem = signal<Pick<ApiError, 'message' | 'todo'> | null>(null);
 
 /** Why the user may not do what needs this role; null if the user may. */
 export function refusal(needs: Role): string | null {
@@ -17,6 +24,58 @@ export function refusal(needs: Role): string | null {
   return ranks[role] >= ranks[needs] ? null : `Needs the ${needs} role; your role is ${role}.`;
 }
 
-export async function loadSession(): Promise<void> {
-  session.value = await api.get<ApiTokenReply>('/v1/session').catch(() => null);
+function set(reply: BrowserSessionReply | null): void {
+  csrfToken.value = reply?.csrfToken ?? '';
+  session.value = reply;
+}
+
+export async function logIn(request: BrowserLoginRequest): Promise<void> {
+  loginProblem.value = null;
+  try {
+    set(await api.post<BrowserSessionReply>(url, request));
+  } catch (thrown) {
+    loginProblem.value = asApiError(thrown);
+  }
+}
+
+export async function logOut(): Promise<void> {
+  await api.delete(url);
+  set(null);
+  loginProblem.value = null;
+}
+
+async function load(): Promise<void> {
+  try {
+    set(await api.get<BrowserSessionReply>(url));
+  } catch (thrown) {
+    const error = asApiError(thrown);
+    const wasLoggedIn = Boolean(session.value);
+    if (error.status !== 401 && wasLoggedIn) return;
+    if (error.status !== 401) loginProblem.value = error;
+    else if (wasLoggedIn) loginProblem.value = { message: 'Your session has ended.', todo: '' };
+    set(null);
+  }
+}
+
+/** Uses a login link in the address, and removes its secret from the address and the browser's history. */
+async function redeemLinkOrLoad(): Promise<void> {
+  if (location.hash.startsWith(loginFragment)) {
+    const link = location.hash.slice(loginFragment.length);
+    history.replaceState(null, '', location.pathname);
+    await logIn({ link });
+  }
+  if (!session.value) await load();
+}
+
+export function startSession(): void {
+  void redeemLinkOrLoad();
+  addEventListener('hashchange', () => void redeemLinkOrLoad());
+  let isChecking = false;
+  doubtedSessions.subscribe(() => {
+    if (isChecking || !session.peek()) return;
+    isChecking = true;
+    void load().finally(() => {
+      isChecking = false;
+    });
+  });
 }

@@ -4,12 +4,13 @@ import { Compass } from 'lucide-preact';
 import { useEffect } from 'preact/hooks';
 import { ErrorBoundary, LocationProvider, Route, Router } from 'preact-iso';
 import { startLive } from '../api/live.ts';
-import { loadSession } from '../api/session.ts';
+import { session } from '../api/session.ts';
 import { Confirmations } from '../components/dialog.tsx';
 import { Page } from '../components/page.tsx';
 import { EmptyState } from '../components/states.tsx';
 import { Toasts } from '../components/toast.tsx';
 import { Layout } from './layout.tsx';
+import { LoginPage } from './login-page.tsx';
 import { pages } from './routes.ts';
 
 function NotFound() {
@@ -20,8 +21,7 @@ function NotFound() {
   );
 }
 
-export function App() {
-  useEffect(() => void loadSession(), []);
+function Pages() {
   useEffect(startLive, []);
   return (
     <LocationProvider>
@@ -38,7 +38,16 @@ export function App() {
         </ErrorBoundary>
       </Layout>
       <Confirmations />
-      <Toasts />
     </LocationProvider>
+  );
+}
+
+export function App() {
+  if (session.value === undefined) return null;
+  return (
+    <>
+      {session.value === null ? <LoginPage /> : <Pages />}
+      <Toasts />
+    </>
   );
 }

@@ -1,12 +1,13 @@
 // The frame around every page: the navigation, the user, and the state of the connection.
 
-import { Menu, Moon, Sun } from 'lucide-preact';
+import { LogOut, Menu, Moon, Sun } from 'lucide-preact';
 import type { ComponentChildren } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { useLocation } from 'preact-iso';
 import { cluster } from '../api/live.ts';
-import { session } from '../api/session.ts';
+import { logOut, session } from '../api/session.ts';
 import { Button } from '../components/button.tsx';
+import { Banner } from './banner.tsx';
 import { navigation } from './routes.ts';
 import { isDark, toggleTheme } from './theme.ts';
 
@@ -60,9 +61,11 @@ export function Layout({ children }: { children: ComponentChildren }) {
             label={isDark.value ? 'Use the light theme' : 'Use the dark theme'}
             onClick={toggleTheme}
           />
+          <Button variant="quiet" icon={LogOut} label="Log out" onClick={logOut} />
         </div>
       </header>
       <main ref={main} tabIndex={-1}>
+        <Banner />
         {children}
       </main>
     </div>
