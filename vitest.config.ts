@@ -17,7 +17,7 @@ import { LongestFirst } from './scripts/longest-first.ts';
 import { machineTests, packageTests } from './scripts/test-groups.mjs';
 
 const MINUTE_MS = 60_000;
-const unitTests = ['{src,test}/**/*.test.ts', '!test/e2e/**', `!${packageTests}**`];
+const unitTests = ['{src,test,web}/**/*.test.ts', '!test/e2e/**', `!${packageTests}**`];
 const setupFiles = ['test/support/setup.ts'];
 const machineFiles = machineTests
   .filter((folder) => folder !== packageTests)

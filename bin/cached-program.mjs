@@ -19,8 +19,12 @@ export async function cachedProgram() {
       ...['package.json', 'tsconfig.json', 'scripts/bundle.mjs', 'bin/cache.mjs'],
       ...filesIn(root, 'src', { recursive: true }),
       ...filesIn(root, 'guest'),
+      'scripts/build-web.mjs',
+      ...filesIn(root, 'web', { recursive: true }),
+      ...filesIn(root, 'scenarios', { recursive: true }),
     ],
-    script: '"$node" scripts/bundle.mjs --from-sources "$out"',
+    script:
+      '"$node" scripts/bundle.mjs --from-sources "$out"; "$node" scripts/build-web.mjs "$out"',
   };
   try {
     const entry = entryOf(recipe);

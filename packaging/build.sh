@@ -62,6 +62,7 @@ add_program() {
     # Unlike dist/program, this bundle includes the worker threads, and so needs no node_modules.
     node scripts/bundle.mjs --from-sources "$home"
     rm -r "$home/src" "$home/guest"
+    node scripts/build-web.mjs "$home"
     cp -a --parents bin/{holdfast,package.json} dist/qemu/guard dist/process-guest/process-guest \
         build/guest/{vmlinuz,initrd,VERSION} "$home"
     sed -i '1s|^#!/usr/bin/env -S node|#!/usr/lib/holdfast/node/bin/node|' "$home/bin/holdfast"

@@ -18,8 +18,8 @@ const lock = JSON.parse(read('package-lock.json')) as { packages: Record<string,
 const sections = Object.entries(lock.packages)
   // Those for other platforms are not installed.
   .filter(([path, { dev }]) => path !== '' && dev !== true && existsSync(join(root, path)))
-  // The bundler is a dependency only for installations from npm.
-  .filter(([path]) => !/rolldown|@oxc-project/.test(path))
+  // The bundlers are dependencies only for installations from npm.
+  .filter(([path]) => !/rolldown|@oxc-project|\/vite|lightningcss|postcss/.test(path))
   .map(([path, { version, license = 'see below' }]) => {
     const texts = readdirSync(join(root, path))
       .filter((file) => /^(licen[cs]e|copying|copyright|notice)/i.test(file))

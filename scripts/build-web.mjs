@@ -2,8 +2,9 @@
 //
 // Usage: node scripts/build-web.mjs [DIR]   DIR gets a checkout's layout, as in the build on first use
 
-import { renameSync, rmSync } from 'node:fs';
+import { appendFileSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { build } from 'vite';
 
 const root = join(import.meta.dirname, '..');
@@ -15,6 +16,8 @@ await build({
   envDir: false,
   root: join(root, 'web'),
   logLevel: 'warn',
+  // Not left to tsconfig.json, which Vite ignores in an installation under node_modules.
+  oxc: { jsx: { runtime: 'automatic', importSource: 'preact' } },
   worker: { format: 'es' },
   build: {
     outDir: `${target}.new`,
@@ -24,11 +27,29 @@ await build({
     assetsInlineLimit: 0,
     modulePreload: { polyfill: false },
     license: { fileName: 'licenses.txt' },
-    manifest: true,
     reportCompressedSize: false,
     chunkSizeWarningLimit: 2000,
   },
 });
+appendFileSync(`${target}.new/licenses.txt`, furtherLicenses());
 // Renamed into place, because a daemon may be serving the old one.
 rmSync(target, { recursive: true, force: true });
 renameSync(`${target}.new`, target);
+
+/** What Vite does not find: the packages of the simulator's worker, and the licences that noVNC only refers to. */
+function furtherLicenses() {
+  const beside = (name, path) =>
+    readFileSync(join(fileURLToPath(import.meta.resolve(name)), '../..', path), 'utf8');
+  const sections = {
+    'noVNC, whose source is at https://github.com/novnc/noVNC': [
+      '@novnc/novnc',
+      'docs/LICENSE.MPL-2.0',
+    ],
+    'pako, in noVNC': ['@novnc/novnc', 'vendor/pako/LICENSE'],
+    typebox: ['typebox', 'license'],
+    yaml: ['yaml', 'LICENSE'],
+  };
+  return Object.entries(sections)
+    .map(([title, [name, path]]) => `\n## ${title}\n\n${beside(name, path)}`)
+    .join('');
+}

@@ -63,13 +63,16 @@ const lowPriority = (step) => ({ ...step, isLowPriority: true });
 const nodeSetUp = [setUp('npm packages', 'node_modules/.stamp'), setUp('Node 24', 'node24')];
 const built = ['build', 'guest image'];
 
+const cruiser = 'dependency-cruiser/bin/dependency-cruise.mjs';
 const staticChecks = [
   // Where the packages are installed already, nothing else notices a lock file that `npm ci` refuses.
   check('lock file', 'npm', 'ci', '--dry-run', '--loglevel=error'),
   tool('format', '@biomejs/biome/bin/biome', 'ci', '--colors=off', '--reporter=summary', '.'),
   tool('lint', 'oxlint/bin/oxlint', '--format=unix'),
   tool('types', 'typescript-native/bin/tsc', '-p', 'tsconfig.build.json', '--noEmit'),
-  tool('import rules', 'dependency-cruiser/bin/dependency-cruise.mjs', 'src', 'test'),
+  tool('types of the web UI', 'typescript-native/bin/tsc', '-p', 'web'),
+  tool('import rules', cruiser, 'src', 'test'),
+  tool('import rules of the web UI', cruiser, '--config', 'web/.dependency-cruiser.mjs', 'web/src'),
   tool('unused code', 'knip/bin/knip.js', '--no-progress', '--no-config-hints'),
   check('planted bugs apply', node24, 'scripts/planted-bugs.mjs', '--check'),
 ];
