@@ -13,7 +13,7 @@ import type { Migration } from '../model/operations/migration.ts';
 import type { StoragePolicy } from '../model/policy.ts';
 import type { VmRecovery } from '../model/recovery.ts';
 import type { RestartReason } from '../model/restart.ts';
-import type { HostCapabilities } from '../model/vm/capabilities.ts';
+import type { HostCapabilities, Offer } from '../model/vm/capabilities.ts';
 import type { CloudInit } from '../model/vm/cloud-init.ts';
 import type { DiskFormat } from '../model/vm/path-disk.ts';
 import type { Boot, BootDevice, HaRules, Idempotency, VmSpec } from '../model/vm/vm.ts';
@@ -72,7 +72,7 @@ export interface HostInfo {
   readonly blackHoles: readonly HostId[];
   readonly site: string | null;
   /** What it offers to guests; null if it runs none or has not reported it. */
-  readonly capabilities: HostCapabilities | null;
+  readonly capabilities: (HostCapabilities & Pick<Offer, 'storages'>) | null;
   readonly vms: number;
   readonly cpus: number;
   readonly memoryBytes: number;

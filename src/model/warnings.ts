@@ -17,6 +17,8 @@ export const warningCodes = [
   'device-failed',
   'device-full',
   'device-slow',
+  'storage-unavailable',
+  'storage-unreachable',
   'vm-inaccessible',
   'vm-error',
   'vm-waiting',

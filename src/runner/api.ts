@@ -8,6 +8,7 @@ import type { Migration, MigrationOrder } from '../model/operations/migration.ts
 import type { RestartReason } from '../model/restart.ts';
 import type { Offer } from '../model/vm/capabilities.ts';
 import type { Boot, GuestState } from '../model/vm/vm.ts';
+import type { DiskProvider } from '../ports/disk-provider.ts';
 import type { GuestUsage } from '../ports/migration.ts';
 import type { ImageWriters } from './ceph/image-writers.ts';
 import type { Storages } from './ceph/storages.ts';
@@ -122,6 +123,8 @@ export interface RestartPreparation {
 
 export interface Runner extends VmRunner, GuestControl {
   readonly storages: Storages;
+  /** The providers of the disks that are in none of the `storages`. */
+  readonly providers: { readonly store: DiskProvider; readonly paths: DiskProvider };
   /** Whoever writes to a VM's RBD images goes through this, as its guest does. */
   readonly imageWriters: ImageWriters;
   /** Adopts the guests that an earlier daemon left. */

@@ -2,6 +2,7 @@
 //
 //   local-vms            the table of this host's VMs, each with its queue of steps
 //   ceph/                probes storages, and fences the former writers of RBD images
+//   providers/           the built-in store and paths as disk providers
 //   teardown             kills a guest, closes its disks, releases its lock
 //   power-off-recorder   makes a power-off durable
 //   fencing              pauses, resumes and kills guests as their leases demand
@@ -27,6 +28,8 @@ import { OutgoingMigrations } from './migration/outgoing.ts';
 import { PowerOff } from './power-off.ts';
 import { PowerOffRecorder } from './power-off-recorder.ts';
 import { prepareRestart } from './prepare-restart.ts';
+import { createPathProvider } from './providers/path-provider.ts';
+import { createStoreProvider } from './providers/store-provider.ts';
 import { Admission } from './start/admission.ts';
 import { Starter } from './start/start.ts';
 import { Teardown } from './teardown.ts';
@@ -43,7 +46,8 @@ export function createRunner(context: RunnerContext): Runner {
   const fencing = new Fencing(context, vms, teardown);
   const disks = new GuestDisks(context, vms, teardown);
   const guestEvents = new GuestEvents(context, { vms, teardown, fencing, recorder });
-  const admission = new Admission(context, { vms, offer, hasLeft: () => fencing.hasLeft });
+  const paths = createPathProvider(guests, context.clock);
+  const admission = new Admission(context, { vms, paths, offer, hasLeft: () => fencing.hasLeft });
   const shared = {
     vms,
     writers,
@@ -64,6 +68,7 @@ export function createRunner(context: RunnerContext): Runner {
   return {
     ...createGuestControl(context, { vms, admission, starter, powerOff }),
     storages: context.storages,
+    providers: { store: createStoreProvider(storage), paths },
     imageWriters: writers,
     start: (vm, options) => starter.start(vm, options),
     async stopVm(vm, { force }) {

@@ -4,6 +4,7 @@
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { LossCause, LostVm } from '../../model/operations/capacity.ts';
 import type { Quorum } from '../../model/redundancy.ts';
+import { noAccessText } from '../../model/storage/problem.ts';
 import { separateLabels } from '../../model/vm/vm.ts';
 import { isSuited, type Target } from '../placement/placement.ts';
 import { type Refusal, refusedRestarts } from '../placement/restarts.ts';
@@ -174,6 +175,7 @@ export function lostQuorumText({ disk, of, hosts }: Quorum, failed: ReadonlySet<
 function causeOf(vm: SnapshotVm, refusal: Refusal, targets: readonly Target[]): LossCause {
   if (targets.some((target) => isSuited(vm, target))) return refusal.isByRules ? 'rules' : 'memory';
   if (targets.every(({ isDraining }) => isDraining === true)) return 'memory';
+  if (noAccessText(vm.requires?.images, targets) !== null) return 'storage';
   const withOneCpu = { ...vm, cpus: 1 };
   return targets.some((target) => isSuited(withOneCpu, target)) ? 'cpus' : 'rules';
 }

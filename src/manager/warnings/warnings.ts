@@ -9,6 +9,7 @@ import { caKeyWarnings } from './ca-key.ts';
 import { hostWarnings } from './hosts.ts';
 import { downtimeWarnings } from './maintenance.ts';
 import { ruleWarnings } from './rules.ts';
+import { storageWarnings } from './storages.ts';
 import { vmWarnings } from './vms.ts';
 
 export interface ClusterFacts {
@@ -25,6 +26,7 @@ export interface ClusterFacts {
 const sources: readonly ((facts: ClusterFacts) => Warning[])[] = [
   ({ status, isShutDown }) => downtimeWarnings(status.hosts, isShutDown),
   ({ status }) => hostWarnings(status),
+  ({ status }) => storageWarnings(status.hosts),
   ({ status, vms }) => vmWarnings(vms, status.waiting),
   ({ violations }) => ruleWarnings(violations),
   ({ status, caKeyHolders }) => caKeyWarnings(caKeyHolders, status.hosts.length),

@@ -2,6 +2,7 @@
 
 import { type Intake, intakes } from '../../model/operations/explanation.ts';
 import type { HostExplanation } from './api.ts';
+import { storages } from './ceph-obstacles.ts';
 import { finding } from './finding.ts';
 import { abilities, devices, downtime, failures, faultyLink } from './host-conditions.ts';
 import type { Condition, HostFacts } from './host-facts.ts';
@@ -38,7 +39,9 @@ function conditionsOf(facts: HostFacts): Condition[] {
   if (absent !== null && facts.report === null) return [absent, ...downtime(facts)];
   const gaps = absent === null ? partitions(facts) : [absent];
   const isOwn = ({ finding }: Condition) => finding.reason !== 'peer-partitioned';
-  const others = [failures, downtime, faultyLink, devices, abilities].flatMap((of) => of(facts));
+  const others = [failures, downtime, faultyLink, devices, storages, abilities].flatMap((of) =>
+    of(facts),
+  );
   return [...gaps.filter(isOwn), ...others, ...gaps.filter((gap) => !isOwn(gap))];
 }
 

@@ -1,6 +1,6 @@
 // Builders for the findings of an explanation.
 
-import type { Advice, Finding } from '../../model/operations/explanation.ts';
+import type { Advice, Finding, VmReason } from '../../model/operations/explanation.ts';
 
 /** One failed host can affect hundreds of others or of VMs, so lists and advice name only the first few. */
 const maxNamed = 5;
@@ -36,4 +36,15 @@ export function inspectHosts(hosts: readonly string[]): Advice[] {
   return hosts
     .slice(0, maxNamed)
     .map((host) => run(`See what is wrong with ${host}`, `host why ${host}`));
+}
+
+/** What keeps a VM from starting. */
+export interface Obstacle
+  extends Partial<Pick<Finding<VmReason>, 'details' | 'hosts' | 'vms' | 'object'>> {
+  readonly reason: VmReason;
+  /** Completes "it waits for". */
+  readonly awaited: string;
+  /** A clause that says what is missing. */
+  readonly cause: string;
+  readonly actions: readonly Advice[];
 }

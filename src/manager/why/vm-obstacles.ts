@@ -3,23 +3,13 @@
 import { fits, isSuited, type Target } from '../../ha/placement/placement.ts';
 import type { HostId } from '../../model/ids.ts';
 import { drainText } from '../../model/operations/drain.ts';
-import type { Advice, Finding, VmReason } from '../../model/operations/explanation.ts';
+import type { Advice } from '../../model/operations/explanation.ts';
 import { formatSize, roundSize } from '../../model/quantities.ts';
 import { unmetRequirement, unmetText } from '../../model/vm/capabilities.ts';
 import { restartPriorities } from '../../model/vm/vm.ts';
 import { isOnline } from '../vm/views.ts';
-import { byHand, inspectHosts, named, run } from './finding.ts';
+import { byHand, inspectHosts, named, type Obstacle, run } from './finding.ts';
 import type { VmFacts } from './vm-facts.ts';
-
-export interface Obstacle
-  extends Partial<Pick<Finding<VmReason>, 'details' | 'hosts' | 'vms' | 'object'>> {
-  readonly reason: VmReason;
-  /** Completes "it waits for". */
-  readonly awaited: string;
-  /** A clause that says what is missing. */
-  readonly cause: string;
-  readonly actions: readonly Advice[];
-}
 
 /** The fields that a finding takes from an obstacle. */
 export function about({ details = [], hosts = [], vms = [], object = null, actions }: Obstacle) {

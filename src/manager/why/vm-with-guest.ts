@@ -7,6 +7,7 @@ import type { Advice, Finding, VmReason, VmState } from '../../model/operations/
 import type { Migration } from '../../model/operations/migration.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { roughDuration } from '../../model/text/rough-duration.ts';
+import { cephStall } from './ceph-obstacles.ts';
 import { byHand, finding, inspectHosts, run, sentence } from './finding.ts';
 import type { VmFacts } from './vm-facts.ts';
 import { about, hostObstacle, storageObstacle } from './vm-obstacles.ts';
@@ -50,6 +51,14 @@ export function guestVerdict(facts: VmFacts, place: Place): Verdict {
     const next = 'Its I/O continues as soon as the object is accessible.';
     return { state: 'running', main: finding(reason, text, { ...about(blocked), next }) };
   }
+  const stall = cephStall(facts, host);
+  if (stall !== null) {
+    const text = `${subject} is running on ${host}, but its disk I/O may wait for Ceph: ${stall.cause}`;
+    return {
+      state: 'running',
+      main: finding('storage', text, { ...about(stall), next: stall.next }),
+    };
+  }
   const protection = isProtected(facts) ? 'is protected' : 'is not protected';
   const main = finding('running', `${subject} is running on ${host} and ${protection}`, {
     since: lastEvent(facts, place, 'vm.started', 'vm.migrated', 'vm.resumed'),
@@ -74,6 +83,16 @@ function paused(facts: VmFacts, place: Place): Finding<VmReason> {
   const { host } = place;
   const { view, failover, disarmed } = facts;
   const blocked = storageObstacle(facts);
+  const stall = blocked === null ? cephStall(facts, host) : null;
+  if (stall !== null && stall.hosts !== undefined && isProtected(facts)) {
+    const text = `VM ${view.name} is paused on ${host} for a restart on another host: ${stall.cause}`;
+    const next = 'It resumes if no other host takes it over.';
+    return finding('paused', text, {
+      ...about(stall),
+      since: lastEvent(facts, place, 'vm.paused'),
+      next,
+    });
+  }
   const resumes = `It resumes when ${host} reaches a majority of its voters again`;
   const isMoved = isProtected(facts) && blocked === null && disarmed === null;
   const repair = [

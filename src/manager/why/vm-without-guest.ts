@@ -3,15 +3,10 @@
 import type { HostId } from '../../model/ids.ts';
 import type { Advice, Finding, VmReason } from '../../model/operations/explanation.ts';
 import { roughDuration } from '../../model/text/rough-duration.ts';
-import { byHand, finding, inspectHosts, named, run, sentence } from './finding.ts';
+import { cephObstacle } from './ceph-obstacles.ts';
+import { byHand, finding, inspectHosts, named, type Obstacle, run, sentence } from './finding.ts';
 import type { Failover, VmFacts } from './vm-facts.ts';
-import {
-  about,
-  hostObstacle,
-  type Obstacle,
-  shutdownObstacle,
-  storageObstacle,
-} from './vm-obstacles.ts';
+import { about, hostObstacle, shutdownObstacle, storageObstacle } from './vm-obstacles.ts';
 import type { Verdict } from './vm-with-guest.ts';
 
 export function guestlessVerdict(facts: VmFacts): Verdict & { readonly wouldStartOn?: HostId } {
@@ -130,7 +125,7 @@ function awaitingRestart(facts: VmFacts): Finding<VmReason> {
       actions: [run('Arm HA', 'ha arm'), ...startNow('Start only this VM'), giveUp],
     });
   }
-  const storage = storageObstacle(facts);
+  const storage = storageObstacle(facts) ?? cephObstacle(facts);
   if (storage !== null) return waitsFor(storage);
   if (survey.own.master === null) {
     const text = `${down} and waits for the election of an HA master`;
@@ -151,7 +146,9 @@ function awaitingRestart(facts: VmFacts): Finding<VmReason> {
     case 'capacity':
       return waitsFor(hostObstacle(facts, wait.text));
     case 'storage': {
-      const actions = [run('See which hosts lack the storage network', 'host list')];
+      const actions = wait.text.includes('cannot be fenced')
+        ? [byHand("Check Ceph's monitors, and that the storage's key may use `osd blocklist`")]
+        : [run('See which hosts lack the storage network', 'host list')];
       return waitsFor({ reason: 'storage', awaited: 'storage', cause: wait.text, actions });
     }
     case 'lock':
@@ -232,7 +229,11 @@ function off(facts: VmFacts, holder: HostId | null): Verdict & { readonly wouldS
     since: hasFailed ? failedAt : poweredOffAt(facts),
     next: 'It stays off until it is started.',
   };
-  const obstacle = shutdownObstacle(facts) ?? storageObstacle(facts) ?? reserveObstacle(facts);
+  const obstacle =
+    shutdownObstacle(facts) ??
+    storageObstacle(facts) ??
+    cephObstacle(facts) ??
+    reserveObstacle(facts);
   if (obstacle !== null || start === null) {
     const what = obstacle ?? hostObstacle(facts, null);
     return { state: 'off', main: blocked(`${lead}, and a start would fail`, what, common) };

@@ -75,6 +75,7 @@ export const hostReasons = [
   'device-failed',
   'device-full',
   'device-slow',
+  'storage-unavailable',
   'witness',
   'emulating',
   'older-release',

@@ -1,0 +1,33 @@
+// Warnings about Ceph storages. A pool that no host can use is told apart from hosts that cannot use a working pool.
+
+import { isNotProbed, problemText, type StorageProblem } from '../../model/storage/problem.ts';
+import { remedyOf } from '../../model/storage/remedy.ts';
+import type { Warning } from '../../model/warnings.ts';
+import type { HostInfo } from '../api.ts';
+
+export function storageWarnings(hosts: readonly HostInfo[]): Warning[] {
+  // What other hosts have reported last is out of date.
+  const online = hosts.filter(({ state }) => state === 'master' || state === 'connectedToMaster');
+  const names = new Set(online.flatMap((it) => Object.keys(it.capabilities?.storages ?? {})));
+  return [...names].sort().flatMap((storage) => warningsOf(storage, online));
+}
+
+function warningsOf(storage: string, hosts: readonly HostInfo[]): Warning[] {
+  const byText = new Map<string, { problem: StorageProblem; hosts: string[] }>();
+  let isUsable = false;
+  for (const { name, capabilities } of hosts) {
+    const problem = capabilities?.storages?.[storage]?.problem;
+    if (problem === null) isUsable = true;
+    if (problem == null || isNotProbed(problem)) continue;
+    const text = problemText(problem);
+    byText.set(text, { problem, hosts: [...(byText.get(text)?.hosts ?? []), name] });
+  }
+  return [...byText].map(([text, { problem, hosts: names }]) => {
+    const who = isUsable || byText.size > 1 ? `${names.join(', ')} cannot` : 'No host can';
+    return {
+      code: isUsable ? 'storage-unreachable' : 'storage-unavailable',
+      text: `${who} use storage ${storage}: ${text}`,
+      fix: `${remedyOf(problem)}. \`holdfast storage show ${storage}\` shows what each host finds.`,
+    };
+  });
+}
