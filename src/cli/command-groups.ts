@@ -15,6 +15,7 @@ const loaders = new Map<string, () => Promise<CommandGroup>>([
   ['disk', async () => (await import('./commands/disk.ts')).diskCommands],
   ['object', async () => (await import('./commands/object.ts')).objectCommands],
   ['policy', async () => (await import('./commands/policy.ts')).policyCommands],
+  ['storage', async () => (await import('./storage/storage-commands.ts')).storageCommands],
   ['events', async () => (await import('./commands/events.ts')).eventCommand],
   ['webhook', async () => (await import('./monitoring/webhook-commands.ts')).webhookCommands],
   ['user', async () => (await import('./access/user-commands.ts')).userCommands],

@@ -3,6 +3,7 @@
 
 import { createHa } from '../ha/ha.ts';
 import type { Manager } from '../manager/api.ts';
+import { createDiskExporter } from '../manager/ceph/image-exports.ts';
 import { createDiskServices } from '../manager/disk/export.ts';
 import { ClusterHistory } from '../manager/history/history.ts';
 import { PlannedDowntime } from '../manager/maintenance/planned-downtime.ts';
@@ -28,6 +29,7 @@ import { Storages } from '../runner/ceph/storages.ts';
 import { createVmImages } from '../runner/ceph/vm-images.ts';
 import { createRunner } from '../runner/runner.ts';
 import type { FullnessThresholds } from '../storage/devices/fullness.ts';
+import { serveImage } from '../storage/export/image-export.ts';
 import { createStore, type Store } from '../storage/store.ts';
 import { createEventLog, type EventLog } from '../telemetry/event-log.ts';
 import { type CaKeyShare, CaKeySharing, type CaKeyStore } from './ca-key-sharing.ts';
@@ -173,7 +175,7 @@ function openStore(base: Base): Promise<Store> {
       members.list().map(({ name, kind, site = null }) => ({ host: name, kind, site })),
     isRemoved: (host) => members.isRemoved(host),
     settings,
-    images: createVmImages(base.storages, clock, log.child('ceph')),
+    images: createVmImages(base.storages, options.cluster, clock, log.child('ceph')),
     socketPath: options.socketPath,
     capacityBytes: options.capacityBytes,
     ...(options.thresholds === undefined ? {} : { thresholds: options.thresholds }),
@@ -269,7 +271,12 @@ class RunningHost implements Omit<Host, 'addEvent'> {
       timings,
       log: log.child('policies'),
     });
-    this.#diskServices = createDiskServices({ storage: store, self, log: log.child('disks') });
+    const disksLog = log.child('disks');
+    const exportDisks = createDiskExporter({
+      ...{ storage: store, runner: this.#runner, socketPath: options.socketPath },
+      serveImage: (wanted) => serveImage({ ...wanted, streams: ports.streams, log: disksLog }),
+    });
+    this.#diskServices = createDiskServices({ storage: store, exportDisks, self, log: disksLog });
     this.#downtime = new PlannedDowntime({
       ...{ self, clock, timings, emit, settings: this.settings, upgrade: this.#upgrade },
       ...{ peer: networks.ha, storage: store, ha: this.#ha, runner: this.#runner },
@@ -284,6 +291,8 @@ class RunningHost implements Omit<Host, 'addEvent'> {
     });
     this.manager = createManager({
       webhooks: this.#webhooks,
+      ...{ exportDisks, ceph: ports.ceph, log: log.child('manager') },
+      hasRbdDriver: () => ports.guests.capabilities().hasRbdDriver === true,
       featureLevel: () => this.#upgrade.level,
       ...{ maintenance: this.#downtime.maintenance, shutdown: this.#downtime.shutdown },
       ...{ events, clock, timings },

@@ -27,6 +27,13 @@ import type {
   VmPlacement,
 } from '../storage/api/storage.ts';
 import type { Capacity } from './capacity/capacity.ts';
+import type {
+  RequestCheck,
+  StorageAdmin,
+  StorageInfo,
+  StorageRecovery,
+  StorageRecoveryRequest,
+} from './ceph/api.ts';
 import type { Consoles } from './console/consoles.ts';
 import type { DiskService, DiskServiceRequest } from './disk/export.ts';
 import type { History } from './history/history.ts';
@@ -99,6 +106,8 @@ export interface ClusterStatus {
   readonly waiting: readonly Waiting[];
   /** Those that are queued or running. */
   readonly migrations: readonly Migration[];
+  /** The Ceph storages; absent if there are none. */
+  readonly storages?: readonly Pick<StorageInfo, 'name' | 'state'>[];
   /** What needs attention; empty if the cluster is healthy. */
   readonly warnings: readonly Warning[];
 }
@@ -261,6 +270,7 @@ export interface VmRecoverer {
 
 export interface Manager extends VmRecoverer {
   readonly policies: Policies;
+  readonly storages: StorageAdmin;
   readonly upgrade: Upgrade;
   readonly consoles: Consoles;
   readonly ha: HaControl;
@@ -338,6 +348,12 @@ export interface Manager extends VmRecoverer {
   /** Serves a disk of a VM from this host. Rejects with `already-running` or `lock-held` if the VM is not powered
    * off. */
   serveDisk(nameOrId: string, request: DiskServiceRequest): Promise<DiskService>;
+  /** Rebuilds VMs from the metadata of their RBD images. Each is recovered or refused on its own. */
+  recoverFromStorage(
+    storage: string,
+    request: StorageRecoveryRequest,
+    check: RequestCheck,
+  ): Promise<StorageRecovery>;
   recoveries(): VmRecovery[];
   /** The last events that this host saw, oldest first. */
   events(): readonly ClusterEvent[];

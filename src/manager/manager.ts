@@ -10,15 +10,19 @@ import type { ClusterSettings } from '../model/operations/settings.ts';
 import { isDisarmed } from '../model/operations/settings.ts';
 import { policyText, type StoragePolicy } from '../model/policy.ts';
 import { readRestartReason, restartKey } from '../model/restart.ts';
-import { runnerService } from '../model/vm/vm.ts';
+import { rbdDisks, runnerService } from '../model/vm/vm.ts';
 import type { Peer } from '../peer/peer.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { GuestConsoles } from '../ports/consoles.ts';
+import type { CephPort } from '../ports/disk-provider.ts';
+import type { Log } from '../ports/log.ts';
 import type { Runner } from '../runner/api.ts';
 import type { Storage, VmView } from '../storage/api/storage.ts';
 import type { Emit, EventLog } from '../telemetry/event-log.ts';
 import type { Manager, ObjectInfo, Policies, VmDetail, VmInfo } from './api.ts';
 import { createCapacity } from './capacity/capacity.ts';
+import { createCeph } from './ceph/ceph.ts';
+import type { ExportDisks } from './ceph/image-exports.ts';
 import { createConsoles } from './console/consoles.ts';
 import type { DiskService, DiskServiceRequest, DiskServices } from './disk/export.ts';
 import { createObjectViews } from './disk/objects.ts';
@@ -67,6 +71,10 @@ interface ManagerOptions {
   readonly webhooks: Manager['webhooks'];
   readonly featureLevel: () => number;
   readonly diskServices: DiskServices;
+  readonly exportDisks: ExportDisks;
+  readonly ceph: CephPort | undefined;
+  readonly hasRbdDriver: () => boolean;
+  readonly log: Log;
   /** This host's peer on the HA network. */
   readonly peer: Peer;
   readonly storagePeer: Peer;
@@ -107,6 +115,10 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
     hosts: () => ha.hosts().map(({ host }) => host),
     moves: ha.moves,
   });
+  const ceph = createCeph({
+    ...{ ...options, self, emit, creation, hosts: status.hosts, storages: options.runner.storages },
+    start: (vm) => power.start(vm, undefined),
+  });
   servePowerRequests(options);
 
   /** Throws if this host has stalled since: the user may have retried on another host meanwhile. */
@@ -118,7 +130,8 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
   async function serveDisk(nameOrId: string, request: DiskServiceRequest): Promise<DiskService> {
     await storage.caughtUp(); // a host that has just started may not know that the VM was powered on
     const view = find(nameOrId);
-    assertObjectDisk(view, request.disk);
+    const isImage = rbdDisks(view.spec.disks).some(({ name }) => name === request.disk);
+    if (!isImage) assertObjectDisk(view, request.disk);
     const at = running(view);
     if (at !== null && !(await inUse.isOffUnrecorded(view, at))) {
       throw new HoldfastError(
@@ -203,6 +216,8 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
 
   const local: Manager & { stop(): Promise<void> } = {
     policies: options.policies,
+    storages: ceph.storages,
+    recoverFromStorage: ceph.recoverFromStorage,
     upgrade: options.upgrade,
     consoles,
     ha: createHaControl(options),
@@ -219,6 +234,7 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
       consoles.stop();
       capacity.stop();
       imports.stop();
+      ceph.stop();
       tasks.stop();
     },
     ...status,

@@ -7,6 +7,7 @@ import type { Clock } from '../ports/clock.ts';
 import type { Runner } from '../runner/api.ts';
 import type { StorageHostView, StorageInventory } from '../storage/api/storage.ts';
 import type { ClusterStatus, HostInfo, Manager, VmInfo } from './api.ts';
+import { hostAccess, stateOf } from './ceph/storage-views.ts';
 import { byName } from './name-order.ts';
 import type { Upgrade } from './settings/upgrade.ts';
 import type { VmViews } from './vm/views.ts';
@@ -67,12 +68,17 @@ export function createStatus(options: {
   }
 
   function status(vms: readonly VmInfo[] = views.infos()): ClusterStatus {
+    const all = hosts();
+    const storages = [...options.settings.all('storage').keys()].map((name) => ({
+      name,
+      state: stateOf(hostAccess(name, all)),
+    }));
     const status = {
       cluster: options.cluster,
       answeredBy: self,
       master: ha.master(),
       accelerator: options.accelerator(),
-      hosts: hosts(),
+      hosts: all,
       vms: {
         total: vms.length,
         running: vms.filter((vm) => vm.power === 'running').length,
@@ -81,6 +87,7 @@ export function createStatus(options: {
       },
       waiting: ha.waiting(),
       migrations: ha.moves.active(),
+      ...(storages.length === 0 ? {} : { storages }),
     };
     return {
       ...status,

@@ -33,6 +33,7 @@ import { loneHistory } from './fake-history.ts';
 import { fakeMaintenance, fakeShutdown } from './fake-maintenance.ts';
 import { FakeMigrations, loneTasks } from './fake-migrations.ts';
 import { fakeMonitoring, loneWebhooks } from './fake-monitoring.ts';
+import { loneStorages } from './fake-storages.ts';
 import { fakeWhy } from './fake-why.ts';
 
 export const silentLog: Log = {
@@ -50,6 +51,11 @@ export class FakeManager implements Manager {
   readonly capacity = fakeCapacity();
   readonly monitoring = fakeMonitoring(() => this.status());
   readonly webhooks = loneWebhooks();
+  readonly storages = loneStorages(() => this.hosts());
+  readonly recoverFromStorage: Manager['recoverFromStorage'] = async () => ({
+    vms: [],
+    skipped: [],
+  });
   readonly shutdown = fakeShutdown();
   readonly why = fakeWhy();
   readonly ha = createHaControl({

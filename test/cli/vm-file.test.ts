@@ -97,7 +97,7 @@ disks: [1.1GiB, {from: ~/a.img, required: off}]
       policy: { failuresToTolerate: 0, stripes: 1 },
       disks: [
         { sizeBytes: 1127 * 2 ** 20 },
-        { image: { file: `${homedir()}/a.img` }, required: false },
+        { from: { file: `${homedir()}/a.img` }, required: false },
       ],
     },
   ]);

@@ -18,6 +18,7 @@ import { CapabilitiesReply } from './devices.ts';
 import { AuditSchema } from './operations/access.ts';
 import { HostLoadSchema, ToleranceSchema } from './operations/capacity.ts';
 import { MigrationSchema } from './operations/migration.ts';
+import { StorageSchema } from './operations/storages.ts';
 
 export const HostParamsSchema = closed({
   host: Type.String({ minLength: 1, maxLength: 128, description: 'the name of a host' }),
@@ -137,6 +138,12 @@ export const ClusterStatusSchema = closed({
     'Protected VMs that HA cannot restart yet.',
   ),
   migrations: field(Type.Array(MigrationSchema), 'The queued and running migrations.'),
+  storages: optional(
+    Type.Array(
+      closed({ name: StorageSchema.properties.name, state: StorageSchema.properties.state }),
+    ),
+    'The Ceph storages; absent if there are none.',
+  ),
   tolerance: optional(
     ToleranceSchema,
     'How many simultaneous host failures the cluster tolerates now.',

@@ -119,7 +119,17 @@ export const cloudInit = {
   ),
 };
 
-export const CloudInit = closed(cloudInit);
+export const CloudInit = closed({
+  ...cloudInit,
+  instanceId: optional(
+    Type.String({
+      pattern: '^[\\w-]{1,100}$',
+      description: 'letters, digits, hyphens and underscores',
+    }),
+    'The instance id. cloud-init sets a guest up again if it differs from that of the last boot.',
+    "`holdfast-` and the VM's id",
+  ),
+});
 
 export const BootOrder = Type.Array(
   Type.Enum([...bootDevices], { description: 'disk, cdrom or net' }),

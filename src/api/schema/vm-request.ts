@@ -11,6 +11,7 @@ import {
   DeviceClass,
   Flag,
   field,
+  Name,
   optional,
   VmName,
   VmNameOrId,
@@ -151,7 +152,7 @@ const DiskPath = Type.String({
 export const DiskFormat = Type.Enum([...diskFormats], { description: diskFormats.join(' or ') });
 
 export const diskKeys = {
-  sizeBytes: optional(DiskBytes, 'Size of a new disk. Give either this or `path`.'),
+  sizeBytes: optional(DiskBytes, 'Size of a new disk. Give this, `path` or `image`.'),
   policy: optional(Policy, 'Storage policy of this disk.', "the VM's `policy`"),
   required: optional(
     Flag,
@@ -166,6 +167,15 @@ export const diskKeys = {
     DiskFormat,
     'Format of the file at `path`.',
     '`qcow2` for `*.qcow2`, else `raw`',
+  ),
+  storage: optional(
+    Name,
+    'The Ceph storage of the disk, or `builtin`.',
+    'the default storage; `builtin` for a disk that has a policy or storage hosts, or is not required',
+  ),
+  image: optional(
+    Type.String({ minLength: 1, maxLength: 200, description: 'the name of an RBD image' }),
+    'An existing RBD image of `storage`, which is adopted in place. It is not removed with the VM.',
   ),
 };
 

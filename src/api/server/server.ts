@@ -22,6 +22,7 @@ import { addHaRoutes } from './operations/ha-routes.ts';
 import { addHistoryRoutes } from './operations/history-routes.ts';
 import { addMaintenanceRoutes } from './operations/maintenance-routes.ts';
 import { addMigrationRoutes } from './operations/migration-routes.ts';
+import { addNamedStorageRoutes } from './operations/storage-routes.ts';
 import { addWhyRoutes } from './operations/why-routes.ts';
 import { addPlanRoutes } from './plan-routes.ts';
 import { addRecoverRoutes } from './recover-routes.ts';
@@ -106,6 +107,7 @@ export function addRoutes(
   const streams = createEventStreams(heartbeatMs === undefined ? {} : { heartbeatMs });
   addEventRoute(app, manager, streams);
   addHistoryRoutes(app, manager, streams);
+  addNamedStorageRoutes(app, manager);
   addWebhookRoutes(app, manager);
   addMonitoringRoutes(app, manager);
   return {

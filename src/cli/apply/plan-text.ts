@@ -44,10 +44,11 @@ function creationLines({ body, images }: ImportPlan): string[] {
   };
   return [
     `cpus: ${body.cpus ?? 1}, memory: ${formatSize(body.memoryBytes)}, boot: ${body.boot}`,
-    ...body.disks.map(
-      ({ path, sizeBytes = 0 }, index) =>
-        `disk${index}: ${path ?? formatSize(sizeBytes)}${from(`disk${index}`)}`,
-    ),
+    ...body.disks.map(({ path, image, storage, sizeBytes = 0 }, index) => {
+      const what = path ?? (image === undefined ? formatSize(sizeBytes) : `image ${image}`);
+      const where = storage === undefined ? '' : ` on storage ${storage}`;
+      return `disk${index}: ${what}${where}${from(`disk${index}`)}`;
+    }),
     ...(body.cdrom === undefined ? [] : [`cdrom:${from('cdrom')}`]),
   ];
 }

@@ -58,7 +58,7 @@ function withoutImages({ disks, cdrom, ...rest }: VmSource): ImportPlan {
   const body = {
     ...rest,
     disks: disks.map((source) => {
-      const { image: _, ...disk } = source;
+      const { from: _, ...disk } = source;
       return disk;
     }),
     ...(cdrom === undefined ? {} : { cdrom: { sizeBytes: 1 } }), // only its presence is compared

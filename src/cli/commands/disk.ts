@@ -3,6 +3,7 @@
 import { resolve } from 'node:path';
 import { Command, Option } from '@commander-js/extra-typings';
 import { ApiError } from '../../api/client/client.ts';
+import { listStorages } from '../../api/client/operations/storages.ts';
 import { policyText } from '../../model/policy.ts';
 import { exportDisk } from '../images/export.ts';
 import { formatOfName, imageFormats } from '../images/qemu-img.ts';
@@ -136,10 +137,9 @@ function addList(disk: Command, open: OpenSession): void {
         async load(client) {
           // Objects first: that request waits until the host knows all VMs.
           const objects = await client.objects(vm === undefined ? {} : { vm });
-          return diskEntries(
-            vm === undefined ? await client.vms() : [await client.vm(vm)],
-            objects,
-          );
+          const vms = vm === undefined ? await client.vms() : [await client.vm(vm)];
+          const usesCeph = vms.some(({ spec }) => spec.disks.some((one) => 'image' in one));
+          return diskEntries(vms, objects, usesCeph ? await listStorages(client) : []);
         },
         text: (disks) => diskTable(session.io, disks),
       });

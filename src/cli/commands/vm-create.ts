@@ -47,6 +47,8 @@ Disks:
   from=FILE[,size=SIZE][,format=FORMAT]   import a raw, qcow2, vmdk, vhdx or vdi
                                           image; also takes policy= and required=
   path=PATH[,format=raw|qcow2]            a file or device on shared storage
+  image=NAME,storage=NAME                 adopt an existing RBD image in place
+  With storage=NAME, a new disk is created on that Ceph storage, or \`builtin\`.
   With required=no, the VM starts even if the disk is inaccessible.
   Write a comma in a file name as two commas.
 
@@ -147,6 +149,8 @@ export function addCreate(vm: Command, open: OpenSession): void {
         '    --nic bridge=br0 --ssh-key ~/.ssh/id_ed25519.pub --ip 192.0.2.50/24,gateway=192.0.2.1',
         '# To install from an ISO image',
         'holdfast vm create new --memory 2GiB --disk 20GiB --cdrom installer.iso --nic bridge=br0',
+        '# On Ceph',
+        'holdfast vm create db --memory 4GiB --disk from=debian.qcow2,size=100GiB,storage=fast',
         '# From a VM file',
         'holdfast vm create -f web.yaml',
       ),
@@ -206,8 +210,9 @@ async function warnIfDegraded(session: Session, client: ApiClient, vm: VmReply):
  * to its first disk, so it is never the default for a VM that brings a system. */
 function defaultBoot({ disks, cdrom, bootOrder }: VmSource): string {
   const [first] = disks;
-  if ((first?.path ?? first?.image ?? cdrom ?? bootOrder) !== undefined) return 'disk';
-  if (disks.every(({ image }) => image === undefined)) return builtInGuest;
+  if ((first?.path ?? first?.image ?? first?.from ?? cdrom ?? bootOrder) !== undefined)
+    return 'disk';
+  if (disks.every(({ from, image }) => (from ?? image) === undefined)) return builtInGuest;
   const todo = 'Put the disk with the system first, or choose what boots with --cdrom or --boot.';
   throw new UsageError('A VM boots from its first disk, and that one is empty.', todo);
 }

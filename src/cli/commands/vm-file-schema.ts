@@ -48,6 +48,8 @@ const DiskKeys = closed({
   ),
   from: optional(File, 'Image to import. The command reads it, with the permissions of its user.'),
   path: diskKeys.path,
+  storage: diskKeys.storage,
+  image: diskKeys.image,
   format: optional(
     Type.Enum([...imageFormats], { description: `one of ${imageFormats.join(', ')}` }),
     'Format of `from`, or of `path` (raw or qcow2 only). Give `raw` for a raw image that an untrusted guest has written.',

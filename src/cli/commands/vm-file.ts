@@ -157,8 +157,14 @@ function readDisk(
 ): DiskSource {
   const sized = (at: Place) => ({ sizeBytes: diskSizeAt(at) ?? limits.minDiskBytes });
   if (typeof disk !== 'object') return sized(place);
-  const { size, from, path, format, policy, required } = disk;
-  if ((place.has('size') || place.has('from')) === place.has('path') && !place.isFaulty) {
+  const { size, from, path, format, policy, required, storage } = disk;
+  const isNew = place.has('size') || place.has('from');
+  if (place.has('image')) {
+    if (isNew && !place.isFaulty) {
+      place.report('`image` adopts an existing RBD image, and excludes `size` and `from`');
+      place.reject();
+    }
+  } else if (isNew === place.has('path') && !place.isFaulty) {
     place.report(
       'expected `size` (a new disk), `from` (an image to import) or `path` (a disk on shared storage)',
     );
@@ -167,9 +173,10 @@ function readDisk(
   const common = {
     ...(size === undefined ? {} : sized(place.child('size'))),
     ...defined({ path: path && withHome(path), policy: wholePolicy(policy), required }),
+    ...defined({ storage, image: disk.image }),
   };
   if (from !== undefined) {
-    return { ...common, image: { file: image(place.child('from'), from), ...defined({ format }) } };
+    return { ...common, from: { file: image(place.child('from'), from), ...defined({ format }) } };
   }
   const stored = diskFormats.find((one) => one === format);
   if (stored !== format) {
@@ -183,7 +190,7 @@ function withoutFiles({ disks, cdrom, ...rest }: VmSource): VmRequestBody {
   const least = { sizeBytes: limits.minDiskBytes };
   return {
     ...rest,
-    disks: disks.map(({ image, ...disk }) => (image === undefined ? disk : { ...least, ...disk })),
+    disks: disks.map(({ from, ...disk }) => (from === undefined ? disk : { ...least, ...disk })),
     ...(cdrom === undefined ? {} : { cdrom: least }),
   };
 }

@@ -1,6 +1,7 @@
-// `holdfast vm recover`: shows what survives of an inaccessible VM and, with consent, makes a new VM from it.
+// `holdfast vm recover`: shows what survives of an inaccessible VM and, with consent, makes a new VM from it. With `--from`,
+// it rebuilds VMs from Ceph instead.
 
-import type { Command } from '@commander-js/extra-typings';
+import { type Command, Option } from '@commander-js/extra-typings';
 import { recoverVm, survivorsOf } from '../../api/client/recover.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { OpenSession } from '../shell/command.ts';
@@ -9,18 +10,27 @@ import { Interrupted, UsageError } from '../shell/failure.ts';
 import { examples, note } from '../shell/help.ts';
 import { vmName } from '../shell/names.ts';
 import { defined } from '../shell/settings.ts';
+import { recoverFrom } from '../storage/recover-from.ts';
 import { recoveredText, survivorsText } from '../views/survivors.ts';
 
 export function addRecover(vm: Command, open: OpenSession): void {
   vm.command('recover')
-    .description('Show what survives of an inaccessible VM, or create a new VM from it')
-    .argument('<name>', 'name or id of the VM')
+    .description('Create a VM from what survives of an inaccessible one, or rebuild VMs from Ceph')
+    .argument('[name]', 'name or id of the VM (with --from, default: all)')
     .option('--as <name>', 'create a VM with this name (default: only show what survives)', vmName)
     .option(
       '--accept-data-loss',
-      'agree that the new VM may lack writes; required with --as, except at a terminal',
+      'agree that the new VM may lack writes; required with --as, except at a terminal. With --from: leave out disks that were not on Ceph',
     )
     .option('--policy <name>', 'storage policy of the new disks (default: those of the original)')
+    .addOption(
+      new Option(
+        '--from <storage>',
+        'rebuild VMs from the metadata of the RBD images in this storage',
+      ).conflicts(['as', 'policy']),
+    )
+    .option('--dry-run', 'with --from: only show what would be recovered')
+    .option('--start', 'with --from: start the VMs that were protected')
     .addHelpText(
       'after',
       note(
@@ -29,11 +39,28 @@ export function addRecover(vm: Command, open: OpenSession): void {
     )
     .addHelpText(
       'after',
-      examples('holdfast vm recover web', 'holdfast vm recover web --as web2 --accept-data-loss'),
+      note(
+        'With --from, the images get a new owner: their former cluster can no longer start the VMs.',
+      ),
     )
-    .action(async (name, { as, acceptDataLoss, policy }, command) => {
+    .addHelpText(
+      'after',
+      examples(
+        'holdfast vm recover web',
+        'holdfast vm recover web --as web2 --accept-data-loss',
+        'holdfast vm recover --from fast --dry-run',
+      ),
+    )
+    .action(async (name, { as, acceptDataLoss, policy, from, dryRun, start }, command) => {
       const session = open(command);
       const { io } = session;
+      if (from !== undefined) {
+        const vms = name === undefined ? undefined : [name];
+        return recoverFrom(session, from, defined({ vms, dryRun, acceptDataLoss, start }));
+      }
+      if (name === undefined) throw new UsageError('Name a VM, or give --from STORAGE.');
+      if ((dryRun ?? start) !== undefined)
+        throw new UsageError('--dry-run and --start need --from.');
       if (as === undefined && (acceptDataLoss ?? policy) !== undefined) {
         throw new UsageError('--as is missing: the new VM needs a name.');
       }

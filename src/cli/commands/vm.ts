@@ -68,7 +68,10 @@ export function vmCommands(open: OpenSession): Command {
     .description('Remove a powered-off VM and destroy its disks')
     .argument('<name>', 'name or id of the VM')
     .option('-y, --yes', 'do not ask for confirmation at a terminal')
-    .addHelpText('after', note('Disks on shared storage (path=) are not deleted.'))
+    .addHelpText(
+      'after',
+      note('Disks on shared storage (path=) and adopted RBD images are not deleted.'),
+    )
     .addHelpText('after', examples('holdfast vm remove web'))
     .action(async (name, { yes }, command) => {
       const session = open(command);
@@ -77,7 +80,10 @@ export function vmCommands(open: OpenSession): Command {
       if (yes !== true && isInteractive(session.io)) await confirmRemoval(session.io, info);
       // The name may belong to another VM by now, and a host forwards no removal by a name that it does not know.
       await session.during(`removing ${name}`, client.removeVm(info.id));
-      const kept = pathsOf(info.spec);
+      const adopted = info.spec.disks.flatMap((disk) =>
+        'adopted' in disk ? [`image ${disk.image} of storage ${disk.storage}`] : [],
+      );
+      const kept = [...pathsOf(info.spec), ...adopted];
       const rest = kept.length === 0 ? '' : ` Not deleted: ${kept.join(', ')}.`;
       session.print({ removed: name }, () => `Removed VM ${info.name}.${rest}\n`);
     });
@@ -88,7 +94,7 @@ export function vmCommands(open: OpenSession): Command {
 /** The host refuses to remove a running VM, so there is nothing to confirm then. */
 async function confirmRemoval(io: Io, { name, power, spec }: VmReply): Promise<void> {
   const disks = spec.disks.flatMap((disk) =>
-    'path' in disk ? [] : [`${disk.name} (${roundSize(disk.sizeBytes)})`],
+    'path' in disk || 'adopted' in disk ? [] : [`${disk.name} (${roundSize(disk.sizeBytes)})`],
   );
   if (disks.length === 0 || power === 'running' || power === 'paused') return;
   if (await confirm(io, `Remove VM ${name} and destroy all data on ${disks.join(', ')}?`)) return;

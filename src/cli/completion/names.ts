@@ -1,6 +1,7 @@
 // Asks the cluster for the names to complete. Someone waits at the keyboard, so this gives up quickly and in silence.
 
 import { type ApiClient, ApiError, createClient } from '../../api/client/client.ts';
+import { listStorages } from '../../api/client/operations/storages.ts';
 import { listWebhooks } from '../../api/client/operations/webhooks.ts';
 import { accessCalls } from '../../api/client/remote/access.ts';
 import { type ContextOptions, findContext } from '../shell/context.ts';
@@ -37,6 +38,7 @@ async function namesOf(kind: NameKind, client: ApiClient): Promise<string[]> {
   if (kind === 'host') return (await client.hosts()).map(({ name }) => name);
   if (kind === 'policy') return (await client.policies()).map(({ name }) => name);
   if (kind === 'user') return (await accessCalls(client).users()).map(({ name }) => name);
+  if (kind === 'storage') return (await listStorages(client)).map(({ name }) => name);
   if (kind === 'webhook') return (await listWebhooks(client)).map(({ name }) => name);
   const vms = await client.vms();
   if (kind === 'vm') return vms.map(({ name }) => name);

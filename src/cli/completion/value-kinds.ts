@@ -4,7 +4,15 @@
 import type { Argument, CommandUnknownOpts, Option } from '@commander-js/extra-typings';
 
 /** Things that only the cluster knows. */
-export type NameKind = 'vm' | 'host' | 'disk' | 'object' | 'policy' | 'webhook' | 'user';
+export type NameKind =
+  | 'vm'
+  | 'host'
+  | 'disk'
+  | 'object'
+  | 'policy'
+  | 'storage'
+  | 'webhook'
+  | 'user';
 
 export type ValueKind =
   | { readonly choices: readonly string[] }
@@ -29,6 +37,7 @@ const argumentKinds: Readonly<Record<string, NameKind>> = {
 /** Groups whose `<name>` is one of their own. */
 const groupKinds: Readonly<Record<string, NameKind>> = {
   vm: 'vm',
+  storage: 'storage',
   webhook: 'webhook',
   policy: 'policy',
 };
@@ -38,7 +47,7 @@ export function argumentKind(command: CommandUnknownOpts, argument: Argument): V
   const placeholder = argument.name();
   if (pathPlaceholder.test(placeholder)) return 'file';
   const group = groupOf(command);
-  if (group === 'lab' || command.name() === 'create') return null; // not in this cluster, or not yet
+  if (group === 'lab' || ['create', 'add'].includes(command.name())) return null; // not in this cluster, or not yet
   const names = placeholder === 'name' ? groupKinds[group] : argumentKinds[placeholder];
   return names === undefined ? null : { names };
 }
@@ -52,6 +61,7 @@ export function optionKind({ argChoices, flags, long }: Option): ValueKind {
   if (placeholder === 'hosts') return { names: 'host', isList: true };
   if (placeholder === 'vms') return { names: 'vm', isList: true };
   if (placeholder === 'user') return { names: 'user' };
+  if (placeholder === 'storage') return { names: 'storage' };
   if (long === '--vm') return { names: 'vm' };
   return long === '--policy' ? { names: 'policy' } : null;
 }

@@ -69,7 +69,7 @@ export async function debianGuest(
       const plan = await planImport({
         name,
         memoryBytes: 512 * MiB,
-        disks: [{ image: { file: debianImage } }],
+        disks: [{ from: { file: debianImage } }],
         boot: 'disk',
         // Emulating it is much faster than emulating a recent processor.
         cpuModel: 'qemu64',

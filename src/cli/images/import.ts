@@ -16,9 +16,9 @@ import { convert, type ImageFormat, nbdImage } from './qemu-img.ts';
 
 type DiskBody = VmRequestBody['disks'][number];
 
-/** A disk as the user describes it. `image` is the file that a new disk gets its content from. */
+/** A disk as the user describes it. `from` is the file that a new disk gets its content from. */
 export type DiskSource = DiskBody & {
-  readonly image?: { readonly file: string; readonly format?: ImageFormat };
+  readonly from?: { readonly file: string; readonly format?: ImageFormat };
 };
 
 /** A request whose images are still files. */
@@ -37,7 +37,7 @@ export interface ImportPlan {
 export async function planImport({ disks, cdrom, ...rest }: VmSource): Promise<ImportPlan> {
   const images = new Map<string, Image>();
   const sized: DiskBody[] = [];
-  for (const [index, { image: source, ...disk }] of disks.entries()) {
+  for (const [index, { from: source, ...disk }] of disks.entries()) {
     const image = source === undefined ? null : await inspectDiskImage(source.file, source.format);
     if (image !== null) images.set(`disk${index}`, image);
     sized.push(image === null ? disk : { ...disk, sizeBytes: diskSize(image, disk.sizeBytes) });

@@ -1,17 +1,18 @@
-// The value of `vm create --disk`: a size, `from=FILE` or `path=PATH`, with options separated by commas. As in QEMU,
-// `,,` is a comma in a file name. A single comma is one too, unless what follows it looks like an option.
+// The value of `vm create --disk`: a size, `from=FILE`, `path=PATH` or `image=NAME`, with options separated by commas. As
+// in QEMU, `,,` is a comma in a file name. A single comma is one too, unless what follows it looks like an option.
 
 import { InvalidArgumentError } from '@commander-js/extra-typings';
 import { limits } from '../../model/limits.ts';
 import { diskFormats, isPlainPath } from '../../model/vm/path-disk.ts';
 import type { DiskSource } from '../images/import.ts';
 import { imageFormats } from '../images/qemu-img.ts';
+import { plainName } from '../shell/arguments.ts';
 import { oneOf, Settings, withHome } from '../shell/settings.ts';
 import { diskSize, yesOrNo } from './quantity-arguments.ts';
 
 /** Ours, and those of QEMU and Proxmox that people may copy. */
 const knownOption =
-  /^\s*(path|from|size|format|policy|required|file|backing|cache|aio|discard|if|media|serial|read-?only|ro|rw|shared|raw|qcow2)(=|$)/i;
+  /^\s*(path|from|size|format|policy|required|storage|image|file|backing|cache|aio|discard|if|media|serial|read-?only|ro|rw|shared|raw|qcow2)(=|$)/i;
 const anyOption = /^\s*[a-z][\w.-]*\s*=/i;
 const imageName = /\.(qcow2|raw|img|vmdk|vhdx|vdi)$/i;
 
@@ -80,16 +81,24 @@ function pathFormat(text: string): (typeof diskFormats)[number] {
 }
 
 function objectDisk(parts: readonly string[]): DiskSource {
-  const settings = new Settings(parts, ['size', 'from', 'format', 'policy', 'required']);
+  const keys = ['size', 'from', 'format', 'policy', 'required', 'storage', 'image'] as const;
+  const settings = new Settings(parts, keys);
   const [file] = settings.all('from');
   const format = settings.field('format', oneOf(imageFormats), 'format');
   const disk = {
     ...settings.field('size', diskSize, 'sizeBytes'),
     ...settings.field('policy', String, 'policy'),
     ...settings.field('required', yesOrNo, 'required'),
+    ...settings.field('storage', plainName, 'storage'),
+    ...settings.field('image', String, 'image'),
   };
-  if (file !== undefined) return { image: { file: withHome(file), ...format }, ...disk };
+  if (disk.image !== undefined && (file ?? disk.sizeBytes) !== undefined) {
+    throw new InvalidArgumentError(
+      'image= adopts an existing RBD image, and excludes a size and from=. Import a file with from=FILE.',
+    );
+  }
+  if (file !== undefined) return { from: { file: withHome(file), ...format }, ...disk };
   if (format.format !== undefined) throw new InvalidArgumentError('format= needs from= or path=.');
-  if (disk.sizeBytes !== undefined) return disk;
+  if ((disk.sizeBytes ?? disk.image) !== undefined) return disk;
   throw new InvalidArgumentError('Expected a size, from=FILE or path=PATH.');
 }

@@ -1,5 +1,6 @@
-// The disks of VMs, for `disk list`: each VM's definition joined with the state of its objects.
+// The disks of VMs, for `disk list`: each VM's definition joined with the state of its objects and storages.
 
+import type { StorageReply } from '../../api/schema/operations/storages.ts';
 import type { ObjectReply } from '../../api/schema/storage.ts';
 import type { VmReply } from '../../api/schema/vm.ts';
 import { roundSize } from '../../model/quantities.ts';
@@ -11,7 +12,7 @@ import { failures } from './policy.ts';
 export interface DiskEntry {
   readonly vm: string;
   readonly disk: string;
-  readonly kind: 'disk' | 'cdrom' | 'path';
+  readonly kind: 'disk' | 'cdrom' | 'path' | 'rbd';
   readonly sizeBytes: number | null;
   readonly policy: ObjectReply['policy'] | null;
   readonly required: boolean;
@@ -22,9 +23,16 @@ export interface DiskEntry {
   readonly problems: readonly string[];
   readonly path: string | null;
   readonly format: string | null;
+  /** Only for an RBD image. */
+  readonly storage?: string;
+  readonly image?: string;
 }
 
-export function diskEntries(vms: readonly VmReply[], objects: readonly ObjectReply[]): DiskEntry[] {
+export function diskEntries(
+  vms: readonly VmReply[],
+  objects: readonly ObjectReply[],
+  storages: readonly StorageReply[],
+): DiskEntry[] {
   const byDisk = new Map(objects.map((object) => [`${object.vm}/${object.label}`, object]));
   return vms.flatMap(({ id, name: vm, spec }) =>
     spec.disks.map((disk): DiskEntry => {
@@ -43,9 +51,23 @@ export function diskEntries(vms: readonly VmReply[], objects: readonly ObjectRep
         problems: object?.problems ?? [],
         path: isPath ? disk.path : null,
         format: isPath ? disk.format : null,
+        ...('image' in disk ? imageFields(disk, storages) : {}),
       };
     }),
   );
+}
+
+function imageFields(
+  { storage, image }: { readonly storage: string; readonly image: string },
+  storages: readonly StorageReply[],
+): Partial<DiskEntry> {
+  const found = storages.find(({ name }) => name === storage);
+  const states = { ok: 'ok', degraded: 'degraded', unavailable: 'inaccessible' } as const;
+  return {
+    ...{ kind: 'rbd', storage, image },
+    state: found === undefined ? 'unknown' : states[found.state],
+    problems: [...new Set(found?.hosts.flatMap(({ problem }) => problem ?? []))],
+  };
 }
 
 function stateOf(object: ObjectReply | undefined): DiskEntry['state'] {
@@ -66,9 +88,15 @@ export function diskTable(io: Io, disks: readonly DiskEntry[]): string {
       disk.hosts.join(',') || '-',
       disk.required ? 'yes' : 'no',
       stateText(io, disk),
-      disk.path === null ? disk.problems.join('; ') : `${disk.path} (${disk.format})`,
+      noteText(disk),
     ]),
   );
+}
+
+function noteText({ path, format, storage, image, problems }: DiskEntry): string {
+  if (path !== null) return `${path} (${format})`;
+  const place = image === undefined ? [] : [`storage ${storage}, image ${image}`];
+  return [...place, ...problems].join('; ');
 }
 
 function stateText(io: Io, { state }: DiskEntry): string {

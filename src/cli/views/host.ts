@@ -5,6 +5,7 @@ import { blackHoleText } from '../../model/link-health.ts';
 import { roundSize } from '../../model/quantities.ts';
 import type { Io } from '../shell/io.ts';
 import { columns, pairs } from '../shell/tables.ts';
+import { storageRows } from '../storage/storage-views.ts';
 import { loadCells, loadRows, toleranceRows } from './capacity.ts';
 import { migrationTable } from './migration.ts';
 import { warningsText } from './warnings.ts';
@@ -153,6 +154,7 @@ export function clusterText(io: Io, cluster: ClusterReply): string {
       : []),
     ['Accelerator', cluster.accelerator],
     ['VMs', `${vms.total}: ${vms.running} running, ${vms.protected} protected${degraded}`],
+    ...storageRows(io, cluster),
     ...toleranceRows(io, cluster),
   ]);
   const waiting =

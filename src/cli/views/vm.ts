@@ -91,8 +91,17 @@ export function vmText(io: Io, vm: VmDetailReply): string {
   const onPaths = spec.disks.flatMap((disk) =>
     'path' in disk ? [[disk.name, disk.path, disk.format]] : [],
   );
-  if (onPaths.length === 0) return `${overview}\n${objects}`;
-  return `${overview}\n${objects}\n${columns(io, ['DISK', 'PATH', 'FORMAT'], onPaths)}`;
+  const onCeph = spec.disks.flatMap((disk) => {
+    if (!('image' in disk)) return [];
+    const { name, sizeBytes, storage, image, adopted } = disk;
+    return [[name, roundSize(sizeBytes), storage, adopted ? `${image} (adopted)` : image]];
+  });
+  return [
+    overview,
+    objects,
+    ...(onPaths.length === 0 ? [] : [columns(io, ['DISK', 'PATH', 'FORMAT'], onPaths)]),
+    ...(onCeph.length === 0 ? [] : [columns(io, ['DISK', 'SIZE', 'STORAGE', 'IMAGE'], onCeph)]),
+  ].join('\n');
 }
 
 /** As `--affinity` takes them. */

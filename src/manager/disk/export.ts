@@ -5,15 +5,10 @@
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
-import { objectDisks } from '../../model/vm/vm.ts';
+import { isPathDisk } from '../../model/vm/vm.ts';
 import type { Log } from '../../ports/log.ts';
-import type {
-  OpenDisks,
-  StorageDisks,
-  StorageLocks,
-  StorageMetadata,
-  VmView,
-} from '../../storage/api/storage.ts';
+import type { StorageLocks, StorageMetadata, VmView } from '../../storage/api/storage.ts';
+import type { ExportDisks, ExportedDisks } from '../ceph/image-exports.ts';
 
 /** The metadata service that names the host which exports a disk. */
 export const serveService = 'serve';
@@ -57,7 +52,7 @@ interface Export {
   readonly view: VmView;
   readonly request: DiskServiceRequest;
   readonly epoch: Epoch;
-  disks: OpenDisks | null;
+  disks: ExportedDisks | null;
   /** The caller has received the export, and must be notified when it ends. */
   isServed: boolean;
   closing: Promise<void> | null;
@@ -69,7 +64,8 @@ interface Export {
 }
 
 export function createDiskServices(options: {
-  readonly storage: StorageDisks & StorageLocks & StorageMetadata;
+  readonly storage: StorageLocks & StorageMetadata;
+  readonly exportDisks: ExportDisks;
   readonly self: HostId;
   readonly log: Log;
 }): DiskServices {
@@ -126,7 +122,7 @@ export function createDiskServices(options: {
   async function serve(view: VmView, request: DiskServiceRequest): Promise<DiskService> {
     const { disk, socket, readOnly } = request;
     const { vm, name } = view;
-    const disks = objectDisks(view.spec.disks);
+    const disks = view.spec.disks.flatMap((one) => (isPathDisk(one) ? [] : [one]));
     const spec = disks.find((one) => one.name === disk);
     if (spec === undefined) {
       const names = disks.map((one) => one.name).join(', ');
@@ -158,7 +154,7 @@ export function createDiskServices(options: {
           heldAtEpoch: epoch,
         },
       );
-      one.disks = await storage.openDisks(vm, {
+      one.disks = await options.exportDisks(vm, {
         epoch,
         guestRuns: false,
         onWritesLost: () =>
@@ -166,6 +162,7 @@ export function createDiskServices(options: {
             one,
             new HoldfastError('disk-error', `${name}/${disk}: acknowledged writes were lost`),
           ),
+        onImageError: (error) => end(one, error),
         only: { disk, socket, readOnly },
       });
       if (one.closing !== null || isStopped) {

@@ -4,6 +4,7 @@
 import { limits } from '../../model/limits.ts';
 import type { StoragePolicy } from '../../model/policy.ts';
 import { formatSize } from '../../model/quantities.ts';
+import { builtInStorage } from '../../model/storage/storage.ts';
 import type { CloudInit } from '../../model/vm/cloud-init.ts';
 import { formatOf } from '../../model/vm/path-disk.ts';
 import {
@@ -11,6 +12,7 @@ import {
   type DiskSpec,
   isObjectDisk,
   isPathDisk,
+  isRbdDisk,
   type ObjectDisk,
   type VmSpec,
 } from '../../model/vm/vm.ts';
@@ -79,6 +81,8 @@ export async function diffDisks(
 function mismatchOf(disk: DiskSpec, wanted: DiskRequest): string | null {
   const { name } = disk;
   const { path, sizeBytes } = wanted;
+  const misplaced = storageMismatch(disk, wanted);
+  if (misplaced !== null) return misplaced;
   if (isPathDisk(disk) || path !== undefined) {
     const describe = (file: string | undefined, format: string | undefined): string =>
       file === undefined ? 'a replicated disk' : `${file} (${format ?? formatOf(file)})`;
@@ -91,6 +95,23 @@ function mismatchOf(disk: DiskSpec, wanted: DiskRequest): string | null {
   if (sizeBytes === undefined) return null;
   if (Math.ceil(sizeBytes / limits.blockBytes) * limits.blockBytes === disk.sizeBytes) return null;
   return `${name} has ${formatSize(disk.sizeBytes)}, and cannot be resized to ${formatSize(sizeBytes)}`;
+}
+
+/** A definition that names no storage leaves a disk where it is, whatever the default is by now. */
+function storageMismatch(disk: DiskSpec, wanted: DiskRequest): string | null {
+  const { name } = disk;
+  const { storage, image } = wanted;
+  const is = isRbdDisk(disk) ? disk.storage : isPathDisk(disk) ? null : builtInStorage;
+  if (storage !== undefined && storage !== is) {
+    const place = is === null ? 'at a path' : `on storage ${is}`;
+    return `${name} is ${place}; only \`holdfast disk move\` moves it to ${storage}`;
+  }
+  if (image !== undefined && !(isRbdDisk(disk) && disk.image === image)) {
+    return `${name} is not image ${image}, and cannot become it`;
+  }
+  if (!isRbdDisk(disk)) return null;
+  if ((wanted.path ?? wanted.policy) === undefined && wanted.required !== false) return null;
+  return `${name} is on storage ${is}, so it has no path or policy, and is required`;
 }
 
 function canonical({

@@ -7,7 +7,7 @@ import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { foldName } from '../../model/names.ts';
 import { vmEntityTag } from '../../model/vm/entity-tag.ts';
-import { canBoot, pathDisks, type VmSpec } from '../../model/vm/vm.ts';
+import { canBoot, pathDisks, rbdDisks, type VmSpec } from '../../model/vm/vm.ts';
 import type { Storage, VmView } from '../../storage/api/storage.ts';
 import type { Policies, VmDefinition, VmPlan, VmRequest } from '../api.ts';
 import type { Upgrade } from '../settings/upgrade.ts';
@@ -76,7 +76,7 @@ function withRulesCompared(
 class Planner {
   readonly #options: PlannerOptions;
   readonly #place: ReturnType<Storage['trialPlacement']>;
-  /** The names, MAC addresses and paths of the definitions so far, with their VMs. */
+  /** The names, MAC addresses, paths and images of the definitions so far, with their VMs. */
   readonly #taken = new Map<string, string>();
 
   constructor(options: PlannerOptions) {
@@ -148,6 +148,7 @@ class Planner {
     this.#take(name, [
       ...nics.map(({ mac }) => `The MAC address ${mac}`),
       ...pathDisks(disks).map(({ path }) => `The path ${path}`),
+      ...rbdDisks(disks).map(({ storage, image }) => `The image ${storage}/${image}`),
     ]);
   }
 

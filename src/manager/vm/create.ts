@@ -12,7 +12,7 @@ import { assertCloudInit } from './cloud-init.ts';
 import { assertSomeHostCanRun, withNewHardware } from './hardware.ts';
 import { changedNics, macOwners } from './nics.ts';
 import { assertFitsOtherRules, assertPlacementRules, normalised } from './placement-rules.ts';
-import { withDefaultStorage, withImages } from './rbd-disks.ts';
+import { assertUnowned, withDefaultStorage, withImages } from './rbd-disks.ts';
 import { assertBootOrder, assertNotMedium, assertPathFormats, assertRules } from './rules.ts';
 import { assertPathsFree, toSpec } from './spec.ts';
 
@@ -22,10 +22,18 @@ export type CreateVm = (
   mayOvercommit?: Creation['mayOvercommit'],
 ) => Promise<VmId>;
 
+interface Origin {
+  readonly id?: VmId;
+  /** The VM's images may still have another owner. */
+  readonly isTakeOver?: boolean;
+}
+
 export interface VmCreation {
   readonly create: CreateVm;
   /** Returns the definition that `create` would store, or rejects as it would before it compares rules and places the objects. */
-  check(request: VmRequest): Promise<VmSpec>;
+  check(request: VmRequest, origin?: Origin): Promise<VmSpec>;
+  /** For a VM that has claimed its images under this id already. */
+  createWithId(request: VmRequest, id: VmId): Promise<VmId>;
 }
 
 /** What needs feature level 1, as an error names it. */
@@ -65,7 +73,10 @@ export function createVmCreation(options: {
     return spec;
   }
 
-  async function define(asked: VmRequest): Promise<{ spec: VmSpec; id: VmId | undefined }> {
+  async function define(
+    asked: VmRequest,
+    origin: Origin = {},
+  ): Promise<{ spec: VmSpec; id: VmId | undefined }> {
     const request = withDefaultStorage(asked, runner.storages.defaultStorage());
     const hasNics = (request.nics?.length ?? 0) > 0;
     for (const [key, feature] of Object.entries(levelOneFeatures)) {
@@ -81,13 +92,19 @@ export function createVmCreation(options: {
     if (hasNics || hasImages) await storage.caughtUp(); // for the MAC addresses and images of other VMs
     assertRules(base, ha.hosts());
     assertPathsFree(base, () => storage.vms());
-    const id = hasNics || hasImages ? storage.newVmId() : undefined;
+    const id = origin.id ?? (hasNics || hasImages ? storage.newVmId() : undefined);
     if (hasImages) base = await withImages(base, id as VmId, runner.storages, () => storage.vms());
+    if (hasImages && origin.isTakeOver !== true)
+      await assertUnowned(base, id as VmId, runner.storages);
+    if (request.cloudInit?.instanceId !== undefined) upgrade.require(2, 'A cloud-init instance id');
     return { spec: upgrade.level >= 1 ? withDevices(base, request, id) : base, id };
   }
 
-  const create: CreateVm = async (request, fill, mayOvercommit = []) => {
-    const { spec, id } = await define(request);
+  async function createFrom(
+    origin: Origin,
+    ...[request, fill, mayOvercommit = []]: Parameters<CreateVm>
+  ): Promise<VmId> {
+    const { spec, id } = await define(request, origin);
     if (request.skipRuleCheck !== true) {
       await assertFitsOtherRules(options, { ...spec, vm: spec.name as VmId });
     }
@@ -97,9 +114,13 @@ export function createVmCreation(options: {
     });
     emit('vm.created', `Created VM ${spec.name}`, { vm, name: spec.name });
     return vm;
-  };
+  }
 
-  return { create, check: async (request) => (await define(request)).spec };
+  return {
+    create: (...parameters) => createFrom({}, ...parameters),
+    createWithId: (request, id) => createFrom({ id }, request),
+    check: async (request, origin) => (await define(request, origin)).spec,
+  };
 }
 
 function keyOf({ idempotency }: VmRequest): Pick<VmSpec, 'idempotency'> {

@@ -10,11 +10,11 @@ import type { Clock, Timer } from '../../ports/clock.ts';
 import type {
   OpenDisks,
   StorageCatalog,
-  StorageDisks,
   StorageInventory,
   StorageLocks,
 } from '../../storage/api/storage.ts';
 import type { EventLog } from '../../telemetry/event-log.ts';
+import type { ExportDisks } from '../ceph/image-exports.ts';
 
 const notCreated = 'the VM was not created';
 
@@ -66,7 +66,8 @@ class Filling {
 
 export function createVmImports(options: {
   readonly self: HostId;
-  readonly storage: StorageCatalog & StorageDisks & StorageInventory & StorageLocks;
+  readonly storage: StorageCatalog & StorageInventory & StorageLocks;
+  readonly exportDisks: ExportDisks;
   readonly events: EventLog;
   readonly clock: Clock;
   readonly timings: Timings;
@@ -131,7 +132,11 @@ export function createVmImports(options: {
       );
     fillings.set(vm, filling);
     try {
-      const opened = await storage.openDisks(vm, { epoch, guestRuns: false, onWritesLost });
+      const opened = await options.exportDisks(vm, {
+        ...{ epoch, guestRuns: false, onWritesLost },
+        onImageError: ({ code, message, todo }) =>
+          filling.abort(new HoldfastError(code, `${message}; ${notCreated}`, { todo })),
+      });
       for (const { name, reason } of opened.missing) {
         filling.abort(new HoldfastError('inaccessible', `${name} cannot be opened: ${reason}`));
       }

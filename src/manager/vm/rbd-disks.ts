@@ -6,6 +6,7 @@ import type { VmId } from '../../model/ids.ts';
 import { isNotProbed, problemText } from '../../model/storage/problem.ts';
 import { imageNameOf, type RbdDisk } from '../../model/vm/rbd-disk.ts';
 import { isRbdDisk, rbdDisks, type VmSpec } from '../../model/vm/vm.ts';
+import { assertAdoptable } from '../../runner/ceph/image-ownership.ts';
 import type { Storages } from '../../runner/ceph/storages.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { DiskRequest, VmRequest } from '../api.ts';
@@ -40,6 +41,13 @@ export async function withImages(
     return { ...disk, image: imageNameOf(vm, disk.name) };
   });
   return { ...spec, disks: await Promise.all(disks) };
+}
+
+/** Throws if the metadata of an adopted image names another VM, of this cluster or of another. */
+export async function assertUnowned(spec: VmSpec, vm: VmId, storages: Storages): Promise<void> {
+  for (const { storage, image, adopted } of rbdDisks(spec.disks)) {
+    if (adopted === true) await assertAdoptable(storages.provider(storage), image, vm);
+  }
 }
 
 async function adopted(disk: RbdDisk, key: string, storages: Storages): Promise<RbdDisk> {

@@ -3,7 +3,14 @@
 // its hosts come back, and the new VM is an ordinary import, which leaves nothing if it fails.
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
-import { cdromOf, objectDisks, pathDisks, rulesOf, type VmSpec } from '../../model/vm/vm.ts';
+import {
+  cdromOf,
+  objectDisks,
+  pathDisks,
+  rbdDisks,
+  rulesOf,
+  type VmSpec,
+} from '../../model/vm/vm.ts';
 import type { SalvagedDisk, Storage, VmSurvey, VmView } from '../../storage/api/storage.ts';
 import type { RecoveredVm, RecoveryRequest, VmRecoverer, VmRequest, VmSurvivors } from '../api.ts';
 import type { CreateVm } from './create.ts';
@@ -28,6 +35,10 @@ export function createVmRecoverer(options: {
     if (place?.guest.state === 'running') {
       return `VM ${name} is running on ${place.host}, and a copy would duplicate it; stop it first`;
     }
+    const [image] = rbdDisks(view.spec.disks);
+    if (disks.length === 0 && image !== undefined) {
+      return `The disks of VM ${name} are on Ceph; remove the VM once its lost hosts are removed, and run \`holdfast vm recover --from ${image.storage}\``;
+    }
     if (disks.length === 0) return `VM ${name} has only disks on shared storage`;
     if (outdatedHosts.length > 0) {
       return `Some data of VM ${name} is only on hosts whose release cannot recover disks; upgrade ${outdatedHosts.join(', ')}`;
@@ -41,7 +52,10 @@ export function createVmRecoverer(options: {
     const { vm } = views.find(nameOrId);
     const survey = await storage.surveyDisks(vm);
     const view = views.find(vm);
-    const omittedPaths = pathDisks(view.spec.disks).map(({ path }) => path);
+    const omittedPaths = [
+      ...pathDisks(view.spec.disks).map(({ path }) => path),
+      ...rbdDisks(view.spec.disks).map(({ storage, image }) => `rbd:${storage}/${image}`),
+    ];
     const refusal = refusalFor(view, survey);
     return {
       survivors: { vm, name: view.name, refusal, disks: survey.disks, omittedPaths },

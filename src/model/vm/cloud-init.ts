@@ -16,6 +16,8 @@ export interface CloudInit {
   readonly ip?: Readonly<Record<string, IpConfig>>;
   /** Handed to the guest unchanged. */
   readonly userData?: string;
+  /** Absent: derived from the VM's id. A recovered VM keeps that of its original. From feature level 2. */
+  readonly instanceId?: string;
 }
 
 /** Both are kept in the VM's record, which every change of its lock rewrites. */

@@ -57,7 +57,7 @@ export function seedFiles(
   const vendorData = { updates: { network: { when: ['boot-new-instance', 'boot'] } } };
   return {
     'meta-data': yaml({
-      'instance-id': `holdfast-${vm}`,
+      'instance-id': cloudInit.instanceId ?? `holdfast-${vm}`,
       'local-hostname': guestHostName(name),
       ...keys,
     }),

@@ -4,6 +4,7 @@
 import { HoldfastError, isError } from '../../model/errors.ts';
 import type { CephClient } from '../../model/storage/clients.ts';
 import type { Clock } from '../../ports/clock.ts';
+import { otherOwner } from './image-ownership.ts';
 import type { Storages } from './storages.ts';
 
 /** For a process that may be frozen, and wake up at any time. */
@@ -26,6 +27,17 @@ export class ImageFence {
   async watchers(storage: string, image: string): Promise<string[]> {
     const clients = this.#storages.provider(storage).clients(image);
     return await this.#inTime(clients, `image ${image} of storage ${storage} does not answer`);
+  }
+
+  /** See `otherOwner`. */
+  async otherOwner(
+    storage: string,
+    image: string,
+    writer: Parameters<typeof otherOwner>[2],
+    addresses: readonly string[],
+  ): Promise<string | null> {
+    const owner = otherOwner(this.#storages.provider(storage), image, writer, addresses);
+    return await this.#inTime(owner, `image ${image} of storage ${storage} does not answer`);
   }
 
   /** Resolves when none of these clients can write any more, or holds a lock. Returns those that had to be blocklisted

@@ -64,6 +64,27 @@ export class ImageWriters {
     return former;
   }
 
+  /** Rejects if another cluster has taken one of the images over. One that does so later fences the `address`es. */
+  async assertOwner(
+    locked: LockedVm,
+    images: readonly (Image & { readonly address?: string })[],
+  ): Promise<void> {
+    const { name } = locked;
+    const check = async ({ storage, image, address }: (typeof images)[number]): Promise<void> => {
+      const owner = await this.#fence
+        .otherOwner(storage, image, locked, address === undefined ? [] : [address])
+        .catch((error: unknown) => {
+          if (isError(error, 'unknown-object')) return null; // reported when it is opened
+          throw unavailable(`VM ${name}: ${asHoldfastError(error).message}`, error);
+        });
+      if (owner === null) return;
+      const text = `VM ${name}: its image ${image} now belongs to ${owner}`;
+      const todo = `Stop and remove VM ${name} in this cluster. That does not delete the image.`;
+      throw new HoldfastError('guest-failed', text, { todo });
+    };
+    await Promise.all(images.map(check));
+  }
+
   /** Call it before a guest's process opens the images. */
   async watchers(name: string, disks: readonly Image[]): Promise<Watchers> {
     const images = await Promise.all(
@@ -104,11 +125,13 @@ export class ImageWriters {
 
   /** Adds clients of this host to the record, and drops those that were `fenced`. Rejects unless the lock is still held
    * at the epoch. */
-  list(
-    { vm, epoch }: LockedVm,
+  async list(
+    locked: LockedVm,
     opened: readonly (Image & { readonly address: string })[],
     fenced: readonly CephClient[] = [],
   ): Promise<void> {
+    await this.assertOwner(locked, opened);
+    const { vm, epoch } = locked;
     const host = this.#context.self;
     const own = opened.map(({ storage, image, address }) => {
       return { storage, image, address, host, epoch };

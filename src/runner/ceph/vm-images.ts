@@ -4,12 +4,14 @@
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import type { NamespaceRecord } from '../../model/record.ts';
 import { cephClientsKey, readClients } from '../../model/storage/clients.ts';
+import { ownerLabel } from '../../model/storage/image-metadata.ts';
 import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
 import { rbdDisks, runnerService, specOf } from '../../model/vm/vm.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { VmImages } from '../../storage/api/storage.ts';
 import { ImageFence } from './image-fence.ts';
+import { claimImage, releaseImage } from './image-ownership.ts';
 import type { Storages } from './storages.ts';
 
 /** A creation that timed out may still take effect when Ceph recovers. So its image is removed again at this interval,
@@ -17,7 +19,12 @@ import type { Storages } from './storages.ts';
 const lateCreationPollMs = 30_000;
 const lateCreationRemovals = 3;
 
-export function createVmImages(storages: Storages, clock: Clock, log: Log): VmImages {
+export function createVmImages(
+  storages: Storages,
+  cluster: string,
+  clock: Clock,
+  log: Log,
+): VmImages {
   const fence = new ImageFence(storages, clock);
   const imagesOf = (record: NamespaceRecord) => rbdDisks(specOf(record).disks ?? []);
   const owned = (record: NamespaceRecord) => imagesOf(record).filter((it) => it.adopted !== true);
@@ -35,6 +42,11 @@ export function createVmImages(storages: Storages, clock: Clock, log: Log): VmIm
 
   return {
     async create(record) {
+      // A new image gets its owner in the background, with the VM's definition.
+      for (const { storage, image } of imagesOf(record).filter((it) => it.adopted === true)) {
+        const label = ownerLabel(record.name, cluster);
+        await claimImage(storages.provider(storage), image, record.vm, label);
+      }
       for (const disk of owned(record)) {
         try {
           await storages.provider(disk.storage).create(disk.image, disk.sizeBytes);
@@ -58,8 +70,8 @@ export function createVmImages(storages: Storages, clock: Clock, log: Log): VmIm
       // An adopted image may get another user, and a client's watch would keep any image from being removed.
       const clients = readClients(record.metadata[runnerService]?.[cephClientsKey]);
       await fence.fence(clients.filter((client) => !isKept(client)));
-      for (const disk of owned(record)) {
-        if (!isKept(disk)) await storages.provider(disk.storage).remove(disk.image);
+      for (const disk of imagesOf(record)) {
+        if (!isKept(disk)) await releaseImage(storages.provider(disk.storage), disk, record.vm);
       }
     },
 

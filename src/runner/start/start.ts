@@ -164,7 +164,11 @@ export class Starter {
     const { entry, view, cancellation } = start;
     const locked = { vm: view.vm, name: view.name, epoch };
     const images = rbdDisks(spec.disks);
-    const fenced = await writers.fenceFormer(locked);
+    // Listing the guest's clients checks the owner again; this avoids a needless launch.
+    const [fenced] = await Promise.all([
+      writers.fenceFormer(locked),
+      writers.assertOwner(locked, images),
+    ]);
     const before = await writers.watchers(view.name, images);
     const guest = await this.#launch(start, epoch, spec, disks).catch(async (error: unknown) => {
       await admission.assertStorages(view.name, spec); // then it is not the VM's fault

@@ -21,6 +21,8 @@ const objectsIn = (list: unknown): object[] =>
 export function hostReach(body: unknown): string | null {
   const { boot, disks, nics = [], addNics = [], vms } = (body ?? {}) as Body;
   if (objectsIn(disks).some((disk) => 'path' in disk)) return 'A disk at a path';
+  // The pool may hold the data of others.
+  if (objectsIn(disks).some((disk) => 'image' in disk)) return 'Adopting an RBD image';
   if (boot !== undefined && !openBoots.includes(boot)) return 'A boot image';
   const cards: NicRequestBody[] = objectsIn([...Object.values(nics), ...addNics]);
   if (cards.some(({ forwards = [] }) => forwards.length > 0)) return 'A forwarded port';

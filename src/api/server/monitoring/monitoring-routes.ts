@@ -24,7 +24,13 @@ export function addMonitoringRoutes(app: App, manager: Manager): void {
     },
     async (_request, reply) => {
       const snapshot = await manager.monitoring.snapshot();
-      const text = await metrics.render({ ...snapshot, webhooks: manager.webhooks.list() });
+      const all = snapshot.status.storages === undefined ? [] : await manager.storages.list();
+      const storages = all.filter(({ type }) => type === 'ceph');
+      const text = await metrics.render({
+        ...snapshot,
+        storages,
+        webhooks: manager.webhooks.list(),
+      });
       return reply.type(prometheusContentType).send(text);
     },
   );

@@ -2,6 +2,7 @@
 // so that queries and alerts never meet a missing series. docs/operating/monitoring.md lists them.
 
 import type { HostInfo, Snapshot } from '../../../manager/api.ts';
+import type { StorageInfo } from '../../../manager/ceph/api.ts';
 import type { Counts, GuestMeasurement } from '../../../manager/monitoring/api.ts';
 import type { WebhookInfo } from '../../../manager/monitoring/webhooks.ts';
 import { eventTypes } from '../../../model/events.ts';
@@ -12,6 +13,8 @@ import type { DeviceView } from '../../../storage/api/storage.ts';
 
 export interface State extends Snapshot {
   readonly webhooks: readonly WebhookInfo[];
+  /** Only those on Ceph. */
+  readonly storages: readonly StorageInfo[];
 }
 
 /** Null: unknown, so the series is left out. */
@@ -73,6 +76,9 @@ const perGuest = per<GuestMeasurement>(['vm', 'vm_id'], ({ guests }) =>
 );
 const perDisk = per<DiskIo>(['vm', 'vm_id', 'disk'], ({ guests }) =>
   guests.flatMap(({ name, vm, disks }) => disks.map((it) => [[name, vm, it.disk], it] as const)),
+);
+const perStorage = per<StorageInfo>(['storage'], ({ storages }) =>
+  storages.map((it) => [[it.name], it]),
 );
 const perWebhook = per<WebhookInfo>(['webhook'], ({ webhooks }) =>
   webhooks.map((it) => [[it.name], it]),
@@ -231,6 +237,28 @@ const guestMetrics: readonly StateMetric[] = [
   perDisk('vm_disk_written_bytes_total', 'Data written to the disk.', (it) => it.writtenBytes),
 ];
 
+const storageMetrics: readonly StateMetric[] = [
+  {
+    name: 'holdfast_storage_usable',
+    help: 'Whether the host can use the Ceph storage.',
+    labelNames: ['storage', 'host'],
+    read: ({ storages }) =>
+      storages.flatMap(({ name, hosts }) =>
+        hosts.map(
+          ({ host, state }): Sample => [[name, host], state === 'unknown' ? null : state === 'ok'],
+        ),
+      ),
+  },
+  perStorage('storage_used_bytes', 'Data in the pool, without replicas.', (it) => it.storedBytes),
+  perStorage('storage_free_bytes', 'What the pool can still take.', (it) => it.availableBytes),
+  perStorage('storage_disks', 'VM disks on the storage.', (it) => it.disks),
+  perStorage(
+    'storage_provisioned_bytes',
+    'Sum of the sizes of its disks.',
+    (it) => it.provisionedBytes,
+  ),
+];
+
 const webhookMetrics: readonly StateMetric[] = [
   perWebhook('webhook_queued_events', 'Events that wait for delivery.', (it) => it.queued),
   {
@@ -269,6 +297,7 @@ export const stateMetrics: readonly StateMetric[] = [
   ...hostMetrics,
   ...vmMetrics,
   ...guestMetrics,
+  ...storageMetrics,
   ...webhookMetrics,
   ...processMetrics,
 ];

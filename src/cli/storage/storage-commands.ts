@@ -1,0 +1,177 @@
+// `holdfast storage add|list|show|set|default|remove`.
+
+import { Command } from '@commander-js/extra-typings';
+import {
+  addStorage,
+  changeStorage,
+  listStorages,
+  removeStorage,
+  setDefaultStorage,
+  showStorage,
+} from '../../api/client/operations/storages.ts';
+import type { StorageSavedReply } from '../../api/schema/operations/storages.ts';
+import { withoutClientPrefix } from '../../model/storage/ceph-conf.ts';
+import { plainName } from '../shell/arguments.ts';
+import type { OpenSession } from '../shell/command.ts';
+import { UsageError } from '../shell/failure.ts';
+import { examples, note } from '../shell/help.ts';
+import type { Session } from '../shell/session.ts';
+import { defined, withHome } from '../shell/settings.ts';
+import { showView, watchOption } from '../shell/watch.ts';
+import { readCephConf, readCephKey } from './ceph-files.ts';
+import { pendingText, savedText, storageTable, storageText } from './storage-views.ts';
+
+const help = {
+  name: 'name of the storage',
+  conf: 'ceph.conf with the addresses of the monitors',
+  user: 'Ceph user, with or without `client.`',
+  keyring: "file with the user's keyring or key, or - for standard input",
+  force: 'accept hosts that are down or fail the check; no VM is placed where it fails',
+};
+
+export function storageCommands(open: OpenSession): Command {
+  const storage = new Command('storage')
+    .description('Keep VM disks in a Ceph pool')
+    .addHelpText('after', examples('holdfast storage list'));
+  addAdd(storage, open);
+  addViews(storage, open);
+  addSet(storage, open);
+
+  storage
+    .command('default')
+    .description('Set the storage of new disks that name none')
+    .argument('<name>', `${help.name}, or \`builtin\``)
+    .addHelpText('after', note('A disk with a storage policy always goes to the built-in store.'))
+    .addHelpText('after', examples('holdfast storage default fast'))
+    .action(async (name, _options, command) => {
+      const session = open(command);
+      const write = await setDefaultStorage(await session.client(), name);
+      const text = `The default storage is ${name}.\n${pendingText(session.io, write)}`;
+      session.print({ default: name, ...write }, () => text);
+    });
+
+  storage
+    .command('remove')
+    .description('Remove a storage that no VM uses; nothing is deleted in Ceph')
+    .argument('<name>', help.name)
+    .addHelpText('after', examples('holdfast storage remove fast'))
+    .action(async (name, _options, command) => {
+      const session = open(command);
+      const write = await removeStorage(await session.client(), name);
+      const text = `Removed storage ${name}.\n${pendingText(session.io, write)}`;
+      session.print({ removed: name, ...write }, () => text);
+    });
+  return storage;
+}
+
+function addAdd(storage: Command, open: OpenSession): void {
+  storage
+    .command('add')
+    .description('Add a Ceph pool, after checking it from every host')
+    .argument('<name>', `${help.name}: lower-case letters, digits, hyphens`, plainName)
+    .requiredOption('--ceph-conf <file>', help.conf, withHome)
+    .requiredOption('--pool <pool>', 'the pool for the RBD images')
+    .requiredOption('--user <ceph-user>', help.user, withoutClientPrefix)
+    .requiredOption('--keyring <file>', help.keyring, withHome)
+    .option('--force', help.force)
+    .addHelpText(
+      'after',
+      note(
+        "The files are read here; the hosts need no copy. Create the user with: ceph auth get-or-create client.holdfast mon 'profile rbd' osd 'profile rbd pool=vms'",
+      ),
+    )
+    .addHelpText(
+      'after',
+      examples(
+        'holdfast storage add fast --ceph-conf /etc/ceph/ceph.conf --pool vms \\',
+        '    --user holdfast --keyring holdfast.keyring',
+      ),
+    )
+    .action(async (name, { cephConf, pool, user, keyring, force }, command) => {
+      const session = open(command);
+      const conf = await readCephConf(cephConf, user);
+      const key = await readCephKey(keyring, user);
+      const body = { name, conf: conf.text, pool, user, key, ...defined({ force }) };
+      const next = `Use it with \`holdfast vm create --disk SIZE,storage=${name}\`.`;
+      const work = addStorage(await session.client(), body);
+      await report(session, work, conf.ignored, `Added storage ${name}. ${next}`);
+    });
+}
+
+function addViews(storage: Command, open: OpenSession): void {
+  storage
+    .command('list')
+    .description('List the storages, with their state and space')
+    .addOption(watchOption())
+    .addHelpText('after', examples('holdfast storage list'))
+    .action(async ({ watch }, command) => {
+      const session = open(command);
+      await showView(session, {
+        watch,
+        load: listStorages,
+        text: (storages) => storageTable(session.io, storages),
+      });
+    });
+
+  storage
+    .command('show')
+    .description('Show a storage, and which hosts can use it')
+    .argument('<name>', help.name)
+    .addOption(watchOption())
+    .addHelpText('after', examples('holdfast storage show fast'))
+    .action(async (name, { watch }, command) => {
+      const session = open(command);
+      await showView(session, {
+        watch,
+        load: (client) => showStorage(client, name),
+        text: (found) => storageText(session.io, found),
+      });
+    });
+}
+
+function addSet(storage: Command, open: OpenSession): void {
+  storage
+    .command('set')
+    .description("Replace a storage's key, user or ceph.conf, after checking it from every host")
+    .argument('<name>', help.name)
+    .option('--keyring <file>', help.keyring, withHome)
+    .option('--user <ceph-user>', `${help.user}; needs --keyring`, withoutClientPrefix)
+    .option('--ceph-conf <file>', help.conf, withHome)
+    .option('--force', help.force)
+    .addHelpText(
+      'after',
+      note(
+        'A running VM keeps the old key until it is migrated or restarted. Revoke it after that.',
+      ),
+    )
+    .addHelpText(
+      'after',
+      examples('holdfast storage set fast --user holdfast2 --keyring holdfast2.keyring'),
+    )
+    .action(async (name, { cephConf, user, keyring, force }, command) => {
+      if (keyring === undefined && (user !== undefined || cephConf === undefined)) {
+        throw new UsageError(`Give --keyring${user === undefined ? ' or --ceph-conf' : ' too'}.`);
+      }
+      const session = open(command);
+      const client = await session.client();
+      const current = await showStorage(client, name);
+      const owner = user ?? current.user;
+      if (owner === null) throw new UsageError('The built-in store has no key or ceph.conf.', '');
+      const conf = cephConf === undefined ? undefined : await readCephConf(cephConf, owner);
+      const key = keyring === undefined ? undefined : await readCephKey(keyring, owner);
+      const work = changeStorage(client, name, defined({ conf: conf?.text, user, key, force }));
+      const later = ' Running VMs get the change when they are migrated or restarted.';
+      const text = `Changed storage ${name}.${current.vms.length === 0 ? '' : later}`;
+      await report(session, work, conf?.ignored ?? [], text);
+    });
+}
+
+async function report(
+  session: Session,
+  work: Promise<StorageSavedReply>,
+  ignoredOptions: readonly string[],
+  text: string,
+): Promise<void> {
+  const saved = await session.during('checking Ceph from every host', work);
+  session.print({ ...saved, ignoredOptions }, (one) => savedText(session.io, one, text));
+}

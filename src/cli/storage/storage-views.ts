@@ -1,0 +1,86 @@
+// Storages as text.
+
+import type { ClusterReply } from '../../api/schema/cluster.ts';
+import type {
+  StorageReply,
+  StorageSavedReply,
+  StorageWriteReply,
+} from '../../api/schema/operations/storages.ts';
+import { roundSize } from '../../model/quantities.ts';
+import type { Io } from '../shell/io.ts';
+import { columns, pairs } from '../shell/tables.ts';
+import { inline } from '../shell/terminal.ts';
+
+const colours = { ok: 'green', degraded: 'yellow', unavailable: 'red' } as const;
+
+const size = (bytes: number | null): string => (bytes === null ? '-' : roundSize(bytes));
+
+/** For the cluster status. */
+export function storageRows(io: Io, { storages = [] }: ClusterReply): [string, string][] {
+  const states = storages.map(({ name, state }) => `${name} (${io.style(colours[state], state)})`);
+  return states.length === 0 ? [] : [['Storages', states.join(', ')]];
+}
+
+export function storageTable(io: Io, storages: readonly StorageReply[]): string {
+  return columns(
+    io,
+    ['STORAGE', 'TYPE', 'POOL', 'STATE', 'DISKS', 'USED', 'FREE', 'DEFAULT', 'NOTE'],
+    storages.map((one) => {
+      const failed = one.hosts.filter(({ state }) => state === 'failed');
+      const hosts = failed.map(({ host }) => host).join(', ');
+      return [
+        ...[one.name, one.type, one.pool ?? '-', io.style(colours[one.state], one.state)],
+        ...[one.disks, size(one.storedBytes), size(one.availableBytes)],
+        one.isDefault ? 'yes' : 'no',
+        failed.length === 0 ? '' : `${hosts}: ${failed[0]?.problem}`,
+      ];
+    }),
+  );
+}
+
+export function storageText(io: Io, storage: StorageReply): string {
+  const options = storage.conf?.trim().split('\n').slice(1) ?? [];
+  const rows: (readonly [string, string | null])[] = [
+    ['Name', storage.name],
+    ['Type', storage.type],
+    ['State', io.style(colours[storage.state], storage.state)],
+    ['Default', storage.isDefault ? 'yes' : 'no'],
+    ['Pool', storage.pool],
+    ['User', storage.user && `client.${storage.user}`],
+    ...options.map((line, index) => [index === 0 ? 'ceph.conf' : '', line] as const),
+    ['Used', size(storage.storedBytes)],
+    ['Free', size(storage.availableBytes)],
+    ['Disks', `${storage.disks} (${roundSize(storage.provisionedBytes)} provisioned)`],
+    ['VMs', storage.vms.join(', ') || '-'],
+  ];
+  const overview = pairs(
+    io,
+    rows.filter((row): row is [string, string] => row[1] !== null),
+  );
+  const hosts = storage.hosts.map(({ host, state, problem }) => [
+    host,
+    state === 'failed' ? io.style('red', state) : state,
+    problem ?? '',
+  ]);
+  return `${overview}\n${columns(io, ['HOST', 'STATE', 'PROBLEM'], hosts)}`;
+}
+
+export function savedText(io: Io, saved: StorageSavedReply, headline: string): string {
+  const { ignoredOptions, hosts } = saved;
+  const lines = [
+    headline,
+    ...(ignoredOptions.length === 0
+      ? []
+      : [`Not used from ceph.conf: ${ignoredOptions.join(', ')}.`]),
+    ...hosts.flatMap(({ host, state, problem }) =>
+      state === 'ok' ? [] : [io.style('yellow', inline(`${host} failed the check: ${problem}.`))],
+    ),
+  ];
+  return `${lines.join('\n')}\n${pendingText(io, saved)}`;
+}
+
+export function pendingText(io: Io, { pendingOn }: StorageWriteReply): string {
+  if (pendingOn.length === 0) return '';
+  const hosts = io.style('yellow', `Not yet saved on ${pendingOn.join(', ')}.`);
+  return `${hosts} A host gets the change when it is reached again.\n`;
+}

@@ -1,0 +1,174 @@
+// Keeps a copy of each VM's definition and protection state in the metadata of its RBD images, for `vm recover --from`.
+// It compares the directory with what it has written, so no VM operation waits for it, and it converges after any
+// failure. For each storage one host does this; two at once do no harm (model/storage/image-metadata.ts).
+
+import { asHoldfastError } from '../../model/errors.ts';
+import type { HostId } from '../../model/ids.ts';
+import type { ClusterSettings } from '../../model/operations/settings.ts';
+import { haService, protectionKey, readProtection } from '../../model/protection.ts';
+import { cephClientsKey, readClients } from '../../model/storage/clients.ts';
+import {
+  claimEntry,
+  type ImageMetadata,
+  keysOf,
+  metadataKey,
+  metadataPrefix,
+  ownerLabel,
+  ownerOf,
+  removalOf,
+} from '../../model/storage/image-metadata.ts';
+import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
+import { rbdDisks, runnerService } from '../../model/vm/vm.ts';
+import type { Clock, Timer } from '../../ports/clock.ts';
+import type { Log } from '../../ports/log.ts';
+import type { Storages } from '../../runner/ceph/storages.ts';
+import type { StorageCatalog, StorageMetadata, VmView } from '../../storage/api/storage.ts';
+import type { HostInfo } from '../api.ts';
+import { formatCopy } from './definition-copy.ts';
+import { hostAccess } from './storage-views.ts';
+
+const intervalMs = 2000;
+const retryMs = 15_000;
+/** Somebody may have removed the keys, or rolled the image back. */
+const verifyMs = 3_600_000;
+
+interface CopyWriterOptions {
+  readonly self: HostId;
+  readonly cluster: string;
+  readonly settings: ClusterSettings;
+  readonly storages: Storages;
+  readonly storage: StorageCatalog & StorageMetadata;
+  readonly hosts: () => readonly HostInfo[];
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+/** The last attempt for one image. */
+interface Attempt {
+  readonly text: string;
+  readonly revision: number;
+  readonly hasFailed: boolean;
+  readonly repeatAtMs: number;
+}
+
+export class CopyWriter {
+  readonly #options: CopyWriterOptions;
+  /** By storage, then by VM and image. */
+  readonly #attempts = new Map<string, Map<string, Attempt>>();
+  /** A storage that is slow does not delay the others. */
+  readonly #busy = new Set<string>();
+  readonly #unsubscribe: () => void;
+  #timer: Timer | null = null;
+  #isStopped = false;
+
+  constructor(options: CopyWriterOptions) {
+    this.#options = options;
+    this.#unsubscribe = options.settings.onChange(() => this.#schedule());
+    this.#schedule();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#unsubscribe();
+    this.#timer?.cancel();
+  }
+
+  /** No timer runs in a cluster without Ceph. */
+  #schedule(): void {
+    const { settings, clock, log } = this.#options;
+    if (this.#timer !== null || settings.all('storage').size === 0) return;
+    this.#timer = clock.after(intervalMs, () => {
+      this.#timer = null;
+      this.#schedule();
+      for (const name of settings.all('storage').keys()) {
+        if (this.#busy.has(name)) continue;
+        this.#busy.add(name);
+        this.#pass(name)
+          .catch((error: unknown) => log.error(`copying VM definitions: ${String(error)}`))
+          .finally(() => this.#busy.delete(name));
+      }
+    });
+  }
+
+  /** The first host that can use the storage. If none can, the first that has probed it: some images may be unaffected. */
+  #isWriter(name: string): boolean {
+    const { self, hosts } = this.#options;
+    const access = hostAccess(name, hosts());
+    const writer =
+      access.find(({ state }) => state === 'ok') ?? access.find(({ state }) => state === 'failed');
+    return !this.#isStopped && writer?.host === self;
+  }
+
+  async #pass(name: string): Promise<void> {
+    const { storage, storages, clock } = this.#options;
+    const before = this.#attempts.get(name);
+    this.#attempts.delete(name);
+    if (!this.#isWriter(name)) return;
+    const attempts = new Map<string, Attempt>();
+    for (const vm of storage.vmIds()) {
+      const view = storage.vm(vm);
+      if (view?.lifecycle !== 'ready') continue;
+      for (const disk of rbdDisks(view.spec.disks).filter((one) => one.storage === name)) {
+        if (this.#isStopped || storages.problemOf({ [name]: [disk.image] }) !== null) continue;
+        const key = `${vm}/${disk.image}`;
+        const last = before?.get(key);
+        const isDue = last === undefined || clock.now() >= last.repeatAtMs;
+        if (!isDue && last.revision === view.revision) attempts.set(key, last);
+        else attempts.set(key, await this.#update(disk, view, isDue, last));
+      }
+    }
+    this.#attempts.set(name, attempts);
+  }
+
+  async #update(disk: RbdDisk, known: VmView, isDue: boolean, last?: Attempt): Promise<Attempt> {
+    const { cluster, storage, clock, log } = this.#options;
+    // The revision, the definition and the protection state must be read in one step.
+    const view = storage.vm(known.vm) ?? known;
+    const { vm, name, spec, needs, revision } = view;
+    const isProtected = readProtection(this.#value(view, haService, protectionKey))?.protected;
+    const text = formatCopy({ cluster, protected: isProtected === true, needs, spec });
+    if (!isDue && last?.text === text) return { ...last, revision };
+    try {
+      await this.#write(disk, view, text);
+      return { text, revision, hasFailed: false, repeatAtMs: clock.now() + verifyMs };
+    } catch (error) {
+      if (last?.hasFailed !== true && !this.#isStopped && storage.vm(vm)?.lifecycle === 'ready') {
+        const { message } = asHoldfastError(error);
+        log.warn(`the definition of VM ${name} is not yet copied to ${disk.image}: ${message}`);
+      }
+      return { text, revision, hasFailed: true, repeatAtMs: clock.now() + retryMs };
+    }
+  }
+
+  async #write(disk: RbdDisk, view: VmView, text: string): Promise<void> {
+    const { cluster, storages } = this.#options;
+    const { vm, name, revision } = view;
+    const clients = readClients(this.#value(view, runnerService, cephClientsKey));
+    const provider = storages.provider(disk.storage);
+    const metadata = await provider.getMetadata(disk.image, metadataPrefix);
+    const owner = ownerOf(metadata);
+    // An adopted image without an owner has just been released by the removal of this VM.
+    if (owner === undefined ? disk.adopted === true : owner.vm !== vm) return;
+    const newest = keysOf(metadata, 'vm').find((key) => key.vm === vm);
+    if (newest !== undefined && newest.number > revision) return;
+    const current = metadata[newest?.key ?? ''] === text ? newest?.key : undefined;
+    const key = current ?? metadataKey('vm', vm, revision);
+    const additions: ImageMetadata = {
+      ...(owner === undefined ? claimEntry(metadata, vm, ownerLabel(name, cluster)) : {}),
+      ...(current === undefined ? { [key]: text } : {}),
+    };
+    if (Object.keys(additions).length > 0) await provider.setMetadata(disk.image, additions);
+    const obsolete = keysOf(metadata).filter((one) => {
+      if (one.vm !== vm) return true; // a former owner
+      if (one.kind !== 'client') return one.kind === 'vm' && one.key !== key;
+      // A migration's target enters its client at the source's epoch, and before the record lists it.
+      return one.number < view.lock.epoch && !clients.some((it) => it.address === one.address);
+    });
+    if (obsolete.length > 0) await provider.setMetadata(disk.image, removalOf(obsolete));
+  }
+
+  #value({ vm }: VmView, service: string, key: string) {
+    const { values, lastKnown } = this.#options.storage.getMetadata(service, key, [vm]);
+    return (values[0] ?? lastKnown[0])?.value;
+  }
+}

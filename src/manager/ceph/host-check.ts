@@ -1,0 +1,120 @@
+// Tries a storage definition from every host that runs VMs, before it is stored. A key that may not blocklist would
+// otherwise be noticed at the first failover.
+
+import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
+import type { HostId } from '../../model/ids.ts';
+import { accessOf, type StorageDefinition } from '../../model/storage/storage.ts';
+import type { Peer } from '../../peer/peer.ts';
+import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
+import type { CephPort, StorageCheck } from '../../ports/disk-provider.ts';
+import type { CheckResult, StorageMessages } from './messages.ts';
+
+const checkTimeoutMs = 90_000;
+
+export interface HostCheckOptions {
+  readonly peer: Peer;
+  readonly storagePeer: Peer;
+  readonly ceph: CephPort | undefined;
+  readonly hasRbdDriver: () => boolean;
+}
+
+export interface HostResult extends CheckResult {
+  readonly host: HostId;
+}
+
+export class HostCheck {
+  readonly #options: HostCheckOptions;
+  readonly #peers: readonly TypedPeer<StorageMessages>[];
+
+  constructor(options: HostCheckOptions) {
+    this.#options = options;
+    this.#peers = [options.peer, options.storagePeer].map((it) => typedPeer<StorageMessages>(it));
+    for (const peer of this.#peers) {
+      peer.on('storages.check', (_from, { name, definition }, _payload, reply) => {
+        void this.#checkHere(name, definition).then((result) => reply.ok(result));
+      });
+    }
+  }
+
+  /** Never rejects. */
+  run(
+    name: string,
+    definition: StorageDefinition,
+    hosts: readonly HostId[],
+  ): Promise<HostResult[]> {
+    return Promise.all(
+      hosts.map(async (host) => ({ host, ...(await this.#checkOn(host, name, definition)) })),
+    );
+  }
+
+  async #checkOn(host: HostId, name: string, definition: StorageDefinition): Promise<CheckResult> {
+    if (host === this.#options.peer.self) return this.#checkHere(name, definition);
+    const peer = this.#peers.find((one) => one.isConnected(host));
+    if (peer === undefined) return { fsid: null, problem: 'the host is unreachable' };
+    try {
+      return await peer.ask(host, 'storages.check', { name, definition }, checkTimeoutMs);
+    } catch (error) {
+      const isOld = isError(error, 'bad-request');
+      return { fsid: null, problem: isOld ? 'its release has no Ceph' : 'the host did not answer' };
+    }
+  }
+
+  async #checkHere(name: string, definition: StorageDefinition): Promise<CheckResult> {
+    const { ceph, hasRbdDriver } = this.#options;
+    const problems = hasRbdDriver()
+      ? []
+      : ['QEMU has no rbd driver (install the package qemu-block-extra)'];
+    let fsid: string | null = null;
+    const provider = ceph?.connect(accessOf(name, definition));
+    try {
+      if (provider === undefined) throw new Error('the host has no Ceph client');
+      const found = await provider.check();
+      fsid = found.fsid;
+      if (found.denied.length > 0) problems.unshift(deniedText(definition, found.denied));
+      if (fsid !== (definition.fsid ?? fsid)) {
+        problems.unshift(`the monitors belong to Ceph cluster ${fsid}, not ${definition.fsid}`);
+      }
+    } catch (error) {
+      problems.unshift(asHoldfastError(error).message.replaceAll(definition.key, '[redacted]'));
+    } finally {
+      await provider?.close();
+    }
+    return { fsid, problem: problems.length === 0 ? null : problems.join(', and ') };
+  }
+}
+
+function deniedText({ user, pool }: StorageDefinition, denied: StorageCheck['denied']): string {
+  const actions = {
+    read: `read pool ${pool}`,
+    write: `write to pool ${pool}`,
+    blocklist: 'blocklist clients, which a failover needs',
+  };
+  return `client.${user} may not ${denied.map((one) => actions[one]).join(' or ')}`;
+}
+
+/** Returns the id of the Ceph cluster, or throws `storage-refused`. `outcome`: `Storage fast was not added`. */
+export function agreedFsid(
+  results: readonly HostResult[],
+  { user, pool }: StorageDefinition,
+  { outcome, force }: { readonly outcome: string; readonly force: boolean },
+): string {
+  const passed = results.filter(({ problem }) => problem === null);
+  const [fsid, other] = new Set(passed.map((result) => result.fsid));
+  if (other !== undefined) {
+    const found = passed.map((result) => `${result.host} reaches ${result.fsid}`).join(', ');
+    throw new HoldfastError('storage-refused', `${outcome}: the Ceph clusters differ; ${found}`);
+  }
+  if (fsid != null && (force || passed.length === results.length)) return fsid;
+  const hostsByProblem = new Map<string, HostId[]>();
+  for (const { host, problem } of results) {
+    if (problem !== null)
+      hostsByProblem.set(problem, [...(hostsByProblem.get(problem) ?? []), host]);
+  }
+  const lines = [...hostsByProblem].map(([problem, hosts]) => `On ${hosts.join(', ')}: ${problem}`);
+  const todo = lines.some((line) => line.includes(`client.${user} may not`))
+    ? `Grant the capabilities: \`ceph auth caps client.${user} mon 'profile rbd' osd 'profile rbd pool=${pool}'\`.`
+    : passed.length > 0
+      ? 'Fix these hosts, or add --force: no VM with a disk on this storage runs where the check fails.'
+      : '';
+  throw new HoldfastError('storage-refused', `${[outcome, ...lines].join('. ')}.`, { todo });
+}

@@ -1,0 +1,122 @@
+// Turns a definition from image metadata into a request for a new VM of this cluster. The definition is untrusted, so the
+// request passes all checks that a user's would, and no path is ever taken from it.
+
+import { HoldfastError } from '../../model/errors.ts';
+import { cdromName, rulesOf, type VmSpec } from '../../model/vm/vm.ts';
+import type { HostInfo, VmRequest } from '../api.ts';
+import type { RequestCheck } from './api.ts';
+import type { ScannedDisk, ScannedVm } from './image-scan.ts';
+
+export interface RebuiltRequest {
+  readonly request: VmRequest;
+  /** What differs from the former VM, or reaches beyond the VM. A VM with notes is not started. */
+  readonly notes: readonly string[];
+}
+
+/** Throws `bad-request`. */
+export function rebuiltRequest(
+  { formerId, copy }: ScannedVm,
+  disks: readonly ScannedDisk[],
+  hosts: readonly HostInfo[],
+  check: RequestCheck,
+): RebuiltRequest {
+  const notes: string[] = [];
+  let request: VmRequest;
+  try {
+    request = literalRequest(copy.spec, formerId, disks, notes);
+  } catch {
+    throw invalid('a list or an object is malformed');
+  }
+  const problem = check(request);
+  if (problem !== null) throw invalid(problem);
+  request = withKnownHosts(withOfferedHardware(request, hosts, notes), hosts, notes);
+  return { request, notes: [...notes, ...hostReachNotes(request)] };
+}
+
+function invalid(problem: string): HoldfastError {
+  return new HoldfastError('bad-request', `its definition is invalid: ${problem}`);
+}
+
+function literalRequest(
+  spec: VmSpec,
+  formerId: string,
+  disks: readonly ScannedDisk[],
+  notes: string[],
+): VmRequest {
+  const { name, cpus, memoryBytes, hardware, nics = [], cloudInit } = spec;
+  const kept = disks.flatMap((disk) => ('image' in disk ? [disk] : []));
+  for (const [prefix, devices] of [
+    ['disk', kept],
+    ['nic', nics],
+  ] as const) {
+    for (const [index, { name: former }] of devices.entries()) {
+      const now = `${prefix}${index}`;
+      if (former !== now) notes.push(`${String(former).slice(0, 8)} becomes ${now}`);
+    }
+  }
+  // The built-in guest would overwrite the disk that is the first now.
+  const boot = 'image' in (disks[0] ?? {}) ? spec.boot : 'disk';
+  const bootOrder = spec.bootOrder?.filter((device) => device !== cdromName) ?? [];
+  const ip = nics.flatMap((nic, index) => {
+    const config = cloudInit?.ip?.[nic.name];
+    return config === undefined ? [] : [[`nic${index}`, config] as const];
+  });
+  return {
+    ...{ name, cpus, memoryBytes, boot, protected: spec.protected, ...rulesOf(spec) },
+    disks: kept.map(({ storage, image }) => ({ storage, image })),
+    nics: nics.map(({ name: _name, ...nic }) => nic),
+    ...(bootOrder.length === 0 ? {} : { bootOrder }),
+    ...(hardware === undefined
+      ? {}
+      : { machineType: hardware.machineType, cpuModel: hardware.cpuModel }),
+    ...(cloudInit === undefined
+      ? {}
+      : {
+          cloudInit: {
+            // With a new instance id, cloud-init would replace the SSH host keys and run the user data again.
+            instanceId: `holdfast-${formerId}`,
+            ...cloudInit,
+            ...(cloudInit.ip === undefined ? {} : { ip: Object.fromEntries(ip) }),
+          },
+        }),
+  };
+}
+
+function withOfferedHardware(
+  request: VmRequest,
+  hosts: readonly HostInfo[],
+  notes: string[],
+): VmRequest {
+  const { machineType, cpuModel, ...rest } = request;
+  if (machineType === undefined || cpuModel === undefined) return request;
+  const offers = hosts.flatMap(({ capabilities }) => capabilities ?? []);
+  const hasType = offers.some(({ machineTypes }) => machineTypes.includes(machineType));
+  const hasModel = offers.some(({ cpuModels }) => cpuModels.includes(cpuModel));
+  if (!hasType) notes.push(`no host has machine type ${machineType}, so it gets the default`);
+  if (!hasModel) notes.push(`no host has CPU model ${cpuModel}, so it gets the default`);
+  return { ...rest, ...(hasType ? { machineType } : {}), ...(hasModel ? { cpuModel } : {}) };
+}
+
+function withKnownHosts(
+  request: VmRequest,
+  hosts: readonly HostInfo[],
+  notes: string[],
+): VmRequest {
+  const { affinity, ...rest } = request;
+  const unknown = affinity?.hosts.filter((host) => !hosts.some(({ name }) => name === host)) ?? [];
+  if (unknown.length === 0) return request;
+  notes.push(`its host affinity is dropped: this cluster has no host ${unknown.join(', ')}`);
+  return rest;
+}
+
+/** What only an admin may give a VM. */
+function hostReachNotes({ boot = 'disk', nics = [] }: VmRequest): string[] {
+  const reaches = nics.some(
+    ({ user, restrict, forwards = [] }) =>
+      forwards.length > 0 || (user === true && restrict !== true),
+  );
+  return [
+    ...(['disk', 'counter'].includes(boot) ? [] : [`it boots the hosts' image ${boot}`]),
+    ...(reaches ? ["its user networking reaches its host's ports"] : []),
+  ];
+}

@@ -1,0 +1,212 @@
+// `vm recover --from`: rebuilds VMs from the metadata of their RBD images. Each becomes a new VM that adopts the images.
+
+import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import type { VmId } from '../../model/ids.ts';
+import { foldName } from '../../model/names.ts';
+import type { ClusterSettings } from '../../model/operations/settings.ts';
+import { ownerLabel } from '../../model/storage/image-metadata.ts';
+import { builtInStorage } from '../../model/storage/storage.ts';
+import { cdromName, isRbdDisk, restartPriorities } from '../../model/vm/vm.ts';
+import type { Storages } from '../../runner/ceph/storages.ts';
+import type { StorageCatalog } from '../../storage/api/storage.ts';
+import type { Emit } from '../../telemetry/event-log.ts';
+import type { HostInfo, VmRequest } from '../api.ts';
+import type { VmCreation } from '../vm/create.ts';
+import { refused } from '../vm/refused.ts';
+import type { FoundVm, RequestCheck, StorageRecovery, StorageRecoveryRequest } from './api.ts';
+import {
+  ImageScan,
+  inParallel,
+  type OwnedImage,
+  type ScannedDisk,
+  type ScannedVm,
+} from './image-scan.ts';
+import { rebuiltRequest } from './rebuilt-request.ts';
+import { assertUnused, TakeOver } from './take-over.ts';
+
+interface RecoveryOptions {
+  readonly cluster: string;
+  readonly settings: ClusterSettings;
+  readonly storages: Storages;
+  readonly storage: StorageCatalog;
+  readonly creation: VmCreation;
+  readonly hosts: () => readonly HostInfo[];
+  readonly start: (vm: VmId) => Promise<unknown>;
+  readonly emit: Emit;
+}
+
+type Draft = { -readonly [Key in keyof FoundVm]: FoundVm[Key] };
+
+export async function recoverVms(
+  options: RecoveryOptions,
+  from: string,
+  request: StorageRecoveryRequest,
+  check: RequestCheck,
+): Promise<StorageRecovery> {
+  if (from === builtInStorage) throw refused(from, 'only RBD images have VM definitions');
+  const { storage, storages } = options;
+  await storage.caughtUp();
+  const scan = new ImageScan(storages, (vm) => storage.vm(vm) !== null);
+  const chosen = select(await scan.read(from), request.vms, from);
+  const recovery = new Recovery(options, { from, request, check, scan, chosen });
+  const vms = await inParallel(chosen, (one) => recovery.recover(one));
+  if (request.start === true) await startProtected(options, vms);
+  return { vms, skipped: scan.skipped };
+}
+
+function select(
+  found: readonly ScannedVm[],
+  names: readonly string[] | undefined,
+  from: string,
+): readonly ScannedVm[] {
+  const matches = ({ formerId, copy }: ScannedVm, name: string): boolean =>
+    name === formerId || name === copy.spec.name;
+  const missing = names?.find((name) => !found.some((one) => matches(one, name)));
+  if (missing !== undefined) {
+    throw new HoldfastError('unknown-vm', `No image of storage ${from} describes VM ${missing}`, {
+      todo: `\`holdfast vm recover --from ${from} --dry-run\` lists the VMs.`,
+    });
+  }
+  return found.filter((one) => names?.some((name) => matches(one, name)) ?? true);
+}
+
+interface Run {
+  readonly from: string;
+  readonly request: StorageRecoveryRequest;
+  readonly check: RequestCheck;
+  readonly scan: ImageScan;
+  readonly chosen: readonly ScannedVm[];
+}
+
+class Recovery {
+  readonly #options: RecoveryOptions;
+  readonly #run: Run;
+
+  constructor(options: RecoveryOptions, run: Run) {
+    this.#options = options;
+    this.#run = run;
+  }
+
+  /** Never rejects: one VM's trouble must not stop the others. */
+  async recover(scanned: ScannedVm): Promise<Draft> {
+    const { formerId, copy } = scanned;
+    const vm: Draft = {
+      ...{ name: copy.spec.name, formerId, cluster: copy.cluster, id: null, outcome: 'refused' },
+      ...{ refusal: null, wasProtected: copy.protected, started: false, disks: [], notes: [] },
+    };
+    if (this.#options.storage.vm(formerId as VmId) !== null) {
+      return { ...vm, id: formerId as VmId, outcome: 'present' };
+    }
+    try {
+      await this.#rebuild(scanned, vm);
+    } catch (error) {
+      vm.refusal = asHoldfastError(error).message.replace(/\.$/, '');
+    }
+    return vm;
+  }
+
+  async #rebuild(scanned: ScannedVm, vm: Draft): Promise<void> {
+    const { storages, creation, hosts } = this.#options;
+    const { request: wanted, check } = this.#run;
+    const disks = await this.#locate(scanned);
+    vm.disks = disks.map((disk) =>
+      'image' in disk
+        ? { name: disk.name, image: `${disk.storage}/${disk.image}`, problem: null }
+        : { ...disk, image: null },
+    );
+    const images = disks.flatMap((disk) => ('image' in disk ? [disk] : []));
+    if (images.length === 0) throw new HoldfastError('conflict', 'none of its disks is left');
+    await assertUnused(storages, images);
+    this.#assertNameFree(scanned);
+    const { request, notes } = rebuiltRequest(scanned, disks, hosts(), check);
+    vm.notes = notes;
+    await creation.check(request, { isTakeOver: true });
+    if (lacksDisk(vm) && wanted.acceptDataLoss !== true) {
+      const text = 'it would lack a disk; add --accept-data-loss to recover it all the same';
+      throw new HoldfastError('conflict', text);
+    }
+    if (wanted.dryRun !== true) await this.#create(request, images, vm);
+    vm.outcome = wanted.dryRun === true ? 'recoverable' : 'recovered';
+  }
+
+  #locate({ formerId, copy }: ScannedVm): Promise<ScannedDisk[]> {
+    const { from, scan } = this.#run;
+    const names = [...new Set([from, ...this.#options.settings.all('storage').keys()])];
+    return Promise.all(copy.spec.disks.map((disk) => scan.locate(formerId, disk, names)));
+  }
+
+  #assertNameFree({ formerId, copy }: ScannedVm): void {
+    const { name } = copy.spec;
+    if (this.#options.storage.vmsNamed(name).length > 0) {
+      const text = `another VM has this name; rename it with \`holdfast vm set ${name} --name NEW\``;
+      throw new HoldfastError('name-in-use', text);
+    }
+    const isRival = (other: ScannedVm): boolean =>
+      other.formerId !== formerId && foldName(other.copy.spec.name) === foldName(name);
+    if (!this.#run.chosen.some(isRival)) return;
+    const text = `the pool has several VMs of this name; choose this one by its id, ${formerId}`;
+    throw new HoldfastError('name-in-use', text);
+  }
+
+  async #create(request: VmRequest, images: readonly OwnedImage[], vm: Draft): Promise<void> {
+    const { cluster, storage, storages, creation, emit } = this.#options;
+    const { name } = request;
+    const id = storage.newVmId();
+    const takeOver = new TakeOver(storages, id);
+    try {
+      await takeOver.run(images, ownerLabel(name, cluster));
+      await creation.createWithId(request, id);
+    } catch (error) {
+      // A VM that has a record gives its images back when it is cleaned up.
+      if (storage.vm(id) === null && !(await takeOver.undo())) {
+        vm.notes = [...vm.notes, 'no cluster may be able to start it until it is recovered'];
+      }
+      throw error;
+    }
+    vm.id = id;
+    const text = `Recovered VM ${name} of cluster ${vm.cluster} from storage ${this.#run.from}`;
+    emit(
+      'vm.recovered',
+      text,
+      { vm: id, name },
+      { storage: this.#run.from, formerId: vm.formerId },
+    );
+    // Only now: the clean-up of a failed creation removes the images that are not adopted.
+    await storage
+      .changeSpec(id, (spec) => ({
+        ...spec,
+        disks: spec.disks.map((disk, index) => {
+          if (!isRbdDisk(disk) || images[index]?.isAdopted !== false) return disk;
+          const { adopted: _, ...own } = disk;
+          return own;
+        }),
+      }))
+      .catch(() => {
+        vm.notes = [...vm.notes, 'its images may count as adopted, and outlive it'];
+      });
+  }
+}
+
+function lacksDisk({ disks }: FoundVm): boolean {
+  return disks.some(({ name, image }) => image === null && name !== cdromName);
+}
+
+/** By priority, and each VM after those that it names in `after`. */
+async function startProtected({ storage, start }: RecoveryOptions, vms: Draft[]): Promise<void> {
+  const waiting = new Set(vms.filter((vm) => vm.outcome === 'recovered' && vm.wasProtected));
+  const specOf = ({ id }: Draft) => (id === null ? undefined : storage.vm(id)?.spec);
+  const rank = (vm: Draft): number => restartPriorities.indexOf(specOf(vm)?.priority ?? 'medium');
+  async function startOne(vm: Draft): Promise<void> {
+    if (!waiting.delete(vm) || vm.id === null) return;
+    const after = specOf(vm)?.after ?? [];
+    for (const other of vms.filter(({ name }) => after.includes(name))) await startOne(other);
+    try {
+      if (vm.notes.length > 0 || lacksDisk(vm)) throw new Error('check its definition first');
+      await start(vm.id);
+      vm.started = true;
+    } catch (error) {
+      vm.notes = [...vm.notes, `it was not started: ${asHoldfastError(error).message}`];
+    }
+  }
+  for (const vm of [...waiting].sort((a, b) => rank(a) - rank(b))) await startOne(vm);
+}

@@ -1,0 +1,210 @@
+// Adds, changes, lists and removes named storages. A definition is a cluster setting.
+
+import { HoldfastError } from '../../model/errors.ts';
+import type { HostId } from '../../model/ids.ts';
+import { labelRule } from '../../model/names.ts';
+import type { ClusterSettings, SettingWrite } from '../../model/operations/settings.ts';
+import {
+  cephNamePattern,
+  clientConf,
+  isCephKey,
+  withoutClientPrefix,
+} from '../../model/storage/ceph-conf.ts';
+import { builtInStorage, type StorageDefinition } from '../../model/storage/storage.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { PoolUsage } from '../../ports/disk-provider.ts';
+import type { Storages } from '../../runner/ceph/storages.ts';
+import type { StorageCatalog } from '../../storage/api/storage.ts';
+import type { Emit } from '../../telemetry/event-log.ts';
+import type { HostInfo } from '../api.ts';
+import type { Upgrade } from '../settings/upgrade.ts';
+import { refused } from '../vm/refused.ts';
+import type {
+  SavedStorage,
+  StorageAdmin,
+  StorageChange,
+  StorageInfo,
+  StorageRequest,
+} from './api.ts';
+import { agreedFsid, HostCheck, type HostCheckOptions } from './host-check.ts';
+import { builtInInfo, cephInfo, type StorageFacts, stateOf } from './storage-views.ts';
+
+/** A list must not wait for a Ceph that is silent. */
+const usageTimeoutMs = 1500;
+
+export interface StorageAdminOptions extends HostCheckOptions {
+  readonly settings: ClusterSettings;
+  readonly storages: Pick<Storages, 'provider' | 'defaultStorage'>;
+  readonly storage: Pick<StorageCatalog, 'vms' | 'caughtUp'>;
+  readonly upgrade: Pick<Upgrade, 'require'>;
+  readonly clock: Clock;
+  readonly emit: Emit;
+  readonly hosts: () => readonly HostInfo[];
+  readonly isWitness: (host: HostId) => boolean;
+}
+
+export class NamedStorages implements StorageAdmin {
+  readonly #options: StorageAdminOptions;
+  readonly #check: HostCheck;
+  /** A query that hangs is not repeated. */
+  readonly #usages = new Map<string, Promise<PoolUsage | null>>();
+
+  constructor(options: StorageAdminOptions) {
+    this.#options = options;
+    this.#check = new HostCheck(options);
+  }
+
+  async list(): Promise<StorageInfo[]> {
+    const facts = this.#facts();
+    const pools = [...this.#options.settings.all('storage')].map(async ([name, definition]) =>
+      cephInfo(name, definition, await this.#usage(name), facts),
+    );
+    return [builtInInfo(facts), ...(await Promise.all(pools))];
+  }
+
+  async show(name: string): Promise<StorageInfo> {
+    if (name === builtInStorage) return builtInInfo(this.#facts());
+    return cephInfo(name, this.#definition(name), await this.#usage(name), this.#facts());
+  }
+
+  async add(request: StorageRequest): Promise<SavedStorage> {
+    const { settings, upgrade, clock, emit } = this.#options;
+    const { name, force = false } = request;
+    upgrade.require(2, 'A Ceph storage');
+    if (!labelRule.allows(name)) throw refused('name', `expected ${labelRule.syntax}`);
+    const assertFree = ({ fsid, pool }: Partial<StorageDefinition>): void => {
+      if (name === builtInStorage || settings.get('storage', name) !== null) {
+        throw new HoldfastError('name-in-use', `There is a storage named ${name} already`);
+      }
+      for (const [other, one] of settings.all('storage')) {
+        if (one.fsid !== fsid || one.pool !== pool) continue;
+        throw new HoldfastError('name-in-use', `Storage ${other} has pool ${pool} already`);
+      }
+    };
+    assertFree({});
+    const wanted = { ...request, createdAt: clock.wallTime() };
+    const outcome = `Storage ${name} was not added`;
+    const saved = await this.#save(name, wanted, { outcome, force }, assertFree);
+    emit('storage.added', `Added storage ${name} (pool ${saved.pool})`, undefined, {
+      storage: name,
+    });
+    return saved;
+  }
+
+  async change(name: string, { force = false, ...change }: StorageChange): Promise<SavedStorage> {
+    const current = this.#definition(name);
+    const fields = Object.keys(change).join(', ');
+    if (fields === '') throw refused('The request', 'expected conf, user or key');
+    const assertUnchanged = (): void => {
+      if (JSON.stringify(this.#definition(name)) === JSON.stringify(current)) return;
+      throw new HoldfastError('conflict', `Storage ${name} was changed meanwhile; try again`);
+    };
+    const options = { outcome: `Storage ${name} was not changed`, force };
+    const saved = await this.#save(name, { ...current, ...change }, options, assertUnchanged);
+    const text = `Storage ${name} was changed: ${fields}`;
+    this.#options.emit('storage.changed', text, undefined, { storage: name });
+    return saved;
+  }
+
+  async setDefault(name: string): Promise<SettingWrite> {
+    const { settings, emit } = this.#options;
+    if (name !== builtInStorage) this.#definition(name);
+    const write = await settings.set('defaultStorage', name === builtInStorage ? null : { name });
+    emit('storage.changed', `The default storage is ${name}`, undefined, { storage: name });
+    return write;
+  }
+
+  async remove(name: string): Promise<SettingWrite> {
+    const { settings, storage, emit } = this.#options;
+    await storage.caughtUp();
+    const { vms, isDefault } = cephInfo(name, this.#definition(name), null, this.#facts());
+    if (vms.length > 0) {
+      const more = vms.length > 5 ? ` and ${vms.length - 5} more` : '';
+      const text = `Storage ${name} has disks of VM ${vms.slice(0, 5).join(', ')}${more}`;
+      const todo = 'Remove these VMs, or move their disks with `holdfast disk move`.';
+      throw new HoldfastError('conflict', text, { todo });
+    }
+    if (isDefault) {
+      const todo = 'Choose another first: `holdfast storage default builtin`.';
+      throw new HoldfastError('conflict', `Storage ${name} is the default`, { todo });
+    }
+    const write = await settings.set('storage', null, name);
+    emit('storage.removed', `Removed storage ${name}`, undefined, { storage: name });
+    return write;
+  }
+
+  /** `assertAllowed` runs after the check, which takes seconds. */
+  async #save(
+    name: string,
+    wanted: Omit<StorageDefinition, 'type'>,
+    options: Parameters<typeof agreedFsid>[2],
+    assertAllowed: (definition: StorageDefinition) => void,
+  ): Promise<SavedStorage> {
+    const { candidate, ignoredOptions } = validated(wanted);
+    const names = this.#facts().hosts.map((host) => host.name);
+    const results = await this.#check.run(name, candidate, names);
+    const definition = { ...candidate, fsid: agreedFsid(results, candidate, options) };
+    assertAllowed(definition);
+    const write = await this.#options.settings.set('storage', definition, name);
+    const hosts = results.map(({ host, problem }) => {
+      return { host, problem, state: problem === null ? 'ok' : 'failed' } as const;
+    });
+    const info = cephInfo(name, definition, await this.#usage(name), this.#facts());
+    return { ...info, hosts, state: stateOf(hosts), ...write, ignoredOptions };
+  }
+
+  #definition(name: string): StorageDefinition {
+    if (name === builtInStorage)
+      throw refused(name, 'the built-in store cannot be changed or removed');
+    const definition = this.#options.settings.get('storage', name);
+    if (definition !== null) return definition;
+    throw new HoldfastError('unknown-storage', `There is no storage named ${name}`);
+  }
+
+  #facts(): StorageFacts {
+    const { storages, storage, hosts, isWitness } = this.#options;
+    return {
+      defaultStorage: storages.defaultStorage() ?? builtInStorage,
+      hosts: hosts().filter(({ name }) => !isWitness(name)),
+      vms: storage.vms(),
+    };
+  }
+
+  #usage(name: string): Promise<PoolUsage | null> {
+    const { storages, clock } = this.#options;
+    const query = async () => await storages.provider(name).usage();
+    const usage =
+      this.#usages.get(name) ??
+      query()
+        .catch(() => null)
+        .finally(() => this.#usages.delete(name));
+    this.#usages.set(name, usage);
+    return new Promise((resolve) => {
+      const timer = clock.after(usageTimeoutMs, () => resolve(null));
+      void usage.then(resolve).finally(() => timer.cancel());
+    });
+  }
+}
+
+/** No error repeats a value: a key may have been given in the wrong field. */
+function validated(wanted: Omit<StorageDefinition, 'type'>): {
+  readonly candidate: StorageDefinition;
+  readonly ignoredOptions: readonly string[];
+} {
+  const { pool, key, createdAt } = wanted;
+  const user = withoutClientPrefix(wanted.user);
+  for (const [field, value] of Object.entries({ pool, user })) {
+    if (cephNamePattern.test(value)) continue;
+    throw refused(field, 'expected a name of letters, digits, dots, hyphens and underscores');
+  }
+  if (!isCephKey(key)) throw refused('key', 'expected a cephx key in base64');
+  const conf = clientConf(wanted.conf, user);
+  const [problem] = conf.problems;
+  if (problem !== undefined) throw refused(`conf, line ${problem.line}`, problem.message);
+  const fsid = wanted.fsid ?? conf.fsid;
+  if (fsid !== (conf.fsid ?? fsid)) {
+    throw refused('conf', `it names Ceph cluster ${conf.fsid}, and the storage is in ${fsid}`);
+  }
+  const base = { type: 'ceph', conf: conf.text, pool, user, key, createdAt } as const;
+  return { candidate: fsid === null ? base : { ...base, fsid }, ignoredOptions: conf.ignored };
+}

@@ -1,0 +1,86 @@
+// Describes the storages, from the settings, the directory and what each host announces about its own probes.
+
+import { isNotProbed, problemText } from '../../model/storage/problem.ts';
+import { builtInStorage, type StorageDefinition } from '../../model/storage/storage.ts';
+import { isPathDisk, isRbdDisk } from '../../model/vm/vm.ts';
+import type { PoolUsage } from '../../ports/disk-provider.ts';
+import type { VmView } from '../../storage/api/storage.ts';
+import type { HostInfo } from '../api.ts';
+import type { HostAccess, StorageInfo } from './api.ts';
+
+export interface StorageFacts {
+  readonly defaultStorage: string;
+  /** Without witnesses. */
+  readonly hosts: readonly HostInfo[];
+  readonly vms: readonly VmView[];
+}
+
+export function builtInInfo(facts: StorageFacts): StorageInfo {
+  const hosts = facts.hosts.map(({ name, storage, problem }): HostAccess => {
+    const state = ({ reachable: 'ok', unreachable: 'unknown', failed: 'failed' } as const)[storage];
+    return { host: name, state, problem: state === 'failed' ? problem : null };
+  });
+  const reachable = facts.hosts.filter(({ storage }) => storage === 'reachable');
+  return {
+    ...{ name: builtInStorage, type: 'builtin', pool: null, user: null, fsid: null, conf: null },
+    storedBytes: sum(reachable.map((host) => host.diskTotalBytes - host.diskFreeBytes)),
+    availableBytes: sum(reachable.map((host) => host.diskFreeBytes)),
+    ...common(builtInStorage, hosts, facts),
+  };
+}
+
+export function cephInfo(
+  name: string,
+  { pool, user, fsid, conf }: StorageDefinition,
+  usage: PoolUsage | null,
+  facts: StorageFacts,
+): StorageInfo {
+  return {
+    ...{ name, type: 'ceph', pool, user, fsid: fsid ?? null, conf },
+    storedBytes: usage?.storedBytes ?? null,
+    availableBytes: usage?.availableBytes ?? null,
+    ...common(name, hostAccess(name, facts.hosts), facts),
+  };
+}
+
+export function hostAccess(storage: string, hosts: readonly HostInfo[]): HostAccess[] {
+  return hosts.map(({ name: host, state, capabilities }) => {
+    const states =
+      state === 'hostDown' || state === 'unknown' ? {} : (capabilities?.storages ?? {});
+    const problem = Object.hasOwn(states, storage) ? states[storage]?.problem : undefined;
+    if (problem === undefined || (problem !== null && isNotProbed(problem))) {
+      return { host, state: 'unknown', problem: null };
+    }
+    return {
+      host,
+      state: problem === null ? 'ok' : 'failed',
+      problem: problem && problemText(problem),
+    };
+  });
+}
+
+export function stateOf(hosts: readonly HostAccess[]): StorageInfo['state'] {
+  if (!hosts.some(({ state }) => state === 'failed')) return 'ok';
+  return hosts.some(({ state }) => state === 'ok') ? 'degraded' : 'unavailable';
+}
+
+function common(name: string, hosts: readonly HostAccess[], { defaultStorage, vms }: StorageFacts) {
+  const disks = vms.flatMap((vm) =>
+    vm.spec.disks.flatMap((disk) => {
+      if (isPathDisk(disk) || (isRbdDisk(disk) ? disk.storage : builtInStorage) !== name) return [];
+      return [{ vm: vm.name, sizeBytes: disk.sizeBytes }];
+    }),
+  );
+  return {
+    isDefault: name === defaultStorage,
+    state: stateOf(hosts),
+    provisionedBytes: sum(disks.map((disk) => disk.sizeBytes)),
+    disks: disks.length,
+    vms: [...new Set(disks.map((disk) => disk.vm))].sort(),
+    hosts,
+  };
+}
+
+function sum(numbers: readonly number[]): number {
+  return numbers.reduce((total, one) => total + one, 0);
+}

@@ -1,0 +1,99 @@
+// Serves an open RBD image over NBD, for import, export and `disk serve`. Guests open their images themselves.
+
+import { asHoldfastError, type HoldfastError } from '../../model/errors.ts';
+import type { OpenImage } from '../../ports/disk-provider.ts';
+import type { BlockDevice, ZeroOptions } from '../block/block-device.ts';
+import { type NbdServer, type NbdServerOptions, serveNbd } from './nbd/server.ts';
+
+type Done = (error: HoldfastError | null) => void;
+
+interface ImageExportOptions extends Omit<NbdServerOptions, 'device'> {
+  readonly image: OpenImage;
+  /** Called for the first request that fails. All later ones fail too. */
+  readonly onError: (error: HoldfastError) => void;
+}
+
+/** `close` disconnects the clients and waits for the writes in flight. It leaves the image open. */
+export async function serveImage(
+  options: ImageExportOptions,
+): Promise<Pick<NbdServer, 'io' | 'close'>> {
+  const device = new ImageDevice(options.image, options.onError);
+  const server = await serveNbd({ ...options, device });
+  return {
+    io: server.io,
+    async close() {
+      await server.close();
+      await new Promise<void>((resolve) => device.settled(resolve));
+    },
+  };
+}
+
+class ImageDevice implements BlockDevice {
+  readonly canUnmap = true;
+  readonly sizeBytes: number;
+  readonly #image: OpenImage;
+  readonly #onError: (error: HoldfastError) => void;
+  readonly #changes = new Set<Promise<void>>();
+  /** A write that timed out may still land, after a later one. */
+  #failure: HoldfastError | null = null;
+
+  constructor(image: OpenImage, onError: (error: HoldfastError) => void) {
+    this.sizeBytes = image.sizeBytes;
+    this.#image = image;
+    this.#onError = onError;
+  }
+
+  read(offset: number, length: number, done: Parameters<BlockDevice['read']>[2]): void {
+    this.#run(() => this.#image.read(offset, length)).then(
+      (bytes) => done(null, bytes),
+      (error: HoldfastError) => done(error, new Uint8Array(0)),
+    );
+  }
+
+  emptyBytes(offset: number, length: number, done: (bytes: number) => void): void {
+    this.#image.allocated(offset, length).then(
+      ([first]) => done(first === undefined ? length : Math.max(0, first.offset - offset)),
+      () => done(0),
+    );
+  }
+
+  write(offset: number, bytes: Uint8Array, fua: boolean, done: Done): void {
+    this.#change(() => this.#image.write(offset, bytes), fua, done);
+  }
+
+  zero(offset: number, length: number, { fua }: ZeroOptions, done: Done): void {
+    this.#change(() => this.#image.zero(offset, length), fua, done);
+  }
+
+  settled(then: () => void): void {
+    if (this.#changes.size === 0) then();
+    else void Promise.all(this.#changes).then(then);
+  }
+
+  flush(done: Done): void {
+    this.#run(() => this.#image.flush()).then(() => done(null), done);
+  }
+
+  #change(work: () => Promise<void>, fua: boolean, done: Done): void {
+    const change: Promise<void> = this.#run(async () => {
+      await work();
+      if (fua) await this.#image.flush();
+    })
+      .then(() => done(null), done)
+      .finally(() => this.#changes.delete(change));
+    this.#changes.add(change);
+  }
+
+  async #run<Result>(work: () => Promise<Result>): Promise<Result> {
+    if (this.#failure !== null) throw this.#failure;
+    try {
+      return await work();
+    } catch (error) {
+      const isFirst = this.#failure === null;
+      const failure = this.#failure ?? asHoldfastError(error, 'disk-error');
+      this.#failure = failure;
+      if (isFirst) this.#onError(failure);
+      throw failure;
+    }
+  }
+}
