@@ -217,6 +217,17 @@ groups:
             `holdfast vm migrations` gives the errors. Check the storage network, and whether the guests change memory
             faster than it is sent.
 
+      - alert: HoldfastStorageUnavailable
+        expr: max by (job, storage) (holdfast_storage_usable) == 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: No host can use storage {{ $labels.storage }}
+          runbook: >-
+            Guests may wait for their disks, and failovers wait. `holdfast storage show {{ $labels.storage }}` gives
+            the cause; repair it with the help of `ceph health detail`.
+
       - alert: HoldfastWebhookLosingEvents
         expr: sum by (job, webhook) (increase(holdfast_webhook_events_total{outcome!="delivered"}[30m])) > 0
         labels:

@@ -93,6 +93,15 @@ const exampleInputs: Readonly<Record<string, object>> = {
   'GET /v1/objects': { problems: 'true' },
   'GET /v1/metadata': { service: 'backup', key: 'last' },
   'PUT /v1/metadata': { changes: [{ vm: 'web', service: 'backup', key: 'last', value: 3 }] },
+  'POST /v1/storages': {
+    name: 'fast',
+    conf: 'mon_host = 192.0.2.10',
+    pool: 'vms',
+    user: 'holdfast',
+    key: 'KEY',
+  },
+  'PATCH /v1/storages/:storage': { key: 'KEY' },
+  'POST /v1/storages/:storage/recover': { dryRun: true },
   'POST /v1/webhooks': {
     name: 'chat',
     url: 'https://chat.example.com/hooks/SECRET',
@@ -109,6 +118,7 @@ const exampleInputs: Readonly<Record<string, object>> = {
 };
 
 const exampleParams: Readonly<Record<string, string>> = {
+  ':storage': 'fast',
   ':vm': 'web',
   ':disk': 'disk0',
   ':host': 'h3',

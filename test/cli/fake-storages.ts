@@ -8,6 +8,10 @@ import { createClock } from '../../src/platform/clock.ts';
 import type { ImageProvider } from '../../src/ports/disk-provider.ts';
 import { memorySettings } from '../support/memory-settings.ts';
 
+const capabilities = {
+  storages: { fast: { problem: null } },
+} as unknown as HostInfo['capabilities'];
+
 export function loneStorages(hosts: () => readonly HostInfo[]): NamedStorages {
   const settings = memorySettings();
   const peer = { self: hostId('host-1'), on() {} } as unknown as Peer;
@@ -17,7 +21,8 @@ export function loneStorages(hosts: () => readonly HostInfo[]): NamedStorages {
     close: async () => {},
   } as unknown as ImageProvider;
   return new NamedStorages({
-    ...{ settings, peer, storagePeer: peer, clock: createClock(), hosts },
+    ...{ settings, peer, storagePeer: peer, clock: createClock() },
+    hosts: () => hosts().map((host) => ({ ...host, capabilities })),
     ceph: { connect: () => provider },
     hasRbdDriver: () => true,
     isWitness: (host) => host !== peer.self,

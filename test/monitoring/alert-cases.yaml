@@ -290,3 +290,23 @@ tests:
       - expr: *firing
         eval_time: 40m
         exp_samples: []
+
+  - name: a storage that one host, and then no host, can use
+    interval: 1m
+    input_series:
+      - {
+          series: 'holdfast_storage_usable{job="holdfast",storage="fast",host="h1"}',
+          values: "0x20",
+        }
+      - {
+          series: 'holdfast_storage_usable{job="holdfast",storage="fast",host="h2"}',
+          values: "1x9 0x10",
+        }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 5m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 15m
+        exp_samples:
+          - { labels: '{alertname="HoldfastStorageUnavailable",storage="fast"}', value: 1 }

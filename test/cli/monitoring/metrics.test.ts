@@ -28,6 +28,14 @@ function promtool(args: readonly string[], input = '') {
 
 async function scrape(manager = new FakeManager()): Promise<string> {
   await manager.webhooks.create({ name: 'chat', url: 'http://127.0.0.1/', events: ['*'] });
+  const key = `AQ${'A'.repeat(36)}==`;
+  await manager.storages.add({ name: 'fast', conf: 'mon_host = a', pool: 'vms', user: 'u', key });
+  const snapshot = await manager.monitoring.snapshot();
+  const storages = [{ name: 'fast', state: 'ok' }] as const;
+  manager.monitoring.snapshot = async () => ({
+    ...snapshot,
+    status: { ...snapshot.status, storages },
+  });
   const { type, body } = await (await served(manager)).get('/metrics');
   expect(type).toMatch(/^text\/plain; version=0\.0\.4/);
   return body;

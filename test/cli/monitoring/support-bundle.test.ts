@@ -51,6 +51,7 @@ it('collects logs and state without secrets, with and without the daemon', async
     entries: [
       { kind: 'disarmed', key: '', value: { since: 4711 } },
       { kind: 'webhook', key: 'chat', value: { url } },
+      { kind: 'storage', key: 'fast', value: { type: 'ceph', key: 'PLANTED-cephx-key' } },
       { kind: 'password', key: 'u1', value: { hash } },
       { kind: 'of-a-newer-release', key: '', value: ['PLANTED-unknown-setting', 'PLANTED'] },
     ],
