@@ -136,10 +136,9 @@ dist/qemu/guard: src/qemu/guard/guard.c $(wildcard src/qemu/guard/*.h) | package
 	@gcc -O2 -Wall -Wextra -Werror -o $@.new $<
 	@mv $@.new $@
 
-# Linked statically, so that hundreds of them take little memory.
 dist/process-guest/process-guest: src/process-guest/guest.c $(wildcard src/process-guest/*.h) guest/counter.h | packages
 	@mkdir -p $(@D)
-	@gcc -O2 -Wall -Wextra -Werror -static -pthread -o $@.new $<
+	@gcc -O2 -Wall -Wextra -Werror -pthread -o $@.new $<
 	@mv $@.new $@
 
 guest: build/guest/VERSION ## build the test guest from Debian's kernel and guest/init.c

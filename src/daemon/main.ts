@@ -6,6 +6,7 @@ import { mkdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createHost, type Host } from '../host/create-host.ts';
 import { HoldfastError } from '../model/errors.ts';
+import { Ceph } from '../platform/ceph/provider.ts';
 import { createClock } from '../platform/clock.ts';
 import { openDeviceFolder, openLocalDisk } from '../platform/disk/disk.ts';
 import { smallFile } from '../platform/disk/durable-file.ts';
@@ -140,6 +141,7 @@ async function runOnce(configFile: string): Promise<'stopped' | 'again'> {
   const storageNetwork = network('storage', config.storage.address);
   const haNetwork = network('HA', config.ha.address);
   const logs = keepRunDir(config.runDir, log);
+  const ceph = new Ceph({ log });
   try {
     await listenOnNetworks(config, members, storageNetwork, haNetwork);
     // Announce the addresses only now that the host listens on them.
@@ -158,6 +160,7 @@ async function runOnce(configFile: string): Promise<'stopped' | 'again'> {
       devices: config.devices.map(deviceOf),
       streams: createStreams(),
       guests,
+      ceph,
       consoles: createGuestConsoles({ runDir: config.runDir, clock, log }),
       history: historyFiles(paths.history),
       webhookSender: createWebhookSender(),
@@ -202,7 +205,7 @@ async function runOnce(configFile: string): Promise<'stopped' | 'again'> {
     return end;
   } finally {
     logs.stop();
-    await Promise.all([storageNetwork.stop(), haNetwork.stop()]);
+    await Promise.all([storageNetwork.stop(), haNetwork.stop(), ceph.close()]);
     disk.close();
     clock.stop();
   }

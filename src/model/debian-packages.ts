@@ -13,6 +13,8 @@ const debianPackages: Readonly<Record<string, string>> = {
   nsenter: 'util-linux',
   'ssh-keygen': 'openssh-client',
   xz: 'xz-utils',
+  'librbd.so.1': 'librbd1',
+  'block-rbd.so': 'qemu-block-extra',
   ceph: 'ceph-common',
   'ceph-mon': 'ceph-mon',
   'ceph-mgr': 'ceph-mgr',

@@ -2,8 +2,10 @@
 // restart), but runs a small program that behaves like the built-in guest (guest.c) instead of QEMU. That way hundreds
 // of VMs fit on a small machine. The program is not a virtual machine: it boots nothing, and nothing confines it.
 
+import { join } from 'node:path';
 import type { GuestDisk, GuestDriver, GuestLaunch } from '../ports/guests.ts';
 import { type BootImage, qmpChardev } from '../qemu/command-line.ts';
+import { cephFileNames } from '../qemu/devices/rbd.ts';
 import { createGuestDriver, type GuestDriverOptions } from '../qemu/driver.ts';
 import type { MachineLaunch } from '../qemu/machine-launch.ts';
 import type { RunFiles } from '../qemu/run-files.ts';
@@ -32,7 +34,7 @@ function commandLine(launch: MachineLaunch, files: RunFiles, image: BootImage | 
     ...['--qmp', qmpChardev(files)],
     ...['--port', files.heartbeatSocket, '--console', files.serialLog],
     ...['--append', image.append ?? ''],
-    ...launch.disks.flatMap((disk) => diskArguments(launch, disk)),
+    ...launch.disks.flatMap((disk) => diskArguments(launch, disk, files)),
     ...launch.absentDisks.flatMap((name) => ['--slot', name]),
     ...(launch.incoming === undefined ? [] : ['--incoming', files.receiveSocket]),
   ];
@@ -44,10 +46,13 @@ function unsupportedDevice({ nics = [], cdrom, cloudInit }: GuestLaunch): string
   return cloudInit === undefined ? null : 'cloud-init';
 }
 
-function diskArguments(launch: GuestLaunch, disk: GuestDisk): string[] {
+function diskArguments(launch: GuestLaunch, disk: GuestDisk, { cephFolder }: RunFiles): string[] {
   if ('socket' in disk) return ['--disk', disk.name, disk.socket];
-  if ('image' in disk)
-    throw guestFailed(`VM ${launch.name}: a process-guest cannot open RBD images`);
+  if ('image' in disk) {
+    const { conf, key } = cephFileNames(disk);
+    const paths = [conf, key].map((name) => join(cephFolder, name));
+    return ['--rbd', disk.name, ...paths, disk.ceph.user, disk.ceph.pool, disk.image];
+  }
   if (disk.format === 'raw') return ['--file', disk.name, disk.path];
   throw guestFailed(
     `VM ${launch.name}: a process-guest cannot read the ${disk.format} format of ${disk.name}`,

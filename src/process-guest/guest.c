@@ -1,7 +1,7 @@
 /*
  * The process-guest: a guest without a machine, for labs with many VMs. It takes the place of QEMU, under the same
- * guard and with the same interfaces: its disks are NBD sockets, or files and block devices that it opens itself, its
- * heartbeat port and its console are the same socket and file, and it understands the few QMP commands that src/qemu
+ * guard and with the same interfaces: its disks are NBD sockets, or files, block devices and RBD images that it opens
+ * itself, its heartbeat port and its console are the same socket and file, and it understands the few QMP commands that src/qemu
  * needs. What it does with its first disk, and what it reports about it, is the same as for the built-in guest
  * (guest/counter.h).
  *
@@ -10,7 +10,9 @@
  * both. SIGUSR1 makes it hang: nothing is written or reported any more, but QMP still answers.
  *
  * Usage: process-guest --qmp CHARDEV --port SOCKET --console FILE [--append KERNEL-LINE]
- *                      [--disk NAME SOCKET | --file NAME PATH]... [--slot NAME]... [--incoming SOCKET]
+ *                      [--disk NAME SOCKET | --file NAME PATH | --rbd NAME CONF KEY-FILE USER POOL IMAGE]...
+ *                      [--slot NAME]... [--incoming SOCKET]
+ * With an RBD image it waits for `cont`.
  * CHARDEV is written as for QEMU (socket,id=qmp,path=PATH,server=on,wait=off): the driver recognises its processes by
  * it.
  */
@@ -44,6 +46,7 @@ struct attached {
 	char name[NAME_BYTES];
 	char place[PATH_MAX]; /* path of the socket, or of the file */
 	bool is_file;
+	void *image; /* NULL unless it is an RBD image */
 	bool has_device; /* a node without a device is no disk of the guest */
 };
 
@@ -56,6 +59,7 @@ static bool button_pressed, stopped_by_error, panicked;
 static volatile sig_atomic_t hangs;
 static int qmp_client = -1, new_port = -1;
 static bool qmp_ready;
+static const char prelaunch[] = "prelaunch";
 
 static void sleep_ms(long ms)
 {
@@ -228,7 +232,9 @@ static int file_once(struct disk *disk, enum command command, off_t offset)
 	return done == wanted ? 0 : errno;
 }
 
-/* ---- both ---------------------------------------------------------------------------------------- */
+#include "rbd.h"
+
+/* ---- all kinds of disk -------------------------------------------------------------------------- */
 
 static void stop_by_error(const char *name, int error)
 {
@@ -250,11 +256,12 @@ static void disk_do(struct disk *disk, enum command command, off_t offset)
 {
 	struct attached *one = (struct attached *)disk;
 	for (;;) {
-		if (disk->fd < 0 && !nbd_open(one)) {
+		if (one->image == NULL && disk->fd < 0 && !nbd_open(one)) {
 			sleep_ms(RECONNECT_MS);
 			continue;
 		}
-		int error = (one->is_file ? file_once : nbd_once)(disk, command, offset);
+		int error = one->image != NULL ? rbd_once(one->image, disk, command, offset) :
+						 (one->is_file ? file_once : nbd_once)(disk, command, offset);
 		if (error >= 0)
 			requests_done += 1;
 		if (error == 0)
@@ -307,6 +314,9 @@ static void port_look(void)
 static void power_off(void)
 {
 	report("off");
+	for (int i = 0; i < disks_count; i++)
+		if (disks[i].image != NULL)
+			ceph.rbd_close(disks[i].image);
 	pthread_mutex_lock(&lock);
 	qmp_event("SHUTDOWN", "{\"guest\": true, \"reason\": \"guest-shutdown\"}");
 	_exit(0);
@@ -416,7 +426,8 @@ static struct attached *disk_named(const char *name)
 	return NULL;
 }
 
-static struct attached *disk_add(const char *name, const char *place, bool is_file)
+/* `rbd` is NULL, or the values of an RBD image. */
+static struct attached *disk_add(const char *name, const char *place, bool is_file, char **rbd)
 {
 	if (disks_count == DISKS_MAX)
 		return NULL;
@@ -430,7 +441,9 @@ static struct attached *disk_add(const char *name, const char *place, bool is_fi
 	if (posix_memalign(&page, PAGE_BYTES, PAGE_BYTES) != 0)
 		abort();
 	one->disk.page = page;
-	if (!(is_file ? file_open : nbd_open)(one)) {
+	if (rbd != NULL) {
+		one->image = rbd_attach(name, rbd, &one->disk.bytes);
+	} else if (!(is_file ? file_open : nbd_open)(one)) {
 		free(page);
 		return NULL;
 	}
@@ -504,23 +517,23 @@ static void qmp_request(const char *line)
 		button_pressed = true;
 		pthread_cond_broadcast(&changed);
 	} else if (strcmp(command, "cont") == 0) {
-		if (migration.run_state != NULL && !migration_is("completed"))
+		if (migration.run_state != NULL && migration.run_state != prelaunch && !migration_is("completed"))
 			return qmp_refuse(id, "the migration has not ended");
 		migration.run_state = NULL;
 		stopped_by_error = false;
 		pthread_cond_broadcast(&changed);
 		qmp_event("RESUME", "{}");
-	} else if (strcmp(command, "query-blockstats") == 0) {
+	} else if (strcmp(command, "query-blockstats") == 0 && strstr(line, "query-nodes") == NULL) {
 		snprintf(path, sizeof path, "[{\"stats\": {\"wr_operations\": %lu}}]", requests_done);
 		result = path;
-	} else if (strcmp(command, "query-named-block-nodes") == 0) {
+	} else if (strcmp(command, "query-blockstats") == 0) {
 		result = disk_list("node-name", "", false);
 	} else if (strcmp(command, "qom-list") == 0) {
 		result = disk_list("name", "virtio-", true);
 	} else if (strcmp(command, "blockdev-add") == 0) {
 		value_of(line, "node-name", name, sizeof name);
 		value_of(line, "path", path, sizeof path);
-		if (disk_named(name) != NULL || disk_add(name, path, false) == NULL)
+		if (disk_named(name) != NULL || disk_add(name, path, false, NULL) == NULL)
 			return qmp_refuse(id, "the disk cannot be opened");
 	} else if (strcmp(command, "blockdev-del") == 0) {
 		value_of(line, "node-name", name, sizeof name);
@@ -690,10 +703,14 @@ int main(int argc, char **argv)
 		} else if (strcmp(option, "--slot") == 0 && slots_count < DISKS_MAX) {
 			snprintf(slots[slots_count++], NAME_BYTES, "%s", value);
 		} else if ((strcmp(option, "--disk") == 0 || strcmp(option, "--file") == 0) && i + 1 < argc) {
-			struct attached *one = disk_add(value, argv[++i], strcmp(option, "--file") == 0);
+			struct attached *one = disk_add(value, argv[++i], strcmp(option, "--file") == 0, NULL);
 			if (one == NULL)
 				fail("cannot open the disk at", argv[i]);
 			one->has_device = true;
+		} else if (strcmp(option, "--rbd") == 0 && i + RBD_VALUES < argc && disks_count < DISKS_MAX) {
+			disk_add(value, "", false, &argv[i + 1])->has_device = true;
+			i += RBD_VALUES;
+			migration.run_state = migration.run_state ?: prelaunch;
 		} else {
 			errno = EINVAL;
 			fail("does not know", option);
@@ -722,6 +739,9 @@ int main(int argc, char **argv)
 		receive_guest(incoming);
 		pause_ms(0); /* it may have arrived hung, or with its button pressed */
 	}
+	pthread_mutex_lock(&lock);
+	stop_point();
+	pthread_mutex_unlock(&lock);
 	/* A guest without a disk just runs, as a machine without one does. */
 	if (!migration.carried.counts)
 		for (;;)

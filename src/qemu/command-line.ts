@@ -15,7 +15,7 @@ import { nicArguments } from './devices/nics.ts';
 import { device, escaped, optionValue, type Properties } from './devices/options.ts';
 import { fixedAddresses, hardwareOf, sparePorts } from './devices/pci.ts';
 import { seedArguments } from './devices/seed.ts';
-import { hasSparePorts, type MachineLaunch } from './machine-launch.ts';
+import { hasSparePorts, type MachineLaunch, waitsAtStart } from './machine-launch.ts';
 import type { PathKind } from './path-kind.ts';
 import { type RunFiles, runFiles } from './run-files.ts';
 
@@ -151,7 +151,7 @@ export function commandLine(
     ...consoleArguments(files),
     ...reportArguments(files),
     ...device('virtio-rng-pci', { addr: fixedAddresses.rng }),
-    ...diskArguments(launch, bootIndexes, kinds, inherited?.images),
+    ...diskArguments(launch, bootIndexes, files, kinds, inherited?.images),
     ...(hasSparePorts(launch) ? sparePorts(diskPortCount(launch)) : []),
     ...nicArguments(launch, files, bootIndexes, inherited?.taps),
     ...cdromArguments(launch, bootIndexes),
@@ -159,6 +159,7 @@ export function commandLine(
     // The firmware neither boots from nor initialises a device that has no boot index.
     ...['-boot', 'strict=on'],
     ...(image === null ? [] : imageArguments(image)),
-    ...(launch.incoming === undefined ? [] : ['-S', '-incoming', `unix:${files.receiveSocket}`]),
+    ...(waitsAtStart(launch) ? ['-S'] : []),
+    ...(launch.incoming === undefined ? [] : ['-incoming', `unix:${files.receiveSocket}`]),
   ];
 }

@@ -19,6 +19,7 @@ import type { Log } from '../ports/log.ts';
 import type { IncomingRequest } from '../ports/migration.ts';
 import type { BootImage } from './command-line.ts';
 import { nicRefusal } from './devices/nic-problems.ts';
+import { rbdDisksOf, rbdRefusal, removeCephFiles, writeCephFiles } from './devices/rbd.ts';
 import { tapsOf } from './devices/taps.ts';
 import { GuardClient, startGuard } from './guest/guard-client.ts';
 import { QemuGuest } from './guest/guest.ts';
@@ -131,7 +132,7 @@ class QemuDriver implements GuestDriver {
   capabilities(): HostCapabilities {
     const ofMachine = this.#machine.capabilities?.() ?? {
       ...{ accelerator: this.accelerator, bridges: [], vlanBridges: [] },
-      ...{ machineTypes: [], cpuModels: [] },
+      ...{ machineTypes: [], cpuModels: [], hasRbdDriver: true },
     };
     const current = { ...ofMachine, bootImages: Object.keys(this.#options.bootImages) };
     if (this.#capabilities === null || !isDeepStrictEqual(current, this.#capabilities)) {
@@ -306,6 +307,7 @@ class QemuDriver implements GuestDriver {
     const record = await writeLaunch(files, launch, tapsOf(launch, files), isJailed, machine);
     try {
       await this.#machine.prepare?.(launch, files);
+      await writeCephFiles(launch, files);
     } catch (error) {
       await removeRunFiles(files).catch(() => undefined);
       throw error;
@@ -385,6 +387,12 @@ class QemuDriver implements GuestDriver {
         throw guestFailed(`this host's clock is ${nowMs - status.nowMs} ms ahead of the guard's`);
       }
       await guest.waitUntilUp();
+      if (rbdDisksOf(launch).length > 0) {
+        // Its Ceph clients would connect later, and nobody would know that they have to be fenced.
+        if (!guest.hasResponded)
+          throw refusal(launch, 'it was paused before it had opened its images');
+        removeCephFiles(files).catch(() => undefined);
+      }
     } catch (error) {
       await this.#undo(guest);
       throw await this.#startError(launch, files, record, command, tooLong ?? error);
@@ -428,6 +436,12 @@ class QemuDriver implements GuestDriver {
         return this.#unusable(launch, disk, `${why} (log: ${files.guestLog})`);
       }
     }
+    for (const disk of rbdDisksOf(launch)) {
+      const why = rbdRefusal(disk, said);
+      if (why === null) continue;
+      const text = `VM ${launch.name}: ${this.#options.host} cannot open image ${disk.image} of storage ${disk.ceph.name}`;
+      return new HoldfastError('path-unusable', `${text}: ${why}`, { todo: '' });
+    }
     const refused = nicRefusal(launch, files, this.#options.host, said);
     return refused ?? asHoldfastError(error, 'guest-failed');
   }
@@ -457,7 +471,7 @@ class QemuDriver implements GuestDriver {
     const record = await readLaunch(files);
     if (record?.migration === 'incoming') {
       // Its processors have never run, so no lock has to be kept until it has ended.
-      this.#log.info('killing an incoming guest whose migration was interrupted', { vm });
+      this.#log.info('killing a guest whose incoming migration or start was interrupted', { vm });
       await this.#clearAway(vm, files, record, hasProcesses);
       return null;
     }

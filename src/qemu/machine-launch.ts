@@ -15,6 +15,11 @@ export function hasSparePorts({ incoming, hardware, nics = [] }: MachineLaunch):
   return incoming?.hasSparePorts ?? (hardware !== undefined || nics.length > 0);
 }
 
+/** Whether the guest's processors are stopped until it is activated, or until `begin`. */
+export function waitsAtStart({ incoming, disks }: MachineLaunch): boolean {
+  return incoming !== undefined || disks.some((disk) => 'image' in disk);
+}
+
 /** What a guest was started with. The VM's definition may change while the guest runs; its machine does not. */
 export type StartedMachine = Pick<
   GuestLaunch,

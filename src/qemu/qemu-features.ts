@@ -1,5 +1,5 @@
-// The machine types and CPU models that this host's QEMU can run with an accelerator. QEMU is asked once; the answer is
-// cached in the run directory until the host reboots or QEMU is replaced.
+// The machine types and CPU models that this host's QEMU can run with an accelerator, and whether it can open RBD images.
+// QEMU is asked once; the answer is cached in the run directory until the host reboots or QEMU is replaced.
 
 import { spawn } from 'node:child_process';
 import { readFile, stat, writeFile } from 'node:fs/promises';
@@ -13,18 +13,27 @@ export interface QemuFeatures {
   /** Newest first. */
   readonly machineTypes: readonly string[];
   readonly cpuModels: readonly string[];
+  readonly hasRbdDriver: boolean;
 }
 
 /** Older q35 machines hot-plug in another way. */
 const oldestMachine = 'pc-q35-6.1';
 const timeoutSeconds = 20;
+const noConf = '/dev/null/ceph.conf';
 const commands = [
   { execute: 'qmp_capabilities' },
   { execute: 'query-machines' },
   { execute: 'query-cpu-model-expansion', arguments: { type: 'static', model: { name: 'max' } } },
+  // QEMU also lists drivers whose module is missing. This fails before it connects, and the error tells which it is.
+  {
+    execute: 'blockdev-add',
+    arguments: { driver: 'rbd', 'node-name': 'n', pool: 'p', image: 'i', conf: noConf },
+  },
 ];
+/** Installing a module does not replace the program. */
+const moduleFolders = ['/usr/lib/x86_64-linux-gnu/qemu', '/usr/lib64/qemu', '/usr/lib/qemu'];
 
-/** Runs a QEMU without a machine, and returns the result of each command. */
+/** Runs a QEMU without a machine, and returns the result of each command; of the last, its error. */
 async function query(qemu: string, accelerator: Accelerator): Promise<unknown[]> {
   const machine = ['-M', 'none', '-accel', accelerator, '-nodefaults', '-no-user-config'];
   // `timeout` also ends a QEMU whose daemon has died.
@@ -40,7 +49,8 @@ async function query(qemu: string, accelerator: Accelerator): Promise<unknown[]>
   try {
     for await (const line of createInterface({ input: child.stdout })) {
       const message = JSON.parse(line) as QmpObject;
-      if ('error' in message) throw new Error(`QEMU refused a query: ${line}`);
+      if ('error' in message && results.length === commands.length - 1) results.push(line);
+      else if ('error' in message) throw new Error(`QEMU refused a query: ${line}`);
       if ('return' in message) results.push(message['return']);
       if (results.length === commands.length) return results;
     }
@@ -54,13 +64,14 @@ async function query(qemu: string, accelerator: Accelerator): Promise<unknown[]>
 const byVersion = (a: string, b: string): number => a.localeCompare(b, 'en', { numeric: true });
 
 async function askQemu(qemu: string, accelerator: Accelerator): Promise<QemuFeatures> {
-  const [, machines, expansion] = await query(qemu, accelerator);
+  const [, machines, expansion, rbdError] = await query(qemu, accelerator);
   const machineTypes = (machines as readonly QmpObject[])
     .map(({ name }) => textOf(name, ''))
     .filter((name) => /^pc-q35-\d+\.\d+$/.test(name) && byVersion(name, oldestMachine) >= 0)
     .sort((a, b) => byVersion(b, a));
   const { props } = (expansion as { model: { props: QmpObject } }).model;
-  return { machineTypes, cpuModels: runnableCpuModels(props) };
+  const hasRbdDriver = textOf(rbdError, '').includes(noConf);
+  return { machineTypes, cpuModels: runnableCpuModels(props), hasRbdDriver };
 }
 
 /** Changes when the program is replaced. */
@@ -82,12 +93,15 @@ export async function qemuFeatures(
   accelerator: Accelerator,
   cacheFile: string,
 ): Promise<QemuFeatures> {
-  const key = `${bootId()} ${accelerator} ${await identityOf(qemu)}`;
+  const identities = await Promise.all([qemu, ...moduleFolders].map(identityOf));
+  const key = [bootId(), accelerator, ...identities].join(' ');
   const cached = await readFile(cacheFile, 'utf8')
     .then((text) => JSON.parse(text) as Cached | null)
     .catch(() => null);
-  if (cached?.key === key)
-    return { machineTypes: cached.machineTypes, cpuModels: cached.cpuModels };
+  if (cached?.key === key) {
+    const { machineTypes, cpuModels, hasRbdDriver } = cached;
+    return { machineTypes, cpuModels, hasRbdDriver };
+  }
   const features = await askQemu(qemu, accelerator);
   // On a full device the answer is not cached, and the next daemon asks again.
   const text = `${JSON.stringify({ key, ...features })}\n`;

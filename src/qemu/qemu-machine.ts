@@ -51,7 +51,7 @@ export class QemuMachine implements GuestMachine {
   readonly #jailer: Jailer;
   #accelerator: Accelerator;
   #fallbackReason: string | null = null;
-  #features: QemuFeatures = { machineTypes: [], cpuModels: [] };
+  #features: Pick<HostCapabilities, keyof QemuFeatures> = { machineTypes: [], cpuModels: [] };
   #featuresProblem: string | null = null;
 
   private constructor(options: QemuMachineOptions, bridges: BridgeWatch) {

@@ -8,7 +8,7 @@ import type { Epoch, VmId } from '../model/ids.ts';
 import { bootId } from '../platform/linux/boot-id.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { GuestLaunch } from '../ports/guests.ts';
-import type { MachineLaunch, StartedMachine } from './machine-launch.ts';
+import { type MachineLaunch, type StartedMachine, waitsAtStart } from './machine-launch.ts';
 import { withReservedSpace } from './reserved-space.ts';
 
 export interface RunFiles {
@@ -32,6 +32,8 @@ export interface RunFiles {
   /** The cloud-init seed, and the folder from which it is made. */
   readonly seedImage: string;
   readonly seedFolder: string;
+  /** The ceph.conf and the key of each RBD image, until the guest has opened it. */
+  readonly cephFolder: string;
   /** The only directory that a jailed guest can write. It sees it at `dir`. */
   readonly jail: string;
   /** The launch record, for a restarted daemon. */
@@ -55,6 +57,7 @@ export function runFiles(runDir: string, vm: VmId): RunFiles {
     guestLog: join(dir, 'guest.log'),
     seedImage: join(dir, 'seed.iso'),
     seedFolder: join(dir, 'seed'),
+    cephFolder: join(dir, 'ceph'),
     jail: join(dir, 'jail'),
     launch: join(dir, 'launch.json'),
   };
@@ -118,8 +121,8 @@ export interface LaunchRecord {
   readonly ends?: string;
   /** Absent if an older release started the guest. */
   readonly machine?: StartedMachine | undefined;
-  /** `incoming`: the guest was started to receive a migration, and was never activated. `stopped`: a migration may have
-   * stopped its processors, or not have started them yet. */
+  /** `incoming`: the guest waits for a migration or for `begin`, and has never run. `stopped`: a migration may have
+   * stopped its processors, or they may not have been started yet. */
   readonly migration?: 'incoming' | 'stopped' | undefined;
   /** The epoch of a guest that came by migration. Its guard only knows the source's. */
   readonly activatedEpoch?: Epoch;
@@ -147,7 +150,7 @@ export async function writeLaunch(
     ...(isJailed ? { jail: files.jail } : {}),
     cdrom: launch.cdrom,
     machine,
-    ...(launch.incoming === undefined ? {} : { migration: 'incoming' }),
+    ...(waitsAtStart(launch) ? { migration: 'incoming' } : {}),
     logOffset: await sizeOf(files.guestLog),
     comesUp: true,
   };
@@ -193,7 +196,7 @@ export async function removeRunFiles(files: RunFiles): Promise<void> {
   const consoles = [files.serialSocket, files.vncSocket, files.screenSocket];
   const streams = [files.sendSocket, files.receiveSocket];
   const passing = [guardSocket, qmpSocket, heartbeatSocket, agentSocket, ...consoles, ...streams];
-  for (const folder of [files.seedFolder, files.jail])
+  for (const folder of [files.cephFolder, files.seedFolder, files.jail])
     await rm(folder, { recursive: true, force: true });
   for (const path of [...passing, files.seedImage, files.launch, `${files.launch}.new`])
     await rm(path, { force: true });

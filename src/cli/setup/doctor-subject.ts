@@ -2,6 +2,7 @@
 
 import { dirname, resolve } from 'node:path';
 import { createClient } from '../../api/client/client.ts';
+import { listStorages } from '../../api/client/operations/storages.ts';
 import type { ClusterReply } from '../../api/schema/cluster.ts';
 import { type HostConfig, readConfig } from '../../daemon/config.ts';
 import { type Finding, findingsOf, type Subject } from '../../daemon/doctor/finding.ts';
@@ -46,9 +47,8 @@ export async function findSubject(
     const fix = 'Correct the file; the daemon cannot start with it.';
     findings.push(...(error as Error).message.split('\n').map((line) => failed(line, fix)));
   }
-  const answer = await createClient(config === null ? sockets : [config.api.socket])
-    .cluster()
-    .catch((error: Error) => error);
+  const client = createClient(config === null ? sockets : [config.api.socket]);
+  const answer = await client.cluster().catch((error: Error) => error);
   const status = answer instanceof Error ? null : answer;
   if (status !== null) findings.push(judgeDaemon(status));
   else if (config !== null) {
@@ -66,7 +66,9 @@ export async function findSubject(
   const images = config?.hypervisor.images ?? builtInGuestSettings().hypervisor?.images ?? {};
   const kernel = Object.values(images)[0]?.kernel ?? null;
   const isUnknown = config === null && (status !== null || host.kind !== 'none');
-  return { subject: { dir, config, status, kernel, isUnknown }, findings };
+  // A daemon of an older release has no storages.
+  const storages = status === null ? [] : await listStorages(client).catch(() => []);
+  return { subject: { dir, config, status, storages, kernel, isUnknown }, findings };
 }
 
 /** A context names only sockets. A host that was made with `--dir` has its socket in `data/run` of its directory. */

@@ -14,11 +14,11 @@ const libraryFolders = [
   '/usr/lib',
 ];
 
-/** `name` is a program, a C header or a static library. */
+/** `name` is a program, a C header or a library. */
 export function isInstalled(name: string): boolean {
   if (name.endsWith('.h')) return existsSync(join('/usr/include', name));
   const path = (process.env['PATH'] ?? '/usr/bin:/bin').split(delimiter);
-  const folders = name.endsWith('.a') ? libraryFolders : [...path, ...systemFolders];
+  const folders = /\.(a|so\.\d+)$/.test(name) ? libraryFolders : [...path, ...systemFolders];
   return folders.some((folder) => existsSync(join(folder, name)));
 }
 

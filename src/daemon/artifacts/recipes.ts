@@ -29,8 +29,8 @@ export const recipes: Readonly<Record<ArtifactName, ArtifactRecipe>> = {
     shippedIn: 'dist/process-guest',
     files: ['process-guest'],
     sourceFolders: ['src/process-guest', 'guest'],
-    needs: ['gcc', 'libc.a'],
-    script: 'gcc -O2 -static -pthread -o "$out/process-guest" src/process-guest/guest.c',
+    needs: ['gcc', 'stdio.h'],
+    script: 'gcc -O2 -pthread -o "$out/process-guest" src/process-guest/guest.c',
   },
   guest: {
     what: 'the built-in guest',

@@ -4,6 +4,7 @@
 import { type Member, openMembers } from '../../platform/net/members.ts';
 import { statePaths } from '../config.ts';
 import { readMachineNetwork } from '../setup/machine-network.ts';
+import { checkCeph } from './ceph-checks.ts';
 import { type CheckName, type Finding, findingsOf, installFix, type Subject } from './finding.ts';
 import { checkBridges, checkJail, checkKvm, checkQemu } from './guest-checks.ts';
 import { checkMtu, checkPorts, checkRoundTrips } from './network-checks.ts';
@@ -54,6 +55,7 @@ export async function examine(subject: Subject): Promise<Finding[]> {
     ],
     withPeers('round-trip', checkRoundTrips),
     withPeers('mtu', async (peers) => checkMtu(subject, peers, await machine())),
+    ['ceph', () => checkCeph(subject)],
   ];
   const findings: Finding[] = [];
   for (const [name, check] of checks) {

@@ -1,6 +1,7 @@
 // What `holdfast doctor` reports, and what its checks know of the host.
 
 import type { ClusterReply } from '../../api/schema/cluster.ts';
+import type { StorageReply } from '../../api/schema/operations/storages.ts';
 import { installCommand } from '../../model/debian-packages.ts';
 import type { HostConfig } from '../config.ts';
 
@@ -13,7 +14,8 @@ export type CheckName =
   | 'fsync'
   | 'ports'
   | 'round-trip'
-  | 'mtu';
+  | 'mtu'
+  | 'ceph';
 
 export interface Finding {
   readonly check: CheckName;
@@ -33,6 +35,8 @@ export interface Subject {
   readonly isUnknown: boolean;
   /** The view of the host's own daemon; null if it does not answer. */
   readonly status: ClusterReply | null;
+  /** Absent if the daemon does not tell. */
+  readonly storages?: readonly StorageReply[];
   /** The kernel for the test of KVM; null: the firmware. */
   readonly kernel: string | null;
 }

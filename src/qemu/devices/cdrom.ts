@@ -38,8 +38,8 @@ export async function addImage(qmp: QmpClient, image: ServedDisk): Promise<void>
 
 /** Brings the drive into the given state, from any state that an interrupted call may have left. */
 export async function updateDrive(qmp: QmpClient, { disk, ejected }: Cdrom): Promise<void> {
-  const drives = (await qmp.execute('query-block')) as readonly QmpObject[];
-  const isLoaded = drives.find(({ qdev }) => qdev === id)?.['inserted'] !== undefined;
+  const drives = (await qmp.execute('query-blockstats')) as readonly QmpObject[];
+  const isLoaded = drives.find(({ qdev }) => qdev === id)?.['node-name'] !== undefined;
   const shouldBeLoaded = !ejected && (await blockNodes(qmp)).has(disk);
   if (isLoaded === shouldBeLoaded) return;
   await qmp.execute('blockdev-open-tray', { id, force: true });

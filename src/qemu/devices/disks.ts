@@ -15,9 +15,11 @@
 import type { PathDisk } from '../../model/vm/path-disk.ts';
 import type { GuestDisk, GuestLaunch, ServedDisk } from '../../ports/guests.ts';
 import type { PathKind } from '../path-kind.ts';
+import type { RunFiles } from '../run-files.ts';
 import type { BootIndexes } from './boot-order.ts';
 import { blockdev, type Properties } from './options.ts';
 import { diskOrderOf, hardwareOf, pciDevice, placeOf, rootPort } from './pci.ts';
+import { rbdArguments } from './rbd.ts';
 
 export const diskDriver = 'virtio-blk-pci';
 export const deviceId = (disk: string): string => `virtio-${disk}`;
@@ -88,7 +90,7 @@ export function placeholderNode(disk: string, child: string): Readonly<Record<st
  */
 export function diskProperties(
   name: string,
-  source: 'served' | 'path',
+  source: 'served' | 'path' | 'rbd',
   physicalBlockBytes: number,
 ): Properties {
   return {
@@ -100,7 +102,7 @@ export function diskProperties(
     'write-zeroes': true,
     physical_block_size: physicalBlockBytes,
     ...(source === 'path' ? {} : geometry),
-    rerror: source === 'path' ? 'stop' : 'report',
+    rerror: source === 'served' ? 'report' : 'stop',
     werror: 'stop',
   };
 }
@@ -108,6 +110,7 @@ export function diskProperties(
 function nodeArguments(
   name: string,
   disk: GuestDisk | undefined,
+  { cephFolder }: RunFiles,
   kinds: ReadonlyMap<string, PathKind>,
   image?: ImageLayer,
 ): string[] {
@@ -115,7 +118,7 @@ function nodeArguments(
     const empty = { driver: 'null-co', 'node-name': emptyNodeName(name), size: 0 };
     return [...blockdev(empty), ...blockdev(placeholderNode(name, emptyNodeName(name)))];
   }
-  if ('image' in disk) throw new Error(`${name} is an RBD image, which this driver cannot open`);
+  if ('image' in disk) return rbdArguments(disk, cephFolder);
   return blockdev(
     'path' in disk ? pathNode(disk, kinds.get(disk.path) ?? 'file', image) : nbdNode(disk),
   );
@@ -138,6 +141,7 @@ export function diskPortCount(launch: GuestLaunch): number {
 export function diskArguments(
   launch: GuestLaunch,
   bootIndexes: BootIndexes,
+  files: RunFiles,
   kinds: ReadonlyMap<string, PathKind>,
   images?: ReadonlyMap<string, ImageLayer>,
 ): string[] {
@@ -146,13 +150,14 @@ export function diskArguments(
     const place = placeOf(launch, name);
     if (name === hotplugDisk(launch)) return rootPort(name, place.address);
     const disk = launch.disks.find((one) => one.name === name);
-    const source = disk !== undefined && 'path' in disk ? 'path' : 'served';
+    const source =
+      disk === undefined || 'socket' in disk ? 'served' : 'path' in disk ? 'path' : 'rbd';
     const properties = {
       ...diskProperties(name, source, physicalBlockBytes),
       bootindex: bootIndexes.get(name),
     };
     return [
-      ...nodeArguments(name, disk, kinds, images?.get(name)),
+      ...nodeArguments(name, disk, files, kinds, images?.get(name)),
       ...pciDevice(name, place, [diskDriver, properties]),
     ];
   });

@@ -95,6 +95,7 @@ export class QemuGuest implements Guest {
   readonly #up = deferred();
   /** Killed, powered off or detached: no more events, no more reconnects. */
   #isReleased = false;
+  #hasResponded = false;
   #killing: Promise<void> | null = null;
 
   constructor(identity: Pick<Guest, 'vm' | 'name' | 'epoch'>, context: GuestContext) {
@@ -148,6 +149,11 @@ export class QemuGuest implements Guest {
 
   get hasAgentStopped(): boolean {
     return this.#launch.record?.mute === true;
+  }
+
+  /** QEMU has answered this daemon, which it does only when it has opened all disks. */
+  get hasResponded(): boolean {
+    return this.#hasResponded;
   }
 
   /** See `GuestProcess.connect`. */
@@ -219,6 +225,11 @@ export class QemuGuest implements Guest {
   async pathActivity(): Promise<DiskActivity | null> {
     const { client } = this.#monitor;
     return this.state === 'running' && client !== null ? blockActivity(client) : null;
+  }
+
+  async begin(): Promise<void> {
+    await this.#migration.begin();
+    this.#devices.announce().catch(() => undefined);
   }
 
   extend(deadlineMs: number): void {
@@ -463,6 +474,7 @@ export class QemuGuest implements Guest {
       isWanted: () => !this.#isReleased && this.state === 'running',
       on: {
         connected: () => {
+          this.#hasResponded = true;
           this.#watchdog.isStarting = false;
           if (this.#launch.record?.comesUp === true) this.#save({ comesUp: false });
           this.#devices.reconcile();

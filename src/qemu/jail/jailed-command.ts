@@ -11,6 +11,7 @@ import type { GuestLaunch } from '../../ports/guests.ts';
 import { type BootImage, commandLine } from '../command-line.ts';
 import type { Accelerator } from '../devices/cpu.ts';
 import type { ImageFile, ImageLayer } from '../devices/disks.ts';
+import { cephFileNames, rbdDisksOf } from '../devices/rbd.ts';
 import { tapsOf } from '../devices/taps.ts';
 import type { GuestCommand } from '../guest-machine.ts';
 import type { MachineLaunch } from '../machine-launch.ts';
@@ -111,14 +112,25 @@ function grantSockets(
   grants.add('--export', ...sockets.map((path) => basename(path)));
 }
 
-/** Only user networking makes QEMU a client or server on the host's network. */
-function grantNetwork(grants: Grants, { nics = [] }: GuestLaunch): void {
+/** Only user networking and RBD images make QEMU a client or server on the host's network. */
+function grantNetwork(grants: Grants, { nics = [], disks }: GuestLaunch): void {
+  const hasImages = rbdDisksOf({ disks }).length > 0;
   const cards = nics.flatMap((nic) => (isBridged(nic) ? [] : [nic]));
-  if (cards.length === 0) return;
+  if (cards.length === 0 && !hasImages) return;
   const forwards = cards.flatMap((nic) => nic.forwards ?? []);
   const hasLowPorts = forwards.some(({ hostPort }) => hostPort < firstUnprivilegedPort);
   grants.add('--network', hasLowPorts ? 'low-ports' : 'yes');
   grants.add('--share', '/etc/resolv.conf');
+  // Monitors may be given by name.
+  if (hasImages) grants.add('--share', '/etc/hosts', '/etc/nsswitch.conf');
+}
+
+/** Returns the folder in the jail. */
+function grantCephFiles(grants: Grants, launch: GuestLaunch, { cephFolder }: RunFiles): string {
+  for (const name of rbdDisksOf(launch).flatMap((disk) => Object.values(cephFileNames(disk)))) {
+    grants.bootFile(`ceph/${name}`, join(cephFolder, name));
+  }
+  return '/boot/ceph';
 }
 
 function bootImageInJail(grants: Grants, image: BootImage): BootImage {
@@ -178,6 +190,7 @@ export async function jailedCommand(
   );
   const seen = {
     ...files,
+    cephFolder: grantCephFiles(grants, launch, files),
     serialLog: grants.file('--open-log', files.serialLog),
     ...(launch.cloudInit === undefined
       ? {}

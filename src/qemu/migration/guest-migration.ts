@@ -108,6 +108,14 @@ export class GuestMigration {
     await this.#run();
   }
 
+  /** Starts the processors of a guest that waits for nothing else. From here on it is like one that was stopped. */
+  async begin(): Promise<void> {
+    const { record, save } = this.#options;
+    if (this.#status !== null || record()?.migration !== 'incoming') return;
+    await save({ migration: 'stopped' });
+    await this.resumed();
+  }
+
   async machineState(): Promise<MachineState> {
     const { clock, isRunning } = this.#options;
     // The monitor of a guest that was just adopted or resumed is still connecting.
@@ -227,7 +235,7 @@ export class GuestMigration {
         if (!isError(error, 'guest-failed')) continue;
         refusedAtMs ??= clock.now();
         if (clock.now() - refusedAtMs < refusalTimeoutMs) continue;
-        log.error('the guest cannot continue after a migration', { vm, error: String(error) });
+        log.error('QEMU refuses to let the guest run', { vm, error: String(error) });
         await crash();
         throw error;
       }

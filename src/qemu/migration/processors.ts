@@ -15,6 +15,7 @@ export async function tryToRun(qmp: QmpClient): Promise<boolean> {
     return false;
   }
   if (status === 'finish-migrate') return false;
-  if (status === 'postmigrate' || status === 'paused') await qmp.execute('cont');
+  if (status === 'postmigrate' || status === 'paused' || status === 'prelaunch')
+    await qmp.execute('cont');
   return true;
 }

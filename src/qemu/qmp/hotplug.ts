@@ -13,7 +13,7 @@ import {
 } from '../devices/disks.ts';
 import { slotId } from '../devices/pci.ts';
 import type { QmpClient } from './qmp.ts';
-import { blockNodes, deviceIds } from './queries.ts';
+import { blockNodes, deviceIds, nodeSizes } from './queries.ts';
 
 /** Rejects with `guest-failed` if QEMU refuses the disk; then nothing of it is left in QEMU. */
 export async function plugIn(
@@ -39,7 +39,7 @@ export async function plugIn(
 async function fillPlaceholder(qmp: QmpClient, name: string): Promise<void> {
   await qmp.execute('blockdev-reopen', { options: [placeholderNode(name, lateNodeName(name))] });
   // This changes no size, but makes QEMU notify the guest.
-  const size = (await blockNodes(qmp)).get(lateNodeName(name));
+  const size = (await nodeSizes(qmp)).get(lateNodeName(name));
   await qmp.execute('block_resize', { 'node-name': name, size });
   await qmp.execute('blockdev-del', { 'node-name': emptyNodeName(name) });
 }

@@ -2,8 +2,15 @@
 
 import { type QmpClient, type QmpObject, textOf } from './qmp.ts';
 
-/** The block nodes by name, each with its size in bytes. */
-export async function blockNodes(qmp: QmpClient): Promise<ReadonlyMap<string, number>> {
+/** The names of the block nodes. The statistics are the only list for which QEMU does no I/O. For the others it reads
+ * from each RBD image, and the guest is stalled until Ceph has answered. */
+export async function blockNodes(qmp: QmpClient): Promise<ReadonlySet<string>> {
+  const nodes = (await qmp.execute('query-blockstats', { 'query-nodes': true })) as QmpObject[];
+  return new Set(nodes.map((node) => textOf(node['node-name'], '')));
+}
+
+/** The size of each block node in bytes, by its name. */
+export async function nodeSizes(qmp: QmpClient): Promise<ReadonlyMap<string, number>> {
   const nodes = (await qmp.execute('query-named-block-nodes', { flat: true })) as QmpObject[];
   return new Map(
     nodes.map((node) => {

@@ -1,0 +1,184 @@
+// The disk provider for Ceph pools. All work is done by a worker process, one for each provider and each open image,
+// which is started by the first call.
+
+import { HoldfastError, isError } from '../../model/errors.ts';
+import { clientOptions } from '../../model/storage/client-options.ts';
+import type { CephAccess } from '../../model/storage/storage.ts';
+import type {
+  CephPort,
+  FenceRequest,
+  ImageDescription,
+  ImageProvider,
+  OpenImage,
+  PoolUsage,
+  ProbeResult,
+  StorageCheck,
+} from '../../ports/disk-provider.ts';
+import type { Log } from '../../ports/log.ts';
+import { WorkerClient } from './worker-client.ts';
+
+export interface CephOptions {
+  readonly log: Log;
+  /** How long an ordinary call may take. */
+  readonly timeoutMs?: number;
+}
+
+const defaultTimeoutMs = 20_000;
+/** In units of the ordinary timeout. I/O outlasts the half minute in which Ceph marks a silent OSD down, and removing
+ * an image takes a request for each of its objects. */
+const ioTimeouts = 6;
+const removalTimeouts = 90;
+/** The worker's own answer has the better reason, so it gets this much longer. */
+const probeGraceMs = 500;
+
+export class Ceph implements CephPort {
+  readonly #options: Required<CephOptions>;
+  readonly #providers = new Set<ImageProvider>();
+
+  constructor({ log, timeoutMs = defaultTimeoutMs }: CephOptions) {
+    this.#options = { log: log.child('ceph'), timeoutMs };
+  }
+
+  connect(access: CephAccess): ImageProvider {
+    const provider: ImageProvider = new RbdProvider(access, this.#options, () =>
+      this.#providers.delete(provider),
+    );
+    this.#providers.add(provider);
+    return provider;
+  }
+
+  async close(): Promise<void> {
+    await Promise.all([...this.#providers].map((provider) => provider.close()));
+  }
+}
+
+class RbdProvider implements ImageProvider {
+  readonly supports = ['create', 'remove', 'resize', 'fence'] as const;
+  readonly #access: CephAccess;
+  readonly #log: Log;
+  readonly #timeoutMs: number;
+  readonly #onClose: () => void;
+  readonly #worker: WorkerClient;
+  readonly #imageWorkers = new Set<WorkerClient>();
+  #isClosed = false;
+
+  constructor(access: CephAccess, { log, timeoutMs }: Required<CephOptions>, onClose: () => void) {
+    this.#access = access;
+    this.#log = log;
+    this.#timeoutMs = timeoutMs;
+    this.#onClose = onClose;
+    this.#worker = this.#newWorker(timeoutMs, true);
+  }
+
+  create(image: string, sizeBytes: number): Promise<void> {
+    return this.#worker.call('create', [image, sizeBytes], this.#timeoutMs);
+  }
+
+  async remove(image: string): Promise<void> {
+    // If Ceph is silent, this fails long before the removal would.
+    const clients = await this.clients(image).catch((error: unknown) => {
+      if (isError(error, 'unknown-object')) return [];
+      throw error;
+    });
+    // librbd would first take the exclusive lock from the guest, and only then refuse.
+    if (clients.length > 0) {
+      const text = `Storage ${this.#access.name}: image ${image} is in use by ${clients.join(', ')}`;
+      throw new HoldfastError('conflict', text, { todo: '' });
+    }
+    await this.#worker.call('remove', [image], removalTimeouts * this.#timeoutMs);
+  }
+
+  resize(image: string, sizeBytes: number): Promise<void> {
+    return this.#worker.call('resize', [image, sizeBytes], this.#timeoutMs);
+  }
+
+  describe(image: string): Promise<ImageDescription> {
+    return this.#worker.call('describe', [image], this.#timeoutMs);
+  }
+
+  /** No image is reported as unaffected: one of 1 GiB already has objects in most placement groups. */
+  async probe(_images: readonly string[], timeoutMs: number): Promise<ProbeResult> {
+    try {
+      const problem = await this.#worker.call('probe', [timeoutMs], timeoutMs + probeGraceMs);
+      return { problem, unaffected: [] };
+    } catch (error) {
+      if (isError(error, 'storage-refused')) {
+        return { problem: { kind: 'bad-config', detail: error.message }, unaffected: [] };
+      }
+      const detail = "this host's Ceph client is starting or does not respond";
+      return { problem: { kind: 'unusable', detail }, unaffected: [] };
+    }
+  }
+
+  fence(request: FenceRequest): Promise<void> {
+    return this.#worker.call('fence', [request], this.#timeoutMs);
+  }
+
+  clients(image: string): Promise<string[]> {
+    return this.#worker.call('clients', [image], this.#timeoutMs);
+  }
+
+  getMetadata(image: string, prefix: string): Promise<Record<string, string>> {
+    return this.#worker.call('getMetadata', [image, prefix], this.#timeoutMs);
+  }
+
+  setMetadata(image: string, values: Readonly<Record<string, string | null>>): Promise<void> {
+    return this.#worker.call('setMetadata', [image, values], this.#timeoutMs);
+  }
+
+  list(): Promise<string[]> {
+    return this.#worker.call('list', [], this.#timeoutMs);
+  }
+
+  check(): Promise<StorageCheck> {
+    return this.#worker.call('check', [], this.#timeoutMs);
+  }
+
+  usage(): Promise<PoolUsage> {
+    return this.#worker.call('usage', [], this.#timeoutMs);
+  }
+
+  async open(image: string, { readOnly }: { readonly readOnly: boolean }): Promise<OpenImage> {
+    const timeoutMs = ioTimeouts * this.#timeoutMs;
+    const worker = this.#newWorker(timeoutMs, false);
+    if (this.#isClosed) worker.close();
+    this.#imageWorkers.add(worker);
+    const end = (): void => {
+      worker.close();
+      this.#imageWorkers.delete(worker);
+    };
+    const opened = await worker
+      .call('open', [image, readOnly], this.#timeoutMs)
+      .catch((error: unknown) => {
+        end();
+        throw error;
+      });
+    let closed: Promise<void> | null = null;
+    return {
+      ...opened,
+      read: (offset, length) => worker.call('read', [offset, length], timeoutMs),
+      write: (offset, data) => worker.call('write', [offset, data], timeoutMs),
+      zero: (offset, length) => worker.call('zero', [offset, length], timeoutMs),
+      flush: () => worker.call('flush', [], timeoutMs),
+      allocated: (offset, length) => worker.call('allocated', [offset, length], timeoutMs),
+      close: () => (closed ??= worker.call('close', [], timeoutMs).finally(end)),
+    };
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    for (const worker of [this.#worker, ...this.#imageWorkers]) worker.close();
+    this.#onClose();
+  }
+
+  /** The libraries time out first, because they can tell what was not answered. */
+  #newWorker(timeoutMs: number, restarts: boolean): WorkerClient {
+    const access = this.#access;
+    const { name: storage, pool, user, fsid } = access;
+    const setup = () => ({
+      ...{ pool, user, fsid, key: access.key(), options: clientOptions(access) },
+      requestTimeoutMs: 0.75 * timeoutMs,
+    });
+    return new WorkerClient({ storage, setup, restarts, log: this.#log });
+  }
+}

@@ -1,0 +1,119 @@
+// What the Ceph worker does for each call.
+
+import { HoldfastError } from '../../../model/errors.ts';
+import type { PoolUsage } from '../../../ports/disk-provider.ts';
+import { type Calls, monotonicMs, type Setup } from '../calls.ts';
+import { checkCapabilities } from './check.ts';
+import type { Connection } from './connection.ts';
+import { Connector, type Session } from './connector.ts';
+import { must, StorageError } from './errors.ts';
+import { ImageIo } from './image-io.ts';
+import {
+  assertSize,
+  createImage,
+  describeImage,
+  listImages,
+  metadataOf,
+  removeImage,
+  setMetadata,
+  sizeOf,
+  watchersOf,
+  withImage,
+} from './images.ts';
+import { type Handle, libraries } from './library.ts';
+import { Lane } from './waiting.ts';
+
+export class Service {
+  readonly #connector: Connector;
+  /** Calls that block cannot take the threads that a failover needs. Probes are in no lane. */
+  readonly #lanes = { failover: new Lane(24), removal: new Lane(4), other: new Lane(12) };
+  #image: ImageIo | null = null;
+
+  constructor(setup: Setup) {
+    this.#connector = new Connector(setup);
+  }
+
+  /** The calls of a caller who waits until this time. */
+  until(deadlineMs: number): Calls {
+    const { failover, removal, other } = this.#lanes;
+    const queued = <T>(lane: Lane, work: () => Promise<T>): Promise<T> =>
+      lane.run(() => {
+        if (monotonicMs() < deadlineMs) return work();
+        throw new HoldfastError('inaccessible', 'earlier requests to Ceph are not answered');
+      });
+    const run = <T>(lane: Lane, work: (session: Session) => Promise<T>): Promise<T> =>
+      queued(lane, () => this.#connector.run(work, deadlineMs));
+    const reading = <T>(lane: Lane, name: string, work: (image: Handle) => Promise<T>) =>
+      run(lane, ({ connection }) => withImage(connection, name, 'read', work));
+    const io = <T>(work: (image: ImageIo) => Promise<T>): Promise<T> =>
+      queued(other, () => work(this.#image as ImageIo));
+    return {
+      create: (name, sizeBytes) =>
+        run(other, async ({ connection, map }) => {
+          const { full } = await map.state(0);
+          if (full !== null) throw new StorageError({ kind: 'full', detail: full });
+          await createImage(connection, name, sizeBytes);
+        }),
+      remove: (name) => run(removal, ({ connection }) => removeImage(connection, name)),
+      resize: (name, sizeBytes) =>
+        run(other, ({ connection }) => resize(connection, name, sizeBytes)),
+      describe: (name) => reading(failover, name, describeImage),
+      clients: (name) =>
+        run(failover, async ({ connection }) => {
+          const watchers = await withImage(connection, name, 'read', watchersOf);
+          return watchers.filter((address) => address !== connection.address);
+        }),
+      getMetadata: (name, prefix) => reading(failover, name, (image) => metadataOf(image, prefix)),
+      setMetadata: (name, values) =>
+        run(other, ({ connection }) => setMetadata(connection, name, values)),
+      list: () => run(other, ({ connection }) => listImages(connection)),
+      usage: () => run(other, ({ connection }) => usageOf(connection)),
+      check: () =>
+        queued(other, async () => {
+          const connection = await this.#connector.separate(deadlineMs);
+          return checkCapabilities(connection).finally(() => connection.retire());
+        }),
+      // The time that the request took to arrive does not count against Ceph.
+      probe: (timeoutMs) => this.#connector.probe(monotonicMs() + timeoutMs),
+      fence: (request) => run(failover, ({ fencer }) => fencer.fence(request)),
+      open: async (name, readOnly) => {
+        const connection = await this.#connector.separate(deadlineMs);
+        this.#image = await ImageIo.open(connection, name, readOnly);
+        return { sizeBytes: this.#image.sizeBytes, client: connection.address };
+      },
+      read: (offset, length) => io((image) => image.read(offset, length)),
+      write: (offset, data) => io((image) => image.write(offset, data)),
+      zero: (offset, length) => io((image) => image.zero(offset, length)),
+      flush: () => io((image) => image.flush()),
+      allocated: (offset, length) => io((image) => image.allocated(offset, length)),
+      close: () => io((image) => image.close()),
+    };
+  }
+}
+
+async function resize(connection: Connection, name: string, sizeBytes: number): Promise<void> {
+  assertSize(sizeBytes);
+  await withImage(connection, name, 'write', async (image) => {
+    if (sizeBytes < (await sizeOf(image))) {
+      throw new HoldfastError('bad-request', `image ${name} cannot shrink`);
+    }
+    must(await libraries().rbd.resize(image, sizeBytes), `resize image ${name}`);
+  });
+}
+
+interface Df {
+  readonly pools: readonly {
+    readonly name: string;
+    readonly stats: { readonly stored: number; readonly max_avail: number };
+  }[];
+}
+
+async function usageOf(connection: Connection): Promise<PoolUsage> {
+  const { pools } = await connection.query<Df>({ prefix: 'df' }, "read the pool's usage");
+  const dataPool = [...connection.pools.keys()].at(-1);
+  const stats = pools.find(({ name }) => name === dataPool)?.stats;
+  if (stats === undefined) {
+    throw new HoldfastError('inaccessible', `Ceph's manager has no statistics of pool ${dataPool}`);
+  }
+  return { storedBytes: stats.stored, availableBytes: stats.max_avail };
+}
