@@ -3,6 +3,7 @@
 
 import { type ApiClient, createClient } from '../api/client/client.ts';
 import { accessCalls } from '../api/client/remote/access.ts';
+import { scenarioCeph } from '../scenario/ceph/step-kinds.ts';
 import { defaultHost } from '../scenario/defaults.ts';
 import type { Scenario, ScenarioHost, Step } from '../scenario/scenario.ts';
 import { LabCeph } from './ceph/lab-ceph.ts';
@@ -82,6 +83,7 @@ export class LabCluster {
     }
     const started = await Promise.allSettled([made.#bringUp(), made.#startCeph()]);
     for (const one of started) if (one.status === 'rejected') throw one.reason;
+    await made.ceph?.addTo(made.client, scenarioCeph.storage, options.signal);
     if (options.ui === true) await accessCalls(made.client).setRemoteAccess({ enabled: true });
     return made;
   }

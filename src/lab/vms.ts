@@ -3,6 +3,7 @@
 
 import type { ApiClient } from '../api/client/client.ts';
 import type { VmReply } from '../api/schema/vm.ts';
+import { scenarioCeph } from '../scenario/ceph/step-kinds.ts';
 import { haRulesOf, objectDisksOf, type Scenario, type ScenarioVm } from '../scenario/scenario.ts';
 import type { LabCluster } from './cluster.ts';
 import { sharedDisks } from './infra/shared-storage.ts';
@@ -49,7 +50,12 @@ function requestOf(vm: ScenarioVm, disks: Disks): Request {
 
 function disksOf(vm: ScenarioVm, labFolder: string): Disks {
   if (vm.storage === 'shared') return { disks: sharedDisks(vm, labFolder) };
-  return { disks: objectDisksOf(vm), policy: vm.policy };
+  const disks = objectDisksOf(vm).map((disk, index) =>
+    vm.cephDisks?.includes(`disk${index}`) === true
+      ? { sizeBytes: disk.sizeBytes, storage: scenarioCeph.storage }
+      : disk,
+  );
+  return { disks, policy: vm.policy };
 }
 
 export async function startVms(cluster: LabCluster): Promise<void> {

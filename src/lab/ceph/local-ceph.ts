@@ -8,8 +8,11 @@ import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { closeSync, mkdirSync, openSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import type { ApiClient } from '../../api/client/client.ts';
+import { addStorage, showStorage } from '../../api/client/operations/storages.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { run } from '../program.ts';
+import { waitUntil } from '../waiting.ts';
 import {
   type CephPlan,
   clientConf,
@@ -79,6 +82,22 @@ export class LocalCeph {
     this.#startDaemon('mgr', 'x');
     // A listing asks every placement group, so it returns when all are active.
     await this.#run('rados', ['-p', pool.name, 'ls']);
+  }
+
+  /** Adds the pool to a Holdfast cluster, and resolves when all its hosts can use it. */
+  async addTo(client: ApiClient, name: string, signal: AbortSignal): Promise<void> {
+    const { pool, user, key } = this;
+    // On a busy machine a host's check may be late. The wait below covers it.
+    await addStorage(client, { name, conf: this.confText, pool, user, key, force: true });
+    const missing = async (): Promise<string | null> => {
+      const host = (await showStorage(client, name)).hosts.find(({ state }) => state !== 'ok');
+      return host === undefined ? null : `${host.host}: ${host.problem ?? host.state}`;
+    };
+    await waitUntil('waiting for Ceph', missing, { timeoutMs: 90_000, signal, everyMs: 500 });
+  }
+
+  get confText(): string {
+    return clientConf(this.#options, this.fsid);
   }
 
   /** Runs `ceph` as the administrator, and resolves with its output. */
@@ -166,7 +185,7 @@ export class LocalCeph {
     const write = (path: string, text: string) => writeFileSync(path, text, { mode: 0o600 });
     write(join(folder, 'keyring'), keys.join(''));
     write(this.keyring, this.#userEntry());
-    write(this.conf, clientConf(this.#options, this.fsid));
+    write(this.conf, this.confText);
     write(this.adminConf, daemonConf(this.#options, this.fsid));
   }
 
