@@ -40,6 +40,7 @@ import type { History } from './history/history.ts';
 import type { Maintenance, Shutdown } from './maintenance/api.ts';
 import type { Migrations } from './migration/migrations.ts';
 import type { MonitoringOf, SnapshotOf } from './monitoring/api.ts';
+import type { VmStats } from './monitoring/vm-stats.ts';
 import type { Webhooks } from './monitoring/webhooks.ts';
 import type { DiskBalancing } from './operations/disk-balancing.ts';
 import type { HaControl } from './operations/ha-control.ts';
@@ -282,6 +283,7 @@ export interface Manager extends VmRecoverer {
   readonly monitoring: Monitoring;
   readonly webhooks: Pick<Webhooks, 'list' | 'create' | 'remove' | 'test'>;
   readonly why: Explainer;
+  readonly stats: VmStats;
   readonly history: History;
   readonly tasks: Tasks;
   status(): ClusterStatus;

@@ -30,6 +30,7 @@ import { withForwarding } from './forward/forwarding.ts';
 import { createHostRemoval } from './host/removal.ts';
 import { createMigrations } from './migration/migrations.ts';
 import { HostMonitoring } from './monitoring/monitoring.ts';
+import { VmSampler } from './monitoring/vm-stats.ts';
 import { sortedByName } from './name-order.ts';
 import { createDiskBalancing } from './operations/disk-balancing.ts';
 import { createHaControl } from './operations/ha-control.ts';
@@ -94,6 +95,7 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
   const views = createVmViews(options);
   const { find, running, info, again, infos } = views;
   const consoles = createConsoles({ ...options, views });
+  const stats = new VmSampler({ ...options, views });
   const emit: Emit = (...event) => events.emit(...event);
   const creation = createVmCreation({ ...options, emit });
   const { create } = creation;
@@ -220,6 +222,7 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
     recoverFromStorage: ceph.recoverFromStorage,
     upgrade: options.upgrade,
     consoles,
+    stats,
     ha: createHaControl(options),
     capacity,
     diskBalancing: createDiskBalancing(options),
@@ -232,6 +235,7 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
     migrations: createMigrations({ moves: ha.moves, views, upgrade: options.upgrade }),
     async stop() {
       consoles.stop();
+      stats.stop();
       capacity.stop();
       imports.stop();
       ceph.stop();

@@ -51,4 +51,6 @@ export interface GuestUsage {
   /** CPU time of its process since the process started. */
   readonly cpuMs: number;
   readonly residentBytes: number;
+  /** The traffic of its bridged NICs; absent if it has none. */
+  readonly network?: { readonly receivedBytes: number; readonly transmittedBytes: number };
 }

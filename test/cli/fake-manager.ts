@@ -58,6 +58,12 @@ export class FakeManager implements Manager {
   });
   readonly shutdown = fakeShutdown();
   readonly why = fakeWhy();
+  readonly stats: Manager['stats'] = {
+    of: async (nameOrId) => {
+      const { id, name } = this.vm(nameOrId);
+      return { vm: id, name, host: null, intervalMs: 10_000, samples: [] };
+    },
+  };
   readonly ha = createHaControl({
     ha: { master: () => this.status().master, waiting: () => [...this.status().waiting] },
     settings: memorySettings(),

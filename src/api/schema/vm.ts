@@ -84,7 +84,7 @@ export const VmSpecSchema = closed({
     'The pinned virtual hardware; absent for a VM created at feature level 0.',
   ),
   nics: optional(Type.Array(NicReply), 'The network cards.'),
-  cloudInit: optional(CloudInit, 'The cloud-init settings.'),
+  cloudInit: optional(CloudInit, 'The cloud-init settings. A viewer gets no `userData`.'),
   bootOrder: optional(BootOrder, 'What the firmware tries, in this order.'),
   version: optional(Type.Integer(), 'Counts the changes that HA must know of.'),
   idempotency: optional(

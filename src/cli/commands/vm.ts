@@ -4,6 +4,7 @@ import { Command } from '@commander-js/extra-typings';
 import type { VmReply } from '../../api/schema/vm.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { addTimeline } from '../history/timeline-command.ts';
+import { addVmStats } from '../monitoring/stats-command.ts';
 import { addMigrate } from '../operations/migrate-command.ts';
 import { addVmWhy } from '../operations/why.ts';
 import { addPowerCommands, pathsOf } from '../power/power-commands.ts';
@@ -59,6 +60,7 @@ export function vmCommands(open: OpenSession): Command {
 
   addTimeline(vm, open);
   addVmWhy(vm, open);
+  addVmStats(vm, open);
   addSet(vm, open);
   vm.addCommand(cdromCommands(open));
   addConsoleCommands(vm, open);

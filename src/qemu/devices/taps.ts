@@ -10,8 +10,11 @@ import { runTool } from '../tool.ts';
 import { type Bridge, findLink, listBridges } from './links.ts';
 
 /** The names depend on the guest's run directory, because several daemons may share one network namespace. */
+export function tapPrefix(files: RunFiles): string {
+  return `hf${createHash('sha256').update(files.dir).digest('hex').slice(0, 10)}n`;
+}
+
 export function tapsOf({ nics = [] }: GuestLaunch, files: RunFiles): Tap[] {
-  const hash = createHash('sha256').update(files.dir).digest('hex').slice(0, 10);
   return nics.flatMap((nic, index) => {
     if (!isBridged(nic)) return [];
     const { bridge, vlan, mtu } = nic;
@@ -19,7 +22,7 @@ export function tapsOf({ nics = [] }: GuestLaunch, files: RunFiles): Tap[] {
       ...(vlan === undefined ? {} : { vlan }),
       ...(mtu === undefined ? {} : { mtu }),
     };
-    return [{ nic: nic.name, name: `hf${hash}n${index}`, bridge, ...optional }];
+    return [{ nic: nic.name, name: `${tapPrefix(files)}${index}`, bridge, ...optional }];
   });
 }
 

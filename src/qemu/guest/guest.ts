@@ -207,7 +207,7 @@ export class QemuGuest implements Guest {
 
   async usage(): Promise<GuestUsage | null> {
     const { pid } = this.#process;
-    return pid === null ? null : processUsage(pid);
+    return pid === null ? null : processUsage(pid, this.#context.files);
   }
 
   /** See `GuestProcess.killUntilGone`. */

@@ -25,8 +25,8 @@ export const VmStatsQuerySchema = closed({
 const VmSampleSchema = closed({
   at: integer('End of the interval, in milliseconds since 1970.'),
   cpuPercent: measured('CPU time of the guest; 100 if all its CPUs are busy. Null: not measured.'),
-  diskReadBytesPerSecond: measured('Reads from all its disks.'),
-  diskWriteBytesPerSecond: measured('Writes to all its disks.'),
+  diskReadBytesPerSecond: measured('Reads from its disk objects; not those at a path or on Ceph.'),
+  diskWriteBytesPerSecond: measured('Writes to its disk objects.'),
   networkReceiveBytesPerSecond: measured('Traffic to the guest, on its bridged NICs.'),
   networkTransmitBytesPerSecond: measured('Traffic from the guest, on its bridged NICs.'),
 });

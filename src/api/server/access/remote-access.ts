@@ -11,6 +11,7 @@ import { addAccessRoutes } from './access-routes.ts';
 import { addAuditHooks } from './audit-hooks.ts';
 import { addGuard } from './guard.ts';
 import { HttpsListener, type HttpsOptions } from './https-listener.ts';
+import { hideSecretsFromViewers } from './viewer-replies.ts';
 
 export interface RemoteOptions extends SessionOptions {
   readonly https: HttpsOptions;
@@ -25,6 +26,7 @@ export function addRemoteAccess(
   const { host, access, https } = options;
   const listener = new HttpsListener(app, access, https, log);
   const guard = addGuard(app, access, () => https.url);
+  hideSecretsFromViewers(app);
   addAuditHooks(app, access);
   addAccessRoutes(app, access, async () => ({ host, ...(await listener.sync()) }));
   addBrowserSessionRoutes(app, options);

@@ -5,8 +5,10 @@ import { prometheusContentType } from 'prom-client';
 import type { Manager } from '../../../manager/api.ts';
 import type { App } from '../app.ts';
 import { Metrics } from './metrics.ts';
+import { addStatsRoute } from './stats-route.ts';
 
 export function addMonitoringRoutes(app: App, manager: Manager): void {
+  addStatsRoute(app, manager);
   const metrics = new Metrics();
   let unsubscribe = (): void => {};
   app.addHook('onReady', async () => {

@@ -1,0 +1,47 @@
+// `holdfast vm stats`: the recent load of a VM.
+
+import type { Command } from '@commander-js/extra-typings';
+import type { VmStatsReply } from '../../api/schema/browser/stats.ts';
+import { roundSize } from '../../model/quantities.ts';
+import type { OpenSession } from '../shell/command.ts';
+import { examples, note } from '../shell/help.ts';
+
+const shownSamples = 12;
+const heads = ['TIME (UTC)', 'CPU', 'DISK READ', 'DISK WRITE', 'NET IN', 'NET OUT'];
+
+export function addVmStats(vm: Command, open: OpenSession): void {
+  vm.command('stats')
+    .description('Show the recent CPU, disk and network load of a VM')
+    .argument('<name>', 'name or id of the VM')
+    .addHelpText('after', note('The table has the last 2 minutes; JSON and YAML have the last 15.'))
+    .addHelpText('after', examples('holdfast vm stats web'))
+    .action(async (name, _options, command) => {
+      const session = open(command);
+      const client = await session.client();
+      const stats: VmStatsReply = await client.ask(`/v1/vms/${encodeURIComponent(name)}/stats`);
+      session.print(stats, () => statsText(stats));
+    });
+}
+
+function statsText({ name, host, samples }: VmStatsReply): string {
+  if (host === null) return `VM ${name} is not running.\n`;
+  if (samples.length === 0) return `VM ${name} has not been measured on ${host} yet.\n`;
+  const rate = (bytes: number | null) =>
+    bytes === null ? '-' : `${roundSize(Math.round(bytes))}/s`;
+  const rows = samples
+    .slice(-shownSamples)
+    .map((sample) => [
+      new Date(sample.at).toISOString().slice(11, 19),
+      sample.cpuPercent === null ? '-' : `${sample.cpuPercent}%`,
+      rate(sample.diskReadBytesPerSecond),
+      rate(sample.diskWriteBytesPerSecond),
+      rate(sample.networkReceiveBytesPerSecond),
+      rate(sample.networkTransmitBytesPerSecond),
+    ]);
+  const line = (cells: string[]) =>
+    cells
+      .map((cell) => cell.padEnd(13))
+      .join('')
+      .trimEnd();
+  return `${[heads, ...rows].map(line).join('\n')}\n`;
+}
