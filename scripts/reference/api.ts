@@ -24,6 +24,7 @@ import { StoragePolicySchema, VmRequestSchema } from '../../src/api/schema/vm-re
 import { addRemoteAccess, type RemoteOptions } from '../../src/api/server/access/remote-access.ts';
 import { roleFor } from '../../src/api/server/access/route-roles.ts';
 import { createApp } from '../../src/api/server/app.ts';
+import { type Route, routesOf } from '../../src/api/server/openapi/route-list.ts';
 import { type ApiOptions, addRoutes } from '../../src/api/server/server.ts';
 import { defaultSocket } from '../../src/cli/shell/context.ts';
 import { keysOf, keyTable, type NamedTypes, nameOf, type Schema, valueTypes } from './keys.ts';
@@ -128,25 +129,15 @@ const exampleParams: Readonly<Record<string, string>> = {
   ':object': 'web%2Fdisk0',
 };
 
-interface Route {
-  readonly method: string;
-  readonly url: string;
-  readonly schema: FastifySchema;
-}
-
 const titleOf = ({ method, url }: Route): string => `${method} ${url}`;
 
 /** Registers the real routes on an application that never listens, so no handler runs. */
-function registeredRoutes(): Route[] {
+function registeredRoutes(): readonly Route[] {
   const unused = { log: {}, manager: {}, hostCommands: {} } as ApiOptions;
   const app = createApp(unused.log);
-  const routes: Route[] = [];
-  app.addHook('onRoute', ({ method, url, schema = {} }) => {
-    if (method !== 'HEAD') routes.push({ method: String(method), url, schema: { ...schema } });
-  });
   addRoutes(app, unused);
   addRemoteAccess(app, { access: {} } as RemoteOptions, unused.log);
-  return routes;
+  return routesOf(app);
 }
 
 function example(route: Route): string {
@@ -182,9 +173,24 @@ function shape(
 
 function reply({ returns }: FastifySchema): string[] {
   if (returns === undefined) return ['Reply: `{}`.'];
-  if (typeof returns === 'string') return [`Reply: ${returns}.`];
+  if (typeof returns === 'string') return [`Reply: ${returns.replace(/\.$/, '')}.`];
   if (Array.isArray(returns)) return shape('Reply', returns[0] as Schema, 'none', 'a list of ');
   return shape('Reply', returns as Schema, 'none');
+}
+
+const conventionTexts = {
+  etag: '[`ETag`](../operating/api.md#lost-updates)',
+  'if-match': '[`If-Match`](../operating/api.md#lost-updates)',
+  'idempotency-key': '[`Idempotency-Key`](../operating/api.md#retries)',
+  task: '[`Holdfast-Task`](../operating/api.md#tasks)',
+  'respond-async': '[`Prefer: respond-async`](../operating/api.md#tasks)',
+} as const;
+
+function conventions({ supports = [] }: FastifySchema): string {
+  const texts = Object.entries(conventionTexts).filter(([key]) =>
+    supports.some((one) => one === key),
+  );
+  return texts.length === 0 ? '' : `Headers: ${texts.map(([, text]) => text).join(', ')}.`;
 }
 
 function routeSection(route: Route): string[] {
@@ -197,6 +203,7 @@ function routeSection(route: Route): string[] {
     ...shape('Query', querystring as Schema | undefined, 'all'),
     ...shape('Body', body as Schema | undefined, route.method === 'PATCH' ? 'none' : 'all'),
     ...reply(route.schema),
+    conventions(route.schema),
   ];
 }
 
@@ -221,6 +228,7 @@ export function apiPage(): string {
       `api() { m=$1 p=$2; shift 2; curl -sN --unix-socket ${defaultSocket} -X "$m" "http://localhost$p" "$@"; }`,
     ),
     [
+      '- [Using the API](../operating/api.md) explains pages, tasks, conditions and retries.',
       '- `:vm` is the name or the id of a VM. Sizes are in bytes.',
       `- ${valueTypes.name}`,
       '- A request with an unknown key is refused. A body has at most 256 KiB, and may be left out if no key is required.',

@@ -17,6 +17,7 @@ const loaders = new Map<string, () => Promise<CommandGroup>>([
   ['policy', async () => (await import('./commands/policy.ts')).policyCommands],
   ['storage', async () => (await import('./storage/storage-commands.ts')).storageCommands],
   ['events', async () => (await import('./commands/events.ts')).eventCommand],
+  ['task', async () => (await import('./tasks/task-commands.ts')).taskCommands],
   ['webhook', async () => (await import('./monitoring/webhook-commands.ts')).webhookCommands],
   ['user', async () => (await import('./access/user-commands.ts')).userCommands],
   ['token', async () => (await import('./access/token-commands.ts')).tokenCommands],

@@ -18,9 +18,10 @@ import { addConventions } from './conventions/conventions.ts';
 import type { Convention } from './conventions/headers.ts';
 import { errorReply } from './error-replies.ts';
 import { parseJsonExactly } from './json-body.ts';
+import { recordRoutes } from './openapi/route-list.ts';
 
 declare module 'fastify' {
-  /** docs/reference/api.md is generated from these. */
+  /** docs/reference/api.md and the OpenAPI document are generated from these. */
   interface FastifySchema {
     /** What the route does, in one sentence. */
     summary?: string;
@@ -51,6 +52,7 @@ export function createApp(log: Log, keepAliveMs = 5000): App {
   }).withTypeProvider<TypeBoxTypeProvider>();
   parseJsonExactly(app);
   addConventions(app);
+  recordRoutes(app);
   app.setValidatorCompiler(({ schema }) => {
     const check = compileCheck(schema);
     return (value: unknown) => {

@@ -16,6 +16,7 @@ import { addImportRoutes } from './import-routes.ts';
 import { listenPrivately } from './listen.ts';
 import { addMonitoringRoutes } from './monitoring/monitoring-routes.ts';
 import { addWebhookRoutes } from './monitoring/webhook-routes.ts';
+import { addOpenApiRoute } from './openapi/openapi-route.ts';
 import { addCapacityRoutes } from './operations/capacity-routes.ts';
 import { addDiskBalanceRoutes } from './operations/disk-balance-routes.ts';
 import { addHaRoutes } from './operations/ha-routes.ts';
@@ -110,6 +111,7 @@ export function addRoutes(
   addNamedStorageRoutes(app, manager);
   addWebhookRoutes(app, manager);
   addMonitoringRoutes(app, manager);
+  addOpenApiRoute(app);
   return {
     async close() {
       streams.close();

@@ -2,6 +2,7 @@
 
 import { type ApiClient, ApiError, createClient } from '../../api/client/client.ts';
 import { listStorages } from '../../api/client/operations/storages.ts';
+import { listTasks } from '../../api/client/operations/tasks.ts';
 import { listWebhooks } from '../../api/client/operations/webhooks.ts';
 import { accessCalls } from '../../api/client/remote/access.ts';
 import { type ContextOptions, findContext } from '../shell/context.ts';
@@ -39,6 +40,7 @@ async function namesOf(kind: NameKind, client: ApiClient): Promise<string[]> {
   if (kind === 'policy') return (await client.policies()).map(({ name }) => name);
   if (kind === 'user') return (await accessCalls(client).users()).map(({ name }) => name);
   if (kind === 'storage') return (await listStorages(client)).map(({ name }) => name);
+  if (kind === 'task') return (await listTasks(client, { limit: '50' })).tasks.map(({ id }) => id);
   if (kind === 'webhook') return (await listWebhooks(client)).map(({ name }) => name);
   const vms = await client.vms();
   if (kind === 'vm') return vms.map(({ name }) => name);

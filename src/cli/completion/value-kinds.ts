@@ -11,6 +11,7 @@ export type NameKind =
   | 'object'
   | 'policy'
   | 'storage'
+  | 'task'
   | 'webhook'
   | 'user';
 
@@ -30,6 +31,7 @@ const argumentKinds: Readonly<Record<string, NameKind>> = {
   hosts: 'host',
   disk: 'disk',
   object: 'object',
+  task: 'task',
   user: 'user',
   policy: 'policy',
 };

@@ -32,6 +32,7 @@ export const declaredRoles: Readonly<Record<Requirement, readonly string[]>> = {
     'GET /v1/migrations/:id',
     'GET /v1/objects',
     'GET /v1/objects/:object',
+    'GET /v1/openapi.json',
     'GET /v1/policies',
     'GET /v1/policies/:policy',
     'GET /v1/recoveries',

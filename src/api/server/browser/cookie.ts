@@ -7,8 +7,8 @@ import { HoldfastError } from '../../../model/errors.ts';
 import { csrfHeader } from '../../schema/browser/protocol.ts';
 
 /** The prefix makes browsers refuse a cookie of this name from a sibling domain, or over plain HTTP. */
-const name = '__Host-holdfast';
-const pattern = new RegExp(`(?:^|; *)${name}=([\\w.-]+)`);
+export const sessionCookieName = '__Host-holdfast';
+const pattern = new RegExp(`(?:^|; *)${sessionCookieName}=([\\w.-]+)`);
 
 export function sessionCookie({ headers }: FastifyRequest): string | null {
   return pattern.exec(headers.cookie ?? '')?.[1] ?? null;
@@ -17,7 +17,7 @@ export function sessionCookie({ headers }: FastifyRequest): string | null {
 /** A lifetime of 0 deletes the cookie. */
 export function setSessionCookie(reply: FastifyReply, token: string, lifetimeMs: number): void {
   const attributes = `Max-Age=${Math.floor(lifetimeMs / 1000)}; Path=/; Secure; HttpOnly; SameSite=Strict`;
-  reply.header('set-cookie', `${name}=${token}; ${attributes}`);
+  reply.header('set-cookie', `${sessionCookieName}=${token}; ${attributes}`);
 }
 
 /** Derived from the token, so that every host knows it. It does not reveal the token. */

@@ -37,10 +37,10 @@ export function addPaging(route: RouteOptions): void {
   const own = schema.querystring as TObject | undefined;
   if (method !== 'GET' && method !== 'HEAD') return;
   if (!Array.isArray(schema.returns) || own?.properties['limit'] !== undefined) return;
-  // A route without parameters of its own has always ignored unknown ones.
+  // A route that has always ignored unknown parameters still does.
   const querystring = Type.Object(
     { ...own?.properties, ...pageQuery },
-    own === undefined ? {} : { additionalProperties: false },
+    own !== undefined && 'additionalProperties' in own ? { additionalProperties: false } : {},
   );
   route.schema = { ...schema, querystring };
   route.handler = async function paged(request, reply) {

@@ -1,0 +1,107 @@
+// `holdfast task`: the long operations of the cluster.
+
+import { Command, InvalidArgumentError } from '@commander-js/extra-typings';
+import { ApiError } from '../../api/client/client.ts';
+import { cancelTask, getTask, listTasks } from '../../api/client/operations/tasks.ts';
+import { HoldfastError } from '../../model/errors.ts';
+import type { OpenSession } from '../shell/command.ts';
+import { examples, note } from '../shell/help.ts';
+import { defined } from '../shell/settings.ts';
+import { inline } from '../shell/terminal.ts';
+import { showView, watchOption } from '../shell/watch.ts';
+import { durationUpTo } from '../values/quantity-arguments.ts';
+import { taskDetails, taskTable } from './task-text.ts';
+import { waitForTask } from './wait-for-task.ts';
+
+const maxTimeoutMs = 7 * 24 * 3600 * 1000;
+
+export function taskCommands(open: OpenSession): Command {
+  const group = new Command('task')
+    .description('List, follow and cancel long operations')
+    .addHelpText('after', examples('holdfast task list --active'));
+  addViews(group, open);
+  addWaitAndCancel(group, open);
+  return group;
+}
+
+function addViews(group: Command, open: OpenSession): void {
+  group
+    .command('list')
+    .description('List the running and recent tasks of all hosts, newest first')
+    .option('--active', 'only tasks that are queued or running')
+    .option('--vm <vm>', 'only tasks of this VM')
+    .option('--kind <kind>', 'only tasks of this kind, such as vm.migrate')
+    .option('--limit <count>', 'the most tasks to list', limitArgument, '50')
+    .addOption(watchOption())
+    .addHelpText('after', examples('holdfast task list', 'holdfast task list --active --watch'))
+    .action(async ({ watch, active, ...filters }, command) => {
+      const session = open(command);
+      const query = defined({ ...filters, active: active && ('true' as const) });
+      await showView(session, {
+        watch,
+        load: (client) => listTasks(client, query),
+        text: (page) => taskTable(session.io, page),
+      });
+    });
+
+  group
+    .command('show')
+    .description('Show a task')
+    .argument('<task>', 'id of the task')
+    .addOption(watchOption())
+    .addHelpText('after', examples('holdfast task show h1.mjk3x9a2'))
+    .action(async (id, { watch }, command) => {
+      const session = open(command);
+      await showView(session, {
+        watch,
+        load: (client) => getTask(client, id),
+        text: (task) => taskDetails(session.io, task),
+      });
+    });
+}
+
+function addWaitAndCancel(group: Command, open: OpenSession): void {
+  group
+    .command('wait')
+    .description('Wait until a task has ended')
+    .argument('<task>', 'id of the task')
+    .option('--timeout <duration>', 'stop waiting after this time', durationUpTo(maxTimeoutMs))
+    .addHelpText(
+      'after',
+      note('The command fails unless the task succeeds. Ctrl-C ends only the wait, not the task.'),
+    )
+    .addHelpText('after', examples('holdfast task wait h1.mjk3x9a2 --timeout 10min'))
+    .action(async (id, { timeout }, command) => {
+      const session = open(command);
+      const client = await session.client();
+      const task = await waitForTask(session, client, await getTask(client, id), timeout);
+      session.print(task, () => (task.error === null ? `${inline(task.title)}: done.\n` : ''));
+      if (task.error !== null) throw new ApiError(task.error);
+    });
+
+  group
+    .command('cancel')
+    .description('Cancel a task, and wait until it has stopped')
+    .argument('<task>', 'id of the task')
+    .option('--no-wait', 'return when the task has been told to stop')
+    .addHelpText('after', examples('holdfast task cancel h1.mjk3x9a2'))
+    .action(async (id, { wait }, command) => {
+      const session = open(command);
+      const client = await session.client();
+      const told = await cancelTask(client, id);
+      if (!wait) return session.print(told, () => `${inline(told.title)}: cancelling.\n`);
+      const task = await waitForTask(session, client, told);
+      if (task.state !== 'cancelled') {
+        throw new HoldfastError(
+          'conflict',
+          `Task ${task.id} ${task.state} before it could be cancelled`,
+        );
+      }
+      session.print(task, () => `${inline(task.title)}: cancelled.\n`);
+    });
+}
+
+function limitArgument(text: string): string {
+  if (/^([1-9]\d{0,2}|1000)$/.test(text)) return text;
+  throw new InvalidArgumentError('Expected a whole number from 1 to 1000.');
+}

@@ -1,0 +1,63 @@
+// Tasks as text.
+
+import type { TaskPageReply, TaskReply } from '../../api/schema/operations/tasks.ts';
+import { roughDuration } from '../../model/text/rough-duration.ts';
+import type { Io } from '../shell/io.ts';
+import { columns, pairs } from '../shell/tables.ts';
+import { inline } from '../shell/terminal.ts';
+
+const timeText = (ms: number): string => new Date(ms).toISOString().slice(0, 19).replace('T', ' ');
+
+function stateText(io: Io, { state }: TaskReply): string {
+  return state === 'failed' ? io.style('red', state) : state;
+}
+
+/** Such as `42%, Copying memory`. */
+export function progressText({ progress: { percent, text } }: TaskReply): string {
+  return [percent === null ? '' : `${percent}%`, text].filter((part) => part !== '').join(', ');
+}
+
+function detailsText(task: TaskReply): string {
+  const { startedAt, endedAt, error } = task;
+  if (endedAt === null) return progressText(task);
+  return error?.message ?? `took ${roughDuration(Math.max(0, endedAt - startedAt))}`;
+}
+
+export function taskTable(io: Io, { tasks, next, missing }: TaskPageReply): string {
+  const rows = tasks.map((task) => [
+    task.id,
+    timeText(task.startedAt),
+    task.title,
+    stateText(io, task),
+    detailsText(task),
+  ]);
+  return [
+    rows.length === 0
+      ? 'There are no such tasks.\n'
+      : columns(io, ['ID', 'STARTED', 'TASK', 'STATE', 'DETAILS'], rows),
+    next === null ? '' : 'There are older tasks; raise --limit to see them.\n',
+    ...missing.map(({ host, text }) => `${inline(`The tasks of ${host} are missing: ${text}`)}\n`),
+  ].join('');
+}
+
+export function taskDetails(io: Io, task: TaskReply): string {
+  const { endedAt, result, error, cancelRole } = task;
+  const rows: (readonly [string, string | null])[] = [
+    ['Task', task.title],
+    ['Id', task.id],
+    ['Kind', task.kind],
+    ['Host', task.host],
+    ['User', task.user],
+    ['State', stateText(io, task)],
+    ['Progress', endedAt === null ? progressText(task) || null : null],
+    ['Started', timeText(task.startedAt)],
+    ['Ended', endedAt === null ? null : timeText(endedAt)],
+    ['Cancel', cancelRole === null ? null : `holdfast task cancel ${task.id}`],
+    ['Result', result === null ? null : JSON.stringify(result)],
+    ['Error', error?.message ?? null],
+  ];
+  return pairs(
+    io,
+    rows.flatMap(([label, value]) => (value === null ? [] : [[label, value] as const])),
+  );
+}

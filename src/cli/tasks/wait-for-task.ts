@@ -1,0 +1,60 @@
+// Follows a task to its end, with progress on standard error.
+
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type ApiClient, ApiError } from '../../api/client/client.ts';
+import { getTask } from '../../api/client/operations/tasks.ts';
+import type { TaskReply } from '../../api/schema/operations/tasks.ts';
+import { HoldfastError } from '../../model/errors.ts';
+import { hasTaskEnded } from '../../model/operations/task.ts';
+import type { Session } from '../shell/session.ts';
+import { eraseToEnd, inline, lineStart } from '../shell/terminal.ts';
+import { progressText } from './task-text.ts';
+
+const pollMs = 250;
+/** How long the task's host may fail to answer. */
+const outageMs = 20_000;
+/** Between lines of progress, where they cannot be redrawn. */
+const linePauseMs = 2000;
+
+/** Resolves with the task when it has ended, in whatever state. */
+export async function waitForTask(
+  { io, json }: Session,
+  client: ApiClient,
+  first: TaskReply,
+  timeoutMs = Number.POSITIVE_INFINITY,
+): Promise<TaskReply> {
+  const deadlineMs = performance.now() + timeoutMs;
+  let task = first;
+  let answeredAtMs = performance.now();
+  let shown = { line: '', atMs: Number.NEGATIVE_INFINITY };
+  function show(): void {
+    const line = inline(`${task.title} ... ${progressText(task)}`).trimEnd();
+    // A line that wraps cannot be redrawn.
+    const width = (process.stderr.columns || 80) - 1;
+    if (io.errIsTerminal) return io.err(`${lineStart}${line.slice(0, width)}${eraseToEnd}`);
+    if (line === shown.line || performance.now() - shown.atMs < linePauseMs) return;
+    shown = { line, atMs: performance.now() };
+    io.err(`${line}\n`);
+  }
+  try {
+    while (!hasTaskEnded(task)) {
+      if (performance.now() >= deadlineMs) {
+        throw new HoldfastError('timeout', `Task ${task.id} is still ${task.state}`, { todo: '' });
+      }
+      if (!json) show();
+      await sleep(pollMs);
+      try {
+        task = await getTask(client, task.id);
+        answeredAtMs = performance.now();
+      } catch (error) {
+        if (!(error instanceof ApiError)) throw error;
+        const mayPass = error.code === 'unreachable' && performance.now() - answeredAtMs < outageMs;
+        const text = `The outcome of task ${task.id} is unknown: ${error.message}`;
+        if (!mayPass) throw new HoldfastError('outcome-unknown', text, { cause: error });
+      }
+    }
+    return task;
+  } finally {
+    if (!json && io.errIsTerminal) io.err(lineStart + eraseToEnd);
+  }
+}
