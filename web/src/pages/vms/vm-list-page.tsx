@@ -1,36 +1,122 @@
 // The list of VMs.
 
-import { Monitor } from 'lucide-preact';
+import './vms.css';
+import { Monitor, Plus, SearchX } from 'lucide-preact';
+import { useMemo, useState } from 'preact/hooks';
 import type { VmReply } from '../../../../src/api/schema/vm.ts';
+import { path } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
-import { Badge } from '../../components/badge.tsx';
+import { Button } from '../../components/button.tsx';
 import { Card } from '../../components/card.tsx';
 import { Page } from '../../components/page.tsx';
 import { EmptyState, Loaded } from '../../components/states.tsx';
-import { type Column, Table } from '../../components/table.tsx';
+import type { Column } from '../../components/table.tsx';
+import { WindowedTable } from '../../components/windowed-table.tsx';
+import { formatBytes, plural } from '../../format.ts';
+import { CreateDialog } from './create-dialog.tsx';
+import { badge, protectionOf, stateOf, storageOf } from './vm-state.tsx';
 
 const columns: readonly Column<VmReply>[] = [
-  { header: 'Name', cell: (vm) => vm.name, sortBy: (vm) => vm.name },
-  { header: 'State', cell: (vm) => <Badge>{vm.power}</Badge> },
+  {
+    header: 'Name',
+    cell: (vm) => <a href={path`/vms/${vm.name}`}>{vm.name}</a>,
+    sortBy: (vm) => vm.name,
+  },
+  {
+    header: 'State',
+    cell: (vm) => badge(stateOf(vm)),
+    sortBy: (vm) => stateOf(vm)[0],
+    width: '134px',
+  },
+  { header: 'Host', cell: (vm) => vm.host ?? '–', sortBy: (vm) => vm.host ?? '', width: '20%' },
+  {
+    header: 'HA',
+    cell: (vm) => badge(protectionOf(vm)),
+    sortBy: (vm) => protectionOf(vm)[0],
+    secondary: true,
+    width: '134px',
+  },
+  {
+    header: 'Storage',
+    cell: (vm) => badge(storageOf(vm)),
+    sortBy: (vm) => storageOf(vm)[0],
+    secondary: true,
+    width: '146px',
+  },
+  {
+    header: 'vCPUs',
+    cell: (vm) => vm.spec.cpus,
+    sortBy: (vm) => vm.spec.cpus,
+    align: 'end',
+    secondary: true,
+    width: '80px',
+  },
+  {
+    header: 'Memory',
+    cell: (vm) => formatBytes(vm.spec.memoryBytes),
+    sortBy: (vm) => vm.spec.memoryBytes,
+    align: 'end',
+    secondary: true,
+    width: '100px',
+  },
 ];
 
+function search(vms: readonly VmReply[], query: string): readonly VmReply[] {
+  const words = query.toLowerCase().match(/\S+/g);
+  if (words === null) return vms;
+  return vms.filter((vm) => {
+    const text =
+      `${vm.name} ${vm.host ?? ''} ${stateOf(vm)[0]} ${storageOf(vm)[0]} ${vm.addresses.join(' ')}`.toLowerCase();
+    return words.every((word) => text.includes(word));
+  });
+}
+
 export function VmListPage() {
-  const vms = useResource<VmReply[]>('/v1/vms');
+  const vms = useResource<VmReply[]>('/v1/vms', { when: (event) => event.audit === undefined });
+  const [query, setQuery] = useState('');
+  const [isCreating, setCreating] = useState(false);
+  const found = useMemo(() => search(vms.data ?? [], query), [vms.data, query]);
   return (
-    <Page title="VMs">
+    <Page
+      title="VMs"
+      actions={
+        <Button variant="primary" icon={Plus} needs="operator" onClick={() => setCreating(true)}>
+          Create VM
+        </Button>
+      }
+    >
       <Loaded resource={vms}>
-        {(rows) => (
-          <Card flush>
-            <Table
-              label="VMs"
-              columns={columns}
-              rows={rows}
-              rowKey={(vm) => vm.id}
-              empty={<EmptyState icon={Monitor} title="No VMs yet" />}
-            />
-          </Card>
+        {(all) => (
+          <>
+            <div class="row">
+              <input
+                class="vm-search"
+                type="search"
+                aria-label="Search VMs"
+                placeholder="Search by name, host, state or address"
+                value={query}
+                onInput={(event) => setQuery(event.currentTarget.value)}
+              />
+              <span class="muted" role="status">
+                {found !== all && `${found.length.toLocaleString('en')} of `}
+                {plural(all.length, 'VM')}
+              </span>
+            </div>
+            <Card flush>
+              {found.length > 0 ? (
+                <WindowedTable label="VMs" columns={columns} rows={found} rowKey={(vm) => vm.id} />
+              ) : all.length > 0 ? (
+                <EmptyState icon={SearchX} title="No VM matches the search" />
+              ) : (
+                <EmptyState icon={Monitor} title="No VMs yet">
+                  Create one from a disk image or an installer.
+                </EmptyState>
+              )}
+            </Card>
+          </>
         )}
       </Loaded>
+      {isCreating && <CreateDialog onClose={() => setCreating(false)} />}
     </Page>
   );
 }

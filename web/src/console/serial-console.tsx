@@ -1,0 +1,85 @@
+// The serial console. The host follows the VM through restarts and migrations, so only a lost socket needs a new one.
+
+import '@xterm/xterm/css/xterm.css';
+import { FitAddon } from '@xterm/addon-fit';
+import { Terminal } from '@xterm/xterm';
+import { useEffect, useRef, useState } from 'preact/hooks';
+import {
+  maxWebSocketMessageBytes,
+  type SerialStatus,
+} from '../../../src/api/schema/browser/protocol.ts';
+import { path } from '../api/client.ts';
+import { Card } from '../components/card.tsx';
+
+const reconnectMs = 3000;
+
+function attach(box: HTMLElement, vm: string, onStatus: (text: string) => void): () => void {
+  const terminal = new Terminal({
+    fontFamily: getComputedStyle(box).getPropertyValue('--font-mono'),
+    fontSize: 13,
+    scrollback: 5000,
+    theme: { background: '#0b0e14', foreground: '#dfe4ec' },
+    // A guest's output stays text: its hyperlinks lead nowhere.
+    linkHandler: { activate() {} },
+  });
+  const fit = new FitAddon();
+  terminal.loadAddon(fit);
+  terminal.open(box);
+  // Tab belongs to the guest, so Shift+Tab is the keyboard's way out.
+  terminal.attachCustomKeyEventHandler((event) => !(event.key === 'Tab' && event.shiftKey));
+  const observer = new ResizeObserver(() => fit.fit());
+  observer.observe(box);
+  terminal.focus();
+
+  let socket: WebSocket;
+  let timer: ReturnType<typeof setTimeout> | undefined;
+  function connect(): void {
+    socket = new WebSocket(
+      `wss://${location.host}${path`/v1/vms/${vm}/console/websocket?lines=500`}`,
+    );
+    socket.binaryType = 'arraybuffer';
+    socket.onopen = () => terminal.reset();
+    socket.onmessage = ({ data }: MessageEvent<string | ArrayBuffer>) => {
+      if (typeof data !== 'string') return terminal.write(new Uint8Array(data));
+      const { host, power, problem } = JSON.parse(data) as SerialStatus;
+      onStatus(problem ?? (power === 'running' ? `Connected on ${host}` : `The VM is ${power}`));
+    };
+    socket.onclose = ({ reason }) => {
+      onStatus(`${reason || 'Disconnected'}. Trying again…`);
+      timer = setTimeout(connect, reconnectMs);
+    };
+  }
+  connect();
+  terminal.onData((text) => {
+    if (socket.readyState !== WebSocket.OPEN) return;
+    const bytes = new TextEncoder().encode(text);
+    for (let at = 0; at < bytes.length; at += maxWebSocketMessageBytes) {
+      socket.send(bytes.subarray(at, at + maxWebSocketMessageBytes));
+    }
+  });
+  return () => {
+    clearTimeout(timer);
+    socket.onclose = null;
+    socket.close();
+    observer.disconnect();
+    terminal.dispose();
+  };
+}
+
+export function SerialConsole({ vm }: { vm: string }) {
+  const element = useRef<HTMLDivElement>(null);
+  const [status, setStatus] = useState('Connecting…');
+  useEffect(() => attach(element.current as HTMLElement, vm, setStatus), [vm]);
+  const note = (
+    <span class="muted">
+      <span role="status">{status}</span> · Shift+Tab leaves the console
+    </span>
+  );
+  return (
+    <Card flush title="Serial console" actions={note}>
+      <div class="console">
+        <div ref={element} />
+      </div>
+    </Card>
+  );
+}

@@ -1,0 +1,120 @@
+// The buttons that act on a VM. Whatever interrupts the guest asks first.
+
+import { ArrowRightLeft, Pencil, Play, Power, RotateCw, Trash2, Unplug, Zap } from 'lucide-preact';
+import { useState } from 'preact/hooks';
+import { useLocation } from 'preact-iso';
+import type { VmReply } from '../../../../src/api/schema/vm.ts';
+import { api, path } from '../../api/client.ts';
+import { Button } from '../../components/button.tsx';
+import { confirm } from '../../components/dialog.tsx';
+import { toast, toastError } from '../../components/toast.tsx';
+import { EditDialog, MigrateDialog } from './vm-dialogs.tsx';
+
+const unsaved = 'Data that the guest has not saved is lost.';
+const interruptions = [
+  {
+    action: 'Shut down',
+    icon: Power,
+    verb: 'stop',
+    request: {},
+    body: 'The guest is asked to shut down. HA does not restart it.',
+  },
+  {
+    action: 'Reboot',
+    icon: RotateCw,
+    verb: 'reboot',
+    request: {},
+    body: 'The guest shuts down, and starts again with its pending changes.',
+  },
+  {
+    action: 'Reset',
+    icon: Zap,
+    verb: 'reset',
+    request: {},
+    body: `The guest restarts at once. ${unsaved}`,
+  },
+  {
+    action: 'Power off',
+    icon: Unplug,
+    verb: 'stop',
+    request: { force: true },
+    body: `The guest is killed at once. ${unsaved}`,
+  },
+];
+
+export function VmActions({ vm }: { vm: VmReply }) {
+  const { route } = useLocation();
+  const [dialog, setDialog] = useState<'edit' | 'migrate' | null>(null);
+  const url = path`/v1/vms/${vm.id}`;
+  const isOff = vm.power === 'off';
+  const isDown = isOff && vm.protection.status !== 'protected';
+  const notRunning = vm.power === 'running' ? null : `${vm.name} is not running.`;
+
+  const start = async () => {
+    const { warning, host } = await api.post<VmReply>(`${url}/start`);
+    toast(`Started ${vm.name} on ${host}`, warning === undefined ? 'good' : 'warning', warning);
+  };
+  const remove = () =>
+    confirm({
+      title: `Remove ${vm.name}?`,
+      body: 'The VM and the disks that were created for it are destroyed. This cannot be undone.',
+      action: 'Remove',
+      typeToConfirm: vm.name,
+      async run() {
+        await api.delete(url);
+        toast(`Removed VM ${vm.name}`);
+        route('/vms');
+      },
+    });
+
+  return (
+    <>
+      {isOff && (
+        <Button variant="primary" icon={Play} needs="operator" onClick={start}>
+          Start
+        </Button>
+      )}
+      {!isDown &&
+        interruptions.map(({ action, icon, verb, request, body }) => (
+          <Button
+            key={action}
+            icon={icon}
+            needs="operator"
+            disabledReason={verb === 'stop' ? null : notRunning}
+            onClick={() =>
+              // A guest may take minutes to shut down, so the dialog does not wait.
+              confirm({
+                title: `${action} ${vm.name}?`,
+                body,
+                action,
+                run: () => void api.post(`${url}/${verb}`, request).catch(toastError),
+              })
+            }
+          >
+            {action}
+          </Button>
+        ))}
+      <Button
+        icon={ArrowRightLeft}
+        needs="operator"
+        disabledReason={notRunning}
+        onClick={() => setDialog('migrate')}
+      >
+        Migrate
+      </Button>
+      <Button icon={Pencil} needs="operator" onClick={() => setDialog('edit')}>
+        Edit
+      </Button>
+      <Button
+        icon={Trash2}
+        needs="operator"
+        disabledReason={isOff ? null : `Shut ${vm.name} down first.`}
+        onClick={remove}
+      >
+        Remove
+      </Button>
+      {dialog === 'edit' && <EditDialog vm={vm} onClose={() => setDialog(null)} />}
+      {dialog === 'migrate' && <MigrateDialog vm={vm} onClose={() => setDialog(null)} />}
+    </>
+  );
+}

@@ -1,0 +1,99 @@
+// The dialogs that edit and migrate a VM.
+
+import { useEffect, useState } from 'preact/hooks';
+import { useLocation } from 'preact-iso';
+import type { VmReply } from '../../../../src/api/schema/vm.ts';
+import { ApiError, api, path, send } from '../../api/client.ts';
+import { cluster } from '../../api/live.ts';
+import { Dialog } from '../../components/dialog.tsx';
+import { CheckField, SelectField } from '../../components/fields.tsx';
+import { Loading } from '../../components/states.tsx';
+import { toast, toastError } from '../../components/toast.tsx';
+import { mebibyte, requestOf, type Settings, SettingsFields } from './settings-fields.tsx';
+
+interface Props {
+  readonly vm: VmReply;
+  readonly onClose: () => void;
+}
+
+/** The form starts from a fresh reply, and its ETag keeps it from overwriting another user's change. */
+export function EditDialog({ vm, onClose }: Props) {
+  const { route } = useLocation();
+  const url = path`/v1/vms/${vm.id}`;
+  const [base, setBase] = useState<{ spec: VmReply['spec']; etag: string | null } | null>(null);
+  const [settings, setSettings] = useState<Settings | null>(null);
+
+  async function load(): Promise<void> {
+    const response = await send('GET', url);
+    const { spec } = (await response.json()) as VmReply;
+    const { name, priority, cpus, memoryBytes } = spec;
+    setBase({ spec, etag: response.headers.get('etag') });
+    setSettings({
+      name,
+      priority,
+      protected: spec.protected,
+      cpus: `${cpus}`,
+      memoryMiB: `${memoryBytes / mebibyte}`,
+    });
+  }
+  useEffect(() => {
+    load().catch((error: unknown) => {
+      toastError(error);
+      onClose();
+    });
+  }, [url]);
+
+  async function save(): Promise<void> {
+    if (base === null || settings === null) return;
+    const changes = Object.entries(requestOf(settings)).filter(
+      ([key, value]) => base.spec[key as keyof VmReply['spec']] !== value,
+    );
+    if (changes.length === 0) return;
+    const headers = base.etag === null ? {} : { 'if-match': base.etag };
+    const { name } = await api
+      .patch<VmReply>(url, Object.fromEntries(changes), { headers })
+      .catch(async (error: unknown) => {
+        if (!(error instanceof ApiError) || error.status !== 412) throw error;
+        await load();
+        throw new Error('Someone else has changed this VM. The form now shows its new settings.');
+      });
+    toast(`Changed VM ${name}`);
+    if (name !== vm.name) route(path`/vms/${name}`, true);
+  }
+
+  return (
+    <Dialog title={`Edit ${vm.name}`} onSubmit={save} onClose={onClose}>
+      {settings === null ? <Loading /> : <SettingsFields value={settings} onChange={setSettings} />}
+      <p class="muted">vCPUs and memory take effect at the next start.</p>
+    </Dialog>
+  );
+}
+
+export function MigrateDialog({ vm, onClose }: Props) {
+  const [to, setTo] = useState('');
+  const [moveReplicas, setMoveReplicas] = useState(false);
+  const targets = (cluster.value?.hosts ?? [])
+    .filter(({ name, memoryBytes }) => name !== vm.host && memoryBytes > 0)
+    .map(({ name, state, maintenance }) => {
+      const disabled = maintenance === true || !['master', 'connectedToMaster'].includes(state);
+      return { value: name, label: disabled ? `${name} (not available)` : name, disabled };
+    });
+  const migrate = () =>
+    api.post(path`/v1/vms/${vm.id}/migrate`, { moveReplicas, ...(to === '' ? {} : { to }) });
+  return (
+    <Dialog title={`Migrate ${vm.name}`} submitLabel="Migrate" onSubmit={migrate} onClose={onClose}>
+      <p>The guest keeps running while its memory is copied from {vm.host}.</p>
+      <SelectField
+        label="Target host"
+        options={[{ value: '', label: 'The best other host' }, ...targets]}
+        value={to}
+        onChange={setTo}
+      />
+      <CheckField
+        label="Move a replica of each disk to the target"
+        value={moveReplicas}
+        onChange={setMoveReplicas}
+      />
+    </Dialog>
+  );
+}

@@ -1,0 +1,74 @@
+// One VM, with its tabs. The consoles are large, and load only when they are opened.
+
+import './vms.css';
+import { Lock } from 'lucide-preact';
+import { ErrorBoundary, lazy, useRoute } from 'preact-iso';
+import type { VmDetailReply } from '../../../../src/api/schema/vm.ts';
+import { path } from '../../api/client.ts';
+import { useResource } from '../../api/resource.ts';
+import { refusal } from '../../api/session.ts';
+import { Card } from '../../components/card.tsx';
+import { Page, Tabs } from '../../components/page.tsx';
+import { EmptyState, Loaded } from '../../components/states.tsx';
+import { VmTimeline } from '../../timeline/vm-timeline.tsx';
+import { VmActions } from './vm-actions.tsx';
+import { badge, protectionOf, stateOf } from './vm-state.tsx';
+import { VmSummary } from './vm-summary.tsx';
+
+const SerialConsole = lazy(
+  async () => (await import('../../console/serial-console.tsx')).SerialConsole,
+);
+const Screen = lazy(async () => (await import('../../console/screen.tsx')).Screen);
+
+const tabs = { '': 'Summary', console: 'Console', screen: 'Screen', timeline: 'Timeline' };
+
+function Tab({ vm, tab }: { vm: VmDetailReply; tab: string }) {
+  if (tab === 'timeline') return <VmTimeline vm={vm.id} />;
+  if (tab !== 'console' && tab !== 'screen') return <VmSummary vm={vm} />;
+  const reason = refusal('operator');
+  if (reason === null) return tab === 'console' ? <SerialConsole vm={vm.id} /> : <Screen vm={vm} />;
+  return (
+    <Card flush>
+      <EmptyState icon={Lock} title="You cannot use this console">
+        {reason}
+      </EmptyState>
+    </Card>
+  );
+}
+
+export function VmPage() {
+  const { vm: name = '', tab = '' } = useRoute().params;
+  const resource = useResource<VmDetailReply>(path`/v1/vms/${name}`, { everyMs: 3000 });
+  const vm = resource.data;
+  return (
+    <Page
+      title={vm?.name ?? name}
+      parent={{ label: 'VMs', href: '/vms' }}
+      badges={
+        vm && (
+          <>
+            {badge(stateOf(vm))}
+            {badge(protectionOf(vm))}
+          </>
+        )
+      }
+      actions={vm && <VmActions key={vm.id} vm={vm} />}
+    >
+      <Tabs
+        label="VM"
+        tabs={Object.entries(tabs).map(([key, label]) => ({
+          label,
+          href: key === '' ? path`/vms/${name}` : path`/vms/${name}/${key}`,
+          isCurrent: key === tab,
+        }))}
+      />
+      <Loaded resource={resource}>
+        {(loaded) => (
+          <ErrorBoundary>
+            <Tab vm={loaded} tab={tab} />
+          </ErrorBoundary>
+        )}
+      </Loaded>
+    </Page>
+  );
+}

@@ -1,0 +1,35 @@
+// A VM's state, protection and redundancy, each in a word.
+
+import type { VmReply } from '../../../../src/api/schema/vm.ts';
+import { Badge, type Tone } from '../../components/badge.tsx';
+
+type Word = readonly [string, Tone];
+
+const powers: Readonly<Record<VmReply['power'], Word>> = {
+  running: ['Running', 'good'],
+  off: ['Powered off', 'neutral'],
+  starting: ['Starting', 'info'],
+  stopping: ['Stopping', 'info'],
+  paused: ['Paused', 'warning'],
+  unknown: ['Unknown', 'warning'],
+};
+
+export function stateOf({ power, protection, migration }: VmReply): Word {
+  if (migration !== undefined) return ['Migrating', 'info'];
+  if (power !== 'off' || protection.status !== 'protected') return powers[power];
+  return protection.error === undefined ? ['Waiting', 'warning'] : ['Error', 'danger'];
+}
+
+export function protectionOf({ protection: { status } }: VmReply): Word {
+  if (status === 'protected') return ['Protected', 'good'];
+  if (status === 'unprotected') return ['Unprotected', 'neutral'];
+  return status === 'pending' ? ['Pending', 'info'] : ['Unknown', 'warning'];
+}
+
+export function storageOf({ accessible, redundancy: { state } }: VmReply): Word {
+  if (!accessible) return ['Inaccessible', 'danger'];
+  if (state === 'degraded') return ['Degraded', 'warning'];
+  return state === 'none' ? ['Not redundant', 'neutral'] : ['Healthy', 'good'];
+}
+
+export const badge = ([word, tone]: Word) => <Badge tone={tone}>{word}</Badge>;

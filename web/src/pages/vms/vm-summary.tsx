@@ -1,0 +1,155 @@
+// A VM's summary: why it is in its state, its charts, and its definition.
+
+import { lazy } from 'preact-iso';
+import type { MigrationReply } from '../../../../src/api/schema/operations/migration.ts';
+import type { VmExplanationReply } from '../../../../src/api/schema/operations/why.ts';
+import type { VmReply } from '../../../../src/api/schema/vm.ts';
+import { api, path } from '../../api/client.ts';
+import { useResource } from '../../api/resource.ts';
+import { Button } from '../../components/button.tsx';
+import { Card, Facts } from '../../components/card.tsx';
+import { Progress } from '../../components/progress.tsx';
+import { Loaded, Notice, Sentence } from '../../components/states.tsx';
+import { formatBytes, formatTime, plural } from '../../format.ts';
+import { badge, storageOf } from './vm-state.tsx';
+
+const VmCharts = lazy(async () => (await import('./vm-charts.tsx')).VmCharts);
+
+function Why({ why }: { why: VmExplanationReply }) {
+  const isGood = why.state === 'running' && why.findings.length <= 1;
+  const isBad = ['waiting', 'error', 'hung', 'paused', 'unknown'].includes(why.state);
+  const findings = why.findings.filter(
+    (one) =>
+      one.text !== why.summary || one.details.length + one.actions.length > 0 || one.next !== null,
+  );
+  return (
+    <div class="stack">
+      <Notice tone={isGood ? 'good' : isBad ? 'warning' : 'info'} title={why.summary}>
+        {why.view.limitation}
+      </Notice>
+      {!isGood && findings.length > 0 && (
+        <Card title="Why">
+          <div class="stack">
+            {findings.map(({ text, details, since, next, actions }) => (
+              <div key={text} class="finding">
+                <p>
+                  <strong>{text}</strong>{' '}
+                  {since !== null && <span class="muted">Since {formatTime(since)}.</span>}
+                </p>
+                {details.length > 0 && (
+                  <p class="muted">
+                    <Sentence text={details.join(' ')} />
+                  </p>
+                )}
+                {next !== null && (
+                  <p>
+                    Next: <Sentence text={next} />
+                  </p>
+                )}
+                {actions.length > 0 && (
+                  <ul aria-label="What you can do">
+                    {actions.map((action) => (
+                      <li key={action.text}>
+                        <Sentence text={action.text} />{' '}
+                        {action.command !== null && <code>{action.command}</code>}
+                      </li>
+                    ))}
+                  </ul>
+                )}
+              </div>
+            ))}
+          </div>
+        </Card>
+      )}
+    </div>
+  );
+}
+
+function Migration({
+  migration: { vm, from, to, phase, progress },
+}: {
+  migration: MigrationReply;
+}) {
+  const cancel = () => api.post(path`/v1/vms/${vm}/migrate/cancel`);
+  return (
+    <Card
+      title={`Migrating from ${from} to ${to}`}
+      actions={
+        <Button needs="operator" onClick={cancel}>
+          Cancel migration
+        </Button>
+      }
+    >
+      <Progress
+        label="Migration"
+        fraction={progress && 1 - progress.remainingBytes / progress.totalBytes}
+        text={
+          progress
+            ? `${formatBytes(progress.remainingBytes)} left, at ${formatBytes(progress.bytesPerSecond)}/s`
+            : phase
+        }
+      />
+    </Card>
+  );
+}
+
+function diskText(disk: VmReply['spec']['disks'][number]): string {
+  if ('path' in disk) return `${disk.path} (${disk.format})`;
+  const size = formatBytes(disk.sizeBytes);
+  if ('storage' in disk) return `${size} on ${disk.storage}`;
+  return `${size}, tolerates ${plural(disk.policy.failuresToTolerate, 'host failure')}`;
+}
+
+export function VmSummary({ vm }: { vm: VmReply }) {
+  const why = useResource<VmExplanationReply>(path`/v1/vms/${vm.id}/why`, { everyMs: 5000 });
+  const { spec, host, protection } = vm;
+  return (
+    <>
+      <Loaded resource={why}>{(reply) => <Why why={reply} />}</Loaded>
+      {vm.migration && <Migration migration={vm.migration} />}
+      <div class="grid">
+        <Card title="Status">
+          <Facts
+            items={[
+              ['Host', host === null ? '–' : <a href={path`/hosts/${host}`}>{host}</a>],
+              [
+                'HA',
+                'reason' in protection
+                  ? protection.reason
+                  : (protection.error ?? 'Restarted after a failure'),
+              ],
+              ['Restart priority', spec.priority],
+              [
+                'Storage',
+                <>
+                  {badge(storageOf(vm))} {vm.redundancy.text}
+                </>,
+              ],
+              ['Guest heartbeat', vm.ready ? 'Received' : 'None'],
+              vm.addresses.length > 0 && ['Addresses', vm.addresses.join(', ')],
+              vm.pending.length > 0 && [
+                'At the next start',
+                `Changes to ${vm.pending.map(({ field }) => field).join(', ')}`,
+              ],
+            ]}
+          />
+        </Card>
+        <Card title="Hardware">
+          <Facts
+            items={[
+              ['vCPUs', spec.cpus],
+              ['Memory', formatBytes(spec.memoryBytes)],
+              ['Boot', spec.boot],
+              ...spec.disks.map((disk) => [disk.name, diskText(disk)] as const),
+              ...(spec.nics ?? []).map(
+                (nic) => [nic.name, `${nic.bridge ?? 'user network'}, ${nic.mac}`] as const,
+              ),
+              ['Id', <span class="mono">{vm.id}</span>],
+            ]}
+          />
+        </Card>
+      </div>
+      {host !== null && <VmCharts vm={vm.id} />}
+    </>
+  );
+}

@@ -1,0 +1,135 @@
+// Reads a raw, qcow2 or ISO image in the browser. The host gets only plain disk content, so it needs no space for the
+// file and never parses one. The qcow2 format is described in QEMU's docs/interop/qcow2.rst.
+
+const partBytes = 1024 * 1024;
+
+export interface Part {
+  readonly offset: number;
+  readonly bytes: Uint8Array;
+}
+
+export interface Image {
+  readonly format: 'raw' | 'qcow2' | 'iso';
+  /** The size that a guest sees. */
+  readonly sizeBytes: number;
+  /** The content in order, at most `partBytes` at a time. What is left out is zeros. */
+  parts(): AsyncGenerator<Part>;
+}
+
+const convertFirst = 'Import it with `holdfast vm create`, or convert it with `qemu-img convert`.';
+const offsetMask = 0x00ff_ffff_ffff_fe00n;
+
+async function read(file: Blob, offset: number, length: number): Promise<Uint8Array<ArrayBuffer>> {
+  return new Uint8Array(await file.slice(offset, offset + length).arrayBuffer());
+}
+
+async function readAll(file: Blob, offset: number, length: number) {
+  if (offset + length > file.size) throw new Error('The image is truncated or damaged.');
+  return read(file, offset, length);
+}
+
+/** Rejects, with a sentence for the user, if the file cannot be imported. */
+export async function openImage(file: File): Promise<Image> {
+  const head = await read(file, 0, 32_774);
+  const has = (offset: number, magic: string) =>
+    String.fromCharCode(...head.subarray(offset, offset + magic.length)) === magic;
+  if (has(0, 'QFI\xfb')) return openQcow2(file);
+  const isIso = has(32_769, 'CD001') || has(32_769, 'BEA01');
+  const isForeign =
+    ['KDMV', 'vhdxfile', 'conectix', 'QED\0'].some((magic) => has(0, magic)) ||
+    has(64, '\x7f\x10\xda\xbe');
+  // A raw disk has no signature, so it must at least look like a disk, or be named like one.
+  const isDisk = has(510, '\x55\xaa') || /\.(raw|img)$/i.test(file.name);
+  if (!isIso && (isForeign || !isDisk || file.size === 0 || file.size % 512 !== 0)) {
+    throw new Error(`${file.name} is not a raw, qcow2 or ISO image. ${convertFirst}`);
+  }
+  return {
+    format: isIso ? 'iso' : 'raw',
+    sizeBytes: file.size,
+    async *parts() {
+      for (let offset = 0; offset < file.size; offset += partBytes) {
+        yield { offset, bytes: await read(file, offset, partBytes) };
+      }
+    },
+  };
+}
+
+async function openQcow2(file: File): Promise<Image> {
+  const header = new DataView((await readAll(file, 0, 104)).buffer);
+  const version = header.getUint32(4);
+  const clusterBits = header.getUint32(20);
+  const sizeBytes = Number(header.getBigUint64(24));
+  // Only the dirty bit is harmless: it concerns the reference counts.
+  const features = version === 3 ? header.getBigUint64(72) & ~1n : 0n;
+  if (header.getBigUint64(8) !== 0n)
+    throw new Error(`${file.name} needs a backing file. ${convertFirst}`);
+  const isKnown = [2, 3].includes(version) && clusterBits >= 9 && 2 ** clusterBits <= partBytes;
+  if (!isKnown || features !== 0n || header.getUint32(32) !== 0) {
+    throw new Error(
+      `${file.name} uses qcow2 features that the browser cannot read. ${convertFirst}`,
+    );
+  }
+  const clusterBytes = 2 ** clusterBits;
+  const tableSpan = (clusterBytes / 8) * clusterBytes;
+  const tables = Math.ceil(sizeBytes / tableSpan);
+  if (header.getUint32(36) < tables) throw new Error('The image is truncated or damaged.');
+  const l1 = new DataView(
+    (await readAll(file, Number(header.getBigUint64(40)), 8 * tables)).buffer,
+  );
+
+  async function cluster(entry: bigint, length: number): Promise<Uint8Array | null> {
+    if (entry & (1n << 62n)) {
+      const offsetBits = BigInt(70 - clusterBits);
+      const offset = Number(entry & ((1n << offsetBits) - 1n));
+      const sectors = Number((entry & ((1n << 62n) - 1n)) >> offsetBits) + 1;
+      const packed = await read(file, offset, sectors * 512 - (offset % 512));
+      return (await inflate(packed, clusterBytes)).subarray(0, length);
+    }
+    const offset = Number(entry & offsetMask);
+    return offset === 0 || entry & 1n ? null : readAll(file, offset, length);
+  }
+
+  async function* parts(): AsyncGenerator<Part> {
+    for (let table = 0; table < tables; table++) {
+      const at = Number(l1.getBigUint64(8 * table) & offsetMask);
+      if (at === 0) continue;
+      const l2 = new DataView((await readAll(file, at, clusterBytes)).buffer);
+      const end = Math.min(sizeBytes, (table + 1) * tableSpan);
+      for (let offset = table * tableSpan; offset < end; offset += partBytes) {
+        const length = Math.min(partBytes, end - offset);
+        const clusters = await Promise.all(
+          Array.from({ length: Math.ceil(length / clusterBytes) }, (_, index) => {
+            const entry = l2.getBigUint64(8 * ((offset % tableSpan) / clusterBytes + index));
+            return cluster(entry, Math.min(clusterBytes, length - index * clusterBytes));
+          }),
+        );
+        if (clusters.every((data) => data === null)) continue;
+        const bytes = new Uint8Array(length);
+        for (const [index, data] of clusters.entries()) bytes.set(data ?? [], index * clusterBytes);
+        yield { offset, bytes };
+      }
+    }
+  }
+  return { format: 'qcow2', sizeBytes, parts };
+}
+
+/** A compressed cluster is followed by unrelated bytes, at which the stream fails and drops its queue. So enough
+ * reads wait beforehand to take all of its output. */
+async function inflate(packed: Uint8Array<ArrayBuffer>, length: number): Promise<Uint8Array> {
+  const stream = new DecompressionStream('deflate-raw');
+  const reader = stream.readable.getReader();
+  const reads = Array.from({ length: length / 4096 + 2 }, () => reader.read().catch(() => null));
+  const writer = stream.writable.getWriter();
+  writer.write(packed).catch(() => {});
+  writer.close().catch(() => {});
+  const output = new Uint8Array(length);
+  let filled = 0;
+  for (const pending of reads) {
+    const chunk = (await pending)?.value;
+    if (chunk === undefined) break;
+    output.set(chunk.subarray(0, length - filled), filled);
+    filled += chunk.length;
+    if (filled >= length) return output;
+  }
+  throw new Error('The image is truncated or damaged.');
+}
