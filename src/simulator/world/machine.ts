@@ -320,7 +320,7 @@ export class Machine {
   #overheard(manager: Manager, process: Process): Manager {
     return {
       ...manager,
-      removeVm: (nameOrId) => {
+      removeVm: (nameOrId, ...condition) => {
         const found = manager.vms().find(({ id, name }) => id === nameOrId || name === nameOrId);
         let isAnswered = false;
         const answered = () => {
@@ -328,7 +328,7 @@ export class Machine {
         };
         // A VM that this host does not know can be removed only by its id.
         this.#world.removing(found?.id ?? vmId(nameOrId), () => !isAnswered && process.isAlive);
-        const removal = manager.removeVm(nameOrId);
+        const removal = manager.removeVm(nameOrId, ...condition);
         removal.then(answered, answered);
         return removal;
       },
