@@ -89,8 +89,11 @@ it('serves only the files of the web UI, with a content security policy', async 
 
 it('hides user data from viewers', async () => {
   const { call, manager, tokenOf } = await remoteHost();
-  const vm = { name: 'web', cloudInit: { userData: 'secret' } };
+  const operator = await tokenOf('operator');
+  const disks = [{ sizeBytes: 2 ** 30 }];
+  await call('POST /v1/vms', operator, { name: 'web', memoryBytes: 2 ** 30, disks });
+  const vm = { ...manager.vm('web'), cloudInit: { userData: 'secret' } };
   Object.assign(manager, { vm: () => vm, showVm: async () => vm });
   expect((await call('GET /v1/vms/web', await tokenOf('viewer'))).body['cloudInit']).toEqual({});
-  expect((await call('GET /v1/vms/web', await tokenOf('operator'))).body).toMatchObject(vm);
+  expect((await call('GET /v1/vms/web', operator)).body['cloudInit']).toEqual(vm.cloudInit);
 });
