@@ -4,7 +4,7 @@ import {
   countUntil,
   nextChange,
   previousChange,
-} from '../../web/src/simulator/playback.ts';
+} from '../../web/src/pages/simulator/playback.ts';
 
 const frames = [0, 1000, 1000, 4500].map((atMs) => ({ atMs }));
 
@@ -20,7 +20,7 @@ test('stepping visits each change once, and stops at the ends', () => {
   ]);
 });
 
-test('playing stops at the end, and does not skip the time in a hidden tab', () => {
+test('playing stops at the end, and does not skip ahead after a stall', () => {
   expect(advanced(100, 16, 4, 9000)).toBe(164);
   expect(advanced(8990, 16, 4, 9000)).toBe(9000);
   expect(advanced(0, 60_000, 4, 9000)).toBe(1000);

@@ -15,9 +15,30 @@ import {
 import type { ComponentType } from 'preact';
 import { lazy } from 'preact-iso';
 
+const hosts = lazy(async () => (await import('../pages/hosts/hosts-page.tsx')).HostsPage);
+const storage = lazy(async () => (await import('../pages/storage/storage-page.tsx')).StoragePage);
+const failovers = lazy(
+  async () => (await import('../pages/history/failovers-page.tsx')).FailoversPage,
+);
+
 /** A page reads its parameters with `useRoute()`. */
 export const pages: Readonly<Record<string, ComponentType>> = {
   '/vms': lazy(async () => (await import('../pages/vms/vm-list-page.tsx')).VmListPage),
+  '/': lazy(async () => (await import('../pages/overview/overview-page.tsx')).OverviewPage),
+  '/hosts': hosts,
+  '/devices': hosts,
+  '/what-if': hosts,
+  '/hosts/:host': lazy(async () => (await import('../pages/hosts/host-page.tsx')).HostPage),
+  '/storage': storage,
+  '/storage/storages': storage,
+  '/failovers': failovers,
+  '/failovers/migrations': failovers,
+  '/events': lazy(async () => (await import('../pages/history/events-page.tsx')).EventsPage),
+  '/tasks': lazy(async () => (await import('../pages/history/tasks-page.tsx')).TasksPage),
+  '/users': lazy(async () => (await import('../pages/users/users-page.tsx')).UsersPage),
+  '/simulator': lazy(
+    async () => (await import('../pages/simulator/simulator-page.tsx')).SimulatorPage,
+  ),
 };
 
 export const navigation: readonly { label: string; href: string; icon: LucideIcon }[] = [

@@ -40,7 +40,7 @@ function MaybeLink(props: {
   // In SVG the attribute's case matters.
   const focus = props.skip ? { tabindex: -1 } : {};
   return (
-    <a href={props.href} aria-label={props.label} {...focus}>
+    <a href={props.href} {...focus}>
       {content}
     </a>
   );

@@ -4,7 +4,7 @@ import type { Card, Layout, Rail } from './layout.ts';
 import type { Scene } from './scene.ts';
 import { isIsolated, networkLabels } from './scene-text.ts';
 
-const charWidth = 6.3;
+const charWidth = 6.8;
 const stubLength = 18;
 const splitColours = 4;
 

@@ -21,7 +21,7 @@ export function previousChange(frames: Timed, atMs: number): number {
   return frames.findLast((frame) => frame.atMs < atMs)?.atMs ?? 0;
 }
 
-/** A hidden tab gets no animation frames. It continues where it was, and does not skip ahead. */
+/** After a stall of the page, it continues where it was, and does not skip ahead. */
 const maxFrameMs = 250;
 
 export function advanced(atMs: number, elapsedMs: number, speed: number, endMs: number): number {

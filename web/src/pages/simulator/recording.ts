@@ -1,7 +1,7 @@
 // A finished simulation as the page plays it, and the messages between the page and its worker.
 
-import type { ScenarioResult } from '../../../src/scenario/scenario.ts';
-import type { Scene } from '../picture/scene.ts';
+import type { ScenarioResult } from '../../../../src/scenario/scenario.ts';
+import type { Scene } from '../../picture/scene.ts';
 
 export interface Frame {
   readonly atMs: number;

@@ -5,16 +5,25 @@ import type { WorkerReply } from './recording.ts';
 
 const reply = (message: WorkerReply) => postMessage(message);
 
-// A message is a new task, so all promise reactions run before it. Unlike a timer, it has no minimum delay.
+// A browser runs all promise reactions after each listener that it calls. A message is slow, so each has many
+// listeners, and each listener is one turn. The last sends the next message.
+const turnsPerMessage = 256;
 const { port1, port2 } = new MessageChannel();
+let resume = (): void => {};
+for (let turn = 0; turn < turnsPerMessage; turn++) {
+  port1.addEventListener('message', () => resume());
+}
+port1.addEventListener('message', () => port2.postMessage(null));
+port1.start();
+
 function nextTurn(): Promise<void> {
   return new Promise((resolve) => {
-    port1.onmessage = () => resolve();
-    port2.postMessage(null);
+    resume = resolve;
   });
 }
 
 addEventListener('message', ({ data }: MessageEvent<string>) => {
+  port2.postMessage(null);
   let percent = 0;
   const onProgress = (share: number) => {
     if (share * 100 < percent + 1) return;

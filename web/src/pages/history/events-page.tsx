@@ -1,0 +1,123 @@
+// The events of all hosts. The filters are in the address, so that a view can be linked to.
+
+import { Pause, Play, ScrollText } from 'lucide-preact';
+import { useEffect, useState } from 'preact/hooks';
+import { useLocation } from 'preact-iso';
+import { eventTypes } from '../../../../src/model/events.ts';
+import { cluster } from '../../api/live.ts';
+import { Badge } from '../../components/badge.tsx';
+import { Button } from '../../components/button.tsx';
+import { Card } from '../../components/card.tsx';
+import { Field, SelectField, TextField } from '../../components/fields.tsx';
+import { Gaps } from '../../components/gaps.tsx';
+import { Page } from '../../components/page.tsx';
+import { EmptyState, ErrorState, Loading } from '../../components/states.tsx';
+import { useEventFeed } from './event-feed.ts';
+import { EventList } from './event-list.tsx';
+import type { FeedFilter } from './feed-merge.ts';
+
+const typingMs = 400;
+const types = Object.keys(eventTypes);
+const groups = [...new Set(types.map((type) => type.split('.')[0] ?? type))];
+const typeOptions = [
+  { value: '', label: 'All types' },
+  ...groups.map((value) => ({ value, label: `${value}.*` })),
+  ...types.toSorted().map((value) => ({ value, label: value })),
+];
+
+/** The value of a `datetime-local` input. */
+function localTime(ms: string): string {
+  const date = new Date(Number(ms));
+  if (ms === '' || Number.isNaN(date.getTime())) return '';
+  return new Date(date.getTime() - date.getTimezoneOffset() * 60_000).toISOString().slice(0, 16);
+}
+
+function Filters({
+  filter,
+  onChange,
+}: {
+  filter: FeedFilter;
+  onChange: (change: Partial<FeedFilter>) => void;
+}) {
+  const [vm, setVm] = useState(filter.vm);
+  useEffect(() => setVm(filter.vm), [filter.vm]);
+  useEffect(() => {
+    const timer = setTimeout(
+      () => vm.trim() !== filter.vm && onChange({ vm: vm.trim() }),
+      typingMs,
+    );
+    return () => clearTimeout(timer);
+  });
+  const hosts = new Set(['', ...(cluster.value?.hosts.map(({ name }) => name) ?? []), filter.host]);
+  return (
+    <div class="grid" style={{ '--column': '150px' }}>
+      <SelectField
+        label="Type"
+        value={filter.type}
+        options={typeOptions}
+        onChange={(type) => onChange({ type })}
+      />
+      <SelectField
+        label="Seen by"
+        value={filter.host}
+        options={[...hosts].map((value) => ({ value, label: value || 'All hosts' }))}
+        onChange={(host) => onChange({ host })}
+      />
+      <TextField label="VM" type="search" placeholder="All VMs" value={vm} onChange={setVm} />
+      <Field label="Before">
+        {(control) => (
+          <input
+            {...control}
+            type="datetime-local"
+            defaultValue={localTime(filter.until)}
+            onChange={({ currentTarget }) => {
+              const ms = Date.parse(currentTarget.value);
+              onChange({ until: ms > 0 ? String(ms) : '' });
+            }}
+          />
+        )}
+      </Field>
+    </div>
+  );
+}
+
+export function EventsPage() {
+  const location = useLocation();
+  const { type = '', host = '', vm = '', until = '' } = location.query;
+  const filter = { type, host, vm, until };
+  const [isLive, setLive] = useState(true);
+  const { feed, error, loadOlder } = useEventFeed(filter, isLive);
+  const change = (changed: Partial<FeedFilter>) => {
+    const values = Object.entries({ ...filter, ...changed }).filter(([, value]) => value !== '');
+    location.route(`/events?${new URLSearchParams(values)}`, true);
+  };
+  return (
+    <Page
+      title="Events"
+      badges={<Badge tone={isLive ? 'good' : 'neutral'}>{isLive ? 'Live' : 'Paused'}</Badge>}
+      actions={
+        <Button icon={isLive ? Pause : Play} onClick={() => setLive(!isLive)}>
+          {isLive ? 'Pause' : 'Resume'}
+        </Button>
+      }
+    >
+      <Filters filter={filter} onChange={change} />
+      {error && <ErrorState error={error} />}
+      {feed === undefined ? (
+        !error && <Loading />
+      ) : (
+        <>
+          <Gaps what="Events" gaps={feed.gaps} />
+          <Card flush>
+            {feed.events.length === 0 ? (
+              <EmptyState icon={ScrollText} title="No events match" />
+            ) : (
+              <EventList events={feed.events} />
+            )}
+          </Card>
+          {feed.hasOlder && <Button onClick={loadOlder}>Show older</Button>}
+        </>
+      )}
+    </Page>
+  );
+}

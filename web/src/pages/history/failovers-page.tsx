@@ -1,0 +1,122 @@
+// The latest outages, or migrations, of all VMs. The history says which VMs had one; their timelines have the rest.
+
+import { LifeBuoy } from 'lucide-preact';
+import { useEffect, useState } from 'preact/hooks';
+import { useLocation } from 'preact-iso';
+import type {
+  HistoryGapReply,
+  HistoryPageReply,
+  TimelineEntryReply,
+  VmTimelineReply,
+} from '../../../../src/api/schema/operations/history.ts';
+import { type ApiError, api, asApiError, path } from '../../api/client.ts';
+import { onEvent } from '../../api/live.ts';
+import { startRefresher } from '../../api/refresher.ts';
+import { Button } from '../../components/button.tsx';
+import { Card } from '../../components/card.tsx';
+import { Gaps } from '../../components/gaps.tsx';
+import { Page, Tabs } from '../../components/page.tsx';
+import { EmptyState, Loaded } from '../../components/states.tsx';
+import { TimelineEntry } from '../../timeline/timeline-entry.tsx';
+
+type Kind = TimelineEntryReply['kind'];
+
+const pageEntries = 10;
+const maxEntries = 100;
+const pollMs = 30_000;
+/** The events with which an entry can begin. */
+const openers = { outage: 'failover.detected,vm.paused,vm.exited', migration: 'vm.migrating' };
+
+interface Latest {
+  readonly entries: readonly { key: string; vm: string; entry: TimelineEntryReply }[];
+  readonly hasOlder: boolean;
+  readonly gaps: readonly HistoryGapReply[];
+}
+
+async function loadLatest(kind: Kind, count: number, signal: AbortSignal): Promise<Latest> {
+  const { events, gaps } = await api.get<HistoryPageReply>(
+    `/v1/history?limit=1000&type=${openers[kind]}`,
+    { signal },
+  );
+  const vms = [...new Set(events.flatMap(({ vm }) => vm ?? []))];
+  const timelines = await Promise.all(
+    vms
+      .slice(0, count)
+      .map((vm) => api.get<VmTimelineReply>(path`/v1/vms/${vm}/timeline`, { signal })),
+  );
+  const entries = timelines
+    .flatMap(({ vm, name, entries }) =>
+      entries.map((entry, index) => ({ key: `${vm} ${index}`, vm: name, entry })),
+    )
+    .filter(({ entry }) => entry.kind === kind)
+    .sort((a, b) => b.entry.startedAt - a.entry.startedAt || a.vm.localeCompare(b.vm));
+  return {
+    entries: entries.slice(0, count),
+    hasOlder: Math.max(vms.length, entries.length) > count,
+    gaps,
+  };
+}
+
+function Entries({ kind }: { kind: Kind }) {
+  const [count, setCount] = useState(pageEntries);
+  const [{ data, error }, setState] = useState<{ data?: Latest; error?: ApiError }>({});
+  useEffect(() => {
+    const refresher = startRefresher(async (signal) => {
+      const result = await loadLatest(kind, count, signal).then(
+        (data) => () => ({ data }),
+        (thrown: unknown) => (last: object) => ({ ...last, error: asApiError(thrown) }),
+      );
+      if (!signal.aborted) setState(result);
+    }, pollMs);
+    const unsubscribe = onEvent((event) => {
+      if (event === null || /^(vm|failover|host)\./.test(event.type)) refresher.request();
+    });
+    return () => {
+      unsubscribe();
+      refresher.stop();
+    };
+  }, [kind, count]);
+
+  return (
+    <Loaded resource={{ data, error, reload: () => {} }}>
+      {({ entries, hasOlder, gaps }) => (
+        <>
+          <Gaps what="Events" gaps={gaps} />
+          {entries.length === 0 && (
+            <Card flush>
+              <EmptyState
+                icon={LifeBuoy}
+                title={kind === 'outage' ? 'No VM has had an outage' : 'No VM has migrated'}
+              >
+                Each one appears here as it happens, with where its time goes.
+              </EmptyState>
+            </Card>
+          )}
+          {entries.map(({ key, vm, entry }) => (
+            <TimelineEntry key={key} vm={vm} entry={entry} />
+          ))}
+          {hasOlder && count < maxEntries && (
+            <Button onClick={() => setCount(count + pageEntries)}>Show older</Button>
+          )}
+          {hasOlder && count >= maxEntries && (
+            <p class="muted">Each VM's Timeline tab has its older entries.</p>
+          )}
+        </>
+      )}
+    </Loaded>
+  );
+}
+
+export function FailoversPage() {
+  const kind = useLocation().path === '/failovers/migrations' ? 'migration' : 'outage';
+  const tabs = [
+    { label: 'Outages', href: '/failovers', isCurrent: kind === 'outage' },
+    { label: 'Migrations', href: '/failovers/migrations', isCurrent: kind === 'migration' },
+  ];
+  return (
+    <Page title="Failovers">
+      <Tabs label="Kind" tabs={tabs} />
+      <Entries key={kind} kind={kind} />
+    </Page>
+  );
+}

@@ -1,0 +1,76 @@
+// The storage devices of one host or of all.
+
+import { HardDrive } from 'lucide-preact';
+import type { HostReply } from '../../../../src/api/schema/cluster.ts';
+import { path } from '../../api/client.ts';
+import { Badge } from '../../components/badge.tsx';
+import { EmptyState } from '../../components/states.tsx';
+import { type Column, Table } from '../../components/table.tsx';
+import { Usage } from '../../components/usage.tsx';
+import { formatBytes } from '../../format.ts';
+
+type Row = HostReply['devices'][number] & { readonly host: HostReply };
+
+function Health({ host, problem, fill, slow }: Row) {
+  if (problem !== null) {
+    return (
+      <>
+        <Badge tone="danger">Failed</Badge>
+        <p class="muted">{problem}</p>
+      </>
+    );
+  }
+  if (host.storage === 'unreachable') return <Badge>Unreachable</Badge>;
+  if (fill === 'full') return <Badge tone="danger">Full</Badge>;
+  if (slow || fill === 'nearFull')
+    return <Badge tone="warning">{slow ? 'Slow' : 'Nearly full'}</Badge>;
+  return <Badge tone="good">Healthy</Badge>;
+}
+
+const columns: readonly Column<Row>[] = [
+  {
+    header: 'Host',
+    cell: ({ host }) => <a href={path`/hosts/${host.name}`}>{host.name}</a>,
+    sortBy: ({ host }) => host.name,
+  },
+  { header: 'Device', cell: ({ name }) => <span class="mono">{name}</span> },
+  { header: 'Class', secondary: true, cell: (device) => device.class },
+  { header: 'Health', cell: (device) => <Health {...device} /> },
+  {
+    header: 'Used',
+    width: '24%',
+    cell: ({ host, name, totalBytes, freeBytes }) => (
+      <Usage
+        label={`Used space on ${name} of ${host.name}`}
+        usedBytes={totalBytes - freeBytes}
+        totalBytes={totalBytes}
+      />
+    ),
+    sortBy: ({ totalBytes, freeBytes }) => 1 - freeBytes / (totalBytes || 1),
+  },
+  {
+    header: 'Provisioned',
+    align: 'end',
+    secondary: true,
+    cell: (device) => formatBytes(device.provisionedBytes),
+  },
+  { header: 'Components', align: 'end', secondary: true, cell: (device) => device.components },
+  {
+    header: 'Latency',
+    align: 'end',
+    secondary: true,
+    cell: ({ latencyMs }) => (latencyMs === null ? '–' : `${latencyMs.toFixed(1)} ms`),
+  },
+];
+
+export function Devices({ hosts }: { hosts: readonly HostReply[] }) {
+  return (
+    <Table
+      label="Devices"
+      columns={hosts.length > 1 ? columns : columns.slice(1)}
+      rows={hosts.flatMap((host) => host.devices.map((device) => ({ ...device, host })))}
+      rowKey={({ host, name }) => `${host.name} ${name}`}
+      empty={<EmptyState icon={HardDrive} title="No devices have been reported" />}
+    />
+  );
+}

@@ -1,0 +1,41 @@
+// The answer of `host why`: each finding with its evidence, what happens next, and what a person can do.
+
+import type { HostExplanationReply } from '../../../../src/api/schema/operations/why.ts';
+import { Notice, Sentence } from '../../components/states.tsx';
+import { formatTime } from '../../format.ts';
+
+export function Findings({ explanation }: { explanation: HostExplanationReply }) {
+  return explanation.findings.map(({ reason, text, details, since, next, actions }) => {
+    const isPlanned = /maintenance|witness|shut/.test(reason);
+    const tone = reason === 'healthy' ? 'good' : isPlanned ? 'info' : 'warning';
+    return (
+      <Notice key={text} tone={tone} title={text}>
+        {details.map((detail) => (
+          <p key={detail}>
+            <Sentence text={detail} />
+          </p>
+        ))}
+        {since !== null && <p>Since {formatTime(since)}.</p>}
+        {next !== null && (
+          <p>
+            <Sentence text={next} />
+          </p>
+        )}
+        {actions.length > 0 && (
+          <ul>
+            {actions.map((action) => (
+              <li key={action.text}>
+                {action.text}
+                {action.command !== null && (
+                  <>
+                    : <code>{action.command}</code>
+                  </>
+                )}
+              </li>
+            ))}
+          </ul>
+        )}
+      </Notice>
+    );
+  });
+}

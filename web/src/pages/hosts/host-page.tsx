@@ -1,0 +1,150 @@
+// One host: why it does or does not take VMs and data, what it has, and its maintenance.
+
+import { ScrollText, Server } from 'lucide-preact';
+import { useRoute } from 'preact-iso';
+import type { HostReply } from '../../../../src/api/schema/cluster.ts';
+import type { HostExplanationReply } from '../../../../src/api/schema/operations/why.ts';
+import type { VmReply } from '../../../../src/api/schema/vm.ts';
+import { path } from '../../api/client.ts';
+import { cluster } from '../../api/live.ts';
+import { useResource } from '../../api/resource.ts';
+import { Badge } from '../../components/badge.tsx';
+import { Card, Facts } from '../../components/card.tsx';
+import { Page } from '../../components/page.tsx';
+import { EmptyState, Loaded, Loading } from '../../components/states.tsx';
+import { Usage } from '../../components/usage.tsx';
+import { formatBytes, plural } from '../../format.ts';
+import { memoryByHost } from '../../picture/live-scene.ts';
+import { fewNames } from '../../picture/scene-text.ts';
+import { Devices } from './devices.tsx';
+import { Findings } from './findings.tsx';
+import { HostBadges } from './host-state.tsx';
+import { MaintenanceButton, MaintenanceCard } from './maintenance.tsx';
+import { Outcome, useWhatIf } from './what-if.tsx';
+
+const whyPollMs = 4000;
+const maxVms = 60;
+const parent = { label: 'Hosts', href: '/hosts' };
+
+function Contacts({ seenBy, notSeenBy }: HostExplanationReply['haNetwork']) {
+  if (notSeenBy.length === 0)
+    return seenBy.length === 0 ? 'No other host is up' : `Seen by ${fewNames(seenBy)}`;
+  return (
+    <>
+      <Badge tone="danger">{seenBy.length === 0 ? 'Not seen' : 'Partitioned'}</Badge>
+      {seenBy.length > 0 && (
+        <p>
+          Seen by {fewNames(seenBy)}; not by {fewNames(notSeenBy)}
+        </p>
+      )}
+    </>
+  );
+}
+
+function Intake({ value }: { value: HostExplanationReply['takesVms'] }) {
+  const [text, tone] = (
+    { yes: ['Yes', 'good'], limited: ['Limited', 'warning'], no: ['No', 'neutral'] } as const
+  )[value];
+  return <Badge tone={tone}>{text}</Badge>;
+}
+
+function Details({ host }: { host: HostReply }) {
+  const { name, capabilities } = host;
+  const why = useResource<HostExplanationReply>(path`/v1/hosts/${name}/why`, {
+    everyMs: whyPollMs,
+  });
+  const vms = (useResource<VmReply[]>('/v1/vms').data ?? []).filter(
+    (vm) => vm.host === name && vm.power !== 'off',
+  );
+  const whatIf = useWhatIf({ hosts: [name] });
+  const answer = why.data;
+  return (
+    <>
+      <Loaded resource={why}>{(found) => <Findings explanation={found} />}</Loaded>
+      {host.maintenance && <MaintenanceCard host={name} />}
+      <div class="grid">
+        <Card title="Status">
+          <Facts
+            items={[
+              ['HA network', answer && <Contacts {...answer.haNetwork} />],
+              ['Storage network', answer && <Contacts {...answer.storageNetwork} />],
+              ['Takes VMs', answer && <Intake value={answer.takesVms} />],
+              ['Takes data', answer && <Intake value={answer.takesData} />],
+              host.state !== 'hostDown' && [
+                'If it fails now',
+                whatIf.error?.message ??
+                  whatIf.data?.failures.map((failure) => <Outcome failure={failure} />),
+              ],
+            ]}
+          />
+        </Card>
+        <Card title="Resources">
+          <Facts
+            items={[
+              [
+                'Memory',
+                <Usage
+                  label="Memory of its VMs"
+                  usedBytes={memoryByHost(vms).get(name) ?? 0}
+                  totalBytes={host.memoryBytes}
+                />,
+              ],
+              ['CPUs', host.cpus],
+              capabilities !== null && ['Accelerator', capabilities.accelerator],
+              capabilities !== null && ['Bridges', capabilities.bridges.join(', ') || 'None'],
+              host.site !== null && ['Site', host.site],
+              ['Version', host.version ?? 'Unknown'],
+            ]}
+          />
+        </Card>
+      </div>
+      <Card title={vms.length === 0 ? 'VMs' : plural(vms.length, 'VM')}>
+        {vms.length === 0 && <p class="muted">No VM is known to run on this host.</p>}
+        <div class="row">
+          {vms.slice(0, maxVms).map((vm) => (
+            <a key={vm.id} class="button" href={path`/vms/${vm.name}`}>
+              {vm.name}
+              <small class="muted">
+                {vm.power === 'running' ? formatBytes(vm.spec.memoryBytes) : vm.power}
+              </small>
+            </a>
+          ))}
+          {vms.length > maxVms && <span class="muted">and {vms.length - maxVms} more</span>}
+        </div>
+      </Card>
+      <Card flush title="Devices">
+        <Devices hosts={[host]} />
+      </Card>
+    </>
+  );
+}
+
+export function HostPage() {
+  const name = useRoute().params['host'] ?? '';
+  const host = cluster.value?.hosts.find((it) => it.name === name);
+  if (host === undefined) {
+    return (
+      <Page title={name} parent={parent}>
+        {cluster.value ? (
+          <EmptyState icon={Server} title="The cluster has no such host." />
+        ) : (
+          <Loading />
+        )}
+      </Page>
+    );
+  }
+  const actions = (
+    <>
+      <a class="button" href={path`/events?host=${name}`}>
+        <ScrollText size={16} aria-hidden="true" />
+        Events
+      </a>
+      <MaintenanceButton host={host} />
+    </>
+  );
+  return (
+    <Page title={name} parent={parent} badges={<HostBadges host={host} />} actions={actions}>
+      <Details key={name} host={host} />
+    </Page>
+  );
+}

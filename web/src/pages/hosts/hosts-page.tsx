@@ -1,0 +1,117 @@
+// The hosts of the cluster, their devices, and what their failure would cost.
+
+import { useLocation } from 'preact-iso';
+import type { HostReply } from '../../../../src/api/schema/cluster.ts';
+import type { VmReply } from '../../../../src/api/schema/vm.ts';
+import { path } from '../../api/client.ts';
+import { cluster } from '../../api/live.ts';
+import { useResource } from '../../api/resource.ts';
+import { Card } from '../../components/card.tsx';
+import { Page, Tabs } from '../../components/page.tsx';
+import { Progress } from '../../components/progress.tsx';
+import { Loading } from '../../components/states.tsx';
+import { type Column, Table } from '../../components/table.tsx';
+import { Usage } from '../../components/usage.tsx';
+import { memoryByHost } from '../../picture/live-scene.ts';
+import { Devices } from './devices.tsx';
+import { HostBadges, isConnected } from './host-state.tsx';
+import { WhatIf } from './what-if.tsx';
+
+const views = { hosts: 'Hosts', devices: 'Devices', 'what-if': 'What if' };
+
+function HostTable({ hosts }: { hosts: readonly HostReply[] }) {
+  const memory = memoryByHost(useResource<VmReply[]>('/v1/vms').data ?? []);
+  const loads = useResource<HostReply[]>('/v1/hosts?load=true', { when: () => false }).data;
+  const columns: Column<HostReply>[] = [
+    {
+      header: 'Name',
+      cell: ({ name, site }) => (
+        <>
+          <a href={path`/hosts/${name}`}>{name}</a>
+          {site !== null && <p class="muted">{site}</p>}
+        </>
+      ),
+      sortBy: ({ name }) => name,
+    },
+    { header: 'State', cell: (host) => <HostBadges host={host} />, sortBy: ({ state }) => state },
+    {
+      header: 'VMs',
+      align: 'end',
+      cell: (host) => (isConnected(host) ? host.vms : '–'),
+      sortBy: ({ vms }) => vms,
+    },
+    {
+      header: 'CPU',
+      width: '17%',
+      secondary: true,
+      cell: ({ name, cpus }) => {
+        const load = loads?.find((host) => host.name === name)?.load;
+        if (!load || cpus === 0) return <span class="muted">–</span>;
+        return (
+          <Progress
+            label={`CPU load of ${name}`}
+            fraction={load.cpus / cpus}
+            text={`${load.cpus.toFixed(1)} of ${cpus} CPUs`}
+          />
+        );
+      },
+    },
+    {
+      header: 'Memory',
+      width: '17%',
+      secondary: true,
+      cell: (host) => (
+        <Usage
+          label={`Memory of ${host.name}`}
+          usedBytes={memory.get(host.name) ?? 0}
+          totalBytes={isConnected(host) ? host.memoryBytes : 0}
+        />
+      ),
+      sortBy: ({ name, memoryBytes }) => (memory.get(name) ?? 0) / (memoryBytes || 1),
+    },
+    {
+      header: 'Devices',
+      width: '17%',
+      secondary: true,
+      cell: ({ name, diskTotalBytes, diskFreeBytes }) => (
+        <Usage
+          label={`Used space on ${name}`}
+          usedBytes={diskTotalBytes - diskFreeBytes}
+          totalBytes={diskTotalBytes}
+        />
+      ),
+      sortBy: ({ diskTotalBytes, diskFreeBytes }) => 1 - diskFreeBytes / (diskTotalBytes || 1),
+    },
+    { header: 'Version', secondary: true, cell: ({ version }) => version ?? '–' },
+  ];
+  return <Table label="Hosts" columns={columns} rows={hosts} rowKey={({ name }) => name} />;
+}
+
+export function HostsPage() {
+  const location = useLocation();
+  const view = location.path.slice(1);
+  const status = cluster.value;
+  const tabs = Object.entries(views).map(([key, label]) => ({
+    label,
+    href: `/${key}`,
+    isCurrent: key === view,
+  }));
+  return (
+    <Page title="Hosts">
+      <Tabs label="View" tabs={tabs} />
+      {status === undefined ? (
+        <Loading />
+      ) : view === 'what-if' ? (
+        <WhatIf status={status} />
+      ) : (
+        <Card flush>
+          {view === 'devices' ? (
+            <Devices hosts={status.hosts} />
+          ) : (
+            <HostTable hosts={status.hosts} />
+          )}
+        </Card>
+      )}
+    </Page>
+  );
+}

@@ -1,0 +1,191 @@
+// Entering and leaving maintenance, and the progress of emptying a host.
+
+import { Wrench } from 'lucide-preact';
+import { useState } from 'preact/hooks';
+import type { HostReply } from '../../../../src/api/schema/cluster.ts';
+import type {
+  MaintenanceReply,
+  StopVerdictReply,
+} from '../../../../src/api/schema/operations/maintenance.ts';
+import { api, path } from '../../api/client.ts';
+import { useResource } from '../../api/resource.ts';
+import { Badge } from '../../components/badge.tsx';
+import { Button } from '../../components/button.tsx';
+import { Card, Facts } from '../../components/card.tsx';
+import { confirm, Dialog } from '../../components/dialog.tsx';
+import { CheckField } from '../../components/fields.tsx';
+import { Progress } from '../../components/progress.tsx';
+import { Loaded, Notice, Sentence } from '../../components/states.tsx';
+import { formatTime, plural } from '../../format.ts';
+import { fewNames } from '../../picture/scene-text.ts';
+
+const progressPollMs = 1000;
+const maxListed = 8;
+
+const urlOf = (host: string) => path`/v1/hosts/${host}/maintenance`;
+
+function useStopVerdict(host: string) {
+  return useResource<StopVerdictReply>(path`/v1/cluster/ok-to-stop?hosts=${host}`);
+}
+
+function Blockers({ host, verdict: { blockers } }: { host: string; verdict: StopVerdictReply }) {
+  return (
+    <Notice
+      tone="danger"
+      title={`${plural(blockers.length, 'object')} would be inaccessible without ${host}`}
+    >
+      {blockers.slice(0, maxListed).map(({ object, text }) => (
+        <p key={object}>
+          <Sentence text={text} />
+        </p>
+      ))}
+      {blockers.length > maxListed && <p>and {blockers.length - maxListed} more</p>}
+    </Notice>
+  );
+}
+
+function EnterDialog({ host, onClose }: { host: string; onClose: () => void }) {
+  const verdict = useStopVerdict(host);
+  const [evacuateData, setEvacuateData] = useState(false);
+  const [force, setForce] = useState(false);
+  return (
+    <Dialog
+      title={`Put ${host} in maintenance?`}
+      submitLabel="Enter maintenance"
+      isDestructive={force}
+      onClose={onClose}
+      onSubmit={() => api.put(urlOf(host), { on: true, evacuateData, force })}
+    >
+      <Loaded resource={verdict}>
+        {(found) => (
+          <>
+            <p>
+              {found.vms.length === 0
+                ? 'No VM runs on it, and none will be placed there.'
+                : `${plural(found.vms.length, 'VM')} will migrate to other hosts, and return afterwards: ${fewNames(found.vms)}.`}
+            </p>
+            {!found.ok && <Blockers host={host} verdict={found} />}
+            <CheckField
+              label="Also move its data"
+              hint="Moves its replicas and votes to other hosts. For a long absence, or before you remove it."
+              value={evacuateData}
+              onChange={setEvacuateData}
+            />
+            {!found.ok && (
+              <CheckField
+                label="Enter anyway"
+                hint="These objects stay accessible only while the host is up."
+                value={force}
+                onChange={setForce}
+              />
+            )}
+          </>
+        )}
+      </Loaded>
+    </Dialog>
+  );
+}
+
+export function MaintenanceButton({ host: { name, maintenance } }: { host: HostReply }) {
+  const [isAsking, setAsking] = useState(false);
+  const leave = () =>
+    confirm({
+      title: `End the maintenance of ${name}?`,
+      body: 'It takes VMs again, and the VMs that left it migrate back.',
+      action: 'Leave maintenance',
+      isDestructive: false,
+      run: () => api.put(urlOf(name), { on: false }),
+    });
+  return (
+    <>
+      <Button icon={Wrench} needs="admin" onClick={maintenance ? leave : () => setAsking(true)}>
+        {maintenance ? 'Leave' : 'Enter'} maintenance
+      </Button>
+      {isAsking && <EnterDialog host={name} onClose={() => setAsking(false)} />}
+    </>
+  );
+}
+
+function Leaving({
+  vm: { name, state, to, percent, problem },
+}: {
+  vm: MaintenanceReply['vms'][number];
+}) {
+  if (state === 'migrating') {
+    return (
+      <Progress
+        label={`Migration of ${name}`}
+        fraction={percent === null ? null : percent / 100}
+        text={`Migrating to ${to}`}
+      />
+    );
+  }
+  return (
+    <>
+      <Badge tone={state === 'blocked' ? 'danger' : 'neutral'}>
+        {{ pending: 'Pending', blocked: 'Blocked', stopping: 'Stopping' }[state]}
+      </Badge>
+      {problem !== null && (
+        <p class="muted">
+          <Sentence text={problem} />
+        </p>
+      )}
+    </>
+  );
+}
+
+function Drain({ status }: { status: MaintenanceReply }) {
+  const { host, vms, away, replicas, votes, evacuateData, dataProblem } = status;
+  const verdict = useStopVerdict(host).data;
+  const isEmpty = vms.length === 0 && (!evacuateData || replicas + votes === 0);
+  const total = vms.length + away.length;
+  return (
+    <div class="stack">
+      {!status.confirmed && (
+        <Notice tone="warning" title={`${host} has not confirmed its maintenance`}>
+          It does so when it is reached again. Until then, VMs may run there.
+        </Notice>
+      )}
+      {status.confirmed && isEmpty && verdict?.ok && (
+        <Notice tone="good" title={`${host} has no VMs, and can be shut down`} />
+      )}
+      {verdict?.ok === false && <Blockers host={host} verdict={verdict} />}
+      {vms.length > 0 && (
+        <Progress
+          label="VMs that have left"
+          fraction={away.length / total}
+          text={`${away.length} of ${plural(total, 'VM')} moved`}
+        />
+      )}
+      <Facts
+        items={[
+          ...vms.slice(0, maxListed).map((vm) => [vm.name, <Leaving vm={vm} />] as const),
+          vms.length > maxListed && ['More VMs', vms.length - maxListed],
+          away.length > 0 && ['Will return', fewNames(away)],
+          [
+            'Its data',
+            <>
+              {plural(replicas, 'replica')} and {plural(votes, 'vote')}{' '}
+              {evacuateData ? 'left to move' : 'stay on it'}
+              {dataProblem !== null && (
+                <p class="muted">
+                  <Sentence text={dataProblem} />
+                </p>
+              )}
+            </>,
+          ],
+          status.since !== null && ['In maintenance since', formatTime(status.since)],
+        ]}
+      />
+    </div>
+  );
+}
+
+export function MaintenanceCard({ host }: { host: string }) {
+  const status = useResource<MaintenanceReply>(urlOf(host), { everyMs: progressPollMs });
+  return (
+    <Card title="Maintenance">
+      <Loaded resource={status}>{(found) => <Drain status={found} />}</Loaded>
+    </Card>
+  );
+}

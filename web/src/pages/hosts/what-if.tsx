@@ -1,0 +1,158 @@
+// What would become of the VMs if hosts failed now. It only asks, and changes nothing.
+
+import { useEffect, useState } from 'preact/hooks';
+import type { ClusterReply } from '../../../../src/api/schema/cluster.ts';
+import type { WhatIfBody, WhatIfReply } from '../../../../src/api/schema/operations/capacity.ts';
+import { type ApiError, api, asApiError, path } from '../../api/client.ts';
+import { cluster } from '../../api/live.ts';
+import { Badge } from '../../components/badge.tsx';
+import { Card } from '../../components/card.tsx';
+import { CheckField, SelectField } from '../../components/fields.tsx';
+import { EmptyState, Loaded, Notice, Sentence } from '../../components/states.tsx';
+import { type Column, Table } from '../../components/table.tsx';
+import { plural } from '../../format.ts';
+import './hosts.css';
+
+type Failure = WhatIfReply['failures'][number];
+
+const maxFailures = 100;
+const maxLost = 20;
+
+/** Asks again whenever the hosts or the numbers of VMs change. */
+export function useWhatIf(request: WhatIfBody) {
+  const key = JSON.stringify(request);
+  const status = cluster.value;
+  const facts = JSON.stringify([
+    status?.vms,
+    status?.hosts.map((it) => [it.state, it.storage, it.vms, it.maintenance]),
+  ]);
+  const [state, setState] = useState<{ key?: string; data?: WhatIfReply; error?: ApiError }>({});
+  useEffect(() => {
+    const stopped = new AbortController();
+    const { signal } = stopped;
+    api.post<WhatIfReply>('/v1/cluster/what-if', request, { signal }).then(
+      (data) => signal.aborted || setState({ key, data }),
+      (thrown: unknown) => signal.aborted || setState({ key, error: asApiError(thrown) }),
+    );
+    return () => stopped.abort();
+  }, [key, facts]);
+  const { data, error } = state.key === key ? state : { data: undefined, error: undefined };
+  return { data, error, reload: () => {} };
+}
+
+export function Outcome({ failure: { lost, lostCount, restarted } }: { failure: Failure }) {
+  const shown = lost.slice(0, maxLost);
+  return (
+    <div class="outcome">
+      <div class="row">
+        {lostCount === 0 ? (
+          <Badge tone="good">No VM stays down</Badge>
+        ) : (
+          <Badge tone={lost.some((vm) => vm.isProtected) ? 'danger' : 'warning'}>
+            {plural(lostCount, 'VM')} down
+          </Badge>
+        )}
+        <span class="muted">HA restarts {restarted === 0 ? 'none' : plural(restarted, 'VM')}</span>
+      </div>
+      {shown.map(({ vm, name, text }) => (
+        <p key={vm}>
+          <a href={path`/vms/${name}`}>{name}</a>: <Sentence text={text} />
+        </p>
+      ))}
+      {lostCount > shown.length && <p class="muted">and {lostCount - shown.length} more</p>}
+    </div>
+  );
+}
+
+const columns: readonly Column<Failure>[] = [
+  {
+    header: 'If these fail',
+    width: '22%',
+    cell: ({ hosts, site }) => <strong>{site === null ? hosts.join(', ') : `Site ${site}`}</strong>,
+  },
+  { header: 'Outcome', cell: (failure) => <Outcome failure={failure} /> },
+];
+
+function Outcomes({ request }: { request: WhatIfBody }) {
+  return (
+    <Loaded resource={useWhatIf(request)}>
+      {({ failures, isDisarmed }) => (
+        <>
+          {isDisarmed && (
+            <Notice tone="warning" title="HA is disarmed">
+              These outcomes assume that it is armed.
+            </Notice>
+          )}
+          <Card flush>
+            <Table
+              label="Outcomes"
+              columns={columns}
+              rows={failures.toSorted((a, b) => b.lostCount - a.lostCount).slice(0, maxFailures)}
+              rowKey={({ hosts, site }) => `${site} ${hosts.join()}`}
+              empty={<EmptyState title="No such failure is possible now" />}
+            />
+          </Card>
+          {failures.length > maxFailures && (
+            <p class="muted">
+              These are the worst {maxFailures} of {failures.length}.
+            </p>
+          )}
+        </>
+      )}
+    </Loaded>
+  );
+}
+
+export function WhatIf({ status: { hosts, tolerance } }: { status: ClusterReply }) {
+  const [mode, setMode] = useState<'each' | 'pairs' | 'chosen'>('each');
+  const [chosen, setChosen] = useState<readonly string[]>([]);
+  const request = { each: {}, pairs: { pairs: true }, chosen: { hosts: chosen } }[mode];
+  return (
+    <>
+      {tolerance && (
+        <Notice
+          tone={tolerance.hostFailures > 0 ? 'good' : 'warning'}
+          title={
+            tolerance.hostFailures === 0
+              ? 'The cluster tolerates no further host failure'
+              : `All protected VMs survive the failure of any ${tolerance.hostFailures === 1 ? 'one host' : plural(tolerance.hostFailures, 'host')}`
+          }
+        >
+          {tolerance.limit !== null && <Sentence text={tolerance.limit} />}
+        </Notice>
+      )}
+      <div class="what-if-choice">
+        <SelectField
+          label="What fails"
+          value={mode}
+          onChange={setMode}
+          options={[
+            { value: 'each', label: 'Each host alone' },
+            { value: 'pairs', label: 'Each pair of hosts' },
+            { value: 'chosen', label: 'Hosts that I choose' },
+          ]}
+        />
+        {mode === 'chosen' && (
+          <fieldset>
+            <legend class="visually-hidden">Hosts that fail at once</legend>
+            {hosts.map(({ name }) => (
+              <CheckField
+                key={name}
+                label={name}
+                value={chosen.includes(name)}
+                onChange={(isOn) =>
+                  setChosen(isOn ? [...chosen, name] : chosen.filter((other) => other !== name))
+                }
+              />
+            ))}
+          </fieldset>
+        )}
+      </div>
+      {mode === 'chosen' && chosen.length === 0 ? (
+        <p class="muted">Choose the hosts that fail at once.</p>
+      ) : (
+        <Outcomes request={request} />
+      )}
+    </>
+  );
+}

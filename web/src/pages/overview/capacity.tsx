@@ -1,0 +1,71 @@
+// What the connected hosts have, and how much of it the VMs take.
+
+import type { ClusterReply, HostReply } from '../../../../src/api/schema/cluster.ts';
+import type { AdmissionReply } from '../../../../src/api/schema/operations/capacity.ts';
+import type { VmReply } from '../../../../src/api/schema/vm.ts';
+import { useResource } from '../../api/resource.ts';
+import { Card, Facts } from '../../components/card.tsx';
+import { Progress } from '../../components/progress.tsx';
+import { Usage } from '../../components/usage.tsx';
+import { plural } from '../../format.ts';
+import { isConnected } from '../hosts/host-state.tsx';
+
+const sum = <Item,>(items: readonly Item[], of: (item: Item) => number) =>
+  items.reduce((total, item) => total + of(item), 0);
+
+export function Capacity({ status, vms }: { status: ClusterReply; vms: readonly VmReply[] }) {
+  const admission = useResource<AdmissionReply>('/v1/cluster/admission', {
+    everyMs: 60_000,
+    when: ({ type }) => /^(admission|host)\./.test(type),
+  }).data;
+  const hosts = status.hosts.filter(isConnected);
+  const names = new Set(hosts.map(({ name }) => name));
+  const placed = vms.filter(({ host, power }) => power !== 'off' && names.has(host ?? ''));
+  const stores = status.hosts.filter(({ storage }) => storage === 'reachable');
+  const usedDisk = (host: HostReply) => host.diskTotalBytes - host.diskFreeBytes;
+  const [vcpus, cpus] = [sum(placed, (vm) => vm.spec.cpus), sum(hosts, (host) => host.cpus)];
+  const reserve = admission?.reserve;
+  return (
+    <Card title="Capacity">
+      <div class="capacity">
+        <Facts
+          items={[
+            [
+              'Memory',
+              <Usage
+                label="Memory of VMs"
+                usedBytes={sum(placed, (vm) => vm.spec.memoryBytes)}
+                totalBytes={sum(hosts, (host) => host.memoryBytes)}
+              />,
+            ],
+            [
+              'CPU',
+              <Progress
+                label="vCPUs of VMs"
+                fraction={vcpus / cpus}
+                text={`${plural(vcpus, 'vCPU')} on ${plural(cpus, 'CPU')}`}
+              />,
+            ],
+            [
+              'Devices',
+              <Usage
+                label="Used space on devices"
+                usedBytes={sum(stores, usedDisk)}
+                totalBytes={sum(stores, (host) => host.diskTotalBytes)}
+              />,
+            ],
+            admission !== undefined && [
+              'Admission control',
+              <>
+                {reserve
+                  ? `Keeps memory for ${plural(reserve.hostFailures, 'host failure')}`
+                  : 'Off'}
+                {admission.problem !== null && <p class="muted">{admission.problem}</p>}
+              </>,
+            ],
+          ]}
+        />
+      </div>
+    </Card>
+  );
+}

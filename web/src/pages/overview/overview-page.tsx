@@ -1,0 +1,70 @@
+// The first page: whether the cluster is healthy, what it looks like, and what needs attention.
+
+import { useMemo } from 'preact/hooks';
+import type { ClusterReply } from '../../../../src/api/schema/cluster.ts';
+import type { HistoryPageReply } from '../../../../src/api/schema/operations/history.ts';
+import type { ClusterNetworksReply } from '../../../../src/api/schema/operations/why.ts';
+import type { VmReply } from '../../../../src/api/schema/vm.ts';
+import { cluster } from '../../api/live.ts';
+import { useResource } from '../../api/resource.ts';
+import { Card } from '../../components/card.tsx';
+import { Page } from '../../components/page.tsx';
+import { EmptyState, Loaded, Loading } from '../../components/states.tsx';
+import { ClusterPicture } from '../../picture/cluster-picture.tsx';
+import { liveScene } from '../../picture/live-scene.ts';
+import { EventList } from '../history/event-list.tsx';
+import { Capacity } from './capacity.tsx';
+import { Tiles, Warnings } from './health.tsx';
+import './overview.css';
+
+/** A split of the storage network alone causes no event. */
+const networksPollMs = 3000;
+const recentUrl = '/v1/history?limit=6&type=host,cluster,master,ha,vm,failover,storage';
+
+function Overview({ status }: { status: ClusterReply }) {
+  const networks = useResource<ClusterNetworksReply>('/v1/cluster/networks', {
+    everyMs: networksPollMs,
+    when: ({ type }) => /^(host|master|storage)\./.test(type),
+  });
+  const vms = useResource<VmReply[]>('/v1/vms').data;
+  const recent = useResource<HistoryPageReply>(recentUrl, { everyMs: 60_000 });
+  const scene = useMemo(
+    () => networks.data && liveScene(status, networks.data, vms ?? []),
+    [status, networks.data, vms],
+  );
+  return (
+    <>
+      <Tiles status={status} />
+      <Card
+        flush
+        title="Hosts and networks"
+        actions={<span class="muted">As seen from {status.answeredBy}</span>}
+      >
+        <Loaded resource={networks}>{() => scene && <ClusterPicture scene={scene} />}</Loaded>
+      </Card>
+      <Warnings warnings={status.warnings} />
+      <div class="overview-columns">
+        <Capacity status={status} vms={vms ?? []} />
+        <Card flush title="Recent events" actions={<a href="/events">All events</a>}>
+          <Loaded resource={recent}>
+            {({ events }) =>
+              events.length === 0 ? (
+                <EmptyState title="No events yet" />
+              ) : (
+                <EventList events={events} isBrief />
+              )
+            }
+          </Loaded>
+        </Card>
+      </div>
+    </>
+  );
+}
+
+export function OverviewPage() {
+  return (
+    <Page title="Overview">
+      {cluster.value ? <Overview status={cluster.value} /> : <Loading />}
+    </Page>
+  );
+}

@@ -1,0 +1,22 @@
+// The scenarios that come with Holdfast, bundled at build time.
+
+const files = import.meta.glob<string>('../../../../scenarios/*.yaml', {
+  query: '?raw',
+  import: 'default',
+  eager: true,
+});
+
+export const scenarios = Object.entries(files).map(([file, text]) => {
+  const id = file.replace(/^.*\/|\.yaml$/g, '');
+  const name = /^name: ["']?(.*?)["']?$/m.exec(text)?.[1] ?? id;
+  return { id, name, text };
+});
+
+/** The paragraphs of the comment with which a scenario opens. */
+export function descriptionOf(text: string): string[] {
+  const comment = /^(#.*\n)+/.exec(text)?.[0] ?? '';
+  return comment
+    .replace(/^# ?/gm, '')
+    .split(/\n{2,}/)
+    .filter((paragraph) => paragraph.trim() !== '');
+}

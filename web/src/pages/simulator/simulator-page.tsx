@@ -1,0 +1,148 @@
+// Runs a scenario in a worker, with the code that the hosts run, and plays it. The real cluster is not involved.
+
+import { Pencil, Play } from 'lucide-preact';
+import { useEffect, useState } from 'preact/hooks';
+import { useLocation } from 'preact-iso';
+import { path } from '../../api/client.ts';
+import { Button } from '../../components/button.tsx';
+import { Card } from '../../components/card.tsx';
+import { Field, SelectField } from '../../components/fields.tsx';
+import { Page } from '../../components/page.tsx';
+import { Progress } from '../../components/progress.tsx';
+import { Notice, Sentence } from '../../components/states.tsx';
+import { Player } from './player.tsx';
+import type { WorkerReply } from './recording.ts';
+import { descriptionOf, scenarios } from './scenarios.ts';
+import './simulator.css';
+
+const firstScenario = '4-4-both-split-differently';
+const options = scenarios.map(({ id, name }) => ({ value: id, label: name }));
+
+/** Each run has its own worker, which ends with it. */
+function Run({ text }: { text: string }) {
+  const [reply, setReply] = useState<WorkerReply | null>(null);
+  const [isStopped, setStopped] = useState(false);
+  useEffect(() => {
+    if (isStopped) return undefined;
+    const worker = new Worker(new URL('./worker.ts', import.meta.url), { type: 'module' });
+    const receive = (received: WorkerReply) => {
+      if (received.kind !== 'progress') worker.terminate();
+      setReply(received);
+    };
+    worker.onmessage = ({ data }: MessageEvent<WorkerReply>) => receive(data);
+    worker.onerror = ({ message }) =>
+      receive({ kind: 'failed', message: message || 'The simulator could not be loaded.' });
+    worker.postMessage(text);
+    return () => worker.terminate();
+  }, [text, isStopped]);
+
+  if (reply?.kind === 'done') return <Player recording={reply.recording} />;
+  if (isStopped) return <Notice title="The simulation was stopped" />;
+  if (reply?.kind === 'failed') {
+    return (
+      <div role="alert">
+        <Notice tone="danger" title="The scenario cannot run">
+          <pre class="sim-problems">{reply.message}</pre>
+        </Notice>
+      </div>
+    );
+  }
+  return (
+    <Card>
+      <div class="sim-running">
+        <Progress
+          label="Simulation"
+          fraction={reply?.share ?? null}
+          text={reply ? 'Simulating…' : 'Setting up the hosts and VMs…'}
+        />
+        <Button onClick={() => setStopped(true)}>Stop</Button>
+      </div>
+    </Card>
+  );
+}
+
+function Scenario({
+  original,
+  onChoose,
+  id,
+}: {
+  id: string;
+  original: string;
+  onChoose: (id: string) => void;
+}) {
+  const [draft, setDraft] = useState(original);
+  const [run, setRun] = useState({ text: original, count: 0 });
+  const [isEditing, setEditing] = useState(false);
+  useEffect(() => {
+    setDraft(original);
+    setRun((last) => (last.text === original ? last : { text: original, count: last.count + 1 }));
+  }, [original]);
+  return (
+    <>
+      <div class="sim-choice">
+        <SelectField label="Scenario" value={id} options={options} onChange={onChoose} />
+        <Button icon={Pencil} onClick={() => setEditing(!isEditing)}>
+          {isEditing ? 'Hide the file' : 'Edit'}
+        </Button>
+      </div>
+      {isEditing ? (
+        <>
+          <Field
+            label="Scenario file"
+            hint={
+              <Sentence text="The format is that of `holdfast sim run`. Changes are not saved." />
+            }
+          >
+            {(control) => (
+              <textarea
+                {...control}
+                class="mono"
+                rows={16}
+                wrap="off"
+                spellcheck={false}
+                value={draft}
+                onInput={(event) => setDraft(event.currentTarget.value)}
+              />
+            )}
+          </Field>
+          <div class="row">
+            <Button
+              variant="primary"
+              icon={Play}
+              onClick={() => setRun({ text: draft, count: run.count + 1 })}
+            >
+              Run
+            </Button>
+          </div>
+        </>
+      ) : (
+        <div class="sim-description muted">
+          {descriptionOf(run.text).map((paragraph) => (
+            <p key={paragraph}>
+              <Sentence text={paragraph} />
+            </p>
+          ))}
+        </div>
+      )}
+      <Run key={run.count} text={run.text} />
+    </>
+  );
+}
+
+export function SimulatorPage() {
+  const location = useLocation();
+  const find = (id: string | undefined) => scenarios.find((it) => it.id === id);
+  const { id = '', text = '' } = find(location.query['scenario']) ?? find(firstScenario) ?? {};
+  return (
+    <Page
+      title="Simulator"
+      subtitle="Runs Holdfast's own code on virtual hosts in your browser. Your cluster is not touched."
+    >
+      <Scenario
+        id={id}
+        original={text}
+        onChoose={(chosen) => location.route(path`/simulator?scenario=${chosen}`, true)}
+      />
+    </Page>
+  );
+}

@@ -1,0 +1,132 @@
+// A storage object as a tree: its replicas, their stripes and components, and its voters.
+
+import { Box, Copy, HardDrive, Layers, type LucideIcon, Scale, Vote } from 'lucide-preact';
+import type { ComponentChildren } from 'preact';
+import type { ObjectReply } from '../../../../src/api/schema/storage.ts';
+import { path } from '../../api/client.ts';
+import { Badge, type Tone } from '../../components/badge.tsx';
+import { Progress } from '../../components/progress.tsx';
+import { formatBytes, formatDuration, plural } from '../../format.ts';
+
+type Component = ObjectReply['components'][number];
+type State = Component['state'] | ObjectReply['votes'][number]['state'];
+
+const states: Readonly<Record<State, readonly [string, Tone]>> = {
+  active: ['Active', 'good'],
+  reachable: ['Active', 'good'],
+  resyncing: ['Resyncing', 'info'],
+  stale: ['Stale', 'warning'],
+  absent: ['Absent', 'warning'],
+  degraded: ['Degraded', 'danger'],
+};
+
+function Node(props: {
+  icon: LucideIcon;
+  label: string;
+  host?: string;
+  state?: State;
+  note?: string | null;
+  children?: ComponentChildren;
+}) {
+  const { icon: Icon, host, state, note, children } = props;
+  return (
+    <li>
+      <div class="tree-node">
+        <Icon size={15} aria-hidden="true" />
+        <span>
+          {props.label}
+          {host !== undefined && (
+            <>
+              {' '}
+              on <a href={path`/hosts/${host}`}>{host}</a>
+            </>
+          )}
+        </span>
+        {state && <Badge tone={states[state][1]}>{states[state][0]}</Badge>}
+        {note && <small class="muted">{note}</small>}
+      </div>
+      {children && <ul>{children}</ul>}
+    </li>
+  );
+}
+
+function Leaf({ component: { host, state, device } }: { component: Component }) {
+  return <Node icon={HardDrive} label="Component" host={host} state={state} note={device} />;
+}
+
+function Mirror({ label, components }: { label: string; components: readonly Component[] }) {
+  const replicas = [...new Set(components.map(({ mirror }) => mirror))].map((index) =>
+    components.filter(({ mirror }) => mirror === index),
+  );
+  return (
+    <Node icon={Copy} label={label} note={plural(replicas.length, 'replica')}>
+      {replicas.map((parts, index) => {
+        const leaves = parts.map((part) => <Leaf key={part.component} component={part} />);
+        if (parts.length === 1) return leaves;
+        return (
+          <Node key={index} icon={Layers} label="Stripe set" note={plural(parts.length, 'stripe')}>
+            {leaves}
+          </Node>
+        );
+      })}
+    </Node>
+  );
+}
+
+export function Resync({
+  name,
+  resync,
+}: {
+  name: string;
+  resync: NonNullable<ObjectReply['resync']>;
+}) {
+  const { bytesDone, bytesLeft, bytesPerSecond, secondsLeft } = resync;
+  const rest =
+    secondsLeft === null
+      ? ''
+      : `, ${formatBytes(bytesPerSecond)}/s, about ${formatDuration(1000 * Math.max(1, secondsLeft))}`;
+  return (
+    <Progress
+      label={`Resync of ${name}`}
+      fraction={bytesDone / (bytesDone + bytesLeft)}
+      text={`Resync: ${formatBytes(bytesLeft)} left${rest}`}
+    />
+  );
+}
+
+export function ObjectTree({ object }: { object: ObjectReply }) {
+  const { components, next, votes, voters, nextVoters, kind } = object;
+  const majority = `${Math.floor(voters.length / 2) + 1} of ${voters.length} needed`;
+  return (
+    <ul class="tree">
+      <Node
+        icon={Box}
+        label={kind === 'disk' ? 'Disk object' : 'Namespace object'}
+        note={kind === 'disk' ? null : 'definition, lock and protection state'}
+      >
+        {components.length > 0 && <Mirror label="Mirror" components={components} />}
+        {next.length > 0 && <Mirror label="Target layout" components={next} />}
+        <Node
+          icon={Vote}
+          label="Voters"
+          note={
+            nextVoters.length === 0 ? majority : `${majority}; changing to ${nextVoters.join(', ')}`
+          }
+        >
+          {votes.map(({ host, role, state }) => {
+            const isWitness = role === 'witness' && kind === 'disk';
+            return (
+              <Node
+                key={host}
+                icon={isWitness ? Scale : Vote}
+                label={isWitness ? 'Witness' : 'Vote'}
+                host={host}
+                state={state}
+              />
+            );
+          })}
+        </Node>
+      </Node>
+    </ul>
+  );
+}

@@ -1,0 +1,186 @@
+// The places where disks can be: the built-in store and Ceph pools.
+
+import { useState } from 'preact/hooks';
+import type {
+  StorageReply,
+  StorageSavedReply,
+  StorageWriteReply,
+} from '../../../../src/api/schema/operations/storages.ts';
+import { api, path } from '../../api/client.ts';
+import { useResource } from '../../api/resource.ts';
+import { Badge } from '../../components/badge.tsx';
+import { Button } from '../../components/button.tsx';
+import { Card, Facts } from '../../components/card.tsx';
+import { confirm, Dialog } from '../../components/dialog.tsx';
+import { CheckField, Field, TextField } from '../../components/fields.tsx';
+import { toastSaved } from '../../components/saved.ts';
+import { Loaded, Sentence } from '../../components/states.tsx';
+import { toast } from '../../components/toast.tsx';
+import { Usage } from '../../components/usage.tsx';
+import { formatBytes, plural } from '../../format.ts';
+import { fewNames } from '../../picture/scene-text.ts';
+
+const states = {
+  ok: ['Available', 'good'],
+  degraded: ['Degraded', 'warning'],
+  unavailable: ['Unavailable', 'danger'],
+} as const;
+
+export function AddStorageDialog({ onClose }: { onClose: () => void }) {
+  const [body, setBody] = useState({
+    name: '',
+    pool: '',
+    user: '',
+    key: '',
+    conf: '',
+    force: false,
+  });
+  const bind = <Key extends keyof typeof body>(key: Key) => ({
+    value: body[key],
+    onChange: (value: (typeof body)[Key]) => setBody((last) => ({ ...last, [key]: value })),
+  });
+  async function add(): Promise<void> {
+    const saved = await api.post<StorageSavedReply>('/v1/storages', {
+      ...body,
+      key: body.key.trim(),
+    });
+    toastSaved(`Added storage ${saved.name}`, saved);
+    if (saved.ignoredOptions.length > 0)
+      toast(`Ignored in ceph.conf: ${saved.ignoredOptions.join(', ')}`, 'info');
+  }
+  return (
+    <Dialog title="Add a Ceph storage" submitLabel="Check and add" onClose={onClose} onSubmit={add}>
+      <div class="grid" style={{ '--column': '150px' }}>
+        <TextField label="Name" required {...bind('name')} />
+        <TextField label="Pool" required {...bind('pool')} />
+        <TextField label="Ceph user" required placeholder="client.holdfast" {...bind('user')} />
+      </div>
+      <TextField
+        label="Key"
+        type="password"
+        autocomplete="new-password"
+        required
+        hint={<Sentence text="From `ceph auth get-key`. It is never shown again." />}
+        {...bind('key')}
+      />
+      <Field
+        label="ceph.conf"
+        hint={
+          <Sentence text="From `ceph config generate-minimal-conf`. It must have `mon_host`." />
+        }
+      >
+        {(control) => (
+          <textarea
+            {...control}
+            class="mono"
+            rows={5}
+            required
+            spellcheck={false}
+            value={body.conf}
+            onInput={(event) => bind('conf').onChange(event.currentTarget.value)}
+          />
+        )}
+      </Field>
+      <CheckField label="Add it even if some hosts cannot use it" {...bind('force')} />
+    </Dialog>
+  );
+}
+
+function Actions({ storage: { name, type, isDefault, disks } }: { storage: StorageReply }) {
+  const makeDefault = async () =>
+    toastSaved(
+      `New disks are created on ${name}`,
+      await api.post<StorageWriteReply>(path`/v1/storages/${name}/default`, {}),
+    );
+  const remove = () =>
+    confirm({
+      title: `Remove storage ${name}?`,
+      body: 'The hosts forget its key. The pool and its images are not touched.',
+      action: 'Remove',
+      run: async () =>
+        toastSaved(
+          `Removed storage ${name}`,
+          await api.delete<StorageWriteReply>(path`/v1/storages/${name}`),
+        ),
+    });
+  return (
+    <>
+      {isDefault ? (
+        <Badge tone="info">Default</Badge>
+      ) : (
+        <Button needs="admin" onClick={makeDefault}>
+          Make default
+        </Button>
+      )}
+      {type !== 'builtin' && (
+        <Button
+          needs="admin"
+          disabledReason={disks > 0 ? `It still has ${plural(disks, 'disk')} of VMs.` : null}
+          onClick={remove}
+        >
+          Remove
+        </Button>
+      )}
+    </>
+  );
+}
+
+function StorageCard({ storage }: { storage: StorageReply }) {
+  const { name, storedBytes, availableBytes, hosts, vms } = storage;
+  const [state, tone] = states[storage.state];
+  const usable = hosts.filter((host) => host.state === 'ok');
+  return (
+    <Card title={name} actions={<Actions storage={storage} />}>
+      <Facts
+        items={[
+          ['State', <Badge tone={tone}>{state}</Badge>],
+          [
+            'Type',
+            storage.type === 'ceph'
+              ? `Ceph pool ${storage.pool}, as client.${storage.user}`
+              : 'Built-in store',
+          ],
+          storedBytes !== null &&
+            availableBytes !== null && [
+              'Used',
+              <Usage
+                label={`Used space of ${name}`}
+                usedBytes={storedBytes}
+                totalBytes={storedBytes + availableBytes}
+              />,
+            ],
+          ['Disks', `${storage.disks}, with ${formatBytes(storage.provisionedBytes)} provisioned`],
+          vms.length > 0 && ['VMs', fewNames(vms)],
+          [
+            'Hosts',
+            <>
+              {usable.length} of {hosts.length} can use it
+              {hosts
+                .filter((host) => host.state !== 'ok')
+                .map(({ host, problem }) => (
+                  <p key={host} class="muted">
+                    {host}: <Sentence text={problem ?? 'no answer'} />
+                  </p>
+                ))}
+            </>,
+          ],
+          storage.fsid !== null && ['Ceph cluster', <span class="mono">{storage.fsid}</span>],
+        ]}
+      />
+    </Card>
+  );
+}
+
+export function Storages() {
+  return (
+    <Loaded resource={useResource<StorageReply[]>('/v1/storages')}>
+      {(storages) => (
+        <div class="grid" style={{ '--column': '420px' }}>
+          {storages.map((storage) => (
+            <StorageCard key={storage.name} storage={storage} />
+          ))}
+        </div>
+      )}
+    </Loaded>
+  );
+}

@@ -1,0 +1,190 @@
+// API tokens and logins: the caller's own, or for an admin those of all users.
+
+import { Copy, KeyRound, Plus } from 'lucide-preact';
+import { useState } from 'preact/hooks';
+import type {
+  ApiTokenReply,
+  IssuedTokenReply,
+  RevokedTokenReply,
+  UserReply,
+} from '../../../../src/api/schema/operations/access.ts';
+import { api, path } from '../../api/client.ts';
+import { useResource } from '../../api/resource.ts';
+import { type Role, session } from '../../api/session.ts';
+import { Badge } from '../../components/badge.tsx';
+import { Button } from '../../components/button.tsx';
+import { Card } from '../../components/card.tsx';
+import { confirm, Dialog } from '../../components/dialog.tsx';
+import { SelectField, TextField } from '../../components/fields.tsx';
+import { toastSaved } from '../../components/saved.ts';
+import { EmptyState, Loaded, Notice, Sentence } from '../../components/states.tsx';
+import { type Column, Table } from '../../components/table.tsx';
+import { toast } from '../../components/toast.tsx';
+import { formatTime, plural } from '../../format.ts';
+import { RoleField } from './user-dialogs.tsx';
+
+const dayMs = 86_400_000;
+const lifetimes = [1, 7, 30, 90, 365].map((days) => ({
+  value: String(days),
+  label: plural(days, 'day'),
+}));
+
+function CreateDialog(props: {
+  users: readonly UserReply[];
+  onCreated: (token: IssuedTokenReply) => void;
+  onClose: () => void;
+}) {
+  const { users } = props;
+  const [name, setName] = useState('');
+  const [user, setUser] = useState(session.value?.userId ?? '');
+  const [role, setRole] = useState<Role>('viewer');
+  const [days, setDays] = useState('30');
+  const create = async () =>
+    props.onCreated(
+      await api.post<IssuedTokenReply>('/v1/tokens', {
+        name,
+        user,
+        role,
+        lifetimeMs: Number(days) * dayMs,
+      }),
+    );
+  const choose = (id: string) => {
+    setUser(id);
+    setRole('viewer');
+  };
+  return (
+    <Dialog
+      title="Create an API token"
+      submitLabel="Create"
+      onClose={props.onClose}
+      onSubmit={create}
+    >
+      <TextField
+        label="Name"
+        hint="What it is for, such as prometheus."
+        required
+        value={name}
+        onChange={setName}
+      />
+      {users.length > 1 && (
+        <SelectField
+          label="User"
+          value={user}
+          onChange={choose}
+          options={users.map((it) => ({ value: it.id, label: it.name }))}
+        />
+      )}
+      <RoleField
+        value={role}
+        onChange={setRole}
+        upTo={users.find(({ id }) => id === user)?.role ?? session.value?.role ?? 'viewer'}
+      />
+      <SelectField label="Expires after" value={days} onChange={setDays} options={lifetimes} />
+    </Dialog>
+  );
+}
+
+function SecretDialog({
+  issued: { name, token, pendingOn },
+  onClose,
+}: {
+  issued: IssuedTokenReply;
+  onClose: () => void;
+}) {
+  const copy = () => navigator.clipboard.writeText(token).then(() => toast('Copied the token'));
+  return (
+    <Dialog title={`Token ${name}`} onClose={onClose}>
+      <p>
+        <Sentence text="Copy it now: it is not shown again. Send it as `Authorization: Bearer TOKEN`." />
+      </p>
+      <code>{token}</code>
+      <Button icon={Copy} onClick={copy}>
+        Copy
+      </Button>
+      {pendingOn.length > 0 && (
+        <Notice tone="warning" title={`Not yet valid on ${pendingOn.join(', ')}`} />
+      )}
+    </Dialog>
+  );
+}
+
+function askToRevoke({ id, name, user }: ApiTokenReply): void {
+  confirm({
+    title: `Revoke ${name} of ${user}?`,
+    body:
+      id === session.value?.id
+        ? 'This is your present login, so you will be logged out.'
+        : 'Whatever uses it loses access. This cannot be undone.',
+    action: 'Revoke',
+    run: async () =>
+      toastSaved(`Revoked ${name}`, await api.delete<RevokedTokenReply>(path`/v1/tokens/${id}`)),
+  });
+}
+
+const columns: readonly Column<ApiTokenReply>[] = [
+  {
+    header: 'Name',
+    cell: ({ id, name }) => (
+      <span class="row">
+        {name}
+        {id === session.value?.id && <Badge tone="info">This login</Badge>}
+      </span>
+    ),
+    sortBy: ({ name }) => name,
+  },
+  {
+    header: 'Kind',
+    secondary: true,
+    cell: ({ kind }) => (kind === 'api' ? 'API token' : 'Login'),
+    sortBy: ({ kind }) => kind,
+  },
+  { header: 'User', cell: ({ user }) => user, sortBy: ({ user }) => user },
+  { header: 'Role', secondary: true, cell: ({ role }) => role },
+  {
+    header: 'Expires',
+    secondary: true,
+    cell: ({ expiresAt }) => formatTime(expiresAt),
+    sortBy: ({ expiresAt }) => expiresAt,
+  },
+  {
+    header: 'Actions',
+    align: 'end',
+    cell: (token) => <Button onClick={() => askToRevoke(token)}>Revoke</Button>,
+  },
+];
+
+/** `users` is empty unless the caller is an admin. */
+export function Tokens({ users }: { users: readonly UserReply[] }) {
+  const tokens = useResource<ApiTokenReply[]>('/v1/tokens', {
+    when: ({ type }) => type.startsWith('audit.'),
+  });
+  const [isCreating, setCreating] = useState(false);
+  const [issued, setIssued] = useState<IssuedTokenReply | null>(null);
+  return (
+    <Card
+      flush
+      title="API tokens and logins"
+      actions={
+        <Button icon={Plus} onClick={() => setCreating(true)}>
+          Create token
+        </Button>
+      }
+    >
+      <Loaded resource={tokens}>
+        {(rows) => (
+          <Table
+            label="API tokens and logins"
+            columns={columns}
+            rows={rows}
+            rowKey={({ id }) => id}
+            empty={<EmptyState icon={KeyRound} title="No tokens" />}
+          />
+        )}
+      </Loaded>
+      {isCreating && (
+        <CreateDialog users={users} onCreated={setIssued} onClose={() => setCreating(false)} />
+      )}
+      {issued && !isCreating && <SecretDialog issued={issued} onClose={() => setIssued(null)} />}
+    </Card>
+  );
+}

@@ -1,0 +1,122 @@
+// The dialogs that create a user, and change a role or a password.
+
+import { useState } from 'preact/hooks';
+import type { UserChangeReply, UserReply } from '../../../../src/api/schema/operations/access.ts';
+import { accessLimits } from '../../../../src/model/operations/access.ts';
+import { api, path } from '../../api/client.ts';
+import type { Role } from '../../api/session.ts';
+import { Dialog } from '../../components/dialog.tsx';
+import { SelectField, TextField } from '../../components/fields.tsx';
+import { toastSaved } from '../../components/saved.ts';
+
+const roleHints: Readonly<Record<Role, string>> = {
+  viewer: 'Sees the cluster, and changes nothing.',
+  operator: 'Also creates, changes and removes VMs, and uses their consoles.',
+  admin: 'Also manages hosts, storage and users. This equals root on the hosts.',
+};
+
+export function RoleField(props: { value: Role; onChange: (role: Role) => void; upTo?: Role }) {
+  const roles = ['viewer', 'operator', 'admin'] as const;
+  const options = roles
+    .slice(0, roles.indexOf(props.upTo ?? 'admin') + 1)
+    .map((value) => ({ value, label: value }));
+  return (
+    <SelectField
+      label="Role"
+      hint={roleHints[props.value]}
+      options={options}
+      value={props.value}
+      onChange={props.onChange}
+    />
+  );
+}
+
+function useNewPassword() {
+  const [password, setPassword] = useState('');
+  const [again, setAgain] = useState('');
+  const { minPasswordLength } = accessLimits;
+  const common = { type: 'password', autocomplete: 'new-password', required: true } as const;
+  const fields = (
+    <>
+      <TextField
+        {...common}
+        label="New password"
+        hint={`At least ${minPasswordLength} characters.`}
+        minLength={minPasswordLength}
+        value={password}
+        onChange={setPassword}
+      />
+      <TextField {...common} label="Repeat the password" value={again} onChange={setAgain} />
+    </>
+  );
+  const checked = (): string => {
+    if (password !== again) throw new Error('The two passwords differ.');
+    return password;
+  };
+  return { fields, checked };
+}
+
+export function CreateUserDialog({ onClose }: { onClose: () => void }) {
+  const [name, setName] = useState('');
+  const [role, setRole] = useState<Role>('viewer');
+  const { fields, checked } = useNewPassword();
+  const create = async () =>
+    toastSaved(
+      `Created user ${name}`,
+      await api.post<UserChangeReply>('/v1/users', { name, role, password: checked() }),
+    );
+  return (
+    <Dialog title="Create a user" submitLabel="Create" onClose={onClose} onSubmit={create}>
+      <TextField label="Name" required value={name} onChange={setName} />
+      <RoleField value={role} onChange={setRole} />
+      {fields}
+    </Dialog>
+  );
+}
+
+export function RoleDialog({ user, onClose }: { user: UserReply; onClose: () => void }) {
+  const [role, setRole] = useState(user.role);
+  const save = async () =>
+    toastSaved(
+      `${user.name} has the role ${role}`,
+      await api.put<UserChangeReply>(path`/v1/users/${user.id}/role`, { role }),
+    );
+  return (
+    <Dialog title={`Change the role of ${user.name}`} onClose={onClose} onSubmit={save}>
+      <RoleField value={role} onChange={setRole} />
+    </Dialog>
+  );
+}
+
+/** Without `user` it is the caller's own, which needs the present password. */
+export function PasswordDialog({ user, onClose }: { user?: UserReply; onClose: () => void }) {
+  const [currentPassword, setCurrentPassword] = useState('');
+  const { fields, checked } = useNewPassword();
+  async function save(): Promise<void> {
+    const password = checked();
+    const saved = await (user === undefined
+      ? api.put<UserChangeReply>('/v1/session/password', { currentPassword, password })
+      : api.put<UserChangeReply>(path`/v1/users/${user.id}/password`, { password }));
+    toastSaved('The password is changed', saved);
+  }
+  return (
+    <Dialog
+      title={user ? `Set the password of ${user.name}` : 'Change your password'}
+      onClose={onClose}
+      onSubmit={save}
+    >
+      <p>This ends all logins that used the old password. API tokens stay valid.</p>
+      {user === undefined && (
+        <TextField
+          label="Present password"
+          type="password"
+          autocomplete="current-password"
+          required
+          value={currentPassword}
+          onChange={setCurrentPassword}
+        />
+      )}
+      {fields}
+    </Dialog>
+  );
+}
