@@ -64,6 +64,7 @@ describe('a plan', () => {
             );
             continue;
           }
+          if (vm.cephDisks !== undefined && vm.components === null) continue;
           const placed = vm.components ?? [];
           expect(new Set(placed).size).toBe(hostsNeeded(vm.policy));
           const data = placed.slice(0, vm.policy.failuresToTolerate + 1);

@@ -22,6 +22,7 @@ export interface PlantedBug {
 const fencing = ['single-instance', 'started-with-lock', 'stopped-before-next-lock'] as const;
 const consensus = ['linearizable-registers', 'commit-has-majority'] as const;
 const durability = ['no-lost-write', 'flushed-is-durable'] as const;
+const lateWrites = ['no-stale-write', 'no-lost-write'] as const;
 
 export const plantedBugs: readonly PlantedBug[] = [
   {
@@ -293,5 +294,29 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     find: 'if (rival !== undefined) return { name: rival.vm.name, label };',
     replace: 'if (rival !== undefined && !isHard) return { name: rival.vm.name, label };',
     foundBy: ['hard-rules-kept'],
+  },
+  {
+    name: 'Ceph take-over without a fence',
+    why: 'a write of the former guest lands after its successor has started',
+    file: 'runner/ceph/image-fence.ts',
+    find: "if (state !== 'idle') return true;",
+    replace: "if (state !== 'idle') return false;",
+    foundBy: lateWrites,
+  },
+  {
+    name: 'Ceph fence does not wait for the osdmap',
+    why: 'an OSD that does not know the blocklist yet accepts a write of the former guest',
+    file: 'simulator/world/ceph/ceph.ts',
+    find: 'rados.haveMap(groups, epoch) &&',
+    replace: 'epoch > 0 &&',
+    foundBy: lateWrites,
+  },
+  {
+    name: 'Ceph client is recorded after its guest runs',
+    why: 'a successor cannot fence a client that the record does not list',
+    file: 'runner/start/start.ts',
+    find: 'await writers.listOpened(',
+    replace: 'await guest.begin?.();\n    await writers.listOpened(',
+    foundBy: lateWrites,
   },
 ];

@@ -16,7 +16,9 @@ import {
   rollbackPoints,
 } from './operations/migration-faults.ts';
 
-/** `overtaken`: the host stalls, and the daemons of all others are restarted meanwhile. */
+/** `overtaken`: the host stalls, and the daemons of all others are restarted meanwhile.
+ * `isolateThenFreeze`: the host can no longer change a record, and freezes a moment later. `reconnectToCeph`: all other
+ * hosts reach Ceph again, so that the writes which they have sent arrive. */
 export type FaultPointAction =
   | 'crash'
   | 'stopDaemon'
@@ -28,6 +30,8 @@ export type FaultPointAction =
   | 'freezeHost'
   | 'cutFromCeph'
   | 'freezeOsd'
+  | 'isolateThenFreeze'
+  | 'reconnectToCeph'
   | MigrationAction;
 
 export interface FaultPoint {
@@ -182,14 +186,30 @@ export function drawMigrationFaultPoints(
 }
 
 /** Fault points around the start of a guest, where its Ceph client is recorded and the former one is fenced. */
-export function drawCephFaultPoints(random: SeededRandom, durationMs: number): FaultPoint[] {
+export function drawCephFaultPoints(
+  random: SeededRandom,
+  steps: readonly Step[],
+  durationMs: number,
+): FaultPoint[] {
   const at = ['lock.taken', 'guest.starting', 'guest.started', ...handOverPoints] as const;
-  return Array.from({ length: random.pick([0, 1, 2, 4]) }, (_, index) => {
+  const anywhere = Array.from({ length: random.pick([0, 1, 2, 4]) }, (_, index) => {
     const own = random.stream(`point ${index}`);
     const point = own.pick(own.chance(0.7) ? at.slice(0, 3) : at);
     const action = own.pick(['freezeHost', 'freezeHost', 'cutFromCeph', 'freezeOsd'] as const);
     return { ...drawFaultPoint(own, [[point, 1]], durationMs), action };
   });
+  const aimed = steps.flatMap(({ kind, atMs: fromMs }, index): FaultPoint[] => {
+    const own = random.stream(`step ${index}`);
+    if (kind === 'cutFromCeph' && own.chance(0.5)) {
+      return [
+        { ...drawFaultPoint(own, [['guest.started', 1]], 1), fromMs, action: 'reconnectToCeph' },
+      ];
+    }
+    if (kind !== 'freezeHost' || own.chance(0.6)) return [];
+    const drawn = drawFaultPoint(own, [['guest.starting', 1]], 1);
+    return [{ ...drawn, fromMs, action: 'isolateThenFreeze', lastsMs: 8000 + own.below(10_000) }];
+  });
+  return [...anywhere, ...aimed];
 }
 
 function drawFaultPointsFrom(
@@ -228,6 +248,7 @@ function drawFaultPoint(random: SeededRandom, from: typeof points, durationMs: n
 }
 
 const restartMs = 40;
+const guestIsUpMs = 500;
 
 /** What a fault point does to its victim. `others`: the other hosts that are not stalled. `migrating`: null at the
  * points of other protocols. */
@@ -265,6 +286,15 @@ export function stepsOf(
         begin: [{ kind: action, host }],
         end: [{ kind: 'reconnectToCeph', host }],
         endAfterMs,
+      };
+    case 'reconnectToCeph':
+      return { begin: others.map((one) => ({ kind: action, host: one })), end: [], endAfterMs };
+    case 'isolateThenFreeze':
+      return {
+        begin: [{ kind: 'isolate', host, network: 'storage' }],
+        end: [{ kind: 'freezeHost', host, forMs: lastsMs }],
+        endAfterMs: guestIsUpMs,
+        afterwards: [{ kind: 'heal', network: 'storage' }],
       };
     case 'freezeOsd': {
       const osds = [0];

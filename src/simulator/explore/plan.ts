@@ -17,6 +17,7 @@ import {
 import type { Workload } from '../world/guest/program.ts';
 import { SeededRandom } from '../world/random.ts';
 import type { FaultBound } from './budget.ts';
+import { withCeph } from './ceph/draw-ceph.ts';
 import { drawClasses, drawDeviceFaults, drawDevices } from './draw-devices.ts';
 import { drawErrors, drawFaults, drawHangs, drawImages, drawRot } from './draw-faults.ts';
 import { withLinkFaults } from './draw-links.ts';
@@ -126,7 +127,7 @@ export function planOf(seed: number): Plan {
   };
   const scenario = withPlannedRestarts(random.stream('planned restarts'), plan.scenario);
   const busy = withOperations(random.stream('operations'), { ...plan, scenario });
-  return withLongTimes(random.stream('long times'), busy);
+  return withLongTimes(random.stream('long times'), withCeph(random.stream('Ceph'), busy));
 }
 
 /** Adds planned operations to 40% of the plans. Most of those keep only their later faults, because migrations are

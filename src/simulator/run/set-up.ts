@@ -132,7 +132,13 @@ async function makeVm(world: World, vm: ScenarioVm, via: Machine): Promise<void>
   await via.host?.manager.createVm(requestOf(vm));
 }
 
+function isOnlyOnCeph({ cephDisks, disksBytes }: ScenarioVm): boolean {
+  return cephDisks?.length === disksBytes.length;
+}
+
 export function requestOf(vm: ScenarioVm): VmRequest {
+  // Without disk objects, the namespace object always has three voters.
+  const hosts = isOnlyOnCeph(vm) && vm.components?.length !== 3 ? null : vm.components;
   const named = Object.entries(vm.objects).map(([object, hosts]) => [object, hosts.map(hostId)]);
   return {
     name: vm.name,
@@ -141,7 +147,7 @@ export function requestOf(vm: ScenarioVm): VmRequest {
     ...disksOf(vm),
     protected: vm.protected,
     ...haRulesOf(vm),
-    ...(vm.components === null ? {} : { hosts: vm.components.map(hostId) }),
+    ...(hosts === null ? {} : { hosts: hosts.map(hostId) }),
     ...(named.length === 0
       ? {}
       : { objectHosts: Object.fromEntries(named) as Record<string, HostId[]> }),
@@ -158,7 +164,7 @@ function disksOf(vm: ScenarioVm): OwnDisks {
       ? { sizeBytes: disk.sizeBytes, storage: scenarioCeph.storage }
       : disk,
   );
-  return { disks, policy };
+  return isOnlyOnCeph(vm) ? { disks } : { disks, policy };
 }
 
 async function startVm(vm: ScenarioVm, via: Machine): Promise<void> {

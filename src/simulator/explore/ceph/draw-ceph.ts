@@ -49,7 +49,7 @@ export function withCeph<Plan extends Timeline>(random: SeededRandom, plan: Plan
   const points = [
     ...plan.faultPoints.filter(({ fromMs }) => isAfterCalm(fromMs)),
     ...drawMigrationFaultPoints(random.stream('migration points'), own),
-    ...drawCephFaultPoints(random.stream('points'), durationMs),
+    ...drawCephFaultPoints(random.stream('points'), own, durationMs),
   ];
   const end = random.stream('end');
   return {
