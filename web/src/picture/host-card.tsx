@@ -62,7 +62,7 @@ export function HostCard({
     .filter(Boolean)
     .join(', ');
   const hasWord = !isCompact && width >= 150 && host.name.length * 8.4 < width - 96;
-  const badgeWidth = host.isMaster ? (hasWord ? 72 : 20) : 0;
+  const badgeWidth = host.isMaster ? (hasWord ? 76 : 20) : 0;
   const inset = isCompact ? 8 : 10;
   const [nameY, stateY, barY] = isCompact ? [20, 37, 45] : [23, 43, 53];
   const barWidth = width - 16;

@@ -49,6 +49,15 @@ export function liveScene(
       memoryShare: hasMemory && !isWitness ? (used.get(name) ?? 0) / info.memoryBytes : null,
     };
   });
+  // The master also waits for the lock of a VM that runs in another HA partition. That VM is not down.
+  const answered = new Set(networks.hosts.flatMap((it) => (it.hasAnswered ? it.name : [])));
+  const placed = new Map(vms.map((vm) => [vm.name, vm.host ?? '']));
+  const isOnLiveHost = (vm: string) => {
+    const host = placed.get(vm) ?? '';
+    return (
+      answered.has(host) && !view.missingOnStorage.includes(host) && view.missingOnHa.includes(host)
+    );
+  };
   return {
     viewpoint: view.answeredBy,
     hosts,
@@ -56,7 +65,7 @@ export function liveScene(
       if (host === null || power === 'off') return [];
       return [{ name, host, state: power === 'running' && migration ? 'migrating' : power }];
     }),
-    waiting: cluster.waiting,
+    waiting: cluster.waiting.filter(({ name, reason }) => reason !== 'lock' || !isOnLiveHost(name)),
     ha,
     storage,
   };

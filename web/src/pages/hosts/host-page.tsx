@@ -31,7 +31,9 @@ function Contacts({ seenBy, notSeenBy }: HostExplanationReply['haNetwork']) {
     return seenBy.length === 0 ? 'No other host is up' : `Seen by ${fewNames(seenBy)}`;
   return (
     <>
-      <Badge tone="danger">{seenBy.length === 0 ? 'Not seen' : 'Partitioned'}</Badge>
+      {seenBy.length < notSeenBy.length && (
+        <Badge tone="danger">{seenBy.length === 0 ? 'Not seen' : 'Partitioned'}</Badge>
+      )}
       {seenBy.length > 0 && (
         <p>
           Seen by {fewNames(seenBy)}; not by {fewNames(notSeenBy)}

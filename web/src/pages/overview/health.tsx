@@ -97,7 +97,7 @@ export function Tiles({ status }: { status: ClusterReply }) {
           note={
             isDisarmed
               ? 'Only once HA is armed again'
-              : (tolerance.limit ?? 'With all protected VMs restarted')
+              : (tolerance.limit?.replace(/^if /, 'If ') ?? 'With all protected VMs restarted')
           }
           href="/what-if"
         />
