@@ -14,6 +14,7 @@ import { VmParamsSchema, VmRequestSchema } from '../schema/vm-request.ts';
 import type { App } from './app.ts';
 import { assertUpgrade, splice, switchProtocol } from './console-upgrade.ts';
 import { withIdempotency } from './conventions/vm-conditions.ts';
+import { addUploadRoute } from './operations/upload-route.ts';
 import { namingTask } from './tasks/task-replies.ts';
 import { toRequest } from './vm-routes.ts';
 
@@ -92,7 +93,13 @@ export function addImportRoutes(app: App, manager: Manager): { close(): void } {
       return {};
     },
   );
-  addTunnelRoute(app, find);
+  const socketOf = (vm: string, disk: string): string => {
+    const found = find(vm).disks.find(({ name }) => name === disk);
+    if (found !== undefined) return found.socket;
+    throw new HoldfastError('unknown-object', `The import has no disk ${disk}`);
+  };
+  addTunnelRoute(app, socketOf);
+  addUploadRoute(app, socketOf);
   return {
     close() {
       const reason = new HoldfastError('stopped', 'The daemon is stopping');
@@ -101,7 +108,7 @@ export function addImportRoutes(app: App, manager: Manager): { close(): void } {
   };
 }
 
-function addTunnelRoute(app: App, find: (id: string) => VmImport): void {
+function addTunnelRoute(app: App, socketOf: (vm: string, disk: string) => string): void {
   app.get(
     '/v1/imports/:vm/disks/:disk',
     {
@@ -114,13 +121,10 @@ function addTunnelRoute(app: App, find: (id: string) => VmImport): void {
     },
     async ({ params, raw }, reply) => {
       assertUpgrade(raw, nbdProtocol);
-      const disk = find(params.vm).disks.find(({ name }) => name === params.disk);
-      if (disk === undefined) {
-        throw new HoldfastError('unknown-object', `The import has no disk ${params.disk}`);
-      }
+      const socket = socketOf(params.vm, params.disk);
       reply.hijack();
       switchProtocol(raw, nbdProtocol);
-      await splice(raw.socket, connect(disk.socket));
+      await splice(raw.socket, connect(socket));
     },
   );
 }

@@ -24,6 +24,7 @@ const failovers = lazy(
 /** A page reads its parameters with `useRoute()`. */
 export const pages: Readonly<Record<string, ComponentType>> = {
   '/vms': lazy(async () => (await import('../pages/vms/vm-list-page.tsx')).VmListPage),
+  '/vms/:vm/:tab?': lazy(async () => (await import('../pages/vms/vm-page.tsx')).VmPage),
   '/': lazy(async () => (await import('../pages/overview/overview-page.tsx')).OverviewPage),
   '/hosts': hosts,
   '/devices': hosts,

@@ -10,6 +10,8 @@ import { isLocal, sourceOf, tokenOf } from './callers.ts';
 import { roleFor } from './route-roles.ts';
 
 const readOnlyPosts = ['POST /v1/plans', 'POST /v1/cluster/what-if'];
+/** An import is recorded when it begins and finishes, not for each of its thousands of parts. */
+const uploadedPart = 'PUT /v1/imports/:vm/disks/:disk';
 const logins = ['POST /v1/session', 'POST /v1/browser-session'];
 const consoleStreams = ['vnc', 'vnc/websocket', 'console/websocket'].map(
   (path) => `GET /v1/vms/:vm/${path}`,
@@ -32,7 +34,7 @@ function kindOf(request: FastifyRequest): AuditKind | null {
   if (request.is404 || (tokenOf(request) === null && !isLocal(request))) return null;
   if (consoles.includes(route)) return 'console';
   const isRead = ['GET', 'HEAD'].includes(request.method) || readOnlyPosts.includes(route);
-  if (isRead) return null;
+  if (isRead || route === uploadedPart) return null;
   return roleFor(request.method, request.routeOptions.url ?? '') === 'viewer'
     ? 'account'
     : 'change';
