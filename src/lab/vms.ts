@@ -55,7 +55,8 @@ function disksOf(vm: ScenarioVm, labFolder: string): Disks {
       ? { sizeBytes: disk.sizeBytes, storage: scenarioCeph.storage }
       : disk,
   );
-  return { disks, policy: vm.policy };
+  // A VM whose disks are all on Ceph has no policy.
+  return disks.every((disk) => 'storage' in disk) ? { disks } : { disks, policy: vm.policy };
 }
 
 export async function startVms(cluster: LabCluster): Promise<void> {
