@@ -121,7 +121,7 @@ export class NamedStorages implements StorageAdmin {
     if (vms.length > 0) {
       const more = vms.length > 5 ? ` and ${vms.length - 5} more` : '';
       const text = `Storage ${name} has disks of VM ${vms.slice(0, 5).join(', ')}${more}`;
-      const todo = 'Remove these VMs, or move their disks with `holdfast disk move`.';
+      const todo = 'It can be removed once no VM has a disk on it.';
       throw new HoldfastError('conflict', text, { todo });
     }
     if (isDefault) {

@@ -104,7 +104,7 @@ function storageMismatch(disk: DiskSpec, wanted: DiskRequest): string | null {
   const is = isRbdDisk(disk) ? disk.storage : isPathDisk(disk) ? null : builtInStorage;
   if (storage !== undefined && storage !== is) {
     const place = is === null ? 'at a path' : `on storage ${is}`;
-    return `${name} is ${place}; only \`holdfast disk move\` moves it to ${storage}`;
+    return `${name} is ${place}, and a definition cannot move it to ${storage}`;
   }
   if (image !== undefined && !(isRbdDisk(disk) && disk.image === image)) {
     return `${name} is not image ${image}, and cannot become it`;
