@@ -9,7 +9,7 @@ SANDBOX := $(NODE) scripts/sandbox.mjs
 SOURCES := $(shell find src -name '*.ts' -not -name '*.test.ts')
 
 .PHONY: reference build help setup demo check test lint test-unit test-e2e test-debian test-package test-long golden planted-bugs
-.PHONY: bench-sim bench-storage bench-failover bench-import soak explore crash-test test-migration test-monitoring format clean
+.PHONY: bench-sim bench-storage bench-failover bench-import soak explore crash-test test-migration test-ceph test-monitoring format clean
 .PHONY: packages packages-debian packages-test node24 guest debian-image package package-root
 .DELETE_ON_ERROR:
 
@@ -20,7 +20,8 @@ help: ## list the targets
 
 setup: packages-test node_modules/.stamp node24 ## install the Debian and npm packages, and Node 24 for the tests
 
-demo: packages build guest $(if $(filter --debian,$(ARGS)),debian-image) ## show a failover with real daemons and guests; ARGS="--hosts 3 --vms 2", ARGS=--debian
+demo: packages build guest $(if $(filter --debian,$(ARGS)),debian-image) ## show a failover with real daemons and guests; ARGS="--hosts 3 --vms 2", ARGS=--debian, ARGS=--ceph
+	@$(if $(filter --ceph,$(ARGS)),scripts/setup.sh ceph)
 	@bin/holdfast demo $(ARGS)
 
 package: node24 build guest ## build the Debian package into build/package/; NODE_DIR=DIR ships that Node
@@ -84,6 +85,9 @@ crash-test: packages-test build ## kill real daemons under load and check for lo
 
 test-migration: packages-test build guest ## each fault at each step of a live migration, on real daemons; ARGS="-t storage"
 	@$(SANDBOX) $(NODE) $(VITEST) --project migration --disable-console-intercept $(ARGS)
+
+test-ceph: packages-test node24 build guest ## faults of a real Ceph, and QEMU guests that migrate on it
+	@$(SANDBOX) $(NODE24) $(VITEST) --project ceph $(ARGS)
 
 test-monitoring: packages-test build guest ## Prometheus scrapes three real daemons, and alerts when one dies
 	@$(SANDBOX) $(NODE) $(VITEST) --project monitoring

@@ -8,6 +8,7 @@
 // package  Installs the Debian package and the npm package, and uses them.
 // crash    The long kill -9 loop of `make crash-test`.
 // migration  The faults of `make test-migration`.
+// ceph     Faults of a real Ceph, for `make test-ceph`.
 // monitoring  Prometheus and real daemons, for `make test-monitoring`.
 
 import { readdirSync, readFileSync } from 'node:fs';
@@ -105,6 +106,14 @@ export default defineConfig({
           include: ['test/monitoring/*.run.ts'],
           testTimeout: 5 * MINUTE_MS,
           hookTimeout: 5 * MINUTE_MS,
+        },
+      },
+      {
+        test: {
+          name: 'ceph',
+          include: ['test/ceph/*.run.ts'],
+          testTimeout: 5 * MINUTE_MS,
+          hookTimeout: 2 * MINUTE_MS,
         },
       },
       { test: { name: 'crash', include: ['test/crash/*.run.ts'] } },

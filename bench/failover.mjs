@@ -3,6 +3,7 @@
 //   node bench/failover.mjs [crash] [many] [ha] [storage] [load] [--failures N] [--qemu] [--vms 100,200] [--minutes 30]
 //   node bench/failover.mjs migration [--repetitions 9] [--memory 256MiB]
 //   node bench/failover.mjs what-if
+//   node bench/failover.mjs [ceph-restart] [ceph] [--failures N]
 //
 // Each part writes scenarios, has `bin/holdfast lab run` play them on real daemons, and prints what was measured beside
 // the goal. It judges nothing: machines are noisy, and this one may do other work.
@@ -11,7 +12,7 @@
 // from the hosts. Of each failure the slowest VM counts, from the loss of power to the start of the guest's process.
 // many: one host with many process-guests dies. ha, storage: what must not happen, with guests counted that it did to.
 // load: nothing happens, but that so many guests write, with no pause, that the processors have nothing left; only when
-// it is asked for. migration, what-if: see failover/; also only when they are asked for.
+// it is asked for. migration, what-if, ceph: see failover/; also only when they are asked for.
 
 import { execFileSync, spawn } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -241,7 +242,12 @@ async function whatIf() {
   await measureWhatIf(row);
 }
 
-const parts = { crash, many, ha, storage, load, migration, 'what-if': whatIf };
+const onCeph = () => import('./failover/ceph.mjs');
+const parts = {
+  ...{ crash, many, ha, storage, load, migration, 'what-if': whatIf },
+  'ceph-restart': async () => (await onCeph()).restarts(play, row, failures),
+  ceph: async () => (await onCeph()).steadyState(row, interrupted.signal),
+};
 const usual = ['crash', 'many', 'ha', 'storage'];
 const chosen = positionals.length > 0 ? positionals : usual;
 

@@ -14,6 +14,7 @@ export function demoCommand(open: OpenSession): Command {
     .option('--hosts <number>', 'Number of hosts', wholeNumber(3, 9), 3)
     .option('--vms <number>', 'Number of VMs (default: 2, or 1 with --debian)', wholeNumber(1, 20))
     .option('--debian', 'Run Debian guests, from an image that is built in a source checkout')
+    .option('--ceph', "Start a small Ceph cluster too, and put the VMs' disks on it")
     .option('--json', 'Print the result as one line of JSON, and progress to standard error')
     .option('--keep', 'Leave the cluster running afterwards')
     .option(
@@ -50,6 +51,7 @@ export function demoCommand(open: OpenSession): Command {
         hosts: options.hosts,
         vms: options.vms ?? (options.debian ? 1 : 2),
         debian: options.debian === true,
+        ceph: options.ceph === true,
         json,
         keep: options.keep === true,
         ...(options.dir === undefined ? {} : { dir: options.dir }),

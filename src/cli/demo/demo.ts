@@ -2,6 +2,7 @@
 // from outside. Everything is removed at the end, unless the demo succeeded and `--keep` was given.
 
 import { setTimeout as delay } from 'node:timers/promises';
+import { cephPrograms } from '../../lab/ceph/local-ceph.ts';
 import { holdfast } from '../../lab/program.ts';
 import { waitUntil } from '../../lab/waiting.ts';
 import { HoldfastError } from '../../model/errors.ts';
@@ -11,6 +12,7 @@ import { recordText } from '../shell/formats.ts';
 import { startReaper } from '../shell/reaper.ts';
 import type { Session } from '../shell/session.ts';
 import { type Interruption, interruption } from '../shell/signals.ts';
+import { addCeph } from './ceph.ts';
 import { type DemoCluster, hostNames, killAtExit, socketsOf, startCluster } from './cluster.ts';
 import { makeFolder, removeFolder, saveLogs, writeContext } from './folder.ts';
 import { assertDebianImage, counterGuest, debianGuest } from './guests.ts';
@@ -35,6 +37,8 @@ export interface DemoOptions {
   readonly vms: number;
   /** Run Debian instead of the built-in guest. */
   readonly debian: boolean;
+  /** Put the VMs' disks on a Ceph cluster. */
+  readonly ceph: boolean;
   readonly json: boolean;
   readonly keep: boolean;
   readonly dir?: string;
@@ -95,6 +99,7 @@ export async function runDemo(session: Session, options: DemoOptions): Promise<b
 
 async function prepare({ io }: Session, options: DemoOptions): Promise<void> {
   const programs = ['qemu-system-x86_64', 'xorriso'];
+  if (options.ceph) programs.push(...cephPrograms);
   if (options.debian) programs.push('qemu-img', 'ssh-keygen');
   try {
     await prepareMachine(io, 'The demo', programs, ['guard', 'guest']);
@@ -149,6 +154,7 @@ async function setUp({ session, folder, options, reporter, stop, killed }: Demo)
       stop.abort(new HoldfastError('unreachable', `The daemon of ${host} exited: ${why}`));
     },
   });
+  if (options.ceph) await addCeph(cluster, { folder, network, reporter, signal });
   const kind = options.debian ? await debianGuest(session, folder, signal) : counterGuest;
   const count = options.vms;
   const workload = await createWorkload({ cluster, network, kind, count, reporter, signal });

@@ -46,6 +46,8 @@ export interface DemoNetwork {
   /** Hosts and guests are counted from 0. */
   hostAddress(index: number): string;
   guestLink(index: number): GuestLink;
+  /** Resolves with an address of the client's machine that the hosts reach. */
+  addCephAddress(): Promise<string>;
 }
 
 /** The namespaces are named after the folder, so that whoever removes the folder finds them. */
@@ -91,6 +93,11 @@ async function bridgedNetwork(lab: string, hosts: readonly string[]): Promise<De
     onHost: (host) => inHost(lab, host),
     onClient: besideHosts(lab),
     hostAddress: (index) => addressOf('storage', index),
+    async addCephAddress() {
+      const address = addressOf('storage', 253);
+      await run([...besideHosts(lab), 'ip', 'addr', 'add', `${address}/24`, 'dev', 'storage']);
+      return address;
+    },
     guestLink(index) {
       const address = segmentAddress(firstGuest + index);
       return {
@@ -108,6 +115,7 @@ function loopbackNetwork(prefix: string): DemoNetwork {
   return {
     onHost: () => [],
     onClient: [],
+    addCephAddress: async () => `${prefix}.254`,
     hostAddress: (index) => `${prefix}.${index + 1}`,
     guestLink(index) {
       const address = `${prefix}.${firstGuest + index}`;

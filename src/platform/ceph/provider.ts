@@ -21,6 +21,8 @@ export interface CephOptions {
   readonly log: Log;
   /** How long an ordinary call may take. */
   readonly timeoutMs?: number;
+  /** Arguments to put before the worker's command, to run it in a network namespace. */
+  readonly prefix?: readonly string[];
 }
 
 const defaultTimeoutMs = 20_000;
@@ -35,8 +37,8 @@ export class Ceph implements CephPort {
   readonly #options: Required<CephOptions>;
   readonly #providers = new Set<ImageProvider>();
 
-  constructor({ log, timeoutMs = defaultTimeoutMs }: CephOptions) {
-    this.#options = { log: log.child('ceph'), timeoutMs };
+  constructor({ log, timeoutMs = defaultTimeoutMs, prefix = [] }: CephOptions) {
+    this.#options = { log: log.child('ceph'), timeoutMs, prefix };
   }
 
   connect(access: CephAccess): ImageProvider {
@@ -57,14 +59,20 @@ class RbdProvider implements ImageProvider {
   readonly #access: CephAccess;
   readonly #log: Log;
   readonly #timeoutMs: number;
+  readonly #prefix: readonly string[];
   readonly #onClose: () => void;
   readonly #worker: WorkerClient;
   readonly #imageWorkers = new Set<WorkerClient>();
   #isClosed = false;
 
-  constructor(access: CephAccess, { log, timeoutMs }: Required<CephOptions>, onClose: () => void) {
+  constructor(
+    access: CephAccess,
+    { log, timeoutMs, prefix }: Required<CephOptions>,
+    onClose: () => void,
+  ) {
     this.#access = access;
     this.#log = log;
+    this.#prefix = prefix;
     this.#timeoutMs = timeoutMs;
     this.#onClose = onClose;
     this.#worker = this.#newWorker(timeoutMs, true);
@@ -179,6 +187,6 @@ class RbdProvider implements ImageProvider {
       ...{ pool, user, fsid, key: access.key(), options: clientOptions(access) },
       requestTimeoutMs: 0.75 * timeoutMs,
     });
-    return new WorkerClient({ storage, setup, restarts, log: this.#log });
+    return new WorkerClient({ storage, setup, restarts, log: this.#log, prefix: this.#prefix });
   }
 }

@@ -20,6 +20,7 @@ export interface WorkerOptions {
   readonly storage: string;
   readonly setup: () => Setup;
   readonly log: Log;
+  readonly prefix: readonly string[];
   /** False if the worker has state that a new one would lack. */
   readonly restarts: boolean;
 }
@@ -76,9 +77,10 @@ export class WorkerClient {
 
   #start(): ChildProcess {
     const setup = this.#options.setup();
+    const [execPath, ...execArgv] = [...this.#options.prefix, process.execPath];
     const ending = import.meta.url.endsWith('.ts') ? '.ts' : '.js';
     const child = fork(fileURLToPath(new URL(`./worker/rbd-worker${ending}`, import.meta.url)), {
-      execArgv: [],
+      ...{ execPath, execArgv },
       env: { ...process.env, UV_THREADPOOL_SIZE: String(threads) },
       serialization: 'advanced',
       stdio: ['ignore', 'ignore', 'ignore', 'ipc'],

@@ -1,0 +1,65 @@
+// What every disk provider must do (src/ports/disk-provider.ts).
+
+import { expect, it } from 'vitest';
+import type { DiskProvider } from '../../src/ports/disk-provider.ts';
+
+export interface ProviderUnderTest {
+  readonly provider: DiskProvider;
+  /** A usable disk of `conformanceBytes`. */
+  readonly existing: string;
+  /** A name that no disk has. */
+  readonly missing: string;
+  /** Lets virtual time pass until the call has settled. */
+  readonly settle?: <T>(call: Promise<T>) => Promise<T>;
+}
+
+export const conformanceBytes = 2 ** 24;
+
+export function providerConformance(setUp: () => Promise<ProviderUnderTest>): void {
+  async function subject() {
+    const { settle = (call) => call, ...rest } = await setUp();
+    const outcome = (call: Promise<unknown>) =>
+      settle(
+        call.then(
+          () => 'done',
+          (error: { code: string }) => error.code,
+        ),
+      );
+    return { ...rest, settle, outcome };
+  }
+
+  it('describes and probes a disk, and knows a missing one', async () => {
+    const { provider, existing, missing, settle, outcome } = await subject();
+    expect([conformanceBytes, null]).toContain(
+      (await settle(provider.describe(existing))).sizeBytes,
+    );
+    expect(await outcome(provider.describe(missing))).toBe('unknown-object');
+    const healthy = { problem: null, unaffected: [] };
+    expect(await settle(provider.probe([existing], 30_000))).toEqual(healthy);
+    expect(await settle(provider.probe([], 30_000))).toEqual(healthy);
+  });
+
+  it('creates, grows, fences and removes, or refuses each call that it does not support', async () => {
+    const { provider, existing, missing, settle, outcome } = await subject();
+    const fence = { disks: [existing, missing], clients: ['192.0.2.1:0/7'], forMs: 60_000 };
+    const steps = [
+      ['fence', () => provider.fence(fence), 'done'],
+      ['fence', () => provider.fence(fence), 'done'],
+      ['create', () => provider.create(existing, conformanceBytes), 'name-in-use'],
+      ['resize', () => provider.resize(missing, conformanceBytes), 'unknown-object'],
+      ['create', () => provider.create(missing, conformanceBytes), 'done'],
+      ['resize', () => provider.resize(missing, 2 * conformanceBytes), 'done'],
+      ['resize', () => provider.resize(missing, conformanceBytes), 'bad-request'],
+      ['remove', () => provider.remove(missing), 'done'],
+      ['remove', () => provider.remove(missing), 'done'],
+    ] as const;
+    for (const [index, [name, call, wanted]] of steps.entries()) {
+      const expected = provider.supports.includes(name) ? wanted : 'bad-request';
+      expect(await outcome(call()), `step ${index}, ${name}`).toBe(expected);
+    }
+    expect(await outcome(provider.describe(missing))).toBe('unknown-object');
+    expect([conformanceBytes, null]).toContain(
+      (await settle(provider.describe(existing))).sizeBytes,
+    );
+  });
+}
