@@ -66,7 +66,8 @@ describe('the provider', () => {
   it('notices a revoked key although it is connected', async () => {
     const { ceph, provider } = lab();
     await ceph.revokeKey();
-    await finds(provider, { kind: 'denied' }).finally(() => ceph.restoreKey());
+    await finds(provider, { kind: 'denied' });
+    await ceph.restoreKey();
     await finds(provider, null);
   });
 

@@ -19,7 +19,6 @@ export const cephNamePattern = /^\w[\w.-]{0,99}$/;
 const safeOptions = new Map<string, ValueRule>([
   ['fsid', rule(/^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/i, 'a UUID')],
   ['mon_host', rule(/^[\w[][\w .:,/[\]-]{0,4000}$/, 'addresses or names of monitors')],
-  ['mon_dns_srv_name', rule(cephNamePattern, 'a DNS service name')],
   ['ms_client_mode', modes],
   ['ms_mon_client_mode', modes],
   ['ms_bind_ipv4', flag],
@@ -57,7 +56,7 @@ export function clientConf(source: string, user: string): ClientConf {
     if (pattern.test(value)) kept.set(name, value);
     else problems.push({ line: entry.line, message: `${name}: expected ${expected}` });
   }
-  if (problems.length === 0 && !kept.has('mon_host') && !kept.has('mon_dns_srv_name')) {
+  if (problems.length === 0 && !kept.has('mon_host')) {
     const message =
       'there is no mon_host in [global]; `ceph config generate-minimal-conf` prints a suitable file';
     problems.push({ line: 1, message });

@@ -9,7 +9,7 @@ import { MachineClock, Process } from '../../../src/simulator/world/process.ts';
 import { conformanceBytes, providerConformance } from '../../support/provider-conformance.ts';
 import { storage, WebOnCeph } from './web-on-ceph.ts';
 
-describe('the built-in store', () =>
+describe('the built-in store', () => {
   providerConformance(async () => {
     const { cluster, manager } = await WebOnCeph.empty();
     const disks = [{ sizeBytes: conformanceBytes }];
@@ -17,12 +17,15 @@ describe('the built-in store', () =>
       manager.createVm({ name: 'web', memoryBytes: 2 ** 27, disks }),
     );
     await cluster.run(1000);
-    const provider = createStoreProvider({ objects: (vm) => manager.objects(vm) });
+    const provider = createStoreProvider({
+      objects: (vm) => manager.objects(vm === undefined ? {} : { vm }),
+    });
     const settle = <T>(call: Promise<T>) => cluster.wait(call);
     return { provider, existing: `${id}/disk0`, missing: `${id}/disk1`, settle };
-  }));
+  });
+});
 
-describe('the model of Ceph', () =>
+describe('the model of Ceph', () => {
   providerConformance(async () => {
     const { cluster, ceph } = await WebOnCeph.empty();
     ceph.addImage('existing', conformanceBytes);
@@ -32,4 +35,5 @@ describe('the model of Ceph', () =>
     const provider = new VirtualProvider(ceph, cluster.machine('host-1').name, process, access);
     const settle = <T>(call: Promise<T>) => cluster.wait(call);
     return { provider, existing: 'existing', missing: 'missing', settle };
-  }));
+  });
+});
