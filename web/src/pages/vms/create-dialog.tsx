@@ -89,11 +89,7 @@ export function CreateDialog({ onClose }: { onClose: () => void }) {
   const isCeph =
     storages.find((one) => (storage === '' ? one.isDefault : one.name === storage))?.type ===
     'ceph';
-  const bridges = new Set(
-    cluster.value?.hosts.flatMap(
-      (host) => host.capabilities?.bridges ?? [],
-    ),
-  );
+  const bridges = new Set(cluster.value?.hosts.flatMap((host) => host.capabilities?.bridges ?? []));
   const options = (none: string, names: Iterable<string>) => [
     { value: '', label: none },
     ...[...names].map((name) => ({ value: name, label: name })),

@@ -134,7 +134,7 @@ export function VmCharts({ vm }: { vm: string }) {
   return (
     <Loaded resource={stats}>
       {({ samples }) => (
-        <div class="grid">
+        <div class="grid charts">
           {kinds.map((kind) => (
             <Chart key={kind.title} kind={kind} samples={samples} />
           ))}

@@ -34,7 +34,7 @@ const columns: readonly Column<VmReply>[] = [
     cell: (vm) => badge(protectionOf(vm)),
     sortBy: (vm) => protectionOf(vm)[0],
     secondary: true,
-    width: '134px',
+    width: '146px',
   },
   {
     header: 'Storage',

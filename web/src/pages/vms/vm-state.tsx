@@ -16,6 +16,8 @@ const powers: Readonly<Record<VmReply['power'], Word>> = {
 
 export function stateOf({ power, protection, migration }: VmReply): Word {
   if (migration !== undefined) return ['Migrating', 'info'];
+  // It may be running in another partition.
+  if (power === 'off' && protection.status === 'unknown') return powers.unknown;
   if (power !== 'off' || protection.status !== 'protected') return powers[power];
   return protection.error === undefined ? ['Waiting', 'warning'] : ['Error', 'danger'];
 }
@@ -23,7 +25,7 @@ export function stateOf({ power, protection, migration }: VmReply): Word {
 export function protectionOf({ protection: { status } }: VmReply): Word {
   if (status === 'protected') return ['Protected', 'good'];
   if (status === 'unprotected') return ['Unprotected', 'neutral'];
-  return status === 'pending' ? ['Pending', 'info'] : ['Unknown', 'warning'];
+  return status === 'pending' ? ['HA pending', 'info'] : ['HA unknown', 'warning'];
 }
 
 export function storageOf({ accessible, redundancy: { state } }: VmReply): Word {

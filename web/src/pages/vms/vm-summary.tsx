@@ -17,10 +17,14 @@ const VmCharts = lazy(async () => (await import('./vm-charts.tsx')).VmCharts);
 
 function Why({ why }: { why: VmExplanationReply }) {
   const isGood = why.state === 'running' && why.findings.length <= 1;
-  const isBad = ['waiting', 'error', 'hung', 'paused', 'unknown'].includes(why.state);
+  const isBad = !['off', 'starting', 'stopping', 'migrating', 'creating', 'removing'].includes(
+    why.state,
+  );
   const findings = why.findings.filter(
     (one) =>
-      one.text !== why.summary || one.details.length + one.actions.length > 0 || one.next !== null,
+      (one.text !== why.summary && one.reason !== 'running') ||
+      one.details.length + one.actions.length > 0 ||
+      one.next !== null,
   );
   return (
     <div class="stack">
@@ -107,6 +111,7 @@ export function VmSummary({ vm }: { vm: VmReply }) {
     <>
       <Loaded resource={why}>{(reply) => <Why why={reply} />}</Loaded>
       {vm.migration && <Migration migration={vm.migration} />}
+      {vm.power !== 'off' && <VmCharts vm={vm.id} />}
       <div class="grid">
         <Card title="Status">
           <Facts
@@ -116,7 +121,7 @@ export function VmSummary({ vm }: { vm: VmReply }) {
                 'HA',
                 'reason' in protection
                   ? protection.reason
-                  : (protection.error ?? 'Restarted after a failure'),
+                  : (protection.error ?? 'Will restart it after a failure'),
               ],
               ['Restart priority', spec.priority],
               [
@@ -149,7 +154,6 @@ export function VmSummary({ vm }: { vm: VmReply }) {
           />
         </Card>
       </div>
-      {host !== null && <VmCharts vm={vm.id} />}
     </>
   );
 }
