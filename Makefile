@@ -11,6 +11,7 @@ SOURCES := $(shell find src -name '*.ts' -not -name '*.test.ts')
 .PHONY: reference build help setup demo check test lint test-unit test-e2e test-debian test-package test-long golden planted-bugs
 .PHONY: bench-sim bench-storage bench-failover bench-import soak explore crash-test test-migration test-ceph test-monitoring format clean
 .PHONY: packages packages-debian packages-test node24 guest debian-image package package-root
+.PHONY: bench-web screenshots
 .DELETE_ON_ERROR:
 
 build: dist/.built dist/web/index.html dist/qemu/guard dist/process-guest/process-guest ## compile the program into dist/
@@ -70,6 +71,13 @@ bench-failover: packages-test build guest ## measure VM downtime when hosts and 
 
 bench-import: packages build ## compare an import with qemu-img into a served disk; ARGS="--sizes 256,1024"
 	@$(NODE) bench/import.mjs $(ARGS)
+
+bench-web: packages-test node24 build ## measure the frame times of the web UI's list with 10,000 VMs
+	@$(NODE24) --no-warnings bench/vm-list.mjs
+
+screenshots: packages-test build guest ## take the README's pictures in the browser test; all are in build/screenshots
+	@SCREENSHOTS=$(CURDIR)/build/screenshots $(SANDBOX) $(NODE) $(VITEST) --project e2e test/e2e/web-ui.test.ts
+	@cp build/screenshots/overview.png build/screenshots/timeline.png docs/images
 
 HOURS := 2
 soak: packages-test build guest ## random faults on real daemons, for hours; HOURS=0.1 SEED=7

@@ -13,7 +13,7 @@ import { readScenario } from '../../../src/scenario/read.ts';
 
 const scenario = readScenario('{name: Bridged guests, duration: 1s, cluster: {hosts: 3}, vms: []}');
 
-export async function bridgedLab(signal: AbortSignal) {
+export async function bridgedLab(signal: AbortSignal, { ui = false } = {}) {
   const hosts = scenario.cluster.hosts.map(({ name }) => name);
   const lab = registerLab({ kind: 'run', scenario: scenario.name, hosts });
   const reaper = startReaper(holdfast, ['lab', 'down', lab.id]);
@@ -23,7 +23,7 @@ export async function bridgedLab(signal: AbortSignal) {
   });
   const daemonExits: string[] = [];
   const cluster = await LabCluster.start({
-    ...{ lab, scenario, signal, guestIntervalMs: null, guestNetwork: true },
+    ...{ lab, scenario, signal, guestIntervalMs: null, guestNetwork: true, ui },
     // Emulation works everywhere, and spares the first host its probe.
     accelerator: 'tcg',
     say: () => undefined,

@@ -1,0 +1,245 @@
+// Chromium drives three real hosts through the web UI. With SCREENSHOTS=DIR it also takes a picture at each step.
+
+import { randomBytes } from 'node:crypto';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { gzipSync } from 'node:zlib';
+import type { Response } from 'playwright-core';
+import { expect, it, onTestFinished } from 'vitest';
+import { run } from '../../src/lab/program.ts';
+import { bridgedLab } from './support/bridged-lab.ts';
+import { launchBrowser, violations } from './support/browser.ts';
+
+const timeout = Number(process.env['STEP_TIMEOUT_MS'] ?? 180_000);
+const password = 'correct horse battery';
+const markup = '<img src=x onerror=alert(1)>';
+const pictures = process.env['SCREENSHOTS'];
+
+it('manages a VM through a migration, a failover and a partition', { timeout: 900_000 }, async ({
+  signal,
+}) => {
+  const { cluster, folder, holdfast, daemonExits } = await bridgedLab(signal, { ui: true });
+  const h1 = cluster.host('h1');
+  const file = (name: string) => join(folder, name);
+  writeFileSync(file('password'), password);
+  for (const [user, role] of [
+    ['alice', 'admin'],
+    ['victor', 'viewer'],
+  ] as const) {
+    await holdfast(h1, 'user', 'create', user, '--role', role, '--password-file', file('password'));
+  }
+  // Holes, plain clusters and compressed ones. The guest counts at the start of the disk.
+  const content = Buffer.alloc(8 * 2 ** 20);
+  content.fill('holdfast', 3 * 2 ** 20 - 1000, 4 * 2 ** 20);
+  randomBytes(200_000).copy(content, content.length - 200_000);
+  writeFileSync(file('web.raw'), content);
+  await run([
+    'qemu-img',
+    'convert',
+    '-c',
+    '-f',
+    'raw',
+    '-O',
+    'qcow2',
+    file('web.raw'),
+    file('web.qcow2'),
+  ]);
+
+  const browser = await launchBrowser();
+  onTestFinished(() => browser.close());
+  const page = await browser.newPage({
+    viewport: { width: 1280, height: 800 },
+    reducedMotion: 'reduce',
+  });
+  page.setDefaultTimeout(timeout);
+  const problems: string[] = [];
+  page.on('pageerror', (error) => problems.push(error.message));
+  page.on('request', (request) => {
+    if (!/^(https:\/\/127\.0\.0\.1:|data:|blob:)/.test(request.url())) problems.push(request.url());
+  });
+  const button = (name: string) => page.getByRole('button', { name, exact: true });
+  const open = (name: string) => page.getByRole('link', { name, exact: true }).first().click();
+  const see = (text: string | RegExp) => page.getByText(text).first().waitFor();
+  const submit = () => page.locator('dialog [type=submit]').click();
+  async function inspect(name: string): Promise<void> {
+    await page.locator('.loading').first().waitFor({ state: 'detached' });
+    if (pictures !== undefined) await page.screenshot({ path: join(pictures, `${name}.png`) });
+    expect.soft(await violations(page), name).toEqual([]);
+    expect
+      .soft(await page.evaluate('document.documentElement.scrollWidth <= innerWidth'), name)
+      .toBe(true);
+  }
+  async function logIn(user: string, secret = password): Promise<void> {
+    await page.getByLabel('User', { exact: true }).fill(user);
+    await page.getByLabel('Password').fill(secret);
+    await page.keyboard.press('Enter');
+  }
+  onTestFinished(async ({ task }) => {
+    if (task.result?.state === 'fail') console.error(await page.locator('body').innerText());
+  });
+
+  // The first load: the login, and the page that follows it.
+  const loaded: Response[] = [];
+  const count = (response: Response) =>
+    void (response.url().includes('/v1/') || loaded.push(response));
+  page.on('response', count);
+  await page.goto(`${cluster.urls.get('h1')}/`);
+  await logIn('alice', 'not her password');
+  await page.getByRole('alert').waitFor();
+  await inspect('login');
+  await logIn('alice');
+  await page.getByRole('heading', { name: 'Overview' }).waitFor();
+  await open('VMs');
+  await see('No VMs yet');
+  page.off('response', count);
+  const sizes = await Promise.all(loaded.map(async (one) => gzipSync(await one.body()).length));
+  expect(sizes.length).toBeGreaterThan(3);
+  expect(sizes.reduce((sum, size) => sum + size)).toBeLessThanOrEqual(150_000);
+
+  // A VM with an installer starts at once. Powering it off and removing it ask first.
+  await run(['xorriso', '-as', 'mkisofs', '-quiet', '-o', file('setup.iso'), file('password')]);
+  await button('Create VM').click();
+  await page.getByLabel('Name', { exact: true }).fill('setup');
+  await page.getByLabel('Memory (MiB)').fill('32');
+  await page.getByLabel('Image', { exact: true }).setInputFiles(file('setup.iso'));
+  await see(/^iso, /);
+  await page.getByLabel('Disk size (GiB)').fill('0.01');
+  await submit();
+  await page.locator('.page-heading', { hasText: /Running.*Protected/ }).waitFor();
+  await see('cdrom');
+  await button('Power off').click();
+  await submit();
+  await page.locator('.page-heading', { hasText: /Powered off.*Unprotected/ }).waitFor();
+  await button('Remove').click();
+  expect(await page.locator('dialog [type=submit]').getAttribute('aria-disabled')).toBe('true');
+  await page.getByLabel('Type setup to confirm').fill('setup');
+  await submit();
+  await see('No VMs yet');
+
+  // Create a VM from a disk image.
+  await button('Create VM').click();
+  await page.getByLabel('Name', { exact: true }).fill('web');
+  await page.getByLabel('Memory (MiB)').fill('96');
+  await page.getByLabel('Image', { exact: true }).setInputFiles(file('password'));
+  await see('is not a raw, qcow2 or ISO image');
+  await page.getByLabel('Image', { exact: true }).setInputFiles(file('web.qcow2'));
+  await see('qcow2, 8 MiB');
+  await page.getByLabel('Boot from').selectOption('counter');
+  await page.getByLabel('Network bridge').selectOption('br0');
+  await page.getByLabel('Start after creation').uncheck();
+  await inspect('create');
+  await submit();
+  await button('Start').waitFor();
+  await holdfast(h1, 'disk', 'export', 'web/disk0', file('export.raw'));
+  await run(['cmp', file('web.raw'), file('export.raw')]);
+
+  // An edit does not overwrite another one.
+  await button('Edit').click();
+  await page.getByLabel('Restart priority').selectOption('high');
+  await holdfast(h1, 'vm', 'set', 'web', '--priority', 'low');
+  await submit();
+  await see('Someone else has changed this VM');
+  await page.getByLabel('Restart priority').selectOption('high');
+  await submit();
+  await page.locator('dd', { hasText: /^high$/ }).waitFor();
+
+  // Type in its console. The guest's terminal echoes input.
+  await holdfast(h1, 'vm', 'start', 'web', '--on', 'h1');
+  await page.locator('dd', { hasText: 'Received' }).waitFor();
+  await open('Console');
+  await see('Connected on h1');
+  await page.locator('.xterm').click();
+  // The guest's own output can come between the characters, or scroll them away.
+  const isEchoed = async () => {
+    await page.keyboard.insertText(markup);
+    await page.keyboard.press('Enter');
+    return (await page.locator('.xterm-rows').innerText()).includes(markup);
+  };
+  await expect.poll(isEchoed, { timeout, interval: 500 }).toBe(true);
+  await inspect('console');
+  await open('Screen');
+  await see(/^Connected$/);
+  await inspect('screen');
+
+  // Migrate it, kill its host, and watch the timeline fill.
+  await open('Timeline');
+  await button('Migrate').click();
+  await page.getByLabel('Target host').selectOption('h2');
+  await submit();
+  await page.locator('.timeline-entry', { hasText: /completed/i }).waitFor();
+  await cluster.host('h2').crash();
+  await see(/h1 does not reach h2/);
+  await page.locator('.timeline-entry', { hasText: /guest ready/i }).waitFor();
+  await page.locator('.timeline-entry', { hasText: /ongoing/i }).waitFor({ state: 'detached' });
+  await inspect('timeline');
+  await open('Summary');
+  await page.locator('.chart canvas').first().waitFor();
+  await inspect('vm');
+  for (const name of [
+    'Overview',
+    'VMs',
+    'Hosts',
+    'Storage',
+    'Failovers',
+    'Events',
+    'Tasks',
+    'Users',
+    'Simulator',
+  ]) {
+    await open(name);
+    await page.getByRole('heading', { name, level: 1 }).waitFor();
+    await inspect(name.toLowerCase());
+  }
+
+  // Split the storage network, and read why the VM waits once its guest has ended.
+  await open('VMs');
+  await open('web');
+  const { id, host } = await h1.client.vm('web');
+  cluster.linkFaults.partition('storage', [['h1'], ['h2'], ['h3']]);
+  await cluster.filter();
+  await see(/does not reach h3 on the storage network/);
+  process.kill(cluster.host(host as string).guestOf(id) as number, 'SIGKILL');
+  await page.locator('.page .notice', { hasText: /VM web .*(waits|cannot start)/ }).waitFor();
+  await page.locator('.finding', { hasText: /h[23]/ }).first().waitFor();
+  await page.emulateMedia({ colorScheme: 'dark' });
+  await inspect('why');
+  await open('Overview');
+  await page.getByRole('heading', { name: 'Overview' }).waitFor();
+  await inspect('partition');
+
+  // A viewer is refused, by the page and by the host. Markup in a name stays text.
+  await button('Log out').click();
+  await logIn('victor');
+  await button('Log out').waitFor();
+  await page.setViewportSize({ width: 360, height: 740 });
+  await page.goto(`${cluster.urls.get('h1')}/vms/${encodeURIComponent(markup)}`);
+  await page.getByRole('alert').getByText(markup).waitFor();
+  expect(await page.locator('main img').count()).toBe(0);
+  await open('VMs');
+  await page.getByRole('link', { name: 'web' }).waitFor();
+  await inspect('narrow-vms');
+  await open('web');
+  await button('Edit').focus();
+  await page.keyboard.press('Enter');
+  await see('Needs the operator role; your role is viewer.');
+  await inspect('narrow-vm');
+  const status = await page.evaluate(async () => {
+    const { csrfToken } = (await (await fetch('/v1/browser-session')).json()) as {
+      csrfToken: string;
+    };
+    const headers = { 'x-csrf-token': csrfToken };
+    return (await fetch('/v1/vms/web/stop', { method: 'POST', headers })).status;
+  });
+  expect(status).toBe(403);
+
+  // A one-time link logs in. The page says when it loses its host, and leads to another.
+  await page.context().clearCookies();
+  await page.goto(/https:\S+/.exec(await holdfast(h1, 'ui'))?.[0] as string);
+  await page.getByRole('heading', { name: 'Overview' }).waitFor();
+  expect(page.url()).not.toContain('login=');
+  await h1.crash();
+  await see('The connection to h1 is lost.');
+  const other = page.locator('.banner').getByRole('link', { name: 'h3' });
+  expect(await other.getAttribute('href')).toBe(`${cluster.urls.get('h3')}/`);
+  expect({ problems, daemonExits }).toEqual({ problems: [], daemonExits: [] });
+});
