@@ -20,7 +20,11 @@ export interface Sort {
   readonly isDescending: boolean;
 }
 
-const collator = new Intl.Collator('en', { numeric: true });
+/** Puts `vm2` before `vm10`. Comparing such keys is several times as fast as a numeric collator. */
+const naturalKey = (key: string | number) =>
+  typeof key === 'number'
+    ? key
+    : key.toLowerCase().replace(/\d+/g, (digits) => digits.padStart(12, '0'));
 
 export function sortRows<Row>(
   rows: readonly Row[],
@@ -30,11 +34,9 @@ export function sortRows<Row>(
   const keyOf = columns.find((column) => column.header === sort?.header)?.sortBy;
   if (sort === null || keyOf === undefined) return rows;
   const sign = sort.isDescending ? -1 : 1;
-  const compare = (a: string | number, b: string | number) =>
-    typeof a === 'string' ? collator.compare(a, String(b)) : a - Number(b);
   return rows
-    .map((row) => ({ row, key: keyOf(row) }))
-    .sort((a, b) => (a.key === b.key ? 0 : sign * compare(a.key, b.key)))
+    .map((row) => ({ row, key: naturalKey(keyOf(row)) }))
+    .sort((a, b) => (a.key === b.key ? 0 : a.key < b.key ? -sign : sign))
     .map(({ row }) => row);
 }
 

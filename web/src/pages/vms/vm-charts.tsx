@@ -19,16 +19,23 @@ interface Kind {
   readonly format: (value: number) => string;
   /** The axis reaches at least this, so that an idle guest draws no mountains. */
   readonly leastMax: number;
+  /** The distances that the axis may have between its lines. */
+  readonly steps: number[];
 }
 
 const height = 150;
-const rate = { format: (value: number) => `${formatBytes(value)}/s`, leastMax: 4096 };
+const rate = {
+  format: (value: number) => `${formatBytes(value)}/s`,
+  leastMax: 4096,
+  steps: Array.from({ length: 40 }, (_, power) => 2 ** power),
+};
 const kinds: readonly Kind[] = [
   {
     title: 'CPU',
     series: [['Used', 'cpuPercent']],
     format: (value) => `${Math.round(value)}%`,
     leastMax: 100,
+    steps: [25, 50, 100],
   },
   {
     title: 'Disk',
@@ -48,7 +55,7 @@ const kinds: readonly Kind[] = [
   },
 ];
 
-function optionsOf({ series, format, leastMax }: Kind, width: number): UPlot.Options {
+function optionsOf({ series, format, leastMax, steps }: Kind, width: number): UPlot.Options {
   const token = (name: string) => getComputedStyle(document.documentElement).getPropertyValue(name);
   const axis = {
     stroke: token('--text-muted'),
@@ -72,7 +79,7 @@ function optionsOf({ series, format, leastMax }: Kind, width: number): UPlot.Opt
         space: 80,
         values: (_plot, ticks) => ticks.map((at) => clock.format(at)),
       },
-      { ...axis, size: 78, values: (_plot, ticks) => ticks.map(format) },
+      { ...axis, size: 78, incrs: steps, values: (_plot, ticks) => ticks.map(format) },
     ],
     series: [
       { label: 'Time', value: (_plot, at) => (at === null ? '–' : formatTime(at)) },
@@ -83,7 +90,7 @@ function optionsOf({ series, format, leastMax }: Kind, width: number): UPlot.Opt
           stroke,
           fill: `${stroke}22`,
           width: 2,
-          points: { show: false },
+          points: { size: 4, fill: stroke },
           value: (_plot, value) => (value === null ? '–' : format(value)),
         };
       }),

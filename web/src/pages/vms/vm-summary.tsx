@@ -37,7 +37,7 @@ function Why({ why }: { why: VmExplanationReply }) {
             {findings.map(({ text, details, since, next, actions }) => (
               <div key={text} class="finding">
                 <p>
-                  <strong>{text}</strong>{' '}
+                  {text !== why.summary && <strong>{text}</strong>}{' '}
                   {since !== null && <span class="muted">Since {formatTime(since)}.</span>}
                 </p>
                 {details.length > 0 && (
