@@ -10,8 +10,15 @@ export default {
       name: 'web-uses-the-api',
       comment: 'The web UI knows a host only through its API. Only the simulator runs the core.',
       severity: 'error',
-      from: { ...page, pathNot: [page.pathNot, '^web/src/simulator/'] },
-      to: { path: '^src/', pathNot: '^src/api/schema/' },
+      from: { ...page, pathNot: [page.pathNot, '^web/src/pages/simulator/'] },
+      // These define the API's event types, roles and partitions.
+      to: {
+        path: '^src/',
+        pathNot: [
+          '^src/api/schema/',
+          '^src/model/(events|operations/(access|history|partitions))\\.ts$',
+        ],
+      },
     },
     {
       name: 'web-takes-only-types',

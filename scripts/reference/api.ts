@@ -73,6 +73,7 @@ const newVm = { name: 'web', memoryBytes: 2 ** 30, disks: [{ sizeBytes: 20 * 2 *
 const exampleInputs: Readonly<Record<string, object>> = {
   'POST /v1/vms': newVm,
   'POST /v1/imports': newVm,
+  'PUT /v1/imports/:vm/disks/:disk': { offset: '0' },
   'POST /v1/plans': { vms: [newVm] },
   'PATCH /v1/vms/:vm': { cpus: 4, after: null },
   'POST /v1/vms/:vm/start': { on: 'h2' },

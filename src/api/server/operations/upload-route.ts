@@ -2,12 +2,14 @@
 // is one NBD write on a connection of its own. Finishing the import makes the writes durable.
 
 import { connect } from 'node:net';
+import { errorCodes } from 'fastify';
 import { Type } from 'typebox';
 import { HoldfastError } from '../../../model/errors.ts';
 import { closed, field } from '../../schema/common.ts';
 import { DiskParamsSchema } from '../../schema/disk.ts';
 import type { App } from '../app.ts';
 
+const url = '/v1/imports/:vm/disks/:disk';
 const maxPartBytes = 1024 * 1024;
 const binaryType = 'application/octet-stream';
 /** The server's greeting, its description of the export, and its reply to the write. */
@@ -16,32 +18,30 @@ const [greetingBytes, exportBytes, replyBytes] = [18, 10, 16];
 const Offset = Type.String({ pattern: '^\\d{1,15}$', description: 'a number of bytes' });
 
 export function addUploadRoute(app: App, socketOf: (vm: string, disk: string) => string): void {
-  // In a scope of its own, so that no other route takes such a body.
-  void app.register(async (scope: App) => {
-    scope.addContentTypeParser(binaryType, { parseAs: 'buffer' }, (_request, body, done) =>
-      done(null, body),
-    );
-    scope.put(
-      '/v1/imports/:vm/disks/:disk',
-      {
-        bodyLimit: maxPartBytes,
-        schema: {
-          summary: 'Write bytes to a disk of an import.',
-          details: `The body is 1 byte to 1 MiB of raw disk content, as \`${binaryType}\`. Parts may come in any order. What is not written reads as zeros.`,
-          params: DiskParamsSchema,
-          querystring: closed({ offset: field(Offset, 'Where on the disk the bytes belong.') }),
-        },
-      },
-      async ({ params, query, body }) => {
-        const socket = socketOf(params.vm, params.disk);
-        if (!Buffer.isBuffer(body) || body.length === 0) {
-          throw new HoldfastError('bad-request', `The body must be bytes, sent as ${binaryType}`);
-        }
-        await write(socket, params.disk, Number(query.offset), body);
-        return {};
-      },
-    );
+  app.addContentTypeParser(binaryType, { parseAs: 'buffer' }, (request, body, done) => {
+    if (request.routeOptions.url === url) done(null, body);
+    else done(new errorCodes.FST_ERR_CTP_INVALID_MEDIA_TYPE(binaryType));
   });
+  app.put(
+    url,
+    {
+      bodyLimit: maxPartBytes,
+      schema: {
+        summary: 'Write bytes to a disk of an import.',
+        details: `The body is 1 byte to 1 MiB of raw disk content, as \`${binaryType}\`. With curl, add \`--data-binary @FILE\` and that type. Parts may come in any order. What is not written reads as zeros.`,
+        params: DiskParamsSchema,
+        querystring: closed({ offset: field(Offset, 'Where on the disk the bytes belong.') }),
+      },
+    },
+    async ({ params, query, body }) => {
+      const socket = socketOf(params.vm, params.disk);
+      if (!Buffer.isBuffer(body) || body.length === 0) {
+        throw new HoldfastError('bad-request', `The body must be bytes, sent as ${binaryType}`);
+      }
+      await write(socket, params.disk, Number(query.offset), body);
+      return {};
+    },
+  );
 }
 
 /** Fixed newstyle with `NBD_OPT_EXPORT_NAME` (NBD project, doc/proto.md). */
