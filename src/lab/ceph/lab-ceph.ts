@@ -14,7 +14,7 @@ const address = addressOf('ceph', 253);
 const placementGroups = 8;
 
 /** No host's name begins with a dot. */
-export const cephFolderOf = (lab: Pick<LabRecord, 'folder'>): string => join(lab.folder, '.ceph');
+const cephFolderOf = (lab: Pick<LabRecord, 'folder'>): string => join(lab.folder, '.ceph');
 
 export class LabCeph extends LocalCeph {
   readonly #lab: LabRecord;

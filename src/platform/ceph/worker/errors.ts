@@ -42,7 +42,7 @@ export const errnoText = (number: number): string =>
   getSystemErrorMap().get(-number)?.[1] ?? `error ${number}`;
 
 /** A failed call. After an unexpected error, as after a timeout, its outcome is unknown. */
-export class CallError extends HoldfastError {
+class CallError extends HoldfastError {
   readonly errno: number;
 
   constructor(number: number, action: string) {
