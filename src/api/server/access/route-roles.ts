@@ -42,6 +42,7 @@ export const declaredRoles: Readonly<Record<Requirement, readonly string[]>> = {
     'GET /v1/tasks/:id',
     'GET /v1/vms',
     'GET /v1/vms/:vm',
+    'GET /v1/vms/:vm/stats',
     'GET /v1/vms/:vm/survivors',
     'GET /v1/vms/:vm/timeline',
     'GET /v1/vms/:vm/why',
