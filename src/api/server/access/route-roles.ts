@@ -62,6 +62,7 @@ export const declaredRoles: Readonly<Record<Requirement, readonly string[]>> = {
     'POST /v1/imports',
     'DELETE /v1/imports/:vm',
     'GET /v1/imports/:vm/disks/:disk',
+    'PUT /v1/imports/:vm/disks/:disk',
     'POST /v1/imports/:vm/finish',
     'PUT /v1/metadata',
     'POST /v1/plans',
