@@ -1,7 +1,10 @@
 // The demo as its users run it: real daemons, a real object store, real guests, one host killed. Its
 // contract is checked field by field, and so is that nothing of it stays behind.
 
-import { existsSync } from 'node:fs';
+import { once } from 'node:events';
+import { existsSync, readFileSync } from 'node:fs';
+import { request } from 'node:https';
+import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { run } from '../../src/lab/program.ts';
 import {
@@ -26,6 +29,22 @@ async function askService(err: string) {
   return JSON.parse(
     await run([...command.slice(0, command.indexOf('curl')), process.execPath, '-e', get]),
   );
+}
+
+/** Logs in as the web UI does with the link that the demo has printed. Resolves with the status of the reply. */
+async function logIn(err: string): Promise<number> {
+  const title = 'Open the web UI, and accept its certificate. This login link works once:';
+  const { origin, hash } = new URL(commandAfter(err, title)[0]);
+  expect(origin).toMatch(/^https:\/\/127\./);
+  const call = request(`${origin}/v1/browser-session`, {
+    method: 'POST',
+    headers: { origin, 'content-type': 'application/json' },
+    ca: readFileSync(join(folder, 'host-2', 'ca.crt')),
+    servername: 'host-2',
+    agent: false,
+  });
+  const [reply] = await once(call.end(JSON.stringify({ link: hash.split('=')[1] })), 'response');
+  return reply.resume().statusCode;
 }
 
 describe('the demo', () => {
@@ -113,6 +132,7 @@ describe('the demo', () => {
         counterAtBoot: vms[0].firstReadAfter,
         intact: true,
       });
+      expect([await logIn(err), await logIn(err)]).toEqual([201, 401]);
       const list = await holdfast('vm', 'list', '--output', 'json', '--context', context).finished;
       expect(JSON.parse(list.out)).toMatchObject([{ power: 'running' }, { power: 'running' }]);
       const stopped = await holdfast('demo', '--stop', '--context', context).finished;

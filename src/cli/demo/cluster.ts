@@ -37,6 +37,8 @@ export interface ClusterOptions {
   readonly folder: string;
   readonly hosts: number;
   readonly network: DemoNetwork;
+  /** Where a browser reaches each host, if not at its address. */
+  readonly urls: readonly string[];
   readonly reporter: Reporter;
   readonly signal: AbortSignal;
   /** Called when a daemon ends by itself. */
@@ -60,6 +62,8 @@ export async function startCluster(options: ClusterOptions): Promise<DemoCluster
     const configFile = await makeHost(options, name, address, token);
     // An earlier host has found out which accelerator works, so this one need not.
     changeConfig(configFile, { hypervisor: { accelerator } });
+    const url = options.urls[index];
+    if (url !== undefined) changeConfig(configFile, { api: { url } });
     const started = await startHost(configFile, options);
     hosts.push(started);
     accelerator = (await createClient([started.socket]).cluster()).accelerator;

@@ -17,6 +17,7 @@ import { type DemoCluster, hostNames, killAtExit, socketsOf, startCluster } from
 import { makeFolder, removeFolder, saveLogs, writeContext } from './folder.ts';
 import { assertDebianImage, counterGuest, debianGuest } from './guests.ts';
 import { type KeptDemo, keptText } from './keep-hints.ts';
+import { loginLink } from './login-link.ts';
 import { type DemoNetwork, makeNetwork, removeNetwork } from './network.ts';
 import { type Observation, observe } from './observer.ts';
 import { cutPower } from './power-cut.ts';
@@ -149,6 +150,7 @@ async function setUp({ session, folder, options, reporter, stop, killed }: Demo)
   const cluster = await startCluster({
     ...{ folder, network, reporter, signal },
     hosts: options.hosts,
+    urls: options.keep ? await network.relayHttps() : [],
     onDaemonExit(host, why) {
       if (killed.has(host)) return;
       stop.abort(new HoldfastError('unreachable', `The daemon of ${host} exited: ${why}`));
@@ -217,7 +219,10 @@ async function perform(demo: Demo): Promise<Outcome> {
     serviceDownMs,
   };
   summarise(reporter, result, found, observation, cluster);
-  return { result, network, workload, victim: failure.victim };
+  const survivor = cluster.hosts.find((host) => host !== failure.victim);
+  const isKept = demo.options.keep && result.ok && survivor !== undefined;
+  const uiLink = isKept ? await loginLink(survivor, reporter) : null;
+  return { result, network, workload, victim: failure.victim, uiLink };
 }
 
 function summarise(

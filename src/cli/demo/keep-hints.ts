@@ -9,9 +9,10 @@ export interface KeptDemo {
   readonly network: DemoNetwork;
   readonly workload: Workload;
   readonly victim: DemoHost;
+  readonly uiLink: string | null;
 }
 
-export function keptText({ network, workload, victim }: KeptDemo, context: string): string {
+export function keptText({ network, workload, victim, uiLink }: KeptDemo, context: string): string {
   const { name, link } = workload.first;
   const { sshKeyFile } = workload.kind;
   const steps: string[] = [];
@@ -23,6 +24,14 @@ export function keptText({ network, workload, victim }: KeptDemo, context: strin
     [],
     `holdfast --context ${context} cluster status`,
   );
+  if (uiLink !== null) {
+    step('Open the web UI, and accept its certificate. This login link works once:', [], uiLink);
+    step(
+      'The link expires after 5 minutes. Get another with:',
+      [],
+      `holdfast --context ${context} ui`,
+    );
+  }
   step(`Reach the service of ${name} with:`, network.onClient, `curl ${link.url}`);
   if (sshKeyFile !== null) {
     const knownHosts = `-o UserKnownHostsFile=${join(dirname(context), 'known_hosts')}`;

@@ -18,6 +18,7 @@ import {
   makeNamespaces,
   removeNamespaces,
 } from '../../lab/infra/namespaces.ts';
+import { relayHttps } from '../../lab/infra/relay.ts';
 import { run } from '../../lab/program.ts';
 import type { IpConfig } from '../../model/vm/cloud-init.ts';
 import type { Reporter } from './reporter.ts';
@@ -48,6 +49,8 @@ export interface DemoNetwork {
   guestLink(index: number): GuestLink;
   /** Resolves with an address of the client's machine that the hosts reach. */
   addCephAddress(): Promise<string>;
+  /** Lets a browser on this machine reach the hosts. Resolves with their URLs, or with none if their addresses do. */
+  relayHttps(): Promise<readonly string[]>;
 }
 
 /** The namespaces are named after the folder, so that whoever removes the folder finds them. */
@@ -93,9 +96,10 @@ async function bridgedNetwork(lab: string, hosts: readonly string[]): Promise<De
     onHost: (host) => inHost(lab, host),
     onClient: besideHosts(lab),
     hostAddress: (index) => addressOf('storage', index),
+    relayHttps: () => relayHttps(lab, 'storage', hosts.length),
     async addCephAddress() {
       const address = addressOf('storage', 253);
-      await run([...besideHosts(lab), 'ip', 'addr', 'add', `${address}/24`, 'dev', 'storage']);
+      await run([...besideHosts(lab), 'ip', 'addr', 'replace', `${address}/24`, 'dev', 'storage']);
       return address;
     },
     guestLink(index) {
@@ -115,6 +119,7 @@ function loopbackNetwork(prefix: string): DemoNetwork {
   return {
     onHost: () => [],
     onClient: [],
+    relayHttps: async () => [],
     addCephAddress: async () => `${prefix}.254`,
     hostAddress: (index) => `${prefix}.${index + 1}`,
     guestLink(index) {

@@ -12,13 +12,13 @@ import { run } from '../program.ts';
 import { addressOf, besideHosts } from './namespaces.ts';
 
 const worker = fileURLToPath(new URL('../../../dist/lab/infra/relay-worker.js', import.meta.url));
-/** The relay has the last address of the network. */
+/** The relay has the last address of the network, which it shares with Ceph. */
 const relayIndex = 253;
 
 /** Relays a loopback port to the HTTPS port of each host on `network`. Returns their URLs, in the hosts' order. */
 export async function relayHttps(lab: string, network: Network, hosts: number): Promise<string[]> {
   const own = `${addressOf(network, relayIndex)}/24`;
-  await run([...besideHosts(lab), 'ip', 'addr', 'add', own, 'dev', network]);
+  await run([...besideHosts(lab), 'ip', 'addr', 'replace', own, 'dev', network]);
   const [program = '', ...args] = besideHosts(lab);
   const child = spawn(program, [...args, process.execPath, worker], {
     detached: true,
