@@ -137,7 +137,7 @@ function registeredRoutes(): readonly Route[] {
   const unused = { log: {}, manager: {}, hostCommands: {} } as ApiOptions;
   const app = createApp(unused.log);
   addRoutes(app, unused);
-  addRemoteAccess(app, { access: {} } as RemoteOptions, unused.log);
+  addRemoteAccess(app, { access: {} } as RemoteOptions, unused.manager, unused.log);
   return routesOf(app);
 }
 

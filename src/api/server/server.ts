@@ -53,7 +53,7 @@ const closeTimeoutMs = 2000;
 export async function serveApi(options: ApiOptions): Promise<ApiServer> {
   const { socketPath, log } = options;
   const app = createApp(log, options.heartbeatMs);
-  const remote = options.remote && addRemoteAccess(app, options.remote, log);
+  const remote = options.remote && addRemoteAccess(app, options.remote, options.manager, log);
   const routes = addRoutes(app, options);
   await app.ready();
   await listenPrivately(app.server, socketPath);

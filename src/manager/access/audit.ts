@@ -1,7 +1,7 @@
 // The audit log, as events. Refusals are limited, so that someone who may change nothing cannot push the changes out of
 // the bounded history.
 
-import type { EventType } from '../../model/events.ts';
+import type { ClusterEvent, EventType } from '../../model/events.ts';
 import type { AuditRecord } from '../../model/operations/access.ts';
 import { printable } from '../../model/text/printable.ts';
 import type { AccessContext } from './context.ts';
@@ -15,12 +15,15 @@ const consoleIntervalMs = 10 * 60_000;
  * every user may request, of the own password or tokens. */
 export type AuditKind = 'change' | 'account' | 'console' | 'login';
 
-export type Audit = (kind: AuditKind, record: AuditRecord) => void;
+/** The VM that a request concerns. */
+export type AuditedVm = Required<Pick<ClusterEvent, 'vm' | 'vmName'>>;
+
+export type Audit = (kind: AuditKind, record: AuditRecord, vm?: AuditedVm) => void;
 
 export function createAudit({ self, clock, level, addEvent }: AccessContext): Audit {
   const refusals = new RateLimit(clock, refusalsPerMinute);
   const consoles = new RateLimit(clock, 1, consoleIntervalMs);
-  return (kind, audit) => {
+  return (kind, audit, vm) => {
     if (level() < 2) return;
     const { userId, tokenId, source, path, result } = audit;
     const isDone = result === 'ok' || result === 'opened';
@@ -35,6 +38,7 @@ export function createAudit({ self, clock, level, addEvent }: AccessContext): Au
       at: clock.wallTime(),
       host: self,
       type,
+      ...vm,
       text: printable(textOf(kind, audit)),
       audit,
     });

@@ -13,7 +13,7 @@ import { createApp } from '../../../src/api/server/app.ts';
 import { type ApiOptions, addRoutes } from '../../../src/api/server/server.ts';
 import { accessLimits, includesRole, roles } from '../../../src/model/operations/access.ts';
 import { createSecrets } from '../../../src/platform/secrets.ts';
-import { silentLog } from '../fake-manager.ts';
+import { FakeManager, silentLog } from '../fake-manager.ts';
 import { password, remoteHost } from './remote-host.ts';
 
 const vm = { name: 'web', memoryBytes: 2 ** 30, disks: [{ sizeBytes: 2 ** 30 }] };
@@ -30,7 +30,7 @@ function allRoutes(): string[] {
   const app = createApp(silentLog);
   const routes: string[] = [];
   app.addHook('onRoute', ({ method, url }) => void routes.push(`${String(method)} ${url}`));
-  addRemoteAccess(app, { access: {} } as RemoteOptions, silentLog);
+  addRemoteAccess(app, { access: {} } as RemoteOptions, new FakeManager(), silentLog);
   addRoutes(app, { manager: {}, hostCommands: {} } as ApiOptions);
   return routes;
 }
@@ -257,6 +257,14 @@ it('records who changed what, from where, and the result', async () => {
     'audit.change: The owner of the API socket requested PUT /v1/users/operator/role (role=viewer): ok',
   ]);
   expect(events[1]?.audit).toMatchObject({ tokenId: operator.split('.')[1], source: '127.0.0.1' });
+  const web = { vm: manager.vm('web').id, vmName: 'web' };
+  await call('DELETE /v1/vms/web', operator);
+  await call(`DELETE /v1/vms/${web.vm}`, await tokenOf('admin'));
+  expect(events.map(({ vm, vmName }) => vm && { vm, vmName })).toEqual([
+    ...[undefined, web, undefined, undefined, web, undefined],
+    ...[web, web],
+  ]);
+  expect(events.slice(-2).map(({ audit }) => audit?.result)).toEqual(['forbidden', 'ok']);
 });
 
 it('lets no viewer flood the audit log', async () => {

@@ -2,7 +2,8 @@
 
 import type { FastifyRequest } from 'fastify';
 import type { Access } from '../../../manager/access/access.ts';
-import type { AuditKind } from '../../../manager/access/audit.ts';
+import type { AuditedVm, AuditKind } from '../../../manager/access/audit.ts';
+import type { Manager } from '../../../manager/api.ts';
 import type { AuditRecord } from '../../../model/operations/access.ts';
 import type { App } from '../app.ts';
 import { errorReply } from '../error-replies.ts';
@@ -12,6 +13,7 @@ import { roleFor } from './route-roles.ts';
 const readOnlyPosts = ['POST /v1/plans', 'POST /v1/cluster/what-if'];
 /** An import is recorded when it begins and finishes, not for each of its thousands of parts. */
 const uploadedPart = 'PUT /v1/imports/:vm/disks/:disk';
+const creations = ['POST /v1/vms', 'POST /v1/imports'];
 const logins = ['POST /v1/session', 'POST /v1/browser-session'];
 const consoleStreams = ['vnc', 'vnc/websocket', 'console/websocket'].map(
   (path) => `GET /v1/vms/:vm/${path}`,
@@ -40,7 +42,8 @@ function kindOf(request: FastifyRequest): AuditKind | null {
     : 'change';
 }
 
-export function addAuditHooks(app: App, access: Access): void {
+export function addAuditHooks(app: App, access: Access, manager: Pick<Manager, 'vm'>): void {
+  const vms = new WeakMap<FastifyRequest, AuditedVm | undefined>();
   const sources = new WeakMap<FastifyRequest, string>();
   const errors = new WeakMap<FastifyRequest, string>();
   const validated = new WeakSet<FastifyRequest>();
@@ -52,7 +55,7 @@ export function addAuditHooks(app: App, access: Access): void {
     const fields = validated.has(request) ? fieldsOf(request) : {};
     // The name in a failed login is recorded only if it is a user's: it may be a password in the wrong field.
     const [named] = kind === 'login' ? access.users.named(String(fields['user'] ?? '')) : [];
-    access.audit(kind, {
+    const entry: AuditRecord = {
       user: token?.user ?? named?.name ?? null,
       userId: token?.userId ?? null,
       tokenId: token?.id ?? null,
@@ -65,19 +68,39 @@ export function addAuditHooks(app: App, access: Access): void {
         .slice(0, maxTextLength),
       fields: kind === 'login' ? {} : fields,
       result,
-    });
+    };
+    access.audit(kind, entry, vms.get(request) ?? vmOf(request, fields, manager));
   }
 
   // The address is gone once the client has disconnected, but the request goes on.
   app.addHook('preParsing', async (request) => void sources.set(request, sourceOf(request)));
   app.addHook('preHandler', async (request) => {
     if (request.validationError === undefined) validated.add(request);
+    // A VM that is removed or renamed cannot be found afterwards, and one that is created not before.
+    if (kindOf(request) !== null) vms.set(request, vmOf(request, {}, manager));
     if (streams.includes(routeOf(request))) record(request, 'opened');
   });
   app.addHook('onError', async (request, _reply, error) => {
     errors.set(request, errorReply(error).body.code);
   });
   app.addHook('onSend', async (request) => record(request, errors.get(request) ?? 'ok'));
+}
+
+/** The existing VM that the path names, or else the recorded fields. */
+function vmOf(
+  request: FastifyRequest,
+  fields: AuditRecord['fields'],
+  manager: Pick<Manager, 'vm'>,
+): AuditedVm | undefined {
+  const inFields = fields[creations.includes(routeOf(request)) ? 'name' : 'vm'];
+  const nameOrId = (request.params as { vm?: string } | undefined)?.vm ?? inFields;
+  if (typeof nameOrId !== 'string') return undefined;
+  try {
+    const { id, name } = manager.vm(nameOrId);
+    return { vm: id, vmName: name };
+  } catch {
+    return undefined;
+  }
 }
 
 function fieldsOf({ query, body, routeOptions }: FastifyRequest): AuditRecord['fields'] {

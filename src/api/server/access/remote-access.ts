@@ -1,5 +1,6 @@
 // Adds access control and the HTTPS port to the API of one host.
 
+import type { Manager } from '../../../manager/api.ts';
 import type { Log } from '../../../ports/log.ts';
 import type { App } from '../app.ts';
 import {
@@ -21,13 +22,14 @@ export interface RemoteOptions extends SessionOptions {
 export function addRemoteAccess(
   app: App,
   options: RemoteOptions,
+  manager: Pick<Manager, 'vm'>,
   log: Log,
 ): { start(): void; close(): Promise<void> } {
   const { host, access, https } = options;
   const listener = new HttpsListener(app, access, https, log);
   const guard = addGuard(app, access, () => https.url);
   hideSecretsFromViewers(app);
-  addAuditHooks(app, access);
+  addAuditHooks(app, access, manager);
   addAccessRoutes(app, access, async () => ({ host, ...(await listener.sync()) }));
   addBrowserSessionRoutes(app, options);
   addLoginLinkRoute(app, options, () => listener.sync());
