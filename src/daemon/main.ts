@@ -1,8 +1,7 @@
 // The host daemon: reads its configuration, and builds a host from it and this machine's ports. It runs until a signal
 // stops it; its guests keep running.
 
-import { X509Certificate } from 'node:crypto';
-import { mkdir, readFile } from 'node:fs/promises';
+import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createHost, type Host } from '../host/create-host.ts';
 import { HoldfastError } from '../model/errors.ts';
@@ -12,7 +11,6 @@ import { openDeviceFolder, openLocalDisk } from '../platform/disk/disk.ts';
 import { smallFile } from '../platform/disk/durable-file.ts';
 import { historyFiles } from '../platform/disk/history-files.ts';
 import { createLog, leaveProcess } from '../platform/log.ts';
-import { readIdentity, type TlsCredentials } from '../platform/net/identity.ts';
 import { installationOf, type Members, openMembers } from '../platform/net/members.ts';
 import { TlsMigrationStreams } from '../platform/net/migration-streams.ts';
 import { createStreams } from '../platform/net/streams.ts';
@@ -38,6 +36,7 @@ import {
 } from './config.ts';
 import { backOffAfterCrashLoop } from './crash-loop.ts';
 import { keepRunDir, removeOldLogs } from './guest-logs.ts';
+import { HostCredentials } from './host-credentials.ts';
 import { assertCurrentInstallation, noteSuperseded } from './installation.ts';
 import { jailSettings } from './jail-settings.ts';
 import { createJoinTokens } from './join-tokens.ts';
@@ -91,8 +90,8 @@ async function runOnce(configFile: string): Promise<'stopped' | 'again'> {
   const runDir = await runDirInUse(configured.runDir, kept, formerRunDir, log);
   const config = { ...configured, runDir };
   const members = await openMembers(paths.members);
-  const { installation, ...credentials } = await readCredentials(config);
-  await assertCurrentInstallation(config, members, installation);
+  const certificates = await HostCredentials.open(config, members);
+  await assertCurrentInstallation(config, members, certificates.installation);
   let host: Host | null = null;
   const started = (): Host => {
     if (host === null) throw new HoldfastError('unreachable', `${config.name} is still starting`);
@@ -111,6 +110,7 @@ async function runOnce(configFile: string): Promise<'stopped' | 'again'> {
   const restartWanted = new Promise<string>((resolve) => {
     restart = resolve;
   });
+  const credentials = certificates.current;
   const migrations = new TlsMigrationStreams({ credentials, log, memberOf: members.get });
   const network = (name: string, address: string) =>
     createTlsTransport({
@@ -140,6 +140,9 @@ async function runOnce(configFile: string): Promise<'stopped' | 'again'> {
     });
   const storageNetwork = network('storage', config.storage.address);
   const haNetwork = network('HA', config.ha.address);
+  for (const user of [storageNetwork, haNetwork, migrations]) {
+    certificates.onChange((next) => user.setCredentials(next));
+  }
   const logs = keepRunDir(config.runDir, log);
   const ceph = new Ceph({ log });
   try {
@@ -172,6 +175,7 @@ async function runOnce(configFile: string): Promise<'stopped' | 'again'> {
       name: config.name,
       kind: config.kind,
       ...memberPorts,
+      certificates,
       policyFile: smallFile(paths.policies),
       settingsFile: smallFile(paths.settings),
       levelFile: smallFile(paths.level),
@@ -195,10 +199,11 @@ async function runOnce(configFile: string): Promise<'stopped' | 'again'> {
       hostCommands: {
         createToken: async () => (await tokens.create()).token,
         shareCaKey: (hosts) => started().shareCaKey(hosts),
+        rotateCertificate: (name) => started().rotateCertificate(name),
       },
       log,
       socketPath: config.api.socket,
-      remote: remoteOptions(config, host, members, ports),
+      remote: remoteOptions(config, host, members, certificates, ports),
       stop: async () => host?.stop(),
     });
     if (end === 'stopped') await recordCleanStop();
@@ -304,28 +309,4 @@ async function openGuests(
       ...(accelerator === 'auto' ? {} : { accelerator }),
     }),
   );
-}
-
-/** Reads the host's certificate and key. Rejects with `bad-request` if they are another host's, as in a copy of its
- * folder: the others would take this host for that one. */
-async function readCredentials(
-  config: HostConfig,
-): Promise<TlsCredentials & { readonly installation: number }> {
-  const [ca, certificate, key] = await Promise.all(
-    [config.tls.ca, config.tls.certificate, config.tls.key].map((file) => readFile(file, 'utf8')),
-  );
-  const identity = readIdentity(new X509Certificate(certificate ?? '').toLegacyObject());
-  if (identity?.role !== 'host' || identity.name !== config.name) {
-    const whose = identity?.role === 'host' ? identity.name : 'no host';
-    const text = `${config.tls.certificate} is the certificate of ${whose}, not of ${config.name}`;
-    throw new HoldfastError('bad-request', text, {
-      todo: 'A host that has lost its certificate must be removed, and join again.',
-    });
-  }
-  return {
-    ca: ca ?? '',
-    certificate: certificate ?? '',
-    key: key ?? '',
-    installation: identity.installation,
-  };
 }

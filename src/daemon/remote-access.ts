@@ -11,6 +11,7 @@ import { createSecrets } from '../platform/secrets.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { Random } from '../ports/random.ts';
 import type { HostConfig } from './config.ts';
+import type { HostCredentials } from './host-credentials.ts';
 import { configuredUrl, hostUrls, publishUrl } from './host-urls.ts';
 
 const webFolder = fileURLToPath(new URL('../../dist/web/', import.meta.url));
@@ -19,11 +20,11 @@ export function remoteOptions(
   config: HostConfig,
   host: Host,
   members: Members,
+  certificates: HostCredentials,
   ports: { readonly clock: Clock; readonly random: Random },
 ): RemoteOptions {
-  const { name, api, ha, tls } = config;
+  const { name, api, ha } = config;
   const read = (file: string): Promise<string> => readFile(file, 'utf8');
-  const chain = api.tls === undefined ? [tls.certificate, tls.ca] : [api.tls.certificate];
   return {
     host: name,
     access: createAccess({
@@ -41,10 +42,14 @@ export function remoteOptions(
       announce: () => publishUrl(config, host.settings),
       address: api.listen?.host ?? parseAddress(ha.address)?.host ?? 'localhost',
       port: api.listen?.port ?? null,
-      credentials: async () => ({
-        chain: (await Promise.all(chain.map(read))).join('\n'),
-        key: await read((api.tls ?? tls).key),
-      }),
+      async credentials() {
+        if (api.tls !== undefined) {
+          return { chain: await read(api.tls.certificate), key: await read(api.tls.key) };
+        }
+        const { certificate, ca, key } = certificates.current;
+        return { chain: `${certificate}\n${ca}`, key };
+      },
+      onNewCredentials: (listener) => certificates.onChange(listener),
     },
   };
 }

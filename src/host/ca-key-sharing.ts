@@ -65,7 +65,7 @@ export class CaKeySharing {
     const targets =
       names.length > 0 ? named.filter((host) => !holders.includes(host)) : this.#choose(holders);
     const sources = holders.filter((host) => this.#isReachable(host));
-    if (targets.length > 0 && sources.length === 0) throw noSource(holders);
+    if (targets.length > 0 && sources.length === 0) throw noCaKeyHolder(holders);
     for (const host of targets) await this.#give(host, sources);
     return { added: targets, holders: [...holders, ...targets].sort() };
   }
@@ -114,7 +114,7 @@ export class CaKeySharing {
   }
 
   async #readFrom(holders: readonly HostId[]): Promise<string> {
-    let failure = noSource(holders);
+    let failure = noCaKeyHolder(holders);
     for (const holder of holders) {
       try {
         return await this.#peer.ask(holder, 'cluster.readCaKey', null, timeoutMs);
@@ -138,7 +138,7 @@ function explained(error: unknown, host: HostId): HoldfastError {
   );
 }
 
-function noSource(holders: readonly HostId[]): HoldfastError {
+export function noCaKeyHolder(holders: readonly HostId[]): HoldfastError {
   if (holders.length > 0) {
     return new HoldfastError(
       'unreachable',

@@ -33,6 +33,11 @@ import { serveImage } from '../storage/export/image-export.ts';
 import { createStore, type Store } from '../storage/store.ts';
 import { createEventLog, type EventLog } from '../telemetry/event-log.ts';
 import { type CaKeyShare, CaKeySharing, type CaKeyStore } from './ca-key-sharing.ts';
+import {
+  CertificateRotation,
+  type CertificateStore,
+  type RotatedCertificate,
+} from './certificate-rotation.ts';
 import { watchFailedStore } from './failed-store.ts';
 import { gossipMembers, type MemberGossip, type MemberList } from './members.ts';
 import { type ClaimName, createNameClaims } from './name-claims.ts';
@@ -48,6 +53,7 @@ export interface HostOptions {
   readonly members: MemberList;
   /** Absent: the hosts have no certificates. */
   readonly caKey?: CaKeyStore;
+  readonly certificates?: CertificateStore;
   /** Where this host keeps the named storage policies. */
   readonly policyFile: SmallFile;
   /** Where this host keeps the cluster's feature level. It must not be in the store, which may be emptied. */
@@ -79,6 +85,7 @@ export interface Host {
   membersChanged(): void;
   /** See `CaKeySharing.share`. */
   shareCaKey(hosts: readonly string[]): Promise<CaKeyShare>;
+  rotateCertificate(host: string): Promise<RotatedCertificate>;
   /** See `NameReuse.agree`. */
   agreeOnReuse(name: HostId): Promise<void>;
   readonly claimName: ClaimName;
@@ -136,6 +143,7 @@ export async function createHost(
     levels: () => host.levels(),
     membersChanged: () => host.membersChanged(),
     shareCaKey: (hosts) => host.shareCaKey(hosts),
+    rotateCertificate: (name) => host.rotateCertificate(name),
     agreeOnReuse: (name) => host.agreeOnReuse(name),
     claimName: host.claimName,
     stop: () => host.stop(),
@@ -206,6 +214,7 @@ class RunningHost implements Omit<Host, 'addEvent'> {
   readonly #diskServices: ReturnType<typeof createDiskServices>;
   readonly #gossip: readonly MemberGossip[];
   readonly #caKeySharing: CaKeySharing | null;
+  readonly #certificateRotation: CertificateRotation | null;
   readonly #nameReuse: NameReuse;
   readonly #failedStore: { stop(): void };
   /** When the start was complete; null until then. */
@@ -329,6 +338,13 @@ class RunningHost implements Omit<Host, 'addEvent'> {
       options.caKey === undefined
         ? null
         : new CaKeySharing({ ...membership, store: options.caKey, onInstalled });
+    this.#certificateRotation =
+      options.certificates === undefined
+        ? null
+        : new CertificateRotation({
+            ...{ ...membership, store: options.certificates, emit: base.events.emit },
+            caKeyHolders: () => options.caKey?.holders() ?? [],
+          });
     this.#nameReuse = new NameReuse({
       ...membership,
       clock,
@@ -403,6 +419,13 @@ class RunningHost implements Omit<Host, 'addEvent'> {
     if (this.#caKeySharing === null)
       throw new HoldfastError('bad-request', 'The cluster has no CA');
     return this.#caKeySharing.share(hosts);
+  }
+
+  async rotateCertificate(host: string): Promise<RotatedCertificate> {
+    if (this.#certificateRotation === null)
+      throw new HoldfastError('bad-request', 'The cluster has no CA');
+    this.requireLevel(2, 'Certificate rotation');
+    return this.#certificateRotation.rotate(host);
   }
 
   agreeOnReuse(name: HostId): Promise<void> {

@@ -11,6 +11,10 @@ export interface MemberMessages {
   'cluster.readCaKey': Message<null, string>;
   /** The receiver is to read the key from one of these hosts, and to keep it. */
   'cluster.fetchCaKey': Message<{ readonly holders: readonly HostId[] }>;
+  /** The receiver is to replace its key and certificate. The response is the new certificate's fingerprint. */
+  'cluster.rotateCertificate': Message<null, string>;
+  /** The response is a certificate for the sender's own name and the key of this signing request, as PEM. */
+  'cluster.signCertificate': Message<{ readonly request: string }, string>;
   /** The sender wants to give a removed host's name to a new installation. It may after `waitMs`. */
   'cluster.reuseName': Message<{ readonly host: HostId }, { readonly waitMs: number }>;
   /** The sender is about to admit a host under a new name. The response is the issuer that is doing so already, or null. */

@@ -11,6 +11,7 @@ export const eventTypes = {
   'host.suspected': 'A host has sent no heartbeat on the HA network for `suspectAfter`.',
   'host.failed': 'A host has sent no heartbeat on the HA network for `failAfter`.',
   'host.removed': 'A host was removed from the cluster.',
+  'host.certificateRotated': 'A host has replaced its key and certificate.',
   'host.restartPrepared': "A host's guests got a longer lease for a planned restart of its daemon.",
   'host.emulating': 'KVM does not work on a host, so its guests are emulated and slow.',
   'host.quarantined': "A host's storage link flaps or drops large frames, so VMs avoid the host.",

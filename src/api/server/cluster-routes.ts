@@ -8,6 +8,7 @@ import {
   CaKeyShareRequestSchema,
   CaKeyShareSchema,
 } from '../schema/ca-key.ts';
+import { type RotatedCertificateReply, RotatedCertificateSchema } from '../schema/certificate.ts';
 import {
   type ClusterReply,
   ClusterStatusSchema,
@@ -37,6 +38,7 @@ export interface HostCommands {
   createToken(): Promise<string>;
   /** Copies the key to these hosts; if there are none, to as many as it takes for three to have it. */
   shareCaKey(hosts: readonly string[]): Promise<CaKeyShareReply>;
+  rotateCertificate(host: string): Promise<RotatedCertificateReply>;
 }
 
 export function addClusterRoutes(app: App, manager: Manager): void {
@@ -120,6 +122,19 @@ export function addHostRoutes(app: App, manager: Manager, commands: HostCommands
       },
     },
     (request): Promise<CaKeyShareReply> => commands.shareCaKey(request.body.hosts ?? []),
+  );
+  app.post(
+    '/v1/hosts/:host/certificate/rotate',
+    {
+      schema: {
+        summary: 'Give a host a new key and certificate.',
+        details: 'Open connections stay open. The old certificate is not revoked.',
+        params: HostParamsSchema,
+        body: NothingSchema,
+        returns: RotatedCertificateSchema,
+      },
+    },
+    ({ params }): Promise<RotatedCertificateReply> => commands.rotateCertificate(params.host),
   );
   app.post(
     '/v1/host/prepare-restart',

@@ -26,6 +26,7 @@ const serve = (heartbeatMs = 20): Promise<ApiServer> =>
     manager,
     hostCommands: {
       shareCaKey: async () => ({ added: [], holders: [] }),
+      rotateCertificate: async (host) => ({ host, certificateFingerprint: 'AB:CD' }),
       createToken: () => token(),
     },
     log: silentLog,
@@ -160,6 +161,7 @@ describe('routes', () => {
       manager,
       hostCommands: {
         shareCaKey: async () => ({ added: [], holders: [] }),
+        rotateCertificate: async (host) => ({ host, certificateFingerprint: 'AB:CD' }),
         createToken: () => Promise.reject(new HoldfastError('unauthorized', 'No.')),
       },
       log: silentLog,

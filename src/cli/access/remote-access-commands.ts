@@ -43,7 +43,7 @@ export function addRemoteAccess(cluster: Command, open: OpenSession): void {
       const calls = accessCalls(await session.client());
       const change = await calls.setRemoteAccess({ enabled: true, ...defined({ port }) });
       session.print(change, () => changeText(session.io, statusText(session.io, change), change));
-      if (change.problem !== null) throw new AlreadyReported();
+      if (change.url === null) throw new AlreadyReported();
     });
 
   group
@@ -72,5 +72,6 @@ function statusText(
     return `Remote access is on, but ${io.style('red', `${host} cannot listen`)}: ${problem}`;
   }
   const login = `holdfast login ${url} --fingerprint ${fingerprint}`;
-  return `Remote access is on. To log in at ${host} as a user from \`holdfast user list\`, run:\n  ${login}`;
+  const warning = problem === null ? '' : `\n${io.style('red', `${host} ${problem}`)}`;
+  return `Remote access is on. To log in at ${host} as a user from \`holdfast user list\`, run:\n  ${login}${warning}`;
 }

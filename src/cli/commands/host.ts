@@ -8,6 +8,7 @@ import { readConfig } from '../../daemon/config.ts';
 import { deviceClasses } from '../../model/device.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { addPrepareRestart } from '../host/prepare-restart.ts';
+import { addRotateCertificate } from '../host/rotate-certificate.ts';
 import { addMaintenance } from '../operations/maintenance-commands.ts';
 import { addHostShutdown } from '../operations/shutdown-commands.ts';
 import { addHostWhy } from '../operations/why.ts';
@@ -26,6 +27,7 @@ export function hostCommands(open: OpenSession): Command {
   addPrepareRestart(host, open);
   addJoining(host, open);
   addShareCaKey(host, open);
+  addRotateCertificate(host, open);
   addInspection(host, open);
   addHostWhy(host, open);
   addMaintenance(host, open);

@@ -63,9 +63,16 @@ export class TlsMigrationStreams {
   readonly #options: MigrationStreamOptions;
   /** By token. */
   readonly #admissions = new Map<string, Admission>();
+  #credentials: TlsCredentials;
 
   constructor(options: MigrationStreamOptions) {
     this.#options = options;
+    this.#credentials = options.credentials;
+  }
+
+  /** For the streams that are opened from now on. */
+  setCredentials(credentials: TlsCredentials): void {
+    this.#credentials = credentials;
   }
 
   expect(
@@ -123,7 +130,7 @@ export class TlsMigrationStreams {
     const member = this.#member(target);
     const address = member && parseAddress(member.storageAddress);
     if (member === null || address === null) throw new Error('it is not a member of the cluster');
-    const { ca, certificate: cert, key } = this.#options.credentials;
+    const { ca, certificate: cert, key } = this.#credentials;
     return connect({
       ...{ ...address, ca, cert, key },
       minVersion: 'TLSv1.3',

@@ -32,8 +32,8 @@ export interface TlsDialerOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
-  readonly secureContext: SecureContext;
   readonly protocols: string[];
+  secureContext(): SecureContext;
   /** Whether a session with the host is up, whichever side dialled. */
   isConnected(host: HostId): boolean;
   isStopped(): boolean;
@@ -169,7 +169,7 @@ export class TlsDialer {
     };
     return connect({
       ...tcp,
-      secureContext: this.#options.secureContext,
+      secureContext: this.#options.secureContext(),
       minVersion: 'TLSv1.3',
       ALPNProtocols: this.#options.protocols,
       servername: route.host,

@@ -10,7 +10,14 @@
 
 import { constants } from 'node:crypto';
 import type { Socket } from 'node:net';
-import { createSecureContext, createServer, type Server, type TLSSocket } from 'node:tls';
+import {
+  createSecureContext,
+  createServer,
+  type SecureContext,
+  type SecureContextOptions,
+  type Server,
+  type TLSSocket,
+} from 'node:tls';
 import { supportedLevel } from '../../model/feature-level.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { Clock } from '../../ports/clock.ts';
@@ -58,6 +65,8 @@ export interface TlsTransport extends Transport {
   /** Binds the address and resolves to it, with the actual port. Call it before `start`; until then connections are
    * dropped. Rejects with `conflict` if the address is in use. */
   listen(options?: ListenOptions): Promise<string | null>;
+  /** New connections present this certificate. Sessions that are up stay up. */
+  setCredentials(credentials: TlsCredentials): void;
 }
 
 const hello = Buffer.from('holdfast transport 2');
@@ -80,11 +89,21 @@ export function createTlsTransport(options: TlsTransportOptions): TlsTransport {
   const transport = new MutualTlsTransport(options);
   return {
     listen: (how) => transport.listen(how),
+    setCredentials: (credentials) => transport.setCredentials(credentials),
     start: (events) => transport.start(events),
     setPeers: (peers, former) => transport.setPeers(peers, former),
     admit: (isAdmitted) => transport.admit(isAdmitted),
     send: (to, chunks, sent) => transport.send(to, chunks, sent),
     stop: () => transport.stop(),
+  };
+}
+
+function contextOptions({ ca, certificate, key }: TlsCredentials): SecureContextOptions {
+  return {
+    ...{ ca, cert: certificate, key },
+    minVersion: 'TLSv1.3',
+    // No session resumption: every connection proves its certificate.
+    secureOptions: constants.SSL_OP_NO_TICKET,
   };
 }
 
@@ -103,6 +122,7 @@ class MutualTlsTransport implements TlsTransport {
   readonly #sessions = new Map<HostId, TlsSession>();
   /** Every connection, including those in their handshake. */
   readonly #sockets = new Set<Socket>();
+  #secureContext: SecureContext;
   #events: TransportEvents | null = null;
   #isStopped = false;
   #isAdmitted: (host: HostId, level: number) => boolean = () => true;
@@ -114,21 +134,15 @@ class MutualTlsTransport implements TlsTransport {
     const { network, credentials, clock, random } = options;
     this.#options = options;
     this.#log = options.log.child('transport');
-    const tls = {
-      ca: credentials.ca,
-      cert: credentials.certificate,
-      key: credentials.key,
-      minVersion: 'TLSv1.3',
-      // No session resumption: every connection proves its certificate.
-      secureOptions: constants.SSL_OP_NO_TICKET,
-    } as const;
+    const tls = contextOptions(credentials);
+    this.#secureContext = createSecureContext(tls);
     const protocols = levelProtocols(options.supportedLevel ?? supportedLevel);
     this.#dialer = new TlsDialer({
       network,
       clock,
       random,
       log: this.#log,
-      secureContext: createSecureContext(tls),
+      secureContext: () => this.#secureContext,
       protocols,
       isConnected: (host) => this.#sessions.has(host),
       isStopped: () => this.#isStopped,
@@ -166,6 +180,12 @@ class MutualTlsTransport implements TlsTransport {
       waitForAddress: how?.waitForAddress ?? false,
       isStopped: () => this.#isStopped,
     });
+  }
+
+  setCredentials(credentials: TlsCredentials): void {
+    const tls = contextOptions(credentials);
+    this.#secureContext = createSecureContext(tls);
+    this.#server.setSecureContext(tls);
   }
 
   start(events: TransportEvents): void {

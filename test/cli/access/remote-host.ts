@@ -62,6 +62,7 @@ export async function remoteHost({
     hostCommands: {
       createToken: async () => 'join',
       shareCaKey: async () => ({ added: [], holders: [] }),
+      rotateCertificate: async (host: string) => ({ host, certificateFingerprint: 'AB:CD' }),
     },
     remote: {
       ...{ host: 'host-1', access },

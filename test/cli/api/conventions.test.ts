@@ -13,6 +13,7 @@ const vm = { name: 'web', memoryBytes: 96 * 2 ** 20, disks: [{ sizeBytes: 4 * 2 
 const hostCommands: ApiOptions['hostCommands'] = {
   createToken: async () => 'join',
   shareCaKey: async () => ({ added: [], holders: [] }),
+  rotateCertificate: async (host: string) => ({ host, certificateFingerprint: 'AB:CD' }),
 };
 
 async function servedCluster() {

@@ -100,7 +100,9 @@ const remoteAccess = {
   url: textOrNull('Where it listens.'),
   fingerprint: textOrNull('SHA-256 of the last certificate in its chain, normally the CA.'),
   certificateFingerprint: textOrNull('SHA-256 of its own certificate, which a browser shows.'),
-  problem: textOrNull('Why it does not listen although it should.'),
+  problem: textOrNull(
+    'Why it does not listen although it should, or still uses its old certificate.',
+  ),
 };
 export const RemoteAccessSchema = closed(remoteAccess);
 export const RemoteAccessChangeSchema = closed({ ...remoteAccess, ...saved });

@@ -1,7 +1,8 @@
 // The HTTPS port of one host. It follows the cluster setting, and hands its requests to the same routes as the Unix
-// socket. A port that cannot be opened is reported and retried; it never stops the daemon.
+// socket. A port that cannot be opened is reported and retried; it never stops the daemon. A new certificate is
+// taken up while the port stays open.
 
-import { X509Certificate } from 'node:crypto';
+import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:https';
 import type { AddressInfo, Socket } from 'node:net';
@@ -22,8 +23,16 @@ export interface HttpsOptions {
   readonly webFolder: string;
   /** Tells the other hosts the URL, each time that the port is opened. */
   announce(): Promise<void>;
-  /** Reads the PEM texts, each time that the port is opened. `chain` begins with the server's certificate. */
-  credentials(): Promise<{ readonly chain: string; readonly key: string }>;
+  /** Reads the PEM texts. It is called every few seconds while the port is open. */
+  credentials(): Promise<Credentials>;
+  /** Registers a listener for changes that should not wait for the next read. */
+  onNewCredentials?(listener: () => void): void;
+}
+
+interface Credentials {
+  /** Begins with the server's certificate. */
+  readonly chain: string;
+  readonly key: string;
 }
 
 export interface ListenerStatus {
@@ -66,6 +75,19 @@ const closedStatus: ListenerStatus = {
   problem: null,
 };
 
+/** Throws if the key is not that of the certificate. */
+function fingerprintsOf({ chain, key }: Credentials) {
+  const own = new X509Certificate(chain);
+  if (!own.checkPrivateKey(createPrivateKey(key))) {
+    throw new Error('the key does not belong to the certificate');
+  }
+  const last = chain.slice(Math.max(0, chain.lastIndexOf('-----BEGIN CERTIFICATE-----')));
+  return {
+    fingerprint: new X509Certificate(last).fingerprint256,
+    certificateFingerprint: own.fingerprint256,
+  };
+}
+
 export class HttpsListener {
   readonly #app: App;
   readonly #access: Access;
@@ -73,6 +95,7 @@ export class HttpsListener {
   readonly #log: Log;
   readonly #byAddress = new Map<string, Set<Socket>>();
   #open: { readonly server: Server; readonly port: number } | null = null;
+  #credentials: Credentials | null = null;
   #status = closedStatus;
   #steps: Promise<void> = Promise.resolve();
   #stopFollowing: (() => void) | null = null;
@@ -86,6 +109,7 @@ export class HttpsListener {
 
   start(): void {
     const unsubscribe = this.#access.onChange(() => void this.sync());
+    this.#options.onNewCredentials?.(() => void this.sync());
     const retry = setInterval(() => void this.sync(), retryMs).unref();
     this.#stopFollowing = () => {
       unsubscribe();
@@ -111,7 +135,7 @@ export class HttpsListener {
   async #step(): Promise<void> {
     const setting = this.#stopFollowing === null ? null : this.#access.port();
     const port = setting === null ? null : (this.#options.port ?? setting);
-    if (this.#open?.port === port) return;
+    if (this.#open?.port === port) return this.#reload(this.#open.server);
     this.#closePort();
     if (port === null) {
       this.#status = closedStatus;
@@ -127,6 +151,26 @@ export class HttpsListener {
     }
   }
 
+  /** Unusable files, as between the replacement of the first and the second, leave the old certificate in use. */
+  async #reload(server: Server): Promise<void> {
+    try {
+      const credentials = await this.#options.credentials();
+      const { chain, key } = credentials;
+      if (chain !== this.#credentials?.chain || key !== this.#credentials.key) {
+        const fingerprints = fingerprintsOf(credentials);
+        server.setSecureContext({ minVersion: serverLimits.minVersion, cert: chain, key });
+        this.#credentials = credentials;
+        this.#status = { ...this.#status, ...fingerprints };
+        this.#log.info('the API has a new certificate', fingerprints);
+      }
+      this.#status = { ...this.#status, problem: null };
+    } catch (error) {
+      const problem = `cannot load the new certificate: ${(error as Error).message}`;
+      if (problem !== this.#status.problem) this.#log.warn(`HTTPS: ${problem}`);
+      this.#status = { ...this.#status, problem };
+    }
+  }
+
   #closePort(): void {
     if (this.#open === null) return;
     this.#open.server.close();
@@ -138,9 +182,9 @@ export class HttpsListener {
   }
 
   async #listen(port: number): Promise<ListenerStatus> {
-    const { chain, key } = await this.#options.credentials();
-    const last = chain.slice(Math.max(0, chain.lastIndexOf('-----BEGIN CERTIFICATE-----')));
-    const fingerprint = new X509Certificate(last).fingerprint256;
+    const credentials = await this.#options.credentials();
+    const { chain, key } = credentials;
+    const fingerprints = fingerprintsOf(credentials);
     const web = new WebFiles(this.#options.webFolder);
     const server = createServer({ ...serverLimits, cert: chain, key }, (request, response) => {
       response.setHeaders(securityHeaders);
@@ -156,13 +200,13 @@ export class HttpsListener {
     await once(server, 'listening');
     server.on('error', (error) => this.#log.warn(`HTTPS: ${error.message}`));
     this.#open = { server, port };
+    this.#credentials = credentials;
     const bound = server.address() as AddressInfo;
     const url = `https://${formatAddress({ host: this.#options.address, port: bound.port })}`;
     this.#options.announce().catch((error: Error) => {
       this.#log.warn(`cannot publish the URL of this host: ${error.message}`);
     });
-    const certificateFingerprint = new X509Certificate(chain).fingerprint256;
-    return { url: this.#options.url ?? url, fingerprint, certificateFingerprint, problem: null };
+    return { url: this.#options.url ?? url, ...fingerprints, problem: null };
   }
 
   #admit(socket: Socket): void {

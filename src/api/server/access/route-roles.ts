@@ -104,6 +104,7 @@ export const declaredRoles: Readonly<Record<Requirement, readonly string[]>> = {
     'POST /v1/host/shutdown',
     'DELETE /v1/host/shutdown',
     'DELETE /v1/hosts/:host',
+    'POST /v1/hosts/:host/certificate/rotate',
     'PUT /v1/hosts/:host/maintenance',
     'POST /v1/hosts/tokens',
     'POST /v1/policies',

@@ -1,0 +1,143 @@
+// This host's key and certificate, and their replacement while the daemon runs.
+//
+// They are two files, which cannot be replaced in one step. So the new key is first saved beside the old one, and
+// replacing the certificate commits the change. Whenever the daemon is killed, one of the two keys fits the certificate,
+// and the next start keeps that one.
+
+import { createPrivateKey, X509Certificate } from 'node:crypto';
+import { readFile, realpath, rename, rm, stat } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import type { CertificateStore } from '../host/certificate-rotation.ts';
+import { HoldfastError } from '../model/errors.ts';
+import type { HostId } from '../model/ids.ts';
+import { smallFile, syncFolder, writeFileDurably } from '../platform/disk/durable-file.ts';
+import { readIdentity, type TlsCredentials } from '../platform/net/identity.ts';
+import { installationOf, type Members } from '../platform/net/members.ts';
+import { createHostRequest, isIssuedFor, signHost } from '../platform/net/pki.ts';
+import { readCaKey } from './ca-key.ts';
+import type { HostConfig } from './config.ts';
+
+type Config = Pick<HostConfig, 'name' | 'dataDir' | 'tls'>;
+
+const nextKeyPath = (keyPath: string): string => `${keyPath}.next`;
+const identityOf = (certificate: string) =>
+  readIdentity(new X509Certificate(certificate).toLegacyObject());
+
+export class HostCredentials implements CertificateStore {
+  readonly installation: number;
+  readonly #config: Config;
+  readonly #members: Pick<Members, 'get'>;
+  readonly #listeners: ((credentials: TlsCredentials) => void)[] = [];
+  #current: TlsCredentials;
+  #isReplacing = false;
+
+  /** Rejects with `bad-request` if the files are another host's, as in a copy of its folder: the others would take this
+   * host for that one. */
+  static async open(config: Config, members: Pick<Members, 'get'>): Promise<HostCredentials> {
+    const { name, tls } = config;
+    const ca = await readFile(tls.ca, 'utf8');
+    const certificate = await readFile(tls.certificate, 'utf8');
+    const identity = identityOf(certificate);
+    if (identity?.role !== 'host' || identity.name !== name) {
+      const whose = identity?.role === 'host' ? identity.name : 'no host';
+      const text = `${tls.certificate} is the certificate of ${whose}, not of ${name}`;
+      throw new HoldfastError('bad-request', text, {
+        todo: 'A host that has lost its certificate must be removed, and join again.',
+      });
+    }
+    // A folder that cannot be written must not keep the host from running its guests.
+    const next = await smallFile(nextKeyPath(await realpath(tls.key))).read();
+    await settleKey(tls).catch(() => {});
+    const key = next !== null && fits(certificate, next) ? next : await readFile(tls.key, 'utf8');
+    return new HostCredentials(config, members, { ca, certificate, key }, identity.installation);
+  }
+
+  private constructor(
+    config: Config,
+    members: Pick<Members, 'get'>,
+    credentials: TlsCredentials,
+    installation: number,
+  ) {
+    this.#config = config;
+    this.#members = members;
+    this.#current = credentials;
+    this.installation = installation;
+  }
+
+  get current(): TlsCredentials {
+    return this.#current;
+  }
+
+  onChange(listener: (credentials: TlsCredentials) => void): void {
+    this.#listeners.push(listener);
+  }
+
+  async sign(host: HostId, request: string): Promise<string> {
+    const member = this.#members.get(host);
+    if (member === undefined || member.removed) {
+      throw new HoldfastError('unknown-host', `The cluster has no host ${host}`);
+    }
+    const key = await readCaKey(this.#config);
+    if (key === null) {
+      throw new HoldfastError('unauthorized', `${this.#config.name} does not have the CA key`);
+    }
+    const authority = { certificate: this.#current.ca, key };
+    return signHost(authority, request, host, undefined, installationOf(member));
+  }
+
+  async replace(certify: (request: string) => Promise<string>): Promise<string> {
+    const { name } = this.#config;
+    if (this.#isReplacing) throw new HoldfastError('conflict', 'Another rotation is in progress');
+    this.#isReplacing = true;
+    try {
+      const { key, request } = await createHostRequest(name);
+      const certificate = await certify(request);
+      const { ca } = this.#current;
+      const identity = (await isIssuedFor(ca, certificate, key)) ? identityOf(certificate) : null;
+      const isOwn = identity?.role === 'host' && identity.name === name;
+      if (!isOwn || identity.installation !== this.installation) {
+        throw new HoldfastError('conflict', `The new certificate does not fit ${name}`);
+      }
+      await this.#install({ ca, certificate, key });
+      return new X509Certificate(certificate).fingerprint256;
+    } finally {
+      this.#isReplacing = false;
+    }
+  }
+
+  async #install(credentials: TlsCredentials): Promise<void> {
+    const { tls } = this.#config;
+    const keyPath = await realpath(tls.key);
+    const certificatePath = await realpath(tls.certificate);
+    if (keyPath === certificatePath) {
+      throw new HoldfastError('conflict', '`tls.key` and `tls.certificate` must be two files');
+    }
+    // After a failure, the saved key may be the only one that fits.
+    await settleKey(tls);
+    const { mode } = await stat(certificatePath);
+    await writeFileDurably(nextKeyPath(keyPath), credentials.key);
+    await writeFileDurably(certificatePath, credentials.certificate, mode & 0o777);
+    this.#current = credentials;
+    for (const listener of this.#listeners) listener(credentials);
+    await settleKey(tls);
+  }
+}
+
+/** Makes a saved new key the host's key if it fits the certificate, and deletes it if not. */
+async function settleKey(tls: Config['tls']): Promise<void> {
+  const keyPath = await realpath(tls.key);
+  const next = await smallFile(nextKeyPath(keyPath)).read();
+  if (next === null) return;
+  if (!fits(await readFile(tls.certificate, 'utf8'), next)) return rm(nextKeyPath(keyPath));
+  await syncFolder(dirname(await realpath(tls.certificate)));
+  await rename(nextKeyPath(keyPath), keyPath);
+  await syncFolder(dirname(keyPath));
+}
+
+function fits(certificate: string, key: string): boolean {
+  try {
+    return new X509Certificate(certificate).checkPrivateKey(createPrivateKey(key));
+  } catch {
+    return false;
+  }
+}
