@@ -1,8 +1,7 @@
 import { expect, test } from 'vitest';
-import type { TimelineEntryReply } from '../../src/api/schema/operations/history.ts';
 import { scaleOf } from '../../web/src/timeline/scale.ts';
 
-const outage: TimelineEntryReply = {
+const outage = {
   ...{ kind: 'outage', outcome: 'restarted', startedAt: 0, durationMs: 7000, downtimeMs: 7000 },
   ...{ from: 'h1', to: 'h2', text: '', restart: null },
   parts: [

@@ -27,7 +27,7 @@ export interface Watch {
 
 /** Smaller than RBD's 4 MiB, so that small disks span several placement groups too. */
 const objectBytes = 2 ** 19;
-export const watchTimeoutMs = 30_000;
+const watchTimeoutMs = 30_000;
 
 export class Image {
   readonly name: string;
