@@ -145,7 +145,7 @@ export default {
       to: {
         path: [
           '^(node:)?(net|tls|dgram|https?|child_process|worker_threads|perf_hooks|timers)(/|$)',
-          '^src/(qemu|api|daemon)/',
+          '^src/(qemu|api(?!/schema/)|daemon)/',
           '^src/platform/(?!promises)',
         ],
       },

@@ -78,7 +78,11 @@ export class LabCluster {
     );
     // Both must have settled before a failure makes the caller remove the lab.
     if (options.ui === true) {
-      const urls = await relayHttps(lab.id, networks.includes('ha') ? 'ha' : 'storage', names.length);
+      const urls = await relayHttps(
+        lab.id,
+        networks.includes('ha') ? 'ha' : 'storage',
+        names.length,
+      );
       for (const [index, name] of names.entries()) made.urls.set(name, urls[index] as string);
     }
     const started = await Promise.allSettled([made.#bringUp(), made.#startCeph()]);

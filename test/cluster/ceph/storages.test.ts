@@ -1,7 +1,7 @@
 // Adding and changing storages, adopting images, and recovering VMs from their images' metadata.
 
 import { expect, it } from 'vitest';
-import { vmRequestProblem } from '../../../src/api/server/operations/storage-routes.ts';
+import { vmRequestProblem } from '../../../src/api/schema/vm-request-check.ts';
 import type { StorageRecoveryRequest } from '../../../src/manager/ceph/api.ts';
 import { HoldfastError } from '../../../src/model/errors.ts';
 import { cephDefinition } from '../../../src/simulator/world/ceph/ceph.ts';

@@ -16,20 +16,11 @@ import {
   type StorageWriteReply,
   StorageWriteSchema,
 } from '../../schema/operations/storages.ts';
-import { type Check, compileCheck, problemsText } from '../../schema/problems.ts';
-import { VmRequestSchema } from '../../schema/vm-request.ts';
+import { vmRequestProblem } from '../../schema/vm-request-check.ts';
 import type { App } from '../app.ts';
 
 const checks =
   'Every host that runs VMs checks that it can connect, use the pool and blocklist. If one fails, nothing is stored.';
-
-let checkVmRequest: Check | undefined;
-
-export function vmRequestProblem(request: unknown): string | null {
-  checkVmRequest ??= compileCheck(VmRequestSchema);
-  const problems = checkVmRequest(request);
-  return problems.length === 0 ? null : problemsText(problems);
-}
 
 export function addNamedStorageRoutes(app: App, manager: Manager): void {
   app.get(
