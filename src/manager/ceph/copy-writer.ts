@@ -46,6 +46,8 @@ interface CopyWriterOptions {
 /** The last attempt for one image. */
 interface Attempt {
   readonly text: string;
+  /** The addresses that the VM's record listed. */
+  readonly clients: string;
   readonly revision: number;
   readonly hasFailed: boolean;
   readonly repeatAtMs: number;
@@ -127,23 +129,25 @@ export class CopyWriter {
     const { vm, name, spec, needs, revision } = view;
     const isProtected = readProtection(this.#value(view, haService, protectionKey))?.protected;
     const text = formatCopy({ cluster, protected: isProtected === true, needs, spec });
-    if (!isDue && last?.text === text) return { ...last, revision };
+    // The key of a fenced client must go soon: a recovery would have to extend its blocklist entry, and Ceph cannot.
+    const clients = this.#clients(view).join(' ');
+    if (!isDue && last?.text === text && last.clients === clients) return { ...last, revision };
     try {
       await this.#write(disk, view, text);
-      return { text, revision, hasFailed: false, repeatAtMs: clock.now() + verifyMs };
+      return { text, clients, revision, hasFailed: false, repeatAtMs: clock.now() + verifyMs };
     } catch (error) {
       if (last?.hasFailed !== true && !this.#isStopped && storage.vm(vm)?.lifecycle === 'ready') {
         const { message } = asHoldfastError(error);
         log.warn(`the definition of VM ${name} is not yet copied to ${disk.image}: ${message}`);
       }
-      return { text, revision, hasFailed: true, repeatAtMs: clock.now() + retryMs };
+      return { text, clients, revision, hasFailed: true, repeatAtMs: clock.now() + retryMs };
     }
   }
 
   async #write(disk: RbdDisk, view: VmView, text: string): Promise<void> {
     const { cluster, storages } = this.#options;
     const { vm, name, revision } = view;
-    const clients = readClients(this.#value(view, runnerService, cephClientsKey));
+    const clients = this.#clients(view);
     const provider = storages.provider(disk.storage);
     const metadata = await provider.getMetadata(disk.image, metadataPrefix);
     const owner = ownerOf(metadata);
@@ -162,9 +166,14 @@ export class CopyWriter {
       if (one.vm !== vm) return true; // a former owner
       if (one.kind !== 'client') return one.kind === 'vm' && one.key !== key;
       // A migration's target enters its client at the source's epoch, and before the record lists it.
-      return one.number < view.lock.epoch && !clients.some((it) => it.address === one.address);
+      return one.number < view.lock.epoch && !clients.includes(one.address ?? '');
     });
     if (obsolete.length > 0) await provider.setMetadata(disk.image, removalOf(obsolete));
+  }
+
+  #clients(view: VmView): string[] {
+    const clients = readClients(this.#value(view, runnerService, cephClientsKey));
+    return clients.map(({ address }) => address);
   }
 
   #value({ vm }: VmView, service: string, key: string) {

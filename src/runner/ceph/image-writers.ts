@@ -181,7 +181,9 @@ export class ImageWriters {
         left.map(({ storage, image }) => storages.provider(storage).describe(image)),
       );
       const locking = left.filter((_, index) => images[index]?.hasExclusiveLock === true);
-      await this.#fence.fence(locking.map((client) => ({ ...client, state: 'killed' })));
+      // Ceph cannot extend an entry, so a client that the record may still list as alive must not get a short one.
+      const ended = (await noted) ? ({ state: 'killed' } as const) : {};
+      await this.#fence.fence(locking.map((client) => ({ ...client, ...ended })));
     } catch (error) {
       log.warn(`${name}: its writes wait until Ceph expires its former lock: ${String(error)}`);
     }
@@ -199,10 +201,15 @@ export class ImageWriters {
     return (values[0] ?? lastKnown[0])?.value ?? null;
   }
 
-  #tryEdit(vm: VmId, edit: Edit, heldAtEpoch?: Epoch): Promise<void> {
-    return this.#edit(vm, edit, heldAtEpoch).catch((error: unknown) => {
-      this.#context.log.debug(`cannot update the list of Ceph clients: ${String(error)}`, { vm });
-    });
+  /** Returns whether the record is known to have the change. */
+  #tryEdit(vm: VmId, edit: Edit, heldAtEpoch?: Epoch): Promise<boolean> {
+    return this.#edit(vm, edit, heldAtEpoch).then(
+      () => true,
+      (error: unknown) => {
+        this.#context.log.debug(`cannot update the list of Ceph clients: ${String(error)}`, { vm });
+        return false;
+      },
+    );
   }
 
   /** A compare-and-swap, so that no host drops a client that it has not seen. */

@@ -2,6 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { cephClientsKey, readClients } from '../../../src/model/storage/clients.ts';
+import { keysOf } from '../../../src/model/storage/image-metadata.ts';
 import { onCeph, WebOnCeph } from './web-on-ceph.ts';
 
 function listed({ manager }: WebOnCeph) {
@@ -87,4 +88,54 @@ it('a take-over during a live migration fences the guests of both hosts', async 
   cluster.machine('host-1').crash();
   await web.restarted(10_000);
   expect(both.filter((address) => ceph.rados.isBlocklisted(address))).toEqual(both);
+});
+
+const dayMs = 24 * 3_600_000;
+
+/** `web` has an image with an exclusive lock, and has begun to migrate to host-3. */
+async function migratingWithLock() {
+  const web = await WebOnCeph.empty();
+  web.ceph.createsWithLock = true;
+  await web.cluster.runWeb({ disks: [onCeph] });
+  const source = listed(web)[0]?.address ?? '';
+  web.manager.migrations.start('web', { to: 'host-3' }).catch(() => undefined);
+  return { web, source };
+}
+
+it("a live migration passes on an image's exclusive lock, and blocklists the source briefly", async () => {
+  const { web, source } = await migratingWithLock();
+  await web.restarted(5000);
+  await web.cluster.until(() => web.ceph.rados.isBlocklisted(source), 1000);
+  await web.writes();
+  expect([...web.ceph.images.values()].map(({ lockOwner }) => lockOwner?.host)).toEqual(['host-3']);
+  expect(web.ceph.rados.blocklistedForMs(source)).toBeLessThan(dayMs);
+  expect(web.cluster.boots('web')).toBe(1);
+});
+
+it('a target that is cut off after the hand-over leaves no short entry that stops the failover', async () => {
+  const { web, source } = await migratingWithLock();
+  const { cluster, ceph } = web;
+  cluster.world.observe({
+    reached(_, { at }) {
+      if (at !== 'migration.activated') return;
+      cluster.world.partition('storage', [['host-3']]);
+      cluster.world.partition('ha', [['host-3']]);
+    },
+  });
+  await cluster.until(() => cluster.boots('web') === 2, 20_000);
+  await web.writes();
+  expect(ceph.rados.blocklistedForMs(source)).toBeGreaterThan(dayMs);
+});
+
+it("an image's metadata soon drops a client that has a short entry, which would stop a recovery", async () => {
+  const web = await WebOnCeph.empty();
+  const { cluster, ceph } = web;
+  await cluster.runWeb({ disks: [onCeph] });
+  await cluster.run(3000);
+  cluster.machine('host-1').guest('web').exit(false, 'crashed');
+  await cluster.until(() => web.events('vm.fenced').length === 1, 10_000);
+  await cluster.run(5000);
+  const [image] = ceph.images.values();
+  const entered = keysOf(Object.fromEntries(image?.metadata ?? []), 'client');
+  expect(entered.map(({ address }) => address)).toEqual(listed(web).map(({ address }) => address));
 });

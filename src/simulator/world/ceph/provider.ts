@@ -25,6 +25,8 @@ const commitMs = { least: 50, most: 600 };
 /** The placement group of the pool's list of images. */
 const directoryGroup = 0;
 const pageBytes = 4096;
+/** As on real Ceph, a long fence fails if a client has an entry that ends within this time. */
+const dayMs = 24 * 3_600_000;
 
 /** Settles a call with what the function returns or throws. */
 type Finish<T> = (result: () => T) => void;
@@ -153,9 +155,12 @@ export class VirtualProvider implements ImageProvider {
         return finish(refuse('storage-refused', 'the key may not blocklist'));
       const commit = () => {
         const images = disks.flatMap((name) => ceph.images.get(name) ?? []);
-        ceph.fence(clients, images, forMs, () =>
-          rados.travel(host, 'osds', () => finish(() => {})),
-        );
+        ceph.fence(clients, images, forMs, () => {
+          const isShort = (address: string) => rados.blocklistedForMs(address) < dayMs;
+          const short = forMs >= 2 * dayMs ? clients.find(isShort) : undefined;
+          const refusal = refuse('conflict', `Ceph cannot extend the blocklist entry of ${short}`);
+          rados.travel(host, 'osds', () => finish(short === undefined ? () => {} : refusal));
+        });
       };
       const delayMs = commitMs.least + random.next() * (commitMs.most - commitMs.least);
       rados.travel(host, 'monitors', () => void time.after(delayMs, commit));

@@ -148,6 +148,11 @@ export class Rados {
     return this.#isBlocklistedAt(this.#epoch, address);
   }
 
+  /** How much longer the address stays on the blocklist. */
+  blocklistedForMs(address: string): number {
+    return Math.max(0, (this.#blocklist.get(address)?.untilMs ?? 0) - this.#time.now());
+  }
+
   // ---- requests -----------------------------------------------------------------------------------
 
   /** Calls `serve` when the OSDs handle the request. */
@@ -173,12 +178,12 @@ export class Rados {
     this.#wait({ host: null, isReady, action });
   }
 
-  /** The monitors commit the entries. Returns the epoch of the osdmap that has them. */
+  /** The monitors commit the entries; one that exists keeps its expiry. Returns the epoch of the osdmap that has them. */
   blocklist(addresses: readonly string[], forMs: number): number {
     const untilMs = this.#time.now() + forMs;
     for (const address of addresses) {
-      const known = this.isBlocklisted(address) ? this.#blocklist.get(address) : undefined;
-      this.#blocklist.set(address, { epoch: known?.epoch ?? this.#epoch + 1, untilMs });
+      if (this.isBlocklisted(address)) continue;
+      this.#blocklist.set(address, { epoch: this.#epoch + 1, untilMs });
     }
     this.#epoch += 1;
     this.#spreadMap();
