@@ -26,8 +26,8 @@ interface Hotplug {
   /** Disks that may be only partly attached, because an earlier daemon may have died during the hot-plug. */
   readonly unconfirmed: readonly string[];
   readonly isOver: () => boolean;
-  /** The target of a migration has built the machine as it was, so nothing is plugged in meanwhile. */
-  readonly isMigrating: () => boolean;
+  /** Nothing is plugged in while this holds. */
+  readonly mustWait: () => boolean;
   readonly track: (change: Promise<void>) => Promise<void>;
 }
 
@@ -50,7 +50,7 @@ export async function recordAbsentDisks(
 /** Plugs in each disk as soon as it can be opened, until the guest has them all or `isOver`. */
 export function hotplugAbsentDisks(
   { storage, clock, log, timings, emit }: RunnerContext,
-  { vm, guest, disks, absent, unconfirmed, isOver, isMigrating, track }: Hotplug,
+  { vm, guest, disks, absent, unconfirmed, isOver, mustWait, track }: Hotplug,
 ): void {
   const pending = new Set([...absent, ...unconfirmed]);
   /** Disks that the guest will not get before its next start. */
@@ -60,9 +60,9 @@ export function hotplugAbsentDisks(
   /** Returns whether the guest has the disk. Throws `guest-failed` if it cannot get the disk before its next start;
    * after any other error the disk is retried. */
   async function attach(name: string): Promise<boolean> {
-    if (isMigrating()) return false;
+    if (mustWait()) return false;
     const opened = await disks.openLate(name);
-    if ('reason' in opened || isOver() || isMigrating() || guest.state !== 'running') return false;
+    if ('reason' in opened || isOver() || mustWait() || guest.state !== 'running') return false;
     await track(guest.attachDisk({ name, socket: opened.socket }));
     if (absent.includes(name) && !isOver()) {
       emit('vm.diskAttached', `Attached ${name} to VM ${vm.name}`, vm);

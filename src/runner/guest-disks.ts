@@ -1,5 +1,6 @@
 // Opens a VM's disks for its guest, and kills the guest if one of them loses acknowledged writes.
 
+import { imagesOf } from '../model/vm/vm.ts';
 import type { OpenDisks, ParkedDisks } from '../storage/api/storage.ts';
 import { hotplugAbsentDisks } from './absent-disks.ts';
 import type { RunnerContext } from './context.ts';
@@ -46,10 +47,17 @@ export class GuestDisks {
     if (guest === null || disks === null) return;
     hotplugAbsentDisks(this.#context, {
       ...{ vm: { vm, name, epoch }, guest, disks, absent, unconfirmed },
-      isMigrating: () => entry.migratingTo !== null,
+      // The target of a migration has built the machine as it was. And QEMU drains all disks for a hot-plug, so it
+      // would stall until Ceph is back.
+      mustWait: () => entry.migratingTo !== null || this.#waitsForCeph(entry),
       track: (change) => changeHardware(entry, change),
       isOver: () => this.#vms.isStopping(entry) || entry.guest !== guest || entry.disks !== disks,
     });
+  }
+
+  #waitsForCeph({ vm }: LocalVm): boolean {
+    const { storage, storages } = this.#context;
+    return storages.problemOf(imagesOf(storage.vm(vm)?.spec.disks ?? [])) !== null;
   }
 
   /** The guest relies on the lost writes, so it must not continue. */

@@ -86,3 +86,23 @@ it('nothing is placed on a host that lacks a package', async () => {
   await web.restarted(4000);
   expect(cluster.running('web')).toEqual(['host-3']);
 });
+
+it('hot-plugs no built-in disk while the guest waits for Ceph', async () => {
+  const web = await WebOnCeph.empty();
+  const { cluster, ceph } = web;
+  const policy = { failuresToTolerate: 0, stripes: 1 };
+  await cluster.makeWeb({
+    disks: [onCeph, { sizeBytes: 4 * MiB, policy, required: false }],
+    objectHosts: { disk1: ['host-3'] },
+  });
+  cluster.machine('host-3').crash();
+  await cluster.run(4000);
+  await cluster.wait(web.manager.startVm('web', { on: cluster.machine('host-1').name }));
+  ceph.rados.stopOsds(0, 1);
+  await cluster.run(5000);
+  await cluster.machine('host-3').boot();
+  await cluster.run(8000);
+  expect(web.events('vm.diskAttached')).toEqual([]);
+  ceph.rados.startOsds(0, 1);
+  await cluster.until(() => web.events('vm.diskAttached').length === 1, 10_000);
+});
