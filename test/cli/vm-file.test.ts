@@ -143,3 +143,16 @@ disks: [{path: relative.img}]
     ].map((pattern) => expect.stringMatching(pattern)),
   );
 });
+
+it('a disk names its storage, and an adopted image has no size', async () => {
+  const withDisks = (disks: string) => read(`name: a\nmemory: 2G\ndisks: [${disks}]\n`);
+  const disks = [
+    { sizeBytes: 2 ** 30, storage: 'fast' },
+    { image: 'old', storage: 'fast' },
+  ];
+  const both = '{size: 1G, storage: fast}, {image: old, storage: fast}';
+  expect(await withDisks(both)).toEqual([{ ...vm, disks }]);
+  expect(await mistakesOf(withDisks('{image: old, storage: fast, size: 1G}'))).toEqual([
+    expect.stringMatching(/^vm.yaml:3: .*excludes `size` and `from`/),
+  ]);
+});

@@ -108,11 +108,15 @@ it('refuses an operator whatever reaches the host', async () => {
   const { call, tokenOf, manager } = await remoteHost();
   const [operator, admin] = [await tokenOf('operator'), await tokenOf('admin')];
   const atPath = { ...vm, disks: [...vm.disks, { path: '/srv/images/web.raw' }] };
+  const adopting = { ...vm, disks: [{ storage: 'fast', image: 'vm-100-disk-0' }] };
   const forwarding = { user: true, restrict: true, forwards: [{ hostPort: 2222, guestPort: 22 }] };
   for (const [route, body] of [
     ['POST /v1/vms', atPath],
     ['POST /v1/imports', atPath],
     ['POST /v1/plans', { vms: [vm, atPath] }],
+    ['POST /v1/vms', adopting],
+    ['POST /v1/imports', adopting],
+    ['POST /v1/plans', { vms: [adopting] }],
     ['POST /v1/vms', { ...vm, boot: 'rescue' }],
     ['POST /v1/vms', { ...vm, nics: [{ user: true }] }],
     ['POST /v1/vms/web/boot', { boot: 'rescue' }],

@@ -1,6 +1,7 @@
 // RBD images are created and removed with their VMs, whatever is interrupted. Adopted ones are left alone.
 
 import { expect, it } from 'vitest';
+import type { VmDefinition } from '../../../src/manager/api.ts';
 import { cephDefinition } from '../../../src/simulator/world/ceph/ceph.ts';
 import { MiB, onCeph, storage, WebOnCeph } from './web-on-ceph.ts';
 
@@ -60,4 +61,27 @@ it('removes an image whose creation takes effect after it has timed out', async 
   await expect(created).rejects.toMatchObject({ code: 'storage-unavailable' });
   await cluster.until(() => ceph.images.size === 1, 5000);
   await cluster.until(() => ceph.images.size === 0, 31_000);
+});
+
+it('`apply` adopts an image once, and never moves or replaces a disk', async () => {
+  const { cluster, ceph, manager } = await WebOnCeph.empty();
+  ceph.addImage('legacy', 8 * MiB);
+  const legacy = { storage, image: 'legacy' };
+  const web = { ...request, disks: [onCeph, legacy] };
+  const plan = async (...definitions: VmDefinition[]) =>
+    (await cluster.wait(manager.planVms(definitions))).map(
+      ({ action, refusals }) => refusals[0]?.message ?? action,
+    );
+  expect(
+    await plan(web, { ...web, name: 'new', disks: [onCeph] }, { ...web, name: 'twin' }),
+  ).toEqual(['create', 'create', 'The image ceph/legacy is also in the definition of VM web']);
+  expect([...ceph.images.keys()]).toEqual(['legacy']);
+  await cluster.wait(manager.createVm(web));
+  expect(await plan(web)).toEqual(['none']);
+  expect(await plan({ ...web, disks: [{ ...onCeph, storage: 'builtin' }, legacy] })).toEqual([
+    expect.stringContaining('disk0 is on storage ceph'),
+  ]);
+  expect(await plan({ ...web, disks: [onCeph, { storage, image: 'other' }] })).toEqual([
+    'disk1 is not image other, and cannot become it',
+  ]);
 });
