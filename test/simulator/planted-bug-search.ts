@@ -1,4 +1,5 @@
-// Searches for a planted bug: patches a copy of the compiled program and runs its `sim explore` from seed 1 on.
+// Searches for a planted bug: patches a copy of the compiled program and runs its `sim explore`, or the bug's
+// scenario, from seed 1 on.
 
 import { execFile } from 'node:child_process';
 import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -21,14 +22,17 @@ interface Exploration {
 
 /** Runs `sim explore` of the compiled program in the folder `program`. */
 export function explore(program: string, ...options: (string | number)[]): Promise<Exploration> {
-  const command = [join(program, 'cli/main.js'), 'sim', 'explore', '--json', '--no-shrink'];
-  const args = [...command, ...options.map(String)];
+  return sim<Exploration>(program, 'explore', '--no-shrink', ...options);
+}
+
+function sim<Result>(program: string, ...words: (string | number)[]): Promise<Result> {
+  const args = [join(program, 'cli/main.js'), 'sim', ...words.map(String), '--json'];
   return new Promise((done, fail) => {
     execFile(process.execPath, args, { maxBuffer: 2 ** 26 }, (_error, out, err) => {
       try {
-        done(JSON.parse(out) as Exploration);
+        done(JSON.parse(out) as Result);
       } catch {
-        fail(new Error(`sim explore gave no result: ${err}`));
+        fail(new Error(`sim ${words[0]} gave no result: ${err}`));
       }
     });
   });
@@ -51,6 +55,7 @@ export interface SearchResult {
 const seedsPerBatch = 100;
 /** So many violations of other invariants mean that the patch no longer is the intended mistake. */
 const maxIgnored = 20;
+const maxScenarioSeed = 10;
 
 export async function searchFor(bug: PlantedBug, options: SearchOptions): Promise<SearchResult> {
   const { maxSeed, jobs, onProgress } = options;
@@ -61,6 +66,9 @@ export async function searchFor(bug: PlantedBug, options: SearchOptions): Promis
     const filter = (file: string) => !file.endsWith('.map') && file !== 'dist/program';
     cpSync('dist', program, { recursive: true, filter });
     writeFileSync(join(program, bug.file.replace(/\.ts$/, '.js')), compileWith(bug));
+    if (bug.scenario !== undefined) {
+      return { found: await searchScenario(program, bug, bug.scenario), ignored: [] };
+    }
     const ignored: Finding[] = [];
     for (let from = 1; from <= maxSeed && ignored.length < maxIgnored; ) {
       const seeds = Math.min(seedsPerBatch, maxSeed - from + 1);
@@ -77,6 +85,24 @@ export async function searchFor(bug: PlantedBug, options: SearchOptions): Promis
   } finally {
     rmSync(copy, { recursive: true, force: true });
   }
+}
+
+async function searchScenario(
+  program: string,
+  { foundBy }: PlantedBug,
+  scenario: string,
+): Promise<Finding | null> {
+  for (let seed = 1; seed <= maxScenarioSeed; seed += 1) {
+    const { invariants } = await sim<{ invariants: { name: string; violations: number }[] }>(
+      program,
+      ...['run', join('scenarios', scenario), '--seed', seed],
+    );
+    const invariant = foundBy.find((name) =>
+      invariants.some((one) => one.name === name && one.violations > 0),
+    );
+    if (invariant !== undefined) return { seed, invariant, text: `in ${scenario}` };
+  }
+  return null;
 }
 
 /** Lets code that was copied into `folder` import packages as it does in the checkout. */

@@ -1,5 +1,5 @@
 // Deliberate mistakes in the protocols, as mutation tests for the simulator: each replaces a few characters of one
-// source file in a copy of the compiled program, and `sim explore` must then report a violated invariant.
+// source file in a copy of the compiled program, and the simulator must then report a violated invariant.
 // `make planted-bugs` runs the search for all of them.
 
 import type { InvariantName } from '../../src/simulator/checkers/violation.ts';
@@ -17,6 +17,8 @@ export interface PlantedBug {
   readonly foundBy: readonly InvariantName[];
   /** So many seeds find it that `make test` can afford the search. */
   readonly isEasyToFind?: true;
+  /** A file in scenarios/ that is run in place of random ones, because these rarely have the timing. */
+  readonly scenario?: string;
 }
 
 const fencing = ['single-instance', 'started-with-lock', 'stopped-before-next-lock'] as const;
@@ -302,14 +304,16 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     find: "if (state !== 'idle') return true;",
     replace: "if (state !== 'idle') return false;",
     foundBy: lateWrites,
+    scenario: 'ceph-frozen-host-wakes-up.yaml',
   },
   {
-    name: 'Ceph fence does not wait for the osdmap',
+    name: 'Ceph take-over does not wait for its fence',
     why: 'an OSD that does not know the blocklist yet accepts a write of the former guest',
-    file: 'simulator/world/ceph/ceph.ts',
-    find: 'rados.haveMap(groups, epoch) &&',
-    replace: 'epoch > 0 &&',
+    file: 'runner/ceph/image-fence.ts',
+    find: 'await Promise.all(\n      names.map(',
+    replace: 'void Promise.allSettled(\n      names.map(',
     foundBy: lateWrites,
+    scenario: 'ceph-late-write.yaml',
   },
   {
     name: 'Ceph client is recorded after its guest runs',
@@ -318,5 +322,6 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     find: 'await writers.listOpened(',
     replace: 'await guest.begin?.();\n    await writers.listOpened(',
     foundBy: lateWrites,
+    scenario: 'ceph-unrecorded-client.yaml',
   },
 ];
