@@ -218,7 +218,7 @@ export const VmRequestSchema = closed({
   bootOrder: optional(BootOrder, 'What the firmware tries, in this order.', '`[disk, cdrom]`'),
   cloudInit: optional(
     CloudInit,
-    'Gives the guest a NoCloud seed, with the name of the VM as host name. It cannot be changed later, and every API user can read it.',
+    'Gives the guest a NoCloud seed, with the name of the VM as host name. It cannot be changed later, and operators can read it.',
   ),
   ...hardwareChoice,
   ...haRules,

@@ -92,7 +92,7 @@ export const VmSpecSchema = closed({
       key: text('Digest of the `Idempotency-Key`.'),
       request: text('Digest of the request.'),
     }),
-    'Present if the VM was created with that header.',
+    'Present if the VM was created with that header. A viewer does not get it.',
   ),
   ...haRules,
   priority: field(Priority, 'Order in which HA restarts VMs.'),

@@ -94,6 +94,7 @@ export function addImportRoutes(app: App, manager: Manager): { close(): void } {
     },
   );
   const socketOf = (vm: string, disk: string): string => {
+    manager.upgrade.require(2, 'Writing to an import through the API');
     const found = find(vm).disks.find(({ name }) => name === disk);
     if (found !== undefined) return found.socket;
     throw new HoldfastError('unknown-object', `The import has no disk ${disk}`);

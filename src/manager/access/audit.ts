@@ -9,11 +9,11 @@ import { RateLimit } from './rate-limit.ts';
 
 const refusedResults = ['forbidden', 'unauthenticated', 'rate-limited'];
 const refusalsPerMinute = 10;
-const consoleIntervalMs = 10 * 60_000;
+const repeatIntervalMs = 10 * 60_000;
 
-/** `console`: typing is a request for each key, so only the first in a while is recorded. `account`: a change that
- * every user may request, of the own password or tokens. */
-export type AuditKind = 'change' | 'account' | 'console' | 'login';
+/** `console`: typing is a request for each key, so only the first in a while is recorded. `upload`: likewise
+ * for the parts of an image. `account`: a change that every user may request, of the own password or tokens. */
+export type AuditKind = 'change' | 'account' | 'console' | 'upload' | 'login';
 
 /** The VM that a request concerns. */
 export type AuditedVm = Required<Pick<ClusterEvent, 'vm' | 'vmName'>>;
@@ -22,7 +22,7 @@ export type Audit = (kind: AuditKind, record: AuditRecord, vm?: AuditedVm) => vo
 
 export function createAudit({ self, clock, level, addEvent }: AccessContext): Audit {
   const refusals = new RateLimit(clock, refusalsPerMinute);
-  const consoles = new RateLimit(clock, 1, consoleIntervalMs);
+  const repeats = new RateLimit(clock, 1, repeatIntervalMs);
   return (kind, audit, vm) => {
     if (level() < 2) return;
     const { userId, tokenId, source, path, result } = audit;
@@ -30,10 +30,13 @@ export function createAudit({ self, clock, level, addEvent }: AccessContext): Au
     const isOpenToAll = kind === 'login' || kind === 'account';
     const isRefused = refusedResults.includes(result) || (isOpenToAll && !isDone);
     if (isRefused && !refusals.take(kind === 'login' ? '' : (userId ?? ''))) return;
-    if (kind === 'console' && !consoles.take([tokenId, source, path, result].join(' '))) return;
+    const isRepeated = kind === 'console' || kind === 'upload';
+    const use = [tokenId, source, path, result].join(' ');
+    // A full table must not hide a first use.
+    if (isRepeated && !repeats.take(use) && repeats.has(use)) return;
     const type: EventType = isRefused
       ? 'audit.refused'
-      : `audit.${kind === 'account' ? 'change' : kind}`;
+      : `audit.${kind === 'console' || kind === 'login' ? kind : 'change'}`;
     addEvent({
       at: clock.wallTime(),
       host: self,

@@ -49,10 +49,11 @@ export class Logins {
     source: string,
   ): ReturnType<Users['setPassword']> {
     this.#admit(caller.user, source);
-    if ((await this.#matchingPassword(caller.userId, change.currentPassword)) === null) {
+    const current = await this.#matchingPassword(caller.userId, change.currentPassword);
+    if (current === null) {
       throw new HoldfastError('forbidden', 'The current password is wrong', { todo: '' });
     }
-    return this.#users.setPassword(caller.userId, change.password);
+    return this.#users.setPassword(caller.userId, change.password, current);
   }
 
   #admit(name: string, source: string): void {

@@ -29,4 +29,9 @@ export class RateLimit {
     this.#counts.set(key, count + 1);
     return true;
   }
+
+  /** Whether the key was counted in the window of the last `take`. */
+  has(key: string): boolean {
+    return this.#counts.has(key);
+  }
 }

@@ -10,6 +10,7 @@ import {
 } from '../../model/operations/access.ts';
 import type { SettingWrite } from '../../model/operations/settings.ts';
 import { type AccessContext, assertIntact, assertWritable, newId } from './context.ts';
+import { RateLimit } from './rate-limit.ts';
 import type { User, Users } from './users.ts';
 
 export interface TokenInfo {
@@ -44,10 +45,13 @@ export class Tokens {
   readonly #users: Users;
   /** The users of the tokens that are being saved, by token id. */
   readonly #issuing = new Map<string, string>();
+  /** Each new credential is an event, so without a limit a viewer could fill the audit log. */
+  readonly #requests: RateLimit;
 
   constructor(context: AccessContext, users: Users) {
     this.#context = context;
     this.#users = users;
+    this.#requests = new RateLimit(context.clock, accessLimits.credentialsPerUserPerMinute);
   }
 
   /** Throws `unauthenticated` unless the token is valid now. */
@@ -149,6 +153,9 @@ export class Tokens {
         'forbidden',
         'Only an admin can create a token or link for another user',
       );
+    }
+    if (!this.#requests.take(caller.userId)) {
+      throw new HoldfastError('rate-limited', 'You have asked for too many tokens and login links');
     }
     return this.#users.find(caller.userId);
   }

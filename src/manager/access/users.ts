@@ -96,11 +96,11 @@ export class Users {
     return { ...this.#info({ ...user, role }), ...written };
   }
 
-  /** Ends the user's logins. API tokens stay valid. */
-  async setPassword(nameOrId: string, password: string): Promise<UserChange> {
+  /** Ends the user's logins. API tokens stay valid. `replaces` is the id of the password that the caller has shown. */
+  async setPassword(nameOrId: string, password: string, replaces?: string): Promise<UserChange> {
     assertWritable(this.#context);
     const user = this.find(nameOrId);
-    return { ...this.#info(user), ...(await this.#writePassword(user.id, password)) };
+    return { ...this.#info(user), ...(await this.#writePassword(user.id, password, replaces)) };
   }
 
   /** The removal is final, and ends all tokens of the user. */
@@ -113,12 +113,19 @@ export class Users {
     return { ...user, ...written };
   }
 
-  async #writePassword(user: string, password: string): Promise<SettingWrite> {
+  async #writePassword(user: string, password: string, replaces?: string): Promise<SettingWrite> {
     const { minPasswordLength: min, maxPasswordLength: max } = accessLimits;
     if (password.length < min || password.length > max) {
       throw new HoldfastError('bad-request', `A password must have ${min} to ${max} characters`);
     }
     const hash = await this.#context.secrets.hashPassword(password);
+    // Hashing takes a while, and an admin may have reset the password to lock this caller out.
+    if (
+      replaces !== undefined &&
+      this.#context.settings.get('userPassword', user)?.id !== replaces
+    ) {
+      throw new HoldfastError('conflict', 'The password was changed meanwhile', { todo: '' });
+    }
     return this.#context.settings.set('userPassword', { id: newId(this.#context), hash }, user);
   }
 

@@ -23,7 +23,9 @@ export function createVmMetadata(
   find: (nameOrId: string) => VmView,
 ): Pick<Manager, 'metadata' | 'readMetadata' | 'setMetadata'> {
   function metadata(service: string, key: string, names?: readonly string[]): MetadataReply {
-    const named = names?.map(find);
+    // Each VM once: a value may be large, and a short query can name its VM thousands of times.
+    const unique = new Map([...new Set(names)].map(find).map((view) => [view.vm, view]));
+    const named = names && [...unique.values()];
     const { values: found, objectReads } = storage.getMetadata(
       service,
       key,

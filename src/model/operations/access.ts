@@ -26,6 +26,8 @@ export const accessLimits = {
   maxTokenLifetimeMs: 366 * 24 * hourMs,
   loginsPerAddressPerMinute: 10,
   loginsPerUserPerMinute: 30,
+  /** New tokens and login links of a user who is not an admin, on each host. */
+  credentialsPerUserPerMinute: 10,
 } as const;
 
 /** Times are milliseconds since 1970. */

@@ -24,10 +24,12 @@ import {
 } from '../common.ts';
 import { RestartReasonSchema } from '../vm.ts';
 
+/** Every host compares each name with each event that it reads. */
+const maxNames = 64;
 const List = Type.String({
-  pattern: '^[^,]+(,[^,]+)*$',
+  pattern: `^[^,]+(,[^,]+){0,${maxNames - 1}}$`,
   maxLength: 4096,
-  description: 'names, separated by commas',
+  description: `at most ${maxNames} names, separated by commas`,
 });
 const Time = Type.String({ pattern: '^\\d{1,15}$', description: 'milliseconds since 1970' });
 const numberOrNull = (meaning: string) => field(nullable(Type.Number()), meaning);

@@ -11,8 +11,9 @@ import { isLocal, sourceOf, tokenOf } from './callers.ts';
 import { roleFor } from './route-roles.ts';
 
 const readOnlyPosts = ['POST /v1/plans', 'POST /v1/cluster/what-if'];
-/** An import is recorded when it begins and finishes, not for each of its thousands of parts. */
-const uploadedPart = 'PUT /v1/imports/:vm/disks/:disk';
+const importTunnel = 'GET /v1/imports/:vm/disks/:disk';
+/** Any operator can write to an import, not only the one who has begun it. */
+const uploads = ['PUT /v1/imports/:vm/disks/:disk', importTunnel];
 const creations = ['POST /v1/vms', 'POST /v1/imports'];
 const logins = ['POST /v1/session', 'POST /v1/browser-session'];
 const consoleStreams = ['vnc', 'vnc/websocket', 'console/websocket'].map(
@@ -20,7 +21,12 @@ const consoleStreams = ['vnc', 'vnc/websocket', 'console/websocket'].map(
 );
 const consoles = ['POST /v1/vms/:vm/console/input', ...consoleStreams];
 /** Their replies stay open, so they are recorded when they begin, and again if they are refused. */
-const streams = [...consoleStreams, 'POST /v1/imports', 'POST /v1/vms/:vm/disks/:disk/serve'];
+const streams = [
+  ...consoleStreams,
+  importTunnel,
+  'POST /v1/imports',
+  'POST /v1/vms/:vm/disks/:disk/serve',
+];
 /** Only these are copied from a body or query: any other key may hold a secret. */
 const recordedKeys = 'name user role enabled port vm disk on to force boot policy protected'.split(
   ' ',
@@ -35,8 +41,9 @@ function kindOf(request: FastifyRequest): AuditKind | null {
   if (logins.includes(route)) return 'login';
   if (request.is404 || (tokenOf(request) === null && !isLocal(request))) return null;
   if (consoles.includes(route)) return 'console';
+  if (uploads.includes(route)) return 'upload';
   const isRead = ['GET', 'HEAD'].includes(request.method) || readOnlyPosts.includes(route);
-  if (isRead || route === uploadedPart) return null;
+  if (isRead) return null;
   return roleFor(request.method, request.routeOptions.url ?? '') === 'viewer'
     ? 'account'
     : 'change';

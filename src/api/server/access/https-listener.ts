@@ -12,6 +12,7 @@ import type { Log } from '../../../ports/log.ts';
 import type { App } from '../app.ts';
 import { isForWebUi, WebFiles } from '../browser/web-files.ts';
 import { routeUpgrade } from '../console-upgrade.ts';
+import { inTurn } from './pipelining.ts';
 
 export interface HttpsOptions {
   readonly address: string;
@@ -186,11 +187,12 @@ export class HttpsListener {
     const { chain, key } = credentials;
     const fingerprints = fingerprintsOf(credentials);
     const web = new WebFiles(this.#options.webFolder);
-    const server = createServer({ ...serverLimits, cert: chain, key }, (request, response) => {
+    const serve = inTurn((request, response) => {
       response.setHeaders(securityHeaders);
       if (isForWebUi(request)) void web.serve(request, response);
       else this.#app.routing(request, response);
     });
+    const server = createServer({ ...serverLimits, cert: chain, key }, serve);
     server.maxConnections = maxConnections;
     server.on('connection', (socket: Socket) => this.#admit(socket));
     server.on('upgrade', (request, socket: Socket, head: Buffer) => {

@@ -68,7 +68,11 @@ export function addConsoleSockets(app: App, manager: Manager): { close(): void }
 }
 
 class OpenSockets {
-  readonly #server = new WebSocketServer({ noServer: true, maxPayload: maxWebSocketMessageBytes });
+  readonly #server = new WebSocketServer({
+    noServer: true,
+    maxPayload: maxWebSocketMessageBytes,
+    autoPong: false,
+  });
   /** The user of each; null for the owner of the API socket. */
   readonly #users = new Map<WebSocket, string | null>();
 
@@ -82,6 +86,7 @@ class OpenSockets {
     reply.hijack();
     this.#server.handleUpgrade(request.raw, request.raw.socket, Buffer.alloc(0), (socket) => {
       socket.on('error', () => {}); // `ws` closes the socket itself
+      answerPings(socket);
       const refusal = this.#refusal(user);
       if (refusal !== null) return closeWith(socket, refusal);
       this.#users.set(socket, user);
@@ -105,6 +110,18 @@ class OpenSockets {
     if (own.length < maxSocketsPerUser) return null;
     return new HoldfastError('rate-limited', `You have ${maxSocketsPerUser} open consoles`);
   }
+}
+
+/** One pong at a time, as RFC 6455 allows: they would pile up for a client that does not read. */
+function answerPings(socket: WebSocket): void {
+  let isSending = false;
+  socket.on('ping', (data) => {
+    if (isSending) return;
+    isSending = true;
+    socket.pong(data, false, () => {
+      isSending = false;
+    });
+  });
 }
 
 function closeWith(socket: WebSocket, error: unknown): void {

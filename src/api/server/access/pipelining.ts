@@ -1,0 +1,24 @@
+// Serves pipelined requests one after another. Node 20 never closes the response of one whose turn has not come when its
+// client leaves, so the timers and subscriptions of a request that was begun early would stay for good.
+
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { Socket } from 'node:net';
+
+const maxWaiting = 16;
+const waiting = new WeakMap<Socket, number>();
+
+export function inTurn(
+  serve: (request: IncomingMessage, response: ServerResponse) => void,
+): typeof serve {
+  return (request, response) => {
+    if (response.socket !== null) return serve(request, response);
+    const { socket } = request;
+    const count = (waiting.get(socket) ?? 0) + 1;
+    if (count > maxWaiting) return void socket.destroy();
+    waiting.set(socket, count);
+    response.once('socket', () => {
+      waiting.set(socket, (waiting.get(socket) ?? 1) - 1);
+      if (!socket.destroyed) serve(request, response);
+    });
+  };
+}
