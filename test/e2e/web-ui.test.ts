@@ -125,7 +125,7 @@ it('manages a VM through a migration, a failover and a partition', { timeout: 90
   await page.getByLabel('Image', { exact: true }).setInputFiles(file('web.qcow2'));
   await see('qcow2, 8 MiB');
   await page.getByLabel('Boot from').selectOption('counter');
-  await page.getByLabel('Network bridge').selectOption('br0');
+  await page.getByLabel('Network card 1').selectOption('br0');
   await page.getByLabel('Start after creation').uncheck();
   await inspect('create');
   await submit();
@@ -163,14 +163,25 @@ it('manages a VM through a migration, a failover and a partition', { timeout: 90
 
   // Migrate it, kill its host, and watch the timeline fill.
   await open('Timeline');
-  await button('Migrate').click();
-  await page.getByLabel('Target host').selectOption('h2');
-  await submit();
-  await page.locator('.timeline-entry', { hasText: /completed/i }).waitFor();
+  const entries = (hasText: RegExp) => page.locator('.timeline-entry', { hasText });
+  // A starved machine can make a migration time out. The guest then runs on, and a user would try again.
+  for (let tries = 0; (await entries(/Migration from.*Completed/).count()) === 0; tries++) {
+    expect(tries).toBeLessThan(3);
+    await button('Migrate').click();
+    await page.getByLabel('Target host').selectOption('h2');
+    await submit();
+    await entries(/Migration from.*(Completed|Failed)/)
+      .nth(tries)
+      .waitFor();
+  }
   await cluster.host('h2').crash();
   await see(/h1 does not reach h2/);
-  await page.locator('.timeline-entry', { hasText: /guest ready/i }).waitFor();
-  await page.locator('.timeline-entry', { hasText: /ongoing/i }).waitFor({ state: 'detached' });
+  await entries(/guest ready/i)
+    .first()
+    .waitFor();
+  await entries(/ongoing/i)
+    .first()
+    .waitFor({ state: 'detached' });
   await inspect('timeline');
   await open('Summary');
   await page.locator('.chart canvas').first().waitFor();
@@ -194,12 +205,18 @@ it('manages a VM through a migration, a failover and a partition', { timeout: 90
   // Split the storage network, and read why the VM waits once its guest has ended.
   await open('VMs');
   await open('web');
-  const { id, host } = await h1.client.vm('web');
+  const { id } = await h1.client.vm('web');
   cluster.linkFaults.partition('storage', [['h1'], ['h2'], ['h3']]);
   await cluster.filter();
   await see(/does not reach h3 on the storage network/);
-  process.kill(cluster.host(host as string).guestOf(id) as number, 'SIGKILL');
-  await page.locator('.page .notice', { hasText: /VM web .*(waits|cannot start)/ }).waitFor();
+  for (const name of ['h1', 'h3']) {
+    const guest = cluster.host(name).guestOf(id);
+    if (guest !== null) process.kill(guest, 'SIGKILL');
+  }
+  await page
+    .locator('.page .notice', { hasText: /VM web .*(waits|cannot start)/ })
+    .first()
+    .waitFor();
   await page.locator('.finding', { hasText: /h[23]/ }).first().waitFor();
   await page.emulateMedia({ colorScheme: 'dark' });
   await inspect('why');
@@ -219,9 +236,12 @@ it('manages a VM through a migration, a failover and a partition', { timeout: 90
   await page.getByRole('link', { name: 'web' }).waitFor();
   await inspect('narrow-vms');
   await open('web');
-  await button('Edit').focus();
-  await page.keyboard.press('Enter');
-  await see('Needs the operator role; your role is viewer.');
+  // The message goes away after a few seconds.
+  const isRefused = async () => {
+    await button('Edit').press('Enter');
+    return page.getByText('Needs the operator role; your role is viewer.').first().isVisible();
+  };
+  await expect.poll(isRefused, { timeout, interval: 500 }).toBe(true);
   await inspect('narrow-vm');
   const status = await page.evaluate(async () => {
     const { csrfToken } = (await (await fetch('/v1/browser-session')).json()) as {

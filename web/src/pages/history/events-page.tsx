@@ -50,7 +50,7 @@ function Filters({
   });
   const hosts = new Set(['', ...(cluster.value?.hosts.map(({ name }) => name) ?? []), filter.host]);
   return (
-    <div class="grid" style={{ '--column': '150px' }}>
+    <div class="grid" style={{ '--column': '210px' }}>
       <SelectField
         label="Type"
         value={filter.type}

@@ -66,15 +66,19 @@ const columns: readonly Column<TaskReply>[] = [
       </>
     ),
   },
-  { header: 'State', width: '26%', cell: (task) => <State task={task} /> },
+  { header: 'State', width: '18%', cell: (task) => <State task={task} /> },
   { header: 'Host', secondary: true, cell: ({ host }) => host },
   { header: 'User', secondary: true, cell: ({ user }) => user ?? '–' },
-  { header: 'Started', secondary: true, cell: ({ startedAt }) => formatTime(startedAt) },
+  {
+    header: 'Started',
+    secondary: true,
+    cell: ({ startedAt }) => <span class="nowrap">{formatTime(startedAt)}</span>,
+  },
   {
     header: 'Took',
     secondary: true,
     cell: ({ startedAt, endedAt }) =>
-      endedAt === null ? '–' : formatDuration(endedAt - startedAt),
+      endedAt === null ? '–' : <span class="nowrap">{formatDuration(endedAt - startedAt)}</span>,
   },
   {
     header: 'Actions',

@@ -17,6 +17,7 @@ import { Card } from '../../components/card.tsx';
 import { Sentence } from '../../components/states.tsx';
 import { plural } from '../../format.ts';
 import { isConnected } from '../hosts/host-state.tsx';
+import { withOtherPartitions } from './other-partitions.ts';
 
 /** A VM is down, or would not be restarted. */
 const criticalCodes = new Set([
@@ -51,11 +52,13 @@ function Tile(props: {
 }
 
 export function Tiles({ status }: { status: ClusterReply }) {
-  const { hosts, vms, warnings, waiting, tolerance, master } = status;
+  const { hosts, vms, tolerance, master } = status;
+  const { warnings, waiting, elsewhere } = withOtherPartitions(status);
   const tone = warnings.some(isCritical) ? 'danger' : warnings.length > 0 ? 'warning' : 'good';
   const connected = hosts.filter(isConnected).length;
   const vmNotes = [
     `${vms.protected} protected`,
+    elsewhere.length > 0 && `${elsewhere.length} in another partition`,
     waiting.length > 0 && `${waiting.length} waiting`,
     vms.degraded > 0 && `${vms.degraded} degraded`,
   ];
@@ -84,7 +87,7 @@ export function Tiles({ status }: { status: ClusterReply }) {
         label="VMs running"
         tone={waiting.length > 0 ? 'danger' : vms.degraded > 0 ? 'warning' : 'good'}
         icon={Monitor}
-        value={`${vms.running} of ${vms.total}`}
+        value={`${Math.min(vms.running + elsewhere.length, vms.total)} of ${vms.total}`}
         note={vmNotes.filter(Boolean).join(', ')}
         href="/vms"
       />
@@ -106,7 +109,8 @@ export function Tiles({ status }: { status: ClusterReply }) {
   );
 }
 
-export function Warnings({ warnings }: { warnings: readonly WarningReply[] }) {
+export function Warnings({ status }: { status: ClusterReply }) {
+  const { warnings } = withOtherPartitions(status);
   const [isOpen, setOpen] = useState(false);
   if (warnings.length === 0) return null;
   const sorted = warnings.toSorted((a, b) => Number(isCritical(b)) - Number(isCritical(a)));

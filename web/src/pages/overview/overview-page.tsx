@@ -42,7 +42,7 @@ function Overview({ status }: { status: ClusterReply }) {
       >
         <Loaded resource={networks}>{() => scene && <ClusterPicture scene={scene} />}</Loaded>
       </Card>
-      <Warnings warnings={status.warnings} />
+      <Warnings status={status} />
       <div class="overview-columns">
         <Capacity status={status} vms={vms ?? []} />
         <Card flush title="Recent events" actions={<a href="/events">All events</a>}>

@@ -19,7 +19,7 @@ const maxLogLines = 20_000;
 export async function record(
   text: string,
   nextTurn: () => Promise<void>,
-  onProgress: (share: number) => void,
+  onProgress: (share: number, scene: Scene) => void,
 ): Promise<Recording> {
   const scenario = readScenario(text);
   const frames: Frame[] = [];
@@ -43,7 +43,7 @@ export async function record(
         const json = JSON.stringify(scene);
         if (json !== last) frames.push({ atMs, scene });
         last = json;
-        onProgress(atMs / scenario.durationMs);
+        onProgress(atMs / scenario.durationMs, scene);
       },
     },
   });

@@ -25,6 +25,6 @@ export interface Recording {
 
 /** The worker gets the text of a scenario file. */
 export type WorkerReply =
-  | { readonly kind: 'progress'; readonly share: number }
+  | { readonly kind: 'progress'; readonly share: number; readonly scene: Scene }
   | { readonly kind: 'done'; readonly recording: Recording }
   | { readonly kind: 'failed'; readonly message: string };

@@ -10,12 +10,14 @@ import { Field, SelectField } from '../../components/fields.tsx';
 import { Page } from '../../components/page.tsx';
 import { Progress } from '../../components/progress.tsx';
 import { Notice, Sentence } from '../../components/states.tsx';
+import { ClusterPicture } from '../../picture/cluster-picture.tsx';
 import { Player } from './player.tsx';
 import type { WorkerReply } from './recording.ts';
 import { descriptionOf, scenarios } from './scenarios.ts';
 import './simulator.css';
 
-const firstScenario = '4-4-both-split-differently';
+/** One that is quick to simulate. */
+const firstScenario = '3-failover-a-host-dies';
 const options = scenarios.map(({ id, name }) => ({ value: id, label: name }));
 
 /** Each run has its own worker, which ends with it. */
@@ -49,6 +51,7 @@ function Run({ text }: { text: string }) {
   }
   return (
     <Card>
+      {reply && <ClusterPicture scene={reply.scene} minVms={4} />}
       <div class="sim-running">
         <Progress
           label="Simulation"

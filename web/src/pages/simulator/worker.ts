@@ -1,5 +1,6 @@
 // The web worker that runs one scenario.
 
+import type { Scene } from '../../picture/scene.ts';
 import { record } from './record.ts';
 import type { WorkerReply } from './recording.ts';
 
@@ -24,11 +25,11 @@ function nextTurn(): Promise<void> {
 
 addEventListener('message', ({ data }: MessageEvent<string>) => {
   port2.postMessage(null);
-  let percent = 0;
-  const onProgress = (share: number) => {
+  let percent = -1;
+  const onProgress = (share: number, scene: Scene) => {
     if (share * 100 < percent + 1) return;
     percent = share * 100;
-    reply({ kind: 'progress', share });
+    reply({ kind: 'progress', share, scene });
   };
   record(data, nextTurn, onProgress).then(
     (recording) => reply({ kind: 'done', recording }),

@@ -5,7 +5,6 @@ import { useLocation } from 'preact-iso';
 import type { StorageReply } from '../../../../src/api/schema/operations/storages.ts';
 import type { VmRequestBody } from '../../../../src/api/schema/vm-request.ts';
 import { api, asApiError, path } from '../../api/client.ts';
-import { cluster } from '../../api/live.ts';
 import { useResource } from '../../api/resource.ts';
 import { Dialog } from '../../components/dialog.tsx';
 import { CheckField, Field, SelectField, TextField } from '../../components/fields.tsx';
@@ -15,7 +14,24 @@ import { toast, toastError } from '../../components/toast.tsx';
 import { formatBytes } from '../../format.ts';
 import { type Image, openImage } from '../../upload/image.ts';
 import { importVm } from '../../upload/import.ts';
-import { mebibyte, requestOf, type Settings, SettingsFields } from './settings-fields.tsx';
+import {
+  type Card,
+  cardRequests,
+  cloudInitRequest,
+  noCloudInit,
+  ruleRequests,
+  rulesOf,
+  sizesOf,
+} from './form-values.ts';
+import {
+  CardFields,
+  CloudInitFields,
+  mebibyte,
+  RuleFields,
+  requestOf,
+  type Settings,
+  SettingsFields,
+} from './settings-fields.tsx';
 
 const defaults: Settings = {
   name: '',
@@ -77,8 +93,10 @@ export function CreateDialog({ onClose }: { onClose: () => void }) {
   const [storage, setStorage] = useState('');
   const [policy, setPolicy] = useState('');
   const [boot, setBoot] = useState('disk');
-  const [bridge, setBridge] = useState('');
-  const [sshKey, setSshKey] = useState('');
+  const [moreGiB, setMoreGiB] = useState('');
+  const [cards, setCards] = useState<readonly Card[]>([]);
+  const [cloudInit, setCloudInit] = useState(noCloudInit);
+  const [rules, setRules] = useState(rulesOf({}));
   const [shouldStart, setShouldStart] = useState(true);
   const [uploaded, setUploaded] = useState<number | null>(null);
   const closed = useMemo(() => new AbortController(), []);
@@ -89,7 +107,6 @@ export function CreateDialog({ onClose }: { onClose: () => void }) {
   const isCeph =
     storages.find((one) => (storage === '' ? one.isDefault : one.name === storage))?.type ===
     'ceph';
-  const bridges = new Set(cluster.value?.hosts.flatMap((host) => host.capabilities?.bridges ?? []));
   const options = (none: string, names: Iterable<string>) => [
     { value: '', label: none },
     ...[...names].map((name) => ({ value: name, label: name })),
@@ -99,14 +116,18 @@ export function CreateDialog({ onClose }: { onClose: () => void }) {
     const wantedBytes = sizeGiB === '' ? leastBytes : Number(sizeGiB) * 2 ** 30;
     if (wantedBytes < leastBytes)
       throw new Error(`The image needs a disk of at least ${formatBytes(leastBytes)}.`);
-    const sizeBytes = Math.ceil(wantedBytes / mebibyte) * mebibyte;
+    const disks = [wantedBytes, ...sizesOf(moreGiB)].map((bytes) => ({
+      sizeBytes: Math.ceil(bytes / mebibyte) * mebibyte,
+      ...(storage === '' ? {} : { storage }),
+    }));
     const body: VmRequestBody = {
       ...requestOf(settings),
       boot,
-      disks: [{ sizeBytes, ...(storage === '' ? {} : { storage }) }],
+      disks,
       ...(policy === '' || isCeph ? {} : { policy }),
-      ...(bridge === '' ? {} : { nics: [{ bridge }] }),
-      ...(sshKey === '' ? {} : { cloudInit: { sshKeys: [sshKey.trim()] } }),
+      ...cardRequests(cards),
+      ...cloudInitRequest(cloudInit),
+      ...ruleRequests(rules),
       ...(image?.format === 'iso' ? { cdrom: { sizeBytes: image.sizeBytes } } : {}),
     };
     try {
@@ -178,19 +199,16 @@ export function CreateDialog({ onClose }: { onClose: () => void }) {
         </div>
         <div class="grid vm-fields">
           <SelectField label="Boot from" options={boots} value={boot} onChange={setBoot} />
-          <SelectField
-            label="Network bridge"
-            options={options('No network', bridges)}
-            value={bridge}
-            onChange={setBridge}
+          <TextField
+            label="More disks (GiB)"
+            placeholder="Such as 20, 100"
+            value={moreGiB}
+            onChange={setMoreGiB}
           />
         </div>
-        <TextField
-          label="SSH public key"
-          placeholder="Optional, for images with cloud-init"
-          value={sshKey}
-          onChange={setSshKey}
-        />
+        <CardFields value={cards} onChange={setCards} />
+        <CloudInitFields value={cloudInit} onChange={setCloudInit} />
+        <RuleFields value={rules} onChange={setRules} />
         <CheckField label="Start after creation" value={shouldStart} onChange={setShouldStart} />
       </div>
     </Dialog>

@@ -1,7 +1,10 @@
 // The settings that both the creation and the editing of a VM offer.
 
 import type { VmReply } from '../../../../src/api/schema/vm.ts';
+import { maxNics } from '../../../../src/model/vm/nic.ts';
+import { cluster } from '../../api/live.ts';
 import { CheckField, SelectField, TextField } from '../../components/fields.tsx';
+import { type Card, type CloudInitForm, type Rules, userNetwork } from './form-values.ts';
 
 export const mebibyte = 2 ** 20;
 const priorities = ['highest', 'high', 'medium', 'low', 'lowest'] as const;
@@ -18,17 +21,21 @@ export function requestOf({ cpus, memoryMiB, ...rest }: Settings) {
   return { ...rest, cpus: Number(cpus), memoryBytes: Math.round(Number(memoryMiB) * mebibyte) };
 }
 
-export function SettingsFields({
-  value,
-  onChange,
-}: {
-  value: Settings;
-  onChange: (value: Settings) => void;
-}) {
-  const bind = <Key extends keyof Settings>(key: Key) => ({
+interface Props<Value> {
+  readonly value: Value;
+  readonly onChange: (value: Value) => void;
+}
+
+/** Makes the props of a field from a key of `value`. */
+function binder<Value>(value: Value, onChange: (value: Value) => void) {
+  return <Key extends keyof Value>(key: Key) => ({
     value: value[key],
-    onChange: (changed: Settings[Key]) => onChange({ ...value, [key]: changed }),
+    onChange: (changed: Value[Key]) => onChange({ ...value, [key]: changed }),
   });
+}
+
+export function SettingsFields({ value, onChange }: Props<Settings>) {
+  const bind = binder(value, onChange);
   return (
     <>
       <TextField label="Name" required {...bind('name')} />
@@ -54,5 +61,96 @@ export function SettingsFields({
         {...bind('protected')}
       />
     </>
+  );
+}
+
+/** A row for each card, and an empty one that adds a card. */
+export function CardFields({ value, onChange }: Props<readonly Card[]>) {
+  const canAdd = value.length < maxNics && value.at(-1)?.network !== '';
+  const rows = canAdd ? [...value, { network: '', vlan: '' }] : value;
+  const known = cluster.value?.hosts.flatMap((host) => host.capabilities?.bridges ?? []) ?? [];
+  const bridges = new Set([...known, ...value.map(({ network }) => network)]);
+  const options = [
+    { value: '', label: 'None' },
+    ...[...bridges]
+      .filter((name) => name !== '' && name !== userNetwork)
+      .map((name) => ({ value: name, label: `Bridge ${name}` })),
+    { value: userNetwork, label: 'User-mode network (NAT)' },
+  ];
+  return (
+    <>
+      {rows.map((card, at) => {
+        const bind = binder(card, (changed) => onChange(value.toSpliced(at, 1, changed)));
+        return (
+          <div key={at} class="grid vm-fields">
+            <SelectField label={`Network card ${at + 1}`} options={options} {...bind('network')} />
+            {card.network !== '' && card.network !== userNetwork && (
+              <TextField
+                label={`VLAN of card ${at + 1}`}
+                type="number"
+                min={1}
+                max={4094}
+                placeholder="None"
+                {...bind('vlan')}
+              />
+            )}
+          </div>
+        );
+      })}
+    </>
+  );
+}
+
+export function CloudInitFields({ value, onChange }: Props<CloudInitForm>) {
+  const bind = binder(value, onChange);
+  return (
+    <details class="vm-more">
+      <summary>SSH key and address, for images with cloud-init</summary>
+      <div class="stack">
+        <TextField label="SSH public key" {...bind('sshKey')} />
+        <TextField
+          label="Address of the first card"
+          placeholder="DHCP"
+          hint="With its prefix length, such as 192.0.2.50/24."
+          {...bind('address')}
+        />
+        {value.address !== '' && (
+          <div class="grid vm-fields">
+            <TextField label="Gateway" {...bind('gateway')} />
+            <TextField label="Name servers" {...bind('dns')} />
+          </div>
+        )}
+      </div>
+    </details>
+  );
+}
+
+export function RuleFields({ value, onChange }: Props<Rules>) {
+  const bind = binder(value, onChange);
+  return (
+    <details class="vm-more">
+      <summary>Placement and restart rules</summary>
+      <div class="stack">
+        <TextField
+          label="Restart after"
+          hint="VMs that must run before HA restarts this one, such as db, dns."
+          {...bind('after')}
+        />
+        <TextField
+          label="Anti-affinity groups"
+          hint="VMs of one group run on different hosts where possible."
+          {...bind('separate')}
+        />
+        <TextField
+          label="Together group"
+          hint="VMs of this group run on one host."
+          {...bind('together')}
+        />
+        <TextField label="Preferred hosts" hint="Such as h1, h2." {...bind('hosts')} />
+        {value.hosts !== '' && (
+          <CheckField label="Run on no other host" {...bind('hostsRequired')} />
+        )}
+      </div>
+    </details>
   );
 }

@@ -14,6 +14,7 @@ const unsaved = 'Data that the guest has not saved is lost.';
 const interruptions = [
   {
     action: 'Shut down',
+    done: 'Shut down',
     icon: Power,
     verb: 'stop',
     request: {},
@@ -21,6 +22,7 @@ const interruptions = [
   },
   {
     action: 'Reboot',
+    done: 'Rebooted',
     icon: RotateCw,
     verb: 'reboot',
     request: {},
@@ -28,6 +30,7 @@ const interruptions = [
   },
   {
     action: 'Reset',
+    done: 'Reset',
     icon: Zap,
     verb: 'reset',
     request: {},
@@ -35,6 +38,7 @@ const interruptions = [
   },
   {
     action: 'Power off',
+    done: 'Powered off',
     icon: Unplug,
     verb: 'stop',
     request: { force: true },
@@ -75,7 +79,7 @@ export function VmActions({ vm }: { vm: VmReply }) {
         </Button>
       )}
       {!isDown &&
-        interruptions.map(({ action, icon, verb, request, body }) => (
+        interruptions.map(({ action, icon, verb, request, body, done }) => (
           <Button
             key={action}
             icon={icon}
@@ -87,7 +91,10 @@ export function VmActions({ vm }: { vm: VmReply }) {
                 title: `${action} ${vm.name}?`,
                 body,
                 action,
-                run: () => void api.post(`${url}/${verb}`, request).catch(toastError),
+                run: () =>
+                  void api
+                    .post(`${url}/${verb}`, request)
+                    .then(() => toast(`${done} ${vm.name}`), toastError),
               })
             }
           >

@@ -7,9 +7,16 @@ import { ApiError, api, path, send } from '../../api/client.ts';
 import { cluster } from '../../api/live.ts';
 import { Dialog } from '../../components/dialog.tsx';
 import { CheckField, SelectField } from '../../components/fields.tsx';
-import { Loading } from '../../components/states.tsx';
 import { toast, toastError } from '../../components/toast.tsx';
-import { mebibyte, requestOf, type Settings, SettingsFields } from './settings-fields.tsx';
+import { type Card, cardChanges, cardsOf, ruleChanges, rulesOf } from './form-values.ts';
+import {
+  CardFields,
+  mebibyte,
+  RuleFields,
+  requestOf,
+  type Settings,
+  SettingsFields,
+} from './settings-fields.tsx';
 
 interface Props {
   readonly vm: VmReply;
@@ -22,12 +29,16 @@ export function EditDialog({ vm, onClose }: Props) {
   const url = path`/v1/vms/${vm.id}`;
   const [base, setBase] = useState<{ spec: VmReply['spec']; etag: string | null } | null>(null);
   const [settings, setSettings] = useState<Settings | null>(null);
+  const [cards, setCards] = useState<readonly Card[]>([]);
+  const [rules, setRules] = useState(rulesOf({}));
 
   async function load(): Promise<void> {
     const response = await send('GET', url);
     const { spec } = (await response.json()) as VmReply;
     const { name, priority, cpus, memoryBytes } = spec;
     setBase({ spec, etag: response.headers.get('etag') });
+    setCards(cardsOf(spec.nics ?? []));
+    setRules(rulesOf(spec));
     setSettings({
       name,
       priority,
@@ -48,10 +59,15 @@ export function EditDialog({ vm, onClose }: Props) {
     const changes = Object.entries(requestOf(settings)).filter(
       ([key, value]) => base.spec[key as keyof VmReply['spec']] !== value,
     );
-    if (changes.length === 0) return;
+    const body = {
+      ...Object.fromEntries(changes),
+      ...cardChanges(base.spec.nics ?? [], cards),
+      ...ruleChanges(base.spec, rules),
+    };
+    if (Object.keys(body).length === 0) return;
     const headers = base.etag === null ? {} : { 'if-match': base.etag };
     const { name } = await api
-      .patch<VmReply>(url, Object.fromEntries(changes), { headers })
+      .patch<VmReply>(url, body, { headers })
       .catch(async (error: unknown) => {
         if (!(error instanceof ApiError) || error.status !== 412) throw error;
         await load();
@@ -61,10 +77,14 @@ export function EditDialog({ vm, onClose }: Props) {
     if (name !== vm.name) route(path`/vms/${name}`, true);
   }
 
+  // The dialog opens with its fields, so that the first of them gets the focus.
+  if (settings === null) return null;
   return (
     <Dialog title={`Edit ${vm.name}`} onSubmit={save} onClose={onClose}>
-      {settings === null ? <Loading /> : <SettingsFields value={settings} onChange={setSettings} />}
-      <p class="muted">vCPUs and memory take effect at the next start.</p>
+      <SettingsFields value={settings} onChange={setSettings} />
+      <CardFields value={cards} onChange={setCards} />
+      <RuleFields value={rules} onChange={setRules} />
+      <p class="muted">vCPUs, memory and network cards change at the next start or reboot.</p>
     </Dialog>
   );
 }

@@ -26,9 +26,9 @@ const columns: readonly Column<VmReply>[] = [
     header: 'State',
     cell: (vm) => badge(stateOf(vm)),
     sortBy: (vm) => stateOf(vm)[0],
-    width: '134px',
+    width: '164px',
   },
-  { header: 'Host', cell: (vm) => vm.host ?? '–', sortBy: (vm) => vm.host ?? '', width: '20%' },
+  { header: 'Host', cell: (vm) => vm.host ?? '–', sortBy: (vm) => vm.host ?? '', width: '16%' },
   {
     header: 'HA',
     cell: (vm) => badge(protectionOf(vm)),

@@ -2,6 +2,7 @@
 
 import type { VmReply } from '../../../../src/api/schema/vm.ts';
 import { Badge, type Tone } from '../../components/badge.tsx';
+import { hostInOtherPartition } from '../overview/other-partitions.ts';
 
 type Word = readonly [string, Tone];
 
@@ -14,8 +15,9 @@ const powers: Readonly<Record<VmReply['power'], Word>> = {
   unknown: ['Unknown', 'warning'],
 };
 
-export function stateOf({ power, protection, migration }: VmReply): Word {
+export function stateOf({ power, protection, migration, note }: VmReply): Word {
   if (migration !== undefined) return ['Migrating', 'info'];
+  if (power === 'unknown' && hostInOtherPartition(note)) return ['Other partition', 'info'];
   // It may be running in another partition.
   if (power === 'off' && protection.status === 'unknown') return powers.unknown;
   if (power !== 'off' || protection.status !== 'protected') return powers[power];

@@ -11,9 +11,17 @@ import { Card, Facts } from '../../components/card.tsx';
 import { Progress } from '../../components/progress.tsx';
 import { Loaded, Notice, Sentence } from '../../components/states.tsx';
 import { formatBytes, formatTime, plural } from '../../format.ts';
+import { rulesOf } from './form-values.ts';
 import { badge, storageOf } from './vm-state.tsx';
 
 const VmCharts = lazy(async () => (await import('./vm-charts.tsx')).VmCharts);
+
+const fieldNames: Readonly<Record<string, string>> = {
+  cpus: 'vCPUs',
+  memoryBytes: 'memory',
+  nics: 'network cards',
+  bootOrder: 'boot order',
+};
 
 function Why({ why }: { why: VmExplanationReply }) {
   const isGood = why.state === 'running' && why.findings.length <= 1;
@@ -107,6 +115,7 @@ function diskText(disk: VmReply['spec']['disks'][number]): string {
 export function VmSummary({ vm }: { vm: VmReply }) {
   const why = useResource<VmExplanationReply>(path`/v1/vms/${vm.id}/why`, { everyMs: 5000 });
   const { spec, host, protection } = vm;
+  const rules = rulesOf(spec);
   return (
     <>
       <Loaded resource={why}>{(reply) => <Why why={reply} />}</Loaded>
@@ -124,6 +133,13 @@ export function VmSummary({ vm }: { vm: VmReply }) {
                   : (protection.error ?? 'Will restart it after a failure'),
               ],
               ['Restart priority', spec.priority],
+              rules.after !== '' && ['Restarts after', rules.after],
+              rules.separate !== '' && ['Anti-affinity', rules.separate],
+              rules.together !== '' && ['Together group', rules.together],
+              rules.hosts !== '' && [
+                rules.hostsRequired ? 'Required hosts' : 'Preferred hosts',
+                rules.hosts,
+              ],
               [
                 'Storage',
                 <>
@@ -134,7 +150,7 @@ export function VmSummary({ vm }: { vm: VmReply }) {
               vm.addresses.length > 0 && ['Addresses', vm.addresses.join(', ')],
               vm.pending.length > 0 && [
                 'At the next start',
-                `Changes to ${vm.pending.map(({ field }) => field).join(', ')}`,
+                `Changes to ${vm.pending.map(({ field }) => fieldNames[field] ?? field).join(', ')}`,
               ],
             ]}
           />
@@ -147,7 +163,11 @@ export function VmSummary({ vm }: { vm: VmReply }) {
               ['Boot', spec.boot],
               ...spec.disks.map((disk) => [disk.name, diskText(disk)] as const),
               ...(spec.nics ?? []).map(
-                (nic) => [nic.name, `${nic.bridge ?? 'user network'}, ${nic.mac}`] as const,
+                (nic) =>
+                  [
+                    nic.name,
+                    `${nic.bridge ?? 'user network'}${nic.vlan ? `, VLAN ${nic.vlan}` : ''}, ${nic.mac}`,
+                  ] as const,
               ),
               ['Id', <span class="mono">{vm.id}</span>],
             ]}

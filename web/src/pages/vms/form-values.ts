@@ -1,0 +1,139 @@
+// Between the texts of a VM's form and the API. A change keeps whatever the form does not show.
+
+import type { VmReply } from '../../../../src/api/schema/vm.ts';
+import type { VmChangeBody } from '../../../../src/api/schema/vm-change.ts';
+import type { VmRequestBody } from '../../../../src/api/schema/vm-request.ts';
+
+type Spec = VmReply['spec'];
+type Nic = NonNullable<Spec['nics']>[number];
+type RuleSpec = Pick<Spec, 'after' | 'separate' | 'together' | 'affinity'>;
+
+const listOf = (text: string) =>
+  text
+    .split(',')
+    .map((item) => item.trim())
+    .filter((item) => item !== '');
+
+/** `20, 100` in GiB, as bytes. */
+export function sizesOf(text: string): number[] {
+  return listOf(text).map((item) => {
+    if (!(Number(item) > 0)) throw new Error(`"${item}" is not a disk size in GiB.`);
+    return Number(item) * 2 ** 30;
+  });
+}
+
+/** No bridge can have this name. */
+export const userNetwork = '(user)';
+
+export interface Card {
+  /** A bridge, `userNetwork`, or empty for no card. */
+  readonly network: string;
+  readonly vlan: string;
+}
+
+const cardOf = ({ bridge, vlan }: Nic): Card => ({
+  network: bridge ?? userNetwork,
+  vlan: `${vlan ?? ''}`,
+});
+export const cardsOf = (nics: readonly Nic[]): Card[] => nics.map(cardOf);
+
+function attachment({ network, vlan }: Card) {
+  if (network === userNetwork) return { user: true };
+  return { bridge: network, ...(vlan === '' ? {} : { vlan: Number(vlan) }) };
+}
+
+export function cardRequests(cards: readonly Card[]): Pick<VmRequestBody, 'nics'> {
+  const nics = cards.filter(({ network }) => network !== '').map(attachment);
+  return nics.length === 0 ? {} : { nics };
+}
+
+/** The first of `cards` are those of `present`, in their order. */
+export function cardChanges(present: readonly Nic[], cards: readonly Card[]): VmChangeBody {
+  const changed = present.flatMap((nic, at) => {
+    const old = cardOf(nic);
+    const card = cards[at] ?? old;
+    if (card.network === old.network && card.vlan === old.vlan) return [];
+    if (card.network === userNetwork && old.network === userNetwork) return [];
+    const kept = { model: nic.model, ...(nic.mtu === undefined ? {} : { mtu: nic.mtu }) };
+    return [[nic.name, card.network === '' ? null : { ...attachment(card), ...kept }] as const];
+  });
+  const { nics: addNics } = cardRequests(cards.slice(present.length));
+  return {
+    ...(changed.length === 0 ? {} : { nics: Object.fromEntries(changed) }),
+    ...(addNics === undefined ? {} : { addNics }),
+  };
+}
+
+export const noCloudInit = { sshKey: '', address: '', gateway: '', dns: '' };
+export type CloudInitForm = Readonly<typeof noCloudInit>;
+
+export function cloudInitRequest(form: CloudInitForm): Pick<VmRequestBody, 'cloudInit'> {
+  const [sshKey, address, gateway] = [form.sshKey.trim(), form.address.trim(), form.gateway.trim()];
+  if (sshKey === '' && address === '') return {};
+  const dns = listOf(form.dns);
+  const nic0 = {
+    address,
+    ...(gateway === '' ? {} : { gateway }),
+    ...(dns.length === 0 ? {} : { dns }),
+  };
+  return {
+    cloudInit: {
+      ...(sshKey === '' ? {} : { sshKeys: [sshKey] }),
+      ...(address === '' ? {} : { ip: { nic0 } }),
+    },
+  };
+}
+
+export interface Rules {
+  readonly after: string;
+  readonly separate: string;
+  readonly together: string;
+  readonly hosts: string;
+  readonly hostsRequired: boolean;
+}
+
+export function rulesOf({ after = [], separate = [], together = '', affinity }: RuleSpec): Rules {
+  return {
+    after: after.join(', '),
+    separate: [separate].flat().join(', '),
+    together,
+    hosts: affinity?.hosts.join(', ') ?? '',
+    hostsRequired: affinity?.required === true,
+  };
+}
+
+export function ruleRequests(rules: Rules): RuleSpec {
+  const [after, separate, hosts] = [
+    listOf(rules.after),
+    listOf(rules.separate),
+    listOf(rules.hosts),
+  ];
+  const together = rules.together.trim();
+  return {
+    ...(after.length === 0 ? {} : { after }),
+    ...(separate.length === 0 ? {} : { separate }),
+    ...(together === '' ? {} : { together }),
+    ...(hosts.length === 0 ? {} : { affinity: { hosts, required: rules.hostsRequired } }),
+  };
+}
+
+export function ruleChanges(spec: RuleSpec, rules: Rules): VmChangeBody {
+  const old = rulesOf(spec);
+  const { after = null, separate = null, together = null, affinity: wanted } = ruleRequests(rules);
+  const { ranks = {}, ...kept } = spec.affinity ?? { ranks: {} };
+  const ranked = Object.entries(ranks).filter(([host]) => wanted?.hosts.includes(host));
+  const affinity =
+    wanted === undefined
+      ? null
+      : {
+          ...kept,
+          ...wanted,
+          ...(ranked.length === 0 ? {} : { ranks: Object.fromEntries(ranked) }),
+        };
+  return {
+    ...(rules.after === old.after ? {} : { after }),
+    ...(rules.separate === old.separate ? {} : { separate }),
+    ...(rules.together === old.together ? {} : { together }),
+    ...(rules.hosts === old.hosts && rules.hostsRequired === old.hostsRequired ? {} : { affinity }),
+  };
+}
