@@ -104,7 +104,7 @@ export const VmFileSchema = closed({
   nics: api.nics,
   cloudInit: optional(
     CloudInit,
-    'Gives the guest a NoCloud seed, with the name of the VM as host name. It cannot be changed later, and every API user can read it.',
+    'Gives the guest a NoCloud seed, with the name of the VM as host name. It cannot be changed later, and operators can read it.',
   ),
   protected: api.protected,
   priority: api.priority,

@@ -6,7 +6,7 @@ import { connect } from 'node:tls';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { createVmMetadata } from '../../../src/manager/vm/metadata.ts';
 import { HoldfastError } from '../../../src/model/errors.ts';
-import { accessLimits } from '../../../src/model/operations/access.ts';
+import { accessLimits, type Role } from '../../../src/model/operations/access.ts';
 import { password, remoteHost } from './remote-host.ts';
 
 const patiently = { timeout: 10_000 };
@@ -93,6 +93,15 @@ it('gives a viewer nothing to check guesses of user data against', async () => {
     return [body, headers.etag];
   }
   expect(await seen('one')).toEqual(await seen('two'));
+});
+
+it('hides user data from viewers in a list that is sent in parts', async () => {
+  const { call, manager, tokenOf } = await remoteHost();
+  const vms = Array(600).fill({ spec: { cloudInit: { userData: 'secret' } } });
+  Object.assign(manager, { listVms: async () => vms });
+  const seen = async (role: Role) => (await call('GET /v1/vms', await tokenOf(role))).body;
+  expect(await seen('viewer')).toEqual(Array(600).fill({ spec: { cloudInit: {} } }));
+  expect(await seen('operator')).toEqual(vms);
 });
 
 it('records writes to an import once, and refuses them below feature level 2', async () => {

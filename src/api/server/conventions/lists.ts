@@ -6,6 +6,7 @@ import type { FastifyReply, FastifyRequest, RouteOptions } from 'fastify';
 import { type TObject, Type } from 'typebox';
 import { nameKey } from '../../../manager/name-order.ts';
 import { pageQuery } from '../../schema/operations/paging.ts';
+import { visibleJson } from '../access/viewer-replies.ts';
 import { type PageQuery, pageOf, timeKey } from './paging.ts';
 
 /** What identifies and orders the items of the lists. */
@@ -65,7 +66,8 @@ async function serialised(items: readonly Item[], reply: FastifyReply): Promise<
   const parts: Buffer[] = [];
   for (let at = 0; at < items.length; at += itemsPerTurn) {
     await nextTurn();
-    const inner = JSON.stringify(items.slice(at, at + itemsPerTurn)).slice(1, -1);
+    const json = JSON.stringify(items.slice(at, at + itemsPerTurn));
+    const inner = visibleJson(reply.request, json).slice(1, -1);
     parts.push(Buffer.from(`${at === 0 ? '[' : ','}${inner}`));
   }
   reply.type('application/json; charset=utf-8');
