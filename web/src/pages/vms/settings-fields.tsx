@@ -1,7 +1,6 @@
 // The settings that both the creation and the editing of a VM offer.
 
 import type { VmReply } from '../../../../src/api/schema/vm.ts';
-import { maxNics } from '../../../../src/model/vm/nic.ts';
 import { cluster } from '../../api/live.ts';
 import { CheckField, SelectField, TextField } from '../../components/fields.tsx';
 import { type Card, type CloudInitForm, type Rules, userNetwork } from './form-values.ts';
@@ -66,7 +65,7 @@ export function SettingsFields({ value, onChange }: Props<Settings>) {
 
 /** A row for each card, and an empty one that adds a card. */
 export function CardFields({ value, onChange }: Props<readonly Card[]>) {
-  const canAdd = value.length < maxNics && value.at(-1)?.network !== '';
+  const canAdd = value.at(-1)?.network !== '';
   const rows = canAdd ? [...value, { network: '', vlan: '' }] : value;
   const known = cluster.value?.hosts.flatMap((host) => host.capabilities?.bridges ?? []) ?? [];
   const bridges = new Set([...known, ...value.map(({ network }) => network)]);
