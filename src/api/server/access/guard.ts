@@ -29,6 +29,16 @@ export function addGuard(
   publicUrl: () => string | null,
 ): { start(): void; close(): void } {
   const open = new Map<FastifyRequest, OpenRequest>();
+  const countByUser = new Map<string, number>();
+
+  function forget(request: FastifyRequest): void {
+    const userId = open.get(request)?.token.userId;
+    if (userId === undefined) return;
+    open.delete(request);
+    const count = (countByUser.get(userId) ?? 0) - 1;
+    if (count > 0) countByUser.set(userId, count);
+    else countByUser.delete(userId);
+  }
 
   function authorise(request: FastifyRequest, needed: Role, what: string): TokenInfo {
     const { authorization } = request.headers;
@@ -52,13 +62,14 @@ export function addGuard(
     if (needed !== 'anyone' || request.method === 'POST') assertSameOrigin(request, publicUrl());
     if (needed === 'anyone') return;
     const token = authorise(request, needed, 'This request');
-    const own = [...open.values()].filter((other) => other.token.userId === token.userId);
-    if (own.length >= maxRequestsPerUser) {
+    const count = countByUser.get(token.userId) ?? 0;
+    if (count >= maxRequestsPerUser) {
       const text = `User ${token.user} has ${maxRequestsPerUser} open requests and streams`;
       throw new HoldfastError('rate-limited', text, { todo: 'Close some of them.' });
     }
     open.set(request, { reply, token, needed });
-    reply.raw.once('close', () => open.delete(request));
+    countByUser.set(token.userId, count + 1);
+    reply.raw.once('close', () => forget(request));
   });
 
   app.addHook('preHandler', async (request) => {
@@ -78,7 +89,7 @@ export function addGuard(
     for (const [request, { reply, token, needed }] of open) {
       const { socket } = request.raw;
       // A pipelined request whose turn never came gets no `close` event.
-      if (socket.destroyed) open.delete(request);
+      if (socket.destroyed) forget(request);
       // A command that has begun runs to its end, so its caller may as well learn the result.
       if (request.method !== 'GET' && !reply.sent) continue;
       const role = access.port() === null ? undefined : access.tokens.valid(token.id)?.role;
