@@ -1,4 +1,5 @@
 // Measures how fluid the web UI's VM list is with 10,000 VMs, while an event arrives every 10 ms. The API is a mock.
+// It also adds up the files that the page has loaded.
 //
 // Usage: make bench-web
 
@@ -6,6 +7,7 @@ import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { extname, join } from 'node:path';
+import { gzipSync } from 'node:zlib';
 import { launchBrowser } from '../test/e2e/support/browser.ts';
 
 const vms = Array.from({ length: 10_000 }, (_, index) => ({
@@ -26,6 +28,7 @@ const replies = {
 };
 const types = { '.js': 'text/javascript', '.css': 'text/css', '.svg': 'image/svg+xml' };
 const web = join(import.meta.dirname, '../dist/web');
+const served = new Set();
 
 const server = createServer(({ url = '' }, response) => {
   if (url in replies) return response.end(replies[url]);
@@ -34,6 +37,7 @@ const server = createServer(({ url = '' }, response) => {
     return response.on('close', () => clearInterval(timer));
   }
   const file = join(web, existsSync(join(web, url)) ? url : 'index.html');
+  served.add(file);
   response.setHeader('content-type', types[extname(file)] ?? 'text/html');
   return response.end(readFileSync(file));
 }).listen(0, '127.0.0.1');
@@ -64,6 +68,8 @@ try {
   const page = await browser.newPage();
   await page.goto(`http://127.0.0.1:${server.address().port}/vms`);
   await page.getByText('10,000 VMs').waitFor();
+  const bytes = [...served].reduce((sum, file) => sum + gzipSync(readFileSync(file)).length, 0);
+  console.log(`first load: ${served.size} files, ${Math.round(bytes / 1000)} KB gzipped`);
   for (const action of ['scroll', 'sort', 'search']) {
     const times = await page.evaluate(frames, action);
     console.log(
