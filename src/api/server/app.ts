@@ -49,6 +49,13 @@ export function createApp(log: Log, keepAliveMs = 5000): App {
     bodyLimit: maxBodyBytes,
     http: { maxHeaderSize: maxHeaderBytes },
     routerOptions: { maxParamLength: 256 },
+    // A path that the router refuses, because it is malformed or too long, bypasses the error handler.
+    frameworkErrors: (error, _request, reply) =>
+      void answer(reply, error.statusCode ?? 400, {
+        code: 'bad-request',
+        message: error.message,
+        todo: '',
+      }),
   }).withTypeProvider<TypeBoxTypeProvider>();
   parseJsonExactly(app);
   addConventions(app);

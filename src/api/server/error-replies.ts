@@ -15,6 +15,8 @@ const statuses: Partial<Record<ErrorCode, number>> = {
   'idempotency-key-reused': 422,
   'bad-request': 400,
   'policy-unsatisfiable': 422,
+  'storage-refused': 422,
+  'path-unusable': 409,
   'lock-held': 409,
   'not-protected': 409,
   'last-copy': 409,

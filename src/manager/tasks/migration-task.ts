@@ -18,7 +18,11 @@ export function migrationTask(migration: Migration): Task {
   const { id, vm, name, from, to, reason, phase, startedAt, endedAt, downtimeMs } = migration;
   const [state] = phases[phase];
   const hasFailed = hasEnded(migration) && state !== 'succeeded';
-  const message = `VM ${name} was not migrated to ${to}: ${migration.error ?? phase}`;
+  const why = migration.error ?? phase;
+  const message =
+    phase === 'cancelled'
+      ? `The migration of VM ${name} to ${to} was cancelled: ${why}`
+      : `VM ${name} was not migrated to ${to}: ${why}`;
   return {
     id,
     kind: 'vm.migrate',

@@ -1,5 +1,5 @@
 // `Idempotency-Key` for the creation of named things other than VMs. The answering host remembers its reply. Through
-// another host a retry fails with `name-in-use`, and so creates nothing either.
+// another host a retry fails with `name-in-use`, once that host has the first one.
 
 import { randomUUID } from 'node:crypto';
 import type { RouteOptions } from 'fastify';
