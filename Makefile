@@ -11,7 +11,7 @@ SOURCES := $(shell find src -name '*.ts' -not -name '*.test.ts')
 .PHONY: reference build help setup demo check test lint test-unit test-e2e test-debian test-package test-long golden planted-bugs
 .PHONY: bench-sim bench-storage bench-failover bench-import soak explore crash-test test-migration test-ceph test-monitoring format clean
 .PHONY: packages packages-debian packages-test node24 guest debian-image package package-root
-.PHONY: bench-web screenshots
+.PHONY: bench-api bench-web screenshots
 .DELETE_ON_ERROR:
 
 build: dist/.built dist/web/index.html dist/qemu/guard dist/process-guest/process-guest ## compile the program into dist/
@@ -52,6 +52,7 @@ test-package: packages-test build guest $(if $(filter npm% checkout%,$(ARGS)),,p
 
 test-long: node24 node_modules/.stamp ## property tests with more seeds, and every strategy on every patent scenario
 	@SEEDS=200 COMPARE=all $(NODE24) $(VITEST) --project virtual .property.test registers.test compare.test
+	@SEEDS=20 $(NODE24) $(VITEST) --project machine routes.property.test
 
 golden: node24 node_modules/.stamp ## rewrite the golden logs in scenarios/; read the diff before you commit it
 	@UPDATE_GOLDEN=1 $(NODE24) $(VITEST) --project virtual test/simulator/scenarios.test.ts $(ARGS)
@@ -71,6 +72,9 @@ bench-failover: packages-test build guest ## measure VM downtime when hosts and 
 
 bench-import: packages build ## compare an import with qemu-img into a served disk; ARGS="--sizes 256,1024"
 	@$(NODE) bench/import.mjs $(ARGS)
+
+bench-api: packages-test build ## measure how much API clients delay heartbeats; ARGS="--streams 1000 --rate 200"
+	@$(NODE) bench/api.mjs $(ARGS)
 
 bench-web: packages-test node24 build ## measure the frame times of the web UI's list with 10,000 VMs
 	@$(NODE24) --no-warnings bench/vm-list.mjs

@@ -20,15 +20,21 @@ let manager: Manager;
 let server: ApiServer;
 /** Its creation fails after it was planned. */
 let doomed: string | null = null;
+/** What somebody else does when a VM has been created. */
+let meanwhile: (() => Promise<unknown>) | undefined;
 
 beforeEach(async () => {
   folder = mkdtempSync(join(tmpdir(), 'hf-apply-'));
   cluster = await threeHosts();
   manager = cluster.machine('host-1').manager;
+  meanwhile = undefined;
   const createVm: Manager['createVm'] = (request) =>
     request.name === doomed
       ? Promise.reject(new HoldfastError('unreachable', 'host-2 went down'))
-      : manager.createVm(request);
+      : manager.createVm(request).then(async (created) => {
+          await meanwhile?.();
+          return created;
+        });
   server = await serveApi({
     socketPath: join(folder, 'api.sock'),
     manager: { ...manager, createVm },
@@ -180,4 +186,20 @@ it('goes on after a failure, and does the rest the next time', async () => {
     status: 0,
     out: expect.stringContaining('1 created, 0 updated, 1 unchanged'),
   });
+});
+
+it('does not overwrite what was changed after its plan', async () => {
+  await apply([vm('old')]);
+  meanwhile = () => manager.changeVm('old', { cpus: 3 });
+  const { status, err } = await apply([vm('new'), vm('old', { cpus: 2 })]);
+  expect([status, manager.vm('old').spec.cpus]).toEqual([1, 3]);
+  expect(err).toContain('VM old has changed since it was read');
+});
+
+it('leaves tasks that `task` lists, shows and waits for, but cannot cancel', async () => {
+  await apply([vm('new')]);
+  const { id } = JSON.parse((await cli('task', 'list', '-o', 'json')).out).tasks[0];
+  expect((await cli('task', 'show', id)).out).toMatch(/^State +succeeded$/m);
+  expect(await cli('task', 'wait', id)).toMatchObject({ status: 0, out: 'Create VM new: done.\n' });
+  expect((await cli('task', 'cancel', id)).err).toContain('has already ended');
 });

@@ -1,52 +1,9 @@
-// The real API server on the managers of a simulated cluster: conditions, retries, pages, tasks, and bad input for every
-// operation of the OpenAPI document.
+// The real API server on the managers of a simulated cluster: conditions, retries, pages and tasks.
 
-import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { InjectOptions } from 'fastify';
-import { expect, it, onTestFinished } from 'vitest';
-import { createApp } from '../../../src/api/server/app.ts';
-import { type ApiOptions, addRoutes } from '../../../src/api/server/server.ts';
-import { Cluster } from '../../support/cluster.ts';
-import { silentLog } from '../fake-manager.ts';
+import { expect, it } from 'vitest';
+import { servedCluster, webVm as vm } from './served-cluster.ts';
 
-const vm = { name: 'web', memoryBytes: 96 * 2 ** 20, disks: [{ sizeBytes: 4 * 2 ** 20 }] };
-const hostCommands: ApiOptions['hostCommands'] = {
-  createToken: async () => 'join',
-  shareCaKey: async () => ({ added: [], holders: [] }),
-  rotateCertificate: async (host: string) => ({ host, certificateFingerprint: 'AB:CD' }),
-};
-
-async function servedCluster() {
-  const cluster = new Cluster({ hosts: 3 });
-  await cluster.start();
-  const apps = cluster.machines.map(({ manager }) => {
-    const app = createApp(silentLog, 3_600_000);
-    // An injected request stands for one over the Unix socket, which has no address.
-    app.addHook(
-      'onRequest',
-      async ({ raw }) => void Object.assign(raw.socket, { remoteAddress: undefined }),
-    );
-    addRoutes(app, { manager, hostCommands });
-    onTestFinished(() => app.close());
-    return app;
-  });
-  function send(host: number, route: string, payload?: object, headers = {}) {
-    const [method, url] = route.split(' ');
-    return apps[host]!.inject({ method, url, payload, headers } as InjectOptions);
-  }
-  /** Lets virtual time pass until `work` has settled. */
-  async function settled<Result>(work: Promise<Result>): Promise<Result> {
-    const state = { isDone: false };
-    const done = work.finally(() => Object.assign(state, { isDone: true }));
-    for (let turns = 0; !state.isDone; turns += 1) {
-      if (turns > 6000) throw new Error('The request hangs');
-      await (turns < 5 ? nextTurn() : cluster.run(20));
-    }
-    return done;
-  }
-  const call = (...args: Parameters<typeof send>) => settled(send(...args));
-  return { cluster, send, settled, call };
-}
+const key = { 'idempotency-key': 'one' };
 
 it('lets one of two changes with the same ETag through, on different hosts', async () => {
   const { send, settled, call } = await servedCluster();
@@ -63,7 +20,6 @@ it('lets one of two changes with the same ETag through, on different hosts', asy
 
 it('creates one VM for a key, pages it, and lists its task through another host', async () => {
   const { call } = await servedCluster();
-  const key = { 'idempotency-key': 'one' };
   const first = await call(0, 'POST /v1/vms', vm, key);
   const retry = await call(1, 'POST /v1/vms', vm, key);
   expect([retry.statusCode, retry.json().id]).toEqual([201, first.json().id]);
@@ -78,54 +34,62 @@ it('creates one VM for a key, pages it, and lists its task through another host'
   expect((await call(0, 'GET /v1/hosts?unknown=1')).statusCode).toBe(200);
 });
 
-interface Operation {
-  readonly operationId: string;
-  readonly parameters?: readonly { readonly in: string; readonly name: string }[];
-  readonly requestBody?: { content: Record<string, { schema: { properties?: object } }> };
-  readonly responses: Record<string, { readonly content?: object }>;
-}
+it('replays the creation of a policy at the same host only', async () => {
+  const { cluster, call } = await servedCluster();
+  const create = (host: number, stripes = 1) =>
+    call(host, 'POST /v1/policies', { name: 'gold', failuresToTolerate: 1, stripes }, key);
+  const first = await create(0);
+  const retry = await create(0);
+  expect([retry.statusCode, retry.json()]).toEqual([201, first.json()]);
+  expect((await create(0, 2)).json().code).toBe('idempotency-key-reused');
+  await cluster.run(2000); // the other hosts get the policy
+  expect((await create(1)).json().code).toBe('name-in-use');
+});
 
-const seed = Number(process.env['SEED'] ?? 1);
+it('lets one of two changes of a setting with the same ETag through', async () => {
+  const { send, settled, call } = await servedCluster();
+  const path = '/v1/cluster/admission';
+  const headers = { 'if-match': (await call(0, `GET ${path}`)).headers.etag };
+  const change = (action: string) => send(0, `PATCH ${path}`, { hostFailures: 1, action }, headers);
+  const [first, second] = await settled(Promise.all([change('warn'), change('refuse')]));
+  expect([first.statusCode, second.statusCode]).toEqual([200, 412]);
+  const after = await call(0, `GET ${path}`);
+  expect([after.json().reserve.action, after.headers.etag]).toEqual(['warn', first.headers.etag]);
+});
 
-it(`answers bad input to every operation without a 500, a hang or a changed VM (seed ${seed})`, async () => {
-  const { cluster, call, send } = await servedCluster();
-  await call(0, 'POST /v1/vms', vm);
-  const { paths } = (await send(0, 'GET /v1/openapi.json')).json<{
-    paths: Record<string, Record<string, Operation>>;
-  }>();
-  const operations = Object.entries(paths).flatMap(([path, methods]) =>
-    Object.entries(methods).map(([method, operation]) => ({ path, method, ...operation })),
-  );
-  expect(new Set(operations.map(({ operationId }) => operationId)).size).toBe(operations.length);
-  let state = seed;
-  const pick = <Item>(items: readonly Item[]): Item => {
-    state = (state * 48_271) % 2_147_483_647;
-    return items[state % items.length] as Item;
-  };
-  const texts = ['nobody', '__proto__', 'constructor', 'é\0<b>', '-1', 'a.b', 'x'.repeat(120)];
-  const values = [...texts, '', null, -1, 0.5, 2 ** 53 - 1, [], [null], {}, { a: {} }];
-  const specs = () =>
-    cluster
-      .machine('host-1')
-      .manager.vms()
-      .map(({ spec }) => spec);
-  for (const { path, method, parameters = [], requestBody, responses } of operations) {
-    if (JSON.stringify(responses['200'] ?? '').includes('text/event-stream')) continue; // never ends
-    const keys = Object.keys(requestBody?.content['application/json']?.schema.properties ?? {});
-    const names = parameters.filter((one) => one.in === 'query').map(({ name }) => name);
-    for (let round = 0; round < 4; round += 1) {
-      const isKnown = round % 2 === 0 && method !== 'delete' && path.startsWith('/v1/vms/');
-      const url = path.replace(/\{(\w+)\}/g, (_, name) =>
-        isKnown && name === 'vm' ? 'web' : encodeURIComponent(pick(texts)),
-      );
-      const query = names.length === 0 ? '' : `?${pick(names)}=${encodeURIComponent(pick(texts))}`;
-      const body = requestBody && { [pick([...keys, 'unknown'])]: pick(values) };
-      const route = `${method.toUpperCase()} ${url}${query}`;
-      const before = specs();
-      const reply = await call(0, route, body);
-      const what = `${route} ${JSON.stringify(body)}: ${reply.body.slice(0, 200)}`;
-      expect.soft(reply.statusCode, what).not.toBe(500);
-      expect([what, reply.statusCode >= 400 ? specs() : before]).toEqual([what, before]);
-    }
-  }
+it('answers with a task at once, and names the host whose tasks are missing', async () => {
+  const { cluster, call } = await servedCluster();
+  const accepted = await call(1, 'POST /v1/vms', vm, { prefer: 'respond-async' });
+  expect([accepted.statusCode, accepted.json().state]).toEqual([202, 'running']);
+  await cluster.run(2000);
+  expect((await call(0, `GET ${accepted.headers.location}`)).json().state).toBe('succeeded');
+  cluster.machine('host-2').crash();
+  const page = await call(0, 'GET /v1/tasks');
+  expect(page.json()).toMatchObject({ tasks: [], missing: [{ host: 'host-2' }] });
+});
+
+it('cancels a migration and a maintenance as tasks, through another host', async () => {
+  const { cluster, call } = await servedCluster();
+  await cluster.runWeb(vm);
+  const slowly = { bandwidthBytesPerSecond: 2 ** 20 };
+  const migration = (await call(0, 'POST /v1/vms/web/migrate', slowly)).headers['holdfast-task'];
+  await call(1, `POST /v1/tasks/${String(migration)}/cancel`);
+  await cluster.run(2000);
+  expect((await call(1, `GET /v1/tasks/${String(migration)}`)).json()).toMatchObject({
+    state: 'cancelled',
+    error: { message: expect.stringContaining('was cancelled') },
+  });
+  expect(cluster.running('web')).toEqual(['host-1']);
+
+  // Three hosts have no place for the data, so this would never end.
+  const emptying = { on: true, evacuateData: true, force: true };
+  const begun = await call(0, 'PUT /v1/hosts/host-3/maintenance', emptying);
+  const task = `/v1/tasks/${String(begun.headers['holdfast-task'])}`;
+  await cluster.run(1500);
+  const running = { state: 'running', progress: { percent: 0 } };
+  expect((await call(1, `GET ${task}`)).json()).toMatchObject(running);
+  await call(1, `POST ${task}/cancel`);
+  await cluster.run(1500);
+  expect((await call(1, `GET ${task}`)).json().state).toBe('cancelled');
+  expect((await call(1, 'GET /v1/hosts/host-3/maintenance')).json().on).toBe(false);
 });
