@@ -83,6 +83,7 @@ const exampleInputs: Readonly<Record<string, object>> = {
   'POST /v1/vms/:vm/recover': { name: 'web2', acceptDataLoss: true },
   'GET /v1/vms/:vm/logs': { lines: '20' },
   'POST /v1/vms/:vm/console/input': { data: 'bHMK' },
+  'POST /v1/vms/:vm/disks/:disk/move': { to: 'fast' },
   'POST /v1/vms/:vm/disks/:disk/policy': { policy: 'mirror-3' },
   'POST /v1/vms/:vm/disks/:disk/serve': { socket: '/tmp/web.sock', readOnly: true },
   'PUT /v1/hosts/:host/maintenance': { on: true },

@@ -258,6 +258,8 @@ class RunningHost implements Omit<Host, 'addEvent'> {
       storage: store,
       guests: ports.guests,
       storages: base.storages,
+      socketPath: options.socketPath,
+      serveImage: (wanted) => serveImage({ ...wanted, streams: ports.streams, log }),
       peer: networks.storage,
       requireLevel: (level, feature) => this.#upgrade.require(level, feature),
       log: log.child('runner'),

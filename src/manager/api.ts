@@ -10,6 +10,7 @@ import type { JsonValue } from '../model/json.ts';
 import type { Quarantine } from '../model/link-health.ts';
 import type { DrainReason } from '../model/operations/drain.ts';
 import type { Migration } from '../model/operations/migration.ts';
+import type { Task } from '../model/operations/task.ts';
 import type { StoragePolicy } from '../model/policy.ts';
 import type { VmRecovery } from '../model/recovery.ts';
 import type { RestartReason } from '../model/restart.ts';
@@ -238,6 +239,12 @@ export interface Policies {
   resolve(key: string, policy: string | StoragePolicy | undefined): Promise<StoragePolicy>;
 }
 
+export interface DiskMoveRequest {
+  /** `builtin`, the name of a storage, or the path of a file to create. */
+  readonly to: string;
+  readonly policy?: string;
+}
+
 /** What is left of a VM. */
 export interface VmSurvivors {
   readonly vm: VmId;
@@ -280,6 +287,8 @@ export interface Manager extends VmRecoverer {
   readonly maintenance: Maintenance;
   readonly shutdown: Shutdown;
   readonly migrations: Migrations;
+  /** Begins to move a disk of a running VM to other storage. */
+  moveDisk(vm: string, disk: string, request: DiskMoveRequest, user: string | null): Promise<Task>;
   readonly monitoring: Monitoring;
   readonly webhooks: Pick<Webhooks, 'list' | 'create' | 'remove' | 'test'>;
   readonly why: Explainer;

@@ -25,6 +25,7 @@ import { createCeph } from './ceph/ceph.ts';
 import type { ExportDisks } from './ceph/image-exports.ts';
 import { createConsoles } from './console/consoles.ts';
 import type { DiskService, DiskServiceRequest, DiskServices } from './disk/export.ts';
+import { createDiskMoving } from './disk/move.ts';
 import { createObjectViews } from './disk/objects.ts';
 import { withForwarding } from './forward/forwarding.ts';
 import { createHostRemoval } from './host/removal.ts';
@@ -159,6 +160,7 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
     }
     await inUse.assertNotExported(view);
     inUse.assertNotProtected(view);
+    await options.runner.diskMoves.collect(view.vm);
     await storage.removeVm(view.vm, specCheck(view.vm, condition));
     events.emit('vm.removed', `VM ${view.name} was removed`, { vm: view.vm, name: view.name });
   }
@@ -267,6 +269,7 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
     startVm: (nameOrId, { on }) => power.start(nameOrId, on),
     stopVm: (nameOrId, { force }) => power.stop(nameOrId, force),
     serveDisk,
+    moveDisk: createDiskMoving({ ...options, views, tasks }),
     setDiskPolicy,
     ...createVmMetadata(storage, find),
     async setRequired(nameOrId, disk, required, condition) {

@@ -3,6 +3,8 @@
 
 import type { Epoch, HostId, VmId } from '../model/ids.ts';
 import type { JsonValue } from '../model/json.ts';
+import type { Task } from '../model/operations/task.ts';
+import type { MoveDestination } from '../model/storage/disk-move.ts';
 import type { PowerState } from '../model/vm/vm.ts';
 import type { Message } from '../peer/typed-peer.ts';
 
@@ -16,6 +18,15 @@ export interface ManagerMessages {
   'manager.reboot': Message<VmAction>;
   'manager.reset': Message<VmAction>;
   'manager.syncCdrom': Message<VmAction>;
+  /** Begins to move a disk of a VM that runs on the receiver. From feature level 2. */
+  'manager.moveDisk': Message<
+    VmAction & {
+      readonly disk: string;
+      readonly to: MoveDestination;
+      readonly user: string | null;
+    },
+    Task
+  >;
   /** The sender is about to remove `host`. Fails with `conflict` if the receiver still reaches that host, or is
    * removing another one. */
   'manager.removing': Message<{ readonly host: HostId }>;

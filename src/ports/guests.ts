@@ -9,6 +9,7 @@ import type { Hardware } from '../model/vm/hardware.ts';
 import type { Nic } from '../model/vm/nic.ts';
 import type { PathDisk } from '../model/vm/path-disk.ts';
 import type { BootDevice } from '../model/vm/vm.ts';
+import type { DiskMirror, TargetFiles } from './disk-mirror.ts';
 import type {
   GuestUsage,
   IncomingMigration,
@@ -143,6 +144,8 @@ export interface Guest {
   machineState?(): Promise<MachineState>;
   /** Begins to send the guest to another host, while it runs. */
   migrate?(request: OutgoingRequest): Promise<OutgoingMigration>;
+  /** Absent: its disks cannot be moved. */
+  readonly mirror?: DiskMirror;
   /** Null if unknown at the moment. */
   usage?(): Promise<GuestUsage | null>;
   handle(onEvent: (event: GuestEvent) => void): void;
@@ -153,6 +156,8 @@ export interface Guest {
 export interface GuestDriver {
   /** `kvm` or `tcg`, for display. */
   readonly accelerator: string;
+  /** Absent: no disk can be moved to a path. */
+  readonly targetFiles?: TargetFiles;
   /** Returns why no guest can use what is at this path on this machine now, or null if no reason is known. Never waits
    * long, even if the storage does not answer. */
   pathProblem(path: string): Promise<string | null>;

@@ -30,6 +30,7 @@ import { hasNoListener } from './line-socket.ts';
 import type { MachineLaunch } from './machine-launch.ts';
 import { incomingLaunch, readMachineState, startedMachine } from './migration/machine-state.ts';
 import type { MigrationStreams } from './migration/streams.ts';
+import { targetFiles } from './mirror/target-files.ts';
 import { pathHead } from './path-head.ts';
 import type { PathKind } from './path-kind.ts';
 import { PathProbes } from './path-probes.ts';
@@ -106,6 +107,7 @@ function refusalOf({ name }: PathDisk, said: string): string | null {
 }
 
 class QemuDriver implements GuestDriver {
+  readonly targetFiles = targetFiles;
   readonly #options: GuestDriverOptions;
   readonly #machine: GuestMachine;
   readonly #clock: Clock;
@@ -454,6 +456,7 @@ class QemuDriver implements GuestDriver {
     return new QemuGuest(identity, {
       host: this.#options.host,
       files,
+      guardPath: this.#options.guardPath,
       clock: this.#clock,
       log: this.#log,
       launch,

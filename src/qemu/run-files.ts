@@ -126,6 +126,13 @@ export interface LaunchRecord {
   readonly migration?: 'incoming' | 'stopped' | undefined;
   /** The epoch of a guest that came by migration. Its guard only knows the source's. */
   readonly activatedEpoch?: Epoch;
+  /** The last disk mirror; `source` is the node that it copies. */
+  readonly mirror?: {
+    readonly disk: string;
+    readonly id: string;
+    readonly source: string;
+    readonly isSettled: boolean;
+  };
   /** Where in guest.log this start begins. */
   readonly logOffset: number;
 }

@@ -6,6 +6,7 @@ import { objectDisks } from '../model/vm/vm.ts';
 import type { Guest } from '../ports/guests.ts';
 import type { PowerListener } from './api.ts';
 import type { RunnerContext } from './context.ts';
+import type { DiskMoves } from './disk-move/disk-moves.ts';
 import type { Fencing } from './fencing.ts';
 import type { GuestDisks } from './guest-disks.ts';
 import type { GuestEvents } from './guest-events.ts';
@@ -17,6 +18,7 @@ interface Parts {
   readonly teardown: Teardown;
   readonly fencing: Fencing;
   readonly disks: GuestDisks;
+  readonly diskMoves: DiskMoves;
   readonly guestEvents: GuestEvents;
   readonly onPoweredOn: PowerListener;
 }
@@ -33,6 +35,7 @@ export class Adopter {
   async adoptAll(): Promise<void> {
     for (const guest of await this.#context.guests.recover()) this.#adopt(guest);
     this.#parts.vms.notify();
+    this.#parts.diskMoves.garbage.start();
   }
 
   #adopt(guest: Guest): void {
@@ -83,7 +86,9 @@ export class Adopter {
     if (entry.isYielded && entry.guest?.state === 'running') await entry.guest.pause();
     if (entry.isYielded) await this.#context.storage.revokeTicket(entry.vm, entry.epoch);
     entry.isYielded = false;
-    const disks = await this.#parts.disks.open(entry, this.#absentDisks(entry));
+    const open = () => this.#parts.disks.open(entry, this.#absentDisks(entry));
+    const mirror = entry.guest?.mirror;
+    const disks = await (mirror?.last ? this.#parts.diskMoves.reopen(entry, mirror, open) : open());
     if (this.#parts.vms.isStopping(entry)) await disks.close();
     else entry.disks = disks;
   }

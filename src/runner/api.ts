@@ -6,8 +6,10 @@ import type { DiskIo } from '../model/operations/disk-io.ts';
 import type { DrainReason } from '../model/operations/drain.ts';
 import type { Migration, MigrationOrder } from '../model/operations/migration.ts';
 import type { RestartReason } from '../model/restart.ts';
+import type { MoveDestination } from '../model/storage/disk-move.ts';
 import type { Offer } from '../model/vm/capabilities.ts';
 import type { Boot, GuestState } from '../model/vm/vm.ts';
+import type { MirrorProgress } from '../ports/disk-mirror.ts';
 import type { DiskProvider } from '../ports/disk-provider.ts';
 import type { GuestUsage } from '../ports/migration.ts';
 import type { ImageWriters } from './ceph/image-writers.ts';
@@ -53,6 +55,20 @@ export interface Migrations {
   list(): Migration[];
   /** Calls the listener when a migration begins, makes progress or ends. */
   onChange(listener: (migration: Migration) => void): void;
+}
+
+export interface DiskMove {
+  /** Resolves when the disk has moved. After any error but `outcome-unknown` it is where it was. */
+  run(onProgress: (progress: MirrorProgress) => void): Promise<void>;
+  /** Makes `run` reject. Throws `conflict` if it is too late. */
+  readonly cancel: () => void;
+}
+
+export interface DiskMover {
+  /** Admits a move of a disk of a guest of this host, or throws. It must then be run. */
+  prepare(vm: VmId, disk: string, to: MoveDestination): DiskMove;
+  /** Deletes what earlier moves have left of a VM that does not run. */
+  collect(vm: VmId): Promise<void>;
 }
 
 export interface StartOptions {
@@ -123,6 +139,7 @@ export interface RestartPreparation {
 
 export interface Runner extends VmRunner, GuestControl {
   readonly storages: Storages;
+  readonly diskMoves: DiskMover;
   /** The providers of the disks that are in none of the `storages`. */
   readonly providers: { readonly store: DiskProvider; readonly paths: DiskProvider };
   /** Whoever writes to a VM's RBD images goes through this, as its guest does. */

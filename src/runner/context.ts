@@ -1,10 +1,12 @@
 // What every part of the runner gets from its host.
 
+import type { HoldfastError } from '../model/errors.ts';
 import type { HostKind } from '../model/host.ts';
-import type { HostId } from '../model/ids.ts';
+import type { HostId, VmId } from '../model/ids.ts';
 import type { Timings } from '../model/limits.ts';
 import type { Peer } from '../peer/peer.ts';
 import type { Clock } from '../ports/clock.ts';
+import type { OpenImage } from '../ports/disk-provider.ts';
 import type { GuestDriver } from '../ports/guests.ts';
 import type { Log } from '../ports/log.ts';
 import type { Probe } from '../ports/probe.ts';
@@ -23,8 +25,8 @@ export type RunnerStorage = StorageLocks &
   StorageHandover &
   Pick<StorageCatalog, 'vm' | 'exportEntries' | 'importEntries'> &
   Pick<StorageInventory, 'objects'> &
-  Pick<StorageMetadata, 'getMetadata' | 'setMetadata'> &
-  Pick<StorageDisks, 'openDisks'>;
+  Pick<StorageMetadata, 'getMetadata' | 'setMetadata' | 'watchMetadata'> &
+  Pick<StorageDisks, 'openDisks' | 'spareDisks'>;
 
 export interface RunnerContext {
   readonly self: HostId;
@@ -33,6 +35,15 @@ export interface RunnerContext {
   readonly storage: RunnerStorage;
   readonly guests: GuestDriver;
   readonly storages: Storages;
+  readonly socketPath: (vm: VmId, disk: string) => string;
+  /** Serves an RBD image over NBD. */
+  readonly serveImage: (options: {
+    readonly image: OpenImage;
+    readonly path: string;
+    readonly exportName: string;
+    readonly readOnly: boolean;
+    readonly onError: (error: HoldfastError) => void;
+  }) => Promise<{ close(): Promise<void> }>;
   /** Connects to the other hosts over the storage network. */
   readonly peer: Peer;
   /** Throws if the cluster's feature level is lower. */

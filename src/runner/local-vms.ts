@@ -37,6 +37,9 @@ export interface LocalVm extends GuestWatch {
   isLost: boolean;
   /** The target of the VM's live migration; null if there is none. */
   migratingTo: HostId | null;
+  isMovingDisk: boolean;
+  /** The RBD images that this daemon serves to the guest, by the id of the move that has made each. */
+  readonly relays: Map<string, { readonly disk: string; close(): Promise<void> }>;
   /** The guest is paused for a hand-over, and must not be resumed before its ticket is revoked. */
   isYielded: boolean;
   /** Reports the guest as paused if its last hand-over has left it so. */
@@ -131,6 +134,8 @@ export class LocalVms {
       reopenProblem: null,
       isLost: false,
       migratingTo: null,
+      isMovingDisk: false,
+      relays: new Map(),
       isYielded: false,
       yieldTimer: null,
       hardwareChange: Promise.resolve(),

@@ -11,6 +11,7 @@
 //   start/, adopt        bring a new guest, or one of an earlier daemon, into the table
 //   power-off, guest-control   what users ask of a running guest
 //   migration/           moves a running guest to another host, or receives one
+//   disk-move/           moves a disk of a running guest to other storage
 //   prepare-restart      passes a longer lease to the guards before the daemon is restarted
 
 import { Adopter } from './adopt.ts';
@@ -18,6 +19,7 @@ import type { PowerListener, Runner } from './api.ts';
 import { createOffer } from './capabilities.ts';
 import { ImageWriters } from './ceph/image-writers.ts';
 import type { RunnerContext } from './context.ts';
+import { DiskMoves } from './disk-move/disk-moves.ts';
 import { Fencing } from './fencing.ts';
 import { createGuestControl } from './guest-control.ts';
 import { GuestDisks } from './guest-disks.ts';
@@ -32,7 +34,7 @@ import { createPathProvider } from './providers/path-provider.ts';
 import { createStoreProvider } from './providers/store-provider.ts';
 import { Admission } from './start/admission.ts';
 import { Starter } from './start/start.ts';
-import { Teardown } from './teardown.ts';
+import { closeRelays, Teardown } from './teardown.ts';
 
 export function createRunner(context: RunnerContext): Runner {
   const { self, storage, guests } = context;
@@ -58,7 +60,8 @@ export function createRunner(context: RunnerContext): Runner {
     onPoweredOn: poweredOn.emit,
   };
   const starter = new Starter(context, { ...shared, admission });
-  const adopter = new Adopter(context, shared);
+  const diskMoves = new DiskMoves(context, shared);
+  const adopter = new Adopter(context, { ...shared, diskMoves });
   const powerOff = new PowerOff(context, { vms, teardown, recorder });
   const outgoing = new OutgoingMigrations(context, vms, fencing);
   const incoming = new IncomingMigrations(context, { ...shared, admission });
@@ -99,6 +102,7 @@ export function createRunner(context: RunnerContext): Runner {
     running: () => vms.rows(),
     incoming: () => vms.incoming(),
     migrations: outgoing,
+    diskMoves,
     checkIncoming(refusal) {
       admission.ruleRefusal = refusal;
     },
@@ -131,7 +135,10 @@ export function createRunner(context: RunnerContext): Runner {
       await starter.drain();
       for (const entry of vms.all()) entry.guest?.detach();
       const open = [...vms.all()].flatMap((entry) => entry.disks ?? []);
-      await Promise.allSettled(open.map((one) => one.close()));
+      await Promise.allSettled([
+        ...open.map((one) => one.close()),
+        ...[...vms.all()].map((entry) => closeRelays(entry)),
+      ]);
     },
   };
 }

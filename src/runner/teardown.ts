@@ -23,6 +23,17 @@ export async function closeDisks(entry: LocalVm): Promise<void> {
   const { disks } = entry;
   entry.disks = null;
   await disks?.close();
+  if (entry.relays.size > 0) await closeRelays(entry);
+}
+
+/** Never rejects: a client that could not flush is fenced like any other. */
+export async function closeRelays(
+  { relays }: LocalVm,
+  which: (id: string, disk: string) => boolean = () => true,
+): Promise<void> {
+  const closing = [...relays].filter(([id, { disk }]) => which(id, disk));
+  for (const [id] of closing) relays.delete(id);
+  await Promise.allSettled(closing.map(([, relay]) => relay.close()));
 }
 
 export class Teardown {

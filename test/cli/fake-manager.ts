@@ -340,6 +340,19 @@ export class FakeManager implements Manager {
     this.known.delete(this.#find(nameOrId).name);
   }
 
+  async moveDisk(...request: Parameters<Manager['moveDisk']>): ReturnType<Manager['moveDisk']> {
+    const [nameOrId, disk, { to }, user] = request;
+    await this.#act('moveDisk', nameOrId, disk, to);
+    const { id: vm, name } = this.#find(nameOrId);
+    const spec = {
+      kind: 'disk.move',
+      title: `Move ${name}/${disk} to ${to}`,
+      vm: { vm, name },
+      user,
+    };
+    return this.tasks.get(this.tasks.start(spec, async () => ({ disk, to })).id);
+  }
+
   serveDisk(): Promise<DiskService> {
     return Promise.reject(new HoldfastError('not-running', 'nothing is served here'));
   }

@@ -1,4 +1,4 @@
-// Routes for one disk of a VM: changing its policy, and serving it over NBD. The open connection of the `serve` request
+// Routes for one disk of a VM: changing its policy, moving it, and serving it over NBD. The open connection of the `serve` request
 // holds the export: when it breaks, for whatever reason, the disk is released.
 
 import type { ServerResponse } from 'node:http';
@@ -16,7 +16,10 @@ import {
   ServeRequestSchema,
 } from '../schema/disk.ts';
 import { ObjectInfoSchema } from '../schema/object.ts';
+import { DiskMoveRequestSchema } from '../schema/operations/disk-move.ts';
+import { TaskSchema } from '../schema/operations/tasks.ts';
 import type { ObjectReply } from '../schema/storage.ts';
+import { tokenOf } from './access/callers.ts';
 import type { App } from './app.ts';
 import { namingTask } from './tasks/task-replies.ts';
 
@@ -46,6 +49,25 @@ export function addDiskRoutes(app: App, manager: Manager): DiskRoutes {
       const object = await manager.setDiskPolicy(vm, disk, request.body.policy);
       namingTask(reply, (user) => diskPolicyTask(manager, user, object));
       return object;
+    },
+  );
+  app.post(
+    '/v1/vms/:vm/disks/:disk/move',
+    {
+      schema: {
+        summary: 'Move a disk of a running VM to other storage (status 202).',
+        details: 'The reply is the task that does it.',
+        params: DiskParamsSchema,
+        body: DiskMoveRequestSchema,
+        supports: ['task'],
+        returns: TaskSchema,
+      },
+    },
+    async (request, reply) => {
+      const { vm, disk } = request.params;
+      const task = await manager.moveDisk(vm, disk, request.body, tokenOf(request)?.user ?? null);
+      reply.code(202).header('holdfast-task', task.id);
+      return task;
     },
   );
   app.post(

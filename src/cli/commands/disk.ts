@@ -1,8 +1,9 @@
-// `holdfast disk ...`: list disks, change a disk's policy, export it to a file, or serve it to NBD clients.
+// `holdfast disk ...`: list disks, change a disk's policy, move it, export it to a file, or serve it to NBD clients.
 
 import { resolve } from 'node:path';
 import { Command, Option } from '@commander-js/extra-typings';
 import { ApiError } from '../../api/client/client.ts';
+import { moveDisk } from '../../api/client/operations/disk-move.ts';
 import { listStorages } from '../../api/client/operations/storages.ts';
 import { policyText } from '../../model/policy.ts';
 import { exportDisk } from '../images/export.ts';
@@ -13,13 +14,15 @@ import { recordText } from '../shell/formats.ts';
 import { examples, note } from '../shell/help.ts';
 import { interruption } from '../shell/signals.ts';
 import { showView, watchOption } from '../shell/watch.ts';
+import { waitForTask } from '../tasks/wait-for-task.ts';
 import { diskEntries, diskTable } from '../views/disk.ts';
 
 export function diskCommands(open: OpenSession): Command {
   const disk = new Command('disk')
-    .description('List, export and serve VM disks, and change their storage policy')
+    .description('List, move, export and serve VM disks, and change their storage policy')
     .addHelpText('after', examples('holdfast disk export web/disk0 web.qcow2'));
   addList(disk, open);
+  addMove(disk, open);
   disk
     .command('set-policy')
     .description("Change a disk's storage policy, also while its VM runs")
@@ -118,6 +121,39 @@ export function diskCommands(open: OpenSession): Command {
       }
     });
   return disk;
+}
+
+function addMove(disk: Command, open: OpenSession): void {
+  disk
+    .command('move')
+    .description('Move a disk of a running VM to other storage')
+    .argument('<disk>', 'VM/DISK, such as web/disk0')
+    .requiredOption(
+      '--to <storage>',
+      'builtin, a storage, or the absolute path of a file to create',
+    )
+    .option('--policy <name>', 'storage policy in the built-in store (default: the default policy)')
+    .option('--no-wait', 'return when the move has begun')
+    .addHelpText(
+      'after',
+      note(
+        'The former disk is deleted, unless it is a file or an adopted image. A path must be on storage that all hosts share. Ctrl-C ends only the wait; `holdfast task cancel` ends the move.',
+      ),
+    )
+    .addHelpText(
+      'after',
+      examples('holdfast disk move db/disk0 --to fast', 'holdfast disk move db/disk0 --to builtin'),
+    )
+    .action(async (name, { to, policy, wait }, command) => {
+      const session = open(command);
+      const place = parseDiskName(name);
+      const client = await session.client();
+      const begun = await moveDisk(client, place, policy === undefined ? { to } : { to, policy });
+      if (!wait) return session.print(begun, () => `Moving ${name} to ${to}: task ${begun.id}.\n`);
+      const task = await waitForTask(session, client, begun);
+      session.print(task, () => (task.error === null ? `Moved ${name} to ${to}.\n` : ''));
+      if (task.error !== null) throw new ApiError(task.error);
+    });
 }
 
 function addList(disk: Command, open: OpenSession): void {

@@ -57,6 +57,7 @@ export async function openHostArtifacts(
       },
       pathProblem: (path) => driver.pathProblem(path),
       pathHead: (path) => driver.pathHead(path),
+      ...(driver.targetFiles && { targetFiles: driver.targetFiles }),
       bootProblem: (boot) => driver.bootProblem(boot),
       recover: () => driver.recover(),
       capabilities: () => driver.capabilities(),

@@ -74,7 +74,11 @@ function imageNode(layer: ImageLayer, isBacking = false): object {
   };
 }
 
-function pathNode({ name, path, format }: PathDisk, kind: PathKind, image?: ImageLayer): object {
+export function pathNode(
+  { name, path, format }: PathDisk,
+  kind: PathKind,
+  image?: ImageLayer,
+): object {
   return { 'node-name': name, ...imageNode(image ?? { path, kind, format }) };
 }
 

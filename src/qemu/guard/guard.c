@@ -50,6 +50,7 @@
 
 #include "jail.h"
 #include "linker.h"
+#include "pass-file.h"
 
 #define MAX_CLIENTS 16
 #define IN_BYTES 256
@@ -788,6 +789,8 @@ int main(int count, char **values)
 		client->fd = -1;
 	if (count == 3 && strcmp(values[1], "--check-jail") == 0)
 		check_jail(values[2]);
+	if (count == 5 && strcmp(values[1], "--pass-file") == 0)
+		return pass_file(values[2], values[3], values[4]);
 	char **arguments = read_arguments(count, values);
 	close_files(); /* no file of the daemon may stay open in the guest */
 	/* Fails for the leader of a process group, which a shell's foreground job is: it may stay there. */

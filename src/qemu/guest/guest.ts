@@ -21,6 +21,7 @@ import type { GuestMachine } from '../guest-machine.ts';
 import { GuestMigration } from '../migration/guest-migration.ts';
 import type { RunningMachine } from '../migration/machine-state.ts';
 import type { MigrationStreams } from '../migration/streams.ts';
+import { BlockMirror } from '../mirror/block-mirror.ts';
 import { blockActivity } from '../qmp/block-activity.ts';
 import { Monitor } from '../qmp/monitor.ts';
 import type { QmpClient } from '../qmp/qmp.ts';
@@ -44,6 +45,7 @@ export interface GuestContext {
   /** This host's name, for messages. */
   readonly host: string;
   readonly files: RunFiles;
+  readonly guardPath: string;
   readonly clock: Clock;
   readonly log: Log;
   /** How the guest was started; null if that record is lost. */
@@ -77,6 +79,7 @@ export class QemuGuest implements Guest {
   readonly vm: VmId;
   readonly name: string;
   readonly wasMigrating: boolean;
+  readonly mirror: BlockMirror;
   readonly #firstEpoch: Epoch;
   readonly #context: GuestContext;
   readonly #launch: LaunchFile;
@@ -120,6 +123,12 @@ export class QemuGuest implements Guest {
     this.#agent = context.machine.hasAgentPort ? this.#createAgent(context) : null;
     this.#devices = this.#createDevices(context);
     this.#migration = this.#createMigration(context);
+    this.mirror = new BlockMirror({
+      ...{ files, clock, guardPath: context.guardPath },
+      qmp: () => this.#requireQmp(),
+      record: () => this.#launch.record,
+      save: (change) => (this.#isReleased ? Promise.resolve() : this.#saveOrThrow(change)),
+    });
     this.#up.promise.catch(() => {});
   }
 
@@ -493,7 +502,8 @@ export class QemuGuest implements Guest {
           this.#agent?.forgetAddresses();
         },
         ioError: (node, detail) => {
-          const disk = this.disks?.includes(node) ? node : 'unknown';
+          const disk =
+            this.disks?.find((it) => node === it || node.startsWith(`${it}-m`)) ?? 'unknown';
           this.#events.emit({ type: 'ioError', disk, detail });
         },
         migration: (status) => this.#migration.report(status),

@@ -5,8 +5,9 @@ import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import type { Epoch, VmId } from '../../model/ids.ts';
 import { type JsonValue, sameJson } from '../../model/json.ts';
 import { type CephClient, cephClientsKey, readClients } from '../../model/storage/clients.ts';
+import { diskMovesKey, readMoveState } from '../../model/storage/disk-move.ts';
 import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
-import { runnerService } from '../../model/vm/vm.ts';
+import { rbdDisks, runnerService } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
 import type { RunnerContext } from '../context.ts';
 import { ImageFence } from './image-fence.ts';
@@ -49,7 +50,14 @@ export class ImageWriters {
    * Pass its result to `list` or `listOpened`. Rejects with `storage-unavailable`. */
   async fenceFormer({ vm, name, epoch }: LockedVm): Promise<readonly CephClient[]> {
     // A host that stalled here may have lost the lock, and must not hit the clients of its successor.
-    const former = this.listed(vm).filter((client) => client.epoch < epoch);
+    const earlier = this.listed(vm).filter((client) => client.epoch < epoch);
+    // The target of an interrupted disk move is never used, and is fenced before its removal.
+    const targets = rbdDisks(
+      readMoveState(this.#value(vm, diskMovesKey)).spares.map(({ disk }) => disk),
+    );
+    const former = earlier.filter(
+      ({ storage, image }) => !targets.some((it) => it.storage === storage && it.image === image),
+    );
     const fenced = await this.#fence.fence(former).catch((error: unknown) => {
       const hosts = [...new Set(former.map(({ host }) => host))].join(', ');
       const text = `VM ${name}: its former Ceph client on ${hosts} cannot be fenced`;
@@ -190,14 +198,9 @@ export class ImageWriters {
     await noted;
   }
 
-  #value(vm: VmId): JsonValue {
+  #value(vm: VmId, key = cephClientsKey): JsonValue {
     const { storage } = this.#context;
-    const { values, lastKnown } = storage.getMetadata(
-      runnerService,
-      cephClientsKey,
-      [vm],
-      'namespace',
-    );
+    const { values, lastKnown } = storage.getMetadata(runnerService, key, [vm], 'namespace');
     return (values[0] ?? lastKnown[0])?.value ?? null;
   }
 

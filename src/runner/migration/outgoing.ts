@@ -121,6 +121,9 @@ export class OutgoingMigrations implements Migrations {
       const state = life.is('running') ? waiting : life.state;
       throw new HoldfastError('conflict', `VM ${name} is ${state} on ${self}`);
     }
+    if (entry.isMovingDisk || guest.mirror?.last?.isSettled === false) {
+      throw new HoldfastError('conflict', `A disk of VM ${name} is being moved`);
+    }
     if (!canMigrate(guest)) {
       throw new HoldfastError('conflict', `The guests of ${self} cannot be migrated`);
     }

@@ -43,6 +43,9 @@ export class Images implements CephObserver {
   blocklisted(client: CephClient): void {
     const { guest, host } = client;
     if (guest === null || guest.state === 'exited' || guest.isIncoming) return;
+    const used = [...this.#users].find(([, user]) => user === client)?.[0];
+    // The disk has moved away from that image.
+    if (used !== undefined && !this.#imagesOf(guest.vm).includes(used.name)) return;
     const lock = this.#ledger.namespace(guest.vm)?.lock;
     if (lock?.holder !== host || lock.epoch !== guest.epoch) return;
     this.#report(

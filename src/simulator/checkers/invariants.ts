@@ -200,7 +200,12 @@ export class Invariants implements Observer {
     } else if (record.kind === 'disk') {
       this.#disks.committed(record);
     } else if (record.kind === 'tombstone') {
-      if (before !== null && before.kind !== 'tombstone') this.#removals.removed(before);
+      // A move removes a disk that its VM's record does not name.
+      const isSpare =
+        before?.kind === 'disk' &&
+        this.ledger.namespace(before.vm)?.disks.includes(before.id) === false;
+      if (before !== null && before.kind !== 'tombstone' && !isSpare)
+        this.#removals.removed(before);
       if (before?.kind === 'namespace') {
         this.#removedVms.add(before.vm);
         this.#protection.removed(before.vm);

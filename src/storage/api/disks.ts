@@ -3,7 +3,9 @@
 import type { Epoch, VmId } from '../../model/ids.ts';
 import type { DiskIo } from '../../model/operations/disk-io.ts';
 import type { StoragePolicy } from '../../model/policy.ts';
+import type { SpareDisk } from '../../model/storage/disk-move.ts';
 import type { DiskActivity } from '../../ports/guests.ts';
+import type { SpareDisks } from './disk-moves.ts';
 
 export interface OpenDisks {
   /** Sockets in the order of the VM's disks. */
@@ -14,6 +16,10 @@ export interface OpenDisks {
   /** Opens one more of the VM's disks that its guest has not had so far, if that is possible now. Returns the socket of
    * a disk that is already open. */
   openLate(name: string): Promise<{ readonly socket: string } | { readonly reason: string }>;
+  /** Opens the target of a move, whose disk is not in the store. `onWritesLost` replaces that of the other disks. */
+  openSpare(target: SpareDisk, onWritesLost: () => void): Promise<OpenDisks['disks'][number]>;
+  /** Closes a disk that the guest no longer has, if it is open. */
+  closeDisk(name: string): Promise<void>;
   /** What the guest has asked of all its disks. A new connection counts as a request, because a guest that was waiting
    * for a disk connects first. */
   activity(): DiskActivity;
@@ -41,6 +47,7 @@ export interface OpenDisksOptions {
 }
 
 export interface StorageDisks {
+  readonly spareDisks: SpareDisks;
   openDisks(vm: VmId, options: OpenDisksOptions): Promise<OpenDisks>;
   /** Changes which failures a disk survives and how it is striped. Resolves when the new policy is committed; the data
    * moves in the background. Rejects with `unknown-object`, `policy-unsatisfiable`, `no-capacity`, and as

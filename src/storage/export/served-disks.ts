@@ -74,6 +74,8 @@ export function createServedDisks(options: DiskOpenerOptions): ServedDisks {
       },
       missing: vm.missing,
       openLate: (name) => vm.openLate(name),
+      openSpare: (target, onWritesLost) => vm.openSpare(target, onWritesLost),
+      closeDisk: (name) => vm.closeDisk(name),
       activity: () => vm.activity(),
       io: () => vm.exports.map(({ name, server }) => ({ disk: name, ...server.io })),
       checkpoint: () => vm.checkpoint(),

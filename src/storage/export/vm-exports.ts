@@ -4,7 +4,8 @@
 import { HoldfastError, isError } from '../../model/errors.ts';
 import type { ObjectId } from '../../model/ids.ts';
 import type { NamespaceRecord } from '../../model/record.ts';
-import { diskName } from '../../model/vm/vm.ts';
+import type { SpareDisk } from '../../model/storage/disk-move.ts';
+import { diskName, withSpec } from '../../model/vm/vm.ts';
 import type { OpenDisks } from '../api/disks.ts';
 import type { OpenDisk } from '../disk/open-disk.ts';
 import type { DiskExport, DiskOpener, DiskOpenerOptions, OpenRequest } from './disk-opener.ts';
@@ -101,6 +102,32 @@ export class VmExports {
     } finally {
       opening.delete(object);
     }
+  }
+
+  /** See `OpenDisks.openSpare`. */
+  async openSpare(
+    { disk, object }: SpareDisk,
+    onWritesLost: () => void,
+  ): ReturnType<OpenDisks['openSpare']> {
+    if (object === undefined) throw new HoldfastError('internal', `${disk.name} is no object`);
+    // The opener finds a disk's name in the VM's record, which does not have this one yet.
+    const record = withSpec({ ...this.record, disks: [object.id] }, { disks: [disk] });
+    const { epoch } = this.request;
+    const request = { epoch, guestRuns: false, onWritesLost, isCancelled: () => this.isClosed };
+    const result = await this.opener.tryExport(record, object.id, request);
+    if (!('server' in result)) throw new HoldfastError('inaccessible', result.reason);
+    if (await this.add(result)) return { name: result.name, socket: result.server.path };
+    throw new HoldfastError('not-running', `VM ${record.name} is being stopped`);
+  }
+
+  /** See `OpenDisks.closeDisk`. */
+  async closeDisk(name: string): Promise<void> {
+    const one = this.exports.find((it) => it.name === name);
+    if (one === undefined) return;
+    this.exports.splice(this.exports.indexOf(one), 1);
+    this.lastActivity.delete(one);
+    await one.server.close();
+    await one.disk.close();
   }
 
   /** See `OpenDisks.activity`. An optional disk stops counting after it has been stuck for `repairDelay`: a disk that

@@ -99,6 +99,25 @@ export class VmCreator {
     }
   }
 
+  /** Creates the one disk of `spec` for an existing VM. `name` enters it in the VM's record before it exists. */
+  async createDisk(
+    vm: VmId,
+    spec: VmSpec,
+    name: (disk: DiskRecord) => Promise<void>,
+  ): Promise<void> {
+    const { disks } = this.#plan(vm, spec, {}, { fill: () => Promise.resolve() });
+    this.#disks.set(vm, disks);
+    try {
+      for (const disk of disks) {
+        await name(disk);
+        await this.#createComponents(disk);
+        await this.#options.records.create(disk);
+      }
+    } finally {
+      this.#disks.delete(vm);
+    }
+  }
+
   trial(): TrialPlacement {
     const planned: DiskRecord[] = [];
     return (spec, placement, isFilled) => {

@@ -2,13 +2,14 @@
 
 import type { NicRequestBody } from '../../schema/devices.ts';
 
-/** The keys of VM requests, changes and plans that matter here. */
+/** The keys of VM requests, changes, plans and disk moves that matter here. */
 interface Body {
   readonly boot?: string;
   readonly disks?: unknown;
   readonly nics?: readonly NicRequestBody[] | Readonly<Record<string, NicRequestBody | null>>;
   readonly addNics?: readonly NicRequestBody[];
   readonly vms?: unknown;
+  readonly to?: unknown;
 }
 
 /** The firmware, and the built-in guest that a VM gets by default. */
@@ -19,8 +20,9 @@ const objectsIn = (list: unknown): object[] =>
 
 /** Returns the subject of "... needs the role admin", or null. The body must have passed its route's schema. */
 export function hostReach(body: unknown): string | null {
-  const { boot, disks, nics = [], addNics = [], vms } = (body ?? {}) as Body;
+  const { boot, disks, nics = [], addNics = [], vms, to } = (body ?? {}) as Body;
   if (objectsIn(disks).some((disk) => 'path' in disk)) return 'A disk at a path';
+  if (typeof to === 'string' && to.includes('/')) return 'A disk at a path';
   // The pool may hold the data of others.
   if (objectsIn(disks).some((disk) => 'image' in disk)) return 'Adopting an RBD image';
   if (boot !== undefined && !openBoots.includes(boot)) return 'A boot image';

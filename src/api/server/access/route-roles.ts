@@ -75,6 +75,7 @@ export const declaredRoles: Readonly<Record<Requirement, readonly string[]>> = {
     'GET /v1/vms/:vm/console',
     'POST /v1/vms/:vm/console/input',
     'GET /v1/vms/:vm/console/websocket',
+    'POST /v1/vms/:vm/disks/:disk/move',
     'POST /v1/vms/:vm/disks/:disk/policy',
     'GET /v1/vms/:vm/logs',
     'POST /v1/vms/:vm/migrate',

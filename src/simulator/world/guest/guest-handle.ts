@@ -2,6 +2,7 @@
 // effect.
 
 import { HoldfastError } from '../../../model/errors.ts';
+import type { DiskMirror } from '../../../ports/disk-mirror.ts';
 import type { DiskActivity, Guest, GuestEvent, ServedDisk } from '../../../ports/guests.ts';
 import type {
   GuestUsage,
@@ -113,6 +114,10 @@ export class GuestHandle implements Guest {
 
   async kill(): Promise<void> {
     if (this.#daemon.isAlive) this.#guest.kill();
+  }
+
+  get mirror(): DiskMirror {
+    return this.#guest.mirror.seenBy(this.#daemon, () => this.state === 'running');
   }
 
   get incoming(): IncomingMigration | null {

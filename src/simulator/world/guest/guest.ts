@@ -16,6 +16,7 @@ import { GuestImage } from '../ceph/guest-image.ts';
 import { type MachineClock, Process } from '../process.ts';
 import type { Receiver } from '../time.ts';
 import type { GuestLoad } from './load.ts';
+import { VirtualMirror } from './mirror.ts';
 import {
   type AttachedDisk,
   type DiskWriter,
@@ -72,6 +73,7 @@ export class VirtualGuest implements DiskWriter {
   hasRead = false;
   /** A daemon has received a heartbeat since the guest was started. */
   wasHeard = false;
+  readonly mirror: VirtualMirror;
 
   constructor(surroundings: GuestSurroundings, launch: GuestLaunch, isIncoming = false) {
     this.vm = launch.vm;
@@ -98,6 +100,10 @@ export class VirtualGuest implements DiskWriter {
       );
     }
     this.#program = this.#newProgram();
+    this.mirror = new VirtualMirror(surroundings, this.#process, this.#program, (name) => {
+      this.#images.get(name)?.session.close();
+      this.#images.delete(name);
+    });
     this.#isHeld = !isIncoming && this.#images.size > 0;
     if (!isIncoming && !this.#isHeld) this.#program.boot();
   }
@@ -139,7 +145,7 @@ export class VirtualGuest implements DiskWriter {
 
   /** Its processors are stopped for the last step of a migration, whatever its guard allows. */
   get isSwitching(): boolean {
-    return this.#program.isStopped;
+    return this.#program.isStopped && !this.mirror.isActive;
   }
 
   /** Two guests can exchange their memory only if this is equal. */
@@ -161,7 +167,7 @@ export class VirtualGuest implements DiskWriter {
 
   /** As QEMU does, it obeys even if its memory has been sent. */
   continueProcessors(): void {
-    this.#program.continue();
+    if (!this.mirror.isActive) this.#program.continue();
   }
 
   memory(): GuestMemory {
@@ -188,7 +194,8 @@ export class VirtualGuest implements DiskWriter {
   }
 
   bypassesStore(number: number): boolean {
-    return this.#disks.some((one) => one.number === number && !('socket' in one.disk));
+    const isDirect = this.#disks.some((one) => one.number === number && !('socket' in one.disk));
+    return this.mirror.isRelayed(number) ?? isDirect;
   }
 
   get state(): Guest['state'] {
@@ -301,6 +308,7 @@ export class VirtualGuest implements DiskWriter {
   #end(last: GuestEvent | null): void {
     if (this.#state === 'exited') return;
     this.#program.end();
+    this.mirror.end();
     this.#process.kill();
     this.#last = last;
     this.#enter('exited');

@@ -198,6 +198,23 @@ export class Program {
     this.#unflushed.push([]);
   }
 
+  /** Copies the blocks that the workload uses, and flushes the target. Calls back with an error number, or 0. */
+  copyDisk(number: number, target: DiskClient, done: (error: number) => void, index = 0): void {
+    if (index >= this.#with.workload.blocks) return target.flush(done);
+    const disk = this.#numbers.indexOf(number);
+    const offset = this.#blockAt(disk, index) * blockBytes;
+    const next = (error: number) =>
+      error === 0 ? this.copyDisk(number, target, done, index + 1) : done(error);
+    this.#clients[disk]?.read(offset, blockBytes, (data, error) =>
+      error === 0 ? target.write(offset, data.slice(), false, next) : done(error),
+    );
+  }
+
+  replaceDisk(number: number, client: DiskClient): void {
+    const [former] = this.#clients.splice(this.#numbers.indexOf(number), 1, client);
+    former?.close();
+  }
+
   #open(disk: GuestDisk): DiskClient {
     const { time, streams } = this.#with;
     if ('socket' in disk) return new NbdClient(time, streams, disk.socket, this.#process);

@@ -1,0 +1,60 @@
+// What a VM's record says about moves of its disks to other storage. See docs/internals/protocols/disk-move.md.
+
+import type { Epoch, ObjectId } from '../ids.ts';
+import type { JsonValue } from '../json.ts';
+import type { StoragePolicy } from '../policy.ts';
+import type { Voter } from '../record.ts';
+import { type DiskSpec, isPathDisk, isRbdDisk } from '../vm/vm.ts';
+import type { CephClient } from './clients.ts';
+import { builtInStorage } from './storage.ts';
+
+/** The key of `MoveState` in the metadata of the runner's service. */
+export const diskMovesKey = 'diskMoves';
+
+/** The built-in store, a named storage, or a new file. */
+export type MoveDestination =
+  | { readonly policy: StoragePolicy }
+  | { readonly storage: string }
+  | { readonly path: string };
+
+/** Storage that belongs to the VM, but is none of its disks. */
+export interface SpareDisk {
+  /** Of the move that has made or left it; unique within the VM. */
+  readonly id: string;
+  /** Only a `target` can become a disk, and only `garbage` may be deleted. */
+  readonly role: 'target' | 'garbage';
+  readonly disk: DiskSpec;
+  /** For a disk of the built-in store. */
+  readonly object?: { readonly id: ObjectId; readonly voters: readonly Voter[] };
+  /** A second name of a file, which proves that the move has created it. */
+  readonly draft?: string;
+  /** The file has become a disk, so only its `draft` name is garbage. */
+  readonly keepsFile?: true;
+  /** The clients that may have its image open. They do not delay starts any more. */
+  readonly clients?: readonly CephClient[];
+}
+
+export interface MoveState {
+  readonly spares: readonly SpareDisk[];
+  /** By disk, the id of its last committed move under the guest of this epoch. */
+  readonly moved?: { readonly epoch: Epoch; readonly ids: Readonly<Record<string, string>> };
+}
+
+export function readMoveState(value: JsonValue | undefined): MoveState {
+  return (value as MoveState | null | undefined) ?? { spares: [] };
+}
+
+export function movedAt({ moved }: MoveState, epoch: Epoch): Readonly<Record<string, string>> {
+  return moved?.epoch === epoch ? moved.ids : {};
+}
+
+/** The name of a storage, or a path. */
+export function locationOf(disk: DiskSpec): string {
+  if (isPathDisk(disk)) return disk.path;
+  return isRbdDisk(disk) ? disk.storage : builtInStorage;
+}
+
+export function destinationText(to: MoveDestination): string {
+  if ('path' in to) return to.path;
+  return 'storage' in to ? to.storage : builtInStorage;
+}

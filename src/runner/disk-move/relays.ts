@@ -1,0 +1,47 @@
+// Serves an RBD image to a running guest over NBD. A guest's jail may have no network, so a disk that moves to Ceph is
+// relayed by the daemon until the guest is next started or migrated. The daemon's client is listed like a guest's.
+
+import { HoldfastError } from '../../model/errors.ts';
+import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
+import type { ServedDisk } from '../../ports/guests.ts';
+import { ImageFence } from '../ceph/image-fence.ts';
+import type { ImageWriters } from '../ceph/image-writers.ts';
+import type { RunnerContext } from '../context.ts';
+import type { LocalVm } from '../local-vms.ts';
+
+/** Adds the relay to `entry.relays`, under the id of its move. After `onError` all its requests fail. */
+export async function openRelay(
+  { storages, clock, serveImage, socketPath }: RunnerContext,
+  writers: ImageWriters,
+  entry: LocalVm,
+  { id, disk }: { readonly id: string; readonly disk: RbdDisk },
+  onError: (error: HoldfastError) => void,
+): Promise<ServedDisk> {
+  const { vm, epoch } = entry;
+  // The client of an earlier daemon may still have a write on its way.
+  const former = writers
+    .listed(vm)
+    .filter((it) => it.storage === disk.storage && it.image === disk.image && it.epoch === epoch);
+  await new ImageFence(storages, clock).fence(former.map((it) => ({ ...it, state: 'killed' })));
+  const image = await storages.provider(disk.storage).open(disk.image, { readOnly: false });
+  const served = { name: `m${id}`, socket: socketPath(vm, `m${id}`) };
+  try {
+    await writers.list(entry, [{ ...disk, address: image.client }], former);
+    const server = await serveImage({
+      ...{ image, path: served.socket, exportName: served.name, readOnly: false },
+      onError: (error) => entry.relays.has(id) && onError(error),
+    });
+    if (entry.guest === null || entry.life.is('stopping')) {
+      await server.close();
+      throw new HoldfastError('not-running', `VM ${entry.name} has stopped`);
+    }
+    entry.relays.set(id, {
+      disk: disk.name,
+      close: () => server.close().then(() => image.close()),
+    });
+    return served;
+  } catch (error) {
+    await image.close().catch(() => undefined);
+    throw error;
+  }
+}
