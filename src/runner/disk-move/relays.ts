@@ -18,11 +18,12 @@ export async function openRelay(
   onError: (error: HoldfastError) => void,
 ): Promise<ServedDisk> {
   const { vm, epoch } = entry;
-  // The client of an earlier daemon may still have a write on its way.
+  // The client of an earlier daemon may still have a write on its way. The record lists it as alive, so it must not get
+  // a short blocklist entry, which a take-over could not extend.
   const former = writers
     .listed(vm)
     .filter((it) => it.storage === disk.storage && it.image === disk.image && it.epoch === epoch);
-  await new ImageFence(storages, clock).fence(former.map((it) => ({ ...it, state: 'killed' })));
+  await new ImageFence(storages, clock).fence(former);
   const image = await storages.provider(disk.storage).open(disk.image, { readOnly: false });
   const served = { name: `m${id}`, socket: socketPath(vm, `m${id}`) };
   try {
