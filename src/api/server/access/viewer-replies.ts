@@ -1,8 +1,7 @@
 // Leaves cloud-init user data, which often holds passwords and keys, out of every JSON reply to a viewer. So
 // too the digest of the request that created a VM, against which guesses of the user data could be checked.
 
-import type { FastifyRequest } from 'fastify';
-import type { App } from '../app.ts';
+import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { tokenOf } from './callers.ts';
 
 const secretKeys = ['userData', 'idempotency'];
@@ -16,7 +15,7 @@ export function visibleJson(request: FastifyRequest, json: string): string {
   );
 }
 
-export function hideSecretsFromViewers(app: App): void {
+export function hideSecretsFromViewers(app: Pick<FastifyInstance, 'addHook'>): void {
   app.addHook('onSend', async (request, reply, payload) => {
     const isJson = String(reply.getHeader('content-type')).includes('json');
     return isJson && typeof payload === 'string' ? visibleJson(request, payload) : payload;
