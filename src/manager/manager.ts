@@ -123,6 +123,7 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
     start: (vm) => power.start(vm, undefined),
   });
   servePowerRequests(options);
+  const vmHosts = () => status.hosts().flatMap(({ name }) => (options.isWitness(name) ? [] : name));
 
   /** Throws if this host has stalled since: the user may have retried on another host meanwhile. */
   function assertAwakeSince(atMs: number): void {
@@ -269,7 +270,7 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
     startVm: (nameOrId, { on }) => power.start(nameOrId, on),
     stopVm: (nameOrId, { force }) => power.stop(nameOrId, force),
     serveDisk,
-    moveDisk: createDiskMoving({ ...options, views, tasks }),
+    moveDisk: createDiskMoving({ ...options, views, tasks, vmHosts }),
     setDiskPolicy,
     ...createVmMetadata(storage, find),
     async setRequired(nameOrId, disk, required, condition) {

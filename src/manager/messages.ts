@@ -27,6 +27,8 @@ export interface ManagerMessages {
     },
     Task
   >;
+  /** From feature level 2. */
+  'manager.canOpenPath': Message<{ readonly path: string }, boolean>;
   /** The sender is about to remove `host`. Fails with `conflict` if the receiver still reaches that host, or is
    * removing another one. */
   'manager.removing': Message<{ readonly host: HostId }>;

@@ -65,8 +65,14 @@ export interface DiskMove {
 }
 
 export interface DiskMover {
-  /** Admits a move of a disk of a guest of this host, or throws. It must then be run. */
-  prepare(vm: VmId, disk: string, to: MoveDestination): DiskMove;
+  /** Admits a move of a disk of a guest of this host, or throws. It must then be run. `assertShared` may refuse a
+   * new file before anything is copied to it. */
+  prepare(
+    vm: VmId,
+    disk: string,
+    to: MoveDestination,
+    assertShared: (file: string) => Promise<void>,
+  ): DiskMove;
   /** Deletes what earlier moves have left of a VM that does not run. */
   collect(vm: VmId): Promise<void>;
 }

@@ -26,6 +26,7 @@ import type {
   StorageInfo,
   StorageRequest,
 } from './api.ts';
+import { type MoveCatalog, vmsWithRelays, vmsWithSpareImages } from './disk-move-users.ts';
 import { agreedFsid, HostCheck, type HostCheckOptions } from './host-check.ts';
 import { builtInInfo, cephInfo, type StorageFacts, stateOf } from './storage-views.ts';
 
@@ -35,7 +36,7 @@ const usageTimeoutMs = 1500;
 export interface StorageAdminOptions extends HostCheckOptions {
   readonly settings: ClusterSettings;
   readonly storages: Pick<Storages, 'provider' | 'defaultStorage'>;
-  readonly storage: Pick<StorageCatalog, 'vms' | 'caughtUp'>;
+  readonly storage: Pick<StorageCatalog, 'caughtUp'> & MoveCatalog;
   readonly upgrade: Pick<Upgrade, 'require'>;
   readonly clock: Clock;
   readonly emit: Emit;
@@ -95,6 +96,12 @@ export class NamedStorages implements StorageAdmin {
     const current = this.#definition(name);
     const fields = Object.keys(change).join(', ');
     if (fields === '') throw refused('The request', 'expected conf, user or key');
+    const relayed = vmsWithRelays(this.#options.storage, name);
+    if (relayed.length > 0 && !force) {
+      const text = `Storage ${name} was not changed: that would kill VM ${someOf(relayed)}, whose disk has moved there since its start`;
+      const todo = 'Migrate or restart these VMs first, or add --force.';
+      throw new HoldfastError('conflict', text, { todo });
+    }
     const assertUnchanged = (): void => {
       if (JSON.stringify(this.#definition(name)) === JSON.stringify(current)) return;
       throw new HoldfastError('conflict', `Storage ${name} was changed meanwhile; try again`);
@@ -117,10 +124,10 @@ export class NamedStorages implements StorageAdmin {
   async remove(name: string): Promise<SettingWrite> {
     const { settings, storage, emit } = this.#options;
     await storage.caughtUp();
-    const { vms, isDefault } = cephInfo(name, this.#definition(name), null, this.#facts());
+    const { vms: owners, isDefault } = cephInfo(name, this.#definition(name), null, this.#facts());
+    const vms = [...new Set([...owners, ...vmsWithSpareImages(storage, name)])];
     if (vms.length > 0) {
-      const more = vms.length > 5 ? ` and ${vms.length - 5} more` : '';
-      const text = `Storage ${name} has disks of VM ${vms.slice(0, 5).join(', ')}${more}`;
+      const text = `Storage ${name} has disks of VM ${someOf(vms)}`;
       const todo = 'It can be removed once no VM has a disk on it.';
       throw new HoldfastError('conflict', text, { todo });
     }
@@ -184,6 +191,10 @@ export class NamedStorages implements StorageAdmin {
       void usage.then(resolve).finally(() => timer.cancel());
     });
   }
+}
+
+function someOf(names: readonly string[]): string {
+  return names.slice(0, 5).join(', ') + (names.length > 5 ? ` and ${names.length - 5} more` : '');
 }
 
 /** No error repeats a value: a key may have been given in the wrong field. */

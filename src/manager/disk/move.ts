@@ -1,6 +1,7 @@
 // `disk move`: passes the request to the host that runs the VM, where it becomes a task.
 
 import { HoldfastError } from '../../model/errors.ts';
+import type { HostId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
 import type { Task } from '../../model/operations/task.ts';
 import { roundSize } from '../../model/quantities.ts';
@@ -18,11 +19,14 @@ import type { Upgrade } from '../settings/upgrade.ts';
 import type { Tasks } from '../tasks/tasks.ts';
 import { refused } from '../vm/refused.ts';
 import type { VmViews } from '../vm/views.ts';
+import { createSharedPathCheck } from './shared-path.ts';
 
 export function createDiskMoving(options: {
   readonly peer: Peer;
   readonly storage: StorageCatalog;
-  readonly runner: Pick<Runner, 'diskMoves'>;
+  readonly runner: Pick<Runner, 'diskMoves' | 'providers'>;
+  /** The members that are no witnesses. */
+  readonly vmHosts: () => readonly HostId[];
   readonly views: VmViews;
   readonly tasks: Tasks;
   readonly policies: Policies;
@@ -31,12 +35,13 @@ export function createDiskMoving(options: {
 }): Manager['moveDisk'] {
   const { storage, runner, views, tasks, policies, upgrade, timings } = options;
   const peer = typedPeer<ManagerMessages>(options.peer);
+  const assertShared = createSharedPathCheck(options.peer, runner.providers.paths, options.vmHosts);
 
   peer.on('manager.moveDisk', (_from, { vm, knowledge, disk, to, user }, _payload, reply) => {
     const begin = async (): Promise<Task> => {
       storage.importEntries(knowledge);
       const { name } = views.find(vm);
-      const move = runner.diskMoves.prepare(vm, disk, to);
+      const move = runner.diskMoves.prepare(vm, disk, to, assertShared);
       const title = `Move ${name}/${disk} to ${destinationText(to)}`;
       const spec = { kind: 'disk.move', title, vm: { vm, name }, user, cancel: move.cancel };
       const { id } = tasks.start({ ...spec, cancelRole: 'operator' }, async (task) => {

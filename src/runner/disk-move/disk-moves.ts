@@ -42,6 +42,7 @@ interface Move {
   readonly disks: OpenDisks;
   readonly source: DiskSpec;
   readonly to: MoveDestination;
+  readonly assertShared: (file: string) => Promise<void>;
   /** Null until the record may name it. */
   target: SpareDisk | null;
   /** Why the move must not be committed. */
@@ -61,8 +62,13 @@ export class DiskMoves implements DiskMover {
     this.garbage = new MoveGarbage(context, parts.vms);
   }
 
-  prepare(vm: VmId, disk: string, to: MoveDestination): DiskMove {
-    const move = this.#admit(vm, disk, to);
+  prepare(
+    vm: VmId,
+    disk: string,
+    to: MoveDestination,
+    assertShared: Move['assertShared'],
+  ): DiskMove {
+    const move: Move = { ...this.#admit(vm, disk, to), assertShared };
     move.entry.isMovingDisk = true;
     return {
       run: (onProgress) =>
@@ -110,7 +116,7 @@ export class DiskMoves implements DiskMover {
     return disks;
   }
 
-  #admit(vm: VmId, name: string, to: MoveDestination): Move {
+  #admit(vm: VmId, name: string, to: MoveDestination): Omit<Move, 'assertShared'> {
     const { self, storage, storages, guests, requireLevel } = this.#context;
     requireLevel(2, 'Moving a disk');
     const view = storage.vm(vm);
@@ -210,6 +216,7 @@ export class DiskMoves implements DiskMover {
       const draft = `${to.path}.holdfast-${entry.vm}-${id}`;
       await add({ disk: { name, path: to.path, format: 'raw' }, draft });
       await guests.targetFiles?.create(to.path, draft, sizeBytes);
+      await move.assertShared(draft);
       return { path: draft };
     }
     if ('storage' in to) {

@@ -45,6 +45,8 @@ it('moves to Ceph and back under one guest, whose next start does not need Ceph'
   const { web, cluster, manager, owner, task, begin, ended, where, expectOneCompleteDisk } =
     await moving(storage);
   await expect(begin(storage)).rejects.toThrow('another move');
+  await cluster.run(300);
+  await expect(cluster.wait(manager.storages.remove(storage))).rejects.toThrow('disks of VM web');
   const [migration] = await cluster.wait(manager.migrations.start('web', {}));
   const refused = await cluster.wait(manager.migrations.wait(migration!.id));
   expect(refused.error).toContain('is being moved');
@@ -52,6 +54,8 @@ it('moves to Ceph and back under one guest, whose next start does not need Ceph'
   await expect(begin(storage)).rejects.toThrow('already');
   await expect(begin('slow')).rejects.toThrow('no storage named slow');
   await expect(begin('a/b')).rejects.toThrow('absolute');
+  const change = manager.storages.change(storage, { user: 'other' });
+  await expect(cluster.wait(change)).rejects.toThrow('would kill VM web');
 
   owner.killDaemon();
   await owner.boot();

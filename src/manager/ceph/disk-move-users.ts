@@ -1,0 +1,34 @@
+// Finds the VMs that depend on a storage because of a disk move, beyond what their definitions say.
+
+import {
+  diskMovesKey,
+  type MoveState,
+  movedAt,
+  readMoveState,
+} from '../../model/storage/disk-move.ts';
+import { isRbdDisk, rbdDisks, runnerService } from '../../model/vm/vm.ts';
+import type { StorageCatalog, StorageMetadata, VmView } from '../../storage/api/storage.ts';
+
+export type MoveCatalog = Pick<StorageCatalog, 'vms'> & Pick<StorageMetadata, 'getMetadata'>;
+
+function vmsWhere(catalog: MoveCatalog, test: (state: MoveState, vm: VmView) => boolean): string[] {
+  const { values, lastKnown } = catalog.getMetadata(runnerService, diskMovesKey);
+  const states = new Map([...values, ...lastKnown].map(({ vm, value }) => [vm, value]));
+  const found = catalog.vms().filter((view) => test(readMoveState(states.get(view.vm)), view));
+  return found.map(({ name }) => name);
+}
+
+/** VMs with the target of a move, or an image that is still to be deleted, on the storage. */
+export function vmsWithSpareImages(catalog: MoveCatalog, storage: string): string[] {
+  return vmsWhere(catalog, ({ spares }) =>
+    spares.some(({ disk }) => isRbdDisk(disk) && disk.storage === storage),
+  );
+}
+
+/** Running VMs whose I/O to the storage passes through the daemon's own connection. */
+export function vmsWithRelays(catalog: MoveCatalog, storage: string): string[] {
+  return vmsWhere(catalog, (state, { lock, spec }) => {
+    const moved = lock.holder === null ? {} : movedAt(state, lock.epoch);
+    return rbdDisks(spec.disks).some((disk) => disk.storage === storage && disk.name in moved);
+  });
+}
