@@ -27,7 +27,7 @@ export interface ServedDisk {
 }
 
 /** An RBD image, which the guest's process opens for writing, with a Ceph client of its own. That client never changes
- * its address: once it is blocklisted, its I/O fails for good. The key must not appear in a command line or a log. */
+ * its address: once it is blocklisted, all its I/O fails. The key must not appear in a command line or a log. */
 export interface RbdGuestDisk {
   readonly name: string;
   readonly image: string;

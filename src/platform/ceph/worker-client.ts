@@ -32,7 +32,7 @@ interface Pending {
   readonly reject: (error: HoldfastError) => void;
 }
 
-/** A call that is this late has blocked one of the worker's threads for good. */
+/** A call that is this late has blocked one of the worker's threads permanently. */
 const stuckAfterMs = 120_000;
 /** Each call into the libraries blocks a thread. The worker limits its calls to fewer than these. */
 const threads = 64;

@@ -1,4 +1,4 @@
-// Creates and removes the files that disks move to. A child process does it, because shared storage can block for good.
+// Creates and removes the files that disks move to. A child process does it, because shared storage can hang.
 
 import { dirname } from 'node:path';
 import { HoldfastError } from '../../model/errors.ts';

@@ -1,5 +1,5 @@
 // Serves pipelined requests one after another. Node 20 never closes the response of one whose turn has not come when its
-// client leaves, so the timers and subscriptions of a request that was begun early would stay for good.
+// client leaves, so the timers and subscriptions of a request that was begun early would leak.
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';

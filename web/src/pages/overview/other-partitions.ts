@@ -14,7 +14,7 @@ export function withOtherPartitions(status: Pick<ClusterReply, 'waiting' | 'warn
   const waiting = status.waiting.filter((wait) => hostOf(wait) === undefined);
   const elsewhere = status.waiting.filter((wait) => hostOf(wait) !== undefined);
   if (elsewhere.length === 0) return { waiting, elsewhere, warnings: status.warnings };
-  // The API names only the first few waiting VMs, so their warnings are made anew.
+  // The API names only the first few waiting VMs, so their warnings are rebuilt.
   const warnings: WarningReply[] = [
     ...status.warnings.filter(({ code }) => code !== 'vm-waiting'),
     ...byText(waiting).map(([reason, vms]) => ({
