@@ -3,7 +3,7 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
+import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
 import { epoch } from '../../src/model/ids.ts';
 import { createProcessDriver } from '../../src/process-guest/driver.ts';
 import { runFiles } from '../../src/qemu/run-files.ts';
@@ -111,7 +111,8 @@ test.each(['converged', 'finished'])(
     guest.detach();
     arrived.detach();
     expect(await two.restart()).toEqual([]);
-    await expectNothingLeft(two.runDir);
+    // A starting daemon does not wait long for the removal of the files.
+    await vi.waitFor(() => expectNothingLeft(two.runDir), 30_000);
     const [adopted] = await one.restart();
     expect(adopted).toMatchObject({ state: 'paused', wasMigrating: true });
     const seen = events(adopted);

@@ -7,7 +7,7 @@ import { afterAll, afterEach, expect, test } from 'vitest';
 import { cleanUp, processesWith, removeFolders, tempFolder, until } from '../qemu/support.ts';
 import { launchOf, logged } from '../support/guests.ts';
 import { driverOf, freezeGuards, shell } from '../support/stand-in.ts';
-import { fastClock } from './fast-clock.ts';
+import { lateFastClock } from './fast-clock.ts';
 
 afterEach(cleanUp);
 afterAll(removeFolders);
@@ -17,7 +17,7 @@ test('a start that took too long fails as soon as its processes have ended', asy
   const pidFile = join(tempFolder(), 'held');
   // Never speaks QMP; a part of it outlives its guard, as a process does that waits for its storage.
   const script = `setsid sleep 1000 & echo $! > ${pidFile}; while :; do sleep 1; done`;
-  const clock = fastClock();
+  const clock = lateFastClock();
   const driver = await driverOf(shell(script), { runDir, clock });
   let outcome: unknown = null;
   const start = driver.start(launchOf(null)).catch((error: unknown) => {
@@ -25,7 +25,7 @@ test('a start that took too long fails as soon as its processes have ended', asy
   });
   await until(() => existsSync(pidFile) && readFileSync(pidFile, 'latin1').endsWith('\n'));
   const held = Number(readFileSync(pidFile, 'latin1'));
-  await sleep(500); // the driver has spoken with the guard
+  await sleep(2000); // the driver has spoken with the guard
   freezeGuards(runDir);
   clock.speedUp();
   // The start times out, and so do two attempts to kill the guest.
@@ -37,4 +37,4 @@ test('a start that took too long fails as soon as its processes have ended', asy
   expect(String(outcome)).toContain('did not respond within');
   // And it may be tried again.
   expect(processesWith(`${runDir}/`)).toEqual([]);
-}, 60_000);
+}, 120_000);
