@@ -407,7 +407,7 @@ class QemuDriver implements GuestDriver {
 
   /** Ends the guest of a failed start, however long that takes: the caller gives the VM's lock back as soon as it
    * learns of the failure. */
-  async #undo(guest: QemuGuest): Promise<void> {
+  async #undo(guest: Guest): Promise<void> {
     for (;;) {
       try {
         await guest.kill();
@@ -475,7 +475,9 @@ class QemuDriver implements GuestDriver {
     if (record?.migration === 'incoming') {
       // Its processors have never run, so no lock has to be kept until it has ended.
       this.#log.info('killing a guest whose incoming migration or start was interrupted', { vm });
-      await this.#clearAway(vm, files, record, hasProcesses);
+      const slowToEnd = await this.#clearAway(vm, files, record, hasProcesses);
+      // Nobody adopts it, so nobody else would remove its files and free its place.
+      if (slowToEnd !== null) void this.#undo(slowToEnd);
       return null;
     }
     let probe: GuardClient | null = null;
