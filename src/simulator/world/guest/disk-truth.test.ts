@@ -46,3 +46,12 @@ it('holds later boots to no more than that', () => {
   truth.booted();
   expect(truth.check(0, 3, new Uint8Array(4096))).toBe(null);
 });
+
+it('judges every read but one that a later boot has overtaken', () => {
+  const boot = truth.booted();
+  const isEarlyJudged = truth.beginRead(boot);
+  expect(isEarlyJudged()).toBe(true);
+  truth.booted();
+  expect(isEarlyJudged()).toBe(false);
+  expect(truth.beginRead(boot)()).toBe(true);
+});

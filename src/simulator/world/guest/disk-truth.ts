@@ -127,6 +127,13 @@ export class DiskTruth {
     }
   }
 
+  /** Returns whether the read's reply can be checked when it arrives. It cannot if a later boot has begun meanwhile: a
+   * frozen guest receives a reply that was right before its successor wrote. A read that a former boot begins is checked. */
+  beginRead(boot: number): () => boolean {
+    const wasCurrent = boot === this.#boot;
+    return () => !wasCurrent || boot === this.#boot;
+  }
+
   /** What is wrong with what a read of one block returned, or null. */
   check(disk: number, block: number, bytes: Uint8Array): string | null {
     const entry = this.#block(disk, block);

@@ -264,6 +264,7 @@ export class Program {
   #read(disk: number, index: number, then: () => void): void {
     const block = this.#blockAt(disk, index);
     const number = this.#numberOf(disk);
+    const isJudged = this.#with.truth.beginRead(this.#boot);
     this.#clients[disk]?.read(block * blockBytes, blockBytes, (data, error) => {
       if (this.#isOver) return;
       // Like most file systems, it does not touch a disk any more that has failed.
@@ -271,7 +272,7 @@ export class Program {
         this.#giveUp();
         return this.#events.heartbeat(`disk${number} error ${error}`);
       }
-      const problem = this.#with.truth.check(number, block, data);
+      const problem = isJudged() ? this.#with.truth.check(number, block, data) : null;
       if (problem !== null) this.#with.misread(this.#writer, problem);
       this.#events.read();
       then();
