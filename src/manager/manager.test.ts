@@ -38,7 +38,7 @@ it('asks HA once for the list of all VMs, and not for each of them', () => {
       redundancy: () => ({ state: 'redundant', tolerates: 1, text: null }),
     } as Pick<Storage, 'vms' | 'redundancy'>,
     ha: ha as unknown as Ha,
-    runner: { onUnrecorded() {}, onChange() {}, migrations: { onChange() {} } },
+    runner: { onUnrecorded() {}, onChange() {}, migrations: { onChange() {} }, providers: {} },
     events: { onEvent() {} },
     clock: { after() {} },
     diskServices: { servedBy: () => null },
