@@ -15,7 +15,7 @@ ceph="$demo ceph-mon ceph-mgr ceph-osd ceph-common qemu-block-extra nftables"
 debian="$demo mmdebstrap debian-archive-keyring e2fsprogs dosfstools mtools fdisk syslinux syslinux-common openssh-client"
 # To test: independent NBD clients and servers, fincore for the page cache, nftables and ping for the lab, and Btrfs.
 # Prometheus checks the alert rules; its service is neither started nor enabled. Chromium drives the web UI.
-test="$debian $ceph libnbd-bin nbdkit fio util-linux-extra iputils-ping btrfs-progs prometheus chromium"
+test="$debian $ceph ovmf swtpm libnbd-bin nbdkit fio util-linux-extra iputils-ping btrfs-progs prometheus chromium"
 # To build the Debian package.
 package="$demo build-essential debhelper"
 # To test the package: its checker, and containers that boot systemd.
