@@ -37,6 +37,7 @@ import type {
 } from './ceph/api.ts';
 import type { Consoles } from './console/consoles.ts';
 import type { DiskService, DiskServiceRequest } from './disk/export.ts';
+import type { FirmwareRequest } from './firmware/request.ts';
 import type { History } from './history/history.ts';
 import type { Maintenance, Shutdown } from './maintenance/api.ts';
 import type { Migrations } from './migration/migrations.ts';
@@ -132,7 +133,7 @@ export interface DiskRequest {
 
 /** The VM that a user asks for, and where to place its objects. Names of policies are resolved against the cluster's
  * policies. */
-export interface VmRequest extends VmPlacement, HardwareRequest, Partial<HaRules> {
+export interface VmRequest extends VmPlacement, FirmwareRequest, HardwareRequest, Partial<HaRules> {
   readonly name: string;
   readonly cpus?: number;
   readonly memoryBytes: number;

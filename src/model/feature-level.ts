@@ -6,12 +6,13 @@ import { HoldfastError } from './errors.ts';
 import type { ObjectRecord } from './record.ts';
 import { rbdNeed } from './storage/storage.ts';
 import { version } from './version.ts';
+import { firmwareNeed } from './vm/firmware.ts';
 
 /** The highest level that this build supports. */
 export const supportedLevel = 2;
 
 /** The entries of a record's `needs` that this build understands. */
-export const knownNeeds: readonly string[] = [rbdNeed];
+export const knownNeeds: readonly string[] = [rbdNeed, firmwareNeed];
 
 export type Build = {
   readonly version: string;

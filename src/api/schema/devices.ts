@@ -203,6 +203,11 @@ export const CapabilitiesReply = closed({
   cpuModels: texts('CPU models that it can run.'),
   bootImages: optional(Type.Array(Type.String()), 'Boot images in its configuration.'),
   hasRbdDriver: optional(Type.Boolean(), 'Its guests can open RBD images.'),
+  firmwares: optional(
+    Type.Array(Type.String()),
+    'Its UEFI firmware builds, such as `uefi-secure-boot`.',
+  ),
+  hasTpm: optional(Type.Boolean(), 'It can give its guests a TPM.'),
   features: optional(Type.Array(Type.String()), 'Optional VM features that its release supports.'),
   storages: optional(
     Type.Record(Type.String(), StorageStateReply),

@@ -17,6 +17,7 @@ import {
   VmNameOrId,
 } from './common.ts';
 import { BootOrder, CloudInit, hardwareChoice, NicRequests } from './devices.ts';
+import { efivarsKey, firmwareChoice } from './operations/firmware.ts';
 
 export const policyKeys = {
   failuresToTolerate: field(
@@ -203,7 +204,7 @@ export const VmRequestSchema = closed({
     "Storage policy of the VM's disks. It is copied into each object.",
     "the cluster's default policy",
   ),
-  boot: optional(Boot, bootMeaning, '`disk` with `cdrom`, else `counter`'),
+  boot: optional(Boot, bootMeaning, '`disk` with `cdrom` or `secureBoot`, else `counter`'),
   protected: optional(Flag, 'Whether HA restarts the VM after a failure.', '`true`'),
   nics: optional(NicRequests, 'The network cards, named `nic0`, `nic1` and so on.'),
   cdrom: optional(
@@ -221,6 +222,8 @@ export const VmRequestSchema = closed({
     'Gives the guest a NoCloud seed, with the name of the VM as host name. It cannot be changed later, and operators can read it.',
   ),
   ...hardwareChoice,
+  ...firmwareChoice,
+  efivars: efivarsKey,
   ...haRules,
   skipRuleCheck: optional(
     Flag,

@@ -18,6 +18,7 @@ import {
 } from './common.ts';
 import { BootOrder, CloudInit, HardwareReply, NicReply } from './devices.ts';
 import { ObjectViewSchema } from './object.ts';
+import { firmwareReply } from './operations/firmware.ts';
 import { MigrationSchema } from './operations/migration.ts';
 import { DiskFormat, haRules, Priority, StoragePolicySchema } from './vm-request.ts';
 
@@ -52,7 +53,10 @@ const DiskSpec = Type.Union([
     sizeBytes: integer('Size of a disk object.'),
     policy: field(StoragePolicySchema, 'Storage policy of a disk object.'),
     required: optional(Type.Boolean(), 'False: the VM starts without it.'),
-    media: optional(Type.Literal('cdrom'), 'The object holds an ISO image.'),
+    media: optional(
+      Type.Enum(['cdrom', 'efivars', 'tpm']),
+      'The object is no hard disk: it holds an ISO image, the UEFI variables or the state of the TPM.',
+    ),
     ejected: optional(Type.Boolean(), 'The CD-ROM drive is empty.'),
   }),
   closed({
@@ -86,6 +90,7 @@ export const VmSpecSchema = closed({
   nics: optional(Type.Array(NicReply), 'The network cards.'),
   cloudInit: optional(CloudInit, 'The cloud-init settings. A viewer gets no `userData`.'),
   bootOrder: optional(BootOrder, 'What the firmware tries, in this order.'),
+  ...firmwareReply,
   version: optional(Type.Integer(), 'Counts the changes that HA must know of.'),
   idempotency: optional(
     closed({

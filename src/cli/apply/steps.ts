@@ -54,8 +54,10 @@ export async function planSteps(client: ApiClient, sources: readonly VmSource[])
 }
 
 /** An image is only the first content of a disk. For a VM that exists it is not read, and may be long gone. */
-function withoutImages({ disks, cdrom, ...rest }: VmSource): ImportPlan {
+function withoutImages({ disks, efivars, tpmState, cdrom, ...rest }: VmSource): ImportPlan {
   const body = {
+    ...(efivars === undefined ? {} : { firmware: 'uefi' as const }),
+    ...(tpmState === undefined ? {} : { tpm: true }),
     ...rest,
     disks: disks.map((source) => {
       const { from: _, ...disk } = source;

@@ -26,6 +26,11 @@ import type { Session } from '../shell/session.ts';
 import { defined, withHome } from '../shell/settings.ts';
 import { interruption } from '../shell/signals.ts';
 import { diskArguments } from '../values/disk-argument.ts';
+import {
+  type FirmwareValues,
+  firmwareFields,
+  firmwareOptions,
+} from '../values/firmware-options.ts';
 import { accumulated } from '../values/option-rules.ts';
 import { memorySize } from '../values/quantity-arguments.ts';
 import { readSshKeys, readUserData } from './cloud-init-files.ts';
@@ -115,6 +120,11 @@ export function addCreate(vm: Command, open: OpenSession): void {
       '--machine-type <type>',
       'QEMU machine type, such as pc-q35-7.2 (default: the newest that every host has)',
     )
+    .addOption(firmwareOptions.firmware)
+    .addOption(firmwareOptions.secureBoot)
+    .addOption(firmwareOptions.tpm)
+    .addOption(firmwareOptions.efivars)
+    .addOption(firmwareOptions.tpmState)
     .option(
       '--storage-hosts <hosts>',
       'hosts that store its disks, replicas first and then witnesses, such as h1,h2,h3 (default: by site and free space)',
@@ -149,6 +159,8 @@ export function addCreate(vm: Command, open: OpenSession): void {
         '    --nic bridge=br0 --ssh-key ~/.ssh/id_ed25519.pub --ip 192.0.2.50/24,gateway=192.0.2.1',
         '# To install from an ISO image',
         'holdfast vm create new --memory 2GiB --disk 20GiB --cdrom installer.iso --nic bridge=br0',
+        '# With UEFI, secure boot and a TPM',
+        'holdfast vm create safe --memory 4GiB --disk from=debian.qcow2 --secure-boot --tpm',
         '# On Ceph',
         'holdfast vm create db --memory 4GiB --disk from=debian.qcow2,size=100GiB,storage=fast',
         '# From a VM file',
@@ -208,7 +220,8 @@ async function warnIfDegraded(session: Session, client: ApiClient, vm: VmReply):
 
 /** An empty disk boots nothing, so a VM with only empty disks gets the guest that comes with Holdfast. That guest writes
  * to its first disk, so it is never the default for a VM that brings a system. */
-function defaultBoot({ disks, cdrom, bootOrder }: VmSource): string {
+function defaultBoot({ disks, cdrom, bootOrder, secureBoot }: VmSource): string {
+  if (secureBoot === true) return 'disk';
   const [first] = disks;
   if ((first?.path ?? first?.image ?? first?.from ?? cdrom ?? bootOrder) !== undefined)
     return 'disk';
@@ -217,7 +230,7 @@ function defaultBoot({ disks, cdrom, bootOrder }: VmSource): string {
   throw new UsageError('A VM boots from its first disk, and that one is empty.', todo);
 }
 
-interface CreateOptions extends RuleValues {
+interface CreateOptions extends RuleValues, FirmwareValues {
   readonly file?: readonly string[] | undefined;
   readonly memory?: number | undefined;
   readonly disk?: readonly DiskSource[] | undefined;
@@ -265,6 +278,7 @@ async function sourceOf(name: string | undefined, options: CreateOptions): Promi
     ...defined({ cpus, nics: nic, cdrom, policy, boot, bootOrder, cpuModel, machineType }),
     ...defined({ hosts, priority, after, cloudInit: await cloudInitOf(options) }),
     ...ruleFields(options),
+    ...firmwareFields(options),
     ...(unprotected ? { protected: false } : {}),
   };
 }

@@ -101,6 +101,17 @@ export const VmFileSchema = closed({
   bootOrder: api.bootOrder,
   cpuModel: api.cpuModel,
   machineType: api.machineType,
+  firmware: api.firmware,
+  secureBoot: api.secureBoot,
+  tpm: api.tpm,
+  efivars: optional(
+    File,
+    "UEFI variables to import at creation: libvirt's nvram file, or Proxmox's efidisk0. Implies `firmware: uefi`.",
+  ),
+  tpmState: optional(
+    File,
+    "TPM state to import at creation: swtpm's `tpm2-00.permall`, or Proxmox's tpmstate0. Implies `tpm`.",
+  ),
   nics: api.nics,
   cloudInit: optional(
     CloudInit,

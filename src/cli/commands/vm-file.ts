@@ -107,6 +107,8 @@ async function readVm(place: Place, file: string, batch: Batch): Promise<VmSourc
     ...defined({
       policy: wholePolicy(policy),
       cdrom: cdrom && image(place.child('cdrom'), cdrom),
+      efivars: spec.efivars && image(place.child('efivars'), spec.efivars),
+      tpmState: spec.tpmState && image(place.child('tpmState'), spec.tpmState),
       cloudInit: cloudInit && (await withFiles(place.child('cloudInit'), cloudInit, near)),
     }),
   };
@@ -186,9 +188,11 @@ function readDisk(
 }
 
 /** The sizes of images are not known yet. */
-function withoutFiles({ disks, cdrom, ...rest }: VmSource): VmRequestBody {
+function withoutFiles({ disks, efivars, tpmState, cdrom, ...rest }: VmSource): VmRequestBody {
   const least = { sizeBytes: limits.minDiskBytes };
   return {
+    ...(efivars === undefined ? {} : { firmware: 'uefi' }),
+    ...(tpmState === undefined ? {} : { tpm: true }),
     ...rest,
     disks: disks.map(({ from, ...disk }) => (from === undefined ? disk : { ...least, ...disk })),
     ...(cdrom === undefined ? {} : { cdrom: least }),

@@ -7,9 +7,11 @@ import type { VmReply } from '../../api/schema/vm.ts';
 import type { VmRequestBody } from '../../api/schema/vm-request.ts';
 import { limits } from '../../model/limits.ts';
 import { formatSize, roundSize } from '../../model/quantities.ts';
+import { efivarsName, tpmName } from '../../model/vm/firmware.ts';
 import { cdromName } from '../../model/vm/vm.ts';
 import { UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
+import { inspectEfivars, inspectTpmState } from './firmware-state.ts';
 import { type Image, inspectDiskImage, inspectIso } from './inspect.ts';
 import { progressBar } from './progress.ts';
 import { convert, type ImageFormat, nbdImage } from './qemu-img.ts';
@@ -22,10 +24,13 @@ export type DiskSource = DiskBody & {
 };
 
 /** A request whose images are still files. */
-export interface VmSource extends Omit<VmRequestBody, 'disks' | 'cdrom'> {
+export interface VmSource extends Omit<VmRequestBody, 'disks' | 'efivars' | 'cdrom'> {
   readonly disks: readonly DiskSource[];
   /** The path of an ISO image. */
   readonly cdrom?: string;
+  /** The paths of UEFI variables and of TPM state. They imply `firmware: uefi` and `tpm`. */
+  readonly efivars?: string;
+  readonly tpmState?: string;
 }
 
 export interface ImportPlan {
@@ -34,7 +39,32 @@ export interface ImportPlan {
   readonly images: ReadonlyMap<string, Image>;
 }
 
-export async function planImport({ disks, cdrom, ...rest }: VmSource): Promise<ImportPlan> {
+export async function planImport({ efivars, tpmState, ...source }: VmSource): Promise<ImportPlan> {
+  if (tpmState !== undefined && source.tpm === false) {
+    throw new UsageError('The state of a TPM cannot be imported into a VM without a TPM.');
+  }
+  const variables = efivars === undefined ? null : await inspectEfivars(efivars);
+  const state = tpmState === undefined ? null : await inspectTpmState(tpmState);
+  const { body, images } = await planDisks(source);
+  return {
+    body: {
+      ...(variables && { firmware: 'uefi', efivars: { sizeBytes: variables.sizeBytes } }),
+      ...(state && { tpm: true }),
+      ...body,
+    },
+    images: new Map([
+      ...images,
+      ...(variables === null ? [] : [[efivarsName, variables] as const]),
+      ...(state === null ? [] : [[tpmName, state] as const]),
+    ]),
+  };
+}
+
+async function planDisks({
+  disks,
+  cdrom,
+  ...rest
+}: Omit<VmSource, 'efivars' | 'tpmState'>): Promise<ImportPlan> {
   const images = new Map<string, Image>();
   const sized: DiskBody[] = [];
   for (const [index, { from: source, ...disk }] of disks.entries()) {
@@ -72,13 +102,19 @@ export async function createWithImages(
       if (image === undefined) continue;
       const bar = progressBar(session, `importing ${body.name}/${name}`);
       // A new disk reads as zeros, so holes are skipped. `writeback` makes qemu-img flush at the end.
-      const options = ['-n', '--target-is-zero', '-W', '-t', 'writeback', '-f', image.format];
-      const args = [...options, image.path, nbdImage(socket, name)];
+      const options = ['-n', '--target-is-zero', '-W', '-t', 'writeback'];
+      const args = [...options, ...sourceArguments(image), nbdImage(socket, name)];
       const { status, stderr } = await convert(args, bar.update, stop).finally(bar.end);
       if (status !== 0) throw copyFailed(image, body.name, stderr || 'qemu-img was killed');
     }
   };
   return importVm(await client.answeringSocket(), body, fill, signal);
+}
+
+function sourceArguments({ path, format, sizeBytes, isCut }: Image): string[] {
+  if (isCut !== true) return ['-f', format, path];
+  const file = { driver: format, file: { filename: path } };
+  return [`json:${JSON.stringify({ driver: 'raw', size: sizeBytes, file })}`];
 }
 
 function copyFailed({ path }: Image, vm: string, why: string): ApiError {

@@ -15,6 +15,8 @@ export interface Image {
   readonly format: ImageFormat;
   /** The size that a guest sees. */
   readonly sizeBytes: number;
+  /** Only the first `sizeBytes` of the image are wanted. */
+  readonly isCut?: boolean;
 }
 
 interface Info {

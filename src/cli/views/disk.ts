@@ -12,7 +12,7 @@ import { failures } from './policy.ts';
 export interface DiskEntry {
   readonly vm: string;
   readonly disk: string;
-  readonly kind: 'disk' | 'cdrom' | 'path' | 'rbd';
+  readonly kind: 'disk' | 'cdrom' | 'efivars' | 'tpm' | 'path' | 'rbd';
   readonly sizeBytes: number | null;
   readonly policy: ObjectReply['policy'] | null;
   readonly required: boolean;

@@ -38,10 +38,12 @@ function cloudInitText({
 
 export function deviceRows({ spec, addresses = [] }: AnyVm): Row[] {
   const { hardware, bootOrder, nics = [], cloudInit } = spec;
-  const cdrom = spec.disks.find((disk) => 'media' in disk);
+  const cdrom = spec.disks.find((disk) => 'media' in disk && disk.media === 'cdrom');
   const rows: (readonly [string, string | undefined])[] = [
     ['Boot order', bootOrder?.join(', ')],
     ['CD-ROM', cdrom && ('ejected' in cdrom && cdrom.ejected ? 'ejected' : 'inserted')],
+    ['Firmware', spec.firmware && (spec.secureBoot ? 'UEFI with secure boot' : 'UEFI')],
+    ['TPM', spec.tpm && '2.0'],
     ['Machine type', hardware?.machineType],
     ['CPU model', hardware?.cpuModel],
     ...nics.map((nic): Row => [nic.name, nicText(nic)]),

@@ -10,6 +10,7 @@ import { formatOf } from '../../model/vm/path-disk.ts';
 import {
   cdromOf,
   type DiskSpec,
+  hardDisks,
   isObjectDisk,
   isPathDisk,
   isRbdDisk,
@@ -39,7 +40,7 @@ export async function diffDisks(
 ): Promise<DisksDiff> {
   const diff: DisksDiff = { differences: [], disks: [], immutable: [], notes: [] };
   const cdrom = cdromOf(spec);
-  const current = spec.disks.filter((disk) => disk !== cdrom);
+  const current = hardDisks(spec.disks);
   const common = request.policy && (await policies.resolve('policy', request.policy));
 
   const compare = (disk: ObjectDisk, policy: StoragePolicy | undefined, required: boolean) => {

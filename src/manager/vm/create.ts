@@ -2,6 +2,7 @@
 
 import type { Ha } from '../../ha/api.ts';
 import type { VmId } from '../../model/ids.ts';
+import { isFirmwareState } from '../../model/vm/firmware.ts';
 import { pathDisks, rbdDisks, type VmSpec } from '../../model/vm/vm.ts';
 import type { Runner } from '../../runner/api.ts';
 import type { Creation, StorageCatalog } from '../../storage/api/storage.ts';
@@ -86,6 +87,7 @@ export function createVmCreation(options: {
     let base = normalised(await toSpec(request, policies));
     const hasImages = rbdDisks(base.disks).length > 0;
     if (hasImages) upgrade.require(2, 'A disk on Ceph');
+    if (base.disks.some(isFirmwareState)) upgrade.require(2, 'UEFI firmware or a TPM');
     assertPlacementRules(base, upgrade);
     await assertNotMedium(base.boot, runner);
     if (pathDisks(base.disks).length > 0) await assertPathFormats(request.disks, runner);

@@ -10,7 +10,7 @@ import {
   newHardware,
   withNics,
 } from '../../model/vm/hardware.ts';
-import { cdromOf, requirementsOf, type VmSpec } from '../../model/vm/vm.ts';
+import { hardDisks, objectDisks, requirementsOf, type VmSpec } from '../../model/vm/vm.ts';
 import { nicNames } from './nics.ts';
 import { refused } from './refused.ts';
 
@@ -45,7 +45,7 @@ function commonMachineType(offers: readonly Offer[]): string | null {
 }
 
 function diskNames(spec: VmSpec): string[] {
-  return spec.disks.filter((disk) => disk !== cdromOf(spec)).map(({ name }) => name);
+  return hardDisks(spec.disks).map(({ name }) => name);
 }
 
 /** A card's address follows from its name, so removing one card does not move the others. */
@@ -79,7 +79,7 @@ export function withChangedHardware(spec: VmSpec, wanted: HardwareRequest, hosts
 
 /** Throws if no host has all that the VM requires. Access to its storage may come and go, and is not checked. */
 export function assertSomeHostCanRun(spec: VmSpec, hosts: Hosts): void {
-  const requires = requirementsOf({ ...spec, disks: [] });
+  const requires = requirementsOf({ ...spec, disks: objectDisks(spec.disks) });
   if (hosts.some(({ offer }) => unmetRequirement(requires, offer) === null)) return;
   const online = hosts.filter(({ offer }) => offer !== undefined);
   const why = unmetText(requires, online) ?? 'no host that runs VMs is online';

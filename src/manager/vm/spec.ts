@@ -7,6 +7,7 @@ import { vmNameRule } from '../../model/names.ts';
 import type { StoragePolicy } from '../../model/policy.ts';
 import { formatSize } from '../../model/quantities.ts';
 import { builtInStorage } from '../../model/storage/storage.ts';
+import { firmwareSettingsOf } from '../../model/vm/firmware.ts';
 import { formatOf, isPlainPath } from '../../model/vm/path-disk.ts';
 import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
 import {
@@ -22,6 +23,7 @@ import {
 } from '../../model/vm/vm.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { DiskRequest, Policies, VmRequest } from '../api.ts';
+import { assertFirmware, firmwareObjects } from '../firmware/request.ts';
 import { refused } from './refused.ts';
 
 type PolicyResolver = Pick<Policies, 'resolve'>;
@@ -36,6 +38,7 @@ export async function toSpec(request: VmRequest, policies: PolicyResolver): Prom
     request.disks.map((disk, index) => toDisk(disk, index, common, policies)),
   );
   if (request.cdrom !== undefined) disks.push(toCdrom(request.cdrom.sizeBytes, common));
+  disks.push(...firmwareObjects(request, disks, common));
   if (request.policy !== undefined && objectDisks(disks).length === 0) {
     throw refused(
       'policy',
@@ -45,12 +48,16 @@ export async function toSpec(request: VmRequest, policies: PolicyResolver): Prom
   if (!canBoot({ boot: request.boot, disks })) {
     throw refused('disks[0].required', 'the VM boots from this disk, so it must be required');
   }
+  const firmware = firmwareSettingsOf(request);
+  const boot = request.boot ?? ((request.cdrom ?? firmware.secureBoot) ? 'disk' : 'counter');
+  assertFirmware(firmware, boot);
   return {
     name: request.name,
     cpus: request.cpus ?? 1,
     memoryBytes: request.memoryBytes,
-    boot: request.boot ?? (request.cdrom === undefined ? 'counter' : 'disk'),
+    boot,
     disks,
+    ...firmware,
     protected: request.protected ?? true,
     ...rulesOf({ ...request, priority: request.priority ?? 'medium' }),
   };

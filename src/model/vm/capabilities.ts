@@ -24,6 +24,10 @@ export type HostCapabilities = {
   readonly bootImages?: readonly string[];
   /** Its guests can open RBD images. QEMU needs the package `qemu-block-extra` for that. */
   readonly hasRbdDriver?: boolean;
+  /** Its builds of OVMF; see `uefiBuilds`. */
+  readonly firmwares?: readonly string[];
+  /** swtpm is installed. */
+  readonly hasTpm?: boolean;
 };
 
 export type Requirements = {
@@ -33,6 +37,8 @@ export type Requirements = {
   readonly bridgeMtus?: Readonly<Record<string, number>>;
   readonly machineType?: string;
   readonly cpuModel?: string;
+  readonly firmware?: string;
+  readonly tpm?: boolean;
   /** The `needs` of the VM's record: features that the host's build must know. */
   readonly needs?: readonly string[];
   /** Its RBD images, all of which the host must be able to use. */
@@ -67,6 +73,10 @@ export function unmetRequirement(
     const missing = [wanted].flat().find((one) => !offered.includes(one));
     if (missing !== undefined) return `${what} ${missing}`;
   }
+  if (requires.firmware !== undefined && offer?.firmwares?.includes(requires.firmware) !== true) {
+    return `firmware ${requires.firmware} (package ovmf)`;
+  }
+  if (requires.tpm === true && offer?.hasTpm !== true) return 'TPM emulator (package swtpm)';
   for (const [bridge, mtu] of Object.entries(requires.bridgeMtus ?? {})) {
     if (mtu > (offer?.bridgeMtus?.[bridge] ?? 1500)) return `MTU of ${mtu} on bridge ${bridge}`;
   }

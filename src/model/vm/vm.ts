@@ -6,6 +6,7 @@ import type { NamespaceRecord } from '../record.ts';
 import type { ImagesByStorage } from '../storage/problem.ts';
 import type { Requirements } from './capabilities.ts';
 import type { CloudInit } from './cloud-init.ts';
+import { type FirmwareMedia, type FirmwareSettings, uefiBuildOf } from './firmware.ts';
 import type { Hardware } from './hardware.ts';
 import { isBridged, type Nic } from './nic.ts';
 import type { PathDisk } from './path-disk.ts';
@@ -22,8 +23,9 @@ export interface ObjectDisk {
   readonly policy: StoragePolicy;
   /** False: the VM is accessible, and can be started, without this disk. */
   readonly required?: boolean;
-  /** The object holds an ISO image, which the guest sees read-only in a CD-ROM drive. */
-  readonly media?: 'cdrom';
+  /** The object holds an ISO image, which the guest sees read-only in a CD-ROM drive, or the state of the firmware
+   * or the TPM. */
+  readonly media?: 'cdrom' | FirmwareMedia;
   /** The drive is empty. The image stays in the store. */
   readonly ejected?: boolean;
 }
@@ -154,7 +156,7 @@ export function affinityScore(affinity: HostAffinity | undefined, host: string):
   return typeof rank === 'number' ? 1 + rank : 1;
 }
 
-export interface VmSpec extends HaRules {
+export interface VmSpec extends HaRules, FirmwareSettings {
   readonly name: string;
   readonly cpus: number;
   readonly memoryBytes: number;
@@ -185,7 +187,15 @@ export const startFields = [
   'bootOrder',
   'nics',
   'hardware',
+  'firmware',
+  'secureBoot',
+  'tpm',
 ] as const;
+
+/** The guest's hard disks: neither images in a drive, nor the state of the firmware or the TPM. */
+export function hardDisks(disks: readonly DiskSpec[]): DiskSpec[] {
+  return disks.filter((disk) => !('media' in disk));
+}
 
 export function cdromOf({ disks }: Pick<VmSpec, 'disks'>): ObjectDisk | null {
   return objectDisks(disks).find(({ media }) => media === 'cdrom') ?? null;
@@ -197,7 +207,8 @@ export function requirementsOf(
     nics = [],
     hardware,
     disks = [],
-  }: Pick<VmSpec, 'nics' | 'hardware'> & Partial<Pick<VmSpec, 'disks'>>,
+    ...settings
+  }: Pick<VmSpec, 'nics' | 'hardware'> & FirmwareSettings & Partial<Pick<VmSpec, 'disks'>>,
   needs: readonly string[] = [],
 ): Requirements | undefined {
   const bridged = nics.filter(isBridged);
@@ -208,7 +219,10 @@ export function requirementsOf(
     .flatMap(({ bridge, mtu }) => (mtu === undefined ? [] : [[bridge, mtu] as const]))
     .sort(([, a], [, b]) => a - b);
   const images = imagesOf(disks);
+  const firmware = uefiBuildOf({ ...settings, disks });
   const requires: Requirements = {
+    ...(firmware === undefined ? {} : { firmware }),
+    ...(settings.tpm === true ? { tpm: true } : {}),
     ...(mtus.length === 0 ? {} : { bridgeMtus: Object.fromEntries(mtus) }),
     ...(bridges.length === 0 ? {} : { bridges }),
     ...(tagged.length === 0 ? {} : { vlanBridges: [...new Set(tagged)] }),

@@ -18,8 +18,8 @@ import {
   type DiskRecord,
   type NamespaceRecord,
 } from '../../model/record.ts';
-import { rbdNeed } from '../../model/storage/storage.ts';
-import { isObjectDisk, objectDisks, rbdDisks, type VmSpec } from '../../model/vm/vm.ts';
+import { needsOf } from '../../model/vm/needs.ts';
+import { isObjectDisk, objectDisks, type VmSpec } from '../../model/vm/vm.ts';
 import type { Random } from '../../ports/random.ts';
 import type { Creation, VmPlacement } from '../api/catalog.ts';
 import type { ReplicaShape } from '../placement/offers.ts';
@@ -145,6 +145,7 @@ class Planner {
     const optional = disks
       .filter((_, index) => this.#wanted[index]?.required === false)
       .map((disk) => disk.id);
+    const needs = needsOf(spec);
     return {
       kind: 'namespace',
       id: objectId(random.id()),
@@ -153,7 +154,7 @@ class Planner {
       revision: revision(0),
       policy,
       voters: placed.voters,
-      ...(rbdDisks(spec.disks).length === 0 ? {} : { needs: [rbdNeed] }),
+      ...(needs.length === 0 ? {} : { needs }),
       lifecycle: 'creating',
       lock: { holder: self, epoch: epoch(1) },
       metadata: {},

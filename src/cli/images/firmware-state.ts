@@ -1,0 +1,84 @@
+// Examines UEFI variables and TPM state from another hypervisor before they are imported. Both are copied as they are.
+
+import { mkdtemp, open, rm, stat } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { efivarsBytes, tpmStateBytes } from '../../model/vm/firmware.ts';
+import { UsageError } from '../shell/failure.ts';
+import { type Image, inspectDiskImage } from './inspect.ts';
+import { qemuImg } from './qemu-img.ts';
+
+const headBytes = 512;
+
+/** `sizeBytes` is what the object needs: a volume may be larger than the variables in it. */
+export async function inspectEfivars(file: string): Promise<Image> {
+  const { image, head } = await inspect(file);
+  // The header of a firmware volume, as in the UEFI PI specification.
+  const sizeBytes = head.toString('latin1', 40, 44) === '_FVH' ? head.readUInt32LE(32) : 0;
+  if (Object.values<number>(efivarsBytes).includes(sizeBytes) && image.sizeBytes >= sizeBytes) {
+    return { ...image, sizeBytes, isCut: true };
+  }
+  throw new UsageError(
+    `${image.path} does not hold the UEFI variables of OVMF.`,
+    "Name libvirt's nvram file or Proxmox's efidisk0.",
+  );
+}
+
+/** Takes swtpm's directory, its file `tpm2-00.permall`, its single-file format, or an export of the object `tpm`. */
+export async function inspectTpmState(file: string): Promise<Image> {
+  const isDirectory = (await stat(file).catch(() => null))?.isDirectory() === true;
+  const { image, head } = await inspect(isDirectory ? join(file, 'tpm2-00.permall') : file);
+  const magic = head.toString('latin1', 0, 8);
+  if (
+    magic === 'HFTPM001' ||
+    (head.every((byte) => byte === 0) && image.sizeBytes === tpmStateBytes)
+  )
+    return image;
+  // The first entry of the single-file format gives the offset of the permanent state.
+  const blob = magic === 'nilmptws' ? head.subarray(head.readUInt32LE(12)) : head;
+  const isBlob = blob.length >= 10 && blob[0] === 2 && blob.readUInt16BE(2) === 10;
+  if (isBlob && blob.readUInt16BE(4) !== 0) {
+    throw new UsageError(`${image.path} is encrypted.`, 'Only unencrypted state can be imported.');
+  }
+  if (isBlob && blob.readUInt32BE(6) <= (await fileBytes(image))) {
+    return { ...image, sizeBytes: Math.min(image.sizeBytes, tpmStateBytes), isCut: true };
+  }
+  throw new UsageError(
+    `${image.path} does not hold the state of a TPM.`,
+    "Name swtpm's tpm2-00.permall or Proxmox's tpmstate0.",
+  );
+}
+
+/** qemu-img rounds a raw file up to whole sectors. */
+async function fileBytes({ path, format, sizeBytes }: Image): Promise<number> {
+  const file = await stat(path);
+  return format === 'raw' && file.isFile() ? file.size : sizeBytes;
+}
+
+async function inspect(file: string): Promise<{ image: Image; head: Buffer }> {
+  const raw = await inspectDiskImage(resolve(file), 'raw');
+  const head = await readHead(raw.path);
+  if (head.toString('latin1', 0, 4) !== 'QFI\xfb') return { image: raw, head };
+  const image = await inspectDiskImage(raw.path, 'qcow2');
+  const folder = await mkdtemp(join(tmpdir(), 'holdfast-'));
+  try {
+    const copy = join(folder, 'head');
+    const operands = [`bs=${headBytes}`, 'count=1', `if=${image.path}`, `of=${copy}`];
+    const { status, stderr } = await qemuImg(['dd', '-f', 'qcow2', ...operands], () => {});
+    if (status !== 0) throw new UsageError(`${image.path} cannot be read: ${stderr}.`);
+    return { image, head: await readHead(copy) };
+  } finally {
+    await rm(folder, { recursive: true, force: true });
+  }
+}
+
+async function readHead(path: string): Promise<Buffer> {
+  const head = Buffer.alloc(headBytes);
+  const file = await open(path);
+  try {
+    await file.read(head, 0, headBytes, 0);
+  } finally {
+    await file.close();
+  }
+  return head;
+}

@@ -1,0 +1,12 @@
+// The features that a host must know to run a VM, as its record lists them in `needs`.
+
+import { rbdNeed } from '../storage/storage.ts';
+import { firmwareNeed, isFirmwareState } from './firmware.ts';
+import { isRbdDisk, type VmSpec } from './vm.ts';
+
+export function needsOf(spec: VmSpec): string[] {
+  return [
+    ...(spec.disks.some(isRbdDisk) ? [rbdNeed] : []),
+    ...(spec.disks.some(isFirmwareState) ? [firmwareNeed] : []),
+  ];
+}
