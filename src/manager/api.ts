@@ -16,6 +16,8 @@ import type { VmRecovery } from '../model/recovery.ts';
 import type { RestartReason } from '../model/restart.ts';
 import type { HostCapabilities, Offer } from '../model/vm/capabilities.ts';
 import type { CloudInit } from '../model/vm/cloud-init.ts';
+import type { DiskSettings } from '../model/vm/disk-settings.ts';
+import type { MachineRequest, VmLabels } from '../model/vm/machine-settings.ts';
 import type { DiskFormat } from '../model/vm/path-disk.ts';
 import type { Boot, BootDevice, HaRules, Idempotency, VmSpec } from '../model/vm/vm.ts';
 import type { Warning } from '../model/warnings.ts';
@@ -50,6 +52,7 @@ import type { VmPlanOf } from './plan/vm-plan.ts';
 import type { Upgrade } from './settings/upgrade.ts';
 import type { Tasks } from './tasks/tasks.ts';
 import type { VmCondition } from './vm/condition.ts';
+import type { DiskSettingsChanges } from './vm/devices/machine.ts';
 import type { HardwareRequest } from './vm/hardware.ts';
 import type { VmImport } from './vm/import.ts';
 import type { VmInfo } from './vm/info.ts';
@@ -119,7 +122,7 @@ export type Snapshot = SnapshotOf<ClusterStatus>;
 export type Monitoring = MonitoringOf<ClusterStatus>;
 
 /** A new disk (`sizeBytes`), an existing RBD `image`, or what exists at `path` on each host. */
-export interface DiskRequest {
+export interface DiskRequest extends DiskSettings {
   readonly sizeBytes?: number;
   readonly policy?: string | StoragePolicy;
   readonly required?: boolean;
@@ -133,7 +136,13 @@ export interface DiskRequest {
 
 /** The VM that a user asks for, and where to place its objects. Names of policies are resolved against the cluster's
  * policies. */
-export interface VmRequest extends VmPlacement, FirmwareRequest, HardwareRequest, Partial<HaRules> {
+export interface VmRequest
+  extends VmPlacement,
+    MachineRequest,
+    VmLabels,
+    FirmwareRequest,
+    HardwareRequest,
+    Partial<HaRules> {
   readonly name: string;
   readonly cpus?: number;
   readonly memoryBytes: number;
@@ -144,6 +153,7 @@ export interface VmRequest extends VmPlacement, FirmwareRequest, HardwareRequest
   readonly nics?: readonly NicRequest[];
   /** Adds a disk object for an ISO image of this size. */
   readonly cdrom?: { readonly sizeBytes: number };
+  readonly cdrom2?: { readonly sizeBytes: number };
   readonly bootOrder?: readonly BootDevice[];
   readonly cloudInit?: CloudInit;
   /** Accept placement rules that contradict those of other VMs. */
@@ -153,14 +163,21 @@ export interface VmRequest extends VmPlacement, FirmwareRequest, HardwareRequest
 }
 
 type Settable = Pick<VmSpec, 'name' | 'cpus' | 'memoryBytes' | 'boot' | 'protected' | 'priority'>;
-type Removable = Omit<HaRules, 'priority'> & Pick<VmSpec, 'bootOrder'>;
+type Removable = Omit<HaRules, 'priority'> &
+  Pick<VmSpec, 'bootOrder'> &
+  Pick<MachineRequest, 'uuid' | 'topology'>;
 
 /** Absent fields stay as they are; null removes a setting. */
 export type VmChange = Partial<Settable> & {
   readonly [Key in keyof Removable]?: NonNullable<Removable[Key]> | null;
 } & Pick<VmRequest, 'skipRuleCheck'> &
   NicChanges &
-  HardwareRequest;
+  Omit<MachineRequest, 'uuid' | 'topology'> &
+  VmLabels & {
+    readonly addTags?: readonly string[];
+    readonly removeTags?: readonly string[];
+    readonly disks?: DiskSettingsChanges;
+  } & HardwareRequest;
 
 export interface VmDefinition extends VmRequest {
   /** The caller will fill the disks, so they need all their space at once. */

@@ -7,12 +7,13 @@ import type { ObjectRecord } from './record.ts';
 import { rbdNeed } from './storage/storage.ts';
 import { version } from './version.ts';
 import { firmwareNeed } from './vm/firmware.ts';
+import { guestDevicesNeed } from './vm/machine-settings.ts';
 
 /** The highest level that this build supports. */
 export const supportedLevel = 2;
 
 /** The entries of a record's `needs` that this build understands. */
-export const knownNeeds: readonly string[] = [rbdNeed, firmwareNeed];
+export const knownNeeds: readonly string[] = [rbdNeed, guestDevicesNeed, firmwareNeed];
 
 export type Build = {
   readonly version: string;

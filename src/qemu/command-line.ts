@@ -7,6 +7,7 @@
 
 import { basename, dirname } from 'node:path';
 import { type VmId, vmId } from '../model/ids.ts';
+import { uuidOf } from '../model/vm/machine-settings.ts';
 import { type BootIndexes, bootIndexesOf } from './devices/boot-order.ts';
 import { cdromArguments } from './devices/cdrom.ts';
 import { type Accelerator, cpuOption } from './devices/cpu.ts';
@@ -70,13 +71,6 @@ export function vmOfQmpChardev(argument: string, runDir: string): VmId | null {
   const vm = vmId(basename(dirname(path)));
   const { qmpSocket } = runFiles(runDir, vm);
   return path !== '' && escaped(qmpSocket) === path ? vm : null;
-}
-
-/** The UUID of a VM whose id is 128 bits in hexadecimal, else null. */
-export function uuidOf(vm: string): string | null {
-  const hex = vm.replaceAll('-', '').toLowerCase();
-  if (!/^[0-9a-f]{32}$/.test(hex)) return null;
-  return hex.replace(/^(.{8})(.{4})(.{4})(.{4})(.{12})$/, '$1-$2-$3-$4-$5');
 }
 
 /** A Unix socket at which QEMU listens. Output is discarded while nobody is connected. */

@@ -2,8 +2,9 @@
 
 import { expect, test } from 'vitest';
 import { epoch, vmId } from '../../src/model/ids.ts';
+import { uuidOf } from '../../src/model/vm/machine-settings.ts';
 import type { GuestLaunch } from '../../src/ports/guests.ts';
-import { commandLine, qmpChardev, uuidOf } from '../../src/qemu/command-line.ts';
+import { commandLine, qmpChardev } from '../../src/qemu/command-line.ts';
 import { runFiles, socketPathProblem } from '../../src/qemu/run-files.ts';
 
 const launch: GuestLaunch = {

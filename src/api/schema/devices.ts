@@ -132,8 +132,10 @@ export const CloudInit = closed({
 });
 
 export const BootOrder = Type.Array(
-  Type.Enum([...bootDevices], { description: 'disk, cdrom or net' }),
-  { minItems: 1, maxItems: bootDevices.length, description: 'a list of disk, cdrom and net' },
+  Type.Enum([...bootDevices], {
+    description: 'disk, cdrom, cdrom2, net, or a name such as disk1 or nic0',
+  }),
+  { minItems: 1, maxItems: bootDevices.length, description: 'a list of boot devices' },
 );
 
 const CpuModel = Type.Enum([...cpuModels], { description: `one of ${cpuModels.join(', ')}` });

@@ -1,6 +1,7 @@
 // Schemas of changes to an existing VM, and of an import.
 
 import { type Static, type TSchema, Type } from 'typebox';
+import { cdromNames } from '../../model/vm/vm.ts';
 import {
   closed,
   type DeepReadonly,
@@ -11,6 +12,14 @@ import {
   text,
 } from './common.ts';
 import { BootOrder, hardwareChoice, NicRequest, NicRequests } from './devices.ts';
+import {
+  Bandwidth,
+  diskSettings,
+  Iops,
+  limitsSchema,
+  machineSettings,
+  vmLabels,
+} from './hardware/machine.ts';
 import type { VmReply } from './vm.ts';
 import { haRules, VmRequestSchema } from './vm-request.ts';
 
@@ -21,12 +30,39 @@ function removable<Schema extends TSchema>(schema: Schema, expected: string) {
 
 const { name, cpus, memoryBytes, boot, protected: isProtected } = VmRequestSchema.properties;
 
+const orNull = <Schema extends TSchema>(schema: Schema) =>
+  Type.Union([schema, Type.Null()], {
+    description: `${(schema as { description?: string }).description}, or null`,
+  });
+
+const DiskChange = closed({
+  bus: diskSettings.bus,
+  serial: removable(diskSettings.serial, 'a serial number'),
+  limits: optional(
+    Type.Union([limitsSchema(orNull(Iops), orNull(Bandwidth)), Type.Null()], {
+      description: 'limits, or null',
+    }),
+    'Limits that are not named stay. Null removes one, or all.',
+  ),
+});
+
 export const VmChangeSchema = closed({
   name: optional(name, 'The new name.'),
   memoryBytes: Type.Optional(memoryBytes),
   ...{ cpus, boot, protected: isProtected, priority: haRules.priority },
   ...hardwareChoice,
-  bootOrder: removable(BootOrder, 'a list of disk, cdrom and net'),
+  ...machineSettings,
+  uuid: removable(machineSettings.uuid, 'a UUID'),
+  topology: removable(machineSettings.topology, '`sockets`, `cores` and `threads`'),
+  tags: optional(vmLabels.tags, 'Replaces all tags.'),
+  addTags: optional(vmLabels.tags, 'Tags to add.'),
+  removeTags: optional(vmLabels.tags, 'Tags to remove.'),
+  description: optional(vmLabels.description, 'As at creation; empty text removes it.'),
+  disks: optional(
+    Type.Record(Type.String(), DiskChange),
+    'Settings of disks, by name. Limits take effect at once, the others at the next start.',
+  ),
+  bootOrder: removable(BootOrder, 'a list of boot devices'),
   after: removable(haRules.after, 'a list of VM names'),
   readyWhen: removable(haRules.readyWhen, 'started, heard'),
   separate: removable(haRules.separate, 'a group name, a list of them'),
@@ -53,6 +89,11 @@ export type VmChangeBody = DeepReadonly<Static<typeof VmChangeSchema>>;
 
 export const CdromRequestSchema = closed({
   ejected: field(Flag, 'True empties the drive; false inserts the image again.'),
+  drive: optional(
+    Type.Enum([...cdromNames], { description: cdromNames.join(' or ') }),
+    'The drive.',
+    '`cdrom`',
+  ),
 });
 
 /** The first line of the reply to `POST /v1/imports`. */

@@ -17,6 +17,7 @@ import {
   VmNameOrId,
 } from './common.ts';
 import { BootOrder, CloudInit, hardwareChoice, NicRequests } from './devices.ts';
+import { diskSettings, machineSettings, vmLabels } from './hardware/machine.ts';
 import { efivarsKey, firmwareChoice } from './operations/firmware.ts';
 
 export const policyKeys = {
@@ -178,11 +179,23 @@ export const diskKeys = {
     Type.String({ minLength: 1, maxLength: 200, description: 'the name of an RBD image' }),
     'An existing RBD image of `storage`, which is adopted in place. It is not removed with the VM.',
   ),
+  ...diskSettings,
 };
+
+const Iso = closed({
+  sizeBytes: field(
+    Type.Integer({ minimum: 1, description: 'a number of bytes' }),
+    'Size of the ISO image.',
+  ),
+});
 
 export const VmRequestSchema = closed({
   name: field(VmName, 'Name of the VM, unique in the cluster.'),
-  cpus: optional(between(1, limits.maxCpus), 'Number of vCPUs.', '`1`'),
+  cpus: optional(
+    between(1, limits.maxCpus),
+    'Number of vCPUs.',
+    '`1`, or as many as `topology` has',
+  ),
   memoryBytes: field(
     Type.Integer({
       minimum: limits.minMemoryBytes,
@@ -207,21 +220,20 @@ export const VmRequestSchema = closed({
   boot: optional(Boot, bootMeaning, '`disk` with `cdrom` or `secureBoot`, else `counter`'),
   protected: optional(Flag, 'Whether HA restarts the VM after a failure.', '`true`'),
   nics: optional(NicRequests, 'The network cards, named `nic0`, `nic1` and so on.'),
-  cdrom: optional(
-    closed({
-      sizeBytes: field(
-        Type.Integer({ minimum: 1, description: 'a number of bytes' }),
-        'Size of the ISO image.',
-      ),
-    }),
-    'Adds the disk object `cdrom` for an ISO image.',
+  cdrom: optional(Iso, 'Adds the disk object `cdrom` for an ISO image.'),
+  cdrom2: optional(Iso, 'Adds the disk object `cdrom2` for an ISO image in a second drive.'),
+  bootOrder: optional(
+    BootOrder,
+    'What the firmware tries, in this order: `disk` (all disks), `cdrom`, `cdrom2`, `net` (all cards), or single devices such as `disk1` and `nic0`.',
+    '`[disk, cdrom]`',
   ),
-  bootOrder: optional(BootOrder, 'What the firmware tries, in this order.', '`[disk, cdrom]`'),
   cloudInit: optional(
     CloudInit,
     'Gives the guest a NoCloud seed, with the name of the VM as host name. It cannot be changed later, and operators can read it.',
   ),
   ...hardwareChoice,
+  ...machineSettings,
+  ...vmLabels,
   ...firmwareChoice,
   efivars: efivarsKey,
   ...haRules,

@@ -17,6 +17,7 @@ import {
   texts,
 } from './common.ts';
 import { BootOrder, CloudInit, HardwareReply, NicReply } from './devices.ts';
+import { diskSettings, machineSettings, vmLabels } from './hardware/machine.ts';
 import { ObjectViewSchema } from './object.ts';
 import { firmwareReply } from './operations/firmware.ts';
 import { MigrationSchema } from './operations/migration.ts';
@@ -49,7 +50,7 @@ const Redundancy = closed({
 
 const DiskSpec = Type.Union([
   closed({
-    name: text('`disk0`, `disk1` and so on, or `cdrom`.'),
+    name: text('`disk0`, `disk1` and so on, `cdrom` or `cdrom2`.'),
     sizeBytes: integer('Size of a disk object.'),
     policy: field(StoragePolicySchema, 'Storage policy of a disk object.'),
     required: optional(Type.Boolean(), 'False: the VM starts without it.'),
@@ -58,11 +59,13 @@ const DiskSpec = Type.Union([
       'The object is no hard disk: it holds an ISO image, the UEFI variables or the state of the TPM.',
     ),
     ejected: optional(Type.Boolean(), 'The CD-ROM drive is empty.'),
+    ...diskSettings,
   }),
   closed({
     name: Type.String(),
     path: text('Path of a disk on shared storage.'),
     format: field(DiskFormat, 'Format of a disk on shared storage.'),
+    ...diskSettings,
   }),
   closed({
     name: Type.String(),
@@ -73,6 +76,7 @@ const DiskSpec = Type.Union([
       Type.Literal(true),
       'The image existed before the VM, and is not removed with it.',
     ),
+    ...diskSettings,
   }),
 ]);
 
@@ -91,6 +95,8 @@ export const VmSpecSchema = closed({
   cloudInit: optional(CloudInit, 'The cloud-init settings. A viewer gets no `userData`.'),
   bootOrder: optional(BootOrder, 'What the firmware tries, in this order.'),
   ...firmwareReply,
+  ...machineSettings,
+  ...vmLabels,
   version: optional(Type.Integer(), 'Counts the changes that HA must know of.'),
   idempotency: optional(
     closed({

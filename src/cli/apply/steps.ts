@@ -54,7 +54,7 @@ export async function planSteps(client: ApiClient, sources: readonly VmSource[])
 }
 
 /** An image is only the first content of a disk. For a VM that exists it is not read, and may be long gone. */
-function withoutImages({ disks, efivars, tpmState, cdrom, ...rest }: VmSource): ImportPlan {
+function withoutImages({ disks, efivars, tpmState, cdrom, cdrom2, ...rest }: VmSource): ImportPlan {
   const body = {
     ...(efivars === undefined ? {} : { firmware: 'uefi' as const }),
     ...(tpmState === undefined ? {} : { tpm: true }),
@@ -64,6 +64,7 @@ function withoutImages({ disks, efivars, tpmState, cdrom, ...rest }: VmSource): 
       return disk;
     }),
     ...(cdrom === undefined ? {} : { cdrom: { sizeBytes: 1 } }), // only its presence is compared
+    ...(cdrom2 === undefined ? {} : { cdrom2: { sizeBytes: 1 } }),
   };
   return { body, images: new Map() };
 }

@@ -65,7 +65,13 @@ export function ipArgument(text: string): IpConfig {
 }
 
 export function bootOrderArgument(text: string): BootDevice[] {
-  return text.split(',').map((device) => oneOf(bootDevices)(device.trim()));
+  return text.split(',').map((word) => {
+    const device = bootDevices.find((one) => one === word.trim());
+    if (device !== undefined) return device;
+    throw new InvalidArgumentError(
+      'Expected disk, cdrom, cdrom2, net, or a name such as disk1 or nic0.',
+    );
+  });
 }
 
 /** The value of `--boot`, where people tend to put an installer. */

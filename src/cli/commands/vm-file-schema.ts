@@ -4,6 +4,13 @@ import { type Static, Type } from 'typebox';
 import { closed, field, formerName, type KeyNotes, optional } from '../../api/schema/common.ts';
 import { cloudInit } from '../../api/schema/devices.ts';
 import {
+  Iops,
+  limitsMeaning,
+  limitsSchema,
+  machineSettings,
+  vmLabels,
+} from '../../api/schema/hardware/machine.ts';
+import {
   bootMeaning,
   diskKeys,
   Policy,
@@ -57,6 +64,13 @@ const DiskKeys = closed({
   ),
   policy: policyKey(diskKeys.policy),
   required: diskKeys.required,
+  bus: diskKeys.bus,
+  serial: diskKeys.serial,
+  limits: optional(
+    limitsSchema(Iops, Size),
+    `${limitsMeaning} A bandwidth is a size, such as \`100MiB\`.`,
+    'none',
+  ),
 });
 
 const Disk = Type.Union([Type.String(), Type.Integer(), DiskKeys], {
@@ -93,6 +107,7 @@ export const VmFileSchema = closed({
     File,
     'ISO image to import as the disk object `cdrom`. The VM starts without it if it is inaccessible.',
   ),
+  cdrom2: optional(File, 'ISO image for a second drive, such as one with drivers.'),
   boot: optional(
     api.boot,
     bootMeaning,
@@ -112,6 +127,8 @@ export const VmFileSchema = closed({
     File,
     "TPM state to import at creation: swtpm's `tpm2-00.permall`, or Proxmox's tpmstate0. Implies `tpm`.",
   ),
+  ...machineSettings,
+  ...vmLabels,
   nics: api.nics,
   cloudInit: optional(
     CloudInit,

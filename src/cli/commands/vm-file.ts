@@ -9,12 +9,13 @@ import { OfflineCheck } from '../../manager/vm/offline-check.ts';
 import { limits } from '../../model/limits.ts';
 import { foldName } from '../../model/names.ts';
 import { defaultPolicy } from '../../model/policy.ts';
+import { bandwidthKeys, bandwidthRange, type DiskLimits } from '../../model/vm/disk-settings.ts';
 import { diskFormats } from '../../model/vm/path-disk.ts';
 import { YamlFile } from '../../reader/documents.ts';
 import { resolvePath, withHome } from '../../reader/paths.ts';
 import type { Place } from '../../reader/place.ts';
 import { fileLabel, InvalidFile } from '../../reader/problems.ts';
-import { diskSizeAt, memorySizeAt } from '../../reader/scalars.ts';
+import { diskSizeAt, memorySizeAt, sizeAt } from '../../reader/scalars.ts';
 import { readBySchema } from '../../reader/schema.ts';
 import { readYamlText } from '../../reader/text-file.ts';
 import type { DiskSource, VmSource } from '../images/import.ts';
@@ -98,7 +99,7 @@ async function readVm(place: Place, file: string, batch: Batch): Promise<VmSourc
     if (batch.needsImages && !existsSync(near(path))) at.report(`there is no file ${near(path)}`);
     return near(path);
   };
-  const { memory: _, disks, cdrom, cloudInit, policy, ...rest } = withApiNames(spec);
+  const { memory: _, disks, cdrom, cdrom2, cloudInit, policy, ...rest } = withApiNames(spec);
   const vm: VmSource = {
     ...rest,
     name: batch.name ?? spec.name,
@@ -107,6 +108,7 @@ async function readVm(place: Place, file: string, batch: Batch): Promise<VmSourc
     ...defined({
       policy: wholePolicy(policy),
       cdrom: cdrom && image(place.child('cdrom'), cdrom),
+      cdrom2: cdrom2 && image(place.child('cdrom2'), cdrom2),
       efivars: spec.efivars && image(place.child('efivars'), spec.efivars),
       tpmState: spec.tpmState && image(place.child('tpmState'), spec.tpmState),
       cloudInit: cloudInit && (await withFiles(place.child('cloudInit'), cloudInit, near)),
@@ -176,6 +178,8 @@ function readDisk(
     ...(size === undefined ? {} : sized(place.child('size'))),
     ...defined({ path: path && withHome(path), policy: wholePolicy(policy), required }),
     ...defined({ storage, image: disk.image }),
+    ...defined({ bus: disk.bus, serial: disk.serial }),
+    ...(disk.limits && { limits: readLimits(place.child('limits'), disk.limits) }),
   };
   if (from !== undefined) {
     return { ...common, from: { file: image(place.child('from'), from), ...defined({ format }) } };
@@ -187,8 +191,22 @@ function readDisk(
   return { ...common, ...defined({ format: stored }) };
 }
 
+function readLimits(place: Place, given: object): DiskLimits {
+  const sizes = bandwidthKeys
+    .filter((key) => key in given)
+    .map((key) => [key, sizeAt(place.child(key), bandwidthRange) ?? bandwidthRange.minBytes]);
+  return { ...given, ...Object.fromEntries(sizes) };
+}
+
 /** The sizes of images are not known yet. */
-function withoutFiles({ disks, efivars, tpmState, cdrom, ...rest }: VmSource): VmRequestBody {
+function withoutFiles({
+  disks,
+  efivars,
+  tpmState,
+  cdrom,
+  cdrom2,
+  ...rest
+}: VmSource): VmRequestBody {
   const least = { sizeBytes: limits.minDiskBytes };
   return {
     ...(efivars === undefined ? {} : { firmware: 'uefi' }),
@@ -196,6 +214,7 @@ function withoutFiles({ disks, efivars, tpmState, cdrom, ...rest }: VmSource): V
     ...rest,
     disks: disks.map(({ from, ...disk }) => (from === undefined ? disk : { ...least, ...disk })),
     ...(cdrom === undefined ? {} : { cdrom: least }),
+    ...(cdrom2 === undefined ? {} : { cdrom2: least }),
   };
 }
 

@@ -8,7 +8,7 @@ import type { VmRequestBody } from '../../api/schema/vm-request.ts';
 import { limits } from '../../model/limits.ts';
 import { formatSize, roundSize } from '../../model/quantities.ts';
 import { efivarsName, tpmName } from '../../model/vm/firmware.ts';
-import { cdromName } from '../../model/vm/vm.ts';
+import { type CdromName, cdromNames } from '../../model/vm/vm.ts';
 import { UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { inspectEfivars, inspectTpmState } from './firmware-state.ts';
@@ -24,10 +24,11 @@ export type DiskSource = DiskBody & {
 };
 
 /** A request whose images are still files. */
-export interface VmSource extends Omit<VmRequestBody, 'disks' | 'efivars' | 'cdrom'> {
+export interface VmSource extends Omit<VmRequestBody, 'disks' | 'efivars' | CdromName> {
   readonly disks: readonly DiskSource[];
   /** The path of an ISO image. */
   readonly cdrom?: string;
+  readonly cdrom2?: string;
   /** The paths of UEFI variables and of TPM state. They imply `firmware: uefi` and `tpm`. */
   readonly efivars?: string;
   readonly tpmState?: string;
@@ -63,6 +64,7 @@ export async function planImport({ efivars, tpmState, ...source }: VmSource): Pr
 async function planDisks({
   disks,
   cdrom,
+  cdrom2,
   ...rest
 }: Omit<VmSource, 'efivars' | 'tpmState'>): Promise<ImportPlan> {
   const images = new Map<string, Image>();
@@ -72,10 +74,15 @@ async function planDisks({
     if (image !== null) images.set(`disk${index}`, image);
     sized.push(image === null ? disk : { ...disk, sizeBytes: diskSize(image, disk.sizeBytes) });
   }
-  if (cdrom === undefined) return { body: { ...rest, disks: sized }, images };
-  const iso = await inspectIso(cdrom);
-  images.set(cdromName, iso);
-  return { body: { ...rest, disks: sized, cdrom: { sizeBytes: iso.sizeBytes } }, images };
+  const drives: Partial<Record<CdromName, { sizeBytes: number }>> = {};
+  for (const drive of cdromNames) {
+    const file = { cdrom, cdrom2 }[drive];
+    if (file === undefined) continue;
+    const iso = await inspectIso(file);
+    images.set(drive, iso);
+    drives[drive] = { sizeBytes: iso.sizeBytes };
+  }
+  return { body: { ...rest, disks: sized, ...drives }, images };
 }
 
 function diskSize({ path, sizeBytes }: Image, wantedBytes: number | undefined): number {

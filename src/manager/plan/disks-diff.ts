@@ -8,6 +8,7 @@ import { builtInStorage } from '../../model/storage/storage.ts';
 import type { CloudInit } from '../../model/vm/cloud-init.ts';
 import { formatOf } from '../../model/vm/path-disk.ts';
 import {
+  cdromNames,
   cdromOf,
   type DiskSpec,
   hardDisks,
@@ -39,7 +40,6 @@ export async function diffDisks(
   policies: Policies,
 ): Promise<DisksDiff> {
   const diff: DisksDiff = { differences: [], disks: [], immutable: [], notes: [] };
-  const cdrom = cdromOf(spec);
   const current = hardDisks(spec.disks);
   const common = request.policy && (await policies.resolve('policy', request.policy));
 
@@ -70,10 +70,13 @@ export async function diffDisks(
   for (const { name } of current.slice(request.disks.length)) {
     diff.immutable.push(`${name} is missing from the definition, and a disk is never removed`);
   }
-  if (cdrom === null && request.cdrom !== undefined) {
-    diff.immutable.push('cdrom is new, and a CD-ROM cannot be added to an existing VM');
+  for (const drive of cdromNames) {
+    const cdrom = cdromOf(spec, drive);
+    if (cdrom !== null) compare(cdrom, common || undefined, cdrom.required !== false);
+    else if (request[drive] !== undefined) {
+      diff.immutable.push(`${drive} is new, and a CD-ROM cannot be added to an existing VM`);
+    }
   }
-  if (cdrom !== null) compare(cdrom, common || undefined, cdrom.required !== false);
   diff.immutable.push(...seedMismatches(spec, request));
   diff.notes.push(...placementNotes(objects, request));
   return diff;

@@ -5,6 +5,7 @@ import type { Ha } from '../../ha/api.ts';
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
+import { cpusOf, maxTags } from '../../model/vm/machine-settings.ts';
 import { cdromOf, type VmSpec } from '../../model/vm/vm.ts';
 import type { Runner } from '../../runner/api.ts';
 import type { SpecEditor, StorageCatalog, VmView } from '../../storage/api/storage.ts';
@@ -12,6 +13,13 @@ import type { Emit } from '../../telemetry/event-log.ts';
 import type { VmChange } from '../api.ts';
 import type { Upgrade } from '../settings/upgrade.ts';
 import { specCheck, type VmCondition } from './condition.ts';
+import {
+  assertMachineLevel,
+  assertTopology,
+  assertUuidFree,
+  withChangedDisks,
+  withStoredSettings,
+} from './devices/machine.ts';
 import {
   assertSomeHostCanRun,
   assertSomeHostIsLargeEnough,
@@ -53,7 +61,9 @@ export function createVmChanges(options: {
     if (problem !== null) throw refused('boot', problem);
   }
 
-  function assertValues(vm: VmId, { name, memoryBytes, cpus }: VmChange): void {
+  function assertValues(vm: VmId, { name, memoryBytes, cpus, topology, uuid }: VmChange): void {
+    if (topology) within('topology', cpusOf(topology), 1, limits.maxCpus);
+    if (uuid) assertUuidFree(uuid, storage.vms(), vm);
     if (memoryBytes !== undefined) {
       withinSize('memoryBytes', memoryBytes, limits.minMemoryBytes, limits.maxMemoryBytes);
     }
@@ -67,7 +77,9 @@ export function createVmChanges(options: {
 
   /** Returns a pure function, because the register may call it several times. */
   function editor(vm: VmId, change: VmChange): (current: VmSpec) => VmSpec {
-    const { nics, addNics, machineType, cpuModel, skipRuleCheck: _skip, ...plain } = change;
+    const { nics, addNics, machineType, cpuModel, skipRuleCheck: _skip, ...rest } = change;
+    const { disks, addTags = [], removeTags = [], ...values } = rest;
+    const plain = { ...(values.topology ? { cpus: cpusOf(values.topology) } : {}), ...values };
     const hosts = ha.hosts();
     const touchesNics = nics !== undefined || addNics !== undefined;
     const owners = macOwners(touchesNics ? storage.vms().filter((one) => one.vm !== vm) : []);
@@ -75,6 +87,11 @@ export function createVmChanges(options: {
       // The flag goes with the groups that it applies to.
       const implied = plain.separate === null ? { separateRequired: null } : {};
       let spec = merged(current, { ...implied, ...plain });
+      const tags = [...(spec.tags ?? []), ...addTags].filter((tag) => !removeTags.includes(tag));
+      spec = withStoredSettings({ ...withChangedDisks(spec, disks ?? {}), tags });
+      within('number of tags', spec.tags?.length ?? 0, 0, maxTags);
+      assertTopology(spec);
+      assertMachineLevel(spec, upgrade);
       assertPlacementRules(spec, upgrade);
       if (touchesNics) spec = withCards(spec, changedNics(vm, spec.nics ?? [], change, owners));
       if (touchesNics || machineType !== undefined || cpuModel !== undefined) {
@@ -170,7 +187,7 @@ export function createVmChanges(options: {
 
 function merged(
   spec: VmSpec,
-  values: Omit<VmChange, keyof (NicChanges & HardwareRequest)>,
+  values: Omit<VmChange, keyof (NicChanges & HardwareRequest) | 'disks'>,
 ): VmSpec {
   const entries = Object.entries({ ...spec, ...values }).filter(([, value]) => value !== null);
   return normalised(Object.fromEntries(entries) as Partial<VmSpec> as VmSpec);

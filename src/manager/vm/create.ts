@@ -10,6 +10,7 @@ import type { Emit } from '../../telemetry/event-log.ts';
 import type { Policies, VmRequest } from '../api.ts';
 import type { Upgrade } from '../settings/upgrade.ts';
 import { assertCloudInit } from './cloud-init.ts';
+import { assertMachineLevel, assertUuidFree } from './devices/machine.ts';
 import { assertSomeHostCanRun, withNewHardware } from './hardware.ts';
 import { changedNics, macOwners } from './nics.ts';
 import { assertFitsOtherRules, assertPlacementRules, normalised } from './placement-rules.ts';
@@ -70,6 +71,7 @@ export function createVmCreation(options: {
     const hosts = ha.hosts();
     const spec = withNewHardware({ ...base, ...devices }, request, hosts);
     assertBootOrder(spec);
+    assertMachineLevel(spec, upgrade);
     assertSomeHostCanRun(spec, hosts);
     return spec;
   }
@@ -89,6 +91,11 @@ export function createVmCreation(options: {
     if (hasImages) upgrade.require(2, 'A disk on Ceph');
     if (base.disks.some(isFirmwareState)) upgrade.require(2, 'UEFI firmware or a TPM');
     assertPlacementRules(base, upgrade);
+    assertMachineLevel(base, upgrade);
+    if (base.uuid !== undefined) {
+      await storage.caughtUp();
+      assertUuidFree(base.uuid, storage.vms());
+    }
     await assertNotMedium(base.boot, runner);
     if (pathDisks(base.disks).length > 0) await assertPathFormats(request.disks, runner);
     if (hasNics || hasImages) await storage.caughtUp(); // for the MAC addresses and images of other VMs

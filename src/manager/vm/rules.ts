@@ -38,6 +38,9 @@ export function assertBootOrder(spec: VmSpec): void {
   if (bootOrder.includes('net') && nics.length === 0) {
     throw refused('bootOrder', 'the VM has no network card', 'Add one with `--nic`.');
   }
+  const names = [...spec.disks, ...nics].map(({ name }) => name);
+  const missing = bootOrder.find((device) => /\d$/.test(device) && !names.includes(device));
+  if (missing !== undefined) throw refused('bootOrder', `the VM has no ${missing}`);
 }
 
 /** Throws for a file that has another format than it would be opened with. Only for a new VM: afterwards its guest may

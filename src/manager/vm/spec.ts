@@ -7,12 +7,14 @@ import { vmNameRule } from '../../model/names.ts';
 import type { StoragePolicy } from '../../model/policy.ts';
 import { formatSize } from '../../model/quantities.ts';
 import { builtInStorage } from '../../model/storage/storage.ts';
+import { diskSettingsOf } from '../../model/vm/disk-settings.ts';
 import { firmwareSettingsOf } from '../../model/vm/firmware.ts';
+import { cpusOf, labelsOf, machineSettingsOf } from '../../model/vm/machine-settings.ts';
 import { formatOf, isPlainPath } from '../../model/vm/path-disk.ts';
 import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
 import {
   canBoot,
-  cdromName,
+  cdromNames,
   type DiskSpec,
   isObjectDisk,
   isPathDisk,
@@ -24,6 +26,7 @@ import {
 import type { VmView } from '../../storage/api/storage.ts';
 import type { DiskRequest, Policies, VmRequest } from '../api.ts';
 import { assertFirmware, firmwareObjects } from '../firmware/request.ts';
+import { assertDiskSettings, assertTopology } from './devices/machine.ts';
 import { refused } from './refused.ts';
 
 type PolicyResolver = Pick<Policies, 'resolve'>;
@@ -31,13 +34,19 @@ type PolicyResolver = Pick<Policies, 'resolve'>;
 export async function toSpec(request: VmRequest, policies: PolicyResolver): Promise<VmSpec> {
   assertName(request.name);
   withinSize('memoryBytes', request.memoryBytes, limits.minMemoryBytes, limits.maxMemoryBytes);
-  within('cpus', request.cpus ?? 1, 1, limits.maxCpus);
+  const machine = machineSettingsOf(request);
+  const cpus = request.cpus ?? cpusOf(machine.topology);
+  assertTopology({ ...machine, cpus });
+  within(request.cpus === undefined ? 'topology' : 'cpus', cpus, 1, limits.maxCpus);
   within('number of disks', request.disks.length, 1, limits.maxDisks);
   const common = await policies.resolve('policy', request.policy);
   const disks = await Promise.all(
     request.disks.map((disk, index) => toDisk(disk, index, common, policies)),
   );
-  if (request.cdrom !== undefined) disks.push(toCdrom(request.cdrom.sizeBytes, common));
+  for (const drive of cdromNames) {
+    const iso = request[drive];
+    if (iso !== undefined) disks.push(toCdrom(drive, iso.sizeBytes, common));
+  }
   disks.push(...firmwareObjects(request, disks, common));
   if (request.policy !== undefined && objectDisks(disks).length === 0) {
     throw refused(
@@ -49,17 +58,20 @@ export async function toSpec(request: VmRequest, policies: PolicyResolver): Prom
     throw refused('disks[0].required', 'the VM boots from this disk, so it must be required');
   }
   const firmware = firmwareSettingsOf(request);
-  const boot = request.boot ?? ((request.cdrom ?? firmware.secureBoot) ? 'disk' : 'counter');
+  const boot =
+    request.boot ?? ((request.cdrom ?? request.cdrom2 ?? firmware.secureBoot) ? 'disk' : 'counter');
   assertFirmware(firmware, boot);
   return {
     name: request.name,
-    cpus: request.cpus ?? 1,
+    cpus,
     memoryBytes: request.memoryBytes,
     boot,
     disks,
     ...firmware,
     protected: request.protected ?? true,
     ...rulesOf({ ...request, priority: request.priority ?? 'medium' }),
+    ...machine,
+    ...labelsOf(request),
   };
 }
 
@@ -69,14 +81,24 @@ export function assertName(name: string): void {
 }
 
 /** The guest does not wait for its CD-ROM: a VM must restart even if its installer is lost. */
-function toCdrom(imageBytes: number, policy: StoragePolicy): DiskSpec {
-  withinSize('cdrom.sizeBytes', imageBytes, 1, limits.maxDiskBytes);
+function toCdrom(name: string, imageBytes: number, policy: StoragePolicy): DiskSpec {
+  withinSize(`${name}.sizeBytes`, imageBytes, 1, limits.maxDiskBytes);
   const blocks = Math.ceil(Math.max(imageBytes, limits.minDiskBytes) / limits.blockBytes);
   const sizeBytes = blocks * limits.blockBytes;
-  return { name: cdromName, sizeBytes, policy, required: false, media: 'cdrom' };
+  return { name, sizeBytes, policy, required: false, media: 'cdrom' };
 }
 
 export async function toDisk(
+  request: DiskRequest,
+  index: number,
+  common: StoragePolicy,
+  policies: PolicyResolver,
+): Promise<DiskSpec> {
+  assertDiskSettings(`disks[${index}]`, request);
+  return { ...(await toStoredDisk(request, index, common, policies)), ...diskSettingsOf(request) };
+}
+
+async function toStoredDisk(
   request: DiskRequest,
   index: number,
   common: StoragePolicy,

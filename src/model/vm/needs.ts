@@ -2,11 +2,13 @@
 
 import { rbdNeed } from '../storage/storage.ts';
 import { firmwareNeed, isFirmwareState } from './firmware.ts';
-import { isRbdDisk, type VmSpec } from './vm.ts';
+import { guestDevicesNeed } from './machine-settings.ts';
+import { isRbdDisk, usesGuestDevices, type VmSpec } from './vm.ts';
 
 export function needsOf(spec: VmSpec): string[] {
   return [
     ...(spec.disks.some(isRbdDisk) ? [rbdNeed] : []),
     ...(spec.disks.some(isFirmwareState) ? [firmwareNeed] : []),
+    ...(usesGuestDevices(spec) ? [guestDevicesNeed] : []),
   ];
 }

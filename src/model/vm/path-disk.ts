@@ -3,12 +3,13 @@
 // under the lock of the VM's namespace object (docs/internals/decisions/0012-disks-on-shared-storage.md).
 
 import { limits } from '../limits.ts';
+import type { DiskSettings } from './disk-settings.ts';
 
 /** Format of the file. It is never guessed from the content, because the guest writes the content. */
 export const diskFormats = ['raw', 'qcow2'] as const;
 export type DiskFormat = (typeof diskFormats)[number];
 
-export interface PathDisk {
+export interface PathDisk extends DiskSettings {
   readonly name: string;
   readonly path: string;
   readonly format: DiskFormat;

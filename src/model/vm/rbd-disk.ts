@@ -1,8 +1,9 @@
 // A disk that is an RBD image in a named storage. QEMU opens it itself. See docs/internals/protocols/ceph.md.
 
 import type { VmId } from '../ids.ts';
+import type { DiskSettings } from './disk-settings.ts';
 
-export interface RbdDisk {
+export interface RbdDisk extends DiskSettings {
   readonly name: string;
   /** The name of the storage, whose definition is a cluster setting. */
   readonly storage: string;

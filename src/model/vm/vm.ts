@@ -1,14 +1,17 @@
 // A VM's specification, stored as `vm.json` in its namespace object.
 
 import type { ObjectId } from '../ids.ts';
+import { limits } from '../limits.ts';
 import type { StoragePolicy } from '../policy.ts';
 import type { NamespaceRecord } from '../record.ts';
 import type { ImagesByStorage } from '../storage/problem.ts';
 import type { Requirements } from './capabilities.ts';
 import type { CloudInit } from './cloud-init.ts';
+import { type DiskSettings, diskSettingsOf } from './disk-settings.ts';
 import { type FirmwareMedia, type FirmwareSettings, uefiBuildOf } from './firmware.ts';
 import type { Hardware } from './hardware.ts';
-import { isBridged, type Nic } from './nic.ts';
+import { type MachineSettings, machineKeys, type VmLabels } from './machine-settings.ts';
+import { isBridged, maxNics, type Nic } from './nic.ts';
 import type { PathDisk } from './path-disk.ts';
 import type { RbdDisk } from './rbd-disk.ts';
 
@@ -17,7 +20,7 @@ import type { RbdDisk } from './rbd-disk.ts';
 export type Boot = string;
 
 /** A disk object of the store. */
-export interface ObjectDisk {
+export interface ObjectDisk extends DiskSettings {
   readonly name: string;
   readonly sizeBytes: number;
   readonly policy: StoragePolicy;
@@ -33,8 +36,20 @@ export interface ObjectDisk {
 /** Name of the disk object in a VM's CD-ROM drive. */
 export const cdromName = 'cdrom';
 
-export const bootDevices = ['disk', 'cdrom', 'net'] as const;
-export type BootDevice = (typeof bootDevices)[number];
+/** The drives, and the disk objects in them. The second one exists from feature level 2 on. */
+export const cdromNames = [cdromName, 'cdrom2'] as const;
+export type CdromName = (typeof cdromNames)[number];
+
+/** `disk` and `net` stand for all disks and all network cards. */
+const bootKinds = ['disk', 'cdrom', 'net'] as const;
+export type BootDevice = (typeof bootKinds)[number] | 'cdrom2' | `disk${number}` | `nic${number}`;
+
+export const bootDevices: readonly BootDevice[] = [
+  ...bootKinds,
+  'cdrom2',
+  ...Array.from({ length: limits.maxDisks }, (_, index) => `disk${index}` as const),
+  ...Array.from({ length: maxNics }, (_, index) => `nic${index}` as const),
+];
 
 export type DiskSpec = ObjectDisk | PathDisk | RbdDisk;
 
@@ -156,7 +171,7 @@ export function affinityScore(affinity: HostAffinity | undefined, host: string):
   return typeof rank === 'number' ? 1 + rank : 1;
 }
 
-export interface VmSpec extends HaRules, FirmwareSettings {
+export interface VmSpec extends HaRules, MachineSettings, VmLabels, FirmwareSettings {
   readonly name: string;
   readonly cpus: number;
   readonly memoryBytes: number;
@@ -187,6 +202,7 @@ export const startFields = [
   'bootOrder',
   'nics',
   'hardware',
+  ...machineKeys,
   'firmware',
   'secureBoot',
   'tpm',
@@ -197,8 +213,21 @@ export function hardDisks(disks: readonly DiskSpec[]): DiskSpec[] {
   return disks.filter((disk) => !('media' in disk));
 }
 
-export function cdromOf({ disks }: Pick<VmSpec, 'disks'>): ObjectDisk | null {
-  return objectDisks(disks).find(({ media }) => media === 'cdrom') ?? null;
+export function cdromOf(
+  { disks }: Pick<VmSpec, 'disks'>,
+  drive: CdromName = cdromName,
+): ObjectDisk | null {
+  return objectDisks(disks).find(({ media, name }) => media === 'cdrom' && name === drive) ?? null;
+}
+
+/** Whether a host must know `guestDevicesNeed` to run the VM. */
+export function usesGuestDevices(spec: VmSpec): boolean {
+  return (
+    machineKeys.some((key) => spec[key] !== undefined) ||
+    cdromOf(spec, 'cdrom2') !== null ||
+    spec.disks.some((disk) => Object.keys(diskSettingsOf(disk)).length > 0) ||
+    (spec.bootOrder ?? []).some((device) => !bootKinds.some((kind) => kind === device))
+  );
 }
 
 /** Returns what a host must offer to run the VM; undefined: any host can. */

@@ -10,11 +10,11 @@ const defaultOrder: readonly BootDevice[] = ['disk', 'cdrom'];
 export type BootIndexes = ReadonlyMap<string, number>;
 
 export function bootIndexesOf(launch: GuestLaunch): BootIndexes {
-  const devices: Record<BootDevice, readonly string[]> = {
+  const devices: Partial<Record<BootDevice, readonly string[]>> = {
     disk: diskOrderOf(launch),
     cdrom: launch.cdrom === undefined ? [] : [launch.cdrom.disk],
     net: (launch.nics ?? []).map(({ name }) => name),
   };
-  const names = (launch.bootOrder ?? defaultOrder).flatMap((kind) => devices[kind]);
+  const names = (launch.bootOrder ?? defaultOrder).flatMap((kind) => devices[kind] ?? [kind]);
   return new Map([...new Set(names)].map((name, index) => [name, index]));
 }

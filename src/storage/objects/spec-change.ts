@@ -7,6 +7,7 @@ import type { Epoch } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import { haService, protectionKey, protectionOf, restartFacts } from '../../model/protection.ts';
 import type { NamespaceRecord } from '../../model/record.ts';
+import { needsOf } from '../../model/vm/needs.ts';
 import {
   runnerService,
   specOf,
@@ -57,8 +58,14 @@ function edited(record: NamespaceRecord, change: SpecEditor): NamespaceRecord {
   if (JSON.stringify(wanted) === JSON.stringify(before)) return record;
   const spec: VmSpec = { ...wanted, version: (before.version ?? 0) + 1 };
   const files = { ...record.files, 'vm.json': JSON.stringify(spec) };
-  const noted = withStartedWith(record, before);
+  const noted = withNeeds(withStartedWith(record, before), spec);
   return bootable(record, withProtection({ ...noted, name: spec.name, files }, spec));
+}
+
+/** A need stays when its feature is removed: the running guest may still have it. */
+function withNeeds(record: NamespaceRecord, spec: VmSpec): NamespaceRecord {
+  const needs = [...new Set([...(record.needs ?? []), ...needsOf(spec)])];
+  return needs.length === 0 ? record : { ...record, needs };
 }
 
 function withStartedWith(record: NamespaceRecord, before: VmSpec): NamespaceRecord {

@@ -1,0 +1,101 @@
+// Applies and checks the optional settings of a VM's machine and disks, for creating and changing a VM.
+
+import { HoldfastError } from '../../../model/errors.ts';
+import type { VmId } from '../../../model/ids.ts';
+import {
+  bandwidthKeys,
+  type DiskBus,
+  type DiskSettings,
+  iopsKeys,
+  type LimitKey,
+  withDiskSettings,
+} from '../../../model/vm/disk-settings.ts';
+import {
+  cpusOf,
+  labelsOf,
+  machineKeys,
+  machineSettingsOf,
+  uuidOf,
+} from '../../../model/vm/machine-settings.ts';
+import { type DiskSpec, usesGuestDevices, type VmSpec } from '../../../model/vm/vm.ts';
+import type { VmView } from '../../../storage/api/storage.ts';
+import type { Upgrade } from '../../settings/upgrade.ts';
+import { refused } from '../refused.ts';
+
+/** Absent keys stay as they are; null removes a setting. */
+export interface DiskSettingsChange {
+  readonly bus?: DiskBus;
+  readonly serial?: string | null;
+  readonly limits?: { readonly [Key in LimitKey]?: number | null } | null;
+}
+
+/** By the name of the disk. */
+export type DiskSettingsChanges = Readonly<Record<string, DiskSettingsChange>>;
+
+/** QEMU limits either the total or the two directions. `key` names the disk in the error. */
+export function assertDiskSettings(key: string, { limits = {} }: DiskSettings): void {
+  for (const [total, ...directions] of [iopsKeys, bandwidthKeys]) {
+    const other = directions.find((one) => limits[one] !== undefined);
+    if (limits[total] === undefined || other === undefined) continue;
+    throw refused(`${key}.limits`, `\`${total}\` and \`${other}\` exclude each other`);
+  }
+}
+
+export function assertTopology({ cpus, topology }: Pick<VmSpec, 'cpus' | 'topology'>): void {
+  if (topology === undefined || cpusOf(topology) === cpus) return;
+  const { sockets, cores, threads } = topology;
+  const product = `${sockets} x ${cores} x ${threads} = ${cpusOf(topology)} vCPUs`;
+  const todo = 'Give a topology that fits, or none (`holdfast vm set NAME --unset topology`).';
+  throw refused('topology', `it has ${product}, and \`cpus\` is ${cpus}`, todo);
+}
+
+export function assertMachineLevel(spec: VmSpec, upgrade: Pick<Upgrade, 'require'>): void {
+  if (usesGuestDevices(spec)) upgrade.require(2, 'This setting of the virtual hardware');
+  if ((spec.tags ?? spec.description) !== undefined) upgrade.require(2, 'A tag or a description');
+}
+
+/** The directory may lag, so this catches mistakes, such as a second import, and guarantees nothing. */
+export function assertUuidFree(uuid: string, others: readonly VmView[], self?: VmId): void {
+  const wanted = uuid.toLowerCase();
+  const owner = others.find(({ vm, spec }) => vm !== self && (spec.uuid ?? uuidOf(vm)) === wanted);
+  if (owner === undefined) return;
+  throw new HoldfastError('name-in-use', `The UUID ${wanted} is in use by VM ${owner.name}`, {
+    todo: 'Choose another, or leave `uuid` out.',
+  });
+}
+
+/** Returns the definition with its machine settings and labels in their stored form. Other keys keep their order. */
+export function withStoredSettings(spec: VmSpec): VmSpec {
+  const stored = { ...machineSettingsOf(spec), ...labelsOf(spec) };
+  const own: readonly string[] = [...machineKeys, 'tags', 'description'];
+  const entries = Object.entries({ ...spec, ...stored });
+  const kept = entries.filter(([key]) => !own.includes(key) || key in stored);
+  return Object.fromEntries(kept) as Partial<VmSpec> as VmSpec;
+}
+
+export function withChangedDisks(spec: VmSpec, changes: DiskSettingsChanges): VmSpec {
+  for (const name of Object.keys(changes)) {
+    const disk = spec.disks.find((one) => one.name === name);
+    if (disk === undefined) throw refused(name, `VM ${spec.name} has no such disk`);
+    if ('media' in disk)
+      throw refused(name, 'only a hard disk has a bus, a serial number and limits');
+  }
+  const disks = spec.disks.map((disk) => {
+    const change = changes[disk.name];
+    return change === undefined ? disk : changedDisk(disk, change);
+  });
+  return { ...spec, disks };
+}
+
+function changedDisk(disk: DiskSpec, { limits, ...plain }: DiskSettingsChange): DiskSpec {
+  const settings = withoutNulls({
+    ...{ ...disk, ...plain },
+    limits: limits === null ? null : withoutNulls({ ...disk.limits, ...limits }),
+  }) as DiskSettings;
+  assertDiskSettings(disk.name, settings);
+  return withDiskSettings(disk, settings);
+}
+
+function withoutNulls(values: object): object {
+  return Object.fromEntries(Object.entries(values).filter(([, value]) => value !== null));
+}

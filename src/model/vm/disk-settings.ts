@@ -1,0 +1,56 @@
+// How a guest sees a disk, and how much it may ask of it. These settings are the same for every kind of storage, and stay
+// with a disk that moves.
+
+export const diskBuses = ['virtio', 'scsi', 'sata'] as const;
+export type DiskBus = (typeof diskBuses)[number];
+
+/** virtio and ATA have room for 20 characters. */
+export const serialPattern = '^[A-Za-z0-9_.+-]{1,20}$';
+
+export const iopsKeys = ['iops', 'readIops', 'writeIops'] as const;
+export const bandwidthKeys = ['bandwidth', 'readBandwidth', 'writeBandwidth'] as const;
+export const limitKeys = [...iopsKeys, ...bandwidthKeys] as const;
+export type LimitKey = (typeof limitKeys)[number];
+
+export const maxIops = 100_000_000;
+/** Below the least, one large request would take longer than a guest waits for it. */
+export const bandwidthRange = { minBytes: 256 * 1024, maxBytes: 2 ** 40 } as const;
+
+/** Requests and bytes per second. An absent key is no limit. */
+export type DiskLimits = { readonly [Key in LimitKey]?: number };
+
+/** A change takes effect at the VM's next start. */
+export type DiskAttachment = {
+  /** Absent: `virtio`. */
+  readonly bus?: DiskBus;
+  /** Absent: the disk's name. */
+  readonly serial?: string;
+};
+
+/** From feature level 2 on. */
+export interface DiskSettings extends DiskAttachment {
+  readonly limits?: DiskLimits;
+}
+
+/** Leaves out the default bus. */
+export function attachmentOf({ bus = 'virtio', serial }: DiskAttachment): DiskAttachment {
+  return { ...(bus === 'virtio' ? {} : { bus }), ...(serial === undefined ? {} : { serial }) };
+}
+
+/** Returns only the settings of `from`, in the form in which they are stored. */
+export function diskSettingsOf(from: DiskSettings): DiskSettings {
+  const set = limitKeys.flatMap((key) => {
+    const value = from.limits?.[key];
+    return value === undefined ? [] : [[key, value] as const];
+  });
+  return {
+    ...attachmentOf(from),
+    ...(set.length === 0 ? {} : { limits: Object.fromEntries(set) }),
+  };
+}
+
+/** Returns the disk with these settings in place of its own. */
+export function withDiskSettings<Disk extends DiskSettings>(disk: Disk, to: DiskSettings): Disk {
+  const { bus: _bus, serial: _serial, limits: _limits, ...rest } = disk;
+  return { ...rest, ...diskSettingsOf(to) } as Disk;
+}
