@@ -1,4 +1,5 @@
-// What a VM's record says about moves of its disks to other storage. See docs/internals/protocols/disk-move.md.
+// What a VM's record says about disks that are being moved, added or removed. See docs/internals/protocols/disk-move.md
+// and disk-changes.md.
 
 import type { Epoch, ObjectId } from '../ids.ts';
 import type { JsonValue } from '../json.ts';
@@ -38,6 +39,8 @@ export interface MoveState {
   readonly spares: readonly SpareDisk[];
   /** By disk, the id of its last committed move under the guest of this epoch. */
   readonly moved?: { readonly epoch: Epoch; readonly ids: Readonly<Record<string, string>> };
+  /** The last committed change of the VM's set of disks. */
+  readonly changed?: { readonly epoch: Epoch; readonly id: string };
 }
 
 export function readMoveState(value: JsonValue | undefined): MoveState {

@@ -1,4 +1,4 @@
-// Deletes what disk moves have left: abandoned targets, and former disks. The holder of the VM's lock does it; if the
+// Deletes what moves and changes of disks have left: abandoned targets, and former disks. The holder of the VM's lock does it; if the
 // lock is free, any host does, because every step may be repeated.
 
 import type { VmId } from '../../model/ids.ts';
@@ -15,6 +15,7 @@ export class MoveGarbage {
   readonly #context: RunnerContext;
   readonly #vms: LocalVms;
   readonly #watched = new Set<VmId>();
+  readonly #held = new Set<VmId>();
 
   constructor(context: RunnerContext, vms: LocalVms) {
     this.#context = context;
@@ -29,6 +30,12 @@ export class MoveGarbage {
     };
     storage.watchMetadata(runnerService, watch);
     watch();
+  }
+
+  /** Keeps this host's sweeps away from the VM's target, until the returned function is called. */
+  hold(vm: VmId): () => void {
+    this.#held.add(vm);
+    return () => void this.#held.delete(vm);
   }
 
   /** Abandons a move that is under way. `isIdle`: the clients of the images have closed them. */
@@ -82,7 +89,7 @@ export class MoveGarbage {
     if (this.#vms.isClosed) return;
     const entry = this.#vms.get(vm);
     const isBusy = entry?.isMovingDisk === true || entry?.guest?.mirror?.last?.isSettled === false;
-    if (!isBusy && (storage.vm(vm)?.lock.holder ?? self) === self) {
+    if (!isBusy && !this.#held.has(vm) && (storage.vm(vm)?.lock.holder ?? self) === self) {
       await this.collect(vm).catch((error: unknown) => {
         log.debug(`what a disk move has left is not removed yet: ${String(error)}`, { vm });
       });

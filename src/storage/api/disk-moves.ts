@@ -1,14 +1,32 @@
-// The record's part of moving a disk to other storage. See docs/internals/protocols/disk-move.md.
+// The record's part of moving, adding and removing disks. See docs/internals/protocols/disk-move.md and disk-changes.md.
 
-import type { Epoch, VmId } from '../../model/ids.ts';
+import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import type { MoveState, SpareDisk } from '../../model/storage/disk-move.ts';
+import type { SpecEditor } from './catalog.ts';
+
+/** How a target in the built-in store is placed. */
+export interface SparePlacement {
+  /** Hosts that get it if they can. */
+  readonly preferred?: readonly HostId[];
+  /** It stays empty for now, so it may be larger than the free space. */
+  readonly mayOvercommit?: boolean;
+}
 
 export interface SpareDisks {
   /** Names the target in the record, under the lock of this epoch. A disk of the built-in store is placed before that,
    * and created after it. `onNamed` gets what the record is about to say. */
-  add(vm: VmId, epoch: Epoch, target: SpareDisk, onNamed: (it: SpareDisk) => void): Promise<void>;
+  add(
+    vm: VmId,
+    epoch: Epoch,
+    target: SpareDisk,
+    onNamed: (it: SpareDisk) => void,
+    placement?: SparePlacement,
+  ): Promise<void>;
   /** Makes the target the VM's disk, and the former disk garbage, under the lock of this epoch. */
   commit(vm: VmId, epoch: Epoch, id: string): Promise<void>;
+  /** Edits the VM's list of disks, under the lock of this epoch. The target of this id, if there is one, becomes the disk
+   * of its name. Each disk that is thereby replaced or dropped becomes garbage. The record notes the id as `changed`. */
+  changeDisks(vm: VmId, epoch: Epoch, id: string, edit: SpecEditor): Promise<void>;
   /** Makes every target garbage, so that no commit can take effect later. Afterwards this host's directory has every
    * commit that did. */
   abandon(vm: VmId): Promise<MoveState>;

@@ -156,9 +156,14 @@ export class DiskOpener {
     return { device, server };
   }
 
+  /** The VM's record as it is now: disks are added and removed while others are open. */
+  current(record: NamespaceRecord): NamespaceRecord {
+    return this.options.directory.namespace(record.vm) ?? record;
+  }
+
   /** Reads the current record, because the user may have made the disk optional since it was opened. */
   isOptional(record: NamespaceRecord, object: ObjectId): boolean {
-    const { optional } = this.options.directory.namespace(record.vm) ?? record;
+    const { optional } = this.current(record);
     return optional?.includes(object) === true;
   }
 

@@ -85,7 +85,8 @@ export class VmExports {
 
   /** See `OpenDisks.openLate`. */
   async openLate(name: string): ReturnType<OpenDisks['openLate']> {
-    const { record, opening } = this;
+    const { opening } = this;
+    const record = this.opener.current(this.record);
     const existing = this.exports.find((one) => one.name === name);
     if (existing !== undefined) return { socket: existing.server.path };
     const object = record.disks.find((one) => diskName(record, one) === name);
@@ -94,10 +95,10 @@ export class VmExports {
     opening.add(object);
     try {
       // This guest has not seen the writes that the disk acknowledged earlier.
-      const request = { ...this.request, guestRuns: false };
+      const { parked: _, ...request } = { ...this.lateRequest(object), guestRuns: false };
       const result = await this.opener.tryExport(record, object, request);
       if (!('server' in result)) return result;
-      if (await this.add(result)) return { socket: result.server.path };
+      if (await this.add(result, request.isCancelled())) return { socket: result.server.path };
       return { reason: 'its VM is being stopped' };
     } finally {
       opening.delete(object);
@@ -170,26 +171,33 @@ export class VmExports {
     return isOptional && clock.now() - sinceMs >= timings.repairDelayMs ? 0 : inFlight;
   }
 
-  /** Adds an export. If the VM's disks were closed meanwhile, closes it too and returns false. */
-  private async add(one: DiskExport): Promise<boolean> {
-    if (this.isClosed) {
+  /** The request for a disk that may be removed from the VM while it is being opened. */
+  private lateRequest(object: ObjectId): OpenRequest & { isCancelled(): boolean } {
+    const isRemoved = () => !this.opener.current(this.record).disks.includes(object);
+    return { ...this.request, isCancelled: () => this.isClosed || isRemoved() };
+  }
+
+  /** Adds an export. If its open was cancelled meanwhile, closes it and returns false. */
+  private async add(one: DiskExport, isCancelled = this.isClosed): Promise<boolean> {
+    if (isCancelled) {
       await one.server.close();
       await one.disk.close();
     } else this.exports.push(one);
-    return !this.isClosed;
+    return !isCancelled;
   }
 
   /** Keeps trying to open a disk that the guest waits for, until it is open or the guest has exited. */
   private retryOpen(object: ObjectId, name: string): void {
-    const { record, request } = this;
+    const { record } = this;
+    const request = this.lateRequest(object);
     const { clock, timings, log } = this.options;
     this.opening.add(object);
     clock.after(timings.resyncRetryMs, () => {
-      if (this.isClosed) return;
+      if (request.isCancelled()) return void this.opening.delete(object);
       this.opener.tryExport(record, object, request).then(
         async (result) => {
           if ('server' in result) {
-            await this.add(result);
+            await this.add(result, request.isCancelled());
             this.opening.delete(object);
           } else if (!this.isClosed) this.retryOpen(object, name);
         },

@@ -2,7 +2,7 @@
 // disks, so whatever an interrupted creation leaves can be found and removed (janitor.ts). The VM becomes `ready` last.
 
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
-import { type VmId, vmId } from '../../model/ids.ts';
+import { type HostId, type VmId, vmId } from '../../model/ids.ts';
 import { foldName } from '../../model/names.ts';
 import { components, type DiskRecord, type NamespaceRecord } from '../../model/record.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
@@ -11,6 +11,7 @@ import { typedPeer } from '../../peer/typed-peer.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Random } from '../../ports/random.ts';
 import type { Creation, TrialPlacement, VmImages, VmPlacement } from '../api/catalog.ts';
+import type { SparePlacement } from '../api/disk-moves.ts';
 import type { ComponentMessages } from '../block/messages.ts';
 import type { Directory } from '../directory/directory.ts';
 import type { Records } from '../directory/records.ts';
@@ -103,9 +104,11 @@ export class VmCreator {
   async createDisk(
     vm: VmId,
     spec: VmSpec,
+    { preferred = [], mayOvercommit = false }: SparePlacement,
     name: (disk: DiskRecord) => Promise<void>,
   ): Promise<void> {
-    const { disks } = this.#plan(vm, spec, {}, { fill: () => Promise.resolve() });
+    const creation = { fill: () => Promise.resolve(), mayOvercommit: [mayOvercommit] };
+    const { disks } = this.#plan(vm, spec, {}, creation, [], preferred);
     this.#disks.set(vm, disks);
     try {
       for (const disk of disks) {
@@ -134,6 +137,7 @@ export class VmCreator {
     placement: VmPlacement,
     creation: Creation,
     planned: readonly DiskRecord[] = [],
+    preferred: readonly HostId[] = [],
   ): VmPlan {
     const { peer, random, sites, directory, placementHosts, members } = this.#options;
     const context: PlanContext = {
@@ -143,6 +147,7 @@ export class VmCreator {
       members: members(),
       marksPins: this.#options.marksPins?.() ?? false,
       sites,
+      preferred,
       pendingDisks: [...this.#disks.values(), planned]
         .flat()
         .filter(({ id }) => directory.disk(id) === null),

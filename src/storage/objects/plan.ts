@@ -42,6 +42,8 @@ export interface PlanContext {
   readonly hosts: readonly PlacementHost[];
   readonly members: readonly { readonly host: HostId; readonly kind: HostKind }[];
   readonly sites: Sites;
+  /** Hosts that get the first disk if they can. */
+  readonly preferred?: readonly HostId[];
   /** All hosts are of a release that knows the field `pinned`. */
   readonly marksPins?: boolean;
   /** Disks that are being created and are not in the directory yet. Their space counts as used, so that VMs created at
@@ -84,7 +86,7 @@ class Planner {
   readonly #allowDegraded: boolean;
   readonly #reserved = new Map<StoreId, Reservation>();
   /** The voters of the first disk, which all further objects prefer. */
-  #preferred: readonly HostId[] = [];
+  #preferred: readonly HostId[];
 
   constructor(
     context: PlanContext,
@@ -94,6 +96,7 @@ class Planner {
   ) {
     this.#context = context;
     this.#vm = vm;
+    this.#preferred = context.preferred ?? [];
     this.#wanted = wanted;
     this.#allowDegraded = placement.allowDegraded === true;
     this.#pinOf = pinsOf(

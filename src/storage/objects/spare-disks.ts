@@ -1,7 +1,8 @@
-// The changes of a VM's record that move one of its disks. See docs/internals/protocols/disk-move.md.
+// The changes of a VM's record that move, add or remove one of its disks. See docs/internals/protocols/disk-move.md and
+// disk-changes.md.
 
 import { HoldfastError } from '../../model/errors.ts';
-import type { HostId } from '../../model/ids.ts';
+import type { HostId, ObjectId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import { type NamespaceRecord, votingOf } from '../../model/record.ts';
 import { cephClientsKey, readClients } from '../../model/storage/clients.ts';
@@ -14,6 +15,9 @@ import {
 } from '../../model/storage/disk-move.ts';
 import { rbdNeed } from '../../model/storage/storage.ts';
 import {
+  type DetachedDisks,
+  type DiskSpec,
+  detachedKey,
   diskName,
   isObjectDisk,
   isPathDisk,
@@ -23,6 +27,7 @@ import {
   specOf,
   type VmSpec,
 } from '../../model/vm/vm.ts';
+import type { SpecEditor } from '../api/catalog.ts';
 import type { SpareDisks } from '../api/disk-moves.ts';
 import { type Directory, requireVm } from '../directory/directory.ts';
 import type { Records } from '../directory/records.ts';
@@ -30,7 +35,8 @@ import type { Locks } from '../lock/locks.ts';
 import { withMetadata } from '../lock/record-edits.ts';
 import type { VmCreator } from './create.ts';
 import { readDescriptor } from './disk-descriptor.ts';
-import { changedSpec } from './spec-change.ts';
+import type { VmRemover } from './remove.ts';
+import { changedDisks, changedSpec } from './spec-change.ts';
 
 export function createSpareDisks(parts: {
   readonly self: HostId;
@@ -38,25 +44,30 @@ export function createSpareDisks(parts: {
   readonly records: Records;
   readonly locks: Locks;
   readonly creator: VmCreator;
+  readonly remover: VmRemover;
 }): SpareDisks {
-  const { self, directory, records, locks, creator } = parts;
+  const { self, directory, records, locks, creator, remover } = parts;
   return {
-    async add(vm, epoch, target, onNamed) {
+    async add(vm, epoch, target, onNamed, placement = {}) {
       const name = (it: SpareDisk) => {
         onNamed(it);
         return locks.changeLocked(vm, epoch, (current) => withTarget(current, it));
       };
       if (!isObjectDisk(target.disk)) return name(target);
       const spec = { ...(specOf(requireVm(directory, vm, self)) as VmSpec), disks: [target.disk] };
-      await creator.createDisk(vm, spec, ({ id, voters }) =>
+      await creator.createDisk(vm, spec, placement, ({ id, voters }) =>
         name({ ...target, object: { id, voters } }),
       );
     },
     commit: (vm, epoch, id) => locks.changeLocked(vm, epoch, (current) => committed(current, id)),
+    changeDisks: (vm, epoch, id, edit) =>
+      locks.changeLocked(vm, epoch, (current) => withChangedDisks(current, id, edit)),
     abandon: async (vm) => stateOf(await records.changeNamespace(vm, abandoned)),
     async removeObject(vm, { object }) {
       if (object === undefined || directory.isDeleted(object.id)) return;
-      await records.writeTombstone(object.id, vm, votingOf(directory.disk(object.id) ?? object));
+      const voting = votingOf(directory.disk(object.id) ?? object);
+      if (remover.hasLostQuorum(voting)) records.abandon(object.id, vm, voting);
+      else await records.writeTombstone(object.id, vm, voting);
     },
     async forget(vm, id) {
       await records.changeNamespace(vm, (current) => {
@@ -81,10 +92,16 @@ function withTarget(record: NamespaceRecord, target: SpareDisk): NamespaceRecord
   const { spares } = stateOf(record);
   const same = spares.find(({ id }) => id === target.id);
   if (JSON.stringify(same) === JSON.stringify(target)) return record;
-  if (same !== undefined) throw new HoldfastError('conflict', 'an earlier move is not cleaned up');
+  if (same !== undefined || spares.some(({ disk }) => isSameImage(disk, target.disk))) {
+    throw new HoldfastError('conflict', 'an earlier change of its disks is not cleaned up yet');
+  }
   const named = withState(record, { spares: [...spares, target] });
   if (!isRbdDisk(target.disk)) return named;
   return { ...named, needs: [...new Set([...(record.needs ?? []), rbdNeed])] };
+}
+
+function isSameImage(a: DiskSpec, b: DiskSpec): boolean {
+  return isRbdDisk(a) && isRbdDisk(b) && a.storage === b.storage && a.image === b.image;
 }
 
 /** Lists the spare as garbage. The clients of its image go with it, so that no start has to fence them. */
@@ -149,4 +166,75 @@ function withDisk(record: NamespaceRecord, { disk, object }: SpareDisk): Namespa
     ({ name }) => objects.get(name) ?? [],
   );
   return { ...next, files, disks };
+}
+
+function withChangedDisks(record: NamespaceRecord, id: string, edit: SpecEditor): NamespaceRecord {
+  const { epoch } = record.lock;
+  const state = stateOf(record);
+  if (state.changed?.epoch === epoch && state.changed.id === id) return record;
+  const target = state.spares.find((one) => one.id === id && one.role === 'target');
+  const before = specOf(record).disks ?? [];
+  const edited = changedDisks(record, edit);
+  const after = specOf(edited).disks ?? [];
+  const isKept = ({ name }: DiskSpec) =>
+    name !== target?.disk.name &&
+    [before, after].every((all) => all.some((it) => it.name === name));
+  const entering = after.filter((disk) => !isKept(disk));
+  const leaving = before.filter((disk) => !isKept(disk));
+  const isCreated = (disk: DiskSpec) => isPathDisk(disk) || disk.name === target?.disk.name;
+  // A replacement whose target was abandoned is a change of nothing.
+  if (!entering.every(isCreated) || entering.length + leaving.length === 0) {
+    throw new HoldfastError('conflict', 'the change was abandoned');
+  }
+  const gone = leaving.map(({ name }) => name);
+  const objects = new Map(record.disks.map((one) => [diskName(record, one), one]));
+  const moved = Object.entries(movedAt(state, epoch)).filter(([name]) => !gone.includes(name));
+  const next = withState(withObjects(withoutTraces(edited, gone), objects, target), {
+    spares: state.spares.filter((one) => one !== target),
+    changed: { epoch, id },
+    ...(state.moved?.epoch === epoch ? { moved: { epoch, ids: Object.fromEntries(moved) } } : {}),
+  });
+  return leaving
+    .filter((disk) => !isPathDisk(disk)) // the file is its user's
+    .map((disk): SpareDisk => {
+      const former = { id: `${id}-${disk.name}`, role: 'garbage', disk } as const;
+      const object = objects.get(disk.name);
+      if (object === undefined) return former;
+      return { ...former, object: { id: object, voters: readDescriptor(record, object).voters } };
+    })
+    .reduce(withGarbage, next);
+}
+
+/** The record without the descriptors of these disks, and without the note that its guest lacks them. */
+function withoutTraces(record: NamespaceRecord, names: readonly string[]): NamespaceRecord {
+  const isGone = (file: string) => names.some((name) => file === `${name}.json`);
+  const files = Object.fromEntries(Object.entries(record.files).filter(([it]) => !isGone(it)));
+  const detached = record.metadata[runnerService]?.[detachedKey] as DetachedDisks | undefined;
+  if (!detached) return { ...record, files };
+  const disks = detached.disks.filter((name) => !names.includes(name));
+  return withMetadata({ ...record, files }, runnerService, detachedKey, { ...detached, disks });
+}
+
+/** Lists the objects in the order of the record's specification: the target's, and the others by their names. */
+function withObjects(
+  current: NamespaceRecord,
+  others: ReadonlyMap<string, ObjectId>,
+  target: SpareDisk | undefined,
+): NamespaceRecord {
+  const { optional: _, ...record } = current;
+  const objects = new Map(others);
+  const files = { ...record.files };
+  if (target?.object !== undefined) {
+    const { disk, object } = target;
+    objects.set(disk.name, object.id);
+    files[`${disk.name}.json`] = JSON.stringify({
+      object: object.id,
+      ...disk,
+      voters: object.voters,
+    });
+  }
+  const wanted = objectDisks(specOf(record).disks ?? []);
+  const idsOf = (disks: typeof wanted) => disks.flatMap(({ name }) => objects.get(name) ?? []);
+  const optional = idsOf(wanted.filter(({ required }) => required === false));
+  return { ...record, files, disks: idsOf(wanted), ...(optional.length === 0 ? {} : { optional }) };
 }

@@ -49,6 +49,16 @@ export function changedSpec(
   return bootable(record, withRequired(record, change.disk, change.required));
 }
 
+/** Like `changedSpec`, for an edit of the disks. That takes effect at once, and so do the addresses that it assigns. */
+export function changedDisks(record: NamespaceRecord, edit: SpecEditor): NamespaceRecord {
+  const next = edited(record, edit);
+  const noted = startedWith(next);
+  const { hardware } = edit(activeSpec(record, specOf(record) as VmSpec));
+  if (noted === null || hardware === undefined) return next;
+  const values = { ...noted.values, hardware };
+  return withValue(next, runnerService, startedWithKey, { ...noted, values });
+}
+
 function edited(record: NamespaceRecord, change: SpecEditor): NamespaceRecord {
   if (record.lifecycle !== 'ready') {
     throw new HoldfastError('conflict', `VM ${record.name} is being created or removed`);

@@ -1,0 +1,134 @@
+// Adds storage to a VM's set of disks, or takes it out, under the VM's lock. It does not touch the guest. Whatever is not
+// part of the set is a spare in the VM's record, so an interruption at any step leaves nothing that nobody deletes. See
+// docs/internals/protocols/disk-changes.md.
+
+import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import type { VmId } from '../../model/ids.ts';
+import type { SpareDisk } from '../../model/storage/disk-move.ts';
+import { type DiskSpec, isPathDisk, isRbdDisk } from '../../model/vm/vm.ts';
+import { pause } from '../../ports/clock.ts';
+import type { SpecEditor } from '../../storage/api/catalog.ts';
+import type { SparePlacement } from '../../storage/api/disk-moves.ts';
+import { claimImage } from '../ceph/image-ownership.ts';
+import type { LockedVm } from '../ceph/image-writers.ts';
+import type { RunnerContext } from '../context.ts';
+import type { MoveGarbage } from '../disk-move/garbage.ts';
+
+const askAgainMs = 200;
+
+/** A VM whose lock this host holds, and on which it does no other change or move of disks. */
+export interface HeldVm extends LockedVm {
+  /** True once the lock is lost or about to be released. */
+  readonly isOver: () => boolean;
+}
+
+export interface DiskSetChange {
+  /** Returns the definition with the new list of disks. It may be called several times, and may throw. */
+  readonly edit: SpecEditor;
+  /** Storage to create. It becomes the disk of its name, in the place of a former one. A new image gets a suffix. */
+  readonly create?: DiskSpec;
+  readonly placement?: SparePlacement;
+  /** Runs between the creation and the commit, which it prevents by rejecting. It must close what it opens. */
+  readonly prepare?: (target: SpareDisk) => Promise<void>;
+}
+
+export class DiskSets {
+  readonly #context: RunnerContext;
+  readonly #garbage: MoveGarbage;
+
+  constructor(context: RunnerContext, garbage: MoveGarbage) {
+    this.#context = context;
+    this.#garbage = garbage;
+  }
+
+  /** Resolves when the change is committed; after any error but `outcome-unknown` it never will be. The disks that it has
+   * dropped are garbage: close them, and call `collect`. */
+  async change(held: HeldVm, { edit, create, placement, prepare }: DiskSetChange): Promise<void> {
+    const { storage } = this.#context;
+    const { vm, epoch } = held;
+    // Each change that has written anything has raised the revision.
+    const id = (storage.vm(vm)?.revision ?? 0).toString(36);
+    const named: SpareDisk[] = [];
+    const release = this.#garbage.hold(vm);
+    let isSent = false;
+    try {
+      if (create !== undefined && !isPathDisk(create)) {
+        const isNewImage = isRbdDisk(create) && create.adopted !== true;
+        const disk = isNewImage ? { ...create, image: `${create.image}-${id}` } : create;
+        const target = { id, role: 'target', disk } as const;
+        await storage.spareDisks.add(vm, epoch, target, (it) => named.push(it), placement);
+        await this.#createImage(held, disk);
+        await prepare?.(named[0] as SpareDisk);
+      }
+      if (held.isOver()) throw new HoldfastError('not-running', 'its guest or daemon stopped');
+      isSent = true;
+      await storage.spareDisks.changeDisks(vm, epoch, id, withTarget(edit, named[0]));
+    } catch (error) {
+      if (isSent && (await this.#isCommitted(held, id))) return;
+      await this.#discard(held, named[0], isSent);
+      throw error;
+    } finally {
+      release();
+    }
+  }
+
+  /** Never rejects: what cannot be deleted now is deleted in the background. */
+  async collect({ vm, name }: LockedVm): Promise<void> {
+    await this.#garbage.collect(vm).catch((error: unknown) => this.#deferred(vm, name, error));
+  }
+
+  async #createImage({ vm, name }: LockedVm, disk: DiskSpec): Promise<void> {
+    if (!isRbdDisk(disk)) return;
+    const provider = this.#context.storages.provider(disk.storage);
+    if (disk.adopted === true) return claimImage(provider, disk.image, vm, name);
+    await provider.create(disk.image, disk.sizeBytes).catch((error: unknown) => {
+      const { code, message, todo } = asHoldfastError(error);
+      const known = code === 'outcome-unknown' ? 'storage-unavailable' : code;
+      throw new HoldfastError(known, `storage ${disk.storage}: ${message}`, { todo });
+    });
+  }
+
+  /** Finds out whether a commit that reported an error has taken effect. */
+  async #isCommitted({ vm, name, epoch, isOver }: HeldVm, id: string): Promise<boolean> {
+    const { storage, clock } = this.#context;
+    for (;;) {
+      const state = await storage.spareDisks.abandon(vm).catch(() => null);
+      // A change under a later lock replaces the note of this one.
+      if (state !== null && (state.changed?.epoch ?? 0) <= epoch) {
+        return state.changed?.epoch === epoch && state.changed.id === id;
+      }
+      if (isOver() || storage.leaseDeadline(vm) === null) {
+        const todo = `\`holdfast disk list ${name}\` shows its disks.`;
+        throw new HoldfastError('outcome-unknown', 'this host has lost the VM', { todo });
+      }
+      await pause(clock, askAgainMs);
+    }
+  }
+
+  async #discard({ vm, name }: LockedVm, target: SpareDisk | undefined, isAbandoned: boolean) {
+    if (target === undefined) return;
+    try {
+      if (!isAbandoned) await this.#context.storage.spareDisks.abandon(vm);
+      await this.#garbage.collect(vm);
+      // Another host may have collected the target before this one had created it.
+      await this.#garbage.remove(vm, target, false);
+    } catch (error) {
+      this.#deferred(vm, name, error);
+    }
+  }
+
+  #deferred(vm: VmId, name: string, error: unknown): void {
+    const { message } = asHoldfastError(error);
+    this.#context.log.warn(`${name}: an unused disk will be deleted later: ${message}`, { vm });
+  }
+}
+
+/** The definition names the target as it was created. */
+function withTarget(edit: SpecEditor, target: SpareDisk | undefined): SpecEditor {
+  return (before) => {
+    const spec = edit(before);
+    const disk = target?.disk;
+    if (disk === undefined || !isRbdDisk(disk)) return spec;
+    return { ...spec, disks: spec.disks.map((one) => (one.name === disk.name ? disk : one)) };
+  };
+}
