@@ -5,6 +5,7 @@ import type { Epoch, VmId } from '../model/ids.ts';
 import type { CephAccess } from '../model/storage/storage.ts';
 import type { HostCapabilities } from '../model/vm/capabilities.ts';
 import type { CloudInit } from '../model/vm/cloud-init.ts';
+import type { UefiBuild } from '../model/vm/firmware.ts';
 import type { Hardware } from '../model/vm/hardware.ts';
 import type { Nic } from '../model/vm/nic.ts';
 import type { PathDisk } from '../model/vm/path-disk.ts';
@@ -58,6 +59,10 @@ export interface GuestLaunch {
   readonly nics?: readonly Nic[];
   readonly cloudInit?: CloudInit;
   readonly bootOrder?: readonly BootDevice[];
+  /** Absent: BIOS. The variables are the one of `disks` that is named `efivars`. */
+  readonly uefi?: UefiBuild;
+  /** The guest has a TPM, whose state is the one of `disks` that is named `tpm`. */
+  readonly tpm?: true;
   /** Time until which the guest may run, by the host's `Clock.now()`. */
   readonly deadlineMs: number;
 }

@@ -12,6 +12,7 @@ import { type BootIndexes, bootIndexesOf } from './devices/boot-order.ts';
 import { cdromArguments } from './devices/cdrom.ts';
 import { type Accelerator, cpuOption } from './devices/cpu.ts';
 import { diskArguments, diskPortCount, type ImageLayer } from './devices/disks.ts';
+import { firmwareArguments } from './devices/firmware.ts';
 import { nicArguments } from './devices/nics.ts';
 import { device, escaped, optionValue, type Properties } from './devices/options.ts';
 import { fixedAddresses, hardwareOf, sparePorts } from './devices/pci.ts';
@@ -141,6 +142,7 @@ export function commandLine(
   const bootIndexes: BootIndexes = image === null ? bootIndexesOf(launch) : new Map();
   return [
     ...machineArguments(launch, accelerator),
+    ...firmwareArguments(launch),
     ...['-chardev', qmpChardev(files), '-qmp', 'chardev:qmp'],
     ...consoleArguments(files),
     ...reportArguments(files),

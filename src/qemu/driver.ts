@@ -18,6 +18,7 @@ import type { Guest, GuestDriver, GuestLaunch } from '../ports/guests.ts';
 import type { Log } from '../ports/log.ts';
 import type { IncomingRequest } from '../ports/migration.ts';
 import type { BootImage } from './command-line.ts';
+import { firmwareGuardOptions } from './devices/firmware.ts';
 import { nicRefusal } from './devices/nic-problems.ts';
 import { rbdDisksOf, rbdRefusal, removeCephFiles, writeCephFiles } from './devices/rbd.ts';
 import { tapsOf } from './devices/taps.ts';
@@ -381,6 +382,7 @@ class QemuDriver implements GuestDriver {
         log: files.guestLog,
         cwd: files.dir,
         jailOptions: command.jailOptions,
+        firmwareOptions: firmwareGuardOptions(launch, files, record.jail !== undefined),
         command: [this.#machine.program, ...command.argv],
       }).ready;
       const nowMs = this.#clock.now();

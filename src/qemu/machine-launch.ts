@@ -23,7 +23,16 @@ export function waitsAtStart({ incoming, disks }: MachineLaunch): boolean {
 /** What a guest was started with. The VM's definition may change while the guest runs; its machine does not. */
 export type StartedMachine = Pick<
   GuestLaunch,
-  'cpus' | 'memoryBytes' | 'boot' | 'absentDisks' | 'hardware' | 'nics' | 'cloudInit' | 'bootOrder'
+  | 'cpus'
+  | 'memoryBytes'
+  | 'boot'
+  | 'absentDisks'
+  | 'hardware'
+  | 'nics'
+  | 'cloudInit'
+  | 'bootOrder'
+  | 'uefi'
+  | 'tpm'
 > & {
   readonly accelerator: string;
   readonly diskOrder: readonly string[];

@@ -11,6 +11,7 @@ import { failureCacheMs, probeAccelerator } from './accelerator.ts';
 import { type BootImage, commandLine } from './command-line.ts';
 import { BridgeWatch } from './devices/bridge-watch.ts';
 import type { Accelerator } from './devices/cpu.ts';
+import { installedFirmware } from './devices/firmware.ts';
 import { checkNics } from './devices/nic-problems.ts';
 import { writeSeed } from './devices/seed.ts';
 import { seedFiles } from './devices/seed-files.ts';
@@ -52,6 +53,7 @@ export class QemuMachine implements GuestMachine {
   #accelerator: Accelerator;
   #fallbackReason: string | null = null;
   #features: Pick<HostCapabilities, keyof QemuFeatures> = { machineTypes: [], cpuModels: [] };
+  #firmware = installedFirmware();
   #featuresProblem: string | null = null;
 
   private constructor(options: QemuMachineOptions, bridges: BridgeWatch) {
@@ -90,6 +92,7 @@ export class QemuMachine implements GuestMachine {
       bridgeMtus: Object.fromEntries(bridges.map(({ name, mtu }) => [name, mtu])),
       vlanBridges: bridges.flatMap(({ name, filtersVlans }) => (filtersVlans ? [name] : [])).sort(),
       ...this.#features,
+      ...this.#firmware,
     };
   }
 
@@ -168,6 +171,7 @@ export class QemuMachine implements GuestMachine {
 
   /** Resolves after the first attempt to read them. */
   async #watchFeatures(): Promise<void> {
+    this.#firmware = installedFirmware();
     await this.#readFeatures();
     setTimeout(() => void this.#watchFeatures(), featuresRefreshMs).unref();
   }

@@ -34,6 +34,8 @@ export interface RunFiles {
   readonly seedFolder: string;
   /** The ceph.conf and the key of each RBD image, until the guest has opened it. */
   readonly cephFolder: string;
+  /** swtpm's copy of its state. A jailed guest has it in `jail`. */
+  readonly tpmFolder: string;
   /** The only directory that a jailed guest can write. It sees it at `dir`. */
   readonly jail: string;
   /** The launch record, for a restarted daemon. */
@@ -58,6 +60,7 @@ export function runFiles(runDir: string, vm: VmId): RunFiles {
     seedImage: join(dir, 'seed.iso'),
     seedFolder: join(dir, 'seed'),
     cephFolder: join(dir, 'ceph'),
+    tpmFolder: join(dir, 'tpm'),
     jail: join(dir, 'jail'),
     launch: join(dir, 'launch.json'),
   };
@@ -167,6 +170,7 @@ export async function writeLaunch(
       if (error.code !== 'EEXIST') throw error;
     });
   await withReservedSpace(dirname(files.dir), make);
+  if (launch.tpm === true) await rm(files.tpmFolder, { recursive: true, force: true });
   if (isJailed) {
     await rm(files.jail, { recursive: true, force: true });
     await withReservedSpace(dirname(files.dir), () => mkdir(files.jail, { mode: 0o700 }));
@@ -203,7 +207,7 @@ export async function removeRunFiles(files: RunFiles): Promise<void> {
   const consoles = [files.serialSocket, files.vncSocket, files.screenSocket];
   const streams = [files.sendSocket, files.receiveSocket];
   const passing = [guardSocket, qmpSocket, heartbeatSocket, agentSocket, ...consoles, ...streams];
-  for (const folder of [files.cephFolder, files.seedFolder, files.jail])
+  for (const folder of [files.cephFolder, files.seedFolder, files.tpmFolder, files.jail])
     await rm(folder, { recursive: true, force: true });
   for (const path of [...passing, files.seedImage, files.launch, `${files.launch}.new`])
     await rm(path, { force: true });

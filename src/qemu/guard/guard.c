@@ -16,7 +16,8 @@
  *   answered once the guest has stopped, a kill once no process of it is left.
  * - The guest dies with the guard (PR_SET_PDEATHSIG), even while it is stopped.
  *
- * jail.h confines the guest, and linker.h passes sockets to and from a jailed guest. Both run in children of the guard.
+ * jail.h confines the guest, and linker.h passes sockets to and from a jailed guest. efivars.h initialises
+ * the UEFI variables, and tpm.h runs the TPM. All of these run in children of the guard.
  *
  * The protocol is described in docs/internals/protocols/guard.md, the reasons in docs/internals/decisions/0002.
  */
@@ -51,6 +52,10 @@
 #include "jail.h"
 #include "linker.h"
 #include "pass-file.h"
+#include "nbd-client.h"
+#include "efivars.h"
+#include "tpm-state.h"
+#include "tpm.h"
 
 #define MAX_CLIENTS 16
 #define IN_BYTES 256
@@ -85,6 +90,8 @@ static struct {
 
 static int listener = -1, timer = -1, signals = -1, exec_pipe = -1, log_file = -1;
 static pid_t linker; /* 0: there is none, or it has been reaped */
+static char *own_arguments;
+static size_t own_argument_bytes;
 static bool ending; /* SIGTERM: leave once the guest is gone */
 
 /* ---- clients -------------------------------------------------------------------------------- */
@@ -255,6 +262,8 @@ static void watch(void)
 		}
 		if (info.si_pid == linker)
 			linker = 0;
+		else if (tpm.socket != NULL)
+			signal_guest(SIGKILL); /* its TPM has died */
 		while (waitid(P_PID, (id_t)info.si_pid, &info, WEXITED) < 0 && errno == EINTR)
 			;
 	}
@@ -534,13 +543,17 @@ static char **read_arguments(int count, char **values)
 		else if (strcmp(key, "--deadline-ms") == 0) deadline = value;
 		else if (strcmp(key, "--log") == 0) guest.log_path = value;
 		else if (strcmp(key, "--jail") == 0) read_first_uid(value);
-		else if (!read_jail_option(key, value)) refuse("unknown option %s", key);
+		else if (strcmp(key, "--efivars") == 0) efivars.socket = value;
+		else if (strcmp(key, "--efivars-template") == 0) efivars.template = value;
+		else if (!read_tpm_option(key, value) && !read_jail_option(key, value)) refuse("unknown option %s", key);
 	}
 	if (at + 1 >= count || guest.socket_path == NULL || guest.log_path == NULL)
 		refuse("usage: guard --socket PATH --vm ID --name NAME --epoch N --deadline-ms MS --log FILE"
 		       " -- COMMAND...");
 	if (jail.first_uid == 0 ? jail.home != NULL || jail.grant_count > 0 : jail.home == NULL)
 		refuse("the options of a jail need --jail and --home");
+	if ((tpm.socket == NULL) != (tpm.directory == NULL))
+		refuse("a TPM needs a socket and a directory");
 	if (!is_word(guest.vm) || !is_word(guest.name))
 		refuse("--vm and --name must be words of at most %d bytes", WORD_BYTES);
 	if (!number_of(epoch, &guest.epoch))
@@ -643,9 +656,11 @@ static void become_ordinary(void)
 __attribute__((noreturn)) static void become_jailed_guest(char **arguments, pid_t parent)
 {
 	close_files();
+	initialise_efivars();
 	import_first_sockets();
 	enter_jail();
 	die_with(parent);
+	start_tpm(parent);
 	execvp(arguments[0], arguments);
 	must(false, "start", arguments[0]);
 	_exit(127);
@@ -670,6 +685,8 @@ __attribute__((noreturn)) static void become_guest(char **arguments, pid_t paren
 	become_ordinary();
 	if (jail.first_uid != 0)
 		become_jailed_guest(arguments, parent);
+	initialise_efivars();
+	start_tpm(parent);
 	execvp(arguments[0], arguments);
 	int error = errno;
 	if (write(report, &error, sizeof error) < 0)
@@ -697,8 +714,17 @@ static void start_guest(char **arguments)
 	close(ends[1]);
 }
 
-/* The linker replaces its arguments with a title, so that it is not taken for the guard. */
-static void start_linker(int count, char **values)
+/* A child replaces its arguments with a title, so that it is not taken for the guard. */
+static void set_title(const char *name)
+{
+	char title[WORD_BYTES + 32];
+	snprintf(title, sizeof title, "%s %s", name, guest.name);
+	memset(own_arguments, 0, own_argument_bytes);
+	snprintf(own_arguments, own_argument_bytes, "%s", title);
+	prctl(PR_SET_NAME, name);
+}
+
+static void start_linker(void)
 {
 	pid_t self = getpid();
 	linker = fork();
@@ -713,12 +739,7 @@ static void start_linker(int count, char **values)
 	signal(SIGTERM, SIG_IGN);
 	signal(SIGINT, SIG_IGN);
 	signal(SIGHUP, SIG_IGN);
-	char title[WORD_BYTES + 32];
-	size_t bytes = (size_t)(strchr(values[count - 1], '\0') - values[0]);
-	snprintf(title, sizeof title, "holdfast-linker %s", guest.name);
-	memset(values[0], 0, bytes);
-	snprintf(values[0], bytes, "%s", title);
-	prctl(PR_SET_NAME, "holdfast-linker");
+	set_title("holdfast-linker");
 	int nothing = open("/dev/null", O_RDWR);
 	for (int fd = 0; fd < 3; fd++)
 		dup2(nothing, fd);
@@ -792,6 +813,8 @@ int main(int count, char **values)
 	if (count == 5 && strcmp(values[1], "--pass-file") == 0)
 		return pass_file(values[2], values[3], values[4]);
 	char **arguments = read_arguments(count, values);
+	own_arguments = values[0];
+	own_argument_bytes = (size_t)(strchr(values[count - 1], '\0') - values[0]);
 	close_files(); /* no file of the daemon may stay open in the guest */
 	/* Fails for the leader of a process group, which a shell's foreground job is: it may stay there. */
 	(void)setsid();
@@ -801,7 +824,7 @@ int main(int count, char **values)
 	open_socket();
 	start_guest(arguments);
 	if (jail.first_uid != 0)
-		start_linker(count, values);
+		start_linker();
 	become_urgent();
 
 	for (;;) {

@@ -28,6 +28,8 @@ export async function exitEvent(
   const log = `(log: ${files.guestLog}${unreadable === null ? '' : `, which cannot be read: ${unreadable}`})`;
   // If no daemon was connected to receive the reason over QMP, the log still shows a signal.
   const asked = shutdownReason ?? (said.includes('terminating on signal') ? said : null);
+  const ofTpm = /^tpm: (.*)$/m.exec(said)?.[1];
+  if (ofTpm !== undefined && asked === null) return unclean(`its TPM failed: ${ofTpm} ${log}`);
   // A QEMU that was killed because it hung while it ended had been asked to end before. Then the signal says nothing.
   if ('signal' in exit && asked === null) {
     return unclean(`QEMU was killed by signal ${exit.signal} ${log}`);

@@ -194,6 +194,8 @@ export interface GuardStart {
   readonly cwd: string;
   /** The guard's options that confine the guest. */
   readonly jailOptions?: readonly string[];
+  /** The guard's options for the UEFI variables and the TPM. */
+  readonly firmwareOptions?: readonly string[];
   readonly command: readonly string[];
 }
 
@@ -212,6 +214,7 @@ export function startGuard(start: GuardStart): StartedGuard {
     [
       ...['--socket', start.socket, '--vm', start.vm, '--name', start.name],
       ...['--epoch', String(start.epoch), '--deadline-ms', String(Math.floor(start.deadlineMs))],
+      ...(start.firmwareOptions ?? []),
       ...['--log', start.log, ...(start.jailOptions ?? []), '--', ...start.command],
     ],
     { detached: true, stdio: ['ignore', 'pipe', 'pipe'], cwd: start.cwd },

@@ -42,6 +42,8 @@ export function startedMachine(launch: MachineLaunch, accelerator: string): Star
     ...(nics && { nics }),
     ...(cloudInit && { cloudInit }),
     ...(bootOrder && { bootOrder }),
+    ...(launch.uefi && { uefi: launch.uefi }),
+    ...(launch.tpm && { tpm: true }),
     diskOrder: diskOrderOf(launch),
     hasSparePorts: hasSparePorts(launch),
   };

@@ -6,6 +6,7 @@ import type { EventType } from '../../model/events.ts';
 import type { HostId, ObjectId, VmId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
 import { components, type NamespaceRecord } from '../../model/record.ts';
+import { efivarsName } from '../../model/vm/firmware.ts';
 import { diskName } from '../../model/vm/vm.ts';
 import type { Peer } from '../../peer/peer.ts';
 import type { Clock } from '../../ports/clock.ts';
@@ -27,6 +28,7 @@ import type { DeviceBackoff } from '../placement/device-backoff.ts';
 import { createLeaseGates } from './lease-gates.ts';
 import { type NbdServer, serveNbd } from './nbd/server.ts';
 import { ParkedDevice } from './parked-device.ts';
+import { SelfFlushingDevice } from './self-flushing-device.ts';
 
 export interface DiskOpenerOptions {
   readonly peer: Peer;
@@ -144,7 +146,11 @@ export class DiskOpener {
     if (disk === null) throw new HoldfastError('inaccessible', `it has no record of ${name}`);
     const access = objectAccessibility(disk, isReachable);
     if (!access.accessible) throw new HoldfastError('inaccessible', access.text);
-    const device = new ParkedDevice(disk.sizeBytes, disk.blueprint.thick !== true);
+    const device = new ParkedDevice(
+      disk.sizeBytes,
+      disk.blueprint.thick !== true,
+      name === efivarsName,
+    );
     const path = socketPath(record.vm, name);
     const server = await serveNbd({
       streams,
@@ -175,9 +181,10 @@ export class DiskOpener {
     const { streams, socketPath, log } = this.options;
     const name = diskName(record, object);
     const disk = await this.open(record, object, request);
+    const device = name === efivarsName ? new SelfFlushingDevice(disk, this.options.clock) : disk;
     const parked = request.parked?.get(name);
     if (parked !== undefined) {
-      if (request.isCancelled?.() !== true) parked.device.attach(disk);
+      if (request.isCancelled?.() !== true) parked.device.attach(device);
       return { name, disk, server: parked.server };
     }
     try {
@@ -185,7 +192,7 @@ export class DiskOpener {
         streams,
         path: request.only?.socket ?? socketPath(record.vm, name),
         exportName: name,
-        device: disk,
+        device,
         readOnly: request.only?.readOnly ?? false,
         log: log.child('nbd'),
       });

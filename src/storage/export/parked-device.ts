@@ -6,10 +6,14 @@ import type { BlockDevice } from '../block/block-device.ts';
 export class ParkedDevice implements BlockDevice {
   readonly sizeBytes: number;
   private readonly couldUnmap: boolean;
+  private readonly readsZeros: boolean;
   private disk: BlockDevice | null = null;
   private held: ((disk: BlockDevice) => void)[] = [];
 
-  constructor(sizeBytes: number, canUnmap: boolean) {
+  /** `readsZeros`: until then, reads are answered with zeros. QEMU does not start before it has read a flash device,
+   * and the migration replaces what it has read. */
+  constructor(sizeBytes: number, canUnmap: boolean, readsZeros = false) {
+    this.readsZeros = readsZeros;
     this.sizeBytes = sizeBytes;
     this.couldUnmap = canUnmap;
   }
@@ -26,11 +30,14 @@ export class ParkedDevice implements BlockDevice {
   }
 
   read(...request: Parameters<BlockDevice['read']>): void {
-    this.pass((disk) => disk.read(...request));
+    const [, length, done] = request;
+    if (this.isBlank()) done(null, new Uint8Array(length));
+    else this.pass((disk) => disk.read(...request));
   }
 
   emptyBytes(...request: Parameters<BlockDevice['emptyBytes']>): void {
-    this.pass((disk) => disk.emptyBytes(...request));
+    if (this.isBlank()) request[2](0);
+    else this.pass((disk) => disk.emptyBytes(...request));
   }
 
   write(...request: Parameters<BlockDevice['write']>): void {
@@ -50,6 +57,10 @@ export class ParkedDevice implements BlockDevice {
     // The guest has written nothing here yet. QEMU flushes when it exits, which must not wait for the lock.
     if (this.disk === null && this.held.length === 0) request[0](null);
     else this.pass((disk) => disk.flush(...request));
+  }
+
+  private isBlank(): boolean {
+    return this.readsZeros && this.disk === null && this.held.length === 0;
   }
 
   private pass(request: (disk: BlockDevice) => void): void {
