@@ -5,6 +5,7 @@ import type { HostId } from '../model/ids.ts';
 import type { JsonValue } from '../model/json.ts';
 import type { SessionEnd } from '../ports/transport.ts';
 
+/** The receiver of a payload gets one reference to it (`ports/buffers.ts`), and the sender keeps its own. */
 export type Done = (error: HoldfastError | null, body: JsonValue, payload: Uint8Array) => void;
 
 /** Answers a request exactly once, now or later. A handler of one-way messages ignores it. */

@@ -2,6 +2,7 @@
 // is delivered through a loopback, without being encoded.
 
 import type { HostId } from '../model/ids.ts';
+import { retainBuffer } from '../ports/buffers.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { Transport } from '../ports/transport.ts';
 import { encodeForMany, encodeFrame, type Frame } from './frame.ts';
@@ -57,6 +58,8 @@ export class Links {
   /** Returns false if the frame cannot be sent. With `onSent`, the frame may queue while others overtake it. */
   send(to: HostId, frame: Frame, onSent?: () => void): boolean {
     if (this.#isStopped) return false;
+    // This reference travels with the frame, which may outlast its request.
+    retainBuffer(frame.payload);
     if (to !== this.#self) return this.#transport.send(to, encodeFrame(frame), onSent);
     onSent?.();
     this.#clock.defer(() => {

@@ -6,6 +6,7 @@
 
 import { asHoldfastError, HoldfastError } from '../model/errors.ts';
 import type { HostId } from '../model/ids.ts';
+import { releaseBuffer } from '../ports/buffers.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { Log } from '../ports/log.ts';
 import type { Transport, TransportEvents } from '../ports/transport.ts';
@@ -64,7 +65,9 @@ export function createPeer(options: {
     frame(from, bytes) {
       if (!isHeard(from)) return;
       try {
-        receive(from, decodeFrame(bytes));
+        const frame = decodeFrame(bytes);
+        if (frame.payload.length === 0) releaseBuffer(bytes);
+        receive(from, frame);
       } catch (error) {
         log.warn(`dropped a frame from ${from}: ${String(error)}`, { network });
       }

@@ -2,8 +2,8 @@
 
 export interface Stream {
   /** Queues the chunks, which must not change afterwards. Returns false while the peer is slow to read: then wait for
-   * `drained` before producing more. */
-  write(chunks: readonly Uint8Array[]): boolean;
+   * `drained` before producing more. `written` is called, if at all, when the chunks are no longer needed. */
+  write(chunks: readonly Uint8Array[], written?: () => void): boolean;
   /** Bytes that were written and that this host still holds, because the peer has not taken them. */
   readonly unsentBytes: number;
   /** `pause` stops delivering what the peer sends, which then waits at the peer; `resume` starts again. */
@@ -21,6 +21,9 @@ export interface Stream {
 
 export interface StreamEvents {
   data(bytes: Uint8Array): void;
+  /** Returns the memory into which the next bytes are to be received. A stream either never calls this, or does so
+   * before each `data`, which then gets the start of that memory. */
+  space?(): Uint8Array;
   drained(): void;
   closed(): void;
 }

@@ -27,7 +27,8 @@ export interface Transport {
   admit(isAdmitted: (host: HostId, level: number) => boolean): void;
   /** Sends the concatenation of the chunks as one frame; returns false if there is no session. The chunks must not be
    * changed afterwards. Frames arrive in order, with one exception: a frame with `sent` may wait here while much data
-   * is on its way, and others pass it. `sent` is called when the frame no longer waits. */
+   * is on its way, and others pass it. `sent` is called when the frame no longer waits. The transport
+   * gets one reference to each chunk (`buffers.ts`). */
   send(to: HostId, chunks: readonly Uint8Array[], sent?: () => void): boolean;
   stop(): Promise<void>;
 }

@@ -118,7 +118,8 @@ it('qemu-img convert, check, compare and bench', async () => {
 it('fio with verification', async () => {
   const common = ['--name=job', '--ioengine=nbd', `--uri=${service.uri}`, '--thread'];
   const verify = ['--verify=crc32c', '--verify_fatal=1', '--verify_state_save=0', '--do_verify=1'];
-  const mixed = ['--bs=4k', '--iodepth=16', `--size=${sizeMiB}m`, '--io_size=16m', '--fsync=64'];
+  const sizes = '--bssplit=4k/80:64k/15:1m/5';
+  const mixed = [sizes, '--iodepth=16', `--size=${sizeMiB}m`, '--io_size=32m', '--fsync=64'];
   let seed = 0;
   await meanwhile(async () => {
     seed += 1;

@@ -12,6 +12,9 @@ export class FakeStream implements Stream {
   /** Bytes that a slow peer has taken. */
   takenBytes = 0;
   paused = false;
+  /** The memory into which the last bytes were received. */
+  lastSpace: Uint8Array | null = null;
+  #space: Uint8Array | undefined;
 
   /** What has been written so far, in one piece. */
   get output(): Buffer {
@@ -56,11 +59,22 @@ export class FakeStream implements Stream {
 
   handle(events: StreamEvents): void {
     this.events = events;
+    this.#space = events.space?.();
   }
 
   /** The peer sends something; as on a real stream nothing comes in after `destroy`. */
   feed(...chunks: Uint8Array[]): this {
-    for (const chunk of chunks) if (!this.destroyed) this.events?.data(chunk);
+    for (const chunk of chunks) {
+      for (let at = 0; at < chunk.length && !this.destroyed; ) {
+        const space = this.#space ?? new Uint8Array(chunk.length);
+        const part = chunk.subarray(at, at + space.length);
+        at += part.length;
+        space.set(part);
+        this.lastSpace = space;
+        this.events?.data(space.subarray(0, part.length));
+        this.#space = this.events?.space?.();
+      }
+    }
     return this;
   }
 

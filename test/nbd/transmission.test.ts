@@ -167,20 +167,22 @@ test('small replies of one chunk of input leave in one write, as few chunks', as
   expect(stream.writes).toBe(before + 1);
 });
 
-test('whole writes are passed on uncopied, those in pieces in one buffer', async () => {
-  const seen: Uint8Array[] = [];
+test('the data of a long write is received in its place, and its buffer is reused once it is written', async () => {
+  const writes: { bytes: Uint8Array; done: (error: null) => void }[] = [];
   const fixture = await serve();
-  fixture.device.write = (_offset, bytes, _fua, done) => {
-    seen.push(bytes);
-    done(null);
-  };
+  fixture.device.write = (_offset, bytes, _fua, done) => void writes.push({ bytes, done });
   const { stream } = enterTransmission(fixture);
-  const request = requestOf(CMD.WRITE, { data: Buffer.alloc(4096, 1) });
-  stream.feed(request);
-  expect(seen[0]?.buffer).toBe(request.buffer);
-  stream.feed(request.subarray(0, 10), request.subarray(10, 1000), request.subarray(1000));
-  expect(seen[1]).toEqual(new Uint8Array(4096).fill(1));
-  expect(seen[1]?.buffer.byteLength).toBe(4096);
+  const send = (value: number) => {
+    const request = requestOf(CMD.WRITE, { data: Buffer.alloc(65_536, value) });
+    stream.feed(request.subarray(0, 100), request.subarray(100));
+    return writes.at(-1) as (typeof writes)[number];
+  };
+  const [first, second] = [send(1), send(2)];
+  expect(stream.lastSpace?.buffer === second.bytes.buffer).toBe(true);
+  expect(first.bytes.every((byte) => byte === 1)).toBe(true);
+  first.done(null);
+  expect(send(3).bytes.buffer === first.bytes.buffer).toBe(true);
+  expect(second.bytes.every((byte) => byte === 2)).toBe(true);
 });
 
 test.each([

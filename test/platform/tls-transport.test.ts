@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto';
 import dns from 'node:dns';
 import { syncBuiltinESMExports } from 'node:module';
 import { createServer } from 'node:net';
@@ -318,6 +319,30 @@ describe('frames on a stream', () => {
           expect(got).toEqual(sent.map((frame) => Buffer.from(frame)));
         },
       ),
+    );
+  });
+
+  it('are not overwritten when later ones are received into the memory of the reader', () => {
+    const lengths = fc.array(fc.constantFrom(0, 30, 4200, 16_384, 70_000), { maxLength: 8 });
+    const cuts = fc.array(fc.constantFrom(3, 5000, 16_384, 100_000), { minLength: 1 });
+    fc.assert(
+      fc.property(lengths, cuts, (sizes, steps) => {
+        const sent = sizes.map((size) => randomBytes(size));
+        const stream = Buffer.concat(sent.map((frame) => lengthPrefixed(frame)));
+        const reader = new FrameReader(70_000);
+        const got: Uint8Array[] = [];
+        for (let at = 0, turn = 0; at < stream.length; turn += 1) {
+          const space = reader.space();
+          const most = turn < 20 ? (steps[turn % steps.length] as number) : space.length;
+          const count = stream.copy(space, 0, at, Math.min(stream.length, at + most));
+          reader.push(space.subarray(0, count), (frame) => got.push(frame) > 0);
+          at += count;
+        }
+        expect(sent.map((frame, index) => frame.equals(got[index] as Uint8Array))).not.toContain(
+          false,
+        );
+      }),
+      { numRuns: 30 },
     );
   });
 

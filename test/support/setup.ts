@@ -1,6 +1,8 @@
 // Runs before each test file. A hook in an imported module would apply only to the first file of a shared worker.
 
 import { afterEach } from 'vitest';
+import { poisonFreeBuffers } from '../../src/ports/buffers.ts';
 import { runCleanUps } from './clean-up.ts';
 
+poisonFreeBuffers();
 afterEach(runCleanUps);

@@ -1,137 +1,156 @@
-// Length-prefixed frames (u32, big-endian) on a byte stream. A frame that arrives within one chunk is passed on without
-// copying; only one that spans chunks is assembled in a new buffer.
+// Length-prefixed frames (u32, big-endian) on a byte stream. Disk data is received straight into the pooled buffer of
+// its frame, and is sent from where it lies.
 
 import type { Writable } from 'node:stream';
+import { releaseBuffer, takeBuffer } from '../../ports/buffers.ts';
 
 const lengthBytes = 4;
-const nothing = Buffer.alloc(0);
-
-/**
- * The same bytes as a plain Uint8Array, which the code behind the ports expects. A Buffer behaves differently: its
- * `slice` does not copy, and the memory around it belongs to others.
- */
-export function plainBytes(bytes: Buffer): Uint8Array {
-  return new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-}
+/** The most that one TLS record holds, and so the most that arrives at once. */
+const recordBytes = 16 * 1024;
+/** Shorter frames are cut from a slab, no part of which is used twice. */
+const minPooledBytes = 2048;
+const slabBytes = 64 * 1024;
 
 export class FrameReader {
   readonly #maxFrameBytes: number;
-  readonly #head = Buffer.alloc(lengthBytes);
-  #headFilled = 0;
-  #frame: Buffer | null = null;
+  readonly #scratch = new Uint8Array(recordBytes);
+  #slab = new Uint8Array(0);
+  #slabUsed = 0;
+  #length = 0;
+  #lengthFilled = 0;
+  #frame: Uint8Array | null = null;
   #frameFilled = 0;
+  /** The next bytes arrive in their place in the frame. */
+  #isDirect = false;
 
   constructor(maxFrameBytes: number) {
     this.#maxFrameBytes = maxFrameBytes;
   }
 
+  /** Where the bytes of the next `push` must have been received, if this is called. */
+  space(): Uint8Array {
+    const frame = this.#frame;
+    this.#isDirect = frame !== null && frame.length - this.#frameFilled >= recordBytes;
+    return frame !== null && this.#isDirect ? frame.subarray(this.#frameFilled) : this.#scratch;
+  }
+
   /** Passes each frame that is now complete; stops as soon as `onFrame` returns false. Returns false
    * if the stream announces a frame that is longer than allowed. */
-  push(bytes: Buffer, onFrame: (frame: Uint8Array) => boolean): boolean {
+  push(bytes: Uint8Array, onFrame: (frame: Uint8Array) => boolean): boolean {
     let at = 0;
     while (at < bytes.length) {
-      if (this.#frame !== null) {
-        at += this.#fill(this.#frame, bytes, at);
-        if (this.#frameFilled < this.#frame.length) return true;
-        const frame = plainBytes(this.#frame);
-        this.#frame = null;
-        if (!onFrame(frame)) return true;
-        continue;
+      if (this.#frame === null) {
+        for (; this.#lengthFilled < lengthBytes; this.#lengthFilled += 1, at += 1) {
+          if (at === bytes.length) return true;
+          this.#length = this.#length * 256 + (bytes[at] as number);
+        }
+        if (this.#length > this.#maxFrameBytes) return false;
+        this.#frame = this.#allocate(this.#length);
+        this.#frameFilled = this.#length = this.#lengthFilled = 0;
       }
-      const missing = Math.min(lengthBytes - this.#headFilled, bytes.length - at);
-      bytes.copy(this.#head, this.#headFilled, at, at + missing);
-      this.#headFilled += missing;
-      at += missing;
-      if (this.#headFilled < lengthBytes) return true;
-      this.#headFilled = 0;
-      const length = this.#head.readUInt32BE(0);
-      if (length > this.#maxFrameBytes) return false;
-      if (length <= bytes.length - at) {
-        const frame = plainBytes(bytes.subarray(at, at + length));
-        at += length;
-        if (!onFrame(frame)) return true;
-      } else {
-        this.#frame = Buffer.allocUnsafeSlow(length);
-        this.#frameFilled = 0;
-      }
+      const frame = this.#frame;
+      const count = Math.min(frame.length - this.#frameFilled, bytes.length - at);
+      if (!this.#isDirect) frame.set(bytes.subarray(at, at + count), this.#frameFilled);
+      this.#isDirect = false;
+      this.#frameFilled += count;
+      at += count;
+      if (this.#frameFilled < frame.length) return true;
+      this.#frame = null;
+      if (!onFrame(frame)) return true;
     }
     return true;
   }
 
-  #fill(frame: Buffer, bytes: Buffer, at: number): number {
-    const copied = bytes.copy(frame, this.#frameFilled, at);
-    this.#frameFilled += copied;
-    return copied;
+  #allocate(length: number): Uint8Array {
+    if (length >= minPooledBytes) return takeBuffer(length);
+    if (this.#slabUsed + length > this.#slab.length) {
+      this.#slab = new Uint8Array(slabBytes);
+      this.#slabUsed = 0;
+    }
+    this.#slabUsed += length;
+    return this.#slab.subarray(this.#slabUsed - length, this.#slabUsed);
   }
 }
 
-/** Frames are joined into buffers of at most this size: beyond it, joining takes longer than it saves. */
-const maxJoinedBytes = 1024 * 1024;
+/** Pieces are joined into buffers of at most this size. A longer piece is written by itself. */
+const maxJoinedBytes = 512 * 1024;
+
+interface Piece {
+  readonly bytes: Uint8Array;
+  /** The frame's length, which is written before its first piece; -1 for its further pieces. */
+  readonly prefix: number;
+}
 
 /**
- * Gathers the frames of one turn of the event loop into one write to the system. They are put into one
- * buffer here: a stream takes each piece with an object of its own (2 us for a small frame), and TLS
- * copies several pieces into one anyway, but encrypts a single one where it lies.
+ * Gathers the frames of one turn of the event loop into one write to the system. The stream gets one buffer at a time:
+ * TLS encrypts a single buffer where it lies, but allocates memory to join several.
  */
 export class FrameWriter {
   readonly #stream: Writable;
-  #pieces: Uint8Array[] = [];
-  /** The frame's length, which is written before its first piece; -1 for its further pieces. */
-  #lengths: number[] = [];
+  readonly #onWritten: () => void;
+  #pieces: Piece[] = [];
   #bytes = 0;
-  #isFlushing = false;
+  /** A write is in progress or scheduled. */
+  #isBusy = false;
 
-  constructor(stream: Writable) {
+  /** `onWritten` is called whenever `pendingBytes` has fallen. */
+  constructor(stream: Writable, onWritten: () => void) {
     this.#stream = stream;
+    this.#onWritten = onWritten;
   }
 
-  /** Bytes that have not been handed to the stream yet. */
+  /** Bytes that the system has not taken yet. */
   get pendingBytes(): number {
     return this.#bytes;
   }
 
-  /** The chunks must not be changed afterwards. */
+  /** The chunks must not be changed afterwards. Each is released when it is no longer needed. */
   write(chunks: readonly Uint8Array[]): void {
-    let length = 0;
-    for (const chunk of chunks) length += chunk.length;
-    let prefix = length;
-    for (const chunk of chunks) {
-      this.#pieces.push(chunk);
-      this.#lengths.push(prefix);
+    let prefix = 0;
+    for (const chunk of chunks) prefix += chunk.length;
+    for (const bytes of chunks) {
+      this.#pieces.push({ bytes, prefix });
+      this.#bytes += bytes.length + (prefix < 0 ? 0 : lengthBytes);
       prefix = -1;
     }
-    this.#bytes += length + lengthBytes;
-    if (this.#isFlushing) return;
-    this.#isFlushing = true;
+    if (this.#isBusy) return;
+    this.#isBusy = true;
     setImmediate(this.#flush);
   }
 
   readonly #flush = (): void => {
-    const pieces = this.#pieces;
-    const lengths = this.#lengths;
-    let left = this.#bytes;
-    this.#pieces = [];
-    this.#lengths = [];
-    this.#bytes = 0;
-    this.#isFlushing = false;
-    if (this.#stream.destroyed || this.#stream.writableEnded) return;
-    let target: Buffer = nothing;
-    let filled = 0;
-    this.#stream.cork();
-    for (const [index, piece] of pieces.entries()) {
-      const length = lengths[index] as number;
-      const needed = piece.length + (length < 0 ? 0 : lengthBytes);
-      if (target.length - filled < needed) {
-        if (filled > 0) this.#stream.write(target.subarray(0, filled));
-        target = Buffer.allocUnsafeSlow(Math.max(needed, Math.min(left, maxJoinedBytes)));
-        filled = 0;
-      }
-      if (length >= 0) filled = target.writeUInt32BE(length, filled);
-      target.set(piece, filled);
-      filled += piece.length;
-      left -= needed;
-    }
-    if (filled > 0) this.#stream.write(target.subarray(0, filled));
-    this.#stream.uncork();
+    if (this.#stream.destroyed || this.#stream.writableEnded) this.#pieces = [];
+    this.#isBusy = this.#pieces.length > 0;
+    if (!this.#isBusy) return;
+    const bytes = this.#nextBuffer();
+    this.#stream.write(bytes, (error) => {
+      this.#bytes -= bytes.length;
+      if (!error) releaseBuffer(bytes);
+      this.#onWritten();
+      this.#flush();
+    });
   };
+
+  #nextBuffer(): Uint8Array {
+    const pieces = this.#pieces;
+    let count = 0;
+    let length = 0;
+    for (const { bytes, prefix } of pieces) {
+      if (count > 0 && length + bytes.length > maxJoinedBytes) break;
+      length += bytes.length + (prefix < 0 ? 0 : lengthBytes);
+      count += 1;
+    }
+    const taken = pieces.splice(0, count);
+    const first = taken[0] as Piece;
+    if (count === 1 && first.prefix < 0) return first.bytes;
+    const joined = takeBuffer(length);
+    let at = 0;
+    for (const { bytes, prefix } of taken) {
+      if (prefix >= 0) for (let shift = 24; shift >= 0; shift -= 8) joined[at++] = prefix >>> shift;
+      joined.set(bytes, at);
+      at += bytes.length;
+      releaseBuffer(bytes);
+    }
+    return joined;
+  }
 }

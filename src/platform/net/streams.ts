@@ -5,7 +5,7 @@ import { chmodSync, lstatSync, unlinkSync, writeSync } from 'node:fs';
 import { createConnection, createServer, type Server, type Socket } from 'node:net';
 import { HoldfastError } from '../../model/errors.ts';
 import type { Stream, Streams } from '../../ports/streams.ts';
-import { plainBytes } from './frame-stream.ts';
+import { readSocket } from './socket-input.ts';
 
 /** Length of the path in `sockaddr_un` on Linux, without the final zero. */
 export const maxSocketPathBytes = 107;
@@ -113,14 +113,19 @@ function makeStream(socket: Socket): Stream {
   };
   socket.on('error', () => {}); // `close` follows
   return {
-    write(chunks) {
+    write(chunks, written) {
       if (socket.destroyed || socket.writableEnded) return true;
       if (!corked) {
         corked = true;
         socket.cork();
         setImmediate(uncork);
       }
-      for (const chunk of chunks) if (chunk.length > 0) socket.write(chunk);
+      let left = chunks.length;
+      for (const chunk of chunks) {
+        left -= 1;
+        if (written === undefined || left > 0) socket.write(chunk);
+        else socket.write(chunk, (error) => void (error ?? written()));
+      }
       return !socket.writableNeedDrain;
     },
     get unsentBytes() {
@@ -132,7 +137,7 @@ function makeStream(socket: Socket): Stream {
     end: () => void socket.end(),
     destroy: () => void socket.destroy(),
     handle(events) {
-      socket.on('data', (bytes: Buffer) => events.data(plainBytes(bytes)));
+      readSocket(socket, events);
       socket.on('drain', () => events.drained());
       socket.on('close', () => events.closed());
     },

@@ -7,6 +7,7 @@ import { limits } from '../../model/limits.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 import type { SessionEnd } from '../../ports/transport.ts';
 import { FrameReader, FrameWriter } from './frame-stream.ts';
+import { readSocket } from './socket-input.ts';
 
 export const handshakeTimeoutMs = 1500;
 /** A peer that responds but reads slowly must not fill this host's memory. */
@@ -53,7 +54,7 @@ export class TlsSession {
     this.host = host;
     this.socket = socket;
     this.#options = options;
-    this.#writer = new FrameWriter(socket);
+    this.#writer = new FrameWriter(socket, () => this.#drainBacklog());
     this.#lastReceivedAt = options.clock.now();
     this.#timer = options.clock.after(handshakeTimeoutMs, () =>
       this.close('the handshake timed out'),
@@ -85,7 +86,7 @@ export class TlsSession {
   /** See `Transport.send`. */
   send(chunks: readonly Uint8Array[], sent?: () => void): boolean {
     if (this.socket.destroyed) return false;
-    if (this.#queuedBytes() > maxQueuedBytes) {
+    if (this.#writer.pendingBytes > maxQueuedBytes) {
       // Deferred, because the caller of `send` does not expect a callback from within.
       this.#options.clock.defer(() => this.close('the peer reads too slowly'));
       return false;
@@ -118,13 +119,15 @@ export class TlsSession {
     let failure = 'it closed the connection';
     let end: SessionEnd = 'closed';
     socket.setNoDelay(true);
-    socket.on('data', (bytes: Buffer) => {
-      if (this.isClosed) return;
-      this.#lastReceivedAt = this.#options.clock.now();
-      failure = 'it closed the connection';
-      if (!reader.push(bytes, onFrame)) this.close('a frame is too long');
+    readSocket(socket, {
+      space: () => reader.space(),
+      data: (bytes) => {
+        if (this.isClosed) return;
+        this.#lastReceivedAt = this.#options.clock.now();
+        failure = 'it closed the connection';
+        if (!reader.push(bytes, onFrame)) this.close('a frame is too long');
+      },
     });
-    socket.on('drain', () => this.#drainBacklog());
     socket.on('secureConnect', () => {
       failure = closedBeforeHello; // unless its hello arrives
     });
@@ -150,12 +153,8 @@ export class TlsSession {
     });
   }
 
-  #queuedBytes(): number {
-    return this.socket.writableLength + this.#writer.pendingBytes;
-  }
-
   #drainBacklog(): void {
-    while (this.#queuedBytes() < maxAheadBytes) {
+    while (this.#writer.pendingBytes < maxAheadBytes) {
       const next = this.#backlog.shift();
       if (next === undefined) return;
       this.#writer.write(next.chunks);

@@ -5,6 +5,7 @@
 
 import { supportedLevel } from '../../model/feature-level.ts';
 import type { HostId } from '../../model/ids.ts';
+import { releaseBuffer } from '../../ports/buffers.ts';
 import type { SessionEnd, Transport, TransportEvents } from '../../ports/transport.ts';
 import { probePayload } from '../../storage/link/messages.ts';
 import type { SeededRandom } from './random.ts';
@@ -304,6 +305,7 @@ export class VirtualNetwork {
 
   #send(session: Session, from: Endpoint, to: HostId, chunks: readonly Uint8Array[]): boolean {
     const frame = chunks.length === 1 ? (chunks[0] as Uint8Array) : concatenate(chunks);
+    if (chunks.length > 1) for (const chunk of chunks) releaseBuffer(chunk);
     const delayMs = chunks[1] === probePayload ? this.#probeDelayMs() : this.#delayMs();
     if (delayMs > this.manners.giveUpMs) this.#breakSession(session);
     else this.#deliver(session, from.host, to, frame, delayMs);

@@ -73,11 +73,13 @@ export class LocalStreams {
     };
     this.#hangUps.add(hangUp);
     const stream: Stream = {
-      write: (chunks) => {
+      write: (chunks, written) => {
         if (!process.isAlive) return true;
-        // The server must not reuse a buffer that it has written, so the client may read it in place.
         const deliver = () => {
-          if (open) for (const chunk of chunks) events.data(chunk);
+          if (!open) return;
+          // Without `written` the server never reuses the chunks, so the client may read them in place.
+          for (const chunk of chunks) events.data(written === undefined ? chunk : chunk.slice());
+          written?.();
         };
         this.#time.after(hopMs, deliver, client);
         return true;

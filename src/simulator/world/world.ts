@@ -9,6 +9,7 @@ import type { ClusterEvent } from '../../model/events.ts';
 import type { HostKind } from '../../model/host.ts';
 import { type HostId, hostId, type VmId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
+import { poisonFreeBuffers } from '../../ports/buffers.ts';
 import type { Point } from '../../ports/probe.ts';
 import type { StepKind } from '../../scenario/scenario.ts';
 import { VirtualCeph } from './ceph/ceph.ts';
@@ -100,6 +101,7 @@ export class World implements Surroundings {
   readonly #names = new Names(() => this.machines.flatMap(({ host }) => host?.manager ?? []));
 
   constructor(options: WorldOptions) {
+    poisonFreeBuffers();
     this.options = options;
     this.time = new VirtualTime(options.settle);
     this.random = new SeededRandom(options.seed);

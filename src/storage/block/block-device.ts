@@ -12,7 +12,8 @@ export interface BlockDevice {
   readonly sizeBytes: number;
   /** Whether space can be deallocated; false for a thick-provisioned disk. */
   readonly canUnmap: boolean;
-  /** Reads the range, and waits as long as it takes. An error means that the range is unreadable. */
+  /** Reads the range, and waits as long as it takes. An error means that the range is unreadable. The caller gets
+   * one reference to the bytes (`ports/buffers.ts`). */
   read(
     offset: number,
     length: number,
@@ -21,7 +22,8 @@ export interface BlockDevice {
   /** Calls back with the number of bytes at the start of the range that are known, without reading them, to read as
    * zeros. Any of the others may be zeros too. */
   emptyBytes(offset: number, length: number, done: (bytes: number) => void): void;
-  /** Calls back when every in-sync replica has the bytes, durably if `fua`. The bytes must not change until then. */
+  /** Calls back when every in-sync replica has the bytes, durably if `fua`. The bytes must not change until then.
+   * Whoever needs them for longer takes a reference. */
   write(
     offset: number,
     bytes: Uint8Array,

@@ -2,6 +2,7 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import { limits } from '../../model/limits.ts';
+import { releaseBuffer, takeBuffer } from '../../ports/buffers.ts';
 import type { DiskError, DiskFile } from '../../ports/disk.ts';
 import type { BlockChecksums } from './block-checksums.ts';
 import { type BlockReads, UnreadableError } from './block-reads.ts';
@@ -48,9 +49,10 @@ export class CheckedBlocks {
   /** Reads whole blocks, and has their checksums in memory when it calls back. `UnreadableError`: at least one cannot
    * be read. */
   read(firstBlock: number, lastBlock: number, done: WithBytes, isDefinitive = false): void {
-    const bytes = new Uint8Array((lastBlock - firstBlock + 1) * blockBytes);
+    const bytes = takeBuffer((lastBlock - firstBlock + 1) * blockBytes);
     const landed = (error: DiskError | null) => {
-      if (error !== null) return done(error, bytes);
+      // What a failed read has not overwritten may be the data of another disk.
+      if (error !== null) return done(error, new Uint8Array(bytes.length));
       this.sums.load(firstBlock, lastBlock, (failure) => done(failure, bytes));
     };
     this.reads.read(firstBlock * blockBytes, bytes, landed, isDefinitive);
@@ -95,6 +97,7 @@ export class CheckedBlocks {
           const verdict = this.sums.check(block, bytes.subarray(at, at + blockBytes));
           if (verdict === 'bad') bad.push(block * blockBytes);
         }
+        releaseBuffer(bytes);
         resolve(bad);
       });
     });

@@ -4,6 +4,7 @@
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { ComponentId, HostId } from '../../model/ids.ts';
 import type { TypedPeer, TypedReply } from '../../peer/typed-peer.ts';
+import { releaseBuffer } from '../../ports/buffers.ts';
 import { DiskError, type LocalDisk } from '../../ports/disk.ts';
 import type { Log } from '../../ports/log.ts';
 import {
@@ -75,8 +76,9 @@ export class ComponentServer {
     this.inTurn(id, 'read', length, reply, (component, ended) =>
       component.read(token, offset, length, adopt, (error, bytes) => {
         ended(error === null);
-        if (error === null) reply.ok(null, bytes);
-        else reply.fail(this.withHost(error));
+        if (error !== null) return reply.fail(this.withHost(error));
+        reply.ok(null, bytes);
+        releaseBuffer(bytes);
       }),
     );
   }
@@ -103,8 +105,9 @@ export class ComponentServer {
     this.inTurn(id, 'write', bytes.length, reply, (component, ended, disk) => {
       const done: Done = (error) => {
         ended(error === null);
-        if (error === null) reply.ok(this.options.scheduler.windowBytes(disk));
-        else reply.fail(error);
+        if (error !== null) return reply.fail(error);
+        releaseBuffer(bytes);
+        reply.ok(this.options.scheduler.windowBytes(disk));
       };
       if (badBytes === undefined) component.write(token, offset, bytes, fua, done);
       else component.writeBad(token, offset, badBytes, done);

@@ -4,6 +4,7 @@
 
 import type { HoldfastError } from '../../model/errors.ts';
 import { limits } from '../../model/limits.ts';
+import { releaseBuffer } from '../../ports/buffers.ts';
 import type { DiskError, DiskFile } from '../../ports/disk.ts';
 import type { BlockChecksums } from './block-checksums.ts';
 import type { BlockReads } from './block-reads.ts';
@@ -103,6 +104,7 @@ export class WritePath {
     const bad = sums.knownBad(firstWhole, lastWhole);
     for (const [index, edge] of edges.entries())
       blocks.putPart(edge, edgeBytes[index] as Uint8Array, request);
+    for (const bytes of edgeBytes) releaseBuffer(bytes);
     blocks.putWhole(firstWhole, lastWhole, request);
     for (const block of bad) sums.putBad(block, block);
     const written = (error: DiskError | null) => {

@@ -3,6 +3,7 @@
 
 import type { HoldfastError } from '../../model/errors.ts';
 import { InFlight } from '../../model/in-flight.ts';
+import { releaseBuffer, takeBuffer } from '../../ports/buffers.ts';
 import type { ZeroOptions } from '../block/block-device.ts';
 import type { EmptyScope, Mirror } from '../mirror/mirror.ts';
 import { diskOffset, segments, stripeRanges } from './stripe-map.ts';
@@ -55,7 +56,7 @@ export class StripedIo implements DiskIo {
       });
       return;
     }
-    const whole = new Uint8Array(length);
+    const whole = takeBuffer(length);
     let failure: HoldfastError | null = null;
     this.each(
       pieces,
@@ -63,6 +64,8 @@ export class StripedIo implements DiskIo {
         this.mirror(piece.stripe).read(piece.offset, piece.length, (error, bytes) => {
           failure ??= error;
           whole.set(bytes, piece.at);
+          whole.fill(0, piece.at + bytes.length, piece.at + piece.length);
+          releaseBuffer(bytes);
           landed();
         }),
       () => done(failure, whole),

@@ -390,7 +390,8 @@ export class Replica {
 
   /** Returns false if the replica is not ready. The operation is then sent when the component is reopened. */
   private send(operation: Operation): boolean {
-    if (!this.isReady) return false;
+    // An operation that was held back may have been acknowledged for an earlier attempt, and its buffer reused.
+    if (!this.isReady || !this.outstanding.has(operation)) return false;
     const { timings, clock } = this.options;
     const sentAtMs = clock.now();
     const { token } = this;

@@ -3,6 +3,7 @@
 // depends only on the content, although replicas with the same content can have different holes in their files.
 
 import type { HoldfastError } from '../../../model/errors.ts';
+import { releaseBuffer } from '../../../ports/buffers.ts';
 import type { BlockDevice } from '../../block/block-device.ts';
 import { HoleSkipper } from '../../block/hole-skipper.ts';
 import { grainBytes, zeroRuns } from '../../block/zero-runs.ts';
@@ -67,6 +68,7 @@ export function readExtents(
       if (error !== null) return done(extents.length === 0 ? error : null, extents);
       readBytes += length;
       for (const run of zeroRuns(bytes, from)) add(run.length, run.isZero);
+      releaseBuffer(bytes);
       step();
     });
   }

@@ -8,6 +8,7 @@
 
 import { HoldfastError } from '../../../model/errors.ts';
 import type { IoCounters } from '../../../model/operations/disk-io.ts';
+import { releaseBuffer } from '../../../ports/buffers.ts';
 import type { Log } from '../../../ports/log.ts';
 import type { Stream } from '../../../ports/streams.ts';
 import type { BlockDevice } from '../../block/block-device.ts';
@@ -64,6 +65,8 @@ export class Connection {
   readonly #shared: SharedCounters;
   readonly #protocol: NbdProtocol;
   readonly #replies = new Replies();
+  /** The data of the reads in `#replies`. */
+  #readData: Uint8Array[] = [];
   /** Changes that wait for those of earlier clients, which may have disconnected: what the device still does for them
    * must not undo these changes. Null once there is no need to wait. */
   #early: NbdRequest[] | null = [];
@@ -113,6 +116,7 @@ export class Connection {
   start(): void {
     this.#stream.handle({
       data: (bytes) => this.#received(bytes),
+      space: () => this.#protocol.space(),
       drained: () => {
         this.#unsentBytes = 0;
         this.#pump();
@@ -298,6 +302,8 @@ export class Connection {
     const error = failure ?? wrongLength(request, bytes);
     if (error === null) {
       this.#count(request);
+      if (request.bytes !== null) releaseBuffer(request.bytes);
+      if (bytes !== null) this.#readData.push(bytes);
       if (extents !== null) this.#replies.extents(request, extents);
       else if (bytes === null) this.#replies.done(request, structured);
       else this.#replies.data(request, bytes, structured);
@@ -325,10 +331,20 @@ export class Connection {
   #flush(): void {
     const { bytes } = this.#replies;
     if (bytes === 0) return;
-    const fluent = this.#stream.write(this.#replies.take());
+    const fluent = this.#stream.write(this.#replies.take(), this.#takeReadData());
     if (fluent && this.#unsentBytes === 0) return;
     this.#unsentBytes += bytes;
     this.#onUnsent();
+  }
+
+  /** Returns the function that releases the data of the answers that are being sent. */
+  #takeReadData(): (() => void) | undefined {
+    const buffers = this.#readData;
+    if (buffers.length === 0) return undefined;
+    this.#readData = [];
+    return () => {
+      for (const bytes of buffers) releaseBuffer(bytes);
+    };
   }
 
   #pauseOrResume(): void {

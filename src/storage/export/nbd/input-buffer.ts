@@ -89,6 +89,16 @@ export class Intake {
     return skipped;
   }
 
+  /** Copies what is left of the newest chunk, whose memory is about to be reused. */
+  detachNewest(): void {
+    const last = this.#rest.length - 1;
+    if (last >= 0) this.#rest[last] = (this.#rest[last] as Uint8Array).slice();
+    else if (this.#available > 0) {
+      this.#front = this.#front.slice(this.#position);
+      this.#position = 0;
+    }
+  }
+
   clear(): void {
     this.#front = nothing;
     this.#position = 0;

@@ -6,6 +6,7 @@
 // Requests are *not* carried out here. The parser only knows the size and mode of the export, to refuse requests that
 // can never succeed.
 
+import { takeBuffer } from '../../../ports/buffers.ts';
 import { type Agreement, answerOption, greeting, refuseOption } from './handshake.ts';
 import { Intake } from './input-buffer.ts';
 import {
@@ -24,6 +25,12 @@ import {
   optionReply,
 } from './wire.ts';
 
+/** Holds the requests that arrive together. What it gets of the data of a write is copied from there. */
+const scratchBytes = 128 * 1024;
+/** From this size on, the rest of a write's data is received in its place, although that takes a read of its own. */
+const minDirectBytes = 32 * 1024;
+const noData = new Uint8Array(0);
+
 /** What the parser waits for. */
 type State =
   /** The client's answer to the greeting. */
@@ -34,7 +41,7 @@ type State =
   | 'optionData'
   /** The header of a request. */
   | 'request'
-  /** The data of a write, which arrives in pieces and is put into one buffer. */
+  /** The data of a write, which is put into one buffer. */
   | 'payload'
   /** Bytes of something that was refused; they are skipped. */
   | 'skip'
@@ -54,7 +61,7 @@ export interface NbdRequest {
   readonly fua: boolean;
   /** The flags as they came, see `commandFlag`. */
   readonly flags: number;
-  /** The data of a write; null for all other commands. */
+  /** The data of a write, with one reference for the receiver of the event; null for all other commands. */
   readonly bytes: Uint8Array | null;
   /** The NBD error with which the request is refused; 0 if it is not refused. */
   readonly refusal: number;
@@ -85,9 +92,12 @@ export class NbdProtocol {
   #optionLength = 0;
   #skip = 0;
   #afterSkip: State = 'request';
-  /** The write whose data arrives in pieces. */
+  /** The write whose data is arriving. */
   #write: NbdRequest | null = null;
   #filled = 0;
+  #scratch: Uint8Array | null = null;
+  /** The next bytes arrive in their place in the buffer of the write. */
+  #isDirect = false;
 
   constructor(disk: NbdExport) {
     this.#disk = disk;
@@ -108,8 +118,21 @@ export class NbdProtocol {
     return this.#intake.available;
   }
 
+  /** Where the bytes of the next `push` must have been received, if this is called. */
+  space(): Uint8Array {
+    const bytes = this.#write?.bytes ?? null;
+    const isNext = bytes !== null && this.#intake.available === 0;
+    this.#isDirect = isNext && bytes.length - this.#filled >= minDirectBytes;
+    if (isNext && this.#isDirect) return bytes.subarray(this.#filled);
+    this.#intake.detachNewest();
+    this.#scratch ??= new Uint8Array(scratchBytes);
+    return this.#scratch;
+  }
+
   push(chunk: Uint8Array): void {
-    if (this.#state !== 'ended') this.#intake.push(chunk);
+    if (this.#isDirect) this.#filled += chunk.length;
+    else if (this.#state !== 'ended') this.#intake.push(chunk);
+    this.#isDirect = false;
   }
 
   /** Returns the next event, or null if more bytes are needed. */
@@ -217,8 +240,6 @@ export class NbdProtocol {
 
     const refusal = this.#refusal(code, flags, offset, length);
     const writes = code === command.write && refusal === 0;
-    const whole = writes ? this.#intake.take(length) : null;
-    const inPieces = writes && whole === null;
     const request: NbdRequest = {
       kind: 'request',
       command: code,
@@ -228,18 +249,18 @@ export class NbdProtocol {
       length,
       fua: (flags & commandFlag.fua) !== 0,
       flags,
-      bytes: inPieces ? new Uint8Array(length) : whole,
+      bytes: writes && length > 0 ? takeBuffer(length) : writes ? noData : null,
       refusal,
     };
     if (code === command.write && refusal !== 0) this.#skipThen(length, 'request');
-    if (!inPieces) return request;
+    if (!writes) return request;
     this.#write = request;
     this.#filled = 0;
     this.#state = 'payload';
     return null;
   }
 
-  /** Continues to fill the buffer of a write that arrives in pieces. */
+  /** Continues to fill the buffer of a write. */
   #collect(): NbdEvent | null {
     const write = this.#write as NbdRequest;
     this.#filled = this.#intake.fill(write.bytes as Uint8Array, this.#filled);
