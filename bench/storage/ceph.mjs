@@ -29,10 +29,10 @@ export async function startCeph({ folder, network, sizeBytes }) {
   await ceph.rbd('create', '--size', size, '--image-feature', 'layering', 'bench');
 
   /** One fio run; its own processor time is librbd's. */
-  async function load({ write, blockBytes, depth, ms, warmUpMs = 0 }) {
-    const time =
-      ms === null ? [] : ['--time_based', `--runtime=${ms}ms`, `--ramp_time=${warmUpMs}ms`];
-    const kind = ms === null ? 'write' : write ? 'randwrite' : 'randread';
+  async function load({ write, blockBytes, depth, ms, once, warmUpMs = 0 }) {
+    const time = ms === null ? [] : [`--runtime=${ms}ms`];
+    if (ms !== null && !once) time.push('--time_based', `--ramp_time=${warmUpMs}ms`);
+    const kind = `${ms === null ? '' : 'rand'}${write ? 'write' : 'read'}`;
     const args = [
       '--name=bench',
       '--ioengine=rbd',
@@ -50,16 +50,26 @@ export async function startCeph({ folder, network, sizeBytes }) {
       cwd: folder,
     });
     const job = JSON.parse(stdout.slice(stdout.indexOf('{'))).jobs[0];
-    const side = write || ms === null ? job.write : job.read;
+    const side = write ? job.write : job.read;
     const percentile = (of) => (side.clat_ns.percentile?.[of] ?? NaN) / 1e6;
     const cpuShare = (job.usr_cpu + job.sys_cpu) / 100;
     return {
       count: side.total_ios,
+      issued: side.total_ios + (side.iops * warmUpMs) / 1000,
       perSecond: side.iops,
       p50: percentile('50.000000'),
       p99: percentile('99.000000'),
       clientCpuUs: (cpuShare * 1e6) / side.iops,
     };
   }
-  return { daemons: ceph.pids.map((pid) => ({ pid })), load };
+  return {
+    processes: ceph.pids.map((pid) => ({ pid })),
+    folder,
+    conf: ceph.adminConf,
+    run: load,
+    // Each write of RBD is durable on both replicas before it is answered.
+    flush: async () => {},
+    dropOwnCache: () => ceph.ceph('tell', 'osd.*', 'cache', 'drop'),
+    stop: () => ceph.stop(),
+  };
 }

@@ -1,5 +1,5 @@
-// One host's object store in a process of its own, put together as the daemon does it (TLS, files,
-// journal, NBD sockets), without HA and guests. The benchmark asks over the process's channel. The
+// One host's object store in a process of its own, for the metadata parts: with TLS, files and the
+// journal, but without HA and guests. The benchmark asks over the process's channel. The
 // SETs are made in here, as HA makes them: it lives in the same process as the store.
 
 import { writeFileSync } from 'node:fs';
@@ -23,9 +23,6 @@ const { noProbe } = await load('ports/probe.js');
 const { timings } = await load('model/limits.js');
 
 let longestTurnMs = 0;
-/** Heartbeats are sent each `heartbeatIntervalMs`; how much later than that one was heard at most. */
-let latestBeatMs = 0;
-const heardAt = new Map();
 
 function timed(callback) {
   return (...args) => {
@@ -55,12 +52,7 @@ const commands = {
       ...tls,
       start: (events) => tls.start({ ...events, frame: timed(events.frame) }),
     };
-    const whole = createPeer({ self: name, network: 'storage', transport, clock, log });
-    const peer = {
-      ...whole,
-      on: (type, handler) =>
-        whole.on(type, type === 'storage.heartbeat' ? noting(handler) : handler),
-    };
+    const peer = createPeer({ self: name, network: 'storage', transport, clock, log });
     store = await createStore({
       peer,
       clock,
@@ -81,7 +73,7 @@ const commands = {
       regained() {},
       lost() {},
     });
-    whole.start();
+    peer.start();
     tls.setPeers(
       new Map(members.filter(({ host }) => host !== name).map((one) => [one.host, one.address])),
     );
@@ -159,19 +151,11 @@ const commands = {
     }
     return samples.figures(elapsedMs);
   },
-  async open({ vm }) {
-    const epoch = await store.lock(vm);
-    const { disks } = await store.openDisks(vm, { epoch, guestRuns: false, onWritesLost() {} });
-    return disks[0];
-  },
   extremes() {
-    const extremes = { longestTurnMs, latestBeatMs };
+    const extremes = { longestTurnMs };
     longestTurnMs = 0;
-    latestBeatMs = 0;
     return extremes;
   },
-  /** After a pause of the whole process, or of another, its beats are late for that reason. */
-  forgetBeats: () => heardAt.clear(),
   async profile({ file }) {
     if (file === null) {
       session = new Session();
@@ -186,18 +170,6 @@ const commands = {
     }
   },
 };
-
-function noting(handler) {
-  return (from, ...rest) => {
-    const now = performance.now();
-    const before = heardAt.get(from);
-    if (before !== undefined) {
-      latestBeatMs = Math.max(latestBeatMs, now - before - timings.heartbeatIntervalMs);
-    }
-    heardAt.set(from, now);
-    handler(from, ...rest);
-  };
-}
 
 /** The records of a VM under other names. */
 function cloned(template, copy) {

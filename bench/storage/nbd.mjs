@@ -2,157 +2,135 @@
 // one for every server, so that what differs between them is theirs. (NBD protocol document,
 // doc/proto.md: fixed newstyle handshake, simple replies.)
 
+import { randomBytes } from 'node:crypto';
 import { connect } from 'node:net';
 import { Samples } from './samples.mjs';
 
-const command = { read: 0, write: 1, disconnect: 2, flush: 3 };
+const command = { read: 0, write: 1, flush: 3 };
 const fuaFlag = 1;
 const headBytes = 28;
 const replyBytes = 16;
+/** A prime, and so a stride that visits every block once. */
+const stride = 1_000_003;
+const data = randomBytes(2 ** 20);
 
-export async function openNbd({ path, name = '' }) {
-  const socket = connect({ path });
-  const input = { bytes: Buffer.alloc(0), wanted: 0, resolve: null };
-  let receive = (chunk) => {
-    input.bytes = Buffer.concat([input.bytes, chunk]);
-    if (input.resolve !== null && input.bytes.length >= input.wanted) {
-      const { resolve } = input;
-      input.resolve = null;
-      resolve();
-    }
-  };
-  let fail = () => {};
-  socket.on('data', (chunk) => receive(chunk));
-  socket.on('close', () => fail(new Error(`${path} closed the connection`)));
-  await new Promise((resolve, reject) => {
-    fail = reject;
-    socket.once('connect', resolve).once('error', reject);
-  });
-  const take = async (count) => {
-    input.wanted = count;
-    if (input.bytes.length < count) {
-      await new Promise((resolve, reject) => {
-        input.resolve = resolve;
-        fail = reject;
-      });
-    }
-    const taken = input.bytes.subarray(0, count);
-    input.bytes = input.bytes.subarray(count);
-    return taken;
-  };
-  await take(18);
-  const flags = Buffer.from([0, 0, 0, 3]); // fixed newstyle, no zeroes
-  const option = Buffer.alloc(16 + 4 + name.length + 2);
-  option.write('IHAVEOPT', 0, 'latin1');
-  option.writeUInt32BE(7, 8); // GO
-  option.writeUInt32BE(option.length - 16, 12);
-  option.writeUInt32BE(name.length, 16);
-  option.write(name, 20, 'latin1');
-  socket.write(Buffer.concat([flags, option]));
-  let sizeBytes = 0;
-  for (;;) {
-    const head = await take(20);
-    const type = head.readUInt32BE(12);
-    const data = Buffer.from(await take(head.readUInt32BE(16)));
-    if (type === 1) break; // acknowledged
-    if (type >= 2 ** 31) throw new Error(`${path} refuses the export: ${data.toString('latin1')}`);
-    if (type === 3 && data.readUInt16BE(0) === 0) sizeBytes = Number(data.readBigUInt64BE(2));
-  }
-
-  /** Runs until the time is up, or over the whole device once where `ms` is null. */
-  function run({ write, fua = false, blockBytes, depth, ms, warmUpMs = 0 }) {
-    return new Promise((resolve, reject) => {
-      fail = reject;
-      const samples = new Samples();
-      const blocks = Math.floor(sizeBytes / blockBytes);
-      const data = Buffer.alloc(blockBytes, 0xa5);
-      const askedAt = new Float64Array(depth);
-      const whole = headBytes + (write ? blockBytes : 0);
-      const began = performance.now() + warmUpMs;
-      const until = ms === null ? Infinity : began + ms;
-      let issued = 0;
-      let running = 0;
-      let seed = 0x2545f491;
-      /** To be asked once more, after the chunk that has come in is understood: in one write. */
-      const free = Array.from({ length: depth }, (_, slot) => slot);
-      const ask = (now) => {
-        if (now >= until || (ms === null && issued >= blocks)) free.length = 0;
-        const count = ms === null ? Math.min(free.length, blocks - issued) : free.length;
-        if (count === 0) {
-          if (running === 0) {
-            fail = () => {};
-            resolve(samples.figures(performance.now() - began));
-          }
-          return;
-        }
-        const bytes = Buffer.allocUnsafeSlow(count * whole);
-        for (let index = 0; index < count; index += 1) {
-          const slot = free[index];
-          seed ^= seed << 13;
-          seed ^= seed >>> 17;
-          seed ^= seed << 5;
-          const block = ms === null ? issued : (seed >>> 0) % blocks;
-          const at = index * whole;
-          bytes.writeUInt32BE(0x25609513, at);
-          bytes.writeUInt16BE(fua ? fuaFlag : 0, at + 4);
-          bytes.writeUInt16BE(write ? command.write : command.read, at + 6);
-          bytes.writeUInt32BE(0, at + 8);
-          bytes.writeUInt32BE(slot, at + 12);
-          bytes.writeBigUInt64BE(BigInt(block) * BigInt(blockBytes), at + 16);
-          bytes.writeUInt32BE(blockBytes, at + 24);
-          if (write) data.copy(bytes, at + headBytes);
-          askedAt[slot] = now;
-          issued += 1;
-        }
-        running += count;
-        free.length = 0;
-        socket.write(bytes);
-      };
-      const head = Buffer.alloc(replyBytes);
-      let headFilled = 0;
-      let dataLeft = 0;
-      let slot = 0;
-      const answered = (now) => {
-        running -= 1;
-        free.push(slot);
-        if (askedAt[slot] >= began) samples.add(now - askedAt[slot]);
-      };
-      receive = (chunk) => {
-        const now = performance.now();
-        let at = 0;
-        while (at < chunk.length) {
-          if (dataLeft > 0) {
-            const step = Math.min(dataLeft, chunk.length - at);
-            dataLeft -= step;
-            at += step;
-            if (dataLeft === 0) answered(now);
-            continue;
-          }
-          const step = Math.min(replyBytes - headFilled, chunk.length - at);
-          chunk.copy(head, headFilled, at, at + step);
-          headFilled += step;
-          at += step;
-          if (headFilled < replyBytes) break;
-          headFilled = 0;
-          if (head.readUInt32BE(0) !== 0x67446698 || head.readUInt32BE(4) !== 0) {
-            return reject(new Error(`${path} answered error ${head.readUInt32BE(4)}`));
-          }
-          slot = head.readUInt32BE(12);
-          if (write) answered(now);
-          else dataLeft = blockBytes;
-        }
-        if (free.length > 0) ask(now);
-      };
-      ask(performance.now());
-    });
-  }
-
+/** `sizeBytes`: the size of a server that has no handshake. */
+export async function openNbd({ path, sizeBytes = null }) {
+  const link = { path, receive: () => {}, fail: () => {} };
+  // One buffer for all that arrives: the client must leave the CPU to the servers.
+  const buffer = Buffer.allocUnsafeSlow(2 ** 20);
+  const callback = (count) => link.receive(buffer.subarray(0, count));
+  link.socket = connect({ path, onread: { buffer, callback } });
+  link.socket.on('error', (error) => link.fail(error));
+  link.socket.on('close', () => link.fail(new Error(`${path} closed the connection`)));
+  link.sizeBytes = sizeBytes ?? (await shakeHands(link));
   return {
-    sizeBytes,
-    run,
-    close() {
-      fail = () => {};
-      socket.destroy();
-    },
+    run: (shape) => run(link, shape),
+    flush: () => run(link, { flush: true, blockBytes: 0, depth: 1, ms: null }),
+  };
+}
+
+/** Asks for the default export, and resolves to its size. */
+function shakeHands(link) {
+  const greetingBytes = 18;
+  const option = Buffer.alloc(4 + 16);
+  option.writeUInt32BE(3, 0); // fixed newstyle, no zeroes
+  option.write('IHAVEOPT', 4, 'latin1');
+  option.writeUInt32BE(1, 12); // EXPORT_NAME
+  let input = Buffer.alloc(0);
+  return new Promise((resolve, reject) => {
+    link.fail = reject;
+    link.receive = (chunk) => {
+      input = Buffer.concat([input, chunk]);
+      if (input.length === greetingBytes) link.socket.write(option);
+      if (input.length === greetingBytes + 10)
+        resolve(Number(input.readBigUInt64BE(greetingBytes)));
+    };
+  });
+}
+
+/** Runs for `ms`; null: no limit. With `once` or without a limit, it ends when it has been at each block once. */
+function run(link, { write, flush, fua, once, blockBytes, depth, ms, warmUpMs = 0 }) {
+  const { socket } = link;
+  const samples = new Samples();
+  const blocks = flush ? 1 : Math.floor(link.sizeBytes / blockBytes);
+  const most = once || ms === null ? blocks : Infinity;
+  const askedAt = new Float64Array(depth);
+  const whole = headBytes + (write ? blockBytes : 0);
+  // The requests of all slots lie side by side, so that those of adjacent slots leave as one piece.
+  const requests = Buffer.alloc(depth * whole);
+  for (let slot = 0, at = 0; slot < depth; slot += 1, at += whole) {
+    requests.writeUInt32BE(0x25609513, at);
+    requests.writeUInt16BE(fua ? fuaFlag : 0, at + 4);
+    requests.writeUInt16BE(flush ? command.flush : write ? command.write : command.read, at + 6);
+    requests.writeUInt32BE(slot, at + 12);
+    requests.writeUInt32BE(blockBytes, at + 24);
+    if (write) data.copy(requests, at + headBytes, 0, blockBytes);
+  }
+  const began = performance.now() + warmUpMs;
+  const until = ms === null ? Infinity : began + ms;
+  let issued = 0;
+  let running = 0;
+  /** To be asked once more, after the chunk that has come in is understood: in one write. */
+  const free = Array.from({ length: depth }, (_, slot) => slot);
+  const nextBlock = () => {
+    if (ms === null) return issued;
+    return once ? (issued * stride) % blocks : Math.floor(Math.random() * blocks);
+  };
+  const ask = (now) => {
+    free.length = now >= until ? 0 : Math.min(free.length, most - issued);
+    free.sort((a, b) => a - b);
+    socket.cork();
+    let first = null;
+    for (const [index, slot] of free.entries()) {
+      const offset = nextBlock() * blockBytes;
+      requests.writeUInt32BE(Math.floor(offset / 2 ** 32), slot * whole + 16);
+      requests.writeUInt32BE(offset % 2 ** 32, slot * whole + 20);
+      askedAt[slot] = now;
+      issued += 1;
+      running += 1;
+      first ??= slot;
+      if (free[index + 1] === slot + 1) continue;
+      socket.write(requests.subarray(first * whole, (slot + 1) * whole));
+      first = null;
+    }
+    socket.uncork();
+    free.length = 0;
+  };
+  return new Promise((resolve, reject) => {
+    link.fail = reject;
+    const read = replyReader(write ? 0 : blockBytes, (slot, error, now) => {
+      if (error !== 0) return reject(new Error(`${link.path} answered error ${error}`));
+      running -= 1;
+      free.push(slot);
+      if (now >= began) samples.add(now - askedAt[slot]);
+    });
+    link.receive = (chunk) => {
+      const now = performance.now();
+      read(chunk, now);
+      if (free.length > 0) ask(now);
+      if (running === 0) resolve({ ...samples.figures(now - began), issued });
+    };
+    ask(performance.now());
+  });
+}
+
+/** Returns the function that takes the server's bytes. */
+function replyReader(dataBytes, onReply) {
+  const head = Buffer.alloc(replyBytes);
+  let filled = 0;
+  return (chunk, now) => {
+    for (let at = 0; at < chunk.length; ) {
+      const end = filled < replyBytes ? replyBytes : replyBytes + dataBytes;
+      const step = Math.min(end - filled, chunk.length - at);
+      if (filled < replyBytes) for (let i = 0; i < step; i += 1) head[filled + i] = chunk[at + i];
+      filled += step;
+      at += step;
+      if (filled < replyBytes) return;
+      const error = head.readUInt32BE(0) === 0x67446698 ? head.readUInt32BE(4) : -1;
+      if (error === 0 && filled < replyBytes + dataBytes) continue;
+      filled = 0;
+      onReply(head.readUInt32BE(12), error, now);
+    }
   };
 }

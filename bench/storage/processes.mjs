@@ -23,13 +23,14 @@ export function makeFolder(parent = tmpdir()) {
 }
 
 /** Starts a program whose output goes to a log file, which is named where it ends unasked. */
-export function start(file, args, { log, env = {}, ipc = false, execArgv = [] }) {
+export function start(file, args, { log, env = {}, ipc = false, execArgv = [], cwd }) {
   const fd = openSync(log, 'a');
   const child = spawn(file, [...execArgv, ...args], {
     stdio: ipc ? ['ignore', fd, fd, 'ipc'] : ['ignore', fd, fd],
     serialization: 'advanced',
     // Ctrl-C is for the benchmark, which then ends everything in order.
     detached: true,
+    cwd,
     env: { ...process.env, ...env },
   });
   closeSync(fd);
@@ -65,8 +66,13 @@ export async function end(child) {
 export const endAll = () => Promise.all([...children.values()].map(end));
 
 /** Processor time of a process since its start, in microseconds. */
-export function cpuUs(child) {
-  const text = readFileSync(`/proc/${child.pid}/stat`, 'utf8');
+export const cpuUs = (child) => timeIn(`/proc/${child.pid}/stat`);
+
+/** The part of that which its first thread has used. */
+export const mainThreadCpuUs = ({ pid }) => timeIn(`/proc/${pid}/task/${pid}/stat`);
+
+function timeIn(statFile) {
+  const text = readFileSync(statFile, 'utf8');
   const fields = text.slice(text.lastIndexOf(')') + 2).split(' ');
   return ((Number(fields[11]) + Number(fields[12])) / ticksPerSecond) * 1e6;
 }

@@ -1,0 +1,106 @@
+// The bare pipeline: the least that a Node program must do for a mirrored write, as the limit to compare with. The
+// writer receives NBD writes into pooled buffers, computes a CRC-32 per 4 KiB, writes them to a file, and sends them over
+// TLS 1.3 to the replica, which does the same. There are no locks, bitmaps, leases or error handling.
+//
+//   node bare.mjs writer|replica FOLDER SIZE_BYTES        (FOLDER has key.pem and cert.pem)
+
+import { fdatasync, openSync, readFileSync, write, writeFileSync } from 'node:fs';
+import { createServer, Socket } from 'node:net';
+import path from 'node:path';
+import tls from 'node:tls';
+import { crc32 } from 'node:zlib';
+
+const [role, folder, sizeBytes] = process.argv.slice(2);
+const at = (name) => path.join(folder, name);
+const file = openSync(at(`${role}.img`), 'w');
+const sums = new Uint32Array(Number(sizeBytes) / 4096);
+const headBytes = 28;
+const maxDataBytes = 2 ** 20;
+const free = [];
+
+/** Returns the `onread` option that receives each request, header and data, into one buffer. */
+function requests(onRequest) {
+  const take = () => free.pop() ?? Buffer.allocUnsafeSlow(headBytes + maxDataBytes);
+  let buffer = take();
+  let filled = 0;
+  const wanted = () => headBytes + (filled < headBytes ? 0 : buffer.readUInt32BE(24));
+  return {
+    buffer: () => buffer.subarray(filled, wanted()),
+    callback(count) {
+      filled += count;
+      if (filled < wanted()) return;
+      onRequest(buffer, filled - headBytes);
+      buffer = take();
+      filled = 0;
+    },
+  };
+}
+
+/** A request without data is a flush. */
+function store(request, length, done) {
+  if (length === 0) return fdatasync(file, done);
+  const offset = Number(request.readBigUInt64BE(16));
+  for (let from = 0; from < length; from += 4096) {
+    const block = request.subarray(headBytes + from, headBytes + from + 4096);
+    sums[(offset + from) / 4096] = crc32(block);
+  }
+  write(file, request, headBytes, length, offset, done);
+}
+
+function runReplica() {
+  const socket = tls.connect({
+    host: '127.0.0.1',
+    port: Number(readFileSync(at('port'), 'utf8')),
+    ca: readFileSync(at('cert.pem')),
+    servername: 'bare',
+    onread: requests((request, length) =>
+      store(request, length, () => {
+        socket.write(Buffer.from([request[15]])); // the last byte of the cookie
+        free.push(request);
+      }),
+    ),
+  });
+  socket.setNoDelay(true);
+}
+
+/** Serves one client, which begins with requests: there is no handshake. */
+function serve(replica, accepted) {
+  const landings = new Map();
+  // One write at a time: Node would copy several into one.
+  const unsent = [];
+  const send = () =>
+    replica.write(unsent[0], () => {
+      unsent.shift();
+      if (unsent.length > 0) send();
+    });
+  const onread = requests((request, length) => {
+    let missing = 2;
+    const landed = () => {
+      missing -= 1;
+      if (missing > 0) return;
+      const reply = Buffer.alloc(16);
+      reply.writeUInt32BE(0x67446698);
+      request.copy(reply, 8, 8, 16);
+      client.write(reply);
+      free.push(request);
+    };
+    landings.set(request[15], landed);
+    store(request, length, landed);
+    if (unsent.push(request.subarray(0, headBytes + length)) === 1) send();
+  });
+  const { _handle: handle } = accepted;
+  const client = new Socket({ handle, onread });
+  replica.on('data', (cookies) => cookies.forEach((cookie) => void landings.get(cookie)()));
+}
+
+function runWriter() {
+  const credentials = { key: readFileSync(at('key.pem')), cert: readFileSync(at('cert.pem')) };
+  const server = tls.createServer({ ...credentials, minVersion: 'TLSv1.3' }, (replica) => {
+    replica.setNoDelay(true);
+    createServer({ pauseOnConnect: true }, (client) => serve(replica, client)).listen(at('sock'));
+  });
+  server.listen(0, '127.0.0.1', () => writeFileSync(at('port'), String(server.address().port)));
+}
+
+if (role === 'writer') runWriter();
+else runReplica();
