@@ -4,6 +4,8 @@ const debianPackages: Readonly<Record<string, string>> = {
   'qemu-system-x86_64': 'qemu-system-x86',
   'qemu-img': 'qemu-utils',
   xorriso: 'xorriso',
+  OVMF: 'ovmf',
+  swtpm: 'swtpm',
   gcc: 'gcc',
   'libc.a': 'libc6-dev',
   'stdio.h': 'libc6-dev',

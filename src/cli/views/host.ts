@@ -137,6 +137,8 @@ function capabilityRows({ capabilities }: HostReply): [string, string][] {
     ['Bridges', named.join(', ') || 'none'],
     ['CPU models', cpuModels.join(', ') || 'none'],
     ['Machine types', machineTypes.join(', ') || 'none'],
+    ['Firmware', ['bios', ...(capabilities.firmwares ?? [])].join(', ')],
+    ['TPM', capabilities.hasTpm === true ? 'yes' : 'no'],
     ['Boot images', (capabilities.bootImages ?? ['unknown']).join(', ') || 'none'],
   ];
 }

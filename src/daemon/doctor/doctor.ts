@@ -6,6 +6,7 @@ import { statePaths } from '../config.ts';
 import { readMachineNetwork } from '../setup/machine-network.ts';
 import { checkCeph } from './ceph-checks.ts';
 import { type CheckName, type Finding, findingsOf, installFix, type Subject } from './finding.ts';
+import { checkFirmware } from './firmware-checks.ts';
 import { checkBridges, checkJail, checkKvm, checkQemu } from './guest-checks.ts';
 import { checkMtu, checkPorts, checkRoundTrips } from './network-checks.ts';
 import { checkStorage } from './storage-checks.ts';
@@ -39,7 +40,11 @@ export async function examine(subject: Subject): Promise<Finding[]> {
   ];
   const checks: [CheckName, Check][] = [
     forGuests('kvm', () => checkKvm(subject)),
-    forGuests('qemu', async () => [...(await checkQemu()), ...(await checkJail(subject))]),
+    forGuests('qemu', async () => [
+      ...(await checkQemu()),
+      ...checkFirmware(),
+      ...(await checkJail(subject)),
+    ]),
     forGuests('bridges', async () => checkBridges(subject, (await machine()).interfaces)),
     ['file-system', () => checkStorage(subject)],
     [

@@ -47,9 +47,9 @@ export function parseCopy(text: string): DefinitionCopy | string {
     typeof spec?.name === 'string' &&
     vmNameRule.allows(spec.name) &&
     Array.isArray(spec.disks) &&
-    spec.disks.length <= limits.maxDisks + 1 &&
+    spec.disks.length <= limits.maxDisks + 4 &&
     spec.disks.every(
-      (disk) => typeof disk?.name === 'string' && /^(disk\d\d?|cdrom)$/.test(disk.name),
+      (disk) => typeof disk?.name === 'string' && /^(disk\d\d?|efivars|tpm|cdrom)$/.test(disk.name),
     );
   return isValid ? copy : damaged;
 }

@@ -2,6 +2,7 @@
 // request passes all checks that a user's would, and no path is ever taken from it.
 
 import { HoldfastError } from '../../model/errors.ts';
+import { firmwareSettingsOf } from '../../model/vm/firmware.ts';
 import { cdromName, rulesOf, type VmSpec } from '../../model/vm/vm.ts';
 import type { HostInfo, VmRequest } from '../api.ts';
 import type { RequestCheck } from './api.ts';
@@ -54,6 +55,9 @@ function literalRequest(
       if (former !== now) notes.push(`${String(former).slice(0, 8)} becomes ${now}`);
     }
   }
+  const firmware = firmwareSettingsOf(spec);
+  if (firmware.firmware) notes.push('its UEFI variables are reset');
+  if (firmware.tpm) notes.push('it gets a new TPM, without the former keys');
   // The built-in guest would overwrite the disk that is the first now.
   const boot = 'image' in (disks[0] ?? {}) ? spec.boot : 'disk';
   const bootOrder = spec.bootOrder?.filter((device) => device !== cdromName) ?? [];
@@ -63,6 +67,7 @@ function literalRequest(
   });
   return {
     ...{ name, cpus, memoryBytes, boot, protected: spec.protected, ...rulesOf(spec) },
+    ...firmware,
     disks: kept.map(({ storage, image }) => ({ storage, image })),
     nics: nics.map(({ name: _name, ...nic }) => nic),
     ...(bootOrder.length === 0 ? {} : { bootOrder }),

@@ -6,6 +6,7 @@ import { foldName } from '../../model/names.ts';
 import type { ClusterSettings } from '../../model/operations/settings.ts';
 import { ownerLabel } from '../../model/storage/image-metadata.ts';
 import { builtInStorage } from '../../model/storage/storage.ts';
+import { efivarsName } from '../../model/vm/firmware.ts';
 import { cdromName, isRbdDisk, restartPriorities } from '../../model/vm/vm.ts';
 import type { Storages } from '../../runner/ceph/storages.ts';
 import type { StorageCatalog } from '../../storage/api/storage.ts';
@@ -188,7 +189,9 @@ class Recovery {
 }
 
 function lacksDisk({ disks }: FoundVm): boolean {
-  return disks.some(({ name, image }) => image === null && name !== cdromName);
+  return disks.some(
+    ({ name, image }) => image === null && name !== efivarsName && name !== cdromName,
+  );
 }
 
 /** By priority, and each VM after those that it names in `after`. */

@@ -3,8 +3,10 @@
 // its hosts come back, and the new VM is an ordinary import, which leaves nothing if it fails.
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import { efivarsName, firmwareSettingsOf, isFirmwareState } from '../../model/vm/firmware.ts';
 import {
   cdromOf,
+  hardDisks,
   objectDisks,
   pathDisks,
   rbdDisks,
@@ -36,10 +38,11 @@ export function createVmRecoverer(options: {
       return `VM ${name} is running on ${place.host}, and a copy would duplicate it; stop it first`;
     }
     const [image] = rbdDisks(view.spec.disks);
-    if (disks.length === 0 && image !== undefined) {
+    const hasDisks = objectDisks(view.spec.disks).some((disk) => !isFirmwareState(disk));
+    if (!hasDisks && image !== undefined) {
       return `The disks of VM ${name} are on Ceph; remove the VM once its lost hosts are removed, and run \`holdfast vm recover --from ${image.storage}\``;
     }
-    if (disks.length === 0) return `VM ${name} has only disks on shared storage`;
+    if (!hasDisks) return `VM ${name} has only disks on shared storage`;
     if (outdatedHosts.length > 0) {
       return `Some data of VM ${name} is only on hosts whose release cannot recover disks; upgrade ${outdatedHosts.join(', ')}`;
     }
@@ -97,10 +100,13 @@ export function createVmRecoverer(options: {
 function requestLike(spec: VmSpec, { name, policy }: RecoveryRequest): VmRequest {
   const { cpus, memoryBytes, boot, nics = [], hardware, cloudInit, bootOrder } = spec;
   const cdrom = cdromOf(spec);
-  const disks = objectDisks(spec.disks).filter((disk) => disk !== cdrom);
+  const disks = objectDisks(hardDisks(spec.disks));
+  const efivars = objectDisks(spec.disks).find((disk) => disk.name === efivarsName);
   return {
     ...{ name, cpus, memoryBytes, boot, protected: spec.protected, allowDegraded: true },
     ...rulesOf(spec),
+    ...firmwareSettingsOf(spec),
+    ...(spec.firmware && efivars && { efivars: { sizeBytes: efivars.sizeBytes } }),
     disks: disks.map((disk, index) => ({
       sizeBytes: disk.sizeBytes,
       policy: policy ?? disk.policy,

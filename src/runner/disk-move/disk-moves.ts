@@ -12,6 +12,7 @@ import {
   movedAt,
   type SpareDisk,
 } from '../../model/storage/disk-move.ts';
+import { isFirmwareState } from '../../model/vm/firmware.ts';
 import { imageNameOf } from '../../model/vm/rbd-disk.ts';
 import { type DiskSpec, isObjectDisk, isRbdDisk, rbdDisks } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
@@ -130,6 +131,12 @@ export class DiskMoves implements DiskMover {
     if (source === undefined) throw refuse('bad-request', 'there is no such disk');
     if (locationOf(source) === destinationText(to)) {
       throw refuse('bad-request', `it is in ${destinationText(to)} already`);
+    }
+    if (isFirmwareState(source)) {
+      throw refuse(
+        'bad-request',
+        'the state of the firmware and the TPM stays in the built-in store',
+      );
     }
     if (isObjectDisk(source) && (source.media === 'cdrom' || source.required === false)) {
       throw refuse('bad-request', 'a CD-ROM or an optional disk stays in the built-in store');

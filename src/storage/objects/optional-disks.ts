@@ -5,6 +5,7 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { NamespaceRecord } from '../../model/record.ts';
+import { isFirmwareState } from '../../model/vm/firmware.ts';
 import {
   canBoot,
   type DetachedDisks,
@@ -44,6 +45,9 @@ export function withRequired(
       'bad-request',
       `disk: VM ${record.name} has no ${JSON.stringify(disk)}; it has ${known}`,
     );
+  }
+  if (!required && isFirmwareState({ name: disk })) {
+    throw new HoldfastError('bad-request', `disk: VM ${record.name} cannot start without ${disk}`);
   }
   const { optional = [], ...rest } = record;
   if (optional.includes(object) !== required) return record;

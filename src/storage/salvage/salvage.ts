@@ -5,7 +5,7 @@ import { HoldfastError } from '../../model/errors.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import { compareFences, type DiskRecord } from '../../model/record.ts';
-import { objectDisks, specOf } from '../../model/vm/vm.ts';
+import { type ObjectDisk, objectDisks, specOf } from '../../model/vm/vm.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import type { SalvagedDisk, StorageSalvage, SurvivingDisk } from '../api/salvage.ts';
@@ -60,6 +60,8 @@ export function createSalvage({ self, directory, openDisk, ...options }: Options
     return Promise.all(sources);
   }
 
+  const disksOf = (vm: VmId) => objectDisks(specOf(requireVm(directory, vm, self)).disks ?? []);
+
   function targetOf(vm: VmId, index: number): BlockDevice {
     const object = requireVm(directory, vm, self).disks[index];
     const record = object === undefined ? null : directory.disk(object);
@@ -80,15 +82,27 @@ export function createSalvage({ self, directory, openDisk, ...options }: Options
     async salvageDisks(from, to, accepted, isCancelled) {
       const sources = await sourcesOf(from);
       assertNoWorse(accepted, sources);
+      const places = placesIn(disksOf(to), disksOf(from));
       const salvaged: SalvagedDisk[] = [];
       for (const [index, source] of sources.entries()) {
-        const copy = new DiskCopy(peer, source, targetOf(to, index), isCancelled);
+        const place = places[index] ?? -1;
+        if (place < 0) continue;
+        const copy = new DiskCopy(peer, source, targetOf(to, place), isCancelled);
         salvaged.push({ ...source.view, ...(await copy.run()) });
       }
       await Promise.all(sources.map((source) => assertUnchanged(peer, source)));
       return salvaged;
     },
   };
+}
+
+/** The index in `targets` of each source; -1 if the new VM does without it. Hard disks are numbered anew, in their order.
+ * The other objects keep their names. */
+function placesIn(targets: readonly ObjectDisk[], sources: readonly ObjectDisk[]): number[] {
+  const hard = targets.flatMap(({ media }, index) => (media === undefined ? [index] : []));
+  return sources.map(({ name, media }) =>
+    media === undefined ? (hard.shift() ?? -1) : targets.findIndex((one) => one.name === name),
+  );
 }
 
 function assertNoWorse(accepted: readonly SurvivingDisk[], sources: readonly Source[]): void {
