@@ -43,6 +43,7 @@ import { createVmChanges } from './vm/change.ts';
 import { specCheck, type VmCondition } from './vm/condition.ts';
 import { createVmControl } from './vm/control.ts';
 import { createVmCreation } from './vm/create.ts';
+import { changeLive } from './vm/devices/live-change.ts';
 import { IdempotentCreation } from './vm/idempotency.ts';
 import { createVmImports, finishedImport } from './vm/import.ts';
 import { assertAccessible, createInUseChecks } from './vm/in-use.ts';
@@ -184,7 +185,10 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
   }
 
   /** Returns the VM as it is after the work. */
-  async function after(nameOrId: string, work: (view: VmView) => Promise<void>): Promise<VmInfo> {
+  async function after(
+    nameOrId: string,
+    work: (view: VmView) => Promise<unknown>,
+  ): Promise<VmInfo> {
     const view = find(nameOrId);
     await work(view);
     return again(view.vm);
@@ -263,7 +267,12 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
       return keys.once(request.idempotency, begin, finishedImport);
     },
     ...createVmRecoverer({ storage, views, imports, create }),
-    changeVm: (nameOrId, ...change) => after(nameOrId, (view) => changes.change(view, ...change)),
+    async changeVm(nameOrId, change, condition) {
+      const view = find(nameOrId);
+      await changes.change(view, change, condition);
+      const warning = await changeLive(find(view.vm), change, control);
+      return { ...again(view.vm), ...warning };
+    },
     rebootVm: (nameOrId) => after(nameOrId, (view) => control(view, 'reboot')),
     resetVm: (nameOrId) => after(nameOrId, (view) => control(view, 'reset')),
     setCdromEjected,

@@ -18,6 +18,8 @@ export interface ManagerMessages {
   'manager.reboot': Message<VmAction>;
   'manager.reset': Message<VmAction>;
   'manager.syncCdrom': Message<VmAction>;
+  /** The response says what the guest has not got. From feature level 2. */
+  'manager.syncDevices': Message<VmAction, readonly string[]>;
   /** Begins to move a disk of a VM that runs on the receiver. From feature level 2. */
   'manager.moveDisk': Message<
     VmAction & {

@@ -62,6 +62,8 @@ export const eventTypes = {
   'vm.fenced': "The Ceph clients of a VM's former guest were blocklisted.",
   'vm.protected': 'HA has recorded that it must restart the VM after a failure.',
   'vm.diskDetached': 'A VM was started without an optional disk that is inaccessible.',
+  'vm.nicAttached': 'A network card was hot-plugged.',
+  'vm.nicDetached': 'A running guest has released a network card.',
   'vm.diskAttached': 'An optional disk became accessible and was hot-plugged.',
   'vm.diskMoving': 'A disk is being moved to other storage.',
   'vm.diskMoved': 'A disk was moved to other storage.',

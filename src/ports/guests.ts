@@ -5,12 +5,15 @@ import type { Epoch, VmId } from '../model/ids.ts';
 import type { CephAccess } from '../model/storage/storage.ts';
 import type { HostCapabilities } from '../model/vm/capabilities.ts';
 import type { CloudInit } from '../model/vm/cloud-init.ts';
+import type { DiskAttachment, DiskLimits } from '../model/vm/disk-settings.ts';
 import type { UefiBuild } from '../model/vm/firmware.ts';
 import type { Hardware } from '../model/vm/hardware.ts';
+import type { MachineSettings } from '../model/vm/machine-settings.ts';
 import type { Nic } from '../model/vm/nic.ts';
 import type { PathDisk } from '../model/vm/path-disk.ts';
-import type { BootDevice } from '../model/vm/vm.ts';
+import type { BootDevice, CdromName } from '../model/vm/vm.ts';
 import type { DiskMirror, TargetFiles } from './disk-mirror.ts';
+import type { GuestDevices } from './guest-devices.ts';
 import type {
   GuestUsage,
   IncomingMigration,
@@ -54,6 +57,11 @@ export interface GuestLaunch {
   readonly diskOrder?: readonly string[];
   /** The one of `disks` or `absentDisks` that belongs into the CD-ROM drive. */
   readonly cdrom?: { readonly disk: string; readonly ejected: boolean };
+  readonly cdrom2?: GuestLaunch['cdrom'];
+  /** By the name of the disk; absent for a virtio disk whose serial number is its name. */
+  readonly attachments?: Readonly<Record<string, DiskAttachment>>;
+  readonly diskLimits?: Readonly<Record<string, DiskLimits>>;
+  readonly settings?: MachineSettings;
   /** These four are those of the VM's definition. */
   readonly hardware?: Hardware;
   readonly nics?: readonly Nic[];
@@ -71,6 +79,8 @@ export type GuestEvent =
   /** The process exited; `clean` if the guest powered itself off. */
   | { readonly type: 'exited'; readonly clean: boolean; readonly detail: string }
   | { readonly type: 'panicked' }
+  /** The guest has let its watchdog device expire since its last reset. It keeps running. */
+  | { readonly type: 'watchdog' }
   /** The guest has reset itself. */
   | { readonly type: 'reset' }
   /** The guest's agent has closed its port, so missing heartbeats no longer indicate a hang. */
@@ -130,7 +140,7 @@ export interface Guest {
   /** Empties the CD-ROM drive, even if the guest has locked it, or puts the VM's image back. Does nothing if the drive is
    * in that state already. An image that is still absent is inserted by `attachDisk`, unless it is ejected by then. For a
    * paused guest the change is recorded, and applied when it resumes. */
-  setCdromEjected(ejected: boolean): Promise<void>;
+  setCdromEjected(ejected: boolean, drive?: CdromName): Promise<void>;
   /** Plugs a disk in while the guest runs; does nothing if the guest has the disk already. Rejects with `guest-failed`
    * if this guest cannot get the disk; after any other error it may be tried again. */
   attachDisk(disk: ServedDisk): Promise<void>;
@@ -151,6 +161,8 @@ export interface Guest {
   migrate?(request: OutgoingRequest): Promise<OutgoingMigration>;
   /** Absent: its disks cannot be moved. */
   readonly mirror?: DiskMirror;
+  /** Absent: its limits and network cards change only at a start. */
+  readonly devices?: GuestDevices | undefined;
   /** Null if unknown at the moment. */
   usage?(): Promise<GuestUsage | null>;
   handle(onEvent: (event: GuestEvent) => void): void;

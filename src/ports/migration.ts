@@ -51,6 +51,8 @@ export interface GuestUsage {
   /** CPU time of its process since the process started. */
   readonly cpuMs: number;
   readonly residentBytes: number;
+  /** As the guest reports it through its balloon device; absent if it does not. */
+  readonly memory?: { readonly totalBytes: number; readonly availableBytes: number };
   /** The traffic of its bridged NICs; absent if it has none. */
   readonly network?: { readonly receivedBytes: number; readonly transmittedBytes: number };
 }

@@ -11,8 +11,10 @@ import { uuidOf } from '../model/vm/machine-settings.ts';
 import { type BootIndexes, bootIndexesOf } from './devices/boot-order.ts';
 import { cdromArguments } from './devices/cdrom.ts';
 import { type Accelerator, cpuOption } from './devices/cpu.ts';
+import { controllerArguments, controllersOf } from './devices/disk-buses.ts';
 import { diskArguments, diskPortCount, type ImageLayer } from './devices/disks.ts';
 import { firmwareArguments } from './devices/firmware.ts';
+import { cpuFlags, optionalDevices, rtcOption, smpOption } from './devices/machine-settings.ts';
 import { nicArguments } from './devices/nics.ts';
 import { device, escaped, optionValue, type Properties } from './devices/options.ts';
 import { fixedAddresses, hardwareOf, sparePorts } from './devices/pci.ts';
@@ -81,14 +83,14 @@ function socketChardev(id: string, path: string, more: Properties = {}): string[
 
 function machineArguments(launch: MachineLaunch, accelerator: Accelerator): string[] {
   const { machineType, cpuModel } = hardwareOf(launch);
-  const uuid = uuidOf(launch.vm);
+  const uuid = launch.settings?.uuid ?? uuidOf(launch.vm);
   return [
     ...['-name', `guest=${escaped(launch.name)},process=holdfast:${escaped(launch.name)}`],
     ...(uuid === null ? [] : ['-uuid', uuid]),
     ...['-M', escaped(machineType), '-accel', acceleratorOption(accelerator, launch.memoryBytes)],
-    ...['-cpu', cpuOption(cpuModel, accelerator)],
-    ...['-smp', String(launch.cpus), '-m', memoryOption(launch, accelerator)],
-    ...['-nodefaults', '-no-user-config', '-display', 'none', '-rtc', 'base=utc'],
+    ...['-cpu', [cpuOption(cpuModel, accelerator), ...cpuFlags(launch, accelerator)].join(',')],
+    ...['-smp', smpOption(launch), '-m', memoryOption(launch, accelerator)],
+    ...['-nodefaults', '-no-user-config', '-display', 'none', '-rtc', rtcOption(launch)],
     ...['-sandbox', 'on,obsolete=deny,elevateprivileges=deny,spawn=deny,resourcecontrol=deny'],
     ...['-msg', 'timestamp=on'],
   ];
@@ -147,6 +149,8 @@ export function commandLine(
     ...consoleArguments(files),
     ...reportArguments(files),
     ...device('virtio-rng-pci', { addr: fixedAddresses.rng }),
+    ...optionalDevices(launch.settings),
+    ...controllerArguments(controllersOf(launch)),
     ...diskArguments(launch, bootIndexes, files, kinds, inherited?.images),
     ...(hasSparePorts(launch) ? sparePorts(diskPortCount(launch)) : []),
     ...nicArguments(launch, files, bootIndexes, inherited?.taps),

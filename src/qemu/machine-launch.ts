@@ -2,7 +2,26 @@
 
 import type { GuestLaunch } from '../ports/guests.ts';
 
+/** How many controllers of each kind a guest has. They stay when its disks are removed. */
+export interface DiskControllers {
+  readonly scsi: number;
+  readonly sata: number;
+}
+
+/** What a guest's present network cards do not tell of its machine, once cards have been added or removed. */
+export interface NicLayout {
+  /** The root ports of `nic0`, `nic1` and so on; none if the guest has no hot-plug. */
+  readonly ports: readonly { readonly hasIoWindow: boolean }[];
+  /** The number of the network of each user-mode card that it has had. */
+  readonly networks: Readonly<Record<string, number>>;
+  /** Cards that were hot-plugged. They have no boot ROM. */
+  readonly plugged: readonly string[];
+}
+
 export interface MachineLaunch extends GuestLaunch {
+  /** Absent: they follow from the disks and the cards. */
+  readonly controllers?: DiskControllers;
+  readonly nicLayout?: NicLayout;
   /** Set if the guest waits for its state from another host. It has what the source's definition does not tell. */
   readonly incoming?: {
     /** The exact size of the RAM; undefined for a process guest. */
@@ -33,8 +52,9 @@ export type StartedMachine = Pick<
   | 'bootOrder'
   | 'uefi'
   | 'tpm'
-> & {
-  readonly accelerator: string;
-  readonly diskOrder: readonly string[];
-  readonly hasSparePorts: boolean;
-};
+> &
+  Pick<MachineLaunch, 'settings' | 'attachments' | 'controllers' | 'nicLayout'> & {
+    readonly accelerator: string;
+    readonly diskOrder: readonly string[];
+    readonly hasSparePorts: boolean;
+  };

@@ -110,6 +110,11 @@ export interface LaunchRecord {
   readonly jail?: string;
   /** The state that the CD-ROM drive should have; absent if there is no drive. */
   readonly cdrom?: GuestLaunch['cdrom'];
+  readonly cdrom2?: GuestLaunch['cdrom'];
+  /** The limits that the disks should have. A disk whose limits were lifted stays, with none. */
+  readonly diskLimits?: GuestLaunch['diskLimits'];
+  /** The guest has let its watchdog device expire since its last reset. */
+  readonly watchdogExpired?: boolean;
   /** The guest has sent a heartbeat since its start or last reset; absent if not. */
   readonly heard?: boolean;
   /** The guest's agent has since closed its port. */
@@ -159,6 +164,8 @@ export async function writeLaunch(
     taps,
     ...(isJailed ? { jail: files.jail } : {}),
     cdrom: launch.cdrom,
+    cdrom2: launch.cdrom2,
+    diskLimits: launch.diskLimits,
     machine,
     ...(waitsAtStart(launch) ? { migration: 'incoming' } : {}),
     logOffset: await sizeOf(files.guestLog),

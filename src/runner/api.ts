@@ -124,6 +124,8 @@ export interface GuestControl {
   reset(vm: VmId): Promise<void>;
   /** Brings the guest's CD-ROM drive in line with the VM's definition. */
   syncCdrom(vm: VmId): Promise<void>;
+  /** The same for the limits of its disks and for its network cards. Returns what it has not got, each as a sentence. */
+  syncDevices(vm: VmId): Promise<readonly string[]>;
 }
 
 /** Asks other hosts to record a power-off. Resolves with whether it is recorded. */

@@ -1,9 +1,9 @@
-// Reboot, reset and CD-ROM changes of a guest that runs on this host.
+// Reboot, reset and device changes of a guest that runs on this host.
 
 import { asHoldfastError, HoldfastError } from '../model/errors.ts';
 import type { VmId } from '../model/ids.ts';
 import { haService, protectionKey, readProtection } from '../model/protection.ts';
-import { cdromOf } from '../model/vm/vm.ts';
+import { cdromNames, cdromOf } from '../model/vm/vm.ts';
 import type { Guest } from '../ports/guests.ts';
 import type { GuestControl } from './api.ts';
 import type { RunnerContext } from './context.ts';
@@ -87,9 +87,16 @@ export function createGuestControl(
     async syncCdrom(vm) {
       await starter.pending(vm);
       const { entry, guest } = runningHere(vm);
-      const cdrom = cdromOf(storage.vm(vm)?.spec ?? { disks: [] });
-      if (cdrom !== null)
-        await changeHardware(entry, guest.setCdromEjected(cdrom.ejected === true));
+      for (const drive of cdromNames) {
+        const cdrom = cdromOf(storage.vm(vm)?.spec ?? { disks: [] }, drive);
+        if (cdrom === null) continue;
+        await changeHardware(entry, guest.setCdromEjected(cdrom.ejected === true, drive));
+      }
+    },
+    async syncDevices(vm) {
+      await starter.pending(vm);
+      if (vms.get(vm)?.deviceSync === null) return [];
+      return (await runningHere(vm).entry.deviceSync?.sync()) ?? [];
     },
   };
 }

@@ -4,8 +4,9 @@ import { HoldfastError } from '../model/errors.ts';
 import type { Epoch, VmId } from '../model/ids.ts';
 import type { Guest, GuestEvent } from '../ports/guests.ts';
 import type { RunnerContext } from './context.ts';
+import { DeviceSync } from './devices/device-sync.ts';
 import type { Fencing } from './fencing.ts';
-import type { LocalVm, LocalVms } from './local-vms.ts';
+import { changeHardware, type LocalVm, type LocalVms } from './local-vms.ts';
 import type { PowerOffRecorder } from './power-off-recorder.ts';
 import type { Teardown } from './teardown.ts';
 
@@ -28,6 +29,20 @@ export class GuestEvents {
   /** Makes this the entry's guest, and handles its events for as long as it is. */
   attach(entry: LocalVm, guest: Guest): void {
     entry.guest = guest;
+    const { devices } = guest;
+    entry.deviceSync =
+      devices === undefined
+        ? null
+        : new DeviceSync(this.#context, {
+            ...{ vm: entry, devices },
+            isOver: () =>
+              entry.guest !== guest ||
+              guest.state === 'exited' ||
+              this.#parts.vms.isStopping(entry),
+            mustWait: () =>
+              !entry.life.is('running') || entry.disks === null || entry.migratingTo !== null,
+            track: (change) => changeHardware(entry, change),
+          });
     guest.handle((event) => {
       if (entry.guest === guest && !this.#parts.vms.isClosed) this.#handle(entry, guest, event);
     });
@@ -67,6 +82,7 @@ export class GuestEvents {
       case 'reset':
         log.info(`guest of ${entry.name} was reset`, { vm: entry.vm });
         entry.heartbeat.reset();
+        entry.hang.setWatchdogExpired(false);
         entry.addresses = [];
         this.#suspendHangWatch(entry);
         return;
@@ -74,6 +90,9 @@ export class GuestEvents {
         emit('vm.silent', `The guest agent of VM ${entry.name} stopped responding`, entry);
         entry.heartbeat.agentStopped();
         this.#suspendHangWatch(entry);
+        return;
+      case 'watchdog':
+        entry.hang.setWatchdogExpired(true);
         return;
       case 'panicked':
         emit('vm.panicked', `The guest of VM ${entry.name} has panicked`, entry);

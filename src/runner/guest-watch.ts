@@ -28,11 +28,14 @@ export function watchGuest(options: {
   readonly changed: () => void;
 }): GuestWatch {
   const { vm, clock, timings, isRunning, activity, emit, changed } = options;
-  const hang = new HangWatch({
+  const hang: HangWatch = new HangWatch({
     ...{ clock, activity, hungAfterMs: timings.guestHungAfterMs },
     changed(hangs) {
       if (hangs) {
-        const text = `The guest of VM ${vm.name} is hung: no heartbeat and no disk I/O`;
+        const why = hang.isWatchdogExpired
+          ? 'its watchdog has expired'
+          : 'no heartbeat and no disk I/O';
+        const text = `The guest of VM ${vm.name} is hung: ${why}`;
         emit('vm.hung', text, vm);
       }
       changed();

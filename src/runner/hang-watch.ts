@@ -2,6 +2,8 @@
 // while all else keeps running. So disk I/O is the second signal. A guest is hung if for some time it has sent neither
 // a heartbeat nor a disk request, and has no request in flight. One that waits for a request is blocked on its storage,
 // and would be on any other host. Unknown activity (the guest is paused, its disks are not open) counts as activity.
+//
+// A guest whose watchdog device has expired is hung whatever else it does, until it is reset.
 
 import { type Clock, pause, type Timer } from '../ports/clock.ts';
 import type { DiskActivity } from '../ports/guests.ts';
@@ -24,6 +26,7 @@ export class HangWatch {
   #quietSinceMs = 0;
   #polledAtMs = 0;
   #isHung = false;
+  #isExpired = false;
 
   constructor(options: {
     readonly clock: Clock;
@@ -40,6 +43,15 @@ export class HangWatch {
 
   get isHung(): boolean {
     return this.#isHung;
+  }
+
+  get isWatchdogExpired(): boolean {
+    return this.#isExpired;
+  }
+
+  setWatchdogExpired(isExpired: boolean): void {
+    this.#isExpired = isExpired;
+    this.#set(false);
   }
 
   /** The guest is silent from now on. */
@@ -92,7 +104,8 @@ export class HangWatch {
     this.#set(nowMs - this.#quietSinceMs >= this.#hungAfterMs);
   }
 
-  #set(hangs: boolean): void {
+  #set(isQuiet: boolean): void {
+    const hangs = isQuiet || this.#isExpired;
     if (hangs === this.#isHung) return;
     this.#isHung = hangs;
     this.#changed(hangs);

@@ -9,6 +9,7 @@ import type { DiskActivity, Guest } from '../ports/guests.ts';
 import type { OpenDisks } from '../storage/api/storage.ts';
 import type { IncomingVm, RunningVm } from './api.ts';
 import type { RunnerContext } from './context.ts';
+import type { DeviceSync } from './devices/device-sync.ts';
 import { activityOf, type GuestWatch, watchGuest } from './guest-watch.ts';
 import { LifeCycle } from './life-cycle.ts';
 import type { StartCancellation } from './start/cancellation.ts';
@@ -46,6 +47,8 @@ export interface LocalVm extends GuestWatch {
   yieldTimer: Timer | null;
   /** Settles when no hot-plug or CD-ROM change is under way. A migration waits for that. */
   hardwareChange: Promise<unknown>;
+  /** Null if the guest's devices change only at a start. */
+  deviceSync: DeviceSync | null;
   /** Called once, at the next extension of the lease. */
   onLeaseValid: (() => void) | null;
   /** Tells the store that the guest has been paused since its lease last lapsed. */
@@ -139,6 +142,7 @@ export class LocalVms {
       isYielded: false,
       yieldTimer: null,
       hardwareChange: Promise.resolve(),
+      deviceSync: null,
       onLeaseValid: null,
       confirmPaused: () => {},
       onExit: null,

@@ -173,6 +173,10 @@ export const HardwareReply = closed({
     ),
     'PCI address of each disk and network card.',
   ),
+  spareNicPorts: optional(
+    Type.Integer(),
+    'Free ports for hot-plugged network cards; absent: cards change only at a start.',
+  ),
 });
 
 const StorageStateReply = closed({

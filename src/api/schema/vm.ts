@@ -128,7 +128,7 @@ export const VmInfoSchema = closed({
   addresses: texts('IP addresses that the QEMU guest agent reports.'),
   warning: optional(
     Type.String(),
-    'Only in the reply to a start: how it has broken the reserve of admission control.',
+    'In the reply to a start: how it has broken the reserve of admission control. In that to a change: which cards or limits the running guest has not got.',
   ),
   pending: field(
     Type.Array(

@@ -25,6 +25,7 @@ import {
   assertSomeHostIsLargeEnough,
   type HardwareRequest,
   withChangedHardware,
+  withSpareNicPorts,
 } from './hardware.ts';
 import { changedNics, macOwners, type NicChanges } from './nics.ts';
 import {
@@ -96,6 +97,7 @@ export function createVmChanges(options: {
       if (touchesNics) spec = withCards(spec, changedNics(vm, spec.nics ?? [], change, owners));
       if (touchesNics || machineType !== undefined || cpuModel !== undefined) {
         spec = withChangedHardware(spec, change, hosts);
+        if (touchesNics) spec = withSpareNicPorts(spec, upgrade.level);
         assertSomeHostCanRun(spec, hosts);
       }
       if (plain.cpus ?? plain.memoryBytes ?? plain.affinity)

@@ -1,4 +1,4 @@
-// Forwards reboot, reset and CD-ROM requests to the host that runs the VM.
+// Forwards reboot, reset and device changes to the host that runs the VM.
 
 import type { Ha } from '../../ha/api.ts';
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
@@ -14,10 +14,10 @@ import type { VmViews } from './views.ts';
 
 type Action = keyof GuestControl;
 
-const actions: readonly Action[] = ['reboot', 'reset', 'syncCdrom'];
+const actions: readonly Action[] = ['reboot', 'reset', 'syncCdrom', 'syncDevices'];
 const answerTimeoutMs = 60_000;
 
-/** The returned function rejects with `not-running` if no host runs the VM. */
+/** The returned function rejects with `not-running` if no host runs the VM. Only `syncDevices` has a result. */
 export function createVmControl(options: {
   readonly peer: Peer;
   readonly storage: StorageCatalog;
@@ -26,7 +26,7 @@ export function createVmControl(options: {
   readonly views: VmViews;
   readonly clock: Clock;
   readonly timings: Timings;
-}): (view: VmView, action: Action) => Promise<void> {
+}): (view: VmView, action: Action) => Promise<readonly string[]> {
   const { storage, ha, runner, views, clock, timings } = options;
   const peer = typedPeer<ManagerMessages>(options.peer);
 
@@ -37,7 +37,7 @@ export function createVmControl(options: {
         throw new HoldfastError('unreachable', `The daemon of ${peer.self} was stalled; try again`);
       }
       storage.importEntries(knowledge);
-      runner[action](vm).then(() => reply.ok(null), failing(reply));
+      runner[action](vm).then((result) => reply.ok((result ?? null) as never), failing(reply));
     });
   }
 
@@ -53,10 +53,13 @@ export function createVmControl(options: {
     }
     const request = { vm, knowledge: storage.exportEntries(vm) };
     const timeoutMs = answerTimeoutMs + timings.powerOffGraceMs;
-    await peer.ask(at.host, `manager.${action}`, request, timeoutMs).catch((error: unknown) => {
-      if (!asHoldfastError(error).message.includes('knows no message')) throw error;
-      const text = `VM ${name} is running on ${at.host}, whose release of Holdfast does not support this`;
-      throw new HoldfastError('upgrade-required', text, { todo: `Upgrade ${at.host}.` });
-    });
+    const result = await peer
+      .ask(at.host, `manager.${action}`, request, timeoutMs)
+      .catch((error: unknown) => {
+        if (!asHoldfastError(error).message.includes('knows no message')) throw error;
+        const text = `VM ${name} is running on ${at.host}, whose release of Holdfast does not support this`;
+        throw new HoldfastError('upgrade-required', text, { todo: `Upgrade ${at.host}.` });
+      });
+    return result ?? [];
   };
 }

@@ -11,7 +11,7 @@ import type { Policies, VmRequest } from '../api.ts';
 import type { Upgrade } from '../settings/upgrade.ts';
 import { assertCloudInit } from './cloud-init.ts';
 import { assertMachineLevel, assertUuidFree } from './devices/machine.ts';
-import { assertSomeHostCanRun, withNewHardware } from './hardware.ts';
+import { assertSomeHostCanRun, withNewHardware, withSpareNicPorts } from './hardware.ts';
 import { changedNics, macOwners } from './nics.ts';
 import { assertFitsOtherRules, assertPlacementRules, normalised } from './placement-rules.ts';
 import { assertUnowned, withDefaultStorage, withImages } from './rbd-disks.ts';
@@ -69,7 +69,10 @@ export function createVmCreation(options: {
       ...(bootOrder === undefined ? {} : { bootOrder }),
     };
     const hosts = ha.hosts();
-    const spec = withNewHardware({ ...base, ...devices }, request, hosts);
+    const spec = withSpareNicPorts(
+      withNewHardware({ ...base, ...devices }, request, hosts),
+      upgrade.level,
+    );
     assertBootOrder(spec);
     assertMachineLevel(spec, upgrade);
     assertSomeHostCanRun(spec, hosts);

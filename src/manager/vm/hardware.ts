@@ -3,15 +3,8 @@
 import type { HaHostView } from '../../ha/api.ts';
 import { formatSize } from '../../model/quantities.ts';
 import { type Offer, unmetRequirement, unmetText } from '../../model/vm/capabilities.ts';
-import {
-  type CpuModel,
-  type Hardware,
-  legacyHardware,
-  newHardware,
-  withNics,
-} from '../../model/vm/hardware.ts';
+import { type CpuModel, legacyHardware, newHardware, withCards } from '../../model/vm/hardware.ts';
 import { hardDisks, objectDisks, requirementsOf, type VmSpec } from '../../model/vm/vm.ts';
-import { nicNames } from './nics.ts';
 import { refused } from './refused.ts';
 
 export interface HardwareRequest {
@@ -48,13 +41,6 @@ function diskNames(spec: VmSpec): string[] {
   return hardDisks(spec.disks).map(({ name }) => name);
 }
 
-/** A card's address follows from its name, so removing one card does not move the others. */
-function withCards(hardware: Hardware, { nics = [] }: VmSpec): Hardware {
-  const unused = nicNames.filter((name) => !nics.some((nic) => nic.name === name));
-  const places = Object.entries(withNics(hardware, nicNames).pci);
-  return { ...hardware, pci: Object.fromEntries(places.filter(([one]) => !unused.includes(one))) };
-}
-
 /** Returns a new VM's definition with its hardware; without, if no host runs virtual machines. */
 export function withNewHardware(spec: VmSpec, wanted: HardwareRequest, hosts: Hosts): VmSpec {
   const offers = hypervisors(hosts);
@@ -64,7 +50,7 @@ export function withNewHardware(spec: VmSpec, wanted: HardwareRequest, hosts: Ho
     offers.every(({ cpuModels }) => cpuModels.includes(model));
   const cpuModel = wanted.cpuModel ?? defaultCpuModels.find(isCommon) ?? 'qemu64';
   const hardware = newHardware(machineType, cpuModel, { disks: diskNames(spec), nics: [] });
-  return { ...spec, hardware: withCards(hardware, spec) };
+  return { ...spec, hardware: withCards(hardware, spec.nics ?? []) };
 }
 
 /** Returns the definition with hardware that has its cards. A VM from feature level 0 keeps what its guest knows. */
@@ -74,7 +60,13 @@ export function withChangedHardware(spec: VmSpec, wanted: HardwareRequest, hosts
   if (machineType === null) return spec;
   const before = spec.hardware ?? legacyHardware(machineType, diskNames(spec));
   const cpuModel = wanted.cpuModel ?? before.cpuModel;
-  return { ...spec, hardware: withCards({ ...before, machineType, cpuModel }, spec) };
+  return { ...spec, hardware: withCards({ ...before, machineType, cpuModel }, spec.nics ?? []) };
+}
+
+/** From feature level 2 on, a VM gets free ports when it is created, or when its cards change anyway. */
+export function withSpareNicPorts(spec: VmSpec, level: number): VmSpec {
+  if (spec.hardware === undefined || level < 2) return spec;
+  return { ...spec, hardware: { ...spec.hardware, spareNicPorts: 2 } };
 }
 
 /** Throws if no host has all that the VM requires. Access to its storage may come and go, and is not checked. */

@@ -28,7 +28,8 @@ export interface VmInfo {
   readonly pending: readonly PendingChange[];
   /** Its queued or running migration. */
   readonly migration?: Migration;
-  /** Only in the result of a start: how it has broken the reserve of admission control. */
+  /** Only in the result of a start: how it has broken the reserve of admission control. In that of a change: what the
+   * running guest has not got. */
   readonly warning?: string;
 }
 

@@ -220,7 +220,7 @@ export function createVmViews(options: {
 
 function pendingOf({ spec, activeSpec }: VmView): PendingChange[] {
   if (activeSpec === spec) return [];
-  return startFields
+  return [...startFields, 'disks' as const]
     .filter((field) => JSON.stringify(spec[field]) !== JSON.stringify(activeSpec[field]))
     .map((field) => ({ field, active: activeSpec[field] ?? null }));
 }

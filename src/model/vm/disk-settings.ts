@@ -32,6 +32,8 @@ export interface DiskSettings extends DiskAttachment {
   readonly limits?: DiskLimits;
 }
 
+type NamedDisk = DiskSettings & { readonly name: string };
+
 /** Leaves out the default bus. */
 export function attachmentOf({ bus = 'virtio', serial }: DiskAttachment): DiskAttachment {
   return { ...(bus === 'virtio' ? {} : { bus }), ...(serial === undefined ? {} : { serial }) };
@@ -53,4 +55,15 @@ export function diskSettingsOf(from: DiskSettings): DiskSettings {
 export function withDiskSettings<Disk extends DiskSettings>(disk: Disk, to: DiskSettings): Disk {
   const { bus: _bus, serial: _serial, limits: _limits, ...rest } = disk;
   return { ...rest, ...diskSettingsOf(to) } as Disk;
+}
+
+/** The limits of the disks that have any, by name. */
+export function limitsByDisk(disks: readonly NamedDisk[]): Record<string, DiskLimits> {
+  return Object.fromEntries(disks.flatMap(({ name, limits }) => (limits ? [[name, limits]] : [])));
+}
+
+/** The attachments of the disks that do not have the default one, by name. */
+export function attachmentsByDisk(disks: readonly NamedDisk[]): Record<string, DiskAttachment> {
+  const special = disks.filter((disk) => Object.keys(attachmentOf(disk)).length > 0);
+  return Object.fromEntries(special.map((disk) => [disk.name, attachmentOf(disk)]));
 }

@@ -21,6 +21,8 @@ export interface Hardware {
   readonly physicalBlockBytes: 512 | 4096;
   /** By the name of a disk or a network card. CD-ROM drives are not PCI devices. */
   readonly pci: Readonly<Record<string, PciPlace>>;
+  /** Free root ports behind the last network card. Absent: cards can neither be added nor removed while the guest runs. */
+  readonly spareNicPorts?: number;
 }
 
 /** Names of a VM's PCI devices, each list in the order in which the guest must find them. */
@@ -71,4 +73,20 @@ export function legacyHardware(machineType: string, disks: readonly string[]): H
 export function withNics(hardware: Hardware, nics: readonly string[]): Hardware {
   const others = Object.entries(hardware.pci).filter(([name]) => !name.startsWith('nic'));
   return { ...hardware, pci: { ...Object.fromEntries(others), ...rootPorts(nics, nicSlot) } };
+}
+
+export function nicAddress(index: number): string {
+  return address(nicSlot, index);
+}
+
+/** Like `withNics`, but a card's address follows from its name, so removing one card does not move the others. */
+export function withCards(
+  hardware: Hardware,
+  nics: readonly { readonly name: string }[],
+): Hardware {
+  const places = nics.map(({ name }) => [
+    name,
+    { address: nicAddress(Number(name.slice('nic'.length))), rootPort: true },
+  ]);
+  return { ...hardware, pci: { ...withNics(hardware, []).pci, ...Object.fromEntries(places) } };
 }

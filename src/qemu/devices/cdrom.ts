@@ -1,6 +1,7 @@
-// The CD-ROM drive, on q35's own SATA controller, for which every installer has a driver. The image's block node exists
+// The CD-ROM drives, on q35's own SATA controller, for which every installer has a driver. The image's block node exists
 // whenever the host serves the image; ejecting only takes it out of the drive.
 
+import { type CdromName, cdromNames } from '../../model/vm/vm.ts';
 import type { GuestLaunch, ServedDisk } from '../../ports/guests.ts';
 import type { QmpClient, QmpObject } from '../qmp/qmp.ts';
 import { blockNodes } from '../qmp/queries.ts';
@@ -8,22 +9,35 @@ import type { BootIndexes } from './boot-order.ts';
 import { nbdNode } from './disks.ts';
 import { blockdev, device } from './options.ts';
 
-export type Cdrom = NonNullable<GuestLaunch['cdrom']>;
+export type Drive = NonNullable<GuestLaunch['cdrom']> & { readonly id: CdromName };
+type WithDrives = { readonly [Id in CdromName]?: GuestLaunch['cdrom'] };
 
-const id = 'cdrom';
+export function drivesOf(machine: WithDrives | null): Drive[] {
+  return cdromNames.flatMap((id) => {
+    const drive = machine?.[id];
+    return drive === undefined ? [] : [{ ...drive, id }];
+  });
+}
+
+export function isInDrive(machine: WithDrives | null, disk: string): boolean {
+  return drivesOf(machine).some((drive) => drive.disk === disk);
+}
 
 function imageNode(image: ServedDisk): QmpObject {
   return { ...nbdNode(image), 'read-only': true };
 }
 
-export function cdromArguments({ cdrom, disks }: GuestLaunch, bootIndexes: BootIndexes): string[] {
-  if (cdrom === undefined) return [];
+export function cdromArguments(launch: GuestLaunch, bootIndexes: BootIndexes): string[] {
+  return drivesOf(launch).flatMap((drive) => driveArguments(drive, launch, bootIndexes));
+}
+
+function driveArguments(cdrom: Drive, { disks }: GuestLaunch, bootIndexes: BootIndexes): string[] {
   const image = disks.find((disk): disk is ServedDisk => disk.name === cdrom.disk);
   return [
     ...(image === undefined ? [] : blockdev(imageNode(image))),
     ...device('ide-cd', {
-      id,
-      bus: 'ide.0',
+      id: cdrom.id,
+      bus: `ide.${cdromNames.indexOf(cdrom.id)}`,
       drive: cdrom.ejected ? undefined : image?.name,
       rerror: 'report',
       bootindex: bootIndexes.get(cdrom.disk),
@@ -37,7 +51,7 @@ export async function addImage(qmp: QmpClient, image: ServedDisk): Promise<void>
 }
 
 /** Brings the drive into the given state, from any state that an interrupted call may have left. */
-export async function updateDrive(qmp: QmpClient, { disk, ejected }: Cdrom): Promise<void> {
+export async function updateDrive(qmp: QmpClient, { id, disk, ejected }: Drive): Promise<void> {
   const drives = (await qmp.execute('query-blockstats')) as readonly QmpObject[];
   const isLoaded = drives.find(({ qdev }) => qdev === id)?.['node-name'] !== undefined;
   const shouldBeLoaded = !ejected && (await blockNodes(qmp)).has(disk);

@@ -1,4 +1,4 @@
-// The guest's virtio disks.
+// The guest's disks.
 //
 // I/O waits instead of failing. While the host's NBD server is unavailable (daemon restart, lapsed lease, no quorum),
 // QEMU holds the guest's requests for up to `reconnect-delay`, which is set to a year. A guest that sees an I/O error
@@ -9,7 +9,7 @@
 // and a paused guest keeps them, so they would prevent exactly the restart that the VM's lock allows
 // (docs/internals/decisions/0012-disks-on-shared-storage.md). The format is always given, never probed.
 //
-// Linux names disks in the order in which it finds them. So an absent disk gets a zero-size placeholder, which keeps
+// Linux names disks in the order in which it finds them. So an absent virtio disk gets a zero-size placeholder, which keeps
 // the next disk from taking its name. The last disk needs none, and gets an empty root port.
 
 import type { PathDisk } from '../../model/vm/path-disk.ts';
@@ -17,21 +17,16 @@ import type { GuestDisk, GuestLaunch, ServedDisk } from '../../ports/guests.ts';
 import type { PathKind } from '../path-kind.ts';
 import type { RunFiles } from '../run-files.ts';
 import type { BootIndexes } from './boot-order.ts';
-import { blockdev, type Properties } from './options.ts';
+import { diskDevice } from './disk-buses.ts';
+import { blockdev, device } from './options.ts';
 import { diskOrderOf, hardwareOf, pciDevice, placeOf, rootPort } from './pci.ts';
 import { rbdArguments } from './rbd.ts';
 
-export const diskDriver = 'virtio-blk-pci';
-export const deviceId = (disk: string): string => `virtio-${disk}`;
 /** The two nodes that can lie below the node of a placeholder. */
 export const emptyNodeName = (disk: string): string => `${disk}-empty`;
 export const lateNodeName = (disk: string): string => `${disk}-nbd`;
 
 const reconnectDelaySeconds = 365 * 24 * 60 * 60;
-
-/** The geometry that QEMU chooses for large disks. Without a given one, QEMU reads a block to guess it, and answers
- * nobody until it has that block: a disk that is lost at that moment would take its guest along. */
-const geometry = { cyls: 16_383, heads: 16, secs: 63 };
 
 /** The node is named after the disk, not numbered: a guest may be started without one of its disks. */
 export function nbdNode({ name, socket }: ServedDisk): Readonly<Record<string, unknown>> {
@@ -87,30 +82,6 @@ export function placeholderNode(disk: string, child: string): Readonly<Record<st
   return { driver: 'raw', 'node-name': disk, discard: 'unmap', file: child };
 }
 
-/**
- * The properties of a disk's device. On an I/O error QEMU stops the guest, which is then restarted, elsewhere if
- * possible. Read errors of a served disk are the exception: they only occur for a block that no replica has. The guest
- * is told of those, because every later start would fail in the same way.
- */
-export function diskProperties(
-  name: string,
-  source: 'served' | 'path' | 'rbd',
-  physicalBlockBytes: number,
-): Properties {
-  return {
-    id: deviceId(name),
-    drive: name,
-    serial: name,
-    'write-cache': 'on',
-    discard: true,
-    'write-zeroes': true,
-    physical_block_size: physicalBlockBytes,
-    ...(source === 'path' ? {} : geometry),
-    rerror: source === 'served' ? 'report' : 'stop',
-    werror: 'stop',
-  };
-}
-
 function nodeArguments(
   name: string,
   disk: GuestDisk | undefined,
@@ -156,13 +127,22 @@ export function diskArguments(
     const disk = launch.disks.find((one) => one.name === name);
     const source =
       disk === undefined || 'socket' in disk ? 'served' : 'path' in disk ? 'path' : 'rbd';
-    const properties = {
-      ...diskProperties(name, source, physicalBlockBytes),
-      bootindex: bootIndexes.get(name),
-    };
+    const attachment = launch.attachments?.[name];
+    const [driver, common] = diskDevice(name, source, physicalBlockBytes, attachment);
+    const properties = { ...common, bootindex: bootIndexes.get(name) };
+    if (attachment?.bus !== undefined) {
+      // Its root port stays empty: the ports behind it keep their buses.
+      const port = place.rootPort === true ? rootPort(name, place.address) : [];
+      if (disk === undefined) return port;
+      return [
+        ...port,
+        ...nodeArguments(name, disk, files, kinds, images?.get(name)),
+        ...device(driver, properties),
+      ];
+    }
     return [
       ...nodeArguments(name, disk, files, kinds, images?.get(name)),
-      ...pciDevice(name, place, [diskDriver, properties]),
+      ...pciDevice(name, place, [driver, properties]),
     ];
   });
 }

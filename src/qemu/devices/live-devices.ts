@@ -1,27 +1,32 @@
-// Changes to the devices of a running guest: hot-plugged disks, the CD-ROM drive and the taps. The desired state is
-// written to the launch record first, and reconciled whenever the monitor connects. So a new daemon completes what an
+// Changes to the devices of a running guest: hot-plugged disks, their limits, the CD-ROM drives and the NICs. The desired
+// state is written to the launch record first, and reconciled whenever the monitor connects. So a new daemon completes what an
 // earlier one was doing when it died.
 
 import { HoldfastError, isError } from '../../model/errors.ts';
+import type { DiskLimits } from '../../model/vm/disk-settings.ts';
+import type { Nic } from '../../model/vm/nic.ts';
+import type { CdromName } from '../../model/vm/vm.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
+import type { GuestDevices } from '../../ports/guest-devices.ts';
 import type { ServedDisk } from '../../ports/guests.ts';
 import type { Log } from '../../ports/log.ts';
 import { importDisk } from '../jail/sockets.ts';
 import { plugIn } from '../qmp/hotplug.ts';
 import type { QmpClient } from '../qmp/qmp.ts';
+import { throttle } from '../qmp/throttle.ts';
 import { guestFailed, type LaunchRecord } from '../run-files.ts';
-import { addImage, updateDrive } from './cdrom.ts';
+import { addImage, drivesOf, isInDrive, updateDrive } from './cdrom.ts';
+import { LiveNics, type LiveNicsOptions } from './live/live-nics.ts';
 import { nicUnusable } from './nic-problems.ts';
 import { attachTap } from './taps.ts';
 
-export interface LiveDevicesOptions {
-  /** Names of the VM and of this host, for messages. */
-  readonly vm: string;
-  readonly host: string;
+export interface LiveDevicesOptions extends LiveNicsOptions {
   readonly clock: Clock;
   readonly log: Log;
   /** Throws if the guest is not running or its monitor is not connected. */
   qmp(): QmpClient;
+  /** A process guest cannot. */
+  readonly canThrottle: boolean;
   isRunning(): boolean;
   isMigrating(): boolean;
   record(): LaunchRecord | null;
@@ -32,7 +37,8 @@ const retryMs = 5000;
 /** RARP broadcasts with the guest's MAC addresses: one at once, and four more within a second. */
 const announcement = { initial: 50, step: 100, max: 550, rounds: 5 };
 
-export class LiveDevices {
+export class LiveDevices implements GuestDevices {
+  readonly #nics: LiveNics;
   readonly #options: LiveDevicesOptions;
   #queue: Promise<unknown> = Promise.resolve();
   #network: Promise<void> = Promise.resolve();
@@ -40,6 +46,7 @@ export class LiveDevices {
 
   constructor(options: LiveDevicesOptions) {
     this.#options = options;
+    this.#nics = new LiveNics(options);
   }
 
   /** The outcome of the latest attempt to attach the taps; rejects with `path-unusable`. */
@@ -55,13 +62,16 @@ export class LiveDevices {
     // A failure to announce must not fail a start: the guest may have been paused meanwhile.
     this.#network = this.#serially(() => this.#attachTaps());
     const announced = this.#network.then(() => this.announce());
-    Promise.all([announced, this.#serially(() => this.#updateDrive())]).catch((error: unknown) => {
-      if (!isRunning()) return;
-      const level = isError(error, 'unreachable') ? 'debug' : 'warn';
-      log[level]("cannot set up the guest's devices; will retry", { vm, error: String(error) });
-      this.#retry?.cancel();
-      this.#retry = clock.after(retryMs, () => this.reconcile());
-    });
+    const limited = this.#serially(() => this.#throttle());
+    Promise.all([announced, limited, this.#serially(() => this.#updateDrive())]).catch(
+      (error: unknown) => {
+        if (!isRunning()) return;
+        const level = isError(error, 'unreachable') ? 'debug' : 'warn';
+        log[level]("cannot set up the guest's devices; will retry", { vm, error: String(error) });
+        this.#retry?.cancel();
+        this.#retry = clock.after(retryMs, () => this.reconcile());
+      },
+    );
   }
 
   attachDisk(served: ServedDisk): Promise<void> {
@@ -74,26 +84,33 @@ export class LiveDevices {
       const before = record()?.disks ?? [];
       await save({ disks: [...new Set([...before, disk.name])] });
       try {
-        if (disk.name === record()?.cdrom?.disk) await addImage(qmp, disk);
-        else await plugIn(qmp, disk, record()?.physicalBlockBytes ?? 512);
+        if (isInDrive(record(), disk.name)) await addImage(qmp, disk);
+        else
+          await plugIn(
+            qmp,
+            disk,
+            record()?.physicalBlockBytes ?? 512,
+            record()?.machine?.attachments?.[disk.name],
+          );
       } catch (error) {
         if (isError(error, 'guest-failed')) await save({ disks: before });
         throw error;
       }
-      if (disk.name === record()?.cdrom?.disk) await this.#updateDrive();
+      if (isInDrive(record(), disk.name)) await this.#updateDrive();
+      else await this.#throttle();
     });
   }
 
   /** For a guest that is paused or not connected yet, the change is recorded and applied as soon as possible. */
-  setCdromEjected(ejected: boolean): Promise<void> {
+  setCdromEjected(ejected: boolean, drive: CdromName = 'cdrom'): Promise<void> {
     return this.#serially(async () => {
       const { vm, record, save } = this.#options;
-      const cdrom = record()?.cdrom;
+      const cdrom = record()?.[drive];
       if (cdrom === undefined && ejected) return;
       if (cdrom === undefined) throw guestFailed(`VM ${vm} was started without a CD-ROM drive`);
       if (cdrom.ejected !== ejected) {
         this.#refuseWhileMigrating();
-        await save({ cdrom: { ...cdrom, ejected } });
+        await save({ [drive]: { ...cdrom, ejected } });
       }
       await this.#updateDrive().catch((error: unknown) => {
         if (!isError(error, 'not-running') && !isError(error, 'unreachable')) throw error;
@@ -101,9 +118,37 @@ export class LiveDevices {
     });
   }
 
-  /** Runs the task when no device is being changed. */
+  setDiskLimits(limits: Readonly<Record<string, DiskLimits>>): Promise<boolean> {
+    return this.#serially(async () => {
+      const { record, save } = this.#options;
+      const lifted = Object.keys(record()?.diskLimits ?? {}).map((disk) => [disk, {}]);
+      const diskLimits = { ...Object.fromEntries(lifted), ...limits };
+      if (Object.keys(diskLimits).length > 0) await save({ diskLimits });
+      return (await this.#throttle()).every((disk) => limits[disk] === undefined);
+    });
+  }
+
+  nics(): Promise<readonly Nic[]> {
+    return this.#serially(() => this.#nics.settle());
+  }
+
+  addNic(nic: Nic): Promise<void> {
+    return this.#serially(async () => {
+      this.#refuseWhileMigrating();
+      await this.#nics.add(nic);
+    });
+  }
+
+  removeNic(name: string): Promise<void> {
+    return this.#serially(async () => {
+      this.#refuseWhileMigrating();
+      await this.#nics.requestRemoval(name);
+    });
+  }
+
+  /** Runs the task when no device is being changed, and the launch record lists the cards that the guest has. */
   betweenChanges<T>(task: () => Promise<T>): Promise<T> {
-    return this.#serially(task);
+    return this.#serially(() => this.#nics.settle().then(task));
   }
 
   #refuseWhileMigrating(): void {
@@ -113,12 +158,21 @@ export class LiveDevices {
   }
 
   async #updateDrive(): Promise<void> {
-    const cdrom = this.#options.record()?.cdrom;
-    if (cdrom !== undefined) await updateDrive(this.#options.qmp(), cdrom);
+    const { qmp, record } = this.#options;
+    for (const drive of drivesOf(record())) await updateDrive(qmp(), drive);
+  }
+
+  /** Returns the disks that are not attached. */
+  async #throttle(): Promise<string[]> {
+    const { qmp, record, canThrottle } = this.#options;
+    const limits = record()?.diskLimits;
+    return limits === undefined || !canThrottle ? [] : throttle(qmp(), limits);
   }
 
   async #attachTaps(): Promise<void> {
     const { vm, host, record, isRunning } = this.#options;
+    // Only a card that was hot-plugged may have no tap.
+    if (record()?.machine?.nicLayout !== undefined) await this.#nics.settle();
     for (const tap of record()?.taps ?? []) {
       if (!isRunning()) return;
       await attachTap(tap).catch((error: Error) => {

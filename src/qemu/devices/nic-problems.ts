@@ -16,7 +16,9 @@ export function nicUnusable(vm: string, nic: string, host: string, why: string):
   return new HoldfastError('path-unusable', `VM ${vm}: ${nic} cannot be used on ${host}: ${why}`);
 }
 
-function forwardsOf({ nics = [] }: GuestLaunch): { nic: string; forward: PortForward }[] {
+function forwardsOf({
+  nics = [],
+}: Pick<GuestLaunch, 'nics'>): { nic: string; forward: PortForward }[] {
   return nics.flatMap((nic) =>
     isBridged(nic) ? [] : (nic.forwards ?? []).map((forward) => ({ nic: nic.name, forward })),
   );
@@ -44,7 +46,11 @@ async function tryPort({ protocol, hostAddress, hostPort }: PortForward): Promis
 }
 
 /** Throws `path-unusable` if a bridge or a forwarded port is not available now. */
-export async function checkNics(launch: GuestLaunch, files: RunFiles, host: string): Promise<void> {
+export async function checkNics(
+  launch: Pick<GuestLaunch, 'name' | 'nics'>,
+  files: RunFiles,
+  host: string,
+): Promise<void> {
   let bridges: Bridge[] | undefined;
   for (const tap of tapsOf(launch, files)) {
     try {

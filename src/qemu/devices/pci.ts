@@ -11,6 +11,10 @@ export const fixedAddresses = {
   virtioSerial: '01.0',
   rng: '02.0',
   pvpanic: '03.0',
+  sataControllers: '14.0',
+  scsiController: '15.0',
+  balloon: '19.0',
+  watchdog: '1a.0',
   seedController: '1c.0',
   usb: '1d.0',
   display: '1e.0',
@@ -26,7 +30,7 @@ export function diskOrderOf(launch: GuestLaunch): readonly string[] {
     ...launch.disks.map(({ name }) => name),
     ...launch.absentDisks,
   ];
-  return names.filter((name) => name !== launch.cdrom?.disk);
+  return names.filter((name) => name !== launch.cdrom?.disk && name !== launch.cdrom2?.disk);
 }
 
 export function hardwareOf(launch: GuestLaunch): Hardware {
@@ -64,7 +68,8 @@ export function pciDevice(
   [driver, properties]: readonly [string, Properties],
   portProperties: Properties = {},
 ): string[] {
-  if (place.rootPort !== true) return device(driver, { ...properties, addr: place.address });
+  if (place.rootPort !== true)
+    return device(driver, { ...properties, bus: undefined, addr: place.address });
   return [
     ...rootPort(name, place.address, portProperties),
     ...device(driver, { ...properties, bus: slotId(name) }),

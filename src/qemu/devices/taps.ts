@@ -14,7 +14,7 @@ export function tapPrefix(files: RunFiles): string {
   return `hf${createHash('sha256').update(files.dir).digest('hex').slice(0, 10)}n`;
 }
 
-export function tapsOf({ nics = [] }: GuestLaunch, files: RunFiles): Tap[] {
+export function tapsOf({ nics = [] }: Pick<GuestLaunch, 'nics'>, files: RunFiles): Tap[] {
   return nics.flatMap((nic, index) => {
     if (!isBridged(nic)) return [];
     const { bridge, vlan, mtu } = nic;

@@ -812,6 +812,8 @@ int main(int count, char **values)
 		check_jail(values[2]);
 	if (count == 5 && strcmp(values[1], "--pass-file") == 0)
 		return pass_file(values[2], values[3], values[4]);
+	if (count == 5 && strcmp(values[1], "--pass-tap") == 0)
+		return pass_tap(values[2], values[3], values[4]);
 	char **arguments = read_arguments(count, values);
 	own_arguments = values[0];
 	own_argument_bytes = (size_t)(strchr(values[count - 1], '\0') - values[0]);

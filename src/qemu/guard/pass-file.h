@@ -1,6 +1,8 @@
 /*
  * `guard --pass-file MONITOR SET PATH` opens a file, and adds it to a descriptor set of the QEMU that listens at MONITOR.
  * A jailed guest can open no file itself, and Node.js cannot send a descriptor.
+ *
+ * `guard --pass-tap MONITOR ID NAME` creates a tap, and makes it the network back end ID of that QEMU.
  */
 
 /* Sends a QMP command, with a descriptor unless `file` is negative. Returns whether QEMU has accepted it. */
@@ -27,17 +29,37 @@ static bool execute_qmp(FILE *monitor, char *command, int file)
 	return false;
 }
 
-static int pass_file(const char *socket_path, const char *set, const char *path)
+static FILE *open_monitor(const char *socket_path)
 {
 	struct sockaddr_un address = { .sun_family = AF_UNIX };
-	char negotiate[] = "{\"execute\":\"qmp_capabilities\"}\n", add[128];
+	char negotiate[] = "{\"execute\":\"qmp_capabilities\"}\n";
 	snprintf(address.sun_path, sizeof address.sun_path, "%s", socket_path);
-	snprintf(add, sizeof add, "{\"execute\":\"add-fd\",\"arguments\":{\"fdset-id\":%d}}\n", atoi(set));
-	int file = open(path, O_RDWR | O_DIRECT | O_NOFOLLOW);
-	must(file >= 0, "open", path);
 	int fd = socket(AF_UNIX, SOCK_STREAM, 0);
 	must(fd >= 0 && connect(fd, (struct sockaddr *)&address, sizeof address) == 0, "connect to", socket_path);
 	FILE *monitor = fdopen(fd, "r");
-	must(monitor != NULL && execute_qmp(monitor, negotiate, -1) && execute_qmp(monitor, add, file), "pass", path);
+	must(monitor != NULL && execute_qmp(monitor, negotiate, -1), "negotiate with", socket_path);
+	return monitor;
+}
+
+static int pass_tap(const char *socket_path, const char *id, const char *name)
+{
+	char pass[128], add[192], drop[128];
+	snprintf(pass, sizeof pass, "{\"execute\":\"getfd\",\"arguments\":{\"fdname\":\"%s\"}}\n", id);
+	snprintf(add, sizeof add,
+	         "{\"execute\":\"netdev_add\",\"arguments\":{\"type\":\"tap\",\"id\":\"%s\",\"fd\":\"%s\"}}\n", id, id);
+	snprintf(drop, sizeof drop, "{\"execute\":\"closefd\",\"arguments\":{\"fdname\":\"%s\"}}\n", id);
+	FILE *monitor = open_monitor(socket_path);
+	execute_qmp(monitor, drop, -1); /* the tap of an interrupted attempt, which may have this name */
+	must(execute_qmp(monitor, pass, open_tap(name)) && execute_qmp(monitor, add, -1), "pass", name);
+	return 0;
+}
+
+static int pass_file(const char *socket_path, const char *set, const char *path)
+{
+	char add[128];
+	snprintf(add, sizeof add, "{\"execute\":\"add-fd\",\"arguments\":{\"fdset-id\":%d}}\n", atoi(set));
+	int file = open(path, O_RDWR | O_DIRECT | O_NOFOLLOW);
+	must(file >= 0, "open", path);
+	must(execute_qmp(open_monitor(socket_path), add, file), "pass", path);
 	return 0;
 }

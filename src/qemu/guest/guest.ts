@@ -4,7 +4,9 @@
 
 import { HoldfastError, isError } from '../../model/errors.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
+import type { CdromName } from '../../model/vm/vm.ts';
 import type { Clock } from '../../ports/clock.ts';
+import type { GuestDevices } from '../../ports/guest-devices.ts';
 import type { DiskActivity, Guest, GuestEvent, ServedDisk } from '../../ports/guests.ts';
 import type { Log } from '../../ports/log.ts';
 import type {
@@ -22,6 +24,7 @@ import { GuestMigration } from '../migration/guest-migration.ts';
 import type { RunningMachine } from '../migration/machine-state.ts';
 import type { MigrationStreams } from '../migration/streams.ts';
 import { BlockMirror } from '../mirror/block-mirror.ts';
+import { guestMemory } from '../qmp/balloon.ts';
 import { blockActivity } from '../qmp/block-activity.ts';
 import { Monitor } from '../qmp/monitor.ts';
 import type { QmpClient } from '../qmp/qmp.ts';
@@ -136,6 +139,10 @@ export class QemuGuest implements Guest {
     return this.#launch.record?.activatedEpoch ?? this.#firstEpoch;
   }
 
+  get devices(): GuestDevices | undefined {
+    return this.#context.machine.hasAgentPort ? this.#devices : undefined;
+  }
+
   get incoming(): IncomingMigration | null {
     return this.#migration.incoming;
   }
@@ -185,6 +192,7 @@ export class QemuGuest implements Guest {
     this.#watchdog.watchStart();
     if (record?.ends !== undefined) this.#watchdog.watchExit();
     if (record?.restarts === true) this.#repeatPowerDown();
+    if (record?.watchdogExpired === true) this.#events.emit({ type: 'watchdog' });
   }
 
   /** For an adopted guest whose processors a migration may have stopped. Only the holder of the lease may start them, so
@@ -216,7 +224,11 @@ export class QemuGuest implements Guest {
 
   async usage(): Promise<GuestUsage | null> {
     const { pid } = this.#process;
-    return pid === null ? null : processUsage(pid, this.#context.files);
+    const usage = pid === null ? null : await processUsage(pid, this.#context.files);
+    const { client } = this.#monitor;
+    const hasBalloon = this.#launch.record?.machine?.settings?.balloon === true;
+    if (usage === null || client === null || !hasBalloon || this.state !== 'running') return usage;
+    return { ...usage, ...(await guestMemory(client)) };
   }
 
   /** See `GuestProcess.killUntilGone`. */
@@ -286,8 +298,8 @@ export class QemuGuest implements Guest {
     await this.#requireQmp().execute('system_reset');
   }
 
-  setCdromEjected(ejected: boolean): Promise<void> {
-    return this.#devices.setCdromEjected(ejected);
+  setCdromEjected(ejected: boolean, drive?: CdromName): Promise<void> {
+    return this.#devices.setCdromEjected(ejected, drive);
   }
 
   attachDisk(disk: ServedDisk): Promise<void> {
@@ -496,7 +508,12 @@ export class QemuGuest implements Guest {
           this.#events.emit({ type: 'mute' });
         },
         panicked: () => this.#events.emit({ type: 'panicked' }),
+        watchdogExpired: () => {
+          this.#save({ watchdogExpired: true });
+          this.#events.emit({ type: 'watchdog' });
+        },
         reset: () => {
+          if (this.#launch.record?.watchdogExpired === true) this.#save({ watchdogExpired: false });
           if (this.hasSentHeartbeat) this.#save({ heard: false, mute: false });
           this.#events.emit({ type: 'reset' });
           this.#agent?.forgetAddresses();
@@ -538,9 +555,9 @@ export class QemuGuest implements Guest {
     });
   }
 
-  #createDevices({ host, clock, log }: GuestContext): LiveDevices {
+  #createDevices({ host, files, guardPath, clock, log, machine }: GuestContext): LiveDevices {
     return new LiveDevices({
-      ...{ vm: this.name, host, clock, log },
+      ...{ vm: this.name, host, files, guardPath, clock, log, canThrottle: machine.hasAgentPort },
       qmp: () => this.#requireQmp(),
       isRunning: () => !this.#isReleased && this.state === 'running',
       isMigrating: () => this.#migration.isActive,

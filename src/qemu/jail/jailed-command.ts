@@ -165,6 +165,7 @@ export async function jailedCommand(
   );
   grantSockets(grants, launch, files, settings);
   grantNetwork(grants, launch);
+  if (launch.settings?.os === 'windows') grants.add('--share', '/etc/localtime');
 
   const search = { clock, privatePaths: [dirname(files.dir), ...(settings.privatePaths ?? [])] };
   const images = new Map<string, ImageLayer>();

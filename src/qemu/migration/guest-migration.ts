@@ -13,6 +13,7 @@ import type {
   OutgoingMigration,
   OutgoingRequest,
 } from '../../ports/migration.ts';
+import { drivesOf } from '../devices/cdrom.ts';
 import type { LaunchChange } from '../guest/launch-file.ts';
 import type { GuestMachine } from '../guest-machine.ts';
 import type { QmpClient } from '../qmp/qmp.ts';
@@ -256,7 +257,7 @@ export class GuestMigration {
       throw new HoldfastError('conflict', `VM ${vm} is shutting down for a reboot`);
     }
     return {
-      ...{ format: 1, started, cdrom: record.cdrom },
+      ...{ format: 1, started, cdrom: record.cdrom, cdrom2: record.cdrom2 },
       disks: await attachedDisks(qmp(), record),
       facts: await machine.facts?.(qmp(), started),
       hasSentHeartbeat: record.heard === true,
@@ -267,7 +268,13 @@ export class GuestMigration {
   async #assertUnchanged(): Promise<void> {
     const { vm, record, qmp } = this.#options;
     const [before, now] = [this.#described, record()];
-    if (before !== null && now !== null && isDeepStrictEqual(before.cdrom, now.cdrom)) {
+    const hasSameNics = isDeepStrictEqual(before?.started.nics, now?.machine?.nics);
+    if (
+      before !== null &&
+      now !== null &&
+      hasSameNics &&
+      isDeepStrictEqual(drivesOf(before), drivesOf(now))
+    ) {
       if (isDeepStrictEqual(before.disks, await attachedDisks(qmp(), now))) return;
     }
     throw new HoldfastError('conflict', `The devices of VM ${vm} changed as its migration began`);

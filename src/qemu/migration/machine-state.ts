@@ -6,7 +6,9 @@ import { HoldfastError } from '../../model/errors.ts';
 import type { Hardware } from '../../model/vm/hardware.ts';
 import type { GuestLaunch } from '../../ports/guests.ts';
 import type { MachineState } from '../../ports/migration.ts';
-import { deviceId, emptyNodeName } from '../devices/disks.ts';
+import { isInDrive } from '../devices/cdrom.ts';
+import { controllersOf, deviceId } from '../devices/disk-buses.ts';
+import { emptyNodeName } from '../devices/disks.ts';
 import { diskOrderOf, hardwareOf } from '../devices/pci.ts';
 import { hasSparePorts, type MachineLaunch, type StartedMachine } from '../machine-launch.ts';
 import { type QmpClient, type QmpObject, textOf } from '../qmp/qmp.ts';
@@ -28,6 +30,7 @@ export interface RunningMachine {
   /** The disks that it has now, in the order in which it got them. */
   readonly disks: readonly string[];
   readonly cdrom?: GuestLaunch['cdrom'];
+  readonly cdrom2?: GuestLaunch['cdrom'];
   /** Absent for a process guest. */
   readonly facts?: MachineFacts | undefined;
   readonly hasSentHeartbeat: boolean;
@@ -42,6 +45,10 @@ export function startedMachine(launch: MachineLaunch, accelerator: string): Star
     ...(nics && { nics }),
     ...(cloudInit && { cloudInit }),
     ...(bootOrder && { bootOrder }),
+    ...(launch.settings && { settings: launch.settings }),
+    ...(launch.attachments && { attachments: launch.attachments }),
+    ...((launch.attachments ?? launch.controllers) && { controllers: controllersOf(launch) }),
+    ...(launch.nicLayout && { nicLayout: launch.nicLayout }),
     ...(launch.uefi && { uefi: launch.uefi }),
     ...(launch.tpm && { tpm: true }),
     diskOrder: diskOrderOf(launch),
@@ -76,7 +83,7 @@ export async function attachedDisks(qmp: QmpClient, record: LaunchRecord): Promi
   const nodes = await blockNodes(qmp);
   const devices = await deviceIds(qmp);
   const isAttached = (name: string): boolean =>
-    name === record.cdrom?.disk
+    isInDrive(record, name)
       ? nodes.has(name)
       : devices.includes(deviceId(name)) && !nodes.has(emptyNodeName(name));
   return record.disks.filter((name) => !late.includes(name) || isAttached(name));
@@ -137,6 +144,8 @@ export function incomingLaunch(
   const same: GuestLaunch = {
     ...{ ...started, vm, name, epoch, deadlineMs, disks },
     ...(machine.cdrom && { cdrom: machine.cdrom }),
+    ...(machine.cdrom2 && { cdrom2: machine.cdrom2 }),
+    ...(launch.diskLimits && { diskLimits: launch.diskLimits }),
     absentDisks: started.absentDisks.filter((disk) => !machine.disks.includes(disk)),
   };
   return {

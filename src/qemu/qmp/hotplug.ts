@@ -1,17 +1,10 @@
 // Hot-plugs a disk that the guest was started without. The disk either replaces the empty node under its placeholder,
 // or is plugged into its root port. Each step is idempotent, so a caller can retry after an unknown outcome.
 
+import type { DiskAttachment } from '../../model/vm/disk-settings.ts';
 import type { ServedDisk } from '../../ports/guests.ts';
-import {
-  deviceId,
-  diskDriver,
-  diskProperties,
-  emptyNodeName,
-  lateNodeName,
-  nbdNode,
-  placeholderNode,
-} from '../devices/disks.ts';
-import { slotId } from '../devices/pci.ts';
+import { deviceId, diskDevice } from '../devices/disk-buses.ts';
+import { emptyNodeName, lateNodeName, nbdNode, placeholderNode } from '../devices/disks.ts';
 import type { QmpClient } from './qmp.ts';
 import { blockNodes, deviceIds, nodeSizes } from './queries.ts';
 
@@ -20,6 +13,7 @@ export async function plugIn(
   qmp: QmpClient,
   disk: ServedDisk,
   physicalBlockBytes: number,
+  attachment?: DiskAttachment,
 ): Promise<void> {
   const { name } = disk;
   const nodes = await blockNodes(qmp);
@@ -28,7 +22,7 @@ export async function plugIn(
   if (!nodes.has(node)) await qmp.execute('blockdev-add', nbdNode({ ...disk, name: node }));
   try {
     if (hasPlaceholder) await fillPlaceholder(qmp, name);
-    else await addDevice(qmp, name, physicalBlockBytes);
+    else await addDevice(qmp, name, physicalBlockBytes, attachment);
   } catch (error) {
     await qmp.execute('blockdev-del', { 'node-name': node }).catch(() => undefined);
     throw error;
@@ -44,8 +38,13 @@ async function fillPlaceholder(qmp: QmpClient, name: string): Promise<void> {
   await qmp.execute('blockdev-del', { 'node-name': emptyNodeName(name) });
 }
 
-async function addDevice(qmp: QmpClient, name: string, physicalBlockBytes: number): Promise<void> {
+async function addDevice(
+  qmp: QmpClient,
+  name: string,
+  physicalBlockBytes: number,
+  attachment?: DiskAttachment,
+): Promise<void> {
   if ((await deviceIds(qmp)).includes(deviceId(name))) return;
-  const properties = diskProperties(name, 'served', physicalBlockBytes);
-  await qmp.execute('device_add', { driver: diskDriver, ...properties, bus: slotId(name) });
+  const [driver, properties] = diskDevice(name, 'served', physicalBlockBytes, attachment);
+  await qmp.execute('device_add', { driver, ...properties });
 }

@@ -23,6 +23,7 @@ export interface MonitorOptions {
     /** The guest has neither its heartbeat port nor its agent port open. */
     portsClosed(): void;
     panicked(): void;
+    watchdogExpired(): void;
     reset(): void;
     /** The guest's processors have stopped after an error of this block node. */
     ioError(node: string, reason: string): void;
@@ -164,6 +165,11 @@ export class Monitor {
     const { status } = (await client.execute('query-status')) as QmpObject;
     if (status === 'guest-panicked') this.#panicked();
     if (status === 'io-error') this.#stoppedByError({});
+    if (status === 'watchdog') {
+      // What follows is for HA to decide, as for any hung guest.
+      this.#options.on.watchdogExpired();
+      await client.execute('cont');
+    }
     if (status === 'suspended') {
       log.info('the guest suspended itself; waking it up', {
         vm,

@@ -1,6 +1,8 @@
 // Turns a VM's specification and its open disks into what the guest driver starts.
 
+import { attachmentsByDisk, limitsByDisk } from '../../model/vm/disk-settings.ts';
 import { uefiBuildOf } from '../../model/vm/firmware.ts';
+import { machineSettingsOf } from '../../model/vm/machine-settings.ts';
 import { cdromOf, hardDisks, isPathDisk, isRbdDisk, type VmSpec } from '../../model/vm/vm.ts';
 import type { GuestDisk, GuestLaunch } from '../../ports/guests.ts';
 import type { OpenDisks } from '../../storage/api/storage.ts';
@@ -31,5 +33,20 @@ export function launchOf(
     ...(nics === undefined ? {} : { nics }),
     ...(cloudInit === undefined ? {} : { cloudInit }),
     ...(bootOrder === undefined ? {} : { bootOrder }),
+    ...settingsOf(spec),
   };
+}
+
+/** Leaves out what is empty. */
+function settingsOf(
+  spec: VmSpec,
+): Pick<GuestLaunch, 'settings' | 'attachments' | 'diskLimits' | 'cdrom2'> {
+  const cdrom2 = cdromOf(spec, 'cdrom2');
+  const all = {
+    settings: machineSettingsOf(spec),
+    attachments: attachmentsByDisk(spec.disks),
+    diskLimits: limitsByDisk(spec.disks),
+    cdrom2: cdrom2 === null ? {} : { disk: cdrom2.name, ejected: cdrom2.ejected === true },
+  };
+  return Object.fromEntries(Object.entries(all).filter(([, one]) => Object.keys(one).length > 0));
 }

@@ -14,6 +14,7 @@ import {
   type SpareDisk,
 } from '../../model/storage/disk-move.ts';
 import { rbdNeed } from '../../model/storage/storage.ts';
+import { withDiskSettings } from '../../model/vm/disk-settings.ts';
 import {
   type DetachedDisks,
   type DiskSpec,
@@ -154,7 +155,7 @@ function withDisk(record: NamespaceRecord, { disk, object }: SpareDisk): Namespa
   const objects = new Map(record.disks.map((one) => [diskName(record, one), one]));
   const next = changedSpec(record, (spec) => ({
     ...spec,
-    disks: spec.disks.map((one) => (one.name === disk.name ? disk : one)),
+    disks: spec.disks.map((one) => (one.name === disk.name ? withDiskSettings(disk, one) : one)),
   }));
   const descriptor = `${disk.name}.json`;
   const files = Object.fromEntries(Object.entries(next.files).filter(([it]) => it !== descriptor));

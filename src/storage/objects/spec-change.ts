@@ -7,6 +7,11 @@ import type { Epoch } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import { haService, protectionKey, protectionOf, restartFacts } from '../../model/protection.ts';
 import type { NamespaceRecord } from '../../model/record.ts';
+import {
+  attachmentOf,
+  type DiskAttachment,
+  withDiskSettings,
+} from '../../model/vm/disk-settings.ts';
 import { needsOf } from '../../model/vm/needs.ts';
 import {
   runnerService,
@@ -20,7 +25,12 @@ import type { SpecEditor, SpecPatch } from '../api/catalog.ts';
 import { bootable, withRequired } from './optional-disks.ts';
 
 /** The values that the fields of `startFields` had when the lock of this epoch was taken. */
-type StartedWith = { readonly epoch: Epoch; readonly values: Partial<VmSpec> };
+type StartedWith = {
+  readonly epoch: Epoch;
+  readonly values: Partial<VmSpec>;
+  /** Of the disks whose bus or serial number has changed since. */
+  readonly attachments?: Readonly<Record<string, DiskAttachment>>;
+};
 
 function isHeldToRun({ lock }: NamespaceRecord): boolean {
   return lock.holder !== null && lock.use === undefined;
@@ -36,7 +46,15 @@ export function activeSpec(record: NamespaceRecord, spec: VmSpec): VmSpec {
   const noted = startedWith(record);
   if (noted === null) return spec;
   const others = Object.entries(spec).filter(([key]) => !startFields.some((one) => one === key));
-  return { ...Object.fromEntries(others), ...noted.values } as VmSpec;
+  const active = { ...Object.fromEntries(others), ...noted.values } as VmSpec;
+  const { attachments } = noted;
+  if (attachments === undefined) return active;
+  const disks = active.disks.map((disk) => {
+    const attachment = attachments[disk.name];
+    if (attachment === undefined) return disk;
+    return withDiskSettings(disk, { ...attachment, ...(disk.limits && { limits: disk.limits }) });
+  });
+  return { ...active, disks };
 }
 
 /** Returns the record with the changed specification; the same record if `change` changes nothing. */
@@ -68,7 +86,7 @@ function edited(record: NamespaceRecord, change: SpecEditor): NamespaceRecord {
   if (JSON.stringify(wanted) === JSON.stringify(before)) return record;
   const spec: VmSpec = { ...wanted, version: (before.version ?? 0) + 1 };
   const files = { ...record.files, 'vm.json': JSON.stringify(spec) };
-  const noted = withNeeds(withStartedWith(record, before), spec);
+  const noted = withNeeds(withAttachments(withStartedWith(record, before), before, spec), spec);
   return bootable(record, withProtection({ ...noted, name: spec.name, files }, spec));
 }
 
@@ -83,6 +101,21 @@ function withStartedWith(record: NamespaceRecord, before: VmSpec): NamespaceReco
   const present = startFields.filter((field) => before[field] !== undefined);
   const values = Object.fromEntries(present.map((field) => [field, before[field]]));
   return withValue(record, runnerService, startedWithKey, { epoch: record.lock.epoch, values });
+}
+
+function withAttachments(record: NamespaceRecord, before: VmSpec, spec: VmSpec): NamespaceRecord {
+  const noted = startedWith(record);
+  if (noted === null) return record;
+  const changed = before.disks.flatMap((disk) => {
+    const now = spec.disks.find(({ name }) => name === disk.name);
+    const active = noted.attachments?.[disk.name] ?? attachmentOf(disk);
+    const isSame =
+      now === undefined || JSON.stringify(attachmentOf(now)) === JSON.stringify(active);
+    return isSame ? [] : [[disk.name, active] as const];
+  });
+  if (changed.length === 0 && noted.attachments === undefined) return record;
+  const attachments = Object.fromEntries(changed);
+  return withValue(record, runnerService, startedWithKey, { ...noted, attachments });
 }
 
 /** Protection ends here, but it never begins here: only the host that runs the guest may ask for it. That host notices

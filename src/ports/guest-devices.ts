@@ -1,0 +1,15 @@
+// Changes to a running guest that follow its VM's definition: the limits of its disks, and its network cards. Each call
+// can be repeated. After `guest-failed` or `path-unusable` that is of no use.
+
+import type { DiskLimits } from '../model/vm/disk-settings.ts';
+import type { Nic } from '../model/vm/nic.ts';
+
+export interface GuestDevices {
+  /** By the name of the disk; the other disks lose their limits. Resolves to false if a disk is not attached yet. */
+  setDiskLimits(limits: Readonly<Record<string, DiskLimits>>): Promise<boolean>;
+  /** The cards that the guest has now. */
+  nics(): Promise<readonly Nic[]>;
+  addNic(nic: Nic): Promise<void>;
+  /** Asks the guest to release the card, and does not wait for that. */
+  removeNic(name: string): Promise<void>;
+}

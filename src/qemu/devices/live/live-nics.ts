@@ -1,0 +1,160 @@
+// Adds and removes the NICs of a running guest. The launch record lists a card from before its first step until after its
+// last, and `settle` drops each one whose device QEMU does not have. So a daemon may die at any step, and a guest may
+// release a card at any time: the record describes the machine again before a migration reads it.
+
+import { isError } from '../../../model/errors.ts';
+import { withCards } from '../../../model/vm/hardware.ts';
+import { isBridged, type Nic, type UserNic } from '../../../model/vm/nic.ts';
+import type { NicLayout, StartedMachine } from '../../machine-launch.ts';
+import type { QmpClient } from '../../qmp/qmp.ts';
+import { deviceIds } from '../../qmp/queries.ts';
+import { guestFailed, type LaunchRecord, type RunFiles, type Tap } from '../../run-files.ts';
+import { runTool } from '../../tool.ts';
+import { checkNics } from '../nic-problems.ts';
+import {
+  cardDevice,
+  cardId,
+  firstNicLayout,
+  forwardRule,
+  netdevId,
+  nicNumber,
+  userNetwork,
+} from '../nics.ts';
+import { attachTap, tapPrefix, tapsOf } from '../taps.ts';
+
+export interface LiveNicsOptions {
+  /** Names of the VM and of this host, for messages. */
+  readonly vm: string;
+  readonly host: string;
+  readonly files: RunFiles;
+  readonly guardPath: string;
+  qmp(): QmpClient;
+  record(): LaunchRecord | null;
+  save(change: Partial<LaunchRecord>): Promise<void>;
+}
+
+const layoutOf = (machine: StartedMachine): NicLayout =>
+  machine.nicLayout ?? firstNicLayout(machine);
+
+function firstFree(isTaken: (index: number) => boolean): number {
+  let index = 0;
+  while (isTaken(index)) index += 1;
+  return index;
+}
+
+/** The caller runs one method at a time. */
+export class LiveNics {
+  readonly #options: LiveNicsOptions;
+
+  constructor(options: LiveNicsOptions) {
+    this.#options = options;
+  }
+
+  /** Returns the cards that the guest has. */
+  async settle(): Promise<readonly Nic[]> {
+    const { qmp, record } = this.#options;
+    const machine = record()?.machine;
+    const { nics = [] } = machine ?? {};
+    if (machine?.hardware?.spareNicPorts === undefined || nics.length === 0) return nics;
+    const devices = await deviceIds(qmp());
+    const kept = nics.filter(({ name }) => devices.includes(cardId(name)));
+    if (kept.length === nics.length) return nics;
+    for (const { name } of nics.filter((nic) => !kept.includes(nic))) {
+      await qmp()
+        .execute('netdev_del', { id: netdevId(name) })
+        .catch(ifRefused);
+    }
+    await this.#save(kept, layoutOf(machine), record()?.taps ?? []);
+    return kept;
+  }
+
+  async add(nic: Nic): Promise<void> {
+    const { vm, host, files, qmp, record } = this.#options;
+    const nics = await this.settle();
+    if (nics.some(({ name }) => name === nic.name)) return;
+    const layout = this.#layoutWith(nic, nics);
+    await checkNics({ name: vm, nics: [nic] }, files, host);
+    const taps = record()?.taps ?? [];
+    const tapName = (index: number): string => `${tapPrefix(files)}${index}`;
+    const name = tapName(firstFree((index) => taps.some((one) => one.name === tapName(index))));
+    const added = tapsOf({ nics: [nic] }, files).map((tap) => ({ ...tap, name }));
+    await this.#save([...nics, nic], layout, [...taps, ...added]);
+    try {
+      if (!isBridged(nic)) await this.#addUserBackend(nic, layout.networks[nic.name] ?? 0);
+      for (const tap of added) await this.#addTap(tap);
+      const [driver, properties] = cardDevice(nic);
+      await qmp().execute('device_add', { driver, ...properties });
+    } catch (error) {
+      await this.settle().catch(() => undefined); // the next call does it
+      throw error;
+    }
+  }
+
+  /** Asks the guest to release the card. QEMU removes the device when it has. */
+  async requestRemoval(name: string): Promise<void> {
+    if (!(await this.settle()).some((nic) => nic.name === name)) return;
+    // QEMU refuses a second request, and one for a card that has just gone.
+    await this.#options
+      .qmp()
+      .execute('device_del', { id: cardId(name) })
+      .catch(ifRefused);
+  }
+
+  /** Throws `guest-failed` if this machine cannot take the card. */
+  #layoutWith(nic: Nic, nics: readonly Nic[]): NicLayout {
+    const { machine, jail } = this.#options.record() ?? {};
+    const layout = machine === undefined ? undefined : layoutOf(machine);
+    const port = layout?.ports[nicNumber(nic.name)];
+    if (layout === undefined || port === undefined) {
+      throw guestFailed('the guest was started without a free port for it');
+    }
+    if (nic.model === 'e1000e' && !port.hasIoWindow) {
+      throw guestFailed('only a virtio card can be hot-plugged into a free port');
+    }
+    const plugged = [...new Set([...layout.plugged, nic.name])];
+    if (isBridged(nic)) return { ...layout, plugged };
+    if (jail !== undefined && Object.keys(layout.networks).length === 0) {
+      throw guestFailed(
+        "the guest was started without user networking, so its jail has no access to the host's network",
+      );
+    }
+    const taken = nics.flatMap((one) => (isBridged(one) ? [] : [layout.networks[one.name]]));
+    const network = firstFree((index) => taken.includes(index));
+    return { ...layout, plugged, networks: { ...layout.networks, [nic.name]: network } };
+  }
+
+  async #addUserBackend(nic: UserNic, network: number): Promise<void> {
+    const { ipv4, ipv6 } = userNetwork(network);
+    await this.#options.qmp().execute('netdev_add', {
+      ...{ type: 'user', id: netdevId(nic.name), restrict: nic.restrict === true },
+      ...{ net: ipv4, 'ipv6-prefix': ipv6, 'ipv6-prefixlen': 64 },
+      hostfwd: (nic.forwards ?? []).map((forward) => ({ str: forwardRule(forward) })),
+    });
+  }
+
+  /** A jailed guest cannot create a tap, so it gets a descriptor, through the monitor that is usually free. */
+  async #addTap(tap: Tap): Promise<void> {
+    const { files, guardPath, qmp, record } = this.#options;
+    const id = netdevId(tap.nic);
+    if (record()?.jail === undefined) {
+      const backend = { type: 'tap', id, ifname: tap.name, script: 'no', downscript: 'no' };
+      await qmp().execute('netdev_add', { ...backend, vhost: false });
+    } else await runTool(guardPath, ['--pass-tap', files.screenSocket, id, tap.name]);
+    await attachTap(tap);
+  }
+
+  async #save(cards: readonly Nic[], nicLayout: NicLayout, taps: readonly Tap[]): Promise<void> {
+    const { record, save } = this.#options;
+    const machine = record()?.machine;
+    if (machine?.hardware === undefined) return;
+    const nics = cards.toSorted((a, b) => nicNumber(a.name) - nicNumber(b.name));
+    await save({
+      machine: { ...machine, nics, nicLayout, hardware: withCards(machine.hardware, nics) },
+      taps: taps.filter((tap) => nics.some(({ name }) => name === tap.nic)),
+    });
+  }
+}
+
+function ifRefused(error: unknown): void {
+  if (!isError(error, 'guest-failed')) throw error;
+}

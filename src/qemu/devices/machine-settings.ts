@@ -1,0 +1,48 @@
+// What a VM's machine settings add to QEMU's command line: the needs of Windows, CPU topology, balloon and watchdog.
+
+import type { MachineSettings } from '../../model/vm/machine-settings.ts';
+import type { GuestLaunch } from '../../ports/guests.ts';
+import type { Accelerator } from './cpu.ts';
+import { device, optionValue } from './options.ts';
+import { fixedAddresses } from './pci.ts';
+
+export const balloonId = 'balloon';
+export const balloonPollSeconds = 2;
+
+/** Those that depend on no feature of the host's processor, and do not prevent a migration (QEMU's
+ * docs/system/i386/hyperv.rst). */
+const enlightenments = [
+  ...['relaxed', 'vapic', 'time', 'vpindex', 'runtime', 'synic', 'stimer', 'reset', 'ipi'].map(
+    (name) => `hv-${name}=on`,
+  ),
+  'hv-spinlocks=0x1fff',
+];
+
+/** To be appended to the value of `-cpu`. Only KVM implements the interfaces of Hyper-V. */
+export function cpuFlags({ settings }: GuestLaunch, accelerator: Accelerator): string[] {
+  return settings?.os === 'windows' && accelerator === 'kvm' ? enlightenments : [];
+}
+
+/** Desktop editions of Windows use only one or two sockets. */
+export function smpOption({ cpus, settings = {} }: GuestLaunch): string {
+  const oneSocket = settings.os === 'windows' ? { sockets: 1, cores: cpus, threads: 1 } : {};
+  return optionValue(String(cpus), settings.topology ?? oneSocket);
+}
+
+/** Windows expects local time, and counts the clock's interrupts, so lost ones are made up for. */
+export function rtcOption({ settings }: GuestLaunch): string {
+  return settings?.os === 'windows' ? 'base=localtime,driftfix=slew' : 'base=utc';
+}
+
+/** An expired watchdog pauses the guest until a daemon has noticed: an event would be lost while none runs. */
+export function optionalDevices({ balloon, watchdog }: MachineSettings = {}): string[] {
+  const polling = { 'guest-stats-polling-interval': balloonPollSeconds };
+  return [
+    ...(balloon === true
+      ? device('virtio-balloon-pci', { id: balloonId, addr: fixedAddresses.balloon, ...polling })
+      : []),
+    ...(watchdog === true
+      ? [...device('i6300esb', { addr: fixedAddresses.watchdog }), '-action', 'watchdog=pause']
+      : []),
+  ];
+}

@@ -1,0 +1,152 @@
+// Makes a running guest follow the parts of its VM's definition that can change without a restart: the limits of its disks,
+// and which network cards it has. It compares states and does not replay requests, so it also completes a change that a
+// dead daemon, a partition or a migration has interrupted.
+
+import { asHoldfastError, isError } from '../../model/errors.ts';
+import { type JsonValue, sameJson } from '../../model/json.ts';
+import { limitsByDisk } from '../../model/vm/disk-settings.ts';
+import { withCards } from '../../model/vm/hardware.ts';
+import type { Nic } from '../../model/vm/nic.ts';
+import { runnerService, startedWithKey, type VmSpec } from '../../model/vm/vm.ts';
+import { pause } from '../../ports/clock.ts';
+import type { GuestDevices } from '../../ports/guest-devices.ts';
+import type { VmView } from '../../storage/api/storage.ts';
+import type { RunnerContext } from '../context.ts';
+
+const pollMs = 2000;
+/** How long a request waits for the guest to release a card. Linux takes 5 s with native PCIe hot-plug. */
+const releaseTimeoutMs = 10_000;
+const releasePollMs = 200;
+
+export interface SyncedGuest {
+  readonly vm: Pick<VmView, 'vm' | 'name'> & { readonly epoch: VmView['lock']['epoch'] };
+  readonly devices: GuestDevices;
+  readonly isOver: () => boolean;
+  /** Nothing is changed while this holds. */
+  readonly mustWait: () => boolean;
+  /** Keeps a migration from beginning before the change has ended. */
+  readonly track: (change: Promise<void>) => Promise<void>;
+}
+
+type Context = Pick<RunnerContext, 'clock' | 'log' | 'emit'> & {
+  readonly storage: Pick<RunnerContext['storage'], 'vm' | 'getMetadata' | 'setMetadata'>;
+};
+
+const has = (nics: readonly Nic[], name: string): boolean => nics.some((nic) => nic.name === name);
+
+export class DeviceSync {
+  readonly #context: Context;
+  readonly #guest: SyncedGuest;
+  #queue: Promise<unknown> = Promise.resolve();
+  /** The version of the definition for which nothing is left to try. */
+  #syncedVersion: number | null = null;
+  /** Cards that the guest was asked to release. It may still do so when they are back in the definition. */
+  readonly #leaving = new Set<string>();
+
+  constructor(context: Context, guest: SyncedGuest) {
+    this.#context = context;
+    this.#guest = guest;
+    context.clock.after(pollMs, () => void this.#poll());
+  }
+
+  /** Returns what the guest has not got, each as a sentence. */
+  sync(waitMs = releaseTimeoutMs): Promise<string[]> {
+    const problems: string[] = [];
+    const done = this.#queue.then(() => this.#guest.track(this.#sync(waitMs, problems)));
+    this.#queue = done.catch(() => undefined);
+    return done.then(() => problems);
+  }
+
+  async #poll(): Promise<void> {
+    const { storage, clock, log } = this.#context;
+    const { vm, isOver, mustWait } = this.#guest;
+    if (isOver()) return;
+    if (!mustWait() && (storage.vm(vm.vm)?.spec.version ?? 0) !== this.#syncedVersion) {
+      await this.sync(0).catch((error: unknown) => {
+        log.debug(`${vm.name}: cannot change its devices: ${String(error)}`, { vm: vm.vm });
+      });
+    }
+    clock.after(pollMs, () => void this.#poll());
+  }
+
+  async #sync(waitMs: number, problems: string[]): Promise<void> {
+    const { vm, devices, mustWait } = this.#guest;
+    const view = this.#context.storage.vm(vm.vm);
+    this.#syncedVersion = null;
+    if (view === null || mustWait()) return;
+    const areLimited = await devices.setDiskLimits(limitsByDisk(view.spec.disks));
+    const areSettled = await this.#syncNics(view, waitMs, problems);
+    if (areLimited && areSettled) this.#syncedVersion = view.spec.version ?? 0;
+  }
+
+  /** Only what the record lists as pending is changed, so an outdated record never undoes a newer change. A card whose
+   * settings have changed waits for the next start. Returns whether nothing is left to try. */
+  async #syncNics(view: VmView, waitMs: number, problems: string[]): Promise<boolean> {
+    const { devices } = this.#guest;
+    const { nics: wanted = [] } = view.spec;
+    const { nics: active = [], hardware } = view.activeSpec;
+    if (view.activeSpec === view.spec || hardware?.spareNicPorts === undefined) return true;
+    const removed = active.filter(({ name }) => !has(wanted, name));
+    for (const { name } of removed) {
+      await devices.removeNic(name);
+      this.#leaving.add(name);
+    }
+    const left = await this.#released(removed, waitMs);
+    for (const { name } of removed.filter((nic) => has(left, nic.name))) {
+      problems.push(
+        `The guest has not released ${name} within ${waitMs / 1000} s: it may be booting, or lack support for PCI hot-plug. The card is removed when it does, or at the next start.`,
+      );
+    }
+    for (const name of this.#leaving) if (!has(left, name)) this.#leaving.delete(name);
+    for (const nic of wanted.filter(({ name }) => !has(active, name))) {
+      await devices.addNic(nic).catch((error: unknown) => {
+        if (!isError(error, 'guest-failed') && !isError(error, 'path-unusable')) throw error;
+        const why = asHoldfastError(error).message.replace(`VM ${view.name}: `, '');
+        problems.push(`${nic.name} is added at the next start: ${why}.`);
+      });
+    }
+    const isChanged = await this.#recordNics(view, await devices.nics());
+    return !isChanged && this.#leaving.size === 0;
+  }
+
+  /** Waits until the guest has none of these cards, and returns the cards that it has then. */
+  async #released(cards: readonly Nic[], waitMs: number): Promise<readonly Nic[]> {
+    const { clock } = this.#context;
+    const untilMs = clock.now() + waitMs;
+    for (;;) {
+      const nics = await this.#guest.devices.nics();
+      if (clock.now() >= untilMs || !cards.some(({ name }) => has(nics, name))) return nics;
+      await pause(clock, releasePollMs);
+    }
+  }
+
+  /** Corrects the note of what the guest runs with, from which pending changes and a migration's needs follow. Returns
+   * whether it was wrong. */
+  async #recordNics({ activeSpec }: VmView, nics: readonly Nic[]): Promise<boolean> {
+    const { storage, emit } = this.#context;
+    const { vm } = this.#guest;
+    const { nics: before = [] } = activeSpec;
+    if (sameJson(before as unknown as JsonValue, nics as unknown as JsonValue)) return false;
+    const expected = storage.getMetadata(runnerService, startedWithKey, [vm.vm]).values[0]?.value;
+    const noted = expected as { readonly values?: Partial<VmSpec> } | undefined;
+    const { nics: _, hardware, ...others } = noted?.values ?? {};
+    if (expected === undefined || hardware === undefined) return true;
+    const values = {
+      ...others,
+      hardware: withCards(hardware, nics),
+      ...(nics.length === 0 ? {} : { nics }),
+    };
+    const value = { ...noted, values } as unknown as JsonValue;
+    await storage.setMetadata(vm.vm, runnerService, startedWithKey, value, {
+      heldAtEpoch: vm.epoch,
+      expected,
+    });
+    for (const { name } of before.filter((nic) => !has(nics, nic.name))) {
+      emit('vm.nicDetached', `Detached ${name} from VM ${vm.name}`, vm);
+    }
+    for (const { name } of nics.filter((nic) => !has(before, nic.name))) {
+      emit('vm.nicAttached', `Attached ${name} to VM ${vm.name}`, vm);
+    }
+    return true;
+  }
+}
