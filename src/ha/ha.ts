@@ -9,6 +9,11 @@ import type { HostId, Term, VmId } from '../model/ids.ts';
 import { type Timings, timingsProblem } from '../model/limits.ts';
 import type { DrainReason } from '../model/operations/drain.ts';
 import type { ClusterSettings } from '../model/operations/settings.ts';
+import {
+  type FailoverTimings,
+  followTimingProfile,
+  timingProfileOf,
+} from '../model/operations/timing-profile.ts';
 import { haService } from '../model/protection.ts';
 import { noPayload } from '../peer/frame.ts';
 import type { Peer } from '../peer/peer.ts';
@@ -79,6 +84,7 @@ class HaModule implements Ha {
   readonly #clock: Clock;
   readonly #log: Log;
   readonly #timings: Timings;
+  readonly #inForce: () => FailoverTimings;
   readonly #membership: Membership;
   readonly #states: HostStates;
   readonly #election: ElectionState;
@@ -117,7 +123,16 @@ class HaModule implements Ha {
     this.#clock = clock;
     this.#timings = timings;
     this.#log = options.log;
-    this.#membership = new Membership(self, timings);
+    this.#inForce = followTimingProfile(timings, options.settings, () => {
+      this.#isBeatDue = true;
+      const profile = timingProfileOf(options.settings);
+      const lease = `${this.#inForce().leaseDurationMs / 1000} s`;
+      this.#emit(
+        'ha.timingChanged',
+        `${self} uses the timing profile ${profile}: leases last ${lease}.`,
+      );
+    });
+    this.#membership = new Membership(self, timings, this.#inForce);
     const instance = random.stream('ha').id();
     this.#heartbeats = new HeartbeatSender({
       peer: options.peer,
@@ -142,7 +157,7 @@ class HaModule implements Ha {
         this.#scheduleTurn(); // the others may all be waiting for this host
       },
     });
-    this.#stalls = new StallDetector(timings);
+    this.#stalls = new StallDetector(this.#inForce);
     this.#detector = new FailureDetector({
       self,
       membership: this.#membership,
@@ -465,7 +480,7 @@ class HaModule implements Ha {
     this.#heartbeats.broadcastList(nowMs);
     if (this.#isBeatDue || nowMs >= this.#nextBeatMs) {
       this.#isBeatDue = false;
-      this.#nextBeatMs = nowMs + this.#timings.heartbeatIntervalMs;
+      this.#nextBeatMs = nowMs + this.#inForce().heartbeatIntervalMs;
       this.#heartbeats.reaches(this.#options.storage.reachableHosts());
       this.#heartbeats.checkOffer();
       this.#reviewQuarantines(nowMs);
@@ -559,7 +574,7 @@ class HaModule implements Ha {
       targets: this.#targets,
       own: this.#own,
       recoveries: this.#recoveries,
-      timings: this.#timings,
+      timings: this.#inForce,
       term: this.term(),
       electionSinceMs: this.#election.sinceMs,
       emit: (type, text, vm, details) => this.#emit(type, text, vm, details),

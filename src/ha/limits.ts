@@ -5,6 +5,8 @@ export const haLimits = {
   /** How long an agent without a master listens before it stands for election. Others may suspect the old master
    * later, and need this time. */
   electionWaitMs: 1000,
+  /** The same with the `fast` timing profile. */
+  fastElectionWaitMs: 300,
   /** Pause between two comparisons of what should run with what does. Each list that comes asks for one, and with
    * hundreds of missing VMs it takes milliseconds. */
   comparePauseMs: 50,

@@ -75,6 +75,8 @@ export interface Heartbeat {
   readonly link?: LinkHealth;
   /** Why the sender takes no VMs. Absent if it does. */
   readonly drain?: DrainReason;
+  /** The sender's heartbeats come at the interval of the `fast` timing profile. */
+  readonly isFast?: true;
 }
 
 /** All VMs that run on the sender. */

@@ -20,6 +20,7 @@ import type { HostKind } from '../model/host.ts';
 import type { HostId, VmId } from '../model/ids.ts';
 import type { Timings } from '../model/limits.ts';
 import type { ClusterSettings } from '../model/operations/settings.ts';
+import { timingProfileOf } from '../model/operations/timing-profile.ts';
 import type { Log } from '../ports/log.ts';
 import type { HostPorts } from '../ports/ports.ts';
 import type { SmallFile } from '../ports/small-file.ts';
@@ -389,6 +390,7 @@ class RunningHost implements Omit<Host, 'addEvent'> {
   }
 
   async stop(): Promise<void> {
+    await this.#fallBackToConfiguredLease();
     this.#failedStore.stop();
     this.#webhooks.stop();
     this.#upgrade.stop();
@@ -432,6 +434,16 @@ class RunningHost implements Omit<Host, 'addEvent'> {
 
   agreeOnReuse(name: HostId): Promise<void> {
     return this.#nameReuse.agree(name);
+  }
+
+  /** No daemon restarts within the lease of the `fast` profile, so one that stops asks for the configured lease. */
+  async #fallBackToConfiguredLease(): Promise<void> {
+    const { options, settings, log } = this.#base;
+    const { timings } = options;
+    if (this.#upSinceMs === null || timingProfileOf(settings) !== 'fast') return;
+    await this.#runner
+      .prepareRestart(timings.leaseDurationMs - timings.safetyMarginMs)
+      .catch((error: unknown) => log.warn(`cannot extend the leases: ${String(error)}`));
   }
 
   async #removeHost(name: HostId): Promise<void> {

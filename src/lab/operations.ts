@@ -1,7 +1,7 @@
 // Applies the steps of planned operations to the lab. Requests run in the background, as they do in the simulator.
 
 import { clusterShutdown, setMaintenance } from '../api/client/maintenance.ts';
-import { armHa, disarmHa } from '../api/client/operations/ha.ts';
+import { armHa, disarmHa, setTimingProfile } from '../api/client/operations/ha.ts';
 import { cancelMigration, migrateVm } from '../api/client/operations/migration.ts';
 import {
   maintenanceRequestOf,
@@ -13,6 +13,7 @@ import {
   clusterShutdownText,
   maintenanceText,
   migrationsText,
+  timingText,
 } from '../scenario/operations/text.ts';
 import type { ScenarioVm, Step } from '../scenario/scenario.ts';
 import type { LabHost } from './host.ts';
@@ -42,6 +43,10 @@ export function applyOperation(step: Step & OperationStep, world: World): void {
     case 'ha':
       return ask(administrator, async () =>
         armedText(await (step.armed ? armHa(client) : disarmHa(client, step.forMs))),
+      );
+    case 'timing':
+      return ask(administrator, async () =>
+        timingText(await setTimingProfile(client, step.profile)),
       );
     case 'shutdownCluster':
       return ask(administrator, async () =>

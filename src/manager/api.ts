@@ -100,6 +100,8 @@ export interface HostInfo {
 export interface ClusterStatus {
   readonly cluster: string;
   readonly answeredBy: HostId;
+  /** Absent: `default`. */
+  readonly timingProfile?: string;
   readonly master: HostId | null;
   readonly accelerator: string;
   readonly hosts: readonly HostInfo[];

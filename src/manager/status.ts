@@ -3,6 +3,7 @@
 import type { Ha, HaHostView } from '../ha/api.ts';
 import type { HostId } from '../model/ids.ts';
 import type { ClusterSettings } from '../model/operations/settings.ts';
+import { timingProfileOf } from '../model/operations/timing-profile.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { Runner } from '../runner/api.ts';
 import type { StorageHostView, StorageInventory } from '../storage/api/storage.ts';
@@ -69,6 +70,7 @@ export function createStatus(options: {
 
   function status(vms: readonly VmInfo[] = views.infos()): ClusterStatus {
     const all = hosts();
+    const profile = timingProfileOf(options.settings);
     const storages = [...options.settings.all('storage').keys()].map((name) => ({
       name,
       state: stateOf(hostAccess(name, all)),
@@ -77,6 +79,7 @@ export function createStatus(options: {
       cluster: options.cluster,
       answeredBy: self,
       master: ha.master(),
+      ...(profile === 'default' ? {} : { timingProfile: profile }),
       accelerator: options.accelerator(),
       hosts: all,
       vms: {

@@ -34,6 +34,7 @@ export const eventTypes = {
   'master.abdicated': 'A host stepped down as the HA master.',
   'ha.disarmed': 'HA was disarmed: it restarts and moves nothing by itself.',
   'ha.armed': 'HA was armed again, by `ha arm` or because the disarm expired.',
+  'ha.timingChanged': 'A host has switched to another timing profile.',
   'vm.created': 'A VM was created.',
   'vm.changed': "A VM's settings were changed.",
   'vm.recovered': 'A VM was rebuilt from the metadata of its RBD images.',

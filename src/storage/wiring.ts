@@ -7,6 +7,7 @@ import type { EventType } from '../model/events.ts';
 import { incarnation as asIncarnation, type HostId, type VmId } from '../model/ids.ts';
 import type { Timings } from '../model/limits.ts';
 import type { ClusterSettings } from '../model/operations/settings.ts';
+import { followTimingProfile } from '../model/operations/timing-profile.ts';
 import type { Peer } from '../peer/peer.ts';
 import { typedPeer } from '../peer/typed-peer.ts';
 import type { Clock } from '../ports/clock.ts';
@@ -147,6 +148,10 @@ async function openLocalState(options: StoreOptions) {
 function addConsensus(parts: Local) {
   const { options, self, peer, clock, random, log, probe, timings } = parts;
   const { journal, incarnation, longestLease, devices, directory, sync } = parts;
+  const inForce =
+    options.settings === undefined
+      ? () => timings
+      : followTimingProfile(timings, options.settings, () => heartbeats.retime());
   const voter = createLeaseVoter({
     clock,
     probe,
@@ -165,7 +170,7 @@ function addConsensus(parts: Local) {
   });
   const slowDevices = wireSlowDevices(parts, () => heartbeats);
   const heartbeats: Heartbeats = createHeartbeats({
-    ...{ peer, clock, timings, incarnation, holder },
+    ...{ peer, clock, timings, inForce, incarnation, holder },
     members: parts.memberHosts,
     voter: () => voter,
     store: () => ({
@@ -202,6 +207,8 @@ function addConsensus(parts: Local) {
   const locks = new Locks({
     ...{ peer, clock, log, probe, timings, directory, records, holder, voter },
     accepted: (object) => registers.accepted(object)?.record ?? null,
+    isReachable: heartbeats.isReachable,
+    commitLatency: () => commitLatency(journal),
   });
   const isReachable = storeReachability(heartbeats);
   return { ...parts, holder, heartbeats, registers, records, locks, isReachable };

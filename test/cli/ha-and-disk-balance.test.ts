@@ -36,6 +36,15 @@ it('disarms HA with an expiry, and arms it', async () => {
   });
 });
 
+it('sets the timing profile, and refuses an unknown one', async () => {
+  const { run } = await served();
+  expect((await run('ha timing quick')).status).toBe(2);
+  expect((await run('ha timing fast')).out).toContain('can pause them');
+  expect((await run('ha status')).out).toMatch(/Timing:? +fast/);
+  const back = JSON.parse((await run('ha timing default -o json')).out);
+  expect(back).toMatchObject({ timingProfile: 'default' });
+});
+
 it('shows the plan for disks, and fails if one of its moves does', async () => {
   const { manager, run } = await served();
   const places = {

@@ -83,9 +83,9 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'no safety margin',
     why: 'clocks that run at different rates end the lease at different times',
-    file: 'storage/lock/holder.ts',
-    find: '+ options.leaseDurationMs - options.safetyMarginMs;',
-    replace: '+ options.leaseDurationMs;',
+    file: 'storage/lock/heartbeat.ts',
+    find: 'runMs: leaseDurationMs - safetyMarginMs',
+    replace: 'runMs: leaseDurationMs',
     foundBy: fencing,
   },
   {

@@ -112,6 +112,9 @@ export const ClusterStatusSchema = closed({
   cluster: text('Name of the cluster.'),
   answeredBy: text('The host whose view this is.'),
   master: textOrNull('The HA master.'),
+  timingProfile: Type.Optional(
+    text('The timing profile, such as `fast`. Absent if it is `default`.'),
+  ),
   accelerator: text('Accelerator of the answering host, such as `kvm` or `tcg`.'),
   hosts: field(Type.Array(HostInfoSchema), 'All hosts.'),
   vms: field(

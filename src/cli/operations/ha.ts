@@ -1,9 +1,10 @@
-// `holdfast ha status|disarm|arm`.
+// `holdfast ha status|disarm|arm|timing`.
 
-import { Command, InvalidArgumentError } from '@commander-js/extra-typings';
-import { armHa, disarmHa, haStatus } from '../../api/client/operations/ha.ts';
+import { Argument, Command, InvalidArgumentError } from '@commander-js/extra-typings';
+import { armHa, disarmHa, haStatus, setTimingProfile } from '../../api/client/operations/ha.ts';
 import type { HaChangeReply, HaStatusReply } from '../../api/schema/operations/ha.ts';
 import { maxDisarmMs } from '../../model/operations/disarm.ts';
+import { timingProfiles } from '../../model/operations/timing-profile.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { examples, note } from '../shell/help.ts';
 import type { Io } from '../shell/io.ts';
@@ -11,9 +12,11 @@ import { columns, pairs } from '../shell/tables.ts';
 import { showView, watchOption } from '../shell/watch.ts';
 import { durationUpTo } from '../values/quantity-arguments.ts';
 
+const fastText = 'VMs restart about 2 s after their host fails, and a stall of 1 s can pause them.';
+
 export function haCommands(open: OpenSession): Command {
   const ha = new Command('ha')
-    .description('Suspend and resume automatic restarts and moves')
+    .description('Suspend, resume and tune automatic restarts and moves')
     .addHelpText('after', examples('holdfast ha status', 'holdfast ha disarm --for 30min'));
 
   ha.command('status')
@@ -50,6 +53,21 @@ export function haCommands(open: OpenSession): Command {
       const change = await armHa(await session.client());
       session.print(change, () => `HA is armed.\n${pendingText(session.io, change)}`);
     });
+
+  ha.command('timing')
+    .description("Set the cluster's timing profile")
+    .addArgument(new Argument('<profile>', 'the timing profile').choices(timingProfiles))
+    .addHelpText(
+      'after',
+      note(`With fast, ${fastText} With default, each host uses its configured timings.`),
+    )
+    .addHelpText('after', examples('holdfast ha timing fast', 'holdfast ha timing default'))
+    .action(async (profile, _options, command) => {
+      const session = open(command);
+      const change = await setTimingProfile(await session.client(), profile);
+      const text = `The timing profile is ${profile}${profile === 'fast' ? `: ${fastText}` : '.'}\n`;
+      session.print(change, () => text + pendingText(session.io, change));
+    });
   return ha;
 }
 
@@ -78,6 +96,7 @@ function statusText(io: Io, status: HaStatusReply): string {
           ['Since', utcText(disarmedSince)],
           ['Until', disarmedUntil === null ? '`holdfast ha arm`' : utcText(disarmedUntil)],
         ] as const)),
+    ['Timing', status.timingProfile],
     ['Master', master ?? io.style('red', 'none')],
   ]);
   if (waiting.length === 0) return summary;

@@ -154,6 +154,7 @@ export function clusterText(io: Io, cluster: ClusterReply): string {
     ...(warnings.some(({ code }) => code === 'ha-disarmed')
       ? [['HA', io.style('red', 'disarmed')] as const]
       : []),
+    ...(cluster.timingProfile === undefined ? [] : [['Timing', cluster.timingProfile] as const]),
     ['Accelerator', cluster.accelerator],
     ['VMs', `${vms.total}: ${vms.running} running, ${vms.protected} protected${degraded}`],
     ...storageRows(io, cluster),

@@ -7,6 +7,7 @@ const redacted = '[redacted]';
 const publicSettings = new Set([
   'maintenance',
   'disarmed',
+  'timingProfile',
   'admission',
   'balancing',
   'shutdown',

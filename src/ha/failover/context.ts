@@ -12,7 +12,7 @@ export interface FailoverContext {
   readonly entries: EntryTable;
   readonly attempts: AttemptLog;
   readonly outbox: Outbox;
-  readonly leaseDurationMs: number;
+  readonly leaseDurationMs: () => number;
 }
 
 const unknownVm: Accessibility = {

@@ -35,7 +35,7 @@ class Bench implements World {
   saves: AttemptsToSave[] = [];
   todo: Action[] = [];
   wanted: Candidate[] = [];
-  readonly machine = new Failover(this, 4000, new SeededRandom(1), log, noProbe);
+  readonly machine = new Failover(this, () => 4000, new SeededRandom(1), log, noProbe);
 
   accessibility = (vms: readonly VmId[]) =>
     new Map(vms.map((vm) => [vm, this.#access(vm)] as const));

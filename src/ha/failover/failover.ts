@@ -41,7 +41,7 @@ export class Failover {
   readonly #starts: StartOutcomes;
   #hasStorageChanged = false;
 
-  constructor(world: World, leaseDurationMs: number, random: Random, log: Log, probe: Probe) {
+  constructor(world: World, leaseDurationMs: () => number, random: Random, log: Log, probe: Probe) {
     this.#world = world;
     this.#log = log;
     const attempts = this.#attempts;

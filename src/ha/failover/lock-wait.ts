@@ -76,11 +76,12 @@ export class LockWait {
 
   /** A longer lease than the usual one is not simply waited out, because its holder may list the VM as lapsed. */
   #untilNextQueryMs(remainingMs: number): number {
-    return Math.max(Math.min(remainingMs, this.#context.leaseDurationMs), minPauseMs);
+    return Math.max(Math.min(remainingMs, this.#context.leaseDurationMs()), minPauseMs);
   }
 
   #leaseIsLive(entry: Entry, status: LockStatus, nowMs: number): void {
-    const { world, entries, leaseDurationMs } = this.#context;
+    const { world, entries } = this.#context;
+    const leaseDurationMs = this.#context.leaseDurationMs();
     const lock = world.lock(entry.vm);
     entry.lock.liveAnswers += 1;
     const isElsewhere = lock?.holderIs === 'elsewhere' && lock.holder === status.holder;

@@ -112,7 +112,7 @@ export class RestartPlan {
     if (!needsHost(entry)) return false;
     if (stage.name !== 'waiting') return true;
     if (stage.wait.reason === 'dependency' || displacedWait(stage) !== null) return true;
-    const isRecent = nowMs - createdMs < 2 * this.#context.leaseDurationMs; // its lease must expire within this time
+    const isRecent = nowMs - createdMs < 2 * this.#context.leaseDurationMs(); // its lease must expire within this time
     return stage.wait.reason === 'lock' && isRecent;
   }
 

@@ -4,7 +4,7 @@
 
 import { asHoldfastError, isError } from '../../model/errors.ts';
 import type { HostId, Term, VmId } from '../../model/ids.ts';
-import type { Timings } from '../../model/limits.ts';
+import type { FailoverTimings } from '../../model/operations/timing-profile.ts';
 import { noPayload } from '../../peer/frame.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
@@ -45,7 +45,8 @@ interface MasterOptions {
   /** What this host itself sees of VMs, without proxy agents. */
   readonly own: VmAccess;
   readonly recoveries: Recoveries;
-  readonly timings: Timings;
+  /** Those in force on this host. */
+  readonly timings: () => FailoverTimings;
   /** Null: HA is armed. */
   readonly disarm: () => Disarm | null;
   /** The term for which this master was elected. */
@@ -114,7 +115,7 @@ export class Master {
         rules: (vms, locate) =>
           targets.rules(vms, clock.now(), (vm) => locate(vm) ?? this.#inOtherPartition(vm)),
       },
-      options.timings.leaseDurationMs,
+      () => options.timings().leaseDurationMs,
       random.stream('failover'),
       log,
       probe,
@@ -213,7 +214,7 @@ export class Master {
 
   /** Until this time the master waits for the agents to follow it. */
   #followDeadlineMs(): number {
-    return this.#electedAtMs + this.#options.timings.suspectAfterMs;
+    return this.#electedAtMs + this.#options.timings().suspectAfterMs;
   }
 
   /** True once every member has sent its VM list or counts as failed, and every linked member follows this master. It

@@ -136,7 +136,9 @@ export class ElectionState {
 
   #enterElection(nowMs: number, why: string): void {
     this.#electionSinceMs = nowMs;
-    this.#electionWaitMs = haLimits.electionWaitMs;
+    this.#electionWaitMs = this.#options.membership.isFast
+      ? haLimits.fastElectionWaitMs
+      : haLimits.electionWaitMs;
     this.#become('election', null, why);
     this.#options.states.set(this.#options.self, 'election', why);
   }

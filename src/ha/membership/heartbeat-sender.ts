@@ -68,6 +68,7 @@ export class HeartbeatSender {
       listVersion: this.#sent.version,
       ...(this.#link === healthyLink ? {} : { link: this.#link }),
       ...(drain === null ? {} : { drain }),
+      ...(this.#membership.isFast ? { isFast: true } : {}),
     };
   }
 

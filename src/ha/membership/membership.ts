@@ -7,6 +7,7 @@
 
 import type { HostId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
+import type { FailoverTimings } from '../../model/operations/timing-profile.ts';
 import type { Heartbeat, VmList } from '../messages.ts';
 import { VmLocations } from './vm-locations.ts';
 
@@ -46,15 +47,22 @@ export interface ConditionChange {
 export class Membership {
   readonly #self: HostId;
   readonly #timings: Timings;
+  readonly #inForce: () => FailoverTimings;
   readonly #members = new Map<HostId, Member>();
   readonly vms: VmLocations;
   /** Grows with every change of a list or of a condition. */
   version = 0;
 
-  constructor(self: HostId, timings: Timings) {
+  constructor(self: HostId, timings: Timings, inForce: () => FailoverTimings = () => timings) {
+    this.#inForce = inForce;
     this.#self = self;
     this.#timings = timings;
     this.vms = new VmLocations(self, timings, this.#members);
+  }
+
+  /** Whether the `fast` timing profile is in force on this host. */
+  get isFast(): boolean {
+    return this.#inForce() !== this.#timings;
   }
 
   /** All other members. */
@@ -113,8 +121,9 @@ export class Membership {
 
   /** Whether the other host's heartbeats arrive here. This host's own heartbeats tell it so. */
   receivesFrom(host: HostId, nowMs: number): boolean {
-    const lastHeartbeatAtMs = this.#members.get(host)?.lastHeartbeatAtMs ?? null;
-    return lastHeartbeatAtMs !== null && nowMs - lastHeartbeatAtMs < this.#timings.suspectAfterMs;
+    const member = this.#members.get(host);
+    if (member === undefined || member.lastHeartbeatAtMs === null) return false;
+    return nowMs - member.lastHeartbeatAtMs < this.#timeoutsOf(member).suspectAfterMs;
   }
 
   receiveHeartbeat(from: HostId, beat: Heartbeat, nowMs: number): HeartbeatResult {
@@ -167,7 +176,7 @@ export class Membership {
     const changes: ConditionChange[] = [];
     for (const member of this.#members.values()) {
       const silentMs = nowMs - lastSign(member);
-      const condition = this.#conditionAfter(silentMs, member.condition);
+      const condition = this.#conditionAfter(silentMs, member);
       if (condition === member.condition) continue;
       changes.push({ member, before: member.condition });
       member.condition = condition;
@@ -182,7 +191,7 @@ export class Membership {
     let next = Number.POSITIVE_INFINITY;
     for (const member of this.#members.values()) {
       if (member.condition === 'failed') continue;
-      const { suspectAfterMs, failAfterMs } = this.#timings;
+      const { suspectAfterMs, failAfterMs } = this.#timeoutsOf(member);
       const after = member.condition === 'linked' ? suspectAfterMs : failAfterMs;
       next = Math.min(next, lastSign(member) + after);
     }
@@ -206,11 +215,17 @@ export class Membership {
     );
   }
 
-  #conditionAfter(silentMs: number, before: Condition): Condition {
+  /** The shorter timeouts apply only between two hosts that both have the profile. */
+  #timeoutsOf({ beat }: Member): FailoverTimings {
+    return beat?.isFast === true ? this.#inForce() : this.#timings;
+  }
+
+  #conditionAfter(silentMs: number, member: Member): Condition {
+    const { suspectAfterMs, failAfterMs } = this.#timeoutsOf(member);
+    const before = member.condition;
     // The same sums as in nextExpiryMs, compared with a little slack for rounding.
-    if (silentMs + 0.01 >= this.#timings.failAfterMs) return 'failed';
-    if (silentMs + 0.01 >= this.#timings.suspectAfterMs)
-      return before === 'failed' ? 'failed' : 'suspected';
+    if (silentMs + 0.01 >= failAfterMs) return 'failed';
+    if (silentMs + 0.01 >= suspectAfterMs) return before === 'failed' ? 'failed' : 'suspected';
     return before;
   }
 }
@@ -226,6 +241,7 @@ function saysTheSame(a: Heartbeat, b: Heartbeat): boolean {
     a.term === b.term &&
     a.reachable === b.reachable &&
     a.drain === b.drain &&
+    a.isFast === b.isFast &&
     a.cpus === b.cpus &&
     a.memoryBytes === b.memoryBytes &&
     a.instance === b.instance

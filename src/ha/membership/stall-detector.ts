@@ -2,16 +2,19 @@
 // the HA module. After a stall, the silence of other hosts is no evidence against them, and the messages that waited in
 // the sockets are stale.
 
-import type { Timings } from '../../model/limits.ts';
+import type { FailoverTimings } from '../../model/operations/timing-profile.ts';
 
 export class StallDetector {
-  readonly #timings: Timings;
+  readonly #inForce: () => FailoverTimings;
+  /** Those of the last turn, which has scheduled the next one by them. */
+  #timings: FailoverTimings;
   #lastTurnMs = 0;
   /** When the last stall ended. */
   #resumedAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(timings: Timings) {
-    this.#timings = timings;
+  constructor(inForce: () => FailoverTimings) {
+    this.#inForce = inForce;
+    this.#timings = inForce();
   }
 
   start(nowMs: number): void {
@@ -22,7 +25,9 @@ export class StallDetector {
   turn(nowMs: number): number | null {
     const gapMs = nowMs - this.#lastTurnMs;
     this.#lastTurnMs = nowMs;
-    if (gapMs <= this.#timings.suspectAfterMs) return null;
+    const { suspectAfterMs } = this.#timings;
+    this.#timings = this.#inForce();
+    if (gapMs <= suspectAfterMs) return null;
     this.#resumedAtMs = nowMs;
     return gapMs;
   }

@@ -1,4 +1,5 @@
-// `holdfast ha status|disarm|arm`: reads and writes the setting `disarmed`. The HA module of each host acts on it.
+// `holdfast ha status|disarm|arm|timing`: reads and writes the settings `disarmed` and `timingProfile`. Each host acts
+// on them by itself.
 
 import type { Ha, Waiting } from '../../ha/api.ts';
 import type { HostId } from '../../model/ids.ts';
@@ -8,6 +9,7 @@ import {
   type SettingValues,
   type SettingWrite,
 } from '../../model/operations/settings.ts';
+import { type TimingProfile, timingProfileOf } from '../../model/operations/timing-profile.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Upgrade } from '../settings/upgrade.ts';
 
@@ -17,6 +19,7 @@ export interface HaStatus {
   readonly disarmedSince: number | null;
   /** Null if there is no expiry. */
   readonly disarmedUntil: number | null;
+  readonly timingProfile: TimingProfile;
   readonly master: HostId | null;
   readonly waiting: readonly Waiting[];
 }
@@ -26,6 +29,7 @@ export interface HaControl {
   /** `forMs`: HA arms itself after this time. A repeated call replaces the expiry. */
   disarm(request: { readonly forMs?: number | undefined }): Promise<HaStatus & SettingWrite>;
   arm(): Promise<HaStatus & SettingWrite>;
+  setTimingProfile(profile: TimingProfile): Promise<HaStatus & SettingWrite>;
 }
 
 export function createHaControl(options: {
@@ -43,6 +47,7 @@ export function createHaControl(options: {
       armed: disarmed === null,
       disarmedSince: disarmed?.since ?? null,
       disarmedUntil: disarmed?.until ?? null,
+      timingProfile: timingProfileOf(settings),
       master: ha.master(),
       // An agent's copy of the wait list is some seconds old.
       waiting: ha.waiting().filter(({ reason }) => disarmed !== null || reason !== 'disarmed'),
@@ -63,5 +68,10 @@ export function createHaControl(options: {
       return write({ since: inForce()?.since ?? now, until });
     },
     arm: () => write(null),
+    async setTimingProfile(name) {
+      upgrade.require(2, 'A timing profile');
+      const written = await settings.set('timingProfile', name === 'default' ? null : { name });
+      return { ...status(), ...written };
+    },
   };
 }

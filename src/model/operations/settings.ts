@@ -15,6 +15,8 @@ export interface SettingValues {
   };
   /** HA restarts and moves nothing by itself. */
   readonly disarmed: { readonly since: number; readonly until: number | null };
+  /** Not set: `default`. */
+  readonly timingProfile: { readonly name: string };
   /** How many host failures the cluster keeps capacity for, and what becomes of a start that would use it. */
   readonly admission: { readonly hostFailures: number; readonly action: 'warn' | 'refuse' };
   readonly balancing: { readonly vms: boolean; readonly disks: boolean };

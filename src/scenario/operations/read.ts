@@ -1,5 +1,6 @@
 // Parses the steps of planned operations.
 
+import { timingProfiles } from '../../model/operations/timing-profile.ts';
 import { sizeAt } from '../../reader/scalars.ts';
 import {
   boolean,
@@ -67,6 +68,12 @@ export function operationForms(
         return { atMs, kind: 'ha', armed, forMs, via };
       },
     ),
+    timing: form(oneOf(...timingProfiles), { at, via }, (profile, { at: atMs, via }) => ({
+      atMs,
+      kind: 'timing',
+      profile,
+      via,
+    })),
     protect: form(vm, { at, on: optional(boolean, true), via }, (vm, { at: atMs, on, via }) => ({
       atMs,
       kind: 'protect',

@@ -3,6 +3,7 @@
 
 import { hostId } from '../../model/ids.ts';
 import type { MigrationRequest } from '../../model/operations/migration.ts';
+import type { TimingProfile } from '../../model/operations/timing-profile.ts';
 
 /** `via`: the host that receives the request; null: the first that responds. */
 type OperationRequest = { readonly via: string | null } & (
@@ -22,6 +23,7 @@ type OperationRequest = { readonly via: string | null } & (
       readonly force?: true;
     }
   | { readonly kind: 'ha'; readonly armed: boolean; readonly forMs?: number }
+  | { readonly kind: 'timing'; readonly profile: TimingProfile }
   | { readonly kind: 'protect'; readonly vm: string; readonly on: boolean }
 );
 
@@ -51,6 +53,7 @@ const operationKinds: Readonly<Record<OperationStep['kind'], true>> = {
   cancelMigration: true,
   maintenance: true,
   ha: true,
+  timing: true,
   protect: true,
   shutdown: true,
   shutdownCluster: true,
@@ -86,6 +89,7 @@ export const requestKinds = [
   'cancelMigration',
   'maintenance',
   'ha',
+  'timing',
   'protect',
   'shutdownCluster',
   'powerOn',

@@ -19,6 +19,8 @@ export function operationText(step: OperationStep): string {
       return `an administrator ${step.on ? 'begins' : 'ends'} maintenance of ${step.host}${at}`;
     case 'ha':
       return `an administrator ${step.armed ? 'arms' : 'disarms'} HA${during(step.forMs)}${at}`;
+    case 'timing':
+      return `an administrator sets the timing profile ${step.profile}${at}`;
     case 'protect':
       return `a user turns the protection of ${step.vm} ${step.on ? 'on' : 'off'}${at}`;
     case 'shutdown':
@@ -54,6 +56,10 @@ export function maintenanceText({
 
 export function armedText({ armed }: { readonly armed: boolean }): string {
   return `HA is ${armed ? 'armed' : 'disarmed'}`;
+}
+
+export function timingText({ timingProfile }: { readonly timingProfile: string }): string {
+  return `the timing profile is ${timingProfile}`;
 }
 
 export function clusterShutdownText({

@@ -22,6 +22,8 @@ export function operationKeys(step: OperationStep): Keys {
     }
     case 'ha':
       return { ha: step.armed ? 'arm' : 'disarm', for: ifGiven(step.forMs, timeText), via };
+    case 'timing':
+      return { timing: step.profile, via };
     case 'protect':
       return { protect: step.vm, on: step.on, via };
     case 'shutdown':

@@ -10,6 +10,7 @@ import {
   clusterShutdownText,
   maintenanceText,
   migrationsText,
+  timingText,
 } from '../../scenario/operations/text.ts';
 import type { World } from '../world/world.ts';
 import { ask, type Request } from './requests.ts';
@@ -51,6 +52,10 @@ export function applyOperation(world: World, step: OperationStep): Request {
     case 'ha':
       return ask(world, administrator, step.via, async ({ ha }) =>
         armedText(await (step.armed ? ha.arm() : ha.disarm({ forMs: step.forMs }))),
+      );
+    case 'timing':
+      return ask(world, administrator, step.via, async ({ ha }) =>
+        timingText(await ha.setTimingProfile(step.profile)),
       );
     case 'shutdownCluster':
       return ask(world, administrator, step.via, async ({ shutdown }) =>

@@ -53,6 +53,8 @@ export interface DiskOptions {
   readonly isReachable: (host: HostId) => boolean;
   /** Whether the host was last seen so recently that it may only be restarting. */
   readonly mayReturn: (host: HostId) => boolean;
+  /** See `OpenContext`. */
+  readonly isPresumedDown?: (host: HostId) => boolean;
   readonly peer: Peer;
   readonly clock: Clock;
   readonly timings: Timings;

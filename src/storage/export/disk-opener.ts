@@ -106,6 +106,7 @@ export class DiskOpener {
       change: (id, change) => records.changeDisk(id, change),
       isReachable: (host) => options.heartbeats.isReachable(host) || this.isNotSeenYet(host),
       mayReturn: (host) => this.wasSeenRecently(host),
+      isPresumedDown: (host) => this.isPresumedDown(host),
       peer,
       clock,
       timings,
@@ -232,5 +233,11 @@ export class DiskOpener {
     const { clock, timings, heartbeats } = this.options;
     const lastSeenMs = heartbeats.lastFrom(host)?.receivedAtMs ?? Number.NEGATIVE_INFINITY;
     return clock.now() - lastSeenMs < timings.componentTimeoutMs;
+  }
+
+  private isPresumedDown(host: HostId): boolean {
+    const { timings, heartbeats } = this.options;
+    const leaseMs = heartbeats.lastFrom(host)?.leaseMs ?? Number.POSITIVE_INFINITY;
+    return leaseMs < timings.componentTimeoutMs && !heartbeats.isReachable(host);
   }
 }

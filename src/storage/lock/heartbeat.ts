@@ -4,6 +4,7 @@
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId, Incarnation } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
+import type { FailoverTimings } from '../../model/operations/timing-profile.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
@@ -20,6 +21,8 @@ export interface LastHeartbeat {
   sinceMs: number;
   store: StoreReport;
   digest: string;
+  /** The lease that it asked for. */
+  leaseMs: number;
 }
 
 interface KnownHost extends LastHeartbeat {
@@ -35,9 +38,18 @@ interface ExtraBeat {
   readonly onAck: (voter: HostId, ack: Ack) => void;
 }
 
+/** A heartbeat that may still be acknowledged. */
+interface SentBeat {
+  readonly atMs: number;
+  /** How long it lets guests run, by the timings with which it was sent. */
+  readonly runMs: number;
+}
+
 export interface Heartbeats {
   start(): void;
   stop(): void;
+  /** The timings in force have changed. */
+  retime(): void;
   /** Sends these hosts a heartbeat soon, in addition to the regular one. */
   beatNow(hosts: readonly HostId[]): void;
   /** Sends all hosts an extra heartbeat that asks for this lease instead of the configured one. */
@@ -55,7 +67,9 @@ export interface Heartbeats {
 export function createHeartbeats(options: {
   readonly peer: Peer;
   readonly clock: Clock;
+  /** As configured. */
   readonly timings: Timings;
+  readonly inForce: () => FailoverTimings;
   readonly incarnation: Incarnation;
   readonly members: () => readonly HostId[];
   readonly holder: LeaseHolder;
@@ -66,10 +80,10 @@ export function createHeartbeats(options: {
   readonly allowLease: (leaseMs: number) => void;
   readonly onDigest: (host: HostId, digest: string) => void;
 }): Heartbeats {
-  const { clock, timings, holder } = options;
+  const { clock, timings, inForce, holder } = options;
   const peer = typedPeer<LockMessages>(options.peer);
   const hosts = new Map<HostId, KnownHost>();
-  const sentAt = new Map<number, number>();
+  const sentAt = new Map<number, SentBeat>();
   /** The heartbeats in `sentAt` whose acknowledgements are awaited. */
   const extraBeats = new Map<number, ExtraBeat>();
   const listeners: (() => void)[] = [];
@@ -82,27 +96,29 @@ export function createHeartbeats(options: {
 
   function beat(): void {
     timer?.cancel();
-    timer = clock.after(timings.heartbeatIntervalMs, beat);
+    timer = clock.after(inForce().heartbeatIntervalMs, beat);
     send(everyone());
   }
 
   const everyone = () => new Set([peer.self, ...options.members()]);
 
   function send(receivers: ReadonlySet<HostId>, extra?: ExtraBeat): void {
+    const { leaseDurationMs, safetyMarginMs, suspectAfterMs } = inForce();
     sequence += 1;
-    sentAt.set(sequence, clock.now());
+    sentAt.set(sequence, { atMs: clock.now(), runMs: leaseDurationMs - safetyMarginMs });
     if (extra !== undefined) extraBeats.set(sequence, extra);
-    for (const [old, at] of sentAt) {
-      if (clock.now() - at <= timings.leaseDurationMs) break;
+    for (const [old, { atMs }] of sentAt) {
+      if (clock.now() - atMs <= timings.leaseDurationMs) break;
       sentAt.delete(old);
       extraBeats.delete(old);
     }
     const heartbeat: Heartbeat = {
       incarnation: options.incarnation,
       sequence,
-      leaseDurationMs: extra?.leaseMs ?? timings.leaseDurationMs,
+      // The profile may have changed since a restart's lease was computed, and `runMs` relies on this much.
+      leaseDurationMs: Math.max(extra?.leaseMs ?? 0, leaseDurationMs),
       ...(extra?.leaseMs === undefined ? {} : { isForRestart: true }),
-      suspectAfterMs: timings.suspectAfterMs,
+      suspectAfterMs,
       lapsed: holder.lapsedIn(sequence),
       store: options.store(),
       digest: options.digest(),
@@ -140,22 +156,24 @@ export function createHeartbeats(options: {
     const now = clock.now();
     const known = hosts.get(from);
     const unbroken = known !== undefined && now - known.receivedAtMs < known.suspectAfterMs;
-    const { store, digest } = heartbeat;
+    const { store, digest, leaseDurationMs: leaseMs } = heartbeat;
     // Timers read the store's report, and an error in a timer would end the daemon.
     if (typeof store !== 'object' || store === null) {
       throw new HoldfastError('bad-request', `The heartbeat of ${from} has no store report`);
     }
-    const suspectAfterMs = Math.max(timings.suspectAfterMs, heartbeat.suspectAfterMs ?? 0);
+    const suspectAfterMs = Math.max(inForce().suspectAfterMs, heartbeat.suspectAfterMs ?? 0);
     if (known === undefined) {
-      hosts.set(from, { receivedAtMs: now, sinceMs: now, store, digest, suspectAfterMs });
+      hosts.set(from, { receivedAtMs: now, sinceMs: now, store, digest, leaseMs, suspectAfterMs });
     } else {
       known.suspectAfterMs = suspectAfterMs;
       known.receivedAtMs = now;
       if (!unbroken) known.sinceMs = now;
       known.store = store;
       known.digest = digest;
+      known.leaseMs = leaseMs;
     }
-    options.allowLease(heartbeat.leaseDurationMs);
+    // The configured lease stays allowed, so that the way back from a shorter one waits for no device.
+    options.allowLease(Math.max(leaseMs, timings.leaseDurationMs));
     const number = options.voter().onHeartbeat(from, heartbeat);
     if (number !== null) {
       peer.send(from, 'storage.heartbeatAck', [heartbeat.incarnation, heartbeat.sequence, number]);
@@ -173,8 +191,8 @@ export function createHeartbeats(options: {
     const [incarnation, sequence, number] = body;
     const sent = sentAt.get(sequence);
     if (incarnation !== options.incarnation || sent === undefined) return;
-    holder.acknowledged(from, { incarnation, sequence, number }, sent);
-    extraBeats.get(sequence)?.onAck(from, { sequence, sentAtMs: sent, number });
+    holder.acknowledged(from, { incarnation, sequence, number }, sent.atMs, sent.runMs);
+    extraBeats.get(sequence)?.onAck(from, { sequence, sentAtMs: sent.atMs, number });
   });
 
   peer.onSession((host, up) => {
@@ -200,6 +218,9 @@ export function createHeartbeats(options: {
     stop() {
       timer?.cancel();
       timer = null;
+    },
+    retime() {
+      if (timer !== null) beat();
     },
     beatNow,
     beatForRestart(leaseMs, onAck) {

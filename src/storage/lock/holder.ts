@@ -1,7 +1,7 @@
 // The holder's side of leases: until when each VM of this host may run.
 //
-// A VM's deadline is the *send* time of the oldest heartbeat in the freshest majority of its voters (quorums.ts), plus
-// the lease duration, minus the safety margin.
+// Each heartbeat gives a deadline: its *send* time, plus the lease that it asked for, minus the safety margin. A VM's
+// deadline is the latest one that a majority of its voters has acknowledged (quorums.ts).
 //
 // When the deadline passes, the lease lapses. Once the guest is certainly paused, every heartbeat lists the VM as
 // lapsed, which lets another host take over at once. To reacquire the lease, the VM leaves the list. Voters then count
@@ -29,6 +29,7 @@ export interface LeaseHolderOptions extends VoterLinks {
   readonly clock: Clock;
   readonly log: Log;
   readonly probe: Probe;
+  /** These two are as configured. A timing profile changes only what the heartbeats ask for. */
   readonly leaseDurationMs: number;
   readonly safetyMarginMs: number;
 }
@@ -220,8 +221,14 @@ export class LeaseHolder {
     return listed;
   }
 
-  acknowledged(from: HostId, ack: HeartbeatAck, sentAtMs: number): void {
-    this.#quorums.acknowledged(from, ack, sentAtMs);
+  /** `runMs`: the lease that this heartbeat asked for, less its safety margin. */
+  acknowledged(
+    from: HostId,
+    { sequence, number }: HeartbeatAck,
+    sentAtMs: number,
+    runMs = this.#options.leaseDurationMs - this.#options.safetyMarginMs,
+  ): void {
+    this.#quorums.acknowledged(from, { sequence, number, sentAtMs, deadlineMs: sentAtMs + runMs });
   }
 
   onLease(events: LeaseEvents): void {
@@ -243,8 +250,7 @@ export class LeaseHolder {
   #extend(lease: Lease): void {
     if (lease.state === 'lapsed') return;
     const options = this.#options;
-    const oldestMs = this.#quorums.oldestMs(lease);
-    const deadlineMs = oldestMs + options.leaseDurationMs - options.safetyMarginMs;
+    const deadlineMs = this.#quorums.deadlineMs(lease);
     if (deadlineMs <= this.#clock.now()) return; // the timer decides about a lapse
     if (lease.state === 'valid' && deadlineMs <= lease.deadlineMs) {
       if (deadlineMs === lease.deadlineMs) lease.isSettled = true;

@@ -48,7 +48,7 @@ export interface Seat {
 export interface VoterState {
   readonly host: HostId;
   /** The voter's newest acknowledgement. */
-  ack: Ack | null;
+  ack: CountedAck | null;
   readonly leases: Set<Lease>;
   /** A `lease.confirm` is in flight. */
   isAsked: boolean;
@@ -69,6 +69,11 @@ export interface Ack {
   readonly sequence: number;
   readonly sentAtMs: number;
   readonly number: VoterNumber;
+}
+
+export interface CountedAck extends Ack {
+  /** Until when a majority of such acknowledgements lets a guest run. */
+  readonly deadlineMs: number;
 }
 
 /** A text that is equal for equal groups of voters. A voter is named by its host and joining number. */

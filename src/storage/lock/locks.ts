@@ -6,7 +6,7 @@ import type { Epoch, HostId, ObjectId, VmId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import type { Timings } from '../../model/limits.ts';
 import { readProtection } from '../../model/protection.ts';
-import type { NamespaceRecord, ObjectRecord } from '../../model/record.ts';
+import { type NamespaceRecord, type ObjectRecord, votersOf } from '../../model/record.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import { type Clock, pause } from '../../ports/clock.ts';
@@ -16,8 +16,9 @@ import type { LockOptions, LockStatus } from '../api/locks.ts';
 import { type Directory, requireVm } from '../directory/directory.ts';
 import { assertSupportedWithDisks } from '../directory/needs.ts';
 import type { Records } from '../directory/records.ts';
+import { VoterTimeouts } from '../register/timeouts.ts';
 import type { LeaseHolder } from './holder.ts';
-import type { LockMessages } from './messages.ts';
+import type { LockMessages, StatusAnswer } from './messages.ts';
 import { LockReconciler } from './reconcile.ts';
 import {
   assertNotOvertaken,
@@ -35,7 +36,8 @@ import type { LeaseVoter } from './voter.ts';
 
 /** Pause between two checks whether the lock has been released on request. */
 const yieldPauseMs = 100;
-/** Time that a host is given to have a lock confirmed which it may just have taken. */
+/** Time that a host is given to have a lock confirmed which it may just have taken, beyond the time that the
+ * voters need to make it durable. */
 const confirmPauseMs = 200;
 const leasePollMs = 10;
 
@@ -51,6 +53,9 @@ interface LocksOptions {
   readonly voter: LeaseVoter;
   /** The record of an object that this host has accepted as a voter. */
   readonly accepted: (object: ObjectId) => ObjectRecord | null;
+  /** Whether the host's heartbeats arrive. */
+  readonly isReachable: (host: HostId) => boolean;
+  readonly commitLatency: () => Pick<StatusAnswer, 'commitMs'>;
 }
 
 export class Locks {
@@ -61,6 +66,9 @@ export class Locks {
   readonly #busy = new Set<VmId>();
   /** Releases in flight: taking the lock again on this host waits for them. */
   readonly #releasing = new Map<VmId, Promise<void>>();
+  /** From each voter's last answer about a lock. Heartbeats have this too, but may be older than a rival's change. */
+  readonly #commitMs = new Map<HostId, number>();
+  readonly #timeouts: VoterTimeouts;
   #yieldHere: (vm: VmId) => Promise<void> = async () => {};
 
   constructor(options: LocksOptions) {
@@ -73,7 +81,10 @@ export class Locks {
       busy: this.#busy,
       unlock: (vm, epoch, protection) => this.unlock(vm, epoch, protection),
     });
-    serveLockStatus(this.#peer, options.accepted, options.voter);
+    this.#timeouts = new VoterTimeouts(options.timings, (host) =>
+      options.isReachable(host) ? (this.#commitMs.get(host) ?? 0) : null,
+    );
+    serveLockStatus(this.#peer, options.accepted, options.voter, options.commitLatency);
     this.#peer.on('lock.yield', (_from, { vm }, _payload, reply) => {
       const failed = (error: unknown) => reply.fail(asHoldfastError(error));
       this.#yieldHere(vm).then(() => reply.ok(null), failed);
@@ -90,7 +101,10 @@ export class Locks {
   }
 
   status(vm: VmId): Promise<LockStatus> {
-    return queryLockStatus(this.#peer, this.#known(vm));
+    const { isReachable } = this.#options;
+    const onAnswer = (host: HostId, { commitMs = 0 }: StatusAnswer) =>
+      void this.#commitMs.set(host, commitMs);
+    return queryLockStatus({ peer: this.#peer, isReachable, onAnswer }, this.#known(vm));
   }
 
   /** `assert` throws if the VM must not be locked in its present state. By default the VM must be `ready`. */
@@ -99,7 +113,7 @@ export class Locks {
     wanted: LockOptions = {},
     assert: (record: NamespaceRecord) => void = assertReady,
   ): Promise<Epoch> {
-    const { clock, log, probe, directory, records, holder } = this.#options;
+    const { log, probe, directory, records, holder } = this.#options;
     assertSupportedWithDisks(directory, this.#known(vm));
     if (wanted.use !== 'repair') await this.#yieldHere(vm);
     await this.#releasing.get(vm);
@@ -110,10 +124,7 @@ export class Locks {
     try {
       // Asking first keeps a futile attempt from disturbing the register of a running VM.
       let before = await (wanted.use === 'repair' ? this.status(vm) : this.#statusToTake(vm));
-      if (byHa && this.#mayBeJustTaken(before)) {
-        await pause(clock, confirmPauseMs);
-        before = await this.#statusToTake(vm);
-      }
+      if (byHa && this.#mayBeJustTaken(before)) before = await this.#statusAfterRival(vm);
       if (before.remainingMs > 0 && before.holder !== this.#self) {
         throw lockHeld(this.#known(vm), before);
       }
@@ -299,13 +310,24 @@ export class Locks {
     }
   }
 
+  /** The status of the lock once a rival that has just taken it has had time to get it confirmed. The voters may find
+   * out only during that time how slow their devices are. */
+  async #statusAfterRival(vm: VmId): Promise<LockStatus> {
+    for (let waitedMs = confirmPauseMs; ; waitedMs += confirmPauseMs) {
+      await pause(this.#options.clock, confirmPauseMs);
+      const status = await this.#statusToTake(vm);
+      const changeMs = 2 * this.#timeouts.changeMs(votersOf(this.#known(vm))); // it may need a second try
+      if (!this.#mayBeJustTaken(status) || waitedMs >= confirmPauseMs + changeMs) return status;
+    }
+  }
+
   /** A lock counts as free until it is confirmed, so one that names a live host may be that of a rival. */
   #mayBeJustTaken({ holder, remainingMs }: LockStatus): boolean {
     return (
       remainingMs === 0 &&
       holder !== null &&
       holder !== this.#self &&
-      this.#peer.isConnected(holder)
+      this.#options.isReachable(holder)
     );
   }
 

@@ -81,4 +81,6 @@ export interface StatusAnswer {
   readonly voting: Voting;
   /** Whether HA may start the VM. */
   readonly isProtected: boolean;
+  /** Recent duration of a batch in the voter's journal. Absent if it is short, and in answers of older releases. */
+  readonly commitMs?: number;
 }

@@ -8,13 +8,14 @@ import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import { groupsOf, majority, type Voting } from '../../model/record.ts';
 import {
   type Ack,
+  type CountedAck,
   type CountedSeats,
   type Lease,
   type Seat,
   type VoterState,
   votingKey,
 } from './lease.ts';
-import type { ConfirmAnswer, ConfirmRequest, HeartbeatAck, VoterNumber } from './messages.ts';
+import type { ConfirmAnswer, ConfirmRequest, VoterNumber } from './messages.ts';
 import { Tally } from './tally.ts';
 
 /** How the holder reaches the voters. */
@@ -98,23 +99,24 @@ export class LeaseQuorums {
     this.invalidate(lease);
   }
 
-  /** The send time of the oldest heartbeat in the freshest majority; with two groups, the earlier of their times. */
-  oldestMs(lease: Lease): number {
+  /** The earliest deadline in the majority with the latest ones; with two groups, the earlier of their results. */
+  deadlineMs(lease: Lease): number {
     let oldestMs = Number.POSITIVE_INFINITY;
     for (const slot of lease.slots) oldestMs = Math.min(oldestMs, this.#tally.oldest(slot));
     return oldestMs;
   }
 
-  acknowledged(from: HostId, { sequence, number }: HeartbeatAck, sentAtMs: number): void {
+  acknowledged(from: HostId, ack: CountedAck): void {
+    const { sequence, number } = ack;
     const voter = this.#voterOf(from);
     if (voter.ack !== null && sequence <= voter.ack.sequence) return;
     if (voter.ack?.number !== number) voter.counted = null;
-    voter.ack = { sequence, sentAtMs, number };
+    voter.ack = ack;
     // Listeners that are notified of a longer lease may end or begin others. Then the cache must be rebuilt.
     let counted: CountedSeats;
     do {
       counted = this.#countedSeats(voter, voter.ack);
-      this.#countAll(voter, counted, sentAtMs);
+      this.#countAll(voter, counted, ack.deadlineMs);
     } while (counted !== voter.counted);
     if (counted.hasUnconfirmed) this.#askToConfirm(voter, voter.ack);
   }
@@ -146,10 +148,10 @@ export class LeaseQuorums {
   }
 
   /** Counts an acknowledgement for all of these seats. Stops if the cache becomes outdated on the way. */
-  #countAll(voter: VoterState, counted: CountedSeats, sentAtMs: number): void {
+  #countAll(voter: VoterState, counted: CountedSeats, deadlineMs: number): void {
     const tally = this.#tally;
     for (const place of counted.places) {
-      if (!tally.count(place, sentAtMs)) continue;
+      if (!tally.count(place, deadlineMs)) continue;
       this.#onFresher(this.#bySlot[tally.slotOf(place)] as Lease);
       if (voter.counted !== counted) return;
     }
@@ -207,7 +209,7 @@ export class LeaseQuorums {
     const { ack } = seat.voter;
     if (ack === null || !counts(lease, seat, ack)) return;
     const place = this.#tally.place(seat.slot, seat.index);
-    if (this.#tally.count(place, ack.sentAtMs)) this.#onFresher(lease);
+    if (this.#tally.count(place, ack.deadlineMs)) this.#onFresher(lease);
   }
 }
 
@@ -222,7 +224,8 @@ export function hasResponsiveQuorum(lease: Lease, nowMs: number, withinMs: numbe
   });
 }
 
-/** Like `LeaseQuorums.oldestMs`, with only these acknowledgements, one per voter. Minus infinity without a majority. */
+/** The send time of the oldest heartbeat in the freshest majority of these acknowledgements, one per voter. Minus
+ * infinity without a majority. */
 export function oldestOfMajorityMs(lease: Lease, acks: ReadonlyMap<HostId, Ack>): number {
   const ofGroups = lease.slots.map((slot) => {
     const group = lease.seats.filter((seat) => seat.slot === slot);

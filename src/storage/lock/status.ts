@@ -2,7 +2,7 @@
 // nothing, so it does not disturb the register of a running VM.
 
 import { HoldfastError } from '../../model/errors.ts';
-import type { ObjectId } from '../../model/ids.ts';
+import type { HostId, ObjectId } from '../../model/ids.ts';
 import {
   groupsOf,
   isQuorum,
@@ -25,11 +25,21 @@ import type { LeaseVoter } from './voter.ts';
 
 export const statusTimeoutMs = 1000;
 
+interface VoterAccess {
+  readonly peer: TypedPeer<LockMessages>;
+  readonly isReachable: (host: HostId) => boolean;
+  /** Called for each answer, even one that comes after the result. */
+  readonly onAnswer: (host: HostId, answer: StatusAnswer) => void;
+}
+
+type Answers = ReadonlyMap<Voter, StatusAnswer>;
+
 /** The voter's end. `accepted` returns the record of an object that this host has accepted. */
 export function serveLockStatus(
   peer: TypedPeer<LockMessages>,
   accepted: (object: ObjectId) => ObjectRecord | null,
   voter: LeaseVoter,
+  commitLatency: () => Pick<StatusAnswer, 'commitMs'>,
 ): void {
   peer.on('lease.status', (from, { object }, _payload, reply) => {
     const record = accepted(object);
@@ -47,6 +57,7 @@ export function serveLockStatus(
       revision: record.revision,
       voting: votingOf(record),
       isProtected: isProtected(record),
+      ...commitLatency(),
     });
   });
 }
@@ -54,31 +65,22 @@ export function serveLockStatus(
 /** Asks the voters that decide on the record as of `revision`. If they know a newer record with other voters, asks
  * those instead: no host can take the lock without them, whatever the former voters say. */
 export async function queryLockStatus(
-  peer: TypedPeer<LockMessages>,
+  voters: VoterAccess,
   record: NamespaceRecord,
   voting: Voting = votingOf(record),
   revision: number = record.revision,
 ): Promise<LockStatus> {
-  const voters = votersOf(voting);
-  const answers = await askVoters(peer, record.id, voters);
-  const answerOf = (voter: Voter) =>
-    [...answers].find(([other]) => sameVoter(other, voter))?.[1] ?? null;
-  if (!isQuorum(voting, (voter) => answerOf(voter) !== null)) {
+  const answers = await askVoters(voters, record.id, voting);
+  if (!isQuorum(voting, (voter) => answerOf(answers, voter) !== null)) {
     throw new HoldfastError(
       'inaccessible',
-      `VM ${record.name}: no quorum for its lock; ${answers.size} of ${voters.length} voters respond`,
+      `VM ${record.name}: no quorum for its lock; ${answers.size} of ${votersOf(voting).length} voters respond`,
     );
   }
   const newest = [...answers.values()].reduce((a, b) => (b.revision > a.revision ? b : a));
   if (newest.revision > revision && votingKey(newest.voting) !== votingKey(voting)) {
-    return queryLockStatus(peer, record, newest.voting, newest.revision);
+    return queryLockStatus(voters, record, newest.voting, newest.revision);
   }
-  // A takeover needs a majority of voters that no longer protect the lock. So the last voter of the quickest majority
-  // decides when the lock can be taken.
-  const remaining = groupsOf(voting).map((group) => {
-    const ofGroup = group.flatMap((voter) => answerOf(voter)?.remainingMs ?? []);
-    return ofGroup.sort((a, b) => a - b)[majority(group.length) - 1] ?? 0;
-  });
   const isForRestart = [...answers.values()].some(
     (answer) => answer.isForRestart === true && answer.holder === newest.holder,
   );
@@ -87,26 +89,47 @@ export async function queryLockStatus(
     epoch: newest.epoch,
     isProtected: newest.isProtected,
     ...(newest.use === undefined ? {} : { use: newest.use }),
-    remainingMs: Math.max(...remaining),
+    remainingMs: remainingMs(voting, answers),
     ...(isForRestart ? { isForRestart } : {}),
   };
 }
 
-/** Resolves with the answer of each voter that responds. */
+function answerOf(answers: Answers, voter: Voter): StatusAnswer | null {
+  return [...answers].find(([other]) => sameVoter(other, voter))?.[1] ?? null;
+}
+
+/** A takeover needs a majority of voters that no longer protect the lock. So the last voter of the quickest majority
+ * decides when the lock can be taken. */
+function remainingMs(voting: Voting, answers: Answers): number {
+  const ofGroups = groupsOf(voting).map((group) => {
+    const ofGroup = group.flatMap((voter) => answerOf(answers, voter)?.remainingMs ?? []);
+    return ofGroup.sort((a, b) => a - b)[majority(group.length) - 1] ?? 0;
+  });
+  return Math.max(...ofGroups);
+}
+
+/** Resolves as soon as a majority has answered, unless that majority protects the lock and a further voter is
+ * reachable: with that voter the lock may be free sooner. */
 function askVoters(
-  peer: TypedPeer<LockMessages>,
+  { peer, isReachable, onAnswer }: VoterAccess,
   object: ObjectId,
-  voters: readonly Voter[],
-): Promise<Map<Voter, StatusAnswer>> {
+  voting: Voting,
+): Promise<Answers> {
   return new Promise((resolve) => {
     const answers = new Map<Voter, StatusAnswer>();
-    let missing = voters.length;
-    for (const voter of voters) {
+    const missing = new Set(votersOf(voting));
+    const isEnough = () =>
+      isQuorum(voting, (voter) => answerOf(answers, voter) !== null) &&
+      (remainingMs(voting, answers) === 0 || ![...missing].some(({ host }) => isReachable(host)));
+    for (const voter of [...missing]) {
       const { host } = voter;
       peer.request(host, 'lease.status', { object }, noPayload, statusTimeoutMs, (error, body) => {
-        missing -= 1;
-        if (error === null) answers.set(voter, body);
-        if (missing === 0) resolve(answers);
+        missing.delete(voter);
+        if (error === null) {
+          answers.set(voter, body);
+          onAnswer(host, body);
+        }
+        if (missing.size === 0 || isEnough()) resolve(new Map(answers));
       });
     }
   });

@@ -1,5 +1,5 @@
-// Tracks how fresh the majority of each lease's voters is: the send time of the oldest heartbeat in the freshest
-// majority. This is kept apart from the leases, and dense, because nothing is done more often. A host with 156 VMs
+// Tracks how fresh the majority of each lease's voters is: the earliest deadline that a heartbeat in the freshest
+// majority gives. This is kept apart from the leases, and dense, because nothing is done more often. A host with 156 VMs
 // counts 940 votes per second, and 64 such hosts in one process count 60,000. (As objects and maps these took a third
 // of all time, most of it waiting for memory.)
 //
@@ -14,9 +14,9 @@ export class Tally {
   /** Seats per slot. Two leases of three voters fit into one cache line. */
   #width = 4;
   #slots = 0;
-  /** By place: send time of the newest heartbeat that counts. The voter's promise from it still stands. */
+  /** By place: latest deadline of a heartbeat that counts. The voter's promise from it still stands. */
   #counted = new Float64Array(0);
-  /** By slot: send time of the oldest heartbeat in the freshest majority. */
+  /** By slot: earliest deadline in the freshest majority. */
   #oldest = new Float64Array(0);
   /** By slot: number of voters that make a majority. */
   #needed = new Uint16Array(0);
@@ -56,13 +56,13 @@ export class Tally {
     this.#oldest[slot] = nothing;
   }
 
-  /** Counts a heartbeat that was sent at this time. Returns whether that made the majority fresher. */
-  count(place: number, sentAtMs: number): boolean {
-    if (sentAtMs <= (this.#counted[place] as number)) return false;
-    this.#counted[place] = sentAtMs;
+  /** Counts a heartbeat that gives this deadline. Returns whether that made the majority fresher. */
+  count(place: number, deadlineMs: number): boolean {
+    if (deadlineMs <= (this.#counted[place] as number)) return false;
+    this.#counted[place] = deadlineMs;
     const slot = this.slotOf(place);
     const before = this.#oldest[slot] as number;
-    if (sentAtMs <= before) return false; // a majority is fresher without it
+    if (deadlineMs <= before) return false; // a majority is fresher without it
     const after = this.#oldestOfMajority(slot);
     this.#oldest[slot] = after;
     return after > before;

@@ -5,7 +5,7 @@ import { HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
 import type { Clock } from '../../ports/clock.ts';
-import type { RegionSet } from '../block/region-set.ts';
+import { RegionSet } from '../block/region-set.ts';
 import type { Mirror } from './mirror.ts';
 import type { Replica } from './replica.ts';
 
@@ -18,6 +18,8 @@ interface OpenContext {
   readonly isReachable: (host: HostId) => boolean;
   /** Whether it was last seen so recently that it may only be restarting. */
   readonly mayReturn: (host: HostId) => boolean;
+  /** Whether it has fallen silent under a lease so short that a failover would spend most of its time waiting here. */
+  readonly isPresumedDown?: (host: HostId) => boolean;
   /** A guest runs that has seen what was acknowledged before the disk was opened. */
   readonly guestRuns: boolean;
 }
@@ -89,6 +91,10 @@ const replicasOf = (results: readonly OpenResult[]) => results.map(({ replica })
 function openOne(replica: Replica, context: OpenContext): Promise<OpenResult> {
   const { clock, timings, isReachable, mayReturn } = context;
   const { host } = replica.component;
+  if (!context.guestRuns && context.isPresumedDown?.(host) === true) {
+    const error = new HoldfastError('unreachable', `${host} sends no heartbeats`);
+    return Promise.resolve({ replica, error, mayHaveLost: false, regions: new RegionSet() });
+  }
   const until = clock.now() + timings.componentTimeoutMs;
   return new Promise((resolve) => {
     const attempt = () => {

@@ -39,19 +39,19 @@ export class VoterTimeouts {
 
   /** Time after which a change that these voters take part in counts as abandoned by its proposer. */
   finishAfterMs(voters: readonly Voter[]): number {
-    return Math.max(this.#timings.finishAfterMs, this.#changeMs(voters));
+    return Math.max(this.#timings.finishAfterMs, this.changeMs(voters));
   }
 
   /** The longest wait before the next try of a change that has had `tries` tries. The first try may only have met the
    * promise of a change that is long over. A proposer that is faster twice is at work, and needs time to finish. */
   backOffMs(voters: readonly Voter[], tries: number): number {
     const bound = Math.min(backOffMs.most, backOffMs.least * 2 ** Math.min(tries, 10));
-    return tries > 1 ? Math.max(bound, this.#changeMs(voters)) : bound;
+    return tries > 1 ? Math.max(bound, this.changeMs(voters)) : bound;
   }
 
   /** Time for a prepare and an accept at the fastest majority, each after the batch in progress. So a single disk that
    * hangs delays nobody. */
-  #changeMs(voters: readonly Voter[]): number {
+  changeMs(voters: readonly Voter[]): number {
     const heard = voters.flatMap(({ host }) => this.#commitMs(host) ?? []).sort((a, b) => a - b);
     const slowestMs = heard[Math.min(heard.length, majority(voters.length)) - 1] ?? 0;
     return Math.min(4 * slowestMs, this.#timings.changeTimeoutMs / 2);

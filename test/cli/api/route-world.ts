@@ -35,7 +35,7 @@ const fixedHints: Hints = {
 const settingKinds = [
   ...(['maintenance', 'disarmed', 'admission', 'balancing', 'shutdown', 'webhook'] as const),
   ...(['storage', 'defaultStorage', 'remoteAccess', 'user', 'userRole', 'userPassword'] as const),
-  'apiToken' as const,
+  ...(['apiToken', 'timingProfile'] as const),
 ];
 
 export class RouteWorld {

@@ -1,5 +1,6 @@
-// Client calls that disarm and arm HA.
+// Client calls that disarm and arm HA, and set its timing profile.
 
+import type { TimingProfile } from '../../../model/operations/timing-profile.ts';
 import type { HaChangeReply, HaStatusReply } from '../../schema/operations/ha.ts';
 import type { ApiClient } from '../client.ts';
 
@@ -14,4 +15,11 @@ export function disarmHa(client: ApiClient, forMs?: number): Promise<HaChangeRep
 
 export function armHa(client: ApiClient): Promise<HaChangeReply> {
   return client.command<HaChangeReply>('POST', '/v1/ha/arm', {});
+}
+
+export function setTimingProfile(
+  client: ApiClient,
+  profile: TimingProfile,
+): Promise<HaChangeReply> {
+  return client.command<HaChangeReply>('PUT', '/v1/ha/timing', { profile });
 }

@@ -1,7 +1,8 @@
-// Schemas of disarming and arming HA.
+// Schemas of disarming and arming HA, and of its timing profile.
 
 import { type Static, Type } from 'typebox';
 import { maxDisarmMs } from '../../../model/operations/disarm.ts';
+import { timingProfiles } from '../../../model/operations/timing-profile.ts';
 import { ClusterStatusSchema } from '../cluster.ts';
 import {
   between,
@@ -19,10 +20,18 @@ export const DisarmRequestSchema = closed({
   forMs: optional(between(1, maxDisarmMs), 'HA arms itself after this time.', 'no expiry'),
 });
 
+const timingProfile = field(
+  Type.Enum([...timingProfiles]),
+  '`fast` restarts VMs sooner, and pauses guests after shorter stalls. `default`: the configured timings.',
+);
+
+export const TimingRequestSchema = closed({ profile: timingProfile });
+
 const status = {
   armed: boolean('Whether HA restarts and moves VMs by itself.'),
   disarmedSince: field(nullable(Type.Number()), 'When it was disarmed, in Unix milliseconds.'),
   disarmedUntil: field(nullable(Type.Number()), 'When it arms itself; null without an expiry.'),
+  timingProfile,
   master: textOrNull('The HA master.'),
   waiting: ClusterStatusSchema.properties.waiting,
 };

@@ -101,6 +101,7 @@ export const declaredRoles: Readonly<Record<Requirement, readonly string[]>> = {
     'POST /v1/cluster/upgrade/finish',
     'POST /v1/ha/arm',
     'POST /v1/ha/disarm',
+    'PUT /v1/ha/timing',
     'POST /v1/host/prepare-restart',
     'POST /v1/host/shutdown',
     'DELETE /v1/host/shutdown',

@@ -1,4 +1,4 @@
-// Routes that disarm and arm HA.
+// Routes that disarm and arm HA, and set its timing profile.
 
 import type { Manager } from '../../../manager/api.ts';
 import { NothingSchema } from '../../schema/common.ts';
@@ -8,6 +8,7 @@ import {
   HaChangeSchema,
   type HaStatusReply,
   HaStatusSchema,
+  TimingRequestSchema,
 } from '../../schema/operations/ha.ts';
 import type { App } from '../app.ts';
 
@@ -38,5 +39,16 @@ export function addHaRoutes(app: App, manager: Manager): void {
       },
     },
     (): Promise<HaChangeReply> => manager.ha.arm(),
+  );
+  app.put(
+    '/v1/ha/timing',
+    {
+      schema: {
+        summary: "Set the cluster's timing profile.",
+        body: TimingRequestSchema,
+        returns: HaChangeSchema,
+      },
+    },
+    ({ body }): Promise<HaChangeReply> => manager.ha.setTimingProfile(body.profile),
   );
 }

@@ -1,5 +1,5 @@
-// Draws planned operations as steps of a plan: migrations, maintenance, shutdowns and periods with HA disarmed. Some of
-// them begin shortly before one of the plan's faults, which then meets them while they are under way.
+// Draws planned operations as steps of a plan: migrations, maintenance, shutdowns, timing profiles and periods with HA
+// disarmed. Some of them begin shortly before one of the plan's faults, which then meets them while they are under way.
 
 import type { Scenario, Step, StepKind } from '../../../scenario/scenario.ts';
 import type { SeededRandom } from '../../world/random.ts';
@@ -19,6 +19,7 @@ const kinds: Readonly<Record<string, readonly [Draw, number, readonly number[]]>
   disarm: [drawDisarm, 0.25, [1, 2]],
   clusterShutdown: [drawClusterShutdown, 0.08, [1]],
   failedStart: [drawFailedStart, 0.15, [1, 2, 4]],
+  timing: [drawTiming, 0.3, [1, 2, 4, 8]],
   protection: [drawProtection, 0.1, [1, 2]],
 };
 
@@ -89,6 +90,14 @@ function drawDisarm(random: SeededRandom, { cluster, vms }: Scenario): Act[] {
     failure,
     [forMs, { kind: 'ha', armed: true, via: drawVia(random, cluster.hosts) }],
   ];
+}
+
+/** The hosts that a fault keeps away miss a switch, so that profiles are mixed. */
+function drawTiming(random: SeededRandom, { cluster }: Scenario): Act[] {
+  const via = () => drawVia(random, cluster.hosts);
+  const on: Act = [0, { kind: 'timing', profile: 'fast', via: via() }];
+  if (random.chance(0.25)) return [on];
+  return [on, [drawSpan(random), { kind: 'timing', profile: 'default', via: via() }]];
 }
 
 function drawClusterShutdown(random: SeededRandom, { cluster }: Scenario): Act[] {
