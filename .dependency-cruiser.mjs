@@ -38,8 +38,9 @@ export const mayImport = {
     'platform/linux/boot-id.ts',
   ],
   'process-guest': ['model', 'ports', 'qemu'],
-  api: ['model', 'ports', 'peer', 'storage/api/', 'ha', 'manager'],
+  api: ['model', 'ports', 'peer', 'storage/api/', 'ha', 'manager', 'conversion'],
   reader: ['model'],
+  conversion: ['model'],
   daemon: [...core, 'platform', 'qemu', 'process-guest', 'api', 'reader'],
   scenario: ['model', 'reader'],
   // Not the parts of `scenario` that read files.
@@ -60,6 +61,7 @@ export const mayImport = {
     'model',
     'api/client/',
     'api/schema/',
+    'conversion',
     'daemon',
     'manager/vm/offline-check.ts',
     'platform/net/pki.ts',

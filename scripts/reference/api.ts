@@ -74,6 +74,11 @@ const exampleInputs: Readonly<Record<string, object>> = {
   'POST /v1/vms': newVm,
   'POST /v1/imports': newVm,
   'PUT /v1/imports/:vm/disks/:disk': { offset: '0' },
+  'POST /v1/conversions': {
+    definition:
+      'name: web\nmemory: 2048\nvirtio0: local-lvm:vm-100-disk-0\nnet0: virtio,bridge=vmbr0',
+    networks: { vmbr0: 'br0' },
+  },
   'POST /v1/plans': { vms: [newVm] },
   'PATCH /v1/vms/:vm': { cpus: 4, after: null },
   'POST /v1/vms/:vm/start': { on: 'h2' },

@@ -18,6 +18,7 @@ import { addMonitoringRoutes } from './monitoring/monitoring-routes.ts';
 import { addWebhookRoutes } from './monitoring/webhook-routes.ts';
 import { addOpenApiRoute } from './openapi/openapi-route.ts';
 import { addCapacityRoutes } from './operations/capacity-routes.ts';
+import { addConversionRoute } from './operations/conversion-route.ts';
 import { addDiskBalanceRoutes } from './operations/disk-balance-routes.ts';
 import { addHaRoutes } from './operations/ha-routes.ts';
 import { addHistoryRoutes } from './operations/history-routes.ts';
@@ -98,6 +99,7 @@ export function addRoutes(
   addWhyRoutes(app, manager);
   addVmRoutes(app, manager);
   addPlanRoutes(app, manager);
+  addConversionRoute(app);
   addRecoverRoutes(app, manager);
   addMigrationRoutes(app, manager);
   addTaskRoutes(app, manager);

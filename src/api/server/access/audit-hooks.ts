@@ -10,7 +10,7 @@ import { errorReply } from '../error-replies.ts';
 import { isLocal, sourceOf, tokenOf } from './callers.ts';
 import { roleFor } from './route-roles.ts';
 
-const readOnlyPosts = ['POST /v1/plans', 'POST /v1/cluster/what-if'];
+const readOnlyPosts = ['POST /v1/plans', 'POST /v1/conversions', 'POST /v1/cluster/what-if'];
 const importTunnel = 'GET /v1/imports/:vm/disks/:disk';
 /** Any operator can write to an import, not only the one who has begun it. */
 const uploads = ['PUT /v1/imports/:vm/disks/:disk', importTunnel];

@@ -59,6 +59,7 @@ export const declaredRoles: Readonly<Record<Requirement, readonly string[]>> = {
   ],
   operator: [
     'POST /v1/cluster/balance/moves',
+    'POST /v1/conversions',
     'POST /v1/imports',
     'DELETE /v1/imports/:vm',
     'GET /v1/imports/:vm/disks/:disk',

@@ -1,0 +1,133 @@
+// A VM as another product defines it, in terms that the three readers share. A reader takes text and opens no file.
+
+import { HoldfastError } from '../model/errors.ts';
+import { printable } from '../model/text/printable.ts';
+import type { DiskLimits } from '../model/vm/disk-settings.ts';
+import type { GuestSystem, Topology } from '../model/vm/machine-settings.ts';
+
+export type DefinitionFormat = 'libvirt' | 'proxmox' | 'ovf';
+
+/** Where the definition says that some content is. */
+export type Location =
+  | { readonly kind: 'path'; readonly path: string }
+  /** A volume of a Proxmox storage or a libvirt pool. `file` is its path from there, if that is a directory. */
+  | {
+      readonly kind: 'volume';
+      readonly storage: string;
+      readonly volume: string;
+      readonly file: string;
+      /** Where a default installation keeps that storage. */
+      readonly usualFolder?: string | undefined;
+    }
+  /** A file of an OVF package. */
+  | { readonly kind: 'member'; readonly name: string; readonly gzip: boolean }
+  /** Something that only a mapping can replace, such as an iSCSI target. */
+  | { readonly kind: 'elsewhere'; readonly text: string }
+  | { readonly kind: 'empty' };
+
+export interface Content {
+  /** Its name in the definition, such as `vda` or `scsi0`. */
+  readonly label: string;
+  readonly location: Location;
+  /** As the definition states it. The content of a disk is its guest's, and must not decide this. */
+  readonly format?: string | undefined;
+  /** The size that the guest sees. */
+  readonly sizeBytes?: number | undefined;
+  /** The backing files that the definition names. */
+  readonly backing?: readonly Location[];
+  /** The definition does not name it: this is where its product would keep it. */
+  readonly isImplied?: boolean;
+}
+
+export interface ForeignDisk extends Content {
+  /** `virtio`, `virtio-scsi`, `sata`, or the name of a controller that Holdfast does not have. */
+  readonly controller: string;
+  readonly serial?: string | undefined;
+  readonly limits?: DiskLimits;
+}
+
+export interface ForeignNic {
+  readonly label: string;
+  /** The bridge or network, by which a mapping names it. */
+  readonly network: string;
+  /** What it is attached to without a mapping; absent if that has no meaning here. */
+  readonly attachment?: 'bridge' | 'user' | undefined;
+  readonly model: string;
+  readonly mac?: string | undefined;
+  readonly vlan?: number | undefined;
+  readonly mtu?: number | undefined;
+}
+
+/** A kind of device, or one device. */
+export type BootEntry = 'disk' | 'cdrom' | 'net' | { readonly label: string };
+
+export interface ForeignVm {
+  readonly name: string;
+  readonly uuid?: string | undefined;
+  readonly description?: string | undefined;
+  readonly tags?: readonly string[];
+  readonly os?: GuestSystem | undefined;
+  readonly cpus: number;
+  readonly topology?: Topology | undefined;
+  readonly cpuModel?: string | undefined;
+  readonly memoryBytes: number;
+  readonly uefi: boolean;
+  readonly secureBoot: boolean;
+  readonly uefiVariables?: Content | undefined;
+  readonly tpm: boolean;
+  readonly tpmState?: Content | undefined;
+  readonly balloon: boolean;
+  readonly watchdog: boolean;
+  readonly disks: readonly ForeignDisk[];
+  /** The drives that have a medium. */
+  readonly cdroms: readonly Content[];
+  readonly nics: readonly ForeignNic[];
+  readonly bootOrder: readonly BootEntry[];
+}
+
+/** Something of the definition that the imported VM lacks, or has in another form. */
+export interface Omission {
+  readonly item: string;
+  readonly reason: string;
+  /** The guest may not start, or may lack data or a device that it works with. */
+  readonly essential: boolean;
+}
+
+export class Omissions {
+  readonly #all = new Map<string, Omission>();
+
+  get list(): Omission[] {
+    return [...this.#all.values()].sort((a, b) => Number(b.essential) - Number(a.essential));
+  }
+
+  add(item: string, reason = 'not supported', essential = false): void {
+    this.#all.set(`${item}\n${reason}`, { item: shown(item), reason: shown(reason), essential });
+  }
+
+  addEssential(item: string, reason = 'not supported'): void {
+    this.add(item, reason, true);
+  }
+}
+
+/** Texts quote the definition, which may hold anything. */
+function shown(text: string): string {
+  return printable(text.length > 400 ? `${text.slice(0, 400)}...` : text);
+}
+
+export function invalid(text: string, todo = ''): HoldfastError {
+  return new HoldfastError('bad-request', `${shown(text)}.`, { todo: printable(todo) });
+}
+
+/** Bounds the time that a daemon spends on one definition. */
+export function assertAtMost(count: number, most: number, what: string): void {
+  if (count > most) throw invalid(`The definition has more than ${most} ${what}`);
+}
+
+/** Reads a whole number that is not negative. `what` names it in the error. */
+export function wholeNumber(what: string, text: string): number;
+export function wholeNumber(what: string, text: string | undefined): number | undefined;
+export function wholeNumber(what: string, text: string | undefined): number | undefined {
+  if (text === undefined) return undefined;
+  if (/^\+?\d{1,15}$/.test(text.trim())) return Number(text);
+  throw invalid(`${what}: expected a whole number, found ${JSON.stringify(text)}`);
+}

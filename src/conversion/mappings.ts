@@ -1,0 +1,104 @@
+// Translates the networks and disk locations of the old host by the user's mappings.
+
+import { type Content, type ForeignNic, invalid, type Location } from './foreign-vm.ts';
+
+/** From a name in the definition to what replaces it. */
+export type Mapping = Readonly<Record<string, string>>;
+
+export type Attachment =
+  | { readonly bridge: string; readonly vlan?: number }
+  | { readonly user: true };
+
+export type Place =
+  | { readonly kind: 'file'; readonly path: string; readonly isReplaced?: true }
+  | { readonly kind: 'member'; readonly name: string; readonly gzip: boolean }
+  | { readonly kind: 'image'; readonly storage: string; readonly image: string }
+  | { readonly kind: 'empty' | 'none' | 'unmapped' };
+
+/** Looks up names, and remembers which entries were of use. */
+export class Mapper {
+  readonly #entries: ReadonlyMap<string, string>;
+  readonly #used = new Set<string>();
+
+  constructor(mapping: Mapping = {}) {
+    this.#entries = new Map(Object.entries(mapping));
+  }
+
+  get unused(): string[] {
+    return [...this.#entries.keys()].filter((key) => !this.#used.has(key));
+  }
+
+  /** Returns null for a card that is to be left out, and undefined if it needs a mapping. */
+  attachment(nic: ForeignNic): Attachment | null | undefined {
+    const to = this.#get(nic.label) ?? this.#get(nic.network) ?? this.#get('*');
+    if (to === 'none') return null;
+    if (to === 'user' || (to === undefined && nic.attachment === 'user')) return { user: true };
+    const own = nic.vlan === undefined ? {} : { vlan: nic.vlan };
+    if (to === undefined) return nic.attachment && { bridge: nic.network, ...own };
+    const [, bridge, vlan] = /^(\w[\w.-]{0,14})(?:,vlan=(\d{1,4}|none))?$/.exec(to) ?? [];
+    if (bridge === undefined) {
+      throw invalid(
+        `The mapping of ${nic.network}: expected BRIDGE[,vlan=N], user or none, found ${JSON.stringify(to)}`,
+      );
+    }
+    return {
+      bridge,
+      ...(vlan === undefined ? own : vlan === 'none' ? {} : { vlan: Number(vlan) }),
+    };
+  }
+
+  place({ label, location }: Content): Place {
+    const to = this.#get(label);
+    if (to === undefined) return this.locate(location);
+    const volume = location.kind === 'volume' ? location.volume : undefined;
+    return special(label, to, volume) ?? { kind: 'file', path: to, isReplaced: true };
+  }
+
+  locate(location: Location): Place {
+    if (location.kind === 'elsewhere') return { kind: 'unmapped' };
+    if (location.kind === 'path') return this.#atPath(location.path);
+    if (location.kind !== 'volume') return location;
+    const { storage, volume, file, usualFolder } = location;
+    const to = this.#get(storage);
+    if (to !== undefined)
+      return special(storage, to, volume) ?? { kind: 'file', path: joined(to, file) };
+    return usualFolder === undefined
+      ? { kind: 'unmapped' }
+      : this.#atPath(joined(usualFolder, file));
+  }
+
+  /** The longest folder or file that matches decides. */
+  #atPath(path: string): Place {
+    const [from] = [...this.#entries.keys()]
+      .filter((key) => key.startsWith('/') && `${path}/`.startsWith(joined(key, '')))
+      .sort((a, b) => b.length - a.length);
+    const to = from === undefined ? undefined : this.#get(from);
+    if (from === undefined || to === undefined) return { kind: 'file', path };
+    const rest = path.slice(joined(from, '').length);
+    return (
+      special(from, to, path.split('/').at(-1)) ?? {
+        kind: 'file',
+        path: rest === '' ? to : joined(to, rest),
+      }
+    );
+  }
+
+  #get(key: string): string | undefined {
+    this.#used.add(key);
+    return this.#entries.get(key);
+  }
+}
+
+const joined = (folder: string, name: string): string =>
+  `${folder.endsWith('/') ? folder : `${folder}/`}${name}`;
+
+export const isSpecialTarget = (to: string): boolean => to === 'none' || to.startsWith('ceph:');
+
+/** Reads `none` and `ceph:STORAGE[/IMAGE]`. */
+function special(from: string, to: string, volume: string | undefined): Place | null {
+  if (!isSpecialTarget(to)) return null;
+  if (to === 'none') return { kind: 'none' };
+  const [, storage, image = volume] = /^ceph:([a-z0-9-]+)(?:\/([^/]+))?$/.exec(to) ?? [];
+  if (storage !== undefined && image !== undefined) return { kind: 'image', storage, image };
+  throw invalid(`The mapping of ${from}: expected ceph:STORAGE/IMAGE, found ${JSON.stringify(to)}`);
+}
