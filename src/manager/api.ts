@@ -39,7 +39,7 @@ import type {
 } from './ceph/api.ts';
 import type { Consoles } from './console/consoles.ts';
 import type { DiskService, DiskServiceRequest } from './disk/export.ts';
-import type { FirmwareRequest } from './firmware/request.ts';
+import type { FirmwareChange, FirmwareRequest } from './firmware/request.ts';
 import type { History } from './history/history.ts';
 import type { Maintenance, Shutdown } from './maintenance/api.ts';
 import type { Migrations } from './migration/migrations.ts';
@@ -174,6 +174,7 @@ export type VmChange = Partial<Settable> & {
   readonly [Key in keyof Removable]?: NonNullable<Removable[Key]> | null;
 } & Pick<VmRequest, 'skipRuleCheck'> &
   NicChanges &
+  FirmwareChange &
   Omit<MachineRequest, 'uuid' | 'topology'> &
   VmLabels & {
     readonly addTags?: readonly string[];

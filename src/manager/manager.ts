@@ -102,11 +102,11 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
   const creation = createVmCreation({ ...options, emit });
   const { create } = creation;
   const keys = new IdempotentCreation(storage);
-  const changes = createVmChanges({ ...options, emit });
   const control = createVmControl({ ...options, views });
   const imports = createVmImports({ ...options, self });
 
   const inUse = createInUseChecks({ storage, ha, views });
+  const changes = createVmChanges({ ...options, views, inUse, emit });
   const capacity = createCapacity({ ...options, views, emit });
   const { admission } = capacity;
   const power = new VmPower({ ...options, views, inUse, admission, assertAwakeSince });

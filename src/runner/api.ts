@@ -8,7 +8,7 @@ import type { Migration, MigrationOrder } from '../model/operations/migration.ts
 import type { RestartReason } from '../model/restart.ts';
 import type { MoveDestination } from '../model/storage/disk-move.ts';
 import type { Offer } from '../model/vm/capabilities.ts';
-import type { Boot, GuestState } from '../model/vm/vm.ts';
+import type { Boot, GuestState, ObjectDisk, VmSpec } from '../model/vm/vm.ts';
 import type { MirrorProgress } from '../ports/disk-mirror.ts';
 import type { DiskProvider } from '../ports/disk-provider.ts';
 import type { GuestUsage } from '../ports/migration.ts';
@@ -145,9 +145,18 @@ export interface RestartPreparation {
   }[];
 }
 
+export interface FirmwareEdit {
+  /** The objects to create, each in the place of a former one of its name. It is called once, and may refuse. */
+  readonly objects: (current: VmSpec) => readonly ObjectDisk[];
+  /** Changes the settings. It may be called several times. */
+  readonly edit: (current: VmSpec) => VmSpec;
+}
+
 export interface Runner extends VmRunner, GuestControl {
   readonly storages: Storages;
   readonly diskMoves: DiskMover;
+  /** For a VM that is off. Rejects as `lock` does. */
+  changeFirmware(vm: VmId, change: FirmwareEdit): Promise<void>;
   /** The providers of the disks that are in none of the `storages`. */
   readonly providers: { readonly store: DiskProvider; readonly paths: DiskProvider };
   /** Whoever writes to a VM's RBD images goes through this, as its guest does. */

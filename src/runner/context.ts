@@ -23,7 +23,7 @@ import type { Storages } from './ceph/storages.ts';
 
 export type RunnerStorage = StorageLocks &
   StorageHandover &
-  Pick<StorageCatalog, 'vm' | 'exportEntries' | 'importEntries'> &
+  Pick<StorageCatalog, 'vm' | 'changeSpec' | 'exportEntries' | 'importEntries'> &
   Pick<StorageInventory, 'objects'> &
   Pick<StorageMetadata, 'getMetadata' | 'setMetadata' | 'watchMetadata'> &
   Pick<StorageDisks, 'openDisks' | 'spareDisks'>;

@@ -19,6 +19,8 @@ import type { PowerListener, Runner } from './api.ts';
 import { createOffer } from './capabilities.ts';
 import { ImageWriters } from './ceph/image-writers.ts';
 import type { RunnerContext } from './context.ts';
+import { DiskSets } from './disk-changes/disk-set.ts';
+import { changeFirmware } from './disk-changes/firmware-objects.ts';
 import { DiskMoves } from './disk-move/disk-moves.ts';
 import { Fencing } from './fencing.ts';
 import { createGuestControl } from './guest-control.ts';
@@ -103,6 +105,8 @@ export function createRunner(context: RunnerContext): Runner {
     incoming: () => vms.incoming(),
     migrations: outgoing,
     diskMoves,
+    changeFirmware: (vm, change) =>
+      changeFirmware(context, new DiskSets(context, diskMoves.garbage), vm, change),
     checkIncoming(refusal) {
       admission.ruleRefusal = refusal;
     },

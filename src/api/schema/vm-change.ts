@@ -20,6 +20,7 @@ import {
   machineSettings,
   vmLabels,
 } from './hardware/machine.ts';
+import { firmwareChange } from './operations/firmware.ts';
 import type { VmReply } from './vm.ts';
 import { haRules, VmRequestSchema } from './vm-request.ts';
 
@@ -51,6 +52,7 @@ export const VmChangeSchema = closed({
   memoryBytes: Type.Optional(memoryBytes),
   ...{ cpus, boot, protected: isProtected, priority: haRules.priority },
   ...hardwareChoice,
+  ...firmwareChange,
   ...machineSettings,
   uuid: removable(machineSettings.uuid, 'a UUID'),
   topology: removable(machineSettings.topology, '`sockets`, `cores` and `threads`'),

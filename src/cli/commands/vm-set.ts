@@ -5,6 +5,7 @@ import type { NicRequestBody } from '../../api/schema/devices.ts';
 import type { VmReply } from '../../api/schema/vm.ts';
 import type { VmChangeBody } from '../../api/schema/vm-change.ts';
 import { limits } from '../../model/limits.ts';
+import { firmwareKinds } from '../../model/vm/firmware.ts';
 import { cpuModels } from '../../model/vm/hardware.ts';
 import { wholeNumber } from '../shell/arguments.ts';
 import type { OpenSession } from '../shell/command.ts';
@@ -62,6 +63,23 @@ export function addSet(vm: Command, open: OpenSession): void {
     )
     .addOption(new Option('--cpu-model <model>', 'CPU model').choices(cpuModels))
     .option('--machine-type <type>', 'QEMU machine type, such as pc-q35-7.2')
+    .addOption(
+      new Option('--firmware <firmware>', 'firmware of a VM that is off').choices(firmwareKinds),
+    )
+    .option(
+      '--secure-boot <yes|no>',
+      'start only signed boot loaders; needs --reset-efivars if the VM has UEFI variables',
+      yesOrNo,
+    )
+    .option(
+      '--tpm <yes|no>',
+      'whether it has a TPM 2.0; the state of a removed one is kept',
+      yesOrNo,
+    )
+    .option(
+      '--reset-efivars',
+      'replace its UEFI variables, with their boot entries and keys, by the defaults',
+    )
     .option('--protected <yes|no>', 'whether HA restarts it after a failure', yesOrNo)
     .addOption(ruleOptions.priority)
     .addOption(ruleOptions.after)
@@ -117,6 +135,7 @@ export function addSet(vm: Command, open: OpenSession): void {
         'holdfast vm set web --nic nic0,bridge=br1,vlan=20 --add-nic bridge=backup',
         'holdfast vm set web --priority high --after db --unset anti-affinity',
         'holdfast vm set db1 --anti-affinity db --separate-required yes --affinity h1:2,h2,failback=yes',
+        'holdfast vm set web --secure-boot yes --reset-efivars --tpm yes',
         'holdfast vm set db --disk disk1 --required no',
       ),
     )

@@ -19,6 +19,11 @@ export interface FirmwareRequest extends FirmwareChoice {
   readonly efivars?: { readonly sizeBytes: number };
 }
 
+export interface FirmwareChange extends FirmwareChoice {
+  /** Replaces the UEFI variables with the firmware's template. */
+  readonly resetEfivars?: boolean;
+}
+
 export function assertFirmware(settings: FirmwareSettings, boot: Boot): void {
   if (settings.secureBoot !== true) return;
   if (settings.firmware !== 'uefi') throw refused('secureBoot', 'it needs the firmware `uefi`');

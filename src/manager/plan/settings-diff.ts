@@ -1,6 +1,6 @@
 // Compares the settings of a VM with those of its definition. An absent key means its default, as at creation, so that
 // deleting a line from a file undoes it. The exceptions are what was chosen for the VM when it was created: MAC
-// addresses, machine type, CPU model and `boot`, whose default could be the test guest that overwrites the first disk.
+// addresses, machine type, CPU model, firmware, TPM and `boot`, whose default could be the test guest that overwrites the first disk.
 
 import { type JsonValue, sameJson } from '../../model/json.ts';
 import type { VmView } from '../../storage/api/storage.ts';
@@ -21,6 +21,9 @@ export function diffSettings(view: VmView, request: VmRequest): SettingsDiff {
   const { spec } = view;
   const chosen = {
     boot: spec.boot,
+    firmware: spec.firmware ?? 'bios',
+    secureBoot: spec.secureBoot ?? false,
+    tpm: spec.tpm ?? false,
     machineType: spec.hardware?.machineType ?? null,
     cpuModel: spec.hardware?.cpuModel ?? null,
   };
@@ -28,6 +31,9 @@ export function diffSettings(view: VmView, request: VmRequest): SettingsDiff {
   const wanted = {
     ...withDefaults(request),
     boot: request.boot ?? chosen.boot,
+    firmware: request.firmware ?? (request.secureBoot === true ? 'uefi' : chosen.firmware),
+    secureBoot: request.secureBoot ?? (request.firmware !== 'bios' && chosen.secureBoot),
+    tpm: request.tpm ?? chosen.tpm,
     machineType: request.machineType ?? chosen.machineType,
     cpuModel: request.cpuModel ?? chosen.cpuModel,
   };

@@ -10,7 +10,14 @@ import { cdromOf, type VmSpec } from '../../model/vm/vm.ts';
 import type { Runner } from '../../runner/api.ts';
 import type { SpecEditor, StorageCatalog, VmView } from '../../storage/api/storage.ts';
 import type { Emit } from '../../telemetry/event-log.ts';
-import type { VmChange } from '../api.ts';
+import type { Policies, VmChange } from '../api.ts';
+import {
+  assertMayChangeFirmware,
+  objectsForChange,
+  touchesFirmware,
+  withChangedFirmware,
+} from '../firmware/change.ts';
+import { assertFirmware } from '../firmware/request.ts';
 import type { Upgrade } from '../settings/upgrade.ts';
 import { specCheck, type VmCondition } from './condition.ts';
 import {
@@ -27,6 +34,7 @@ import {
   withChangedHardware,
   withSpareNicPorts,
 } from './hardware.ts';
+import type { InUseChecks } from './in-use.ts';
 import { changedNics, macOwners, type NicChanges } from './nics.ts';
 import {
   assertFitsOtherRules,
@@ -37,6 +45,7 @@ import {
 import { refused } from './refused.ts';
 import { assertBootOrder, assertNotMedium, assertRules } from './rules.ts';
 import { assertName, within, withinSize } from './spec.ts';
+import type { VmViews } from './views.ts';
 
 export interface VmChanges {
   change(view: VmView, change: VmChange, condition?: VmCondition): Promise<void>;
@@ -51,6 +60,9 @@ export function createVmChanges(options: {
   readonly ha: Ha;
   readonly runner: Runner;
   readonly upgrade: Upgrade;
+  readonly policies: Policies;
+  readonly views: VmViews;
+  readonly inUse: InUseChecks;
   readonly emit: Emit;
 }): VmChanges {
   const { storage, ha, runner, upgrade, emit } = options;
@@ -79,7 +91,8 @@ export function createVmChanges(options: {
   /** Returns a pure function, because the register may call it several times. */
   function editor(vm: VmId, change: VmChange): (current: VmSpec) => VmSpec {
     const { nics, addNics, machineType, cpuModel, skipRuleCheck: _skip, ...rest } = change;
-    const { disks, addTags = [], removeTags = [], ...values } = rest;
+    const { disks, addTags = [], removeTags = [], ...withFirmware } = rest;
+    const { firmware: _f, secureBoot: _s, tpm: _t, resetEfivars: _r, ...values } = withFirmware;
     const plain = { ...(values.topology ? { cpus: cpusOf(values.topology) } : {}), ...values };
     const hosts = ha.hosts();
     const touchesNics = nics !== undefined || addNics !== undefined;
@@ -91,6 +104,11 @@ export function createVmChanges(options: {
       const tags = [...(spec.tags ?? []), ...addTags].filter((tag) => !removeTags.includes(tag));
       spec = withStoredSettings({ ...withChangedDisks(spec, disks ?? {}), tags });
       within('number of tags', spec.tags?.length ?? 0, 0, maxTags);
+      if (touchesFirmware(change)) {
+        spec = withChangedFirmware(spec, change);
+        assertSomeHostCanRun(spec, hosts);
+      }
+      assertFirmware(spec, spec.boot);
       assertTopology(spec);
       assertMachineLevel(spec, upgrade);
       assertPlacementRules(spec, upgrade);
@@ -138,6 +156,7 @@ export function createVmChanges(options: {
     if (wanted.boot !== undefined) await assertBootable(wanted.boot);
     await storage.caughtUp(); // for the names and MAC addresses of other VMs
     assertValues(vm, wanted);
+    if (touchesFirmware(wanted)) await assertMayChangeFirmware(options, vm);
     return editor(vm, wanted);
   }
 
@@ -151,7 +170,16 @@ export function createVmChanges(options: {
     if (!skipRuleCheck && contradictingFields.some((field) => wanted[field] != null)) {
       await assertFitsOtherRules(options, { ...edit(storage.vm(vm)?.spec ?? spec), vm });
     }
-    await storage.changeSpec(vm, edit, specCheck(vm, condition));
+    const check = specCheck(vm, condition);
+    if (touchesFirmware(wanted)) {
+      const common = await options.policies.resolve('policy', undefined);
+      const objects = (current: VmSpec) => {
+        check?.(current);
+        edit(current); // refuses before anything is created
+        return objectsForChange(current, wanted, common);
+      };
+      await runner.changeFirmware(vm, { objects, edit });
+    } else await storage.changeSpec(vm, edit, check);
     const now = wanted.name ?? name;
     const was = now === name ? '' : ` (formerly ${name})`;
     const fields = Object.keys(wanted).join(', ');
@@ -164,8 +192,12 @@ export function createVmChanges(options: {
     check: async ({ vm, spec }, wanted) => (await checkedEditor(vm, wanted))(spec),
     async setBoot({ vm }, boot, condition) {
       await assertBootable(boot);
+      const withBoot: SpecEditor = (spec) => {
+        assertFirmware(spec, boot);
+        return { ...spec, boot };
+      };
       const check = specCheck(vm, condition);
-      if (upgrade.level >= 1) await storage.changeSpec(vm, (spec) => ({ ...spec, boot }), check);
+      if (upgrade.level >= 1) await storage.changeSpec(vm, withBoot, check);
       else await storage.changeSpec(vm, { boot }, check);
     },
     async setCdromEjected({ vm, name, spec }, ejected, condition) {

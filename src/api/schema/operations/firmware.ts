@@ -18,6 +18,19 @@ export const firmwareChoice = {
   tpm: optional(Flag, 'Adds a TPM 2.0, and the object `tpm` for its state.', '`false`'),
 };
 
+export const firmwareChange = {
+  firmware: optional(firmwareChoice.firmware, 'The firmware. The VM must be off.', 'unchanged'),
+  secureBoot: optional(
+    Flag,
+    'The VM must be off. If it has UEFI variables, this needs `resetEfivars`.',
+  ),
+  tpm: optional(Flag, 'The VM must be off. The state of a removed TPM is kept.'),
+  resetEfivars: optional(
+    Flag,
+    "Replaces the UEFI variables with the firmware's template. The VM must be off.",
+  ),
+};
+
 export const efivarsKey = optional(
   closed({
     sizeBytes: field(
