@@ -1,6 +1,7 @@
 // Applies the steps of planned operations to the lab. Requests run in the background, as they do in the simulator.
 
 import { clusterShutdown, setMaintenance } from '../api/client/maintenance.ts';
+import { resizeDisk } from '../api/client/operations/disk-resize.ts';
 import { armHa, disarmHa, setTimingProfile } from '../api/client/operations/ha.ts';
 import { cancelMigration, migrateVm } from '../api/client/operations/migration.ts';
 import {
@@ -58,6 +59,11 @@ export function applyOperation(step: Step & OperationStep, world: World): void {
       return ask(`the user of ${step.vm}`, async () => {
         const { protection } = await client.changeVm(step.vm, { protected: step.on });
         return protection.status;
+      });
+    case 'resizeDisk':
+      return ask(`the user of ${step.vm}`, async () => {
+        await resizeDisk(client, step, { addBytes: step.addBytes });
+        return 'the resize has begun';
       });
     case 'setLoad': {
       const vm = cluster.scenario.vms.find(({ name }) => name === step.vm) as ScenarioVm;

@@ -14,6 +14,7 @@ import type { Task } from '../model/operations/task.ts';
 import type { StoragePolicy } from '../model/policy.ts';
 import type { VmRecovery } from '../model/recovery.ts';
 import type { RestartReason } from '../model/restart.ts';
+import type { SizeChange } from '../model/storage/disk-resize.ts';
 import type { HostCapabilities, Offer } from '../model/vm/capabilities.ts';
 import type { CloudInit } from '../model/vm/cloud-init.ts';
 import type { DiskSettings } from '../model/vm/disk-settings.ts';
@@ -310,6 +311,8 @@ export interface Manager extends VmRecoverer {
   readonly migrations: Migrations;
   /** Begins to move a disk of a running VM to other storage. */
   moveDisk(vm: string, disk: string, request: DiskMoveRequest, user: string | null): Promise<Task>;
+  /** Begins to grow a disk. The task's result is a `DiskResized`. */
+  resizeDisk(vm: string, disk: string, change: SizeChange, user: string | null): Promise<Task>;
   readonly monitoring: Monitoring;
   readonly webhooks: Pick<Webhooks, 'list' | 'create' | 'remove' | 'test'>;
   readonly why: Explainer;

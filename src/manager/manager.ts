@@ -27,6 +27,7 @@ import { createConsoles } from './console/consoles.ts';
 import type { DiskService, DiskServiceRequest, DiskServices } from './disk/export.ts';
 import { createDiskMoving } from './disk/move.ts';
 import { createObjectViews } from './disk/objects.ts';
+import { createDiskResizing } from './disk/resize.ts';
 import { withForwarding } from './forward/forwarding.ts';
 import { createHostRemoval } from './host/removal.ts';
 import { createMigrations } from './migration/migrations.ts';
@@ -211,17 +212,7 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
     return object(`${view.name}/${disk}`);
   }
 
-  function detail(nameOrId: string): VmDetail {
-    const view = find(nameOrId);
-    const { values } = storage.getMetadata(runnerService, restartKey, [view.vm]);
-    const restart = readRestartReason(values[0]?.value);
-    const vm = info(view);
-    const isAtRisk =
-      vm.protection.status === 'protected' &&
-      isDisarmed(options.settings, options.clock.wallTime());
-    const note = vm.note ?? (isAtRisk ? 'HA is disarmed, and would not restart it' : null);
-    return { ...vm, note, restart, objects: storage.objects(view.vm) };
-  }
+  const detail = (nameOrId: string) => detailOf(options, find(nameOrId), info);
 
   const local: Manager & { stop(): Promise<void> } = {
     policies: options.policies,
@@ -280,6 +271,7 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
     stopVm: (nameOrId, { force }) => power.stop(nameOrId, force),
     serveDisk,
     moveDisk: createDiskMoving({ ...options, views, tasks, vmHosts }),
+    resizeDisk: createDiskResizing({ ...options, views, inUse, tasks }),
     setDiskPolicy,
     ...createVmMetadata(storage, find),
     async setRequired(nameOrId, disk, required, condition) {
@@ -295,4 +287,15 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
     onEvent: (listener) => events.onEvent(listener),
   };
   return withForwarding(local, { ...options, views, assertAwakeSince });
+}
+
+function detailOf(options: ManagerOptions, view: VmView, info: (view: VmView) => VmInfo): VmDetail {
+  const { storage } = options;
+  const { values } = storage.getMetadata(runnerService, restartKey, [view.vm]);
+  const restart = readRestartReason(values[0]?.value);
+  const vm = info(view);
+  const isAtRisk =
+    vm.protection.status === 'protected' && isDisarmed(options.settings, options.clock.wallTime());
+  const note = vm.note ?? (isAtRisk ? 'HA is disarmed, and would not restart it' : null);
+  return { ...vm, note, restart, objects: storage.objects(view.vm) };
 }

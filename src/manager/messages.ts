@@ -5,6 +5,7 @@ import type { Epoch, HostId, VmId } from '../model/ids.ts';
 import type { JsonValue } from '../model/json.ts';
 import type { Task } from '../model/operations/task.ts';
 import type { MoveDestination } from '../model/storage/disk-move.ts';
+import type { SizeChange } from '../model/storage/disk-resize.ts';
 import type { PowerState } from '../model/vm/vm.ts';
 import type { Message } from '../peer/typed-peer.ts';
 
@@ -27,6 +28,11 @@ export interface ManagerMessages {
       readonly to: MoveDestination;
       readonly user: string | null;
     },
+    Task
+  >;
+  /** Begins to grow a disk of a VM that runs on the receiver. From feature level 2. */
+  'manager.resizeDisk': Message<
+    VmAction & { readonly disk: string; readonly change: SizeChange; readonly user: string | null },
     Task
   >;
   /** From feature level 2. */

@@ -66,6 +66,7 @@ export const eventTypes = {
   'vm.nicAttached': 'A network card was hot-plugged.',
   'vm.nicDetached': 'A running guest has released a network card.',
   'vm.diskAttached': 'An optional disk became accessible and was hot-plugged.',
+  'vm.diskResized': 'A disk has grown.',
   'vm.diskMoving': 'A disk is being moved to other storage.',
   'vm.diskMoved': 'A disk was moved to other storage.',
   'vm.diskMoveFailed': 'The move of a disk failed or was cancelled. The disk is where it was.',

@@ -32,6 +32,18 @@ export interface Component {
   readonly host: HostId;
   readonly store: StoreId;
   readonly sizeBytes: number;
+  /** It was created smaller, and may still be: it grows when it is opened. From feature level 2. */
+  readonly grown?: true;
+}
+
+/** The size of a stripe's components. Stripe s holds chunks s, s + stripes, s + 2 * stripes, ... */
+export function stripeSizeBytes(
+  diskBytes: number,
+  stripeBytes: number,
+  stripes: number,
+  stripe: number,
+): number {
+  return Math.ceil((Math.ceil(diskBytes / stripeBytes) - stripe) / stripes) * stripeBytes;
 }
 
 /** The layout of a disk's components: mirror -> stripe -> component. */
@@ -135,7 +147,7 @@ export interface DiskRecord extends RecordBase {
    * opening makes it void. Nobody reads from it (docs/internals/protocols/policy.md). */
   readonly next?: Blueprint;
   readonly inSync: readonly ComponentId[];
-  /** The disk was larger than the free space when it was created, and its later replicas may be too. */
+  /** The disk was larger than the free space when it was created or grown, and its later replicas may be too. */
   readonly overcommitted?: true;
   /** Its creator chose its hosts, so it is never rebalanced. From feature level 2. */
   readonly pinned?: true;

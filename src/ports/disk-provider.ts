@@ -79,6 +79,8 @@ export interface OpenImage {
   /** The range then reads as zeros, and its space is released where possible. */
   zero(offset: number, length: number): Promise<void>;
   flush(): Promise<void>;
+  /** A smaller size is a `bad-request`. `sizeBytes` stays as it was. */
+  grow(sizeBytes: number): Promise<void>;
   /** The parts of the range that may hold data, in ascending order. The rest reads as zeros. */
   allocated(offset: number, length: number): Promise<{ offset: number; length: number }[]>;
   /** Flushes first. */

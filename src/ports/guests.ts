@@ -101,6 +101,14 @@ export interface DiskActivity {
   readonly inFlight: number;
 }
 
+export interface GuestDiskSizes {
+  /** The size that the guest sees. */
+  sizeOf(disk: string): Promise<number>;
+  /** Makes the guest see a larger size, and never shrinks a disk. A file grows with it; any other disk must have the size
+   * already. `isServed`: it is an NBD export. Rejects with `guest-failed` if this guest cannot see the size. */
+  grow(disk: string, sizeBytes: number, isServed: boolean): Promise<void>;
+}
+
 export interface Guest {
   readonly vm: VmId;
   readonly name: string;
@@ -159,6 +167,8 @@ export interface Guest {
   machineState?(): Promise<MachineState>;
   /** Begins to send the guest to another host, while it runs. */
   migrate?(request: OutgoingRequest): Promise<OutgoingMigration>;
+  /** Absent: it sees a new size only at its next start. */
+  readonly diskSizes?: GuestDiskSizes;
   /** Absent: its disks cannot be moved. */
   readonly mirror?: DiskMirror;
   /** Absent: its limits and network cards change only at a start. */

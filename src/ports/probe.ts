@@ -164,6 +164,10 @@ export type Point =
   | { readonly at: 'next.swapping'; readonly object: ObjectId }
   /** The record names the target layout as the disk's layout; no request has resumed yet. */
   | { readonly at: 'next.swapped'; readonly object: ObjectId }
+  /** Every replica that gets writes has room for a larger size. The host is about to commit that. */
+  | { readonly at: 'growth.reserved'; readonly object: ObjectId }
+  /** The record has the larger size; no component has it yet. */
+  | { readonly at: 'growth.committed'; readonly object: ObjectId }
   // --- guests and protection ---
   /** The disks are open and served; the host is about to start the guest's process. */
   | { readonly at: 'guest.starting'; readonly vm: VmId; readonly epoch: Epoch }

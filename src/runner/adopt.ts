@@ -19,6 +19,7 @@ interface Parts {
   readonly fencing: Fencing;
   readonly disks: GuestDisks;
   readonly diskMoves: DiskMoves;
+  readonly diskResizes: { start(): void };
   readonly guestEvents: GuestEvents;
   readonly onPoweredOn: PowerListener;
 }
@@ -36,6 +37,7 @@ export class Adopter {
     for (const guest of await this.#context.guests.recover()) this.#adopt(guest);
     this.#parts.vms.notify();
     this.#parts.diskMoves.garbage.start();
+    this.#parts.diskResizes.start();
   }
 
   #adopt(guest: Guest): void {

@@ -7,6 +7,7 @@ import type { DrainReason } from '../model/operations/drain.ts';
 import type { Migration, MigrationOrder } from '../model/operations/migration.ts';
 import type { RestartReason } from '../model/restart.ts';
 import type { MoveDestination } from '../model/storage/disk-move.ts';
+import type { DiskResized, SizeChange } from '../model/storage/disk-resize.ts';
 import type { Offer } from '../model/vm/capabilities.ts';
 import type { Boot, GuestState, ObjectDisk, VmSpec } from '../model/vm/vm.ts';
 import type { MirrorProgress } from '../ports/disk-mirror.ts';
@@ -157,6 +158,10 @@ export interface Runner extends VmRunner, GuestControl {
   readonly diskMoves: DiskMover;
   /** For a VM that is off. Rejects as `lock` does. */
   changeFirmware(vm: VmId, change: FirmwareEdit): Promise<void>;
+  readonly diskResizes: {
+    /** Grows a disk of a VM that runs on this host, or is off. */
+    resize(vm: VmId, disk: string, change: SizeChange): Promise<DiskResized>;
+  };
   /** The providers of the disks that are in none of the `storages`. */
   readonly providers: { readonly store: DiskProvider; readonly paths: DiskProvider };
   /** Whoever writes to a VM's RBD images goes through this, as its guest does. */

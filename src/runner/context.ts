@@ -26,7 +26,7 @@ export type RunnerStorage = StorageLocks &
   Pick<StorageCatalog, 'vm' | 'changeSpec' | 'exportEntries' | 'importEntries'> &
   Pick<StorageInventory, 'objects'> &
   Pick<StorageMetadata, 'getMetadata' | 'setMetadata' | 'watchMetadata'> &
-  Pick<StorageDisks, 'openDisks' | 'spareDisks'>;
+  Pick<StorageDisks, 'openDisks' | 'spareDisks' | 'diskSizes'>;
 
 export interface RunnerContext {
   readonly self: HostId;

@@ -39,6 +39,7 @@ export interface LocalVm extends GuestWatch {
   /** The target of the VM's live migration; null if there is none. */
   migratingTo: HostId | null;
   isMovingDisk: boolean;
+  isResizingDisk: boolean;
   /** The RBD images that this daemon serves to the guest, by the id of the move that has made each. */
   readonly relays: Map<string, { readonly disk: string; close(): Promise<void> }>;
   /** The guest is paused for a hand-over, and must not be resumed before its ticket is revoked. */
@@ -138,6 +139,7 @@ export class LocalVms {
       isLost: false,
       migratingTo: null,
       isMovingDisk: false,
+      isResizingDisk: false,
       relays: new Map(),
       isYielded: false,
       yieldTimer: null,

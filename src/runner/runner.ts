@@ -12,6 +12,7 @@
 //   power-off, guest-control   what users ask of a running guest
 //   migration/           moves a running guest to another host, or receives one
 //   disk-move/           moves a disk of a running guest to other storage
+//   disk-resize/         grows a disk
 //   prepare-restart      passes a longer lease to the guards before the daemon is restarted
 
 import { Adopter } from './adopt.ts';
@@ -22,6 +23,7 @@ import type { RunnerContext } from './context.ts';
 import { DiskSets } from './disk-changes/disk-set.ts';
 import { changeFirmware } from './disk-changes/firmware-objects.ts';
 import { DiskMoves } from './disk-move/disk-moves.ts';
+import { DiskResizes } from './disk-resize/disk-resizes.ts';
 import { Fencing } from './fencing.ts';
 import { createGuestControl } from './guest-control.ts';
 import { GuestDisks } from './guest-disks.ts';
@@ -63,7 +65,8 @@ export function createRunner(context: RunnerContext): Runner {
   };
   const starter = new Starter(context, { ...shared, admission });
   const diskMoves = new DiskMoves(context, shared);
-  const adopter = new Adopter(context, { ...shared, diskMoves });
+  const diskResizes = new DiskResizes(context, vms, writers);
+  const adopter = new Adopter(context, { ...shared, diskMoves, diskResizes });
   const powerOff = new PowerOff(context, { vms, teardown, recorder });
   const outgoing = new OutgoingMigrations(context, vms, fencing);
   const incoming = new IncomingMigrations(context, { ...shared, admission });
@@ -107,6 +110,7 @@ export function createRunner(context: RunnerContext): Runner {
     diskMoves,
     changeFirmware: (vm, change) =>
       changeFirmware(context, new DiskSets(context, diskMoves.garbage), vm, change),
+    diskResizes,
     checkIncoming(refusal) {
       admission.ruleRefusal = refusal;
     },

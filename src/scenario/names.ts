@@ -4,8 +4,15 @@
 import { formatDuration } from '../model/quantities.ts';
 import { hint } from '../reader/nearest.ts';
 import { matching } from './check-text.ts';
-import { distinct, duration, type Field, list, vmName } from './fields.ts';
+import { distinct, duration, type Field, line, list, vmName } from './fields.ts';
 import type { ScenarioHost } from './scenario.ts';
+
+/** `disk0`, `disk1`, ... */
+export const diskName: Field<string> = (place) => {
+  const name = line(place);
+  if (name === undefined || /^disk\d+$/.test(name)) return name;
+  return place.expected('the name of a disk, such as disk0');
+};
 
 export interface HostNames {
   /** Null: the hosts could not be read. */

@@ -10,7 +10,6 @@ import {
   form,
   integer,
   label,
-  line,
   oneForm,
   oneOf,
   optional,
@@ -19,6 +18,7 @@ import {
   required,
 } from './fields.ts';
 import type { HostNames, VmNames } from './names.ts';
+import { diskName } from './names.ts';
 import { operationForms } from './operations/read.ts';
 import { policy } from './read-storage.ts';
 import type { Step } from './scenario.ts';
@@ -33,13 +33,6 @@ export function readSteps(
 ): readonly (Step | undefined)[] {
   return place === null ? [] : (each(place, stepField(time, hosts, vms, hasCeph)) ?? []);
 }
-
-/** `disk0`, `disk1`, ... */
-const diskName: Field<string> = (place) => {
-  const name = line(place);
-  if (name === undefined || /^disk\d+$/.test(name)) return name;
-  return place.expected('the name of a disk, such as disk0');
-};
 
 const network = oneOf('ha', 'storage', 'both');
 const healed = oneOf('ha', 'storage', 'all');

@@ -216,6 +216,7 @@ function drawStep(draw: Draw, hosts: readonly ScenarioHost[], vms: readonly Scen
           { kind: 'migrate', vm, to, via },
           { kind: 'migrate', vm, to: null, bandwidthBytesPerSecond: 2 ** 21, via },
           { kind: 'cancelMigration', vm, via },
+          { kind: 'resizeDisk', vm, disk: draw(diskName), addBytes: 2 ** 20, via },
           { kind: 'protect', vm, on: draw(fc.boolean()), via },
           { kind: 'setLoad', vm, cpu: 0.35, memory: draw(fc.constantFrom(null, 1)) },
           { kind: 'failStart', vm, on: [to], forMs: null },

@@ -21,6 +21,7 @@ import { assertSupported } from './directory/needs.ts';
 import { type Floor, floorOf } from './journal/floor.ts';
 import { LockHandover } from './lock/handover.ts';
 import { leaseForRestart } from './lock/restart-lease.ts';
+import { createDiskSizes } from './objects/disk-sizes.ts';
 import { createSpareDisks } from './objects/spare-disks.ts';
 import { changedSpec } from './objects/spec-change.ts';
 import { createSalvage } from './salvage/salvage.ts';
@@ -143,6 +144,7 @@ function disksApi(parts: StoreParts): StorageDisks {
   const { self, directory, disks, policyChange } = parts;
   return {
     spareDisks: createSpareDisks(parts),
+    diskSizes: createDiskSizes(parts),
     openDisks: async (vm, wanted) => disks.open(requireVm(directory, vm, self), wanted),
     setDiskPolicy: async (vm, disk, policy) =>
       policyChange.set(requireVm(directory, vm, self), disk, policy),

@@ -353,6 +353,19 @@ export class FakeManager implements Manager {
     return this.tasks.get(this.tasks.start(spec, async () => ({ disk, to })).id);
   }
 
+  async resizeDisk(
+    ...request: Parameters<Manager['resizeDisk']>
+  ): ReturnType<Manager['resizeDisk']> {
+    const [nameOrId, disk, change, user] = request;
+    await this.#act('resizeDisk', nameOrId, disk, change);
+    const { id: vm, name } = this.#find(nameOrId);
+    const fromBytes = 2 ** 30;
+    const sizeBytes = 'addBytes' in change ? fromBytes + change.addBytes : change.sizeBytes;
+    const spec = { kind: 'disk.resize', title: `Resize ${name}/${disk}`, vm: { vm, name }, user };
+    const result = { disk, fromBytes, sizeBytes, needsRestart: false };
+    return this.tasks.get(this.tasks.start(spec, async () => result).id);
+  }
+
   serveDisk(): Promise<DiskService> {
     return Promise.reject(new HoldfastError('not-running', 'nothing is served here'));
   }

@@ -17,6 +17,7 @@ import {
 } from '../schema/disk.ts';
 import { ObjectInfoSchema } from '../schema/object.ts';
 import { DiskMoveRequestSchema } from '../schema/operations/disk-move.ts';
+import { DiskResizeRequestSchema } from '../schema/operations/disk-resize.ts';
 import { TaskSchema } from '../schema/operations/tasks.ts';
 import type { ObjectReply } from '../schema/storage.ts';
 import { tokenOf } from './access/callers.ts';
@@ -66,6 +67,31 @@ export function addDiskRoutes(app: App, manager: Manager): DiskRoutes {
     async (request, reply) => {
       const { vm, disk } = request.params;
       const task = await manager.moveDisk(vm, disk, request.body, tokenOf(request)?.user ?? null);
+      reply.code(202).header('holdfast-task', task.id);
+      return task;
+    },
+  );
+  app.post(
+    '/v1/vms/:vm/disks/:disk/resize',
+    {
+      schema: {
+        summary: 'Grow a disk, also while its VM runs (status 202).',
+        details:
+          'The reply is the task that does it. Its result has `disk`, `fromBytes`, `sizeBytes` and `needsRestart`.',
+        params: DiskParamsSchema,
+        body: DiskResizeRequestSchema,
+        supports: ['task'],
+        returns: TaskSchema,
+      },
+    },
+    async (request, reply) => {
+      const { vm, disk } = request.params;
+      const { sizeBytes, addBytes } = request.body;
+      if ((sizeBytes === undefined) === (addBytes === undefined)) {
+        throw new HoldfastError('bad-request', 'expected either sizeBytes or addBytes');
+      }
+      const change = sizeBytes === undefined ? { addBytes: addBytes ?? 0 } : { sizeBytes };
+      const task = await manager.resizeDisk(vm, disk, change, tokenOf(request)?.user ?? null);
       reply.code(202).header('holdfast-task', task.id);
       return task;
     },

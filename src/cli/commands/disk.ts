@@ -8,6 +8,7 @@ import { listStorages } from '../../api/client/operations/storages.ts';
 import { policyText } from '../../model/policy.ts';
 import { exportDisk } from '../images/export.ts';
 import { formatOfName, imageFormats } from '../images/qemu-img.ts';
+import { addResize } from '../operations/resize-command.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { UsageError } from '../shell/failure.ts';
 import { recordText } from '../shell/formats.ts';
@@ -19,10 +20,11 @@ import { diskEntries, diskTable } from '../views/disk.ts';
 
 export function diskCommands(open: OpenSession): Command {
   const disk = new Command('disk')
-    .description('List, move, export and serve VM disks, and change their storage policy')
+    .description('List, resize, move, export and serve VM disks, and change their storage policy')
     .addHelpText('after', examples('holdfast disk export web/disk0 web.qcow2'));
   addList(disk, open);
   addMove(disk, open);
+  addResize(disk, open);
   disk
     .command('set-policy')
     .description("Change a disk's storage policy, also while its VM runs")

@@ -33,6 +33,7 @@ export interface Calls {
   write(offset: number, data: Uint8Array): Promise<void>;
   zero(offset: number, length: number): Promise<void>;
   flush(): Promise<void>;
+  grow(sizeBytes: number): Promise<void>;
   allocated(offset: number, length: number): Promise<Extent[]>;
   close(): Promise<void>;
 }

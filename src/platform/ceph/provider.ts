@@ -168,6 +168,7 @@ class RbdProvider implements ImageProvider {
       write: (offset, data) => worker.call('write', [offset, data], timeoutMs),
       zero: (offset, length) => worker.call('zero', [offset, length], timeoutMs),
       flush: () => worker.call('flush', [], timeoutMs),
+      grow: (sizeBytes) => worker.call('grow', [sizeBytes], timeoutMs),
       allocated: (offset, length) => worker.call('allocated', [offset, length], timeoutMs),
       close: () => (closed ??= worker.call('close', [], timeoutMs).finally(end)),
     };

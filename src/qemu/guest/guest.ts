@@ -7,7 +7,13 @@ import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import type { CdromName } from '../../model/vm/vm.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { GuestDevices } from '../../ports/guest-devices.ts';
-import type { DiskActivity, Guest, GuestEvent, ServedDisk } from '../../ports/guests.ts';
+import type {
+  DiskActivity,
+  Guest,
+  GuestDiskSizes,
+  GuestEvent,
+  ServedDisk,
+} from '../../ports/guests.ts';
 import type { Log } from '../../ports/log.ts';
 import type {
   GuestUsage,
@@ -26,6 +32,7 @@ import type { MigrationStreams } from '../migration/streams.ts';
 import { BlockMirror } from '../mirror/block-mirror.ts';
 import { guestMemory } from '../qmp/balloon.ts';
 import { blockActivity } from '../qmp/block-activity.ts';
+import { createDiskSizes } from '../qmp/disk-sizes.ts';
 import { Monitor } from '../qmp/monitor.ts';
 import type { QmpClient } from '../qmp/qmp.ts';
 import {
@@ -82,6 +89,7 @@ export class QemuGuest implements Guest {
   readonly vm: VmId;
   readonly name: string;
   readonly wasMigrating: boolean;
+  readonly diskSizes: GuestDiskSizes;
   readonly mirror: BlockMirror;
   readonly #firstEpoch: Epoch;
   readonly #context: GuestContext;
@@ -132,6 +140,7 @@ export class QemuGuest implements Guest {
       record: () => this.#launch.record,
       save: (change) => (this.#isReleased ? Promise.resolve() : this.#saveOrThrow(change)),
     });
+    this.diskSizes = createDiskSizes(() => this.#requireQmp(), clock);
     this.#up.promise.catch(() => {});
   }
 

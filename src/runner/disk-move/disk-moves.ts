@@ -148,6 +148,7 @@ export class DiskMoves implements DiskMover {
       throw refuse('conflict', `the guests of ${self} do not support that`);
     }
     if (migratingTo !== null) throw refuse('conflict', `the VM is migrating to ${migratingTo}`);
+    if (entry.isResizingDisk) throw refuse('conflict', 'a disk of this VM is being resized');
     if (entry.isMovingDisk || mirror.last?.isSettled === false) {
       throw refuse('conflict', 'another move of this VM is in progress');
     }

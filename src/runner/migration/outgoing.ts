@@ -7,6 +7,7 @@ import type { Migration, MigrationOrder } from '../../model/operations/migration
 import type { Guest } from '../../ports/guests.ts';
 import type { Migrations } from '../api.ts';
 import type { RunnerContext } from '../context.ts';
+import { pendingResize } from '../disk-resize/resizer.ts';
 import type { Fencing } from '../fencing.ts';
 import type { LocalVms } from '../local-vms.ts';
 import { type Departure, type MigratingGuest, MigrationSource } from './source.ts';
@@ -123,6 +124,11 @@ export class OutgoingMigrations implements Migrations {
     }
     if (entry.isMovingDisk || guest.mirror?.last?.isSettled === false) {
       throw new HoldfastError('conflict', `A disk of VM ${name} is being moved`);
+    }
+    // The target would have the new size from the start, and so never tell the guest.
+    const resized = pendingResize(this.#context.storage, entry.vm)?.disk;
+    if (entry.isResizingDisk || (resized !== undefined && !view.detached.includes(resized))) {
+      throw new HoldfastError('conflict', `A disk of VM ${name} is being resized`);
     }
     if (!canMigrate(guest)) {
       throw new HoldfastError('conflict', `The guests of ${self} cannot be migrated`);

@@ -24,7 +24,7 @@ export function createStoreProvider(storage: Pick<StorageInventory, 'objects'>):
     ...unsupported({
       create: 'A disk of the built-in store is created with its VM',
       remove: 'A disk of the built-in store is removed with its VM',
-      resize: 'A disk of the built-in store cannot be resized',
+      resize: 'A disk of the built-in store is resized by its writer',
       fence: 'A disk of the built-in store is fenced by opening it',
     }),
     async describe(disk) {

@@ -15,13 +15,14 @@ import {
   percent,
   required,
 } from '../fields.ts';
-import type { HostNames, VmNames } from '../names.ts';
+import { diskName, type HostNames, type VmNames } from '../names.ts';
 import type { OperationStep } from './step-kinds.ts';
 
 type Read = { readonly atMs: number } & OperationStep;
 
 /** Bytes per second. */
 const bandwidth: Field<number> = (place) => sizeAt(place, { minBytes: 2 ** 20 });
+const growth: Field<number> = (place) => sizeAt(place, { minBytes: 4096 });
 
 export function operationForms(
   time: Field<number>,
@@ -81,6 +82,18 @@ export function operationForms(
       on,
       via,
     })),
+    resizeDisk: form(
+      vm,
+      { at, disk: optional(diskName, 'disk0'), by: required(growth), via },
+      (vm, { at: atMs, disk, by, via }) => ({
+        atMs,
+        kind: 'resizeDisk',
+        vm,
+        disk,
+        addBytes: by,
+        via,
+      }),
+    ),
     shutdown: form(host, { at }, (host, { at: atMs }) => ({ atMs, kind: 'shutdown', host })),
     shutdownCluster: form(host, { at }, (via, { at: atMs }) => ({
       atMs,

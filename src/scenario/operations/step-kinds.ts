@@ -24,6 +24,13 @@ type OperationRequest = { readonly via: string | null } & (
     }
   | { readonly kind: 'ha'; readonly armed: boolean; readonly forMs?: number }
   | { readonly kind: 'timing'; readonly profile: TimingProfile }
+  | {
+      readonly kind: 'resizeDisk';
+      readonly vm: string;
+      /** `disk0`, `disk1`, ... */
+      readonly disk: string;
+      readonly addBytes: number;
+    }
   | { readonly kind: 'protect'; readonly vm: string; readonly on: boolean }
 );
 
@@ -55,6 +62,7 @@ const operationKinds: Readonly<Record<OperationStep['kind'], true>> = {
   ha: true,
   timing: true,
   protect: true,
+  resizeDisk: true,
   shutdown: true,
   shutdownCluster: true,
   setLoad: true,
@@ -91,6 +99,7 @@ export const requestKinds = [
   'ha',
   'timing',
   'protect',
+  'resizeDisk',
   'shutdownCluster',
   'powerOn',
   'powerOff',

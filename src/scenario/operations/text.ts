@@ -23,6 +23,8 @@ export function operationText(step: OperationStep): string {
       return `an administrator sets the timing profile ${step.profile}${at}`;
     case 'protect':
       return `a user turns the protection of ${step.vm} ${step.on ? 'on' : 'off'}${at}`;
+    case 'resizeDisk':
+      return `a user grows ${step.vm}/${step.disk} by ${formatSize(step.addBytes)}${at}`;
     case 'shutdown':
       return `the operating system of ${step.host} shuts down`;
     case 'shutdownCluster':

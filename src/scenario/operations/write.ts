@@ -26,6 +26,8 @@ export function operationKeys(step: OperationStep): Keys {
       return { timing: step.profile, via };
     case 'protect':
       return { protect: step.vm, on: step.on, via };
+    case 'resizeDisk':
+      return { resizeDisk: step.vm, disk: step.disk, by: formatSize(step.addBytes), via };
     case 'shutdown':
       return { shutdown: step.host };
     case 'shutdownCluster':

@@ -318,6 +318,7 @@ function isDisturbance({ kind }: StepKind): boolean {
     'cancelMigration',
     'ha',
     'protect',
+    'resizeDisk',
     'failStart',
     'startOsd',
     'thawOsd',

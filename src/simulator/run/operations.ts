@@ -33,6 +33,11 @@ export function applyOperation(world: World, step: OperationStep): Request {
         const { protection } = await manager.changeVm(step.vm, { protected: step.on });
         return protection.status;
       });
+    case 'resizeDisk':
+      return ask(world, `the user of ${step.vm}`, step.via, async (manager) => {
+        await manager.resizeDisk(step.vm, step.disk, { addBytes: step.addBytes }, null);
+        return 'the resize has begun';
+      });
     case 'setLoad': {
       const load = world.load(step.vm);
       if (step.cpu !== null) load.setCpuShare(step.cpu, world.time.now());

@@ -6,6 +6,7 @@ import type { StoragePolicy } from '../../model/policy.ts';
 import type { SpareDisk } from '../../model/storage/disk-move.ts';
 import type { DiskActivity } from '../../ports/guests.ts';
 import type { SpareDisks } from './disk-moves.ts';
+import type { DiskSizes, GrowableDisk } from './disk-sizes.ts';
 
 export interface OpenDisks {
   /** Sockets in the order of the VM's disks. */
@@ -20,6 +21,8 @@ export interface OpenDisks {
   openSpare(target: SpareDisk, onWritesLost: () => void): Promise<OpenDisks['disks'][number]>;
   /** Closes a disk that the guest no longer has, if it is open. */
   closeDisk(name: string): Promise<void>;
+  /** Null: the disk is not open. */
+  growable(name: string): GrowableDisk | null;
   /** What the guest has asked of all its disks. A new connection counts as a request, because a guest that was waiting
    * for a disk connects first. */
   activity(): DiskActivity;
@@ -48,6 +51,7 @@ export interface OpenDisksOptions {
 
 export interface StorageDisks {
   readonly spareDisks: SpareDisks;
+  readonly diskSizes: DiskSizes;
   openDisks(vm: VmId, options: OpenDisksOptions): Promise<OpenDisks>;
   /** Changes which failures a disk survives and how it is striped. Resolves when the new policy is committed; the data
    * moves in the background. Rejects with `unknown-object`, `policy-unsatisfiable`, `no-capacity`, and as

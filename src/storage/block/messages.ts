@@ -11,6 +11,8 @@ export interface ComponentMessages {
   'component.abandon': Message<AbandonComponent>;
   /** Opens the component and fences off older writers. */
   'component.take': Message<FenceComponent, FenceResponse>;
+  /** From feature level 2. */
+  'component.reserve': Message<ReserveComponent>;
   /** The payload of the response is the data. */
   'component.read': Message<ReadComponent>;
   /** The response is the send window: how many bytes the writer may have unanswered. Null: any number. */
@@ -46,6 +48,16 @@ export interface AbandonComponent {
 export interface FenceComponent {
   readonly component: ComponentId;
   readonly fence: Fence;
+  /** The component's size by the record. It grows first if it is smaller. From feature level 2. */
+  readonly growth?: Pick<ReserveComponent, 'sizeBytes' | 'thick'>;
+}
+
+/** Makes room in the component's files for this size. Its present size releases the room, and so does a newer fence. */
+export interface ReserveComponent {
+  readonly component: ComponentId;
+  readonly fence: Fence;
+  readonly sizeBytes: number;
+  readonly thick?: true;
 }
 
 /** The payload is the set of regions whose write-intent bits are set; see `encodeRegions`. */

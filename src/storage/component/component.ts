@@ -16,6 +16,7 @@ import { CheckedBlocks } from './checked-blocks.ts';
 import { EmptyRanges } from './empty-ranges.ts';
 import { componentError, syncFailed } from './errors.ts';
 import { openComponentFiles } from './files.ts';
+import { Reservation } from './growth/reservation.ts';
 import { ComponentHeader } from './header.ts';
 import type { ComponentMeta } from './meta.ts';
 import { ComponentSyncs } from './syncs.ts';
@@ -34,6 +35,7 @@ export interface FenceResult {
 
 export interface OpenComponent {
   readonly meta: ComponentMeta;
+  readonly reservation: Reservation;
   fence(fence: Fence): Promise<FenceResult>;
   /** Fails with `bad-block` if a block is not what was written or cannot be read, and with `unsettled-block` if a crash
    * may be the reason that a block does not match its checksum. With `adopt`, such a block is accepted as it is. */
@@ -116,6 +118,7 @@ interface ComponentParts {
 }
 
 class Component implements OpenComponent {
+  readonly reservation: Reservation;
   private readonly parts: ComponentParts;
   private readonly sums: BlockChecksums;
   private readonly syncs: ComponentSyncs;
@@ -150,6 +153,7 @@ class Component implements OpenComponent {
     });
     const blocks = new CheckedBlocks(header.meta, data, reads, sums, syncs);
     this.parts = parts;
+    this.reservation = new Reservation({ header, data, syncs, inFlight: this.inFlight });
     this.sums = sums;
     this.syncs = syncs;
     this.blocks = blocks;
@@ -286,6 +290,7 @@ class Component implements OpenComponent {
     const { inFlight, syncs } = this;
     const { header, data } = this.parts;
     this.token = null;
+    this.reservation.close();
     if (!inFlight.isIdle) await new Promise<void>((resolve) => inFlight.idle(resolve));
     await this.blocks.close();
     await header.settled;

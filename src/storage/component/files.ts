@@ -7,12 +7,13 @@ import type { DiskFile, LocalDisk } from '../../ports/disk.ts';
 import { readFrom, syncFile, writeTo } from '../../ports/disk-calls.ts';
 import { allRegions, bitmapBytes } from '../block/region-set.ts';
 import { BlockChecksums } from './block-checksums.ts';
+import { inUsualLayout } from './growth/extents.ts';
 import { type ComponentMeta, decodeSlots, encodeSlot, slotBytes } from './meta.ts';
 import { createWriteIntent, type WriteIntent } from './write-intent.ts';
 
 export const headerPath = (component: string): string => `components/${component}.head`;
 export const dataPath = (component: string): string => `components/${component}.data`;
-const bitmapOffset = 2 * slotBytes;
+export const bitmapOffset = 2 * slotBytes;
 
 export async function createComponentFiles(
   disk: LocalDisk,
@@ -47,6 +48,25 @@ async function createFile(
     await syncFile(file);
   } finally {
     await file.close();
+  }
+}
+
+/** Gives a closed component a size that its files have durable room for. One write of the header decides. */
+export async function commitGrowth(
+  disk: LocalDisk,
+  component: string,
+  sizeBytes: number,
+): Promise<void> {
+  const { header, data, meta, sequence } = await openComponentFiles(disk, component);
+  try {
+    // The room is gone if another writer has released it meanwhile.
+    if (sizeBytes <= meta.sizeBytes || data.sizeBytes < BlockChecksums.fileBytes(sizeBytes)) return;
+    const formerSizes = [...(meta.formerSizes ?? []), meta.sizeBytes];
+    const slot = encodeSlot({ ...meta, sizeBytes, formerSizes }, sequence + 1);
+    await writeTo(header, ((sequence + 1) % 2) * slotBytes, slot);
+    await syncFile(header);
+  } finally {
+    await Promise.all([header.close(), data.close()]);
   }
 }
 
@@ -102,7 +122,7 @@ async function readHeader(
     await data.close();
     throw error;
   }
-  return { header, data, meta, sequence, intent };
+  return { header, data: inUsualLayout(data, meta), meta, sequence, intent };
 }
 
 /** Adds the checksum table to a component from a release without checksums. Its data is accepted as it is, region by

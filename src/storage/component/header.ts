@@ -3,7 +3,8 @@
 
 import type { DiskFile, LocalDisk } from '../../ports/disk.ts';
 import { syncFile, writeTo } from '../../ports/disk-calls.ts';
-import { headerPath } from './files.ts';
+import { bitmapBytes } from '../block/region-set.ts';
+import { bitmapOffset, headerPath } from './files.ts';
 import { type ComponentMeta, encodeSlot, slotBytes } from './meta.ts';
 
 export class ComponentHeader {
@@ -54,6 +55,15 @@ export class ComponentHeader {
     });
     this.settled = result.catch(() => undefined);
     return result;
+  }
+
+  /** Durably appends clear bits, up to the length of the bitmap for this size. */
+  async extendBitmap(sizeBytes: number): Promise<void> {
+    const from = bitmapBytes(this.meta.sizeBytes);
+    const added = new Uint8Array(bitmapBytes(sizeBytes) - from);
+    if (added.length === 0) return;
+    await writeTo(this.file, bitmapOffset + from, added);
+    await syncFile(this.file);
   }
 
   /** Notes in memory alone that writes may be lost. */

@@ -11,6 +11,8 @@ export interface ComponentMeta {
   readonly component: ComponentId;
   readonly object: ObjectId;
   readonly sizeBytes: number;
+  /** The sizes that it had before it grew, ascending. They give the layout of the data file. From feature level 2. */
+  readonly formerSizes?: readonly number[];
   readonly fence: Fence;
   /** `LocalDisk.incarnation` when all acknowledged writes were last there for certain. If the disk has another one now,
    * writes that were not flushed may be lost. Empty: a sync has failed. */

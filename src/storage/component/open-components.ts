@@ -4,12 +4,14 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { ComponentId, HostId } from '../../model/ids.ts';
-import type { Fence } from '../../model/record.ts';
+import { compareFences, type Fence } from '../../model/record.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Device, DevicePool } from '../devices/pool.ts';
 import { PageCache } from './block-checksums.ts';
 import { type FenceResult, type OpenComponent, openComponent } from './component.ts';
+import { commitGrowth } from './files.ts';
+import type { Growth } from './growth/reservation.ts';
 
 interface OpenComponentsOptions {
   readonly self: HostId;
@@ -62,12 +64,28 @@ export class OpenComponents {
     return [...this.ready.values()].some((component) => component.isBusy);
   }
 
-  async openAndFence(id: ComponentId, fence: Fence): Promise<FenceResult> {
+  /** A component that is smaller than `growth` says grows first. */
+  async openAndFence(
+    id: ComponentId,
+    fence: Fence,
+    growth?: Growth,
+    onProgress?: () => void,
+  ): Promise<FenceResult> {
     const { fencing } = this;
     fencing.set(id, (fencing.get(id) ?? 0) + 1);
     try {
       this.closeIfSpent(id);
-      return await (await this.open(id)).fence(fence);
+      const component = await this.open(id);
+      const isNewWriter = compareFences(fence, component.meta.fence) > 0;
+      const result = await component.fence(fence);
+      const { reservation, meta } = component;
+      if (growth !== undefined && growth.sizeBytes > meta.sizeBytes) {
+        await reservation.set(growth, onProgress);
+        return await (await this.reopenGrown(id, component, growth.sizeBytes)).fence(fence);
+      }
+      // An earlier writer has reserved space for a size that it did not commit.
+      if (isNewWriter && reservation.isTaken) reservation.set(meta).catch(() => undefined);
+      return result;
     } finally {
       const left = (fencing.get(id) ?? 1) - 1;
       if (left > 0) fencing.set(id, left);
@@ -126,7 +144,23 @@ export class OpenComponents {
     await Promise.allSettled(unrecorded.map(async (id) => (await this.openFiles(id)).close()));
   }
 
-  private open(id: ComponentId): Promise<OpenComponent> {
+  /** An open component never changes its size. For its writer this is like a restart of the daemon. */
+  private async reopenGrown(
+    id: ComponentId,
+    component: OpenComponent,
+    sizeBytes: number,
+  ): Promise<OpenComponent> {
+    if (this.ready.get(id) === component) {
+      this.closeIfSpent(id);
+      this.forget(id);
+      if (!component.isSpent) void this.close(id, component);
+      const grown = await this.open(id, sizeBytes);
+      if (grown.meta.sizeBytes >= sizeBytes) return grown;
+    }
+    throw new HoldfastError('unreachable', `component ${id} was closed while it grew`);
+  }
+
+  private open(id: ComponentId, growToBytes?: number): Promise<OpenComponent> {
     // A component opened now would not know of the writes that its closing predecessor still has in flight.
     // `unreachable` makes the writer retry, and then the next daemon answers.
     if (this.isStopped) {
@@ -135,7 +169,7 @@ export class OpenComponents {
     }
     const existing = this.opened.get(id);
     if (existing !== undefined) return existing;
-    const opening = this.openFiles(id).then((component) => {
+    const opening = this.openFiles(id, growToBytes).then((component) => {
       // The device may have been marked failed meanwhile.
       if (this.opened.get(id) === opening) this.ready.set(id, component);
       else void this.close(id, component);
@@ -149,9 +183,10 @@ export class OpenComponents {
     return opening;
   }
 
-  private async openFiles(id: ComponentId): Promise<OpenComponent> {
+  private async openFiles(id: ComponentId, growToBytes?: number): Promise<OpenComponent> {
     while (this.closing.has(id)) await this.closing.get(id);
     const { pool, clock, timeoutMs } = this.options;
+    if (growToBytes !== undefined) await commitGrowth(pool.holding(id).disk, id, growToBytes);
     const component = await openComponent(
       pool.holding(id).disk,
       id,

@@ -3,6 +3,7 @@
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { ComponentId, HostId } from '../../model/ids.ts';
+import { compareFences } from '../../model/record.ts';
 import type { TypedPeer, TypedReply } from '../../peer/typed-peer.ts';
 import { releaseBuffer } from '../../ports/buffers.ts';
 import { DiskError, type LocalDisk } from '../../ports/disk.ts';
@@ -17,6 +18,7 @@ import {
   type FlushComponent,
   type QueryEmpty,
   type ReadComponent,
+  type ReserveComponent,
   type WriteComponent,
   type ZeroComponent,
 } from '../block/messages.ts';
@@ -62,6 +64,7 @@ export class ComponentServer {
     peer.on('component.take', (from, request, _payload, reply) =>
       this.openAndFence(from, request, reply),
     );
+    peer.on('component.reserve', (_from, body, _payload, reply) => this.reserve(body, reply));
     peer.on('component.read', (_from, request, _payload, reply) => this.read(request, reply));
     peer.on('component.empty', (_from, request, _payload, reply) => this.empty(request, reply));
     peer.on('component.write', (_from, request, bytes, reply) => this.write(request, bytes, reply));
@@ -176,6 +179,21 @@ export class ComponentServer {
     });
   }
 
+  private reserve({ component: id, fence, ...growth }: ReserveComponent, reply: Reply): void {
+    const { pool, scheduler } = this.options;
+    const component = this.usable(id, reply);
+    if (component === null) return;
+    const device = pool.holding(id);
+    this.respond(reply, id, device, async () => {
+      if (compareFences(fence, component.meta.fence) !== 0) {
+        throw new HoldfastError('fenced', `component ${id} was opened by another writer`);
+      }
+      const ended = scheduler.began(device.disk, reply.working);
+      await component.reservation.set(growth, () => reply.working()).finally(() => ended(false));
+      return [null];
+    });
+  }
+
   private abandon(id: ComponentId, reply: Reply): void {
     const { pool, inventory } = this.options;
     const device = pool.holding(id);
@@ -200,13 +218,15 @@ export class ComponentServer {
     reply: TypedReply<FenceResponse>,
   ): void {
     const { pool, open, scheduler, log } = this.options;
-    const { component: id, fence } = request;
+    const { component: id, fence, growth } = request;
     const device = pool.holding(id);
     this.respond(reply, id, device, async () => {
       // Fencing waits for the requests that an older writer has in flight.
       const mayAwaitSync = () => open.get(id)?.isOnlyReading !== true;
       const ended = scheduler.began(device.disk, reply.working, mayAwaitSync);
-      const { response, regions } = await open.openAndFence(id, fence).finally(() => ended(false));
+      const { response, regions } = await open
+        .openAndFence(id, fence, growth, () => reply.working())
+        .finally(() => ended(false));
       open.writers.set(id, from);
       log.debug(`${from} opened and fenced component ${id}`, { mayHaveLost: response.mayHaveLost });
       const hasFailedSync = open.failedSyncs.has(id);

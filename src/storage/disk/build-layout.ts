@@ -67,6 +67,7 @@ export class LayoutBuilder {
       clock,
       timings,
       fence,
+      isThick: layout.blueprint.thick === true,
       onFault: (replica, fault, error) => this.inSync.onFault(replica, fault, error),
       onLoss: (replica) => this.inSync.onLoss(replica),
       onRefused: (replica, error) => this.inSync.onRefused(replica, error),

@@ -17,6 +17,7 @@ import { createRangeLocks } from '../mirror/range-locks.ts';
 import type { Replica } from '../mirror/replica.ts';
 import { LayoutBuilder } from './build-layout.ts';
 import { DiskState, stopped } from './disk-state.ts';
+import { DiskGrowth } from './grow.ts';
 import { InSyncSet } from './in-sync-set.ts';
 import { LayoutChanges } from './layout-changes.ts';
 import type { DiskOptions, DiskResync, FillProgress, OpenDisk } from './open-disk.ts';
@@ -48,6 +49,7 @@ export async function openDisk(options: DiskOptions): Promise<OpenDisk> {
 class Disk implements OpenDisk {
   readonly object: ObjectId;
   private readonly state: DiskState;
+  private readonly changes: RecordChanges;
   private readonly inSync: InSyncSet;
   private readonly resyncer: Resyncer;
   private readonly builder: LayoutBuilder;
@@ -68,6 +70,7 @@ class Disk implements OpenDisk {
     this.state = new DiskState(options);
     const { state } = this;
     const changes = new RecordChanges(state);
+    this.changes = changes;
     const schedulePoll = () => this.resyncer.schedulePoll();
     this.inSync = new InSyncSet(state, changes, {
       fenced: () => this.abandon(),
@@ -251,6 +254,12 @@ class Disk implements OpenDisk {
 
   removeMirror(gone: ReadonlySet<ComponentId>): Promise<void> {
     return this.layoutChanges.removeMirror(gone);
+  }
+
+  async grow(sizeBytes: number, isOvercommitted: boolean): Promise<void> {
+    if (sizeBytes <= this.sizeBytes) return;
+    const growth = new DiskGrowth(this.state, this.changes, sizeBytes);
+    await this.layoutChanges.alone(() => growth.run(isOvercommitted));
   }
 
   async restripe(target: Blueprint, makeComponents: () => Promise<void>): Promise<void> {

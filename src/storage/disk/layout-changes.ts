@@ -139,7 +139,8 @@ export class LayoutChanges {
     onEvent('copyRemoved', `Removed the replica of ${name} on ${hostsOf(components)}`);
   }
 
-  private async alone<T>(change: () => Promise<T>): Promise<T> {
+  /** Runs a change during which no other begins. */
+  async alone<T>(change: () => Promise<T>): Promise<T> {
     this.assertNone();
     this.isUnderWay = true;
     try {

@@ -78,6 +78,8 @@ export interface OpenDisk extends BlockDevice {
   /** Puts a component that exists and holds nothing yet in the place of one that is not in sync. Rejects with
    * `conflict` if the old one is in sync or resyncing, and with the error of the record's change. */
   replaceReplica(old: ComponentId, added: Component): Promise<void>;
+  /** Grows the disk in place. Rejects with `conflict` during another layout change, and with `no-capacity`. */
+  grow(sizeBytes: number, isOvercommitted: boolean): Promise<void>;
   /** Returns a suffix for the name of a new component. None is given twice, whoever opens the disk. */
   newSuffix(): string;
   /** Adds a mirror of components that exist and hold nothing yet. Rejects as `replaceReplica` does. */

@@ -10,6 +10,7 @@ import {
   components,
   type DiskRecord,
   type Fence,
+  stripeSizeBytes,
   underPolicy,
 } from '../../model/record.ts';
 
@@ -52,6 +53,8 @@ export function replaced(
   const named = components(current.blueprint).map(({ id }) => id);
   if (named.includes(added.id)) return current;
   if (!named.includes(old) || current.inSync.includes(old)) return null;
+  const former = components(current.blueprint).find(({ id }) => id === old);
+  if (added.sizeBytes < (former?.sizeBytes ?? 0)) return null; // the disk has grown meanwhile
   const mirrors = current.blueprint.mirrors.map(({ stripes }) => ({
     stripes: stripes.map((component) => (component.id === old ? added : component)),
   }));
@@ -70,6 +73,7 @@ export function withMirror(
   const named = new Set(components(blueprint).map(({ id }) => id));
   if (stripes.every(({ id }) => named.has(id))) return current;
   if (blueprint.mirrors[0]?.stripes.length !== stripes.length) return null;
+  if (!isLargeEnough(stripes, blueprint, current)) return null;
   return {
     ...current,
     blueprint: { ...blueprint, mirrors: [...blueprint.mirrors, { stripes }] },
@@ -100,6 +104,7 @@ export function withoutMirror(
 export function withTarget(current: DiskRecord, fence: Fence, next: Blueprint): DiskRecord | null {
   assertFence(current, fence);
   if (current.next !== undefined) return isSameLayout(current.next, next) ? current : null;
+  if (!next.mirrors.every(({ stripes }) => isLargeEnough(stripes, next, current))) return null;
   return { ...current, next };
 }
 
@@ -140,6 +145,44 @@ export function swapped(
   if (next.mirrors.length < wanted) return null;
   const blueprint = underPolicy(next, current.policy);
   return { ...withoutNext(current), blueprint, inSync };
+}
+
+/** Gives the disk and its components a larger size. Returns `current` itself if it has that. Null: a target layout is
+ * being filled, or an in-sync component has not `reserved` the space. */
+export function grown(
+  current: DiskRecord,
+  fence: Fence,
+  growth: {
+    readonly sizeBytes: number;
+    readonly reserved: ReadonlySet<ComponentId>;
+    readonly isOvercommitted: boolean;
+  },
+): DiskRecord | null {
+  assertFence(current, fence);
+  const { sizeBytes, reserved, isOvercommitted } = growth;
+  const { blueprint, next, inSync } = current;
+  if (current.sizeBytes >= sizeBytes) return current;
+  if (next !== undefined || !inSync.every((id) => reserved.has(id))) return null;
+  const mirrors = blueprint.mirrors.map(({ stripes }) => ({
+    stripes: stripes.map((one, stripe): Component => {
+      const bytes = stripeSizeBytes(sizeBytes, blueprint.stripeBytes, stripes.length, stripe);
+      return bytes > one.sizeBytes ? { ...one, sizeBytes: bytes, grown: true } : one;
+    }),
+  }));
+  const overcommitted = isOvercommitted ? ({ overcommitted: true } as const) : {};
+  return { ...current, sizeBytes, blueprint: { ...blueprint, mirrors }, ...overcommitted };
+}
+
+/** False for components that were planned before the disk grew. */
+function isLargeEnough(
+  stripes: readonly Component[],
+  { stripeBytes }: Blueprint,
+  { sizeBytes }: DiskRecord,
+): boolean {
+  return stripes.every(
+    (one, stripe) =>
+      one.sizeBytes >= stripeSizeBytes(sizeBytes, stripeBytes, stripes.length, stripe),
+  );
 }
 
 function withoutNext(current: DiskRecord): DiskRecord {

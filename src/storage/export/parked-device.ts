@@ -4,7 +4,7 @@
 import type { BlockDevice } from '../block/block-device.ts';
 
 export class ParkedDevice implements BlockDevice {
-  readonly sizeBytes: number;
+  private readonly parkedBytes: number;
   private readonly couldUnmap: boolean;
   private readonly readsZeros: boolean;
   private disk: BlockDevice | null = null;
@@ -14,8 +14,12 @@ export class ParkedDevice implements BlockDevice {
    * and the migration replaces what it has read. */
   constructor(sizeBytes: number, canUnmap: boolean, readsZeros = false) {
     this.readsZeros = readsZeros;
-    this.sizeBytes = sizeBytes;
+    this.parkedBytes = sizeBytes;
     this.couldUnmap = canUnmap;
+  }
+
+  get sizeBytes(): number {
+    return this.disk?.sizeBytes ?? this.parkedBytes;
   }
 
   get canUnmap(): boolean {

@@ -76,6 +76,17 @@ export function createServedDisks(options: DiskOpenerOptions): ServedDisks {
       openLate: (name) => vm.openLate(name),
       openSpare: (target, onWritesLost) => vm.openSpare(target, onWritesLost),
       closeDisk: (name) => vm.closeDisk(name),
+      growable(name) {
+        const found = vm.exports.find((one) => one.name === name);
+        if (found === undefined) return null;
+        const { disk, server } = found;
+        return {
+          object: disk.object,
+          sizeBytes: disk.sizeBytes,
+          grow: (...growth) => disk.grow(...growth),
+          disconnectClients: () => server.disconnect(),
+        };
+      },
       activity: () => vm.activity(),
       io: () => vm.exports.map(({ name, server }) => ({ disk: name, ...server.io })),
       checkpoint: () => vm.checkpoint(),

@@ -5,7 +5,7 @@
 // is resent. Writes in flight never overlap, so resending is idempotent. A fault that persists, or is not transient, is
 // reported to the disk, which decides through the object's register whether the replica stays in the in-sync set.
 
-import type { HoldfastError } from '../../model/errors.ts';
+import { HoldfastError } from '../../model/errors.ts';
 import { limits, type Timings } from '../../model/limits.ts';
 import { LinkedList, type ListNode } from '../../model/linked-list.ts';
 import type { Component, Fence } from '../../model/record.ts';
@@ -58,7 +58,7 @@ const lastReplicaRetryMs = 500;
 
 export class Replica {
   state: ReplicaState;
-  readonly component: Component;
+  component: Component;
   /** The component is open and has no fault, so it can serve reads. */
   isReady = false;
   /** The replica is about to be replaced by another component, or removed without a replacement. */
@@ -97,6 +97,7 @@ export class Replica {
     readonly clock: Clock;
     readonly timings: Timings;
     readonly fence: Fence;
+    readonly isThick?: boolean;
     readonly onFault: (replica: Replica, fault: ReplicaFault, error: HoldfastError | null) => void;
     readonly onLoss: (replica: Replica) => LossDecision;
     /** The device has refused a write. Returns whether the replica stays all the same. */
@@ -148,6 +149,14 @@ export class Replica {
     this.isReady = false;
   }
 
+  /** Takes the component's new size from the record. The replica is not ready until it has been opened with that. */
+  grow(component: Component): void {
+    if (component.sizeBytes === this.component.sizeBytes) return;
+    this.component = component;
+    const reason = new HoldfastError('fenced', `component ${component.id} has to grow`);
+    if (this.isReady) this.fault(reason, this.options.clock.now());
+  }
+
   /** Opens the component and fences off older writers. `regions` are those whose write-intent bits are set. */
   openAndFence(
     done: (
@@ -160,7 +169,10 @@ export class Replica {
     if (this.ended) return;
     const { timings, fence, clock } = this.options;
     const sentAtMs = clock.now();
-    const body = { component: this.component.id, fence: { epoch: fence.epoch, open: fence.open } };
+    const { id, sizeBytes, grown } = this.component;
+    const thick = this.options.isThick === true ? ({ thick: true } as const) : {};
+    const growth = grown === true ? { growth: { sizeBytes, ...thick } } : {};
+    const body = { component: id, fence: { epoch: fence.epoch, open: fence.open }, ...growth };
     this.peer.request(
       this.component.host,
       'component.take',
@@ -170,6 +182,7 @@ export class Replica {
       (error, response, payload) => {
         if (this.ended) return;
         if (error !== null) return done(error, false, new RegionSet(), false);
+        if (sizeBytes !== this.component.sizeBytes) return this.openAndFence(done);
         this.confirm(sentAtMs);
         this.token = response.token;
         this.hostReportsFailedSync = response.hasFailedSync === true;

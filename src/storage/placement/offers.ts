@@ -179,7 +179,7 @@ function spread(
 }
 
 /** How much more may be provisioned on the device for such a replica. A full device is never overcommitted. */
-function roomOn(device: PlacementDevice, { mayOvercommit, isNew }: ReplicaShape): number {
+export function roomOn(device: PlacementDevice, { mayOvercommit, isNew }: ReplicaShape): number {
   const { overcommit, totalBytes = 0, placedBytes = 0 } = device;
   const freeBytes = availableBytesOn(device);
   if (overcommit === undefined || freeBytes <= 0) return freeBytes;

@@ -10,6 +10,7 @@ import { BlockChecksums, PageCache } from '../component/block-checksums.ts';
 import { BlockReads, UnreadableError } from '../component/block-reads.ts';
 import { EmptyRanges } from '../component/empty-ranges.ts';
 import { dataPath, headerPath } from '../component/files.ts';
+import { inUsualLayout } from '../component/growth/extents.ts';
 import { type ComponentMeta, decodeSlots, slotBytes } from '../component/meta.ts';
 import type { WriteIntent } from '../component/write-intent.ts';
 import type { ComponentFacts, SalvagedPiece } from './messages.ts';
@@ -31,7 +32,7 @@ export async function withReader<T>(
     const { meta } = decodeSlots(slots, id);
     const data = await disk.open(dataPath(id), { create: false });
     try {
-      return await use(new ComponentReader(disk, meta, header, data));
+      return await use(new ComponentReader(disk, meta, header, inUsualLayout(data, meta)));
     } finally {
       await data.close();
     }

@@ -77,6 +77,7 @@ export const declaredRoles: Readonly<Record<Requirement, readonly string[]>> = {
     'POST /v1/vms/:vm/console/input',
     'GET /v1/vms/:vm/console/websocket',
     'POST /v1/vms/:vm/disks/:disk/move',
+    'POST /v1/vms/:vm/disks/:disk/resize',
     'POST /v1/vms/:vm/disks/:disk/policy',
     'GET /v1/vms/:vm/logs',
     'POST /v1/vms/:vm/migrate',

@@ -49,6 +49,13 @@ export class ImageIo {
     return this.#call('flush', 'flush');
   }
 
+  async grow(sizeBytes: number): Promise<void> {
+    if (sizeBytes < (await sizeOf(this.#image))) {
+      throw new HoldfastError('bad-request', `image ${this.#name} cannot shrink`);
+    }
+    await this.#call('resize', 'resize', sizeBytes);
+  }
+
   /** In units of whole objects. */
   async allocated(offset: number, length: number): Promise<Extent[]> {
     this.#assertInside(offset, length);
@@ -84,7 +91,7 @@ export class ImageIo {
   }
 
   async #call(
-    name: 'read' | 'write' | 'zero' | 'flush' | 'extents',
+    name: 'read' | 'write' | 'zero' | 'flush' | 'extents' | 'resize',
     verb: string,
     ...args: unknown[]
   ): Promise<void> {

@@ -85,6 +85,7 @@ export class Service {
       write: (offset, data) => io((image) => image.write(offset, data)),
       zero: (offset, length) => io((image) => image.zero(offset, length)),
       flush: () => io((image) => image.flush()),
+      grow: (sizeBytes) => io((image) => image.grow(sizeBytes)),
       allocated: (offset, length) => io((image) => image.allocated(offset, length)),
       close: () => io((image) => image.close()),
     };

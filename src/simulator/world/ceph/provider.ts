@@ -177,7 +177,6 @@ export class VirtualProvider implements ImageProvider {
     );
     opening.catch(() => session.close());
     await opening;
-    if (!readOnly) session.use();
     return this.#opened(session, readOnly);
   }
 
@@ -188,6 +187,12 @@ export class VirtualProvider implements ImageProvider {
   #opened(session: ImageSession, isReadOnly: boolean): OpenImage {
     const { image } = session;
     const fenced = refuse('storage-refused', `the client of image ${image.name} is blocklisted`);
+    // A client that only resizes the image may do so beside the guest.
+    let isUsed = isReadOnly;
+    const use = () => {
+      if (!isUsed) session.use();
+      isUsed = true;
+    };
     const write = (offset: number, length: number, data: Uint8Array | null) =>
       this.#timed<void>('write', 'write', (finish) => {
         if (isReadOnly || offset + length > image.sizeBytes) {
@@ -195,18 +200,24 @@ export class VirtualProvider implements ImageProvider {
             refuse('bad-request', `image ${image.name} cannot be written at ${offset}`),
           );
         }
+        use();
         session.write(offset, length, data, (isFenced) => finish(isFenced ? fenced : () => {}));
       });
     return {
       sizeBytes: image.sizeBytes,
       client: session.client.address,
       read: (offset, length) =>
-        this.#timed('read', 'read', (finish) =>
-          session.read(offset, length, (data) => finish(data === null ? fenced : () => data)),
-        ),
+        this.#timed('read', 'read', (finish) => {
+          use();
+          session.read(offset, length, (data) => finish(data === null ? fenced : () => data));
+        }),
       write: (offset, data) => write(offset, data.length, data),
       zero: (offset, length) => write(offset, length, null),
       flush: async () => {},
+      grow: (sizeBytes) =>
+        this.#timed('grow', 'write', (finish) =>
+          session.resize(sizeBytes, (isFenced) => finish(isFenced ? fenced : () => {})),
+        ),
       allocated: (offset, length) =>
         this.#timed('allocated', 'read', (finish) =>
           session.read(offset, 1, (data) =>

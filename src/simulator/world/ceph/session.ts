@@ -88,6 +88,15 @@ export class ImageSession {
     });
   }
 
+  /** Like Ceph, it sets the size whatever that is by then. */
+  resize(sizeBytes: number, done: (isFenced: boolean) => void): void {
+    const { image } = this;
+    const set = () => {
+      image.sizeBytes = sizeBytes;
+    };
+    this.#request({ groups: [image.headerGroup], kind: 'write' }, set, done);
+  }
+
   /** Gives up the watch and the lock, which a process that is killed does not. */
   close(done: () => void = () => {}): void {
     this.#isClosed = true;

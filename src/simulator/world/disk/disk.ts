@@ -61,6 +61,8 @@ export class VirtualDisk implements Device {
   readonly doubts = new Set<string>();
   #run = 0;
   /** Runs that have ended although their daemon lives on: what they still ask for fails. */
+  /** The size that each file was created with. A component that has grown has its first checksums where that ends. */
+  readonly #firstSizes = new WeakMap<StoredFile, number>();
   readonly #ended = new Set<number>();
   #usedBytes = 0;
   #rotten: Rot[] = [];
@@ -199,7 +201,7 @@ export class VirtualDisk implements Device {
   corrupt(count: number): { readonly file: string; readonly offset: number }[] {
     const atRest = [...this.files].flatMap(([name, file]) => {
       if (!name.endsWith('.data')) return [];
-      const last = dataPages(file.content.sizeBytes);
+      const last = dataPages(this.#firstSizes.get(file) ?? file.content.sizeBytes);
       const held = [...file.content.indices()].filter((page) => page < last);
       return held.filter((page) => !file.dirty.has(page)).map((page) => ({ name, file, page }));
     });
@@ -355,6 +357,7 @@ export class VirtualDisk implements Device {
 
   /** False if there is no space. A file grows sparse, which takes none by itself. */
   admitResize(file: StoredFile, sizeBytes: number): boolean {
+    if (file.content.sizeBytes === 0) this.#firstSizes.set(file, sizeBytes);
     if (sizeBytes > file.content.sizeBytes && this.isFull) return false;
     const before = file.content.heldBytes;
     file.content.resize(sizeBytes, file.dirty);

@@ -3,7 +3,13 @@
 
 import { HoldfastError } from '../../../model/errors.ts';
 import type { DiskMirror } from '../../../ports/disk-mirror.ts';
-import type { DiskActivity, Guest, GuestEvent, ServedDisk } from '../../../ports/guests.ts';
+import type {
+  DiskActivity,
+  Guest,
+  GuestDiskSizes,
+  GuestEvent,
+  ServedDisk,
+} from '../../../ports/guests.ts';
 import type {
   GuestUsage,
   IncomingMigration,
@@ -116,8 +122,13 @@ export class GuestHandle implements Guest {
     if (this.#daemon.isAlive) this.#guest.kill();
   }
 
+  get diskSizes(): GuestDiskSizes {
+    return this.#guest.diskSizes.seenBy(this.#daemon, () => this.state === 'running');
+  }
+
   get mirror(): DiskMirror {
-    return this.#guest.mirror.seenBy(this.#daemon, () => this.state === 'running');
+    const sizeOf = (disk: string) => this.#guest.diskSizes.sizeOf(disk);
+    return this.#guest.mirror.seenBy(this.#daemon, () => this.state === 'running', sizeOf);
   }
 
   get incoming(): IncomingMigration | null {

@@ -15,6 +15,7 @@ import type { VirtualCeph } from '../ceph/ceph.ts';
 import { GuestImage } from '../ceph/guest-image.ts';
 import { type MachineClock, Process } from '../process.ts';
 import type { Receiver } from '../time.ts';
+import { VirtualDiskSizes } from './disk-sizes.ts';
 import type { GuestLoad } from './load.ts';
 import { VirtualMirror } from './mirror.ts';
 import {
@@ -74,6 +75,7 @@ export class VirtualGuest implements DiskWriter {
   /** A daemon has received a heartbeat since the guest was started. */
   wasHeard = false;
   readonly mirror: VirtualMirror;
+  readonly diskSizes: VirtualDiskSizes;
 
   constructor(surroundings: GuestSurroundings, launch: GuestLaunch, isIncoming = false) {
     this.vm = launch.vm;
@@ -100,6 +102,7 @@ export class VirtualGuest implements DiskWriter {
       );
     }
     this.#program = this.#newProgram();
+    this.diskSizes = new VirtualDiskSizes(surroundings, this.#program);
     this.mirror = new VirtualMirror(surroundings, this.#process, this.#program, (name) => {
       this.#images.get(name)?.session.close();
       this.#images.delete(name);

@@ -59,8 +59,8 @@ export class VirtualMirror {
     this.#failHold?.();
   }
 
-  seenBy(daemon: Process, isRunning: () => boolean): DiskMirror {
-    const { time, streams, diskBytes } = this.#with;
+  seenBy(daemon: Process, isRunning: () => boolean, sizeOf: (disk: string) => number): DiskMirror {
+    const { time, streams } = this.#with;
     const call = async <Result>(work: () => Result | Promise<Result>): Promise<Result> => {
       if (!daemon.isAlive) return new Promise(() => {});
       if (!isRunning()) throw new HoldfastError('not-running', 'the guest is not running');
@@ -71,7 +71,7 @@ export class VirtualMirror {
       get last() {
         return last();
       },
-      sizeOf: (disk) => call(() => diskBytes[numberOf(disk)] ?? 0),
+      sizeOf: (disk) => call(() => sizeOf(disk)),
       start: (disk, id, to) =>
         call(() => {
           if ('path' in to) throw new HoldfastError('guest-failed', 'files are not modelled');
@@ -82,7 +82,7 @@ export class VirtualMirror {
       progress: () =>
         call(() => {
           const { disk, startedAtMs } = this.#job as Job;
-          const totalBytes = diskBytes[numberOf(disk)] ?? 0;
+          const totalBytes = sizeOf(disk);
           const share = Math.min(1, (time.now() - startedAtMs) / copyMs);
           return { copiedBytes: Math.floor(share * totalBytes), totalBytes, isReady: share === 1 };
         }),

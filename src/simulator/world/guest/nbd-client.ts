@@ -25,6 +25,9 @@ const reconnectMs = 100;
 const none = new Uint8Array(0);
 
 export class NbdClient {
+  /** What the server said at the first handshake, and at the last. */
+  firstSizeBytes: number | null = null;
+  sizeBytes: number | null = null;
   readonly #time: VirtualTime;
   readonly #streams: LocalStreams;
   readonly #path: string;
@@ -134,7 +137,10 @@ export class NbdClient {
       this.#phase = 'export';
       this.#stream?.send(exportName);
     }
+    const { buffer, byteOffset } = this.#input;
     if (this.#phase === 'export' && this.#take(exportBytes)) {
+      this.sizeBytes = Number(new DataView(buffer, byteOffset).getBigUint64(0));
+      this.firstSizeBytes ??= this.sizeBytes;
       this.#phase = 'ready';
       this.#unservedSinceMs = null;
       for (const request of this.#requests.values()) this.#send(request);

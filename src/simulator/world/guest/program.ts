@@ -190,6 +190,10 @@ export class Program {
     this.#nextRound = time.after(0, check, this.#process);
   }
 
+  clientOf(number: number): DiskClient | undefined {
+    return this.#clients[this.#numbers.indexOf(number)];
+  }
+
   /** Adds a disk. It is read whole before it is written to, as are the disks that were there at the boot. */
   attach({ number, disk }: AttachedDisk): void {
     if (this.#isOver) return;

@@ -39,6 +39,8 @@ export interface NbdServer {
   /** Number of requests that are not answered yet. */
   readonly inFlight: number;
   readonly io: Readonly<IoCounters>;
+  /** Drops the clients, which learn the device's present size when they reconnect. */
+  disconnect(): void;
   /**
    * Disconnects all clients and stops listening. From the call on nothing more reaches the device. What the device has
    * begun completes, and its results are dropped. Clients must repeat unanswered requests; QEMU does so when the export
@@ -52,7 +54,9 @@ export async function serveNbd(options: NbdServerOptions): Promise<NbdServer> {
   const { device, log, path } = options;
   const disk: NbdExport = {
     name: options.exportName,
-    sizeBytes: device.sizeBytes,
+    get sizeBytes() {
+      return device.sizeBytes;
+    },
     readOnly: options.readOnly ?? false,
     canUnmap: device.canUnmap,
   };
@@ -123,6 +127,9 @@ export async function serveNbd(options: NbdServerOptions): Promise<NbdServer> {
     },
     get inFlight() {
       return [...connections].reduce((sum, one) => sum + one.inFlight, 0);
+    },
+    disconnect() {
+      for (const connection of [...connections]) connection.destroy();
     },
     close() {
       closing ??= (async () => {

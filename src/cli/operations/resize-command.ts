@@ -1,0 +1,65 @@
+// `holdfast disk resize`.
+
+import type { Command } from '@commander-js/extra-typings';
+import { ApiError } from '../../api/client/client.ts';
+import { resizeDisk } from '../../api/client/operations/disk-resize.ts';
+import { limits } from '../../model/limits.ts';
+import { formatSize, readSize } from '../../model/quantities.ts';
+import type { DiskResized, SizeChange } from '../../model/storage/disk-resize.ts';
+import type { OpenSession } from '../shell/command.ts';
+import { UsageError } from '../shell/failure.ts';
+import { examples, note } from '../shell/help.ts';
+import { waitForTask } from '../tasks/wait-for-task.ts';
+
+export function addResize(disk: Command, open: OpenSession): void {
+  disk
+    .command('resize')
+    .description('Grow a disk, also while its VM runs')
+    .argument('<vm>', 'name of the VM; VM/DISK may replace the first two arguments')
+    .argument('<disk>', 'name of the disk, such as disk0')
+    .argument('[size]', 'the new size, such as 40GiB, or what to add, such as +10GiB')
+    .option('--no-wait', 'return when the resize has begun')
+    .addHelpText(
+      'after',
+      note('A disk cannot shrink. Afterwards, grow the partition and file system in the guest.'),
+    )
+    .addHelpText(
+      'after',
+      examples('holdfast disk resize db disk0 40GiB', 'holdfast disk resize db/disk0 +10GiB'),
+    )
+    .action(async (first, second, third, { wait }, command) => {
+      const words = third === undefined ? [...first.split('/'), second] : [first, second, third];
+      const [vm, disk, size, extra] = words;
+      if (!vm || !disk || size === undefined || extra !== undefined) {
+        throw new UsageError('Expected VM, DISK and SIZE, such as `db disk0 40GiB`.');
+      }
+      const change = parseSizeChange(size);
+      const session = open(command);
+      const client = await session.client();
+      const begun = await resizeDisk(client, { vm, disk }, change);
+      if (!wait) return session.print(begun, () => `Resizing ${vm}/${disk}: task ${begun.id}.\n`);
+      const task = await waitForTask(session, client, begun);
+      session.print(task, () =>
+        task.error === null ? resultText(vm, task.result as DiskResized) : '',
+      );
+      if (task.error !== null) throw new ApiError(task.error);
+    });
+}
+
+function parseSizeChange(text: string): SizeChange {
+  const isRelative = text.startsWith('+');
+  const minBytes = isRelative ? limits.blockBytes : limits.minDiskBytes;
+  const size = readSize(text.slice(Number(isRelative)), {
+    minBytes,
+    maxBytes: limits.maxDiskBytes,
+  });
+  if (size.problem !== null) throw new UsageError(`Invalid size "${text}": ${size.problem}.`);
+  return isRelative ? { addBytes: size.value } : { sizeBytes: size.value };
+}
+
+function resultText(vm: string, { disk, fromBytes, sizeBytes, needsRestart }: DiskResized): string {
+  const size = formatSize(sizeBytes);
+  if (sizeBytes === fromBytes) return `${vm}/${disk} has ${size} already.\n`;
+  const later = needsRestart ? ' The guest sees that at its next start.' : '';
+  return `Resized ${vm}/${disk} from ${formatSize(fromBytes)} to ${size}.${later}\n`;
+}

@@ -1,0 +1,30 @@
+// Growing a disk: the request, and what the VM's record says meanwhile. See docs/internals/protocols/disk-resize.md.
+
+import type { JsonValue } from '../json.ts';
+
+/** Key in the runner's metadata. */
+export const diskResizeKey = 'diskResize';
+
+/** The new size, or what to add to the present one. */
+export type SizeChange = { readonly sizeBytes: number } | { readonly addBytes: number };
+
+export type DiskResized = {
+  readonly disk: string;
+  readonly fromBytes: number;
+  readonly sizeBytes: number;
+  /** The running guest could not be told. */
+  readonly needsRestart: boolean;
+};
+
+/** This disk may be larger than the VM's definition says, and than its guest knows. */
+export type PendingResize = {
+  readonly disk: string;
+  /** The Ceph client that may have a resize on its way. */
+  readonly client?: string;
+};
+
+export function readPendingResize(value: JsonValue | undefined): PendingResize | null {
+  return typeof (value as PendingResize | null | undefined)?.disk === 'string'
+    ? (value as PendingResize)
+    : null;
+}

@@ -1,0 +1,207 @@
+// The steps that grow one disk, for the holder of its VM's lock. The disk's own size decides; the VM's definition and its
+// guest follow. See docs/internals/protocols/disk-resize.md.
+
+import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
+import type { VmId } from '../../model/ids.ts';
+import { limits } from '../../model/limits.ts';
+import { formatSize } from '../../model/quantities.ts';
+import {
+  type DiskResized,
+  diskResizeKey,
+  type PendingResize,
+  readPendingResize,
+  type SizeChange,
+} from '../../model/storage/disk-resize.ts';
+import { type DiskSpec, isPathDisk, isRbdDisk, runnerService } from '../../model/vm/vm.ts';
+import type { Guest } from '../../ports/guests.ts';
+import type { GrowableDisk, SettledSize } from '../../storage/api/disk-sizes.ts';
+import type { LockedVm } from '../ceph/image-writers.ts';
+import type { RunnerContext, RunnerStorage } from '../context.ts';
+import type { ImageGrowth } from './image-growth.ts';
+
+export interface Holder {
+  readonly locked: LockedVm;
+  /** Null: the VM is off. */
+  readonly guest: Guest | null;
+  /** Rejects if the disk is not open and cannot be opened. */
+  object(name: string): Promise<GrowableDisk>;
+  /** The daemon serves this RBD image to the guest, at the size that it had then. */
+  isRelayed(name: string): boolean;
+}
+
+export function pendingResize(storage: RunnerStorage, vm: VmId): PendingResize | null {
+  const { values, lastKnown } = storage.getMetadata(
+    runnerService,
+    diskResizeKey,
+    [vm],
+    'namespace',
+  );
+  return readPendingResize((values[0] ?? lastKnown[0])?.value);
+}
+
+export class Resizer {
+  readonly #context: RunnerContext;
+  readonly #images: ImageGrowth;
+  readonly #holder: Holder;
+  #needsRestart = false;
+
+  constructor(context: RunnerContext, images: ImageGrowth, holder: Holder) {
+    this.#context = context;
+    this.#images = images;
+    this.#holder = holder;
+  }
+
+  async resize(name: string, change: SizeChange): Promise<DiskResized> {
+    const { storage } = this.#context;
+    const { locked } = this.#holder;
+    const earlier = pendingResize(storage, locked.vm);
+    if (earlier !== null) await this.settle(earlier);
+    const disk = this.#disk(name);
+    if (disk === undefined) throw this.#refused(name, 'there is no such disk');
+    const fromBytes = (await this.#sizeOf(disk)).sizeBytes;
+    const sizeBytes = this.#wanted(name, fromBytes, change);
+    const result = { disk: name, fromBytes, sizeBytes, needsRestart: false };
+    if (isPathDisk(disk)) {
+      if (sizeBytes === fromBytes) return result;
+      await this.#guestSizes(name).grow(name, sizeBytes, false);
+      this.#emit(name, fromBytes, sizeBytes);
+      return result;
+    }
+    // The definition of an image that was grown with Ceph's own tools is behind.
+    if (sizeBytes === fromBytes && disk.sizeBytes === sizeBytes) return result;
+    let pending: PendingResize | null = null;
+    const announce = async (client?: string): Promise<void> => {
+      const value = client === undefined ? { disk: name } : { disk: name, client };
+      const condition = { heldAtEpoch: locked.epoch, expected: null };
+      await storage.setMetadata(locked.vm, runnerService, diskResizeKey, value, condition);
+      pending = value;
+    };
+    const failure = await this.#grow(disk, sizeBytes, announce).then(() => null, asHoldfastError);
+    if (pending === null) throw asHoldfastError(failure);
+    const settledBytes = await this.settle(pending).catch((error: unknown) => {
+      throw this.#unfinished(name, failure, asHoldfastError(error));
+    });
+    if (failure !== null && settledBytes < sizeBytes) throw failure;
+    return { ...result, needsRestart: this.#needsRestart };
+  }
+
+  /** Brings the guest and the definition in line with the size that the disk has, and returns it. May be repeated. */
+  async settle({ disk: name, client }: PendingResize): Promise<number> {
+    const { storage } = this.#context;
+    const { locked, guest } = this.#holder;
+    const disk = this.#disk(name);
+    const size = await (disk === undefined ? null : this.#sizeOf(disk, client))?.catch(
+      (error: unknown) => {
+        if (!isError(error, 'unknown-object')) throw error;
+      },
+    );
+    if (disk === undefined || size === undefined || isPathDisk(disk)) {
+      await storage.diskSizes.settle(locked.vm, locked.epoch, null);
+      return 0;
+    }
+    const { sizeBytes } = size;
+    if (guest !== null && guest.disks?.includes(name) !== false) {
+      await this.#tellGuest(disk, sizeBytes).catch((error: unknown) => {
+        if (!isError(error, 'guest-failed')) throw error;
+        const text = `${locked.name} sees the new size of ${name} only at its next start`;
+        this.#context.log.warn(`${text}: ${error.message}`, { vm: locked.vm });
+        this.#needsRestart = true;
+      });
+    }
+    await storage.diskSizes.settle(locked.vm, locked.epoch, size);
+    if (sizeBytes > disk.sizeBytes) this.#emit(name, disk.sizeBytes, sizeBytes);
+    return sizeBytes;
+  }
+
+  async #grow(
+    disk: DiskSpec,
+    sizeBytes: number,
+    announce: (client?: string) => Promise<void>,
+  ): Promise<void> {
+    const { locked } = this.#holder;
+    if (isRbdDisk(disk)) {
+      if (!this.#holder.isRelayed(disk.name)) {
+        return this.#images.grow(locked, disk, sizeBytes, announce);
+      }
+      throw new HoldfastError('conflict', `${locked.name}/${disk.name} has just moved to Ceph`, {
+        todo: 'Migrate or reboot the VM first, so that it opens the image itself.',
+      });
+    }
+    const object = await this.#holder.object(disk.name);
+    const { diskSizes } = this.#context.storage;
+    const { isOvercommitted } = diskSizes.check(locked.vm, disk.name, sizeBytes);
+    await announce();
+    await object.grow(sizeBytes, isOvercommitted);
+  }
+
+  async #tellGuest(disk: DiskSpec, sizeBytes: number): Promise<void> {
+    const { name } = disk;
+    const sizes = this.#holder.guest?.diskSizes;
+    if (sizes === undefined || this.#holder.isRelayed(name)) {
+      throw new HoldfastError('guest-failed', 'its disk cannot be resized while it runs');
+    }
+    if ((await sizes.sizeOf(name)) >= sizeBytes) return;
+    const isServed = !isRbdDisk(disk);
+    if (isServed) (await this.#holder.object(name)).disconnectClients();
+    await sizes.grow(name, sizeBytes, isServed);
+  }
+
+  async #sizeOf(disk: DiskSpec, client?: string): Promise<SettledSize> {
+    if (isPathDisk(disk)) {
+      return { image: disk.path, sizeBytes: await this.#guestSizes(disk.name).sizeOf(disk.name) };
+    }
+    if (isRbdDisk(disk)) {
+      const sizeBytes = await this.#images.settledSize(this.#holder.locked, disk, client);
+      return { image: disk.image, sizeBytes };
+    }
+    const { object, sizeBytes } = await this.#holder.object(disk.name);
+    return { object, sizeBytes };
+  }
+
+  #guestSizes(name: string): NonNullable<Guest['diskSizes']> {
+    const { guest, locked } = this.#holder;
+    if (guest?.diskSizes !== undefined) return guest.diskSizes;
+    const text = `${locked.name}/${name} is at a path, and grows only while its VM runs`;
+    const todo = 'Start the VM, or grow the file with `qemu-img resize` while the VM is off.';
+    throw new HoldfastError('not-running', text, { todo });
+  }
+
+  #wanted(name: string, fromBytes: number, change: SizeChange): number {
+    const { blockBytes, maxDiskBytes } = limits;
+    const exact = 'addBytes' in change ? fromBytes + change.addBytes : change.sizeBytes;
+    if (exact === fromBytes) return exact;
+    const sizeBytes = Math.ceil(exact / blockBytes) * blockBytes;
+    if (sizeBytes < fromBytes) {
+      const why = `it has ${formatSize(fromBytes)}, and a disk cannot shrink to ${formatSize(exact)}`;
+      throw this.#refused(name, why);
+    }
+    if (sizeBytes <= maxDiskBytes) return sizeBytes;
+    throw this.#refused(name, `a disk has at most ${formatSize(maxDiskBytes)}`);
+  }
+
+  #disk(name: string): DiskSpec | undefined {
+    const view = this.#context.storage.vm(this.#holder.locked.vm);
+    return view?.spec.disks.find((one) => one.name === name);
+  }
+
+  #refused(name: string, why: string): HoldfastError {
+    const text = `Cannot resize ${this.#holder.locked.name}/${name}: ${why}`;
+    return new HoldfastError('bad-request', text, { todo: '' });
+  }
+
+  #unfinished(name: string, failure: HoldfastError | null, error: HoldfastError): HoldfastError {
+    const vm = this.#holder.locked.name;
+    const text =
+      failure === null
+        ? `${vm}/${name} has grown, but its guest or its definition does not show that yet: ${error.message}`
+        : `It is unknown whether ${vm}/${name} has grown: ${failure.message}`;
+    const todo = `Holdfast keeps trying to settle this. Check \`holdfast disk list ${vm}\` before you repeat a resize with +SIZE.`;
+    return new HoldfastError('outcome-unknown', text, { todo });
+  }
+
+  #emit(disk: string, fromBytes: number, sizeBytes: number): void {
+    const { locked } = this.#holder;
+    const text = `${locked.name}/${disk} grew from ${formatSize(fromBytes)} to ${formatSize(sizeBytes)}`;
+    this.#context.emit('vm.diskResized', text, locked, { disk, fromBytes, sizeBytes });
+  }
+}
