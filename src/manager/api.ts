@@ -53,7 +53,7 @@ import type { VmPlanOf } from './plan/vm-plan.ts';
 import type { Upgrade } from './settings/upgrade.ts';
 import type { Tasks } from './tasks/tasks.ts';
 import type { VmCondition } from './vm/condition.ts';
-import type { DiskSettingsChanges } from './vm/devices/machine.ts';
+import type { CdromChange, DiskSettingsChanges } from './vm/devices/machine.ts';
 import type { HardwareRequest } from './vm/hardware.ts';
 import type { VmImport } from './vm/import.ts';
 import type { VmInfo } from './vm/info.ts';
@@ -352,7 +352,7 @@ export interface Manager extends VmRecoverer {
   rebootVm(nameOrId: string): Promise<VmInfo>;
   /** Presses the reset button. */
   resetVm(nameOrId: string): Promise<VmInfo>;
-  setCdromEjected(nameOrId: string, ejected: boolean, condition?: VmCondition): Promise<VmInfo>;
+  setCdromEjected(nameOrId: string, change: CdromChange, condition?: VmCondition): Promise<VmInfo>;
   /** Resolves when the guest's process runs. `on`: the host to start it on. */
   startVm(nameOrId: string, options: { readonly on?: HostId }): Promise<VmInfo>;
   /** Asks the guest to shut down; kills it after a grace period, or at once with `force`. */

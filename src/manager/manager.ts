@@ -3,7 +3,7 @@
 
 import type { Ha } from '../ha/api.ts';
 import { collect, inSlices } from '../ha/capacity/slices.ts';
-import { asHoldfastError, HoldfastError, isError } from '../model/errors.ts';
+import { HoldfastError } from '../model/errors.ts';
 import type { HostId } from '../model/ids.ts';
 import type { Timings } from '../model/limits.ts';
 import type { ClusterSettings } from '../model/operations/settings.ts';
@@ -44,7 +44,7 @@ import { createVmChanges } from './vm/change.ts';
 import { specCheck, type VmCondition } from './vm/condition.ts';
 import { createVmControl } from './vm/control.ts';
 import { createVmCreation } from './vm/create.ts';
-import { changeLive } from './vm/devices/live-change.ts';
+import { createLiveChanges } from './vm/devices/live-change.ts';
 import { IdempotentCreation } from './vm/idempotency.ts';
 import { createVmImports, finishedImport } from './vm/import.ts';
 import { assertAccessible, createInUseChecks } from './vm/in-use.ts';
@@ -168,23 +168,6 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
     events.emit('vm.removed', `VM ${view.name} was removed`, { vm: view.vm, name: view.name });
   }
 
-  async function setCdromEjected(
-    nameOrId: string,
-    ejected: boolean,
-    condition?: VmCondition,
-  ): Promise<VmInfo> {
-    const { vm, name } = find(nameOrId);
-    await changes.setCdromEjected(find(vm), ejected, condition);
-    await control(find(vm), 'syncCdrom').catch((error: unknown) => {
-      if (isError(error, 'not-running')) return;
-      const { code, message } = asHoldfastError(error, 'internal');
-      throw new HoldfastError(code, `Cannot change the CD-ROM of running VM ${name}: ${message}`, {
-        todo: 'The change takes effect at its next start, or when you repeat the command.',
-      });
-    });
-    return again(vm);
-  }
-
   /** Returns the VM as it is after the work. */
   async function after(
     nameOrId: string,
@@ -258,15 +241,9 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
       return keys.once(request.idempotency, begin, finishedImport);
     },
     ...createVmRecoverer({ storage, views, imports, create }),
-    async changeVm(nameOrId, change, condition) {
-      const view = find(nameOrId);
-      await changes.change(view, change, condition);
-      const warning = await changeLive(find(view.vm), change, control);
-      return { ...again(view.vm), ...warning };
-    },
+    ...createLiveChanges({ views, changes, control }),
     rebootVm: (nameOrId) => after(nameOrId, (view) => control(view, 'reboot')),
     resetVm: (nameOrId) => after(nameOrId, (view) => control(view, 'reset')),
-    setCdromEjected,
     startVm: (nameOrId, { on }) => power.start(nameOrId, on),
     stopVm: (nameOrId, { force }) => power.stop(nameOrId, force),
     serveDisk,

@@ -79,7 +79,8 @@ export interface ApiClient {
   hosts(): Promise<readonly HostReply[]>;
   /** Removes a host permanently. The host must be down. */
   removeHost(name: string, options?: { readonly force?: boolean }): Promise<void>;
-  vms(): Promise<readonly VmReply[]>;
+  /** With `tags`, only the VMs that have them all. */
+  vms(tags?: readonly string[]): Promise<readonly VmReply[]>;
   vm(nameOrId: string): Promise<VmDetailReply>;
   createVm(body: VmRequestBody): Promise<VmReply>;
   startVm(nameOrId: string, options?: { readonly on?: string }): Promise<VmReply>;
@@ -87,7 +88,7 @@ export interface ApiClient {
   changeVm(nameOrId: string, change: VmChangeBody, condition?: Precondition): Promise<VmReply>;
   rebootVm(nameOrId: string): Promise<VmReply>;
   resetVm(nameOrId: string): Promise<VmReply>;
-  setCdromEjected(nameOrId: string, ejected: boolean): Promise<VmReply>;
+  setCdromEjected(nameOrId: string, ejected: boolean, drive?: string): Promise<VmReply>;
   setRequired(
     nameOrId: string,
     disk: string,
@@ -208,7 +209,8 @@ export function createClient(sockets: readonly string[], options: ClientOptions 
     answeringSocket,
     cluster: () => ask('/v1/cluster'),
     hosts: () => ask('/v1/hosts'),
-    vms: () => ask('/v1/vms'),
+    vms: (tags) =>
+      ask(tags === undefined ? '/v1/vms' : `/v1/vms?tags=${encodeURIComponent(tags.join(','))}`),
     vm: (nameOrId) => ask(vmPath(nameOrId)),
     createVm: (body) => command('POST', '/v1/vms', body),
     startVm: (nameOrId, body = {}) => command('POST', `${vmPath(nameOrId)}/start`, body),
@@ -217,8 +219,8 @@ export function createClient(sockets: readonly string[], options: ClientOptions 
       command('PATCH', vmPath(nameOrId), change, condition),
     rebootVm: (nameOrId) => command('POST', `${vmPath(nameOrId)}/reboot`, {}),
     resetVm: (nameOrId) => command('POST', `${vmPath(nameOrId)}/reset`, {}),
-    setCdromEjected: (nameOrId, ejected) =>
-      command('POST', `${vmPath(nameOrId)}/cdrom`, { ejected }),
+    setCdromEjected: (nameOrId, ejected, drive) =>
+      command('POST', `${vmPath(nameOrId)}/cdrom`, { ejected, ...(drive && { drive }) }),
     setRequired: (nameOrId, disk, required, condition) =>
       command('POST', `${vmPath(nameOrId)}/required`, { disk, required }, condition),
     setBoot: (nameOrId, boot) => command('POST', `${vmPath(nameOrId)}/boot`, { boot }),

@@ -6,6 +6,7 @@ import { createVmTask, vmActionTask } from '../../manager/tasks/vm-tasks.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { hostId } from '../../model/ids.ts';
 import { NothingSchema } from '../schema/common.ts';
+import { VmListQuerySchema } from '../schema/hardware/machine.ts';
 import { type VmDetailReply, VmDetailSchema, VmInfoSchema, type VmReply } from '../schema/vm.ts';
 import { CdromRequestSchema, VmChangeSchema } from '../schema/vm-change.ts';
 import {
@@ -41,8 +42,14 @@ function act(
 function addInventoryRoutes(app: App, manager: Manager): void {
   app.get(
     '/v1/vms',
-    { schema: { summary: 'List the VMs.', returns: [VmInfoSchema] } },
-    (): Promise<readonly VmReply[]> => manager.listVms(),
+    {
+      schema: { summary: 'List the VMs.', querystring: VmListQuerySchema, returns: [VmInfoSchema] },
+    },
+    async (request): Promise<readonly VmReply[]> => {
+      const vms = await manager.listVms();
+      const tags = request.query.tags?.split(',');
+      return tags ? vms.filter(({ spec }) => tags.every((tag) => spec.tags?.includes(tag))) : vms;
+    },
   );
   app.get(
     '/v1/vms/:vm',
@@ -221,9 +228,10 @@ function addSettingsRoutes(app: App, manager: Manager): void {
       },
     },
     (request, reply): Promise<VmReply> => {
-      const { ejected } = request.body;
+      const { ejected, drive = 'cdrom' } = request.body;
+      const change = drive === 'cdrom' ? ejected : { drive, ejected };
       const condition = conditionOf(manager, request);
-      return tagged(reply, manager.setCdromEjected(request.params.vm, ejected, ...condition));
+      return tagged(reply, manager.setCdromEjected(request.params.vm, change, ...condition));
     },
   );
 }

@@ -7,7 +7,7 @@ import { warnIfOneHost } from '../commands/failover-warning.ts';
 import { createPlanned } from '../commands/vm-create.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
-import { pendingLines } from '../views/vm-devices.ts';
+import { pendingLines, warnOfLag } from '../views/vm-devices.ts';
 import type { Step } from './steps.ts';
 
 export async function carryOut(session: Session, client: ApiClient, step: Step): Promise<void> {
@@ -20,6 +20,7 @@ export async function carryOut(session: Session, client: ApiClient, step: Step):
       : await session.during(`updating ${plan.name}`, update(client, plan.id, plan));
   step.result = vm;
   if (!session.json) session.io.out(plan.id === null ? createdText(vm) : updatedText(vm));
+  warnOfLag(session, vm);
   await warnIfOneHost(session, client, vm);
 }
 
@@ -35,14 +36,15 @@ async function update(
   for (const { disk, required } of disks) {
     if (required === true) await client.setRequired(id, disk, required, condition);
   }
-  if (Object.keys(change).length > 0) await client.changeVm(id, change, condition);
+  const changed =
+    Object.keys(change).length > 0 ? await client.changeVm(id, change, condition) : null;
   for (const { disk, required } of disks) {
     if (required === false) await client.setRequired(id, disk, required, condition);
   }
   for (const { disk, policy } of disks) {
     if (policy !== undefined) await client.setDiskPolicy(id, disk, policy);
   }
-  return client.vm(id);
+  return { ...(await client.vm(id)), ...defined({ warning: changed?.warning }) };
 }
 
 const createdText = ({ name, id }: VmReply): string =>

@@ -3,10 +3,12 @@
 import type { VmPlanReply } from '../../api/schema/plan.ts';
 import { policyText, type StoragePolicy } from '../../model/policy.ts';
 import { formatSize } from '../../model/quantities.ts';
+import { cpusOf } from '../../model/vm/machine-settings.ts';
 import type { HostAffinity } from '../../model/vm/vm.ts';
 import type { ImportPlan } from '../images/import.ts';
 import type { Io } from '../shell/io.ts';
 import { inline } from '../shell/terminal.ts';
+import { limitsText, topologyText } from '../views/machine.ts';
 import { rankedHosts } from '../views/vm.ts';
 import { nicText } from '../views/vm-devices.ts';
 import type { Step } from './steps.ts';
@@ -43,13 +45,14 @@ function creationLines({ body, images }: ImportPlan): string[] {
     return image === undefined ? '' : ` from ${image.path}`;
   };
   return [
-    `cpus: ${body.cpus ?? 1}, memory: ${formatSize(body.memoryBytes)}, boot: ${body.boot}`,
+    `cpus: ${body.cpus ?? cpusOf(body.topology)}, memory: ${formatSize(body.memoryBytes)}, boot: ${body.boot}`,
     ...body.disks.map(({ path, image, storage, sizeBytes = 0 }, index) => {
       const what = path ?? (image === undefined ? formatSize(sizeBytes) : `image ${image}`);
       const where = storage === undefined ? '' : ` on storage ${storage}`;
       return `disk${index}: ${what}${where}${from(`disk${index}`)}`;
     }),
     ...(body.cdrom === undefined ? [] : [`cdrom:${from('cdrom')}`]),
+    ...(body.cdrom2 === undefined ? [] : [`cdrom2:${from('cdrom2')}`]),
   ];
 }
 
@@ -63,7 +66,9 @@ function differenceLine({ key, from, to }: VmPlanReply['differences'][number]): 
 }
 
 function valueText(key: string, value: unknown): string {
-  if (value === null) return 'none';
+  if (value === null || value === '' || (Array.isArray(value) && value.length === 0)) return 'none';
+  if (key === 'topology') return topologyText(value as object);
+  if (key.endsWith('.limits')) return limitsText(value as object);
   if (key === 'memoryBytes') return formatSize(value as number);
   if (key === 'readyWhen' && value === 'heard') return 'heartbeat';
   if (key === 'whenHung' && value === 'leave') return 'ignore';

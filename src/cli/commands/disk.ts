@@ -15,7 +15,9 @@ import { recordText } from '../shell/formats.ts';
 import { examples, note } from '../shell/help.ts';
 import { interruption } from '../shell/signals.ts';
 import { showView, watchOption } from '../shell/watch.ts';
+import { addDiskSet } from '../storage/disk-set.ts';
 import { waitForTask } from '../tasks/wait-for-task.ts';
+import { parseDiskName } from '../values/disk-name.ts';
 import { diskEntries, diskTable } from '../views/disk.ts';
 
 export function diskCommands(open: OpenSession): Command {
@@ -24,6 +26,7 @@ export function diskCommands(open: OpenSession): Command {
     .addHelpText('after', examples('holdfast disk export web/disk0 web.qcow2'));
   addList(disk, open);
   addMove(disk, open);
+  addDiskSet(disk, open);
   addResize(disk, open);
   disk
     .command('set-policy')
@@ -182,10 +185,4 @@ function addList(disk: Command, open: OpenSession): void {
         text: (disks) => diskTable(session.io, disks),
       });
     });
-}
-
-function parseDiskName(name: string): { readonly vm: string; readonly disk: string } {
-  const slash = name.indexOf('/');
-  if (slash < 1) throw new UsageError(`Expected VM/DISK, such as web/disk0, found "${name}".`);
-  return { vm: name.slice(0, slash), disk: name.slice(slash + 1) };
 }

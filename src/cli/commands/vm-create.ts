@@ -7,6 +7,7 @@ import type { VmReply } from '../../api/schema/vm.ts';
 import { limits } from '../../model/limits.ts';
 import type { IpConfig } from '../../model/vm/cloud-init.ts';
 import { type CpuModel, cpuModels } from '../../model/vm/hardware.ts';
+import type { MachineRequest } from '../../model/vm/machine-settings.ts';
 import { type BootDevice, type RestartPriority, restartPriorities } from '../../model/vm/vm.ts';
 import { createEach, planEach } from '../create/several-vms.ts';
 import {
@@ -31,6 +32,7 @@ import {
   firmwareFields,
   firmwareOptions,
 } from '../values/firmware-options.ts';
+import { machineOptions, tagsArgument } from '../values/machine-options.ts';
 import { accumulated } from '../values/option-rules.ts';
 import { memorySize } from '../values/quantity-arguments.ts';
 import { readSshKeys, readUserData } from './cloud-init-files.ts';
@@ -55,6 +57,8 @@ Disks:
   image=NAME,storage=NAME                 adopt an existing RBD image in place
   With storage=NAME, a new disk is created on that Ceph storage, or \`builtin\`.
   With required=no, the VM starts even if the disk is inaccessible.
+  All take [,bus=virtio|scsi|sata][,serial=TEXT] and limits per second:
+  [,iops=N][,bandwidth=SIZE], or read-iops=, write-bandwidth= and so on.
   Write a comma in a file name as two commas.
 
 Network cards:
@@ -86,6 +90,11 @@ export function addCreate(vm: Command, open: OpenSession): void {
     .option('--nic <card>', 'a network card; see below (repeatable)', each(nicArgument))
     .option('--cdrom <file>', 'import this ISO image into the CD-ROM drive', withHome)
     .option(
+      '--cdrom2 <file>',
+      'import this ISO image into a second drive, such as one with drivers',
+      withHome,
+    )
+    .option(
       '--ssh-key <file>',
       'public SSH keys for the default user, set by cloud-init (repeatable)',
       each(String),
@@ -107,7 +116,7 @@ export function addCreate(vm: Command, open: OpenSession): void {
     )
     .option(
       '--boot-order <devices>',
-      'boot order of disk, cdrom and net (default: disk,cdrom)',
+      'boot order of disk, cdrom, cdrom2, net, or single devices such as disk1 and nic0 (default: disk,cdrom)',
       accumulated(bootOrderArgument),
     )
     .addOption(
@@ -120,6 +129,13 @@ export function addCreate(vm: Command, open: OpenSession): void {
       '--machine-type <type>',
       'QEMU machine type, such as pc-q35-7.2 (default: the newest that every host has)',
     )
+    .addOption(machineOptions.os)
+    .addOption(machineOptions.topology)
+    .addOption(machineOptions.uuid)
+    .option('--balloon', 'add a balloon device, through which the guest reports its use of memory')
+    .option('--watchdog', 'add a watchdog device; a guest that lets it expire counts as hung')
+    .option('--tags <tags>', 'tags, such as prod,team=web', tagsArgument)
+    .addOption(machineOptions.description)
     .addOption(firmwareOptions.firmware)
     .addOption(firmwareOptions.secureBoot)
     .addOption(firmwareOptions.tpm)
@@ -161,6 +177,9 @@ export function addCreate(vm: Command, open: OpenSession): void {
         'holdfast vm create new --memory 2GiB --disk 20GiB --cdrom installer.iso --nic bridge=br0',
         '# With UEFI, secure boot and a TPM',
         'holdfast vm create safe --memory 4GiB --disk from=debian.qcow2 --secure-boot --tpm',
+        '# Windows, with the virtio drivers in a second drive',
+        'holdfast vm create win --os windows --memory 4GiB --cpus 2 --disk 64GiB,bus=scsi \\',
+        '    --cdrom windows.iso --cdrom2 virtio-win.iso --nic bridge=br0 --secure-boot --tpm',
         '# On Ceph',
         'holdfast vm create db --memory 4GiB --disk from=debian.qcow2,size=100GiB,storage=fast',
         '# From a VM file',
@@ -220,10 +239,10 @@ async function warnIfDegraded(session: Session, client: ApiClient, vm: VmReply):
 
 /** An empty disk boots nothing, so a VM with only empty disks gets the guest that comes with Holdfast. That guest writes
  * to its first disk, so it is never the default for a VM that brings a system. */
-function defaultBoot({ disks, cdrom, bootOrder, secureBoot }: VmSource): string {
+function defaultBoot({ disks, cdrom, cdrom2, bootOrder, secureBoot }: VmSource): string {
   if (secureBoot === true) return 'disk';
   const [first] = disks;
-  if ((first?.path ?? first?.image ?? first?.from ?? cdrom ?? bootOrder) !== undefined)
+  if ((first?.path ?? first?.image ?? first?.from ?? cdrom ?? cdrom2 ?? bootOrder) !== undefined)
     return 'disk';
   if (disks.every(({ from, image }) => (from ?? image) === undefined)) return builtInGuest;
   const todo = 'Put the disk with the system first, or choose what boots with --cdrom or --boot.';
@@ -237,6 +256,14 @@ interface CreateOptions extends RuleValues, FirmwareValues {
   readonly cpus?: number | undefined;
   readonly nic?: readonly NicRequestBody[] | undefined;
   readonly cdrom?: string | undefined;
+  readonly cdrom2?: string | undefined;
+  readonly os?: MachineRequest['os'] | undefined;
+  readonly topology?: MachineRequest['topology'] | undefined;
+  readonly uuid?: string | undefined;
+  readonly balloon?: true | undefined;
+  readonly watchdog?: true | undefined;
+  readonly tags?: readonly string[] | undefined;
+  readonly description?: string | undefined;
   readonly sshKey?: readonly string[] | undefined;
   readonly ip?: readonly IpConfig[] | undefined;
   readonly userData?: string | undefined;
@@ -267,7 +294,8 @@ async function sourcesOf(
 async function sourceOf(name: string | undefined, options: CreateOptions): Promise<VmSource> {
   const { memory, disk, cpus, nic, cdrom, policy, boot, bootOrder, cpuModel, machineType } =
     options;
-  const { after, unprotected } = options;
+  const { after, unprotected, cdrom2, os, topology, uuid, balloon, watchdog, tags, description } =
+    options;
   const priority = options.priority as RestartPriority | undefined;
   const hosts = options.storageHosts ?? options.hosts;
   if (name === undefined) throw new UsageError('The name of the VM is missing.');
@@ -277,6 +305,7 @@ async function sourceOf(name: string | undefined, options: CreateOptions): Promi
     ...{ name, memoryBytes: memory, disks: disk },
     ...defined({ cpus, nics: nic, cdrom, policy, boot, bootOrder, cpuModel, machineType }),
     ...defined({ hosts, priority, after, cloudInit: await cloudInitOf(options) }),
+    ...defined({ cdrom2, os, topology, uuid, balloon, watchdog, tags, description }),
     ...ruleFields(options),
     ...firmwareFields(options),
     ...(unprotected ? { protected: false } : {}),

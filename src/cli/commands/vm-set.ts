@@ -2,7 +2,6 @@
 
 import { type Command, Option } from '@commander-js/extra-typings';
 import type { NicRequestBody } from '../../api/schema/devices.ts';
-import type { VmReply } from '../../api/schema/vm.ts';
 import type { VmChangeBody } from '../../api/schema/vm-change.ts';
 import { limits } from '../../model/limits.ts';
 import { firmwareKinds } from '../../model/vm/firmware.ts';
@@ -14,10 +13,10 @@ import { examples, note } from '../shell/help.ts';
 import { vmName } from '../shell/names.ts';
 import type { Session } from '../shell/session.ts';
 import { defined, oneOf } from '../shell/settings.ts';
-import { inline } from '../shell/terminal.ts';
+import { machineOptions, tagsArgument } from '../values/machine-options.ts';
 import { accumulated } from '../values/option-rules.ts';
 import { memorySize, yesOrNo } from '../values/quantity-arguments.ts';
-import { pendingLines } from '../views/vm-devices.ts';
+import { changedText, warnOfLag } from '../views/vm-devices.ts';
 import { bootArgument, bootOrderArgument, each, nicArgument } from './device-arguments.ts';
 import { warnIfOneHost } from './failover-warning.ts';
 import { readyWhenValue, ruleFields, ruleOptions, whenHungValue } from './restart-rules.ts';
@@ -30,7 +29,14 @@ const removable = {
   affinity: 'affinity',
   'max-restarts': 'maxRestarts',
   'boot-order': 'bootOrder',
+  topology: 'topology',
+  uuid: 'uuid',
+  tags: 'tags',
+  description: 'description',
 } as const;
+
+/** The value that removes a setting; null for the others. */
+const emptyValues: Readonly<Record<string, unknown>> = { tags: [], description: '' };
 
 function removableOption(text: string): keyof typeof removable {
   if (text === 'separate') return 'anti-affinity'; // its former name
@@ -39,7 +45,7 @@ function removableOption(text: string): keyof typeof removable {
 
 export function addSet(vm: Command, open: OpenSession): void {
   vm.command('set')
-    .description("Change a VM's name, size, network cards or HA settings")
+    .description("Change a VM's name, size, hardware, tags or HA settings")
     .argument('<name>', 'name or id of the VM')
     .option('--name <name>', 'new name', vmName)
     .option('--memory <size>', 'memory size, such as 2GiB', memorySize)
@@ -49,7 +55,11 @@ export function addSet(vm: Command, open: OpenSession): void {
       'replace a network card, keeping its MAC address: [nicN,] (default: nic0) and then as for `vm create` (repeatable)',
       each(namedNic),
     )
-    .option('--add-nic <card>', 'add a network card (repeatable)', each(nicArgument))
+    .option(
+      '--add-nic <card>',
+      'add a network card, also to a running VM (repeatable)',
+      each(nicArgument),
+    )
     .option('--remove-nic <nic>', 'remove a network card, such as nic1 (repeatable)', each(String))
     .option(
       '--boot <image>',
@@ -80,6 +90,15 @@ export function addSet(vm: Command, open: OpenSession): void {
       '--reset-efivars',
       'replace its UEFI variables, with their boot entries and keys, by the defaults',
     )
+    .addOption(machineOptions.os)
+    .addOption(machineOptions.topology)
+    .addOption(machineOptions.uuid)
+    .option('--balloon <yes|no>', 'whether it has a balloon device, for memory statistics', yesOrNo)
+    .option('--watchdog <yes|no>', 'whether it has a watchdog device', yesOrNo)
+    .option('--tags <tags>', 'replace its tags, such as prod,team=web', tagsArgument)
+    .option('--add-tags <tags>', 'add tags', tagsArgument)
+    .option('--remove-tags <tags>', 'remove tags', tagsArgument)
+    .addOption(machineOptions.description)
     .option('--protected <yes|no>', 'whether HA restarts it after a failure', yesOrNo)
     .addOption(ruleOptions.priority)
     .addOption(ruleOptions.after)
@@ -125,7 +144,7 @@ export function addSet(vm: Command, open: OpenSession): void {
     .addHelpText(
       'after',
       note(
-        'Memory, CPUs, network cards, hardware and boot settings take effect at the next start or `vm reboot`; the rest at once.',
+        'Memory, CPUs, replaced network cards, hardware and boot settings take effect at the next start or `vm reboot`; the rest at once. `holdfast disk set` changes the settings of a disk.',
       ),
     )
     .addHelpText(
@@ -133,6 +152,7 @@ export function addSet(vm: Command, open: OpenSession): void {
       examples(
         'holdfast vm set web --memory 2GiB --cpus 4',
         'holdfast vm set web --nic nic0,bridge=br1,vlan=20 --add-nic bridge=backup',
+        'holdfast vm set web --watchdog yes --add-tags prod',
         'holdfast vm set web --priority high --after db --unset anti-affinity',
         'holdfast vm set db1 --anti-affinity db --separate-required yes --affinity h1:2,h2,failback=yes',
         'holdfast vm set web --secure-boot yes --reset-efivars --tpm yes',
@@ -161,7 +181,10 @@ export function addSet(vm: Command, open: OpenSession): void {
       const both = unset.find((option) => removable[option] in change);
       if (both !== undefined)
         throw new UsageError(`--${both} and --unset ${both} exclude each other.`);
-      const all = { ...change, ...Object.fromEntries(unset.map((one) => [removable[one], null])) };
+      const all = {
+        ...change,
+        ...Object.fromEntries(unset.map((one) => [removable[one], emptyValues[one] ?? null])),
+      };
       const isEmpty = Object.keys(all).length === 0;
       const session = open(command);
       if (disk === undefined && required === undefined && !isEmpty)
@@ -187,14 +210,8 @@ async function apply(session: Session, name: string, change: VmChangeBody): Prom
   }
   const info = await client.changeVm(name, change);
   session.print(info, changedText);
+  warnOfLag(session, info);
   await warnIfOneHost(session, client, info);
-}
-
-function changedText(vm: VmReply): string {
-  const pending = pendingLines(vm).map((line) => `  ${inline(line)}\n`);
-  if (pending.length === 0) return `Changed VM ${vm.name}.\n`;
-  const until = `Pending until its next start (\`holdfast vm reboot ${vm.name}\`):`;
-  return `Changed VM ${vm.name}. ${until}\n${pending.join('')}`;
 }
 
 type NamedNic = readonly [name: string, card: NicRequestBody];

@@ -1,8 +1,11 @@
 // `holdfast vm ...`: the group, and its commands that show, reboot and remove VMs.
 
-import { Command } from '@commander-js/extra-typings';
+import { Command, Option } from '@commander-js/extra-typings';
+import type { ApiClient } from '../../api/client/client.ts';
+import type { VmStatsReply } from '../../api/schema/browser/stats.ts';
 import type { VmReply } from '../../api/schema/vm.ts';
 import { roundSize } from '../../model/quantities.ts';
+import { cdromNames } from '../../model/vm/vm.ts';
 import { addTimeline } from '../history/timeline-command.ts';
 import { addVmStats } from '../monitoring/stats-command.ts';
 import { addMigrate } from '../operations/migrate-command.ts';
@@ -14,6 +17,8 @@ import { Interrupted } from '../shell/failure.ts';
 import { examples, note } from '../shell/help.ts';
 import type { Io } from '../shell/io.ts';
 import { showView, watchOption } from '../shell/watch.ts';
+import { tagsArgument } from '../values/machine-options.ts';
+import { guestMemoryText } from '../views/machine.ts';
 import { vmTable, vmText } from '../views/vm.ts';
 import { addConsoleCommands } from './console.ts';
 import { metadataCommands } from './metadata.ts';
@@ -33,14 +38,25 @@ export function vmCommands(open: OpenSession): Command {
 
   vm.command('list')
     .description('List the VMs')
+    .option(
+      '--tags <tags>',
+      'only VMs that have all these tags, such as prod,team=web',
+      tagsArgument,
+    )
     .addOption(watchOption())
-    .addHelpText('after', examples('holdfast vm list', 'holdfast vm ls --watch'))
-    .action(async ({ watch }, command) => {
+    .addHelpText(
+      'after',
+      examples('holdfast vm list', 'holdfast vm list --tags prod', 'holdfast vm ls --watch'),
+    )
+    .action(async ({ watch, tags }, command) => {
       const session = open(command);
       await showView(session, {
         watch,
-        load: (client) => client.vms(),
-        text: (vms) => vmTable(session.io, vms),
+        load: (client) => client.vms(tags),
+        text: (vms) =>
+          tags !== undefined && vms.length === 0
+            ? 'No VM has these tags.\n'
+            : vmTable(session.io, vms),
       });
     });
 
@@ -51,10 +67,15 @@ export function vmCommands(open: OpenSession): Command {
     .addHelpText('after', examples('holdfast vm show web'))
     .action(async (name, { watch }, command) => {
       const session = open(command);
+      let memoryUse: string | null = null;
       await showView(session, {
         watch,
-        load: (client) => client.vm(name),
-        text: (detail) => vmText(session.io, detail),
+        async load(client) {
+          const detail = await client.vm(name);
+          if (!session.json) memoryUse = await memoryUseOf(client, detail);
+          return detail;
+        },
+        text: (detail) => vmText(session.io, detail, memoryUse),
       });
     });
 
@@ -91,6 +112,16 @@ export function vmCommands(open: OpenSession): Command {
     });
   addRecover(vm, open);
   return vm;
+}
+
+/** Null if it is unknown: the rest of the VM is shown even if its host does not answer. */
+async function memoryUseOf(
+  client: ApiClient,
+  { id, spec, power }: VmReply,
+): Promise<string | null> {
+  if (spec.balloon !== true || power !== 'running') return null;
+  const stats = await client.ask<VmStatsReply>(`/v1/vms/${id}/stats`).catch(() => null);
+  return guestMemoryText(stats?.samples.at(-1));
 }
 
 /** The host refuses to remove a running VM, so there is nothing to confirm then. */
@@ -139,10 +170,13 @@ function cdromCommands(open: OpenSession): Command {
       .command(action)
       .description(description)
       .argument('<name>', 'name or id of the VM')
+      .addOption(
+        new Option('--drive <drive>', 'the drive; without it, the first').choices(cdromNames),
+      )
       .addHelpText('after', examples(`holdfast vm cdrom ${action} web`))
-      .action(async (name, _options, command) => {
+      .action(async (name, { drive }, command) => {
         const session = open(command);
-        const info = await (await session.client()).setCdromEjected(name, ejected);
+        const info = await (await session.client()).setCdromEjected(name, ejected, drive);
         session.print(info, () => `The CD-ROM of ${info.name} is ${action}ed.\n`);
       });
   }

@@ -5,6 +5,7 @@ import type { VmStatsReply } from '../../api/schema/browser/stats.ts';
 import { roundSize } from '../../model/quantities.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { examples, note } from '../shell/help.ts';
+import { guestMemoryText } from '../views/machine.ts';
 
 const shownSamples = 12;
 const heads = ['TIME (UTC)', 'CPU', 'DISK READ', 'DISK WRITE', 'NET IN', 'NET OUT'];
@@ -37,11 +38,13 @@ function statsText({ name, host, samples }: VmStatsReply): string {
       rate(sample.diskWriteBytesPerSecond),
       rate(sample.networkReceiveBytesPerSecond),
       rate(sample.networkTransmitBytesPerSecond),
+      guestMemoryText(sample) ?? '',
     ]);
+  const hasMemory = samples.some((sample) => guestMemoryText(sample) !== null);
   const line = (cells: string[]) =>
     cells
       .map((cell) => cell.padEnd(13))
       .join('')
       .trimEnd();
-  return `${[heads, ...rows].map(line).join('\n')}\n`;
+  return `${[[...heads, hasMemory ? 'MEMORY USED' : ''], ...rows].map(line).join('\n')}\n`;
 }

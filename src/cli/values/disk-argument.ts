@@ -8,11 +8,12 @@ import type { DiskSource } from '../images/import.ts';
 import { imageFormats } from '../images/qemu-img.ts';
 import { plainName } from '../shell/arguments.ts';
 import { oneOf, Settings, withHome } from '../shell/settings.ts';
+import { diskSettingNames, diskSettingsArgument } from './machine-options.ts';
 import { diskSize, yesOrNo } from './quantity-arguments.ts';
 
 /** Ours, and those of QEMU and Proxmox that people may copy. */
 const knownOption =
-  /^\s*(path|from|size|format|policy|required|storage|image|file|backing|cache|aio|discard|if|media|serial|read-?only|ro|rw|shared|raw|qcow2)(=|$)/i;
+  /^\s*(path|from|size|format|policy|required|storage|image|bus|(read-|write-)?(iops|bandwidth)|file|backing|cache|aio|discard|if|media|serial|read-?only|ro|rw|shared|raw|qcow2)(=|$)/i;
 const anyOption = /^\s*[a-z][\w.-]*\s*=/i;
 const imageName = /\.(qcow2|raw|img|vmdk|vhdx|vdi)$/i;
 
@@ -55,13 +56,14 @@ function startsOption(name: string, [next = '', ...later]: readonly string[]): b
 }
 
 function pathDisk(parts: readonly string[]): DiskSource {
-  const other = parts.find((part) => !/^\s*(path|format)=/.test(part));
+  const keys = ['path', 'format', ...diskSettingNames];
+  const other = parts.find((part) => !keys.some((key) => part.trimStart().startsWith(`${key}=`)));
   if (other !== undefined) {
     throw new InvalidArgumentError(
-      `${JSON.stringify(other)}: a disk with path= takes only format=. Write a comma in a file name as ,, (two commas).`,
+      `${JSON.stringify(other)}: a disk with path= takes only format=, bus=, serial= and limits. Write a comma in a file name as ,, (two commas).`,
     );
   }
-  const settings = new Settings(parts, ['path', 'format']);
+  const settings = new Settings(parts, keys);
   // `Settings` trims, but a file name may end in a space.
   const typed = parts.find((part) => /^\s*path=/.test(part)) ?? '';
   const path = withHome(typed.slice(typed.indexOf('=') + 1));
@@ -70,7 +72,11 @@ function pathDisk(parts: readonly string[]): DiskSource {
       `Expected an absolute path of at most ${limits.maxPathLength} characters without \`.\`, \`..\`, \`//\` or control characters.`,
     );
   }
-  return { path, ...settings.field('format', pathFormat, 'format') };
+  return {
+    path,
+    ...settings.field('format', pathFormat, 'format'),
+    ...diskSettingsArgument(settings),
+  };
 }
 
 function pathFormat(text: string): (typeof diskFormats)[number] {
@@ -82,7 +88,7 @@ function pathFormat(text: string): (typeof diskFormats)[number] {
 
 function objectDisk(parts: readonly string[]): DiskSource {
   const keys = ['size', 'from', 'format', 'policy', 'required', 'storage', 'image'] as const;
-  const settings = new Settings(parts, keys);
+  const settings = new Settings(parts, [...keys, ...diskSettingNames]);
   const [file] = settings.all('from');
   const format = settings.field('format', oneOf(imageFormats), 'format');
   const disk = {
@@ -91,6 +97,7 @@ function objectDisk(parts: readonly string[]): DiskSource {
     ...settings.field('required', yesOrNo, 'required'),
     ...settings.field('storage', plainName, 'storage'),
     ...settings.field('image', String, 'image'),
+    ...diskSettingsArgument(settings),
   };
   if (disk.image !== undefined && (file ?? disk.sizeBytes) !== undefined) {
     throw new InvalidArgumentError(

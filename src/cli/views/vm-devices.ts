@@ -2,10 +2,13 @@
 
 import type { VmReply } from '../../api/schema/vm.ts';
 import { formatSize } from '../../model/quantities.ts';
+import type { Session } from '../shell/session.ts';
+import { inline } from '../shell/terminal.ts';
+import { machineRows, machineStartSettings } from './machine.ts';
 
 type Spec = VmReply['spec'];
 /** A daemon of release 0.1.0 sends neither of the two. */
-type AnyVm = Pick<VmReply, 'spec'> & Partial<Pick<VmReply, 'addresses' | 'pending'>>;
+type AnyVm = Pick<VmReply, 'spec'> & Partial<Pick<VmReply, 'id' | 'addresses' | 'pending'>>;
 type Nic = NonNullable<Spec['nics']>[number];
 type Row = readonly [label: string, value: string];
 
@@ -36,16 +39,22 @@ function cloudInitText({
   return [keys, ...addresses, ...(userData === undefined ? [] : ['user data'])].join(', ');
 }
 
-export function deviceRows({ spec, addresses = [] }: AnyVm): Row[] {
+export function deviceRows(vm: AnyVm): Row[] {
+  const { spec, addresses = [] } = vm;
   const { hardware, bootOrder, nics = [], cloudInit } = spec;
-  const cdrom = spec.disks.find((disk) => 'media' in disk && disk.media === 'cdrom');
+  const drive = (name: string): string | undefined => {
+    const cdrom = spec.disks.find((disk) => disk.name === name);
+    return cdrom && ('ejected' in cdrom && cdrom.ejected ? 'ejected' : 'inserted');
+  };
   const rows: (readonly [string, string | undefined])[] = [
     ['Boot order', bootOrder?.join(', ')],
-    ['CD-ROM', cdrom && ('ejected' in cdrom && cdrom.ejected ? 'ejected' : 'inserted')],
+    ['CD-ROM', drive('cdrom')],
+    ['CD-ROM 2', drive('cdrom2')],
     ['Firmware', spec.firmware && (spec.secureBoot ? 'UEFI with secure boot' : 'UEFI')],
     ['TPM', spec.tpm && '2.0'],
     ['Machine type', hardware?.machineType],
     ['CPU model', hardware?.cpuModel],
+    ...machineRows(vm),
     ...nics.map((nic): Row => [nic.name, nicText(nic)]),
     ['Addresses', addresses.length === 0 ? undefined : addresses.join(', ')],
     ['cloud-init', cloudInit && cloudInitText(cloudInit)],
@@ -62,6 +71,7 @@ function startSettings(spec: Spec): Map<string, string | undefined> {
     ['boot order', spec.bootOrder?.join(',')],
     ['machine type', spec.hardware?.machineType],
     ['CPU model', spec.hardware?.cpuModel],
+    ...machineStartSettings(spec),
     ...(spec.nics ?? []).map((nic) => [nic.name, nicText(nic)] as const),
   ]);
 }
@@ -74,4 +84,16 @@ export function pendingLines({ spec, pending = [] }: AnyVm): string[] {
   return [...new Set([...now.keys(), ...next.keys()])]
     .filter((name) => now.get(name) !== next.get(name))
     .map((name) => `${name}: ${now.get(name) ?? 'none'} -> ${next.get(name) ?? 'none'}`);
+}
+
+export function changedText(vm: VmReply): string {
+  const pending = pendingLines(vm).map((line) => `  ${inline(line)}\n`);
+  if (pending.length === 0) return `Changed VM ${vm.name}.\n`;
+  const until = `Pending until its next start (\`holdfast vm reboot ${vm.name}\`):`;
+  return `Changed VM ${vm.name}. ${until}\n${pending.join('')}`;
+}
+
+/** Says which cards or limits the running guest has not got after a change. */
+export function warnOfLag(session: Session, { warning }: VmReply): void {
+  if (warning !== undefined && !session.json) session.io.err(`warning: ${inline(warning)}\n`);
 }

@@ -5,15 +5,28 @@ import { roundSize } from '../../model/quantities.ts';
 import { type HostAffinity, separateLabels } from '../../model/vm/vm.ts';
 import type { Io } from '../shell/io.ts';
 import { columns, pairs } from '../shell/tables.ts';
+import { labelRows } from './machine.ts';
 import { phaseText } from './migration.ts';
 import { failures } from './policy.ts';
 import { deviceRows, pendingLines } from './vm-devices.ts';
 
 export function vmTable(io: Io, vms: readonly VmReply[]): string {
   if (vms.length === 0) return 'There are no VMs. Create one with `holdfast vm create`.\n';
+  const hasTags = vms.some(({ spec }) => spec.tags !== undefined);
   const table = columns(
     io,
-    ['NAME', 'POWER', 'HOST', 'READY', 'PROTECTION', 'MEMORY', 'DISKS', 'ADDRESSES', 'NOTE'],
+    [
+      'NAME',
+      'POWER',
+      'HOST',
+      'READY',
+      'PROTECTION',
+      'MEMORY',
+      'DISKS',
+      'ADDRESSES',
+      ...(hasTags ? ['TAGS'] : []),
+      'NOTE',
+    ],
     vms.map((vm) => [
       vm.name,
       powerText(io, vm),
@@ -26,6 +39,7 @@ export function vmTable(io: Io, vms: readonly VmReply[]): string {
         .map((disk) => ('path' in disk ? disk.path : roundSize(disk.sizeBytes)))
         .join(' + '),
       vm.addresses?.slice(0, 2).join(',') || '-',
+      ...(hasTags ? [vm.spec.tags?.join(',') ?? '-'] : []),
       noteText(vm),
     ]),
   );
@@ -39,12 +53,14 @@ function isHeldUp({ power, protection }: VmReply): boolean {
   return power === 'paused' || power === 'unknown';
 }
 
-export function vmText(io: Io, vm: VmDetailReply): string {
+/** `memoryUse` is what the guest reports. */
+export function vmText(io: Io, vm: VmDetailReply, memoryUse: string | null = null): string {
   const { spec } = vm;
   const error = errorOf(vm);
   const overview = pairs(io, [
     ['Name', vm.name],
     ['Id', vm.id],
+    ...labelRows(spec),
     ['Power', powerText(io, vm)],
     ['Host', vm.host ?? '-'],
     ...(vm.migration === undefined
@@ -62,6 +78,7 @@ export function vmText(io: Io, vm: VmDetailReply): string {
     ['Lock epoch', vm.epoch],
     ['CPUs', spec.cpus],
     ['Memory', roundSize(spec.memoryBytes)],
+    ...(memoryUse === null ? [] : [['Memory used', memoryUse] as const]),
     ['Boot', spec.boot],
     ...deviceRows(vm),
     ...pendingLines(vm).map(

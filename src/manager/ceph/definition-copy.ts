@@ -49,7 +49,8 @@ export function parseCopy(text: string): DefinitionCopy | string {
     Array.isArray(spec.disks) &&
     spec.disks.length <= limits.maxDisks + 4 &&
     spec.disks.every(
-      (disk) => typeof disk?.name === 'string' && /^(disk\d\d?|efivars|tpm|cdrom)$/.test(disk.name),
+      (disk) =>
+        typeof disk?.name === 'string' && /^(disk\d\d?|efivars|tpm|cdrom2?)$/.test(disk.name),
     );
   return isValid ? copy : damaged;
 }

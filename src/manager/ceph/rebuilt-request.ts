@@ -2,9 +2,12 @@
 // request passes all checks that a user's would, and no path is ever taken from it.
 
 import { HoldfastError } from '../../model/errors.ts';
+import { diskSettingsOf } from '../../model/vm/disk-settings.ts';
 import { firmwareSettingsOf } from '../../model/vm/firmware.ts';
+import { labelsOf, machineSettingsOf } from '../../model/vm/machine-settings.ts';
 import { cdromName, rulesOf, type VmSpec } from '../../model/vm/vm.ts';
 import type { HostInfo, VmRequest } from '../api.ts';
+import { renumberedBootOrder } from '../vm/devices/machine.ts';
 import type { RequestCheck } from './api.ts';
 import type { ScannedDisk, ScannedVm } from './image-scan.ts';
 
@@ -60,7 +63,9 @@ function literalRequest(
   if (firmware.tpm) notes.push('it gets a new TPM, without the former keys');
   // The built-in guest would overwrite the disk that is the first now.
   const boot = 'image' in (disks[0] ?? {}) ? spec.boot : 'disk';
-  const bootOrder = spec.bootOrder?.filter((device) => device !== cdromName) ?? [];
+  const bootOrder = renumberedBootOrder(spec, kept).filter(
+    (device) => !device.startsWith(cdromName),
+  );
   const ip = nics.flatMap((nic, index) => {
     const config = cloudInit?.ip?.[nic.name];
     return config === undefined ? [] : [[`nic${index}`, config] as const];
@@ -68,7 +73,12 @@ function literalRequest(
   return {
     ...{ name, cpus, memoryBytes, boot, protected: spec.protected, ...rulesOf(spec) },
     ...firmware,
-    disks: kept.map(({ storage, image }) => ({ storage, image })),
+    disks: kept.map(({ name: former, storage, image }) => ({
+      storage,
+      image,
+      ...diskSettingsOf(spec.disks.find((disk) => disk.name === former) ?? {}),
+    })),
+    ...{ ...machineSettingsOf(spec), ...labelsOf(spec) },
     nics: nics.map(({ name: _name, ...nic }) => nic),
     ...(bootOrder.length === 0 ? {} : { bootOrder }),
     ...(hardware === undefined

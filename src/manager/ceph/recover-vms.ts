@@ -190,7 +190,7 @@ class Recovery {
 
 function lacksDisk({ disks }: FoundVm): boolean {
   return disks.some(
-    ({ name, image }) => image === null && name !== efivarsName && name !== cdromName,
+    ({ name, image }) => image === null && name !== efivarsName && !name.startsWith(cdromName),
   );
 }
 

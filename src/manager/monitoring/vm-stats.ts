@@ -24,7 +24,12 @@ const measures = [
 
 /** Rates, or the counters that they are derived from. Null: not measured. */
 type Measures = Readonly<Record<(typeof measures)[number], number | null>>;
-type VmSample = Measures & { readonly at: number };
+type VmSample = Measures & {
+  readonly at: number;
+  /** As the guest reports them through its balloon device. */
+  readonly memoryUsedBytes?: number;
+  readonly memoryTotalBytes?: number;
+};
 
 interface StatsMessages {
   'stats.vm': Message<{ readonly vm: VmId; readonly after: number }, readonly VmSample[]>;
@@ -133,7 +138,11 @@ export class VmSampler implements VmStats {
       rates[key] = rate(last.counters[key], counters[key], atMs - last.atMs);
     // The process has other threads besides the guest's CPUs.
     if (rates.cpuPercent !== null) rates.cpuPercent = Math.min(100, rates.cpuPercent);
-    samples.push({ at: Math.round(clock.wallTime()), ...rates });
+    const memory = usage?.memory && {
+      memoryUsedBytes: usage.memory.totalBytes - usage.memory.availableBytes,
+      memoryTotalBytes: usage.memory.totalBytes,
+    };
+    samples.push({ at: Math.round(clock.wallTime()), ...rates, ...memory });
     if (samples.length > keptSamples) samples.shift();
   }
 }

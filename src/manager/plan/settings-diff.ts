@@ -3,10 +3,12 @@
 // addresses, machine type, CPU model, firmware, TPM and `boot`, whose default could be the test guest that overwrites the first disk.
 
 import { type JsonValue, sameJson } from '../../model/json.ts';
+import { cpusOf } from '../../model/vm/machine-settings.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { VmChange, VmRequest } from '../api.ts';
 import { changedNics, type NicRequest, nicNames } from '../vm/nics.ts';
 import { normalised } from '../vm/placement-rules.ts';
+import { diffMachine } from './machine-diff.ts';
 import type { Difference } from './vm-plan.ts';
 
 export interface SettingsDiff {
@@ -40,11 +42,13 @@ export function diffSettings(view: VmView, request: VmRequest): SettingsDiff {
   const plain = Object.entries(wanted)
     .map(([key, to]) => ({ key, from: current[key], to }))
     .filter(({ from, to }) => !isSame(from, to));
+  const machine = diffMachine(spec, request);
   const cards = diffNics(view, request.nics ?? []);
   return {
-    differences: [...plain, ...cards.differences],
+    differences: [...plain, ...machine.differences, ...cards.differences],
     change: {
       ...(Object.fromEntries(plain.map(({ key, to }) => [key, to])) as VmChange),
+      ...machine.change,
       ...(cards.differences.length === 0 ? {} : { nics: cards.nics }),
     },
   };
@@ -55,7 +59,7 @@ function withDefaults(vm: VmRequest | VmView['spec']) {
   const { after = [], separate, separateRequired, affinity } = normalised(vm);
   const { required, ...preferred } = affinity ?? {};
   return {
-    cpus: vm.cpus ?? 1,
+    cpus: vm.cpus ?? cpusOf(vm.topology),
     memoryBytes: vm.memoryBytes,
     bootOrder: vm.bootOrder ?? null,
     protected: vm.protected ?? true,

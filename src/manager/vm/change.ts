@@ -6,7 +6,7 @@ import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import { cpusOf, maxTags } from '../../model/vm/machine-settings.ts';
-import { cdromOf, type VmSpec } from '../../model/vm/vm.ts';
+import { cdromName, cdromOf, type VmSpec } from '../../model/vm/vm.ts';
 import type { Runner } from '../../runner/api.ts';
 import type { SpecEditor, StorageCatalog, VmView } from '../../storage/api/storage.ts';
 import type { Emit } from '../../telemetry/event-log.ts';
@@ -24,6 +24,7 @@ import {
   assertMachineLevel,
   assertTopology,
   assertUuidFree,
+  type CdromChange,
   withChangedDisks,
   withStoredSettings,
 } from './devices/machine.ts';
@@ -52,7 +53,7 @@ export interface VmChanges {
   /** Returns the definition that `change` would store, or rejects as it would before it compares rules. */
   check(view: VmView, change: VmChange): Promise<VmSpec>;
   setBoot(view: VmView, boot: string, condition?: VmCondition): Promise<void>;
-  setCdromEjected(view: VmView, ejected: boolean, condition?: VmCondition): Promise<void>;
+  setCdromEjected(view: VmView, change: CdromChange, condition?: VmCondition): Promise<void>;
 }
 
 export function createVmChanges(options: {
@@ -200,11 +201,14 @@ export function createVmChanges(options: {
       if (upgrade.level >= 1) await storage.changeSpec(vm, withBoot, check);
       else await storage.changeSpec(vm, { boot }, check);
     },
-    async setCdromEjected({ vm, name, spec }, ejected, condition) {
-      const cdrom = cdromOf(spec);
+    async setCdromEjected({ vm, name, spec }, wanted, condition) {
+      const { drive, ejected } =
+        typeof wanted === 'boolean' ? ({ drive: cdromName, ejected: wanted } as const) : wanted;
+      const cdrom = cdromOf(spec, drive);
+      const what = drive === cdromName ? 'CD-ROM' : 'second CD-ROM';
       if (cdrom === null) {
-        const todo = 'A VM gets one when it is created: `holdfast vm create --cdrom FILE`.';
-        throw new HoldfastError('bad-request', `VM ${name} has no CD-ROM`, { todo });
+        const todo = `A VM gets one when it is created: \`holdfast vm create --${drive} FILE\`.`;
+        throw new HoldfastError('bad-request', `VM ${name} has no ${what}`, { todo });
       }
       const edit: SpecEditor = (current) => ({
         ...current,
@@ -213,7 +217,7 @@ export function createVmChanges(options: {
         ),
       });
       await storage.changeSpec(vm, edit, specCheck(vm, condition));
-      const text = `The CD-ROM of VM ${name} was ${ejected ? 'ejected' : 'inserted'}`;
+      const text = `The ${what} of VM ${name} was ${ejected ? 'ejected' : 'inserted'}`;
       emit('vm.changed', text, { vm, name });
     },
   };

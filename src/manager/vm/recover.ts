@@ -3,7 +3,9 @@
 // its hosts come back, and the new VM is an ordinary import, which leaves nothing if it fails.
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import { diskSettingsOf } from '../../model/vm/disk-settings.ts';
 import { efivarsName, firmwareSettingsOf, isFirmwareState } from '../../model/vm/firmware.ts';
+import { labelsOf, machineSettingsOf } from '../../model/vm/machine-settings.ts';
 import {
   cdromOf,
   hardDisks,
@@ -16,6 +18,7 @@ import {
 import type { SalvagedDisk, Storage, VmSurvey, VmView } from '../../storage/api/storage.ts';
 import type { RecoveredVm, RecoveryRequest, VmRecoverer, VmRequest, VmSurvivors } from '../api.ts';
 import type { CreateVm } from './create.ts';
+import { renumberedBootOrder } from './devices/machine.ts';
 import type { VmImports } from './import.ts';
 import type { VmViews } from './views.ts';
 
@@ -96,18 +99,26 @@ export function createVmRecoverer(options: {
   return { survivors: async (nameOrId) => (await examine(nameOrId)).survivors, recoverVm };
 }
 
-/** The network cards get new MAC addresses, because the original still has its own. */
+/** The network cards get new MAC addresses and the VM a new UUID, because the original still has its own. */
 function requestLike(spec: VmSpec, { name, policy }: RecoveryRequest): VmRequest {
-  const { cpus, memoryBytes, boot, nics = [], hardware, cloudInit, bootOrder } = spec;
+  const { cpus, memoryBytes, boot, nics = [], hardware, cloudInit } = spec;
+  const { uuid: _uuid, ...machine } = machineSettingsOf(spec);
+  const cdrom2 = cdromOf(spec, 'cdrom2');
   const cdrom = cdromOf(spec);
   const disks = objectDisks(hardDisks(spec.disks));
   const efivars = objectDisks(spec.disks).find((disk) => disk.name === efivarsName);
+  const bootOrder = renumberedBootOrder(spec, disks);
   return {
     ...{ name, cpus, memoryBytes, boot, protected: spec.protected, allowDegraded: true },
     ...rulesOf(spec),
+    ...{ ...machine, ...labelsOf(spec) },
+    ...(cdrom2 === null
+      ? {}
+      : { cdrom2: { sizeBytes: cdrom2.sizeBytes }, policy: policy ?? cdrom2.policy }),
     ...firmwareSettingsOf(spec),
     ...(spec.firmware && efivars && { efivars: { sizeBytes: efivars.sizeBytes } }),
     disks: disks.map((disk, index) => ({
+      ...diskSettingsOf(disk),
       sizeBytes: disk.sizeBytes,
       policy: policy ?? disk.policy,
       required: disk.required !== false || (index === 0 && boot === 'disk'),
@@ -120,6 +131,6 @@ function requestLike(spec: VmSpec, { name, policy }: RecoveryRequest): VmRequest
       ? {}
       : { machineType: hardware.machineType, cpuModel: hardware.cpuModel }),
     ...(cloudInit === undefined ? {} : { cloudInit }),
-    ...(bootOrder === undefined ? {} : { bootOrder }),
+    ...(bootOrder.length === 0 ? {} : { bootOrder }),
   };
 }

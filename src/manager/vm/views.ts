@@ -4,6 +4,7 @@
 import type { Ha, HaHostView, RunningVm } from '../../ha/api.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
+import { type JsonValue, sameJson } from '../../model/json.ts';
 import type { Timings } from '../../model/limits.ts';
 import type { Migration } from '../../model/operations/migration.ts';
 import type { ProtectionStatus } from '../../model/protection.ts';
@@ -221,7 +222,10 @@ export function createVmViews(options: {
 function pendingOf({ spec, activeSpec }: VmView): PendingChange[] {
   if (activeSpec === spec) return [];
   return [...startFields, 'disks' as const]
-    .filter((field) => JSON.stringify(spec[field]) !== JSON.stringify(activeSpec[field]))
+    .filter(
+      (field) =>
+        !sameJson((spec[field] ?? null) as JsonValue, (activeSpec[field] ?? null) as JsonValue),
+    )
     .map((field) => ({ field, active: activeSpec[field] ?? null }));
 }
 

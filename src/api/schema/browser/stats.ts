@@ -29,6 +29,11 @@ const VmSampleSchema = closed({
   diskWriteBytesPerSecond: measured('Writes to its disk objects.'),
   networkReceiveBytesPerSecond: measured('Traffic to the guest, on its bridged NICs.'),
   networkTransmitBytesPerSecond: measured('Traffic from the guest, on its bridged NICs.'),
+  memoryUsedBytes: optional(
+    Type.Integer(),
+    'Memory that the guest cannot free, if it reports that through a balloon device.',
+  ),
+  memoryTotalBytes: optional(Type.Integer(), 'Memory that the guest manages, if it reports that.'),
 });
 
 export const VmStatsSchema = closed({

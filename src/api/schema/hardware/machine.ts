@@ -72,6 +72,15 @@ export const vmLabels = {
   ),
 };
 
+/** Not closed: this route has always ignored unknown parameters. */
+export const VmListQuerySchema = Type.Object({
+  tags: optional(
+    Type.String({ minLength: 1, description: 'tags, separated by commas' }),
+    'Return only VMs that have all these tags, separated by commas.',
+    'all VMs',
+  ),
+});
+
 export const Iops = between(1, maxIops);
 
 export const Bandwidth = Type.Integer({

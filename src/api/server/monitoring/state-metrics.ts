@@ -231,6 +231,16 @@ const guestMetrics: readonly StateMetric[] = [
     "Resident memory of the guest's process.",
     (it) => it.usage?.residentBytes ?? null,
   ),
+  perGuest(
+    'vm_guest_memory_bytes',
+    'Memory that the guest manages, as it reports through its balloon device.',
+    (it) => it.usage?.memory?.totalBytes ?? null,
+  ),
+  perGuest(
+    'vm_guest_available_memory_bytes',
+    'Memory that the guest has free or can free, as it reports through its balloon device.',
+    (it) => it.usage?.memory?.availableBytes ?? null,
+  ),
   perDisk('vm_disk_reads_total', 'Completed reads from the disk.', (it) => it.reads),
   perDisk('vm_disk_read_bytes_total', 'Data read from the disk.', (it) => it.readBytes),
   perDisk('vm_disk_writes_total', 'Completed writes to the disk.', (it) => it.writes),

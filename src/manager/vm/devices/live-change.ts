@@ -1,14 +1,51 @@
-// Has a running guest follow a change of its VM's network cards or disk limits. The definition has changed by then, and the
-// guest's host keeps trying by itself, so a failure is only a warning.
+// Changes a VM's definition, and has its running guest follow: its CD-ROM drives, network cards and disk limits.
 
-import { asHoldfastError, isError } from '../../../model/errors.ts';
+import { asHoldfastError, HoldfastError, isError } from '../../../model/errors.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
-import type { VmChange } from '../../api.ts';
+import type { Manager, VmChange } from '../../api.ts';
+import type { VmChanges } from '../change.ts';
+import type { createVmControl } from '../control.ts';
+import type { VmViews } from '../views.ts';
 
-export async function changeLive(
+type Control = ReturnType<typeof createVmControl>;
+
+export function createLiveChanges(parts: {
+  readonly views: VmViews;
+  readonly changes: VmChanges;
+  readonly control: Control;
+}): Pick<Manager, 'changeVm' | 'setCdromEjected'> {
+  const { views, changes, control } = parts;
+  return {
+    async changeVm(nameOrId, change, condition) {
+      const view = views.find(nameOrId);
+      await changes.change(view, change, condition);
+      const warning = await syncDevices(views.find(view.vm), change, control);
+      return { ...views.again(view.vm), ...warning };
+    },
+    async setCdromEjected(nameOrId, change, condition) {
+      const { vm, name } = views.find(nameOrId);
+      await changes.setCdromEjected(views.find(vm), change, condition);
+      await control(views.find(vm), 'syncCdrom').catch((error: unknown) => {
+        if (isError(error, 'not-running')) return;
+        const { code, message } = asHoldfastError(error, 'internal');
+        throw new HoldfastError(
+          code,
+          `Cannot change the CD-ROM of running VM ${name}: ${message}`,
+          {
+            todo: 'The change takes effect at its next start, or when you repeat the command.',
+          },
+        );
+      });
+      return views.again(vm);
+    },
+  };
+}
+
+/** The definition has changed by now, and the guest's host keeps trying by itself, so a failure is only a warning. */
+async function syncDevices(
   view: VmView,
   { nics, addNics, disks = {} }: VmChange,
-  control: (view: VmView, action: 'syncDevices') => Promise<readonly string[]>,
+  control: Control,
 ): Promise<{ readonly warning?: string }> {
   const canHotplug = view.activeSpec.hardware?.spareNicPorts !== undefined;
   const hasLimits = Object.values(disks).some(({ limits }) => limits !== undefined);

@@ -17,7 +17,13 @@ import {
   machineSettingsOf,
   uuidOf,
 } from '../../../model/vm/machine-settings.ts';
-import { type DiskSpec, usesGuestDevices, type VmSpec } from '../../../model/vm/vm.ts';
+import {
+  type BootDevice,
+  type CdromName,
+  type DiskSpec,
+  usesGuestDevices,
+  type VmSpec,
+} from '../../../model/vm/vm.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import type { Upgrade } from '../../settings/upgrade.ts';
 import { refused } from '../refused.ts';
@@ -31,6 +37,9 @@ export interface DiskSettingsChange {
 
 /** By the name of the disk. */
 export type DiskSettingsChanges = Readonly<Record<string, DiskSettingsChange>>;
+
+/** Whether the image is ejected. A plain flag is for the first drive, as hosts of every release forward it. */
+export type CdromChange = boolean | { readonly drive: CdromName; readonly ejected: boolean };
 
 /** QEMU limits either the total or the two directions. `key` names the disk in the error. */
 export function assertDiskSettings(key: string, { limits = {} }: DiskSettings): void {
@@ -98,4 +107,19 @@ function changedDisk(disk: DiskSpec, { limits, ...plain }: DiskSettingsChange): 
 
 function withoutNulls(values: object): object {
   return Object.fromEntries(Object.entries(values).filter(([, value]) => value !== null));
+}
+
+/** The boot order for a copy of the VM that has only these disks, and numbers its disks and cards anew. */
+export function renumberedBootOrder(
+  { bootOrder = [], nics = [] }: VmSpec,
+  disks: readonly { readonly name: string }[],
+): BootDevice[] {
+  return bootOrder.flatMap((device): BootDevice[] => {
+    if (!/^(disk|nic)\d/.test(device)) return [device];
+    const [kind, kept] = device.startsWith('disk')
+      ? (['disk', disks] as const)
+      : (['nic', nics] as const);
+    const index = kept.findIndex(({ name }) => name === device);
+    return index < 0 ? [] : [`${kind}${index}`];
+  });
 }

@@ -1,0 +1,77 @@
+// A VM's machine settings, labels and disk settings, as text for people.
+
+import type { VmStatsReply } from '../../api/schema/browser/stats.ts';
+import type { VmReply } from '../../api/schema/vm.ts';
+import { formatSize, roundSize } from '../../model/quantities.ts';
+import { type DiskLimits, type DiskSettings, limitKeys } from '../../model/vm/disk-settings.ts';
+import { machineSettingsOf, uuidOf } from '../../model/vm/machine-settings.ts';
+import { isBandwidth, limitName } from '../values/machine-options.ts';
+
+type Spec = VmReply['spec'];
+type Row = readonly [label: string, value: string | undefined];
+
+/** In the syntax of `--disk`; empty if there are none. */
+export function limitsText(limits: DiskLimits = {}): string {
+  const parts = limitKeys.flatMap((key) => {
+    const value = limits[key];
+    if (value === undefined) return [];
+    return [`${limitName(key)}=${isBandwidth(key) ? `${formatSize(value)}/s` : value}`];
+  });
+  return parts.join(',');
+}
+
+/** In the syntax of `--disk`. */
+export function diskSettingsText({ bus = 'virtio', serial, limits }: DiskSettings): string {
+  const parts = [`bus=${bus}`, serial === undefined ? '' : `serial=${serial}`, limitsText(limits)];
+  return parts.filter((part) => part !== '').join(',');
+}
+
+export function topologyText(topology: object): string {
+  return Object.entries(topology)
+    .map(([key, count]) => `${key}=${count}`)
+    .join(',');
+}
+
+/** What changes only at a start, each under the name that people know. */
+export function machineStartSettings(spec: Spec): Row[] {
+  const { os = 'linux', uuid, topology, balloon, watchdog } = machineSettingsOf(spec);
+  return [
+    ['OS', os],
+    ['UUID', uuid],
+    ['topology', topology && topologyText(topology)],
+    ['balloon', balloon ? 'yes' : 'no'],
+    ['watchdog', watchdog ? 'yes' : 'no'],
+    ...spec.disks.map((disk): Row => [disk.name, diskSettingsText({ ...disk, limits: {} })]),
+  ];
+}
+
+export function machineRows({ id, spec }: Pick<VmReply, 'spec'> & { readonly id?: string }): Row[] {
+  const { os, uuid, topology, balloon, watchdog } = spec;
+  const special = spec.disks.filter(({ bus, serial, limits }) => bus ?? serial ?? limits);
+  return [
+    ['Topology', topology && topologyText(topology)],
+    ['OS', os],
+    ['UUID', uuid ?? uuidOf(id ?? '') ?? undefined],
+    ['Balloon', balloon ? 'yes' : undefined],
+    ['Watchdog', watchdog ? 'yes' : undefined],
+    ...special.map((disk): Row => [disk.name, diskSettingsText(disk)]),
+  ];
+}
+
+/** A row for each line of the description. */
+export function labelRows({ tags, description }: Spec): (readonly [string, string])[] {
+  const lines = description?.trimEnd().split(/\r?\n/) ?? [];
+  return [
+    ...(tags === undefined ? [] : [['Tags', tags.join(', ')] as const]),
+    ...lines.map((line, index) => [index === 0 ? 'Description' : '', line] as const),
+  ];
+}
+
+/** Null if the guest has not reported it. */
+export function guestMemoryText(
+  sample: VmStatsReply['samples'][number] | undefined,
+): string | null {
+  const { memoryUsedBytes: used, memoryTotalBytes: total } = sample ?? {};
+  if (used === undefined || total === undefined) return null;
+  return `${roundSize(used)} of ${roundSize(total)}`;
+}
