@@ -6,9 +6,10 @@
 import { execFile, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { appendFileSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { appendFileSync, existsSync, readFileSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { parseArgs, promisify } from 'node:util';
+import { daemonsIn } from './storage/daemons.mjs';
 import { end, endAll, makeFolder, start, waitFor } from './storage/processes.mjs';
 import { median } from './storage/samples.mjs';
 
@@ -19,37 +20,10 @@ const { values } = parseArgs({
   },
 });
 const run = promisify(execFile);
-const program = path.join(import.meta.dirname, '../bin/holdfast');
 const folder = makeFolder();
 const at = (name) => path.join(folder, name);
-const viaFirst = [program, '--context', at('h1/context.yaml')];
-const holdfast = async (...args) => (await run(process.execPath, [...viaFirst, ...args])).stdout;
+const { viaFirst, holdfast, startAll } = daemonsIn(folder);
 const create = (disk) => ['vm', 'create', 'vm', '--memory', '96MiB', '--disk', disk];
-
-async function startHost(number, ...command) {
-  const host = `h${number}`;
-  const addresses = [
-    '--storage-address',
-    `127.0.77.${number}:7480`,
-    '--ha-address',
-    `127.0.77.${number}:7481`,
-  ];
-  await run(process.execPath, [program, ...command, host, '--dir', at(host), ...addresses]);
-  const config = at(`${host}/config.yaml`);
-  writeFileSync(
-    config,
-    readFileSync(config, 'utf8').replace('hypervisor:', '$&\n  driver: process'),
-  );
-  const daemon = start(process.execPath, [program, 'host', 'run', '--config', config], {
-    log: at(`${host}.log`),
-  });
-  const isOnline = async () => {
-    const hosts = JSON.parse(await holdfast('--output', 'json', 'host', 'list').catch(() => '[]'));
-    return hosts.filter(({ storage }) => storage === 'reachable').length === number;
-  };
-  await waitFor(`${host} is online`, isOnline, daemon);
-  return daemon;
-}
 
 async function makeImage(mebibytes) {
   const block = randomBytes(2 ** 20);
@@ -110,17 +84,8 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
   process.once(signal, () => void endAll().finally(() => process.exit(130)));
 }
 try {
-  const daemon = await startHost(1, 'cluster', 'init', '--host');
-  for (const number of [2, 3]) {
-    await startHost(
-      number,
-      'host',
-      'join',
-      '--token',
-      (await holdfast('host', 'token')).trim(),
-      '--name',
-    );
-  }
+  const configure = (text) => text.replace('hypervisor:', '$&\n  driver: process');
+  const daemon = await startAll({ network: '127.0.77', configure });
   for (const mebibytes of values.sizes.split(',').map(Number)) {
     await makeImage(mebibytes);
     const runs = [];

@@ -121,14 +121,21 @@ it('neither reads the image of an existing VM nor resets what it boots', async (
   expect((await apply([vm('imported', { boot: 'counter' })])).err).toContain('would overwrite');
 });
 
+it('grows a disk, and never shrinks one', async () => {
+  const sized = (size: string) => apply([vm('web', { disks: [{ size }] })]);
+  await sized('1MiB');
+  expect((await sized('3MiB')).out).toContain('disk0.size: 1MiB -> 3MiB');
+  expect(manager.object('web/disk0').sizeBytes).toBe(3 * 2 ** 20);
+  expect((await sized('2MiB')).err).toContain('disk0 has 3MiB, and cannot shrink to 2MiB');
+  const { out } = await cli('disk', 'resize', 'web/disk0', '+1MiB');
+  expect(out).toBe('Resized web/disk0 from 3MiB to 4MiB.\n');
+  expect((await sized('4MiB')).out).toContain('VM web: unchanged');
+});
+
 const two = [{ size: '1MiB' }, { size: '1MiB' }];
 
 const impossible: [string, object, RegExp][] = [
-  [
-    'a resize',
-    vm('old', { disks: [{ size: '2MiB' }, two[1]] }),
-    /disk0 has 1MiB, and cannot be resized/,
-  ],
+  ['a disk too large', vm('old', { disks: [{ size: '60TiB' }, two[1]] }), /disk0 needs .* more/],
   ['a disk less', vm('old'), /disk1 is missing/],
   ['a disk more', vm('old', { disks: [...two, two[0]] }), /disk2 is new/],
   ['a path', vm('old', { disks: [two[0], { path: '/mnt/a' }] }), /cannot become \/mnt\/a/],

@@ -57,6 +57,7 @@ export const VmPlanSchema = closed({
         disk: text('Name of the disk.'),
         policy: optional(StoragePolicySchema, 'For `POST /v1/vms/:vm/disks/:disk/policy`.'),
         required: optional(Flag, 'For `POST /v1/vms/:vm/required`.'),
+        sizeBytes: optional(Type.Integer(), 'For `POST /v1/vms/:vm/disks/:disk/resize`.'),
       }),
     ),
     'The changes of disks.',

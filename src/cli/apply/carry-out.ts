@@ -1,12 +1,15 @@
-// Carries out the plan of one VM with the requests of `vm create`, `vm set` and `disk set-policy`.
+// Carries out the plan of one VM with the requests of `vm create`, `vm set`, `disk resize` and
+// `disk set-policy`.
 
-import type { ApiClient } from '../../api/client/client.ts';
+import { type ApiClient, ApiError } from '../../api/client/client.ts';
+import { resizeDisk } from '../../api/client/operations/disk-resize.ts';
 import type { VmPlanReply } from '../../api/schema/plan.ts';
 import type { VmReply } from '../../api/schema/vm.ts';
 import { warnIfOneHost } from '../commands/failover-warning.ts';
 import { createPlanned } from '../commands/vm-create.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
+import { waitForTask } from '../tasks/wait-for-task.ts';
 import { pendingLines, warnOfLag } from '../views/vm-devices.ts';
 import type { Step } from './steps.ts';
 
@@ -17,7 +20,7 @@ export async function carryOut(session: Session, client: ApiClient, step: Step):
   const vm =
     plan.id === null
       ? await createPlanned(session, client, { ...request, body })
-      : await session.during(`updating ${plan.name}`, update(client, plan.id, plan));
+      : await session.during(`updating ${plan.name}`, update(session, client, plan.id, plan));
   step.result = vm;
   if (!session.json) session.io.out(plan.id === null ? createdText(vm) : updatedText(vm));
   warnOfLag(session, vm);
@@ -26,6 +29,7 @@ export async function carryOut(session: Session, client: ApiClient, step: Step):
 
 /** By id, because the name may belong to another VM by now. */
 async function update(
+  session: Session,
   client: ApiClient,
   id: string,
   { etag, change, disks }: VmPlanReply,
@@ -40,6 +44,13 @@ async function update(
     Object.keys(change).length > 0 ? await client.changeVm(id, change, condition) : null;
   for (const { disk, required } of disks) {
     if (required === false) await client.setRequired(id, disk, required, condition);
+  }
+  // Before the policies, because a disk cannot grow while it is being restriped.
+  for (const { disk, sizeBytes } of disks) {
+    if (sizeBytes === undefined) continue;
+    const begun = await resizeDisk(client, { vm: id, disk }, { sizeBytes });
+    const { error } = await waitForTask({ ...session, json: true }, client, begun);
+    if (error !== null) throw new ApiError(error);
   }
   for (const { disk, policy } of disks) {
     if (policy !== undefined) await client.setDiskPolicy(id, disk, policy);

@@ -62,14 +62,14 @@ const fileKeys: Readonly<Record<string, string>> = {
 };
 
 function differenceLine({ key, from, to }: VmPlanReply['differences'][number]): string {
-  return `${fileKeys[key] ?? key}: ${valueText(key, from)} -> ${valueText(key, to)}`;
+  return `${fileKeys[key] ?? key.replace('.sizeBytes', '.size')}: ${valueText(key, from)} -> ${valueText(key, to)}`;
 }
 
 function valueText(key: string, value: unknown): string {
   if (value === null || value === '' || (Array.isArray(value) && value.length === 0)) return 'none';
   if (key === 'topology') return topologyText(value as object);
   if (key.endsWith('.limits')) return limitsText(value as object);
-  if (key === 'memoryBytes') return formatSize(value as number);
+  if (key === 'memoryBytes' || key.endsWith('.sizeBytes')) return formatSize(value as number);
   if (key === 'readyWhen' && value === 'heard') return 'heartbeat';
   if (key === 'whenHung' && value === 'leave') return 'ignore';
   if (key.endsWith('.policy')) return `{${policyText(value as StoragePolicy)}}`;

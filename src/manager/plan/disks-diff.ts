@@ -1,5 +1,5 @@
 // Compares the disks, the CD-ROM and the cloud-init seed of a VM with those of its definition. Of all this only a disk's
-// policy and `required` can change; any other difference is refused, because closing it would take a new disk.
+// policy and `required` can change, and its size grow; any other difference is refused, because closing it would take a new disk.
 
 import { limits } from '../../model/limits.ts';
 import type { StoragePolicy } from '../../model/policy.ts';
@@ -63,7 +63,13 @@ export async function diffDisks(
     }
     const mismatch = mismatchOf(disk, wanted);
     if (mismatch !== null) diff.immutable.push(mismatch);
-    if (mismatch !== null || !isObjectDisk(disk)) continue;
+    if (mismatch !== null || isPathDisk(disk)) continue;
+    const sizeBytes = inBlocks(wanted.sizeBytes ?? 0);
+    if (sizeBytes > inBlocks(disk.sizeBytes)) {
+      diff.differences.push({ key: `${disk.name}.sizeBytes`, from: disk.sizeBytes, to: sizeBytes });
+      diff.disks.push({ disk: disk.name, sizeBytes });
+    }
+    if (!isObjectDisk(disk)) continue;
     const own = wanted.policy && (await policies.resolve(`disks[${index}].policy`, wanted.policy));
     compare(disk, own || common || undefined, wanted.required !== false);
   }
@@ -82,6 +88,9 @@ export async function diffDisks(
   return diff;
 }
 
+const inBlocks = (bytes: number): number =>
+  Math.ceil(bytes / limits.blockBytes) * limits.blockBytes;
+
 function mismatchOf(disk: DiskSpec, wanted: DiskRequest): string | null {
   const { name } = disk;
   const { path, sizeBytes } = wanted;
@@ -97,8 +106,11 @@ function mismatchOf(disk: DiskSpec, wanted: DiskRequest): string | null {
     return isPlain ? null : `${name} is at a path, so it has no size, policy or \`required\``;
   }
   if (sizeBytes === undefined) return null;
-  if (Math.ceil(sizeBytes / limits.blockBytes) * limits.blockBytes === disk.sizeBytes) return null;
-  return `${name} has ${formatSize(disk.sizeBytes)}, and cannot be resized to ${formatSize(sizeBytes)}`;
+  if (sizeBytes > limits.maxDiskBytes) {
+    return `${name} cannot be larger than ${formatSize(limits.maxDiskBytes)}`;
+  }
+  if (inBlocks(sizeBytes) >= disk.sizeBytes) return null;
+  return `${name} has ${formatSize(disk.sizeBytes)}, and cannot shrink to ${formatSize(sizeBytes)}`;
 }
 
 /** A definition that names no storage leaves a disk where it is, whatever the default is by now. */

@@ -7,7 +7,7 @@ import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { foldName } from '../../model/names.ts';
 import { vmEntityTag } from '../../model/vm/entity-tag.ts';
-import { canBoot, pathDisks, rbdDisks, type VmSpec } from '../../model/vm/vm.ts';
+import { canBoot, objectDisks, pathDisks, rbdDisks, type VmSpec } from '../../model/vm/vm.ts';
 import type { Storage, VmView } from '../../storage/api/storage.ts';
 import type { Policies, VmDefinition, VmPlan, VmRequest } from '../api.ts';
 import type { Upgrade } from '../settings/upgrade.ts';
@@ -126,7 +126,9 @@ class Planner {
       }
       const changed = settings.differences.length === 0 ? spec : await changes.check(view, change);
       if (changed !== spec) this.#takeDevices(changed);
-      for (const { disk, policy } of disks) {
+      for (const { disk, policy, sizeBytes } of disks) {
+        const isObject = objectDisks(spec.disks).some((one) => one.name === disk);
+        if (sizeBytes !== undefined && isObject) storage.diskSizes.check(id, disk, sizeBytes);
         if (policy !== undefined) storage.checkDiskPolicy(id, disk, policy);
       }
       const [first] = changed.disks;

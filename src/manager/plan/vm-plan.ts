@@ -17,6 +17,7 @@ export interface DiskChange {
   readonly disk: string;
   readonly policy?: StoragePolicy;
   readonly required?: boolean;
+  readonly sizeBytes?: number;
 }
 
 export interface Refusal {
