@@ -129,6 +129,7 @@ export interface DiskRequest extends DiskSettings {
   readonly sizeBytes?: number;
   readonly policy?: string | StoragePolicy;
   readonly required?: boolean;
+  readonly scratch?: boolean;
   readonly path?: string;
   readonly format?: DiskFormat;
   /** A storage's name, or `builtin`. Absent: the default storage, but the built-in store for a disk with a policy. */
@@ -309,6 +310,15 @@ export interface Manager extends VmRecoverer {
   readonly maintenance: Maintenance;
   readonly shutdown: Shutdown;
   readonly migrations: Migrations;
+  /** These begin to change the disks of a VM that runs or is off. */
+  addDisk(vm: string, request: DiskRequest, user: string | null): Promise<Task>;
+  removeDisk(vm: string, disk: string, user: string | null): Promise<Task>;
+  /** Like `addDisk`, with content from the caller. The VM must not run on another host. */
+  importDisk(
+    vm: string,
+    request: DiskRequest,
+    user: string | null,
+  ): Promise<Omit<VmImport, 'writtenBytes'>>;
   /** Begins to move a disk of a running VM to other storage. */
   moveDisk(vm: string, disk: string, request: DiskMoveRequest, user: string | null): Promise<Task>;
   /** Begins to grow a disk. The task's result is a `DiskResized`. */

@@ -24,10 +24,12 @@ import { createCapacity } from './capacity/capacity.ts';
 import { createCeph } from './ceph/ceph.ts';
 import type { ExportDisks } from './ceph/image-exports.ts';
 import { createConsoles } from './console/consoles.ts';
+import { createDiskChanges } from './disk/changes.ts';
 import type { DiskService, DiskServiceRequest, DiskServices } from './disk/export.ts';
 import { createDiskMoving } from './disk/move.ts';
 import { createObjectViews } from './disk/objects.ts';
 import { createDiskResizing } from './disk/resize.ts';
+import { assertNotScratch } from './disk/scratch.ts';
 import { withForwarding } from './forward/forwarding.ts';
 import { createHostRemoval } from './host/removal.ts';
 import { createMigrations } from './migration/migrations.ts';
@@ -185,6 +187,7 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
   ): Promise<ObjectInfo> {
     const view = find(nameOrId);
     assertObjectDisk(view, disk);
+    assertNotScratch(view, disk);
     const policy = await options.policies.resolve('policy', wanted);
     await storage.setDiskPolicy(view.vm, disk, policy);
     events.emit(
@@ -247,6 +250,7 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
     startVm: (nameOrId, { on }) => power.start(nameOrId, on),
     stopVm: (nameOrId, { force }) => power.stop(nameOrId, force),
     serveDisk,
+    ...createDiskChanges({ ...options, views, inUse, tasks }),
     moveDisk: createDiskMoving({ ...options, views, tasks, vmHosts }),
     resizeDisk: createDiskResizing({ ...options, views, inUse, tasks }),
     setDiskPolicy,

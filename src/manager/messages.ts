@@ -6,7 +6,7 @@ import type { JsonValue } from '../model/json.ts';
 import type { Task } from '../model/operations/task.ts';
 import type { MoveDestination } from '../model/storage/disk-move.ts';
 import type { SizeChange } from '../model/storage/disk-resize.ts';
-import type { PowerState } from '../model/vm/vm.ts';
+import type { DiskSpec, PowerState } from '../model/vm/vm.ts';
 import type { Message } from '../peer/typed-peer.ts';
 
 export interface ManagerMessages {
@@ -35,6 +35,8 @@ export interface ManagerMessages {
     VmAction & { readonly disk: string; readonly change: SizeChange; readonly user: string | null },
     Task
   >;
+  /** Begins to add or remove a disk of a VM that runs on the receiver. From feature level 2. */
+  'manager.changeDisks': Message<VmAction & DiskOrder, Task>;
   /** From feature level 2. */
   'manager.canOpenPath': Message<{ readonly path: string }, boolean>;
   /** The sender is about to remove `host`. Fails with `conflict` if the receiver still reaches that host, or is
@@ -46,4 +48,10 @@ export interface VmAction {
   readonly vm: VmId;
   /** The sender's directory entries for the VM: the receiver may not have the latest changes yet. */
   readonly knowledge: JsonValue;
+}
+
+export interface DiskOrder {
+  readonly vm: VmId;
+  readonly user: string | null;
+  readonly change: { readonly add: DiskSpec } | { readonly remove: string };
 }

@@ -67,6 +67,8 @@ export const eventTypes = {
   'vm.nicDetached': 'A running guest has released a network card.',
   'vm.diskAttached': 'An optional disk became accessible and was hot-plugged.',
   'vm.diskResized': 'A disk has grown.',
+  'vm.diskAdded': 'A disk was added to a VM.',
+  'vm.diskRemoved': 'A disk was removed from a VM.',
   'vm.diskMoving': 'A disk is being moved to other storage.',
   'vm.diskMoved': 'A disk was moved to other storage.',
   'vm.diskMoveFailed': 'The move of a disk failed or was cancelled. The disk is where it was.',

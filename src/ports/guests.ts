@@ -12,6 +12,7 @@ import type { MachineSettings } from '../model/vm/machine-settings.ts';
 import type { Nic } from '../model/vm/nic.ts';
 import type { PathDisk } from '../model/vm/path-disk.ts';
 import type { BootDevice, CdromName } from '../model/vm/vm.ts';
+import type { DiskHotplug } from './disk-hotplug.ts';
 import type { DiskMirror, TargetFiles } from './disk-mirror.ts';
 import type { GuestDevices } from './guest-devices.ts';
 import type {
@@ -173,6 +174,8 @@ export interface Guest {
   readonly mirror?: DiskMirror;
   /** Absent: its limits and network cards change only at a start. */
   readonly devices?: GuestDevices | undefined;
+  /** Absent: no disk can be added to it or removed. */
+  readonly hotplug?: DiskHotplug;
   /** Null if unknown at the moment. */
   usage?(): Promise<GuestUsage | null>;
   handle(onEvent: (event: GuestEvent) => void): void;

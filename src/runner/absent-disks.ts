@@ -1,4 +1,5 @@
-// Optional disks that a guest runs without, because they were inaccessible when it was started. The VM's metadata lists
+// Disks that a guest runs without: optional ones that were inaccessible when it was started, and those whose addition or
+// removal was interrupted. The VM's metadata lists
 // them, under the epoch of its lock, for status output. This host keeps retrying each of them, and hot-plugs it when it
 // can be opened.
 //
@@ -21,14 +22,13 @@ interface Vm {
 interface Hotplug {
   readonly vm: Vm;
   readonly guest: Guest;
-  readonly disks: OpenDisks;
   readonly absent: readonly string[];
   /** Disks that may be only partly attached, because an earlier daemon may have died during the hot-plug. */
   readonly unconfirmed: readonly string[];
   readonly isOver: () => boolean;
-  /** Nothing is plugged in while this holds. */
-  readonly mustWait: () => boolean;
-  readonly track: (change: Promise<void>) => Promise<void>;
+  /** Returns whether the guest has the disk. Throws `guest-failed` if it cannot get the disk before its next start;
+   * after any other error the disk is retried. */
+  readonly tryAttach: (name: string) => Promise<boolean>;
 }
 
 /** Lists the missing disks in the VM's metadata. Call it before the guest exists, so that status output never shows a
@@ -50,20 +50,15 @@ export async function recordAbsentDisks(
 /** Plugs in each disk as soon as it can be opened, until the guest has them all or `isOver`. */
 export function hotplugAbsentDisks(
   { storage, clock, log, timings, emit }: RunnerContext,
-  { vm, guest, disks, absent, unconfirmed, isOver, mustWait, track }: Hotplug,
+  { vm, guest, absent, unconfirmed, isOver, tryAttach }: Hotplug,
 ): void {
   const pending = new Set([...absent, ...unconfirmed]);
   /** Disks that the guest will not get before its next start. */
   const refused: string[] = [];
   let recordedCount: number | null = null;
 
-  /** Returns whether the guest has the disk. Throws `guest-failed` if it cannot get the disk before its next start;
-   * after any other error the disk is retried. */
   async function attach(name: string): Promise<boolean> {
-    if (mustWait()) return false;
-    const opened = await disks.openLate(name);
-    if ('reason' in opened || isOver() || mustWait() || guest.state !== 'running') return false;
-    await track(guest.attachDisk({ name, socket: opened.socket }));
+    if (!(await tryAttach(name))) return false;
     if (absent.includes(name) && !isOver()) {
       emit('vm.diskAttached', `Attached ${name} to VM ${vm.name}`, vm);
     }

@@ -2,7 +2,6 @@
 // disks are reopened when its lease is valid, and then it is resumed if its guard has paused it.
 
 import { asHoldfastError, isError } from '../model/errors.ts';
-import { objectDisks } from '../model/vm/vm.ts';
 import type { Guest } from '../ports/guests.ts';
 import type { PowerListener } from './api.ts';
 import type { RunnerContext } from './context.ts';
@@ -11,7 +10,7 @@ import type { Fencing } from './fencing.ts';
 import type { GuestDisks } from './guest-disks.ts';
 import type { GuestEvents } from './guest-events.ts';
 import type { LocalVm, LocalVms } from './local-vms.ts';
-import type { Teardown } from './teardown.ts';
+import { closeRelays, type Teardown } from './teardown.ts';
 
 interface Parts {
   readonly vms: LocalVms;
@@ -88,9 +87,18 @@ export class Adopter {
     if (entry.isYielded && entry.guest?.state === 'running') await entry.guest.pause();
     if (entry.isYielded) await this.#context.storage.revokeTicket(entry.vm, entry.epoch);
     entry.isYielded = false;
-    const open = () => this.#parts.disks.open(entry, this.#absentDisks(entry));
+    // The commit of a removal may still be on its way, and the disk must not be plugged in again then.
+    if (entry.guest?.hotplug?.changed.length)
+      await this.#context.storage.spareDisks.abandon(entry.vm);
+    const open = () => this.#parts.disks.open(entry, this.#parts.disks.absent(entry));
     const mirror = entry.guest?.mirror;
     const disks = await (mirror?.last ? this.#parts.diskMoves.reopen(entry, mirror, open) : open());
+    try {
+      await this.#parts.disks.reopenRelays(entry);
+    } catch (error) {
+      await Promise.all([closeRelays(entry), disks.close()]);
+      throw error;
+    }
     if (this.#parts.vms.isStopping(entry)) await disks.close();
     else entry.disks = disks;
   }
@@ -111,20 +119,8 @@ export class Adopter {
   #reopened(entry: LocalVm): void {
     const { vms, disks, fencing } = this.#parts;
     entry.reopenProblem = null;
-    const absent = this.#absentDisks(entry);
-    const unconfirmed = objectDisks(this.#context.storage.vm(entry.vm)?.spec.disks ?? [])
-      .filter((disk) => disk.required === false && !absent.includes(disk.name))
-      .map((disk) => disk.name);
-    disks.hotplugLater(entry, absent, unconfirmed);
+    disks.followRecord(entry);
     fencing.queueResume(entry); // a step of its own: a retry of this step does nothing once the disks are open
     vms.changed(entry);
-  }
-
-  /** Returns the disks of the VM that its guest does not have. */
-  #absentDisks({ vm, guest }: LocalVm): string[] {
-    const view = this.#context.storage.vm(vm);
-    const attached = guest?.disks ?? null;
-    if (view === null || attached === null) return [...(view?.detached ?? [])];
-    return view.spec.disks.map((disk) => disk.name).filter((name) => !attached.includes(name));
   }
 }

@@ -9,9 +9,10 @@ import type { RestartReason } from '../model/restart.ts';
 import type { MoveDestination } from '../model/storage/disk-move.ts';
 import type { DiskResized, SizeChange } from '../model/storage/disk-resize.ts';
 import type { Offer } from '../model/vm/capabilities.ts';
-import type { Boot, GuestState, ObjectDisk, VmSpec } from '../model/vm/vm.ts';
+import type { Boot, DiskSpec, GuestState, ObjectDisk, VmSpec } from '../model/vm/vm.ts';
 import type { MirrorProgress } from '../ports/disk-mirror.ts';
 import type { DiskProvider } from '../ports/disk-provider.ts';
+import type { ServedDisk } from '../ports/guests.ts';
 import type { GuestUsage } from '../ports/migration.ts';
 import type { ImageWriters } from './ceph/image-writers.ts';
 import type { Storages } from './ceph/storages.ts';
@@ -76,6 +77,23 @@ export interface DiskMover {
   ): DiskMove;
   /** Deletes what earlier moves have left of a VM that does not run. */
   collect(vm: VmId): Promise<void>;
+}
+
+/** Writes the content of a new disk, and then calls `flush`. By rejecting it cancels the addition. */
+export type FillDisk = (served: ServedDisk, flush: () => Promise<void>) => Promise<void>;
+
+export type AddedDisk = {
+  readonly disk: string;
+  /** False: the VM is off, or its guest gets the disk as soon as it can. */
+  readonly isAttached: boolean;
+};
+
+/** For a VM that runs on this host, or is off. After any error but `outcome-unknown` it has the disks that it had. */
+export interface DiskChanger {
+  /** Chooses the name of the disk, and that of a new image. */
+  add(vm: VmId, disk: DiskSpec, fill?: FillDisk): Promise<AddedDisk>;
+  /** Deletes the disk, unless it is a file or an adopted image. */
+  remove(vm: VmId, disk: string): Promise<void>;
 }
 
 export interface StartOptions {
@@ -162,6 +180,7 @@ export interface Runner extends VmRunner, GuestControl {
     /** Grows a disk of a VM that runs on this host, or is off. */
     resize(vm: VmId, disk: string, change: SizeChange): Promise<DiskResized>;
   };
+  readonly diskChanges: DiskChanger;
   /** The providers of the disks that are in none of the `storages`. */
   readonly providers: { readonly store: DiskProvider; readonly paths: DiskProvider };
   /** Whoever writes to a VM's RBD images goes through this, as its guest does. */

@@ -1,18 +1,35 @@
-// Opens a VM's disks for its guest, and kills the guest if one of them loses acknowledged writes.
+// Opens a VM's disks for its guest, hot-plugs those that it lacks, and kills the guest if one of them loses acknowledged writes.
 
-import { imagesOf } from '../model/vm/vm.ts';
+import type { HoldfastError } from '../model/errors.ts';
+import { diskMovesKey, movedAt, readMoveState } from '../model/storage/disk-move.ts';
+import type { RbdDisk } from '../model/vm/rbd-disk.ts';
+import {
+  type DiskSpec,
+  imagesOf,
+  isPathDisk,
+  isRbdDisk,
+  objectDisks,
+  rbdDisks,
+  runnerService,
+} from '../model/vm/vm.ts';
 import type { OpenDisks, ParkedDisks } from '../storage/api/storage.ts';
 import { hotplugAbsentDisks } from './absent-disks.ts';
+import type { ImageWriters } from './ceph/image-writers.ts';
 import type { RunnerContext } from './context.ts';
+import { openRelay } from './disk-move/relays.ts';
 import { changeHardware, type LocalVm, type LocalVms } from './local-vms.ts';
-import type { Teardown } from './teardown.ts';
+import { closeRelays, type Teardown } from './teardown.ts';
 
 export class GuestDisks {
   readonly #context: RunnerContext;
   readonly #vms: LocalVms;
   readonly #teardown: Teardown;
+  readonly #writers: ImageWriters;
+  /** The latest call of `hotplugLater` for each VM, which ends the retries of earlier ones. */
+  readonly #latest = new WeakMap<LocalVm, object>();
 
-  constructor(context: RunnerContext, vms: LocalVms, teardown: Teardown) {
+  constructor(context: RunnerContext, vms: LocalVms, teardown: Teardown, writers: ImageWriters) {
+    this.#writers = writers;
     this.#context = context;
     this.#vms = vms;
     this.#teardown = teardown;
@@ -45,14 +62,100 @@ export class GuestDisks {
   ): void {
     const { vm, name, epoch, guest, disks } = entry;
     if (guest === null || disks === null) return;
+    const call = {};
+    this.#latest.set(entry, call);
+    const isOver = () =>
+      this.#vms.isStopping(entry) ||
+      entry.guest !== guest ||
+      entry.disks !== disks ||
+      this.#latest.get(entry) !== call;
+    // The target of a migration has built the machine as it was. And QEMU drains all disks for a hot-plug, so it would
+    // stall until Ceph is back.
+    const mustWait = () =>
+      isOver() || entry.migratingTo !== null || entry.isMovingDisk || this.#waitsForCeph(entry);
     hotplugAbsentDisks(this.#context, {
-      ...{ vm: { vm, name, epoch }, guest, disks, absent, unconfirmed },
-      // The target of a migration has built the machine as it was. And QEMU drains all disks for a hot-plug, so it
-      // would stall until Ceph is back.
-      mustWait: () => entry.migratingTo !== null || this.#waitsForCeph(entry),
-      track: (change) => changeHardware(entry, change),
-      isOver: () => this.#vms.isStopping(entry) || entry.guest !== guest || entry.disks !== disks,
+      ...{ vm: { vm, name, epoch }, guest, absent, unconfirmed, isOver },
+      tryAttach: (disk) => this.attach(entry, disk, mustWait),
     });
+  }
+
+  /** Sees to it that the guest gets every disk that the VM's record names now. */
+  followRecord(entry: LocalVm): void {
+    const absent = this.absent(entry);
+    const changed = entry.guest?.hotplug?.changed ?? [];
+    const disks = this.#recorded(entry);
+    const optional = objectDisks(disks).filter(({ required }) => required === false);
+    const unconfirmed = [...optional, ...disks.filter(({ name }) => changed.includes(name))]
+      .map(({ name }) => name)
+      .filter((name) => !absent.includes(name));
+    this.hotplugLater(entry, absent, unconfirmed);
+  }
+
+  /** Returns the disks of the VM that its guest does not have. */
+  absent({ vm, guest }: LocalVm): string[] {
+    const view = this.#context.storage.vm(vm);
+    const attached = guest?.disks ?? null;
+    if (view === null || attached === null) return [...(view?.detached ?? [])];
+    return view.spec.disks.map((disk) => disk.name).filter((name) => !attached.includes(name));
+  }
+
+  /** Plugs one of the VM's disks in, and returns whether the guest has it. Rejects like `Guest.attachDisk`. */
+  async attach(entry: LocalVm, name: string, mustWait = () => false): Promise<boolean> {
+    const { guest, disks } = entry;
+    const disk = this.#recorded(entry).find((one) => one.name === name);
+    if (guest === null || disks === null || disk === undefined || mustWait()) return false;
+    const { hotplug } = guest;
+    if (hotplug?.changed.includes(name) === true) {
+      const presence = await hotplug.presence(name);
+      if (presence !== 'absent' || mustWait()) return presence === 'attached';
+    }
+    if (isPathDisk(disk) || isRbdDisk(disk)) {
+      if (hotplug === undefined) return false;
+      const plug = async () =>
+        hotplug.plug(disk, isRbdDisk(disk) ? await this.#relay(entry, disk) : null);
+      await changeHardware(entry, plug());
+      return true;
+    }
+    const opened = await disks.openLate(name);
+    if ('reason' in opened || mustWait() || guest.state !== 'running') return false;
+    const plugged =
+      hotplug === undefined || disk.media !== undefined
+        ? guest.attachDisk({ name, socket: opened.socket })
+        : hotplug.plug(disk, opened.socket);
+    await changeHardware(entry, plugged);
+    return true;
+  }
+
+  /** For an adopted guest: serves the RBD images that were hot-plugged, and have not moved since. */
+  async reopenRelays(entry: LocalVm): Promise<void> {
+    const { storage } = this.#context;
+    const served = entry.guest?.hotplug?.served ?? [];
+    const images = rbdDisks(this.#recorded(entry)).filter(({ name }) => served.includes(name));
+    if (images.length === 0) return;
+    const { values, lastKnown } = storage.getMetadata(runnerService, diskMovesKey, [entry.vm]);
+    const moved = movedAt(readMoveState((values[0] ?? lastKnown[0])?.value), entry.epoch);
+    for (const disk of images) if (moved[disk.name] === undefined) await this.#relay(entry, disk);
+  }
+
+  /** Returns the socket. The guest must not have a Ceph client of its own for the image: that is fenced. */
+  async #relay(entry: LocalVm, disk: RbdDisk): Promise<string> {
+    const { name } = disk;
+    const id = `plugged-${name}`;
+    const onError = ({ message }: HoldfastError): void => {
+      if (this.#vms.isStopping(entry)) return;
+      const text = `VM ${entry.name} was killed: ${name} has failed: ${message}`;
+      this.#context.emit('vm.exited', text, entry);
+      this.#teardown.crashed(entry);
+    };
+    if (!entry.relays.has(id)) {
+      await closeRelays(entry, (_id, relayed) => relayed === name);
+      await openRelay(this.#context, this.#writers, entry, { id, disk, name }, onError);
+    }
+    return this.#context.socketPath(entry.vm, name);
+  }
+
+  #recorded({ vm }: LocalVm): readonly DiskSpec[] {
+    return this.#context.storage.vm(vm)?.spec.disks ?? [];
   }
 
   #waitsForCeph({ vm }: LocalVm): boolean {

@@ -38,6 +38,7 @@ export interface LocalVm extends GuestWatch {
   isLost: boolean;
   /** The target of the VM's live migration; null if there is none. */
   migratingTo: HostId | null;
+  /** A disk is being moved, added or removed. */
   isMovingDisk: boolean;
   isResizingDisk: boolean;
   /** The RBD images that this daemon serves to the guest, by the id of the move that has made each. */

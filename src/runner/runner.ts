@@ -13,6 +13,7 @@
 //   migration/           moves a running guest to another host, or receives one
 //   disk-move/           moves a disk of a running guest to other storage
 //   disk-resize/         grows a disk
+//   disk-changes/        adds and removes disks, and renews scratch disks
 //   prepare-restart      passes a longer lease to the guards before the daemon is restarted
 
 import { Adopter } from './adopt.ts';
@@ -20,10 +21,12 @@ import type { PowerListener, Runner } from './api.ts';
 import { createOffer } from './capabilities.ts';
 import { ImageWriters } from './ceph/image-writers.ts';
 import type { RunnerContext } from './context.ts';
-import { DiskSets } from './disk-changes/disk-set.ts';
 import { changeFirmware } from './disk-changes/firmware-objects.ts';
+import { DiskChanges } from './disk-changes/disk-changes.ts';
+import { DiskSets } from './disk-changes/disk-set.ts';
 import { DiskMoves } from './disk-move/disk-moves.ts';
 import { DiskResizes } from './disk-resize/disk-resizes.ts';
+import { MoveGarbage } from './disk-move/garbage.ts';
 import { Fencing } from './fencing.ts';
 import { createGuestControl } from './guest-control.ts';
 import { GuestDisks } from './guest-disks.ts';
@@ -50,7 +53,10 @@ export function createRunner(context: RunnerContext): Runner {
   const teardown = new Teardown(context, vms, writers);
   const recorder = new PowerOffRecorder(context, vms, teardown, poweredOff.emit);
   const fencing = new Fencing(context, vms, teardown);
-  const disks = new GuestDisks(context, vms, teardown);
+  const disks = new GuestDisks(context, vms, teardown, writers);
+  const garbage = new MoveGarbage(context, vms);
+  garbage.onSwept = (entry) => disks.followRecord(entry);
+  const diskSets = new DiskSets(context, garbage);
   const guestEvents = new GuestEvents(context, { vms, teardown, fencing, recorder });
   const paths = createPathProvider(guests, context.clock);
   const admission = new Admission(context, { vms, paths, offer, hasLeft: () => fencing.hasLeft });
@@ -60,6 +66,8 @@ export function createRunner(context: RunnerContext): Runner {
     teardown,
     fencing,
     disks,
+    garbage,
+    diskSets,
     guestEvents,
     onPoweredOn: poweredOn.emit,
   };
@@ -109,8 +117,9 @@ export function createRunner(context: RunnerContext): Runner {
     migrations: outgoing,
     diskMoves,
     changeFirmware: (vm, change) =>
-      changeFirmware(context, new DiskSets(context, diskMoves.garbage), vm, change),
+      changeFirmware(context, diskSets, vm, change),
     diskResizes,
+    diskChanges: new DiskChanges(context, shared),
     checkIncoming(refusal) {
       admission.ruleRefusal = refusal;
     },

@@ -340,6 +340,37 @@ export class FakeManager implements Manager {
     this.known.delete(this.#find(nameOrId).name);
   }
 
+  async addDisk(...request: Parameters<Manager['addDisk']>): ReturnType<Manager['addDisk']> {
+    const [nameOrId, disk, user] = request;
+    await this.#act('addDisk', nameOrId, disk);
+    const { id: vm, name, spec, power } = this.#find(nameOrId);
+    const about = { kind: 'disk.add', title: `Add a disk to VM ${name}`, vm: { vm, name }, user };
+    const added = { disk: `disk${spec.disks.length}`, isAttached: power === 'running' };
+    return this.tasks.get(this.tasks.start(about, async () => added).id);
+  }
+
+  async removeDisk(
+    nameOrId: string,
+    disk: string,
+    user: string | null,
+  ): ReturnType<Manager['removeDisk']> {
+    await this.#act('removeDisk', nameOrId, disk);
+    const { id: vm, name } = this.#find(nameOrId);
+    const about = { kind: 'disk.remove', title: `Remove ${name}/${disk}`, vm: { vm, name }, user };
+    return this.tasks.get(this.tasks.start(about, async () => ({ disk })).id);
+  }
+
+  async importDisk(nameOrId: string): ReturnType<Manager['importDisk']> {
+    await this.#act('importDisk', nameOrId);
+    return {
+      vm: this.#find(nameOrId).id,
+      disks: [],
+      done: Promise.resolve(),
+      finish() {},
+      abort() {},
+    };
+  }
+
   async moveDisk(...request: Parameters<Manager['moveDisk']>): ReturnType<Manager['moveDisk']> {
     const [nameOrId, disk, { to }, user] = request;
     await this.#act('moveDisk', nameOrId, disk, to);

@@ -18,14 +18,51 @@ export type WriteDisks = (disks: ImportBegun['disks'], signal: AbortSignal) => P
 
 /** Creates a VM through the host at `socketPath`. Rejects with `signal`'s reason, with the host's error, or with that of
  * `fill`, in this order. If the host still answers, the VM has been removed by then. */
-export async function importVm(
+export function importVm(
   socketPath: string,
   body: VmRequestBody,
   fill: WriteDisks,
   signal: AbortSignal,
 ): Promise<VmReply> {
-  const response = await post(socketPath, body, signal);
-  const lines = linesOf(response, socketPath);
+  const target = {
+    ...{ path: '/v1/imports', body, unfinished: 'VM', what: `VM ${body.name}` },
+    check: `Run \`holdfast vm list\` in a minute: if ${body.name} is listed, it is complete.`,
+  };
+  return runImport(socketPath, target, fill, signal);
+}
+
+/** Like `importVm`, for one more disk of an existing VM. */
+export function importDisk(
+  socketPath: string,
+  { vm, disk }: { readonly vm: string; readonly disk: VmRequestBody['disks'][number] },
+  fill: WriteDisks,
+  signal: AbortSignal,
+): Promise<VmReply> {
+  const target = {
+    path: `/v1/vms/${encodeURIComponent(vm)}/disk-imports`,
+    ...{ body: disk, unfinished: 'disk', what: `the new disk of VM ${vm}` },
+    check: `Run \`holdfast disk list ${vm}\` in a minute: if the disk is listed, it is complete.`,
+  };
+  return runImport(socketPath, target, fill, signal);
+}
+
+/** The request that begins an import, and the words for its errors. */
+interface Target {
+  readonly path: string;
+  readonly body: object;
+  readonly unfinished: string;
+  readonly what: string;
+  readonly check: string;
+}
+
+async function runImport(
+  socketPath: string,
+  target: Target,
+  fill: WriteDisks,
+  signal: AbortSignal,
+): Promise<VmReply> {
+  const response = await post(socketPath, target, signal);
+  const lines = linesOf(response, hostGone(socketPath, target));
   try {
     const first = (await lines.next()).value;
     if (response.statusCode !== 200) throw new ApiError(first as ErrorReply);
@@ -55,7 +92,7 @@ export async function importVm(
     // A flush may wait for a host. The answer says whether a cancellation came in time.
     signal.addEventListener('abort', cancel, { once: true });
     await host.command('POST', `/v1/imports/${id}/finish`, {}).catch(() => response.destroy());
-    const end = await last.catch(() => Promise.reject(unknownOutcome(body.name)));
+    const end = await last.catch(() => Promise.reject(unknownOutcome(target)));
     if ('created' in end) return end.created;
     signal.throwIfAborted();
     throw new ApiError(end.ended);
@@ -68,27 +105,27 @@ export async function importVm(
 function causeOf(end: unknown, failure: Error | null): Error {
   if (end instanceof Error) return end;
   const { ended } = end as { readonly ended: ErrorReply };
-  const wasCancelledByUs = ended.message === 'The import was cancelled';
+  const wasCancelledByUs = ended.message.endsWith('The import was cancelled');
   return wasCancelledByUs && failure !== null ? failure : new ApiError(ended);
 }
 
-function hostGone(socketPath: string): ApiError {
+function hostGone(socketPath: string, { unfinished }: Target): ApiError {
   return new ApiError({
     code: 'unreachable',
     message: `The host at ${socketPath} stopped answering during the import.`,
-    todo: 'The other hosts remove the unfinished VM within a minute. Then run the command again.',
+    todo: `The other hosts remove the unfinished ${unfinished} within a minute. Then run the command again.`,
   });
 }
 
-function unknownOutcome(name: string): ApiError {
+function unknownOutcome({ what, check }: Target): ApiError {
   return new ApiError({
     code: 'outcome-unknown',
-    message: `The host stopped answering while it completed VM ${name}.`,
-    todo: `Run \`holdfast vm list\` in a minute: if ${name} is listed, it is complete.`,
+    message: `The host stopped answering while it completed ${what}.`,
+    todo: check,
   });
 }
 
-async function* linesOf(response: IncomingMessage, socketPath: string): AsyncGenerator<unknown> {
+async function* linesOf(response: IncomingMessage, gone: ApiError): AsyncGenerator<unknown> {
   const reader = createInterface({ input: response });
   const silence = setTimeout(() => {
     // If this process was suspended, what has arrived meanwhile is read before the next turn.
@@ -105,20 +142,16 @@ async function* linesOf(response: IncomingMessage, socketPath: string): AsyncGen
   } catch {
     // A broken connection and a closed one mean the same here.
   }
-  throw hostGone(socketPath);
+  throw gone;
 }
 
-function post(
-  socketPath: string,
-  body: VmRequestBody,
-  signal: AbortSignal,
-): Promise<IncomingMessage> {
+function post(socketPath: string, target: Target, signal: AbortSignal): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => {
     signal.throwIfAborted();
     const headers = { 'content-type': 'application/json' };
     const call = request({
       socketPath,
-      path: '/v1/imports',
+      path: target.path,
       method: 'POST',
       agent: false,
       headers,
@@ -137,8 +170,8 @@ function post(
     });
     call.on('error', () => {
       settle();
-      reject(signal.aborted ? (signal.reason as Error) : hostGone(socketPath));
+      reject(signal.aborted ? (signal.reason as Error) : hostGone(socketPath, target));
     });
-    call.end(JSON.stringify(body));
+    call.end(JSON.stringify(target.body));
   });
 }

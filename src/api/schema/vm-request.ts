@@ -161,6 +161,11 @@ export const diskKeys = {
     'If false, the VM starts while the disk is inaccessible, and the disk is hot-plugged later. The boot disk must be required.',
     '`true`',
   ),
+  scratch: optional(
+    Flag,
+    'For swap and temporary data. The disk has one replica, is not required, and is recreated empty on the host where the VM starts. A live migration keeps its content.',
+    '`false`',
+  ),
   path: optional(
     DiskPath,
     'An existing file or block device on shared storage, at the same path on every host. Holdfast does not replicate, fence or remove it.',
@@ -188,6 +193,8 @@ const Iso = closed({
     'Size of the ISO image.',
   ),
 });
+
+export const DiskRequestSchema = closed(diskKeys);
 
 export const VmRequestSchema = closed({
   name: field(VmName, 'Name of the VM, unique in the cluster.'),

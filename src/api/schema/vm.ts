@@ -54,6 +54,7 @@ const DiskSpec = Type.Union([
     sizeBytes: integer('Size of a disk object.'),
     policy: field(StoragePolicySchema, 'Storage policy of a disk object.'),
     required: optional(Type.Boolean(), 'False: the VM starts without it.'),
+    scratch: optional(Type.Boolean(), 'It is recreated empty at each start.'),
     media: optional(
       Type.Enum(['cdrom', 'efivars', 'tpm']),
       'The object is no hard disk: it holds an ISO image, the UEFI variables or the state of the TPM.',

@@ -22,6 +22,7 @@ import { TaskSchema } from '../schema/operations/tasks.ts';
 import type { ObjectReply } from '../schema/storage.ts';
 import { tokenOf } from './access/callers.ts';
 import type { App } from './app.ts';
+import { addDiskChangeRoutes } from './operations/disk-change-routes.ts';
 import { namingTask } from './tasks/task-replies.ts';
 
 const heartbeatMs = 5000;
@@ -33,6 +34,7 @@ export interface DiskRoutes {
 
 export function addDiskRoutes(app: App, manager: Manager): DiskRoutes {
   const open = new Set<Claim>();
+  addDiskChangeRoutes(app, manager);
 
   app.post(
     '/v1/vms/:vm/disks/:disk/policy',

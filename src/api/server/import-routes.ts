@@ -1,4 +1,5 @@
-// Routes that create a VM with content on its disks. The open connection of `POST /v1/imports` keeps the import alive.
+// Routes that create a VM with content on its disks, or add a disk with content. The open connection of the request that
+// began it keeps the import alive.
 
 import type { ServerResponse } from 'node:http';
 import { connect } from 'node:net';
@@ -10,7 +11,8 @@ import { NothingSchema } from '../schema/common.ts';
 import { DiskParamsSchema } from '../schema/disk.ts';
 import { nbdProtocol } from '../schema/operations/access.ts';
 import { type ImportBegun, ImportBegunSchema, type ImportEnded } from '../schema/vm-change.ts';
-import { VmParamsSchema, VmRequestSchema } from '../schema/vm-request.ts';
+import { DiskRequestSchema, VmParamsSchema, VmRequestSchema } from '../schema/vm-request.ts';
+import { tokenOf } from './access/callers.ts';
 import type { App } from './app.ts';
 import { assertUpgrade, splice, switchProtocol } from './console-upgrade.ts';
 import { withIdempotency } from './conventions/vm-conditions.ts';
@@ -20,17 +22,19 @@ import { toRequest } from './vm-routes.ts';
 
 const keepAliveMs = 5000;
 
+type Import = Omit<VmImport, 'writtenBytes'>;
+
 export function addImportRoutes(app: App, manager: Manager): { close(): void } {
-  const open = new Map<string, VmImport>();
+  const open = new Map<string, Import>();
   const cancelled = (): HoldfastError => new HoldfastError('stopped', 'The import was cancelled');
 
-  function find(id: string): VmImport {
+  function find(id: string): Import {
     const found = open.get(id);
     if (found !== undefined) return found;
     throw new HoldfastError('unknown-vm', `This host is not importing a VM with the id ${id}`);
   }
 
-  async function follow(work: VmImport, response: ServerResponse): Promise<void> {
+  async function follow(work: Import, response: ServerResponse): Promise<void> {
     const send = (line: ImportBegun | ImportEnded): void =>
       void response.write(`${JSON.stringify(line)}\n`);
     open.set(work.vm, work);
@@ -67,6 +71,25 @@ export function addImportRoutes(app: App, manager: Manager): { close(): void } {
     async (request, reply) => {
       const wanted = withIdempotency(manager, request, toRequest(request.body));
       const work = await namingTask(reply, (user) => importVmTask(manager, user, wanted)).begun;
+      reply.hijack();
+      await follow(work, reply.raw);
+    },
+  );
+  app.post(
+    '/v1/vms/:vm/disk-imports',
+    {
+      schema: {
+        summary: 'Add a disk to a VM and serve it over NBD, to be filled.',
+        details:
+          'It continues like `POST /v1/imports`, and `created` is the VM with its new disk. If the connection closes before, the disk is deleted. For a running VM, ask its host.',
+        params: VmParamsSchema,
+        body: DiskRequestSchema,
+        returns: ImportBegunSchema,
+      },
+    },
+    async (request, reply) => {
+      const user = tokenOf(request)?.user ?? null;
+      const work = await manager.importDisk(request.params.vm, request.body, user);
       reply.hijack();
       await follow(work, reply.raw);
     },

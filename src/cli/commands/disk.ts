@@ -1,4 +1,4 @@
-// `holdfast disk ...`: list disks, change a disk's policy, move it, export it to a file, or serve it to NBD clients.
+// `holdfast disk ...`: list, add and remove disks, change a disk's policy, move it, export it to a file, or serve it to NBD clients.
 
 import { resolve } from 'node:path';
 import { Command, Option } from '@commander-js/extra-typings';
@@ -16,15 +16,19 @@ import { examples, note } from '../shell/help.ts';
 import { interruption } from '../shell/signals.ts';
 import { showView, watchOption } from '../shell/watch.ts';
 import { addDiskSet } from '../storage/disk-set.ts';
+import { addDiskChanges } from '../storage/disk-changes.ts';
 import { waitForTask } from '../tasks/wait-for-task.ts';
 import { parseDiskName } from '../values/disk-name.ts';
 import { diskEntries, diskTable } from '../views/disk.ts';
 
 export function diskCommands(open: OpenSession): Command {
   const disk = new Command('disk')
-    .description('List, resize, move, export and serve VM disks, and change their storage policy')
+    .description(
+      'List, add, remove, resize, move, export and serve VM disks, and change their settings',
+    )
     .addHelpText('after', examples('holdfast disk export web/disk0 web.qcow2'));
   addList(disk, open);
+  addDiskChanges(disk, open);
   addMove(disk, open);
   addDiskSet(disk, open);
   addResize(disk, open);

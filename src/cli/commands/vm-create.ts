@@ -56,6 +56,7 @@ Disks:
   path=PATH[,format=raw|qcow2]            a file or device on shared storage
   image=NAME,storage=NAME                 adopt an existing RBD image in place
   With storage=NAME, a new disk is created on that Ceph storage, or \`builtin\`.
+  With scratch=yes, it is unreplicated, and empty again at each start.
   With required=no, the VM starts even if the disk is inaccessible.
   All take [,bus=virtio|scsi|sata][,serial=TEXT] and limits per second:
   [,iops=N][,bandwidth=SIZE], or read-iops=, write-bandwidth= and so on.

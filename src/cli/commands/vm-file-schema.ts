@@ -64,6 +64,7 @@ const DiskKeys = closed({
   ),
   policy: policyKey(diskKeys.policy),
   required: diskKeys.required,
+  scratch: diskKeys.scratch,
   bus: diskKeys.bus,
   serial: diskKeys.serial,
   limits: optional(

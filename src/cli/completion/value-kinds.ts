@@ -49,7 +49,8 @@ export function argumentKind(command: CommandUnknownOpts, argument: Argument): V
   const placeholder = argument.name();
   if (pathPlaceholder.test(placeholder)) return 'file';
   const group = groupOf(command);
-  if (group === 'lab' || ['create', 'add'].includes(command.name())) return null; // not in this cluster, or not yet
+  const isNew = ['create', 'add'].includes(command.name()) && group !== 'disk';
+  if (group === 'lab' || isNew) return null; // not in this cluster, or not yet
   const names = placeholder === 'name' ? groupKinds[group] : argumentKinds[placeholder];
   return names === undefined ? null : { names };
 }

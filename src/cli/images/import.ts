@@ -2,7 +2,7 @@
 // serves its disks, and `qemu-img` copies each image's data into its disk.
 
 import { type ApiClient, ApiError } from '../../api/client/client.ts';
-import { importVm, type WriteDisks } from '../../api/client/import.ts';
+import { importDisk, importVm, type WriteDisks } from '../../api/client/import.ts';
 import type { VmReply } from '../../api/schema/vm.ts';
 import type { VmRequestBody } from '../../api/schema/vm-request.ts';
 import { limits } from '../../model/limits.ts';
@@ -70,6 +70,11 @@ async function planDisks({
   const images = new Map<string, Image>();
   const sized: DiskBody[] = [];
   for (const [index, { from: source, ...disk }] of disks.entries()) {
+    if (source !== undefined && disk.scratch === true) {
+      throw new UsageError(
+        'A scratch disk is empty at each start, so nothing can be imported into it.',
+      );
+    }
     const image = source === undefined ? null : await inspectDiskImage(source.file, source.format);
     if (image !== null) images.set(`disk${index}`, image);
     sized.push(image === null ? disk : { ...disk, sizeBytes: diskSize(image, disk.sizeBytes) });
@@ -107,15 +112,47 @@ export async function createWithImages(
     for (const { name, socket } of disks) {
       const image = images.get(name);
       if (image === undefined) continue;
-      const bar = progressBar(session, `importing ${body.name}/${name}`);
-      // A new disk reads as zeros, so holes are skipped. `writeback` makes qemu-img flush at the end.
-      const options = ['-n', '--target-is-zero', '-W', '-t', 'writeback'];
-      const args = [...options, ...sourceArguments(image), nbdImage(socket, name)];
-      const { status, stderr } = await convert(args, bar.update, stop).finally(bar.end);
-      if (status !== 0) throw copyFailed(image, body.name, stderr || 'qemu-img was killed');
+      await copy(
+        session,
+        image,
+        { vm: body.name, name, socket, outcome: `VM ${body.name} was not created` },
+        stop,
+      );
     }
   };
   return importVm(await client.answeringSocket(), body, fill, signal);
+}
+
+/** Adds a disk with the content of an image. Returns its name, and the VM. */
+export async function addWithImage(
+  session: Session,
+  client: ApiClient,
+  { vm, disk, image }: { readonly vm: string; readonly disk: DiskBody; readonly image: Image },
+  signal: AbortSignal,
+): Promise<{ readonly disk: string; readonly vm: VmReply }> {
+  let added = '';
+  const fill: WriteDisks = async (disks, stop) => {
+    for (const { name, socket } of disks) {
+      added = name;
+      await copy(session, image, { vm, name, socket, outcome: 'The disk was not added' }, stop);
+    }
+  };
+  const reply = await importDisk(await client.answeringSocket(), { vm, disk }, fill, signal);
+  return { disk: added, vm: reply };
+}
+
+async function copy(
+  session: Session,
+  image: Image,
+  { vm, name, socket, outcome }: Readonly<Record<'vm' | 'name' | 'socket' | 'outcome', string>>,
+  stop: AbortSignal,
+): Promise<void> {
+  const bar = progressBar(session, `importing ${vm}/${name}`);
+  // A new disk reads as zeros, so holes are skipped. `writeback` makes qemu-img flush at the end.
+  const options = ['-n', '--target-is-zero', '-W', '-t', 'writeback'];
+  const args = [...options, ...sourceArguments(image), nbdImage(socket, name)];
+  const { status, stderr } = await convert(args, bar.update, stop).finally(bar.end);
+  if (status !== 0) throw copyFailed(image, outcome, stderr || 'qemu-img was killed');
 }
 
 function sourceArguments({ path, format, sizeBytes, isCut }: Image): string[] {
@@ -124,8 +161,8 @@ function sourceArguments({ path, format, sizeBytes, isCut }: Image): string[] {
   return [`json:${JSON.stringify({ driver: 'raw', size: sizeBytes, file })}`];
 }
 
-function copyFailed({ path }: Image, vm: string, why: string): ApiError {
-  const message = `Importing ${path} failed: ${why}. VM ${vm} was not created.`;
+function copyFailed({ path }: Image, outcome: string, why: string): ApiError {
+  const message = `Importing ${path} failed: ${why}. ${outcome}.`;
   const todo = why.includes('while reading')
     ? 'The image is damaged. Download or copy it again.'
     : 'Check the hosts with `holdfast host list`, and run the command again.';

@@ -13,7 +13,7 @@ import { diskSize, yesOrNo } from './quantity-arguments.ts';
 
 /** Ours, and those of QEMU and Proxmox that people may copy. */
 const knownOption =
-  /^\s*(path|from|size|format|policy|required|storage|image|bus|(read-|write-)?(iops|bandwidth)|file|backing|cache|aio|discard|if|media|serial|read-?only|ro|rw|shared|raw|qcow2)(=|$)/i;
+  /^\s*(path|from|size|format|policy|required|scratch|storage|image|bus|(read-|write-)?(iops|bandwidth)|file|backing|cache|aio|discard|if|media|serial|read-?only|ro|rw|shared|raw|qcow2)(=|$)/i;
 const anyOption = /^\s*[a-z][\w.-]*\s*=/i;
 const imageName = /\.(qcow2|raw|img|vmdk|vhdx|vdi)$/i;
 
@@ -87,7 +87,7 @@ function pathFormat(text: string): (typeof diskFormats)[number] {
 }
 
 function objectDisk(parts: readonly string[]): DiskSource {
-  const keys = ['size', 'from', 'format', 'policy', 'required', 'storage', 'image'] as const;
+  const keys = ['size', 'from', 'format', 'policy', 'required', 'scratch', 'storage', 'image'] as const;
   const settings = new Settings(parts, [...keys, ...diskSettingNames]);
   const [file] = settings.all('from');
   const format = settings.field('format', oneOf(imageFormats), 'format');
@@ -95,6 +95,7 @@ function objectDisk(parts: readonly string[]): DiskSource {
     ...settings.field('size', diskSize, 'sizeBytes'),
     ...settings.field('policy', String, 'policy'),
     ...settings.field('required', yesOrNo, 'required'),
+    ...settings.field('scratch', yesOrNo, 'scratch'),
     ...settings.field('storage', plainName, 'storage'),
     ...settings.field('image', String, 'image'),
     ...diskSettingsArgument(settings),

@@ -19,7 +19,11 @@ export function withDefaultStorage(request: VmRequest, storage: string | null): 
   const disks = request.disks.map((disk, index): DiskRequest => {
     if ((disk.storage ?? disk.path) !== undefined) return disk;
     const pin = request.objectHosts?.[`disk${index}`];
-    const isObject = isStoreAsked || (disk.policy ?? pin) !== undefined || disk.required === false;
+    const isObject =
+      isStoreAsked ||
+      (disk.policy ?? pin) !== undefined ||
+      disk.required === false ||
+      disk.scratch === true;
     return isObject && disk.image === undefined ? disk : { ...disk, storage };
   });
   return { ...request, disks };

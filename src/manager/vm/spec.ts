@@ -25,6 +25,7 @@ import {
 } from '../../model/vm/vm.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { DiskRequest, Policies, VmRequest } from '../api.ts';
+import { asScratchRequest } from '../disk/scratch.ts';
 import { assertFirmware, firmwareObjects } from '../firmware/request.ts';
 import { assertDiskSettings, assertTopology } from './devices/machine.ts';
 import { refused } from './refused.ts';
@@ -95,7 +96,10 @@ export async function toDisk(
   policies: PolicyResolver,
 ): Promise<DiskSpec> {
   assertDiskSettings(`disks[${index}]`, request);
-  return { ...(await toStoredDisk(request, index, common, policies)), ...diskSettingsOf(request) };
+  const scratch = request.scratch === true ? ({ scratch: true } as const) : null;
+  const stored = scratch === null ? request : asScratchRequest(`disks[${index}]`, request);
+  const disk = await toStoredDisk(stored, index, common, policies);
+  return { ...disk, ...scratch, ...diskSettingsOf(request) };
 }
 
 async function toStoredDisk(

@@ -90,3 +90,25 @@ export function withCards(
   ]);
   return { ...hardware, pci: { ...withNics(hardware, []).pci, ...Object.fromEntries(places) } };
 }
+
+/** The root port of the disk of this number. */
+export function diskPortAddress(number: number): string {
+  return address(firstDiskSlot + Math.floor(number / functionsPerSlot), number % functionsPerSlot);
+}
+
+/** The VM is from feature level 0, and has its disks on the root bus. */
+export function hasLegacyDisks({ physicalBlockBytes }: Hardware): boolean {
+  return physicalBlockBytes === 512;
+}
+
+export function withDiskPlace(hardware: Hardware, name: string, number: number): Hardware {
+  const place: PciPlace = hasLegacyDisks(hardware)
+    ? { address: address(firstDiskSlot + number, 0) }
+    : { address: diskPortAddress(number), rootPort: true };
+  return { ...hardware, pci: { ...hardware.pci, [name]: place } };
+}
+
+export function withoutPlace(hardware: Hardware, name: string): Hardware {
+  const { [name]: _, ...pci } = hardware.pci;
+  return { ...hardware, pci };
+}

@@ -3,12 +3,13 @@
 import { rbdNeed } from '../storage/storage.ts';
 import { firmwareNeed, isFirmwareState } from './firmware.ts';
 import { guestDevicesNeed } from './machine-settings.ts';
-import { isRbdDisk, usesGuestDevices, type VmSpec } from './vm.ts';
+import { isRbdDisk, isScratch, scratchNeed, usesGuestDevices, type VmSpec } from './vm.ts';
 
 export function needsOf(spec: VmSpec): string[] {
   return [
     ...(spec.disks.some(isRbdDisk) ? [rbdNeed] : []),
     ...(spec.disks.some(isFirmwareState) ? [firmwareNeed] : []),
+    ...(spec.disks.some(isScratch) ? [scratchNeed] : []),
     ...(usesGuestDevices(spec) ? [guestDevicesNeed] : []),
   ];
 }

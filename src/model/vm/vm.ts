@@ -29,6 +29,8 @@ export interface ObjectDisk extends DiskSettings {
   /** The object holds an ISO image, which the guest sees read-only in a CD-ROM drive, or the state of the firmware
    * or the TPM. */
   readonly media?: 'cdrom' | FirmwareMedia;
+  /** It has one replica, is not required, and is replaced by an empty one at each start. From feature level 2 on. */
+  readonly scratch?: true;
   /** The drive is empty. The image stays in the store. */
   readonly ejected?: boolean;
 }
@@ -63,6 +65,13 @@ export function isRbdDisk(disk: DiskSpec): disk is RbdDisk {
 
 export function isObjectDisk(disk: DiskSpec): disk is ObjectDisk {
   return !isPathDisk(disk) && !isRbdDisk(disk);
+}
+
+/** The entry in a record's `needs`. */
+export const scratchNeed = 'scratch-disks';
+
+export function isScratch(disk: DiskSpec): disk is ObjectDisk {
+  return 'scratch' in disk;
 }
 
 export function rbdDisks(disks: readonly DiskSpec[]): RbdDisk[] {

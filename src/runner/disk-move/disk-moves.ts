@@ -23,7 +23,7 @@ import type { ImageWriters } from '../ceph/image-writers.ts';
 import type { RunnerContext } from '../context.ts';
 import type { LocalVm, LocalVms } from '../local-vms.ts';
 import { closeRelays, type Teardown } from '../teardown.ts';
-import { MoveGarbage } from './garbage.ts';
+import type { MoveGarbage } from './garbage.ts';
 import { openRelay } from './relays.ts';
 
 const pollMs = 200;
@@ -34,6 +34,7 @@ interface Parts {
   readonly vms: LocalVms;
   readonly writers: ImageWriters;
   readonly teardown: Teardown;
+  readonly garbage: MoveGarbage;
 }
 
 interface Move {
@@ -60,7 +61,7 @@ export class DiskMoves implements DiskMover {
   constructor(context: RunnerContext, parts: Parts) {
     this.#context = context;
     this.#parts = parts;
-    this.garbage = new MoveGarbage(context, parts.vms);
+    this.garbage = parts.garbage;
   }
 
   prepare(
@@ -150,7 +151,7 @@ export class DiskMoves implements DiskMover {
     if (migratingTo !== null) throw refuse('conflict', `the VM is migrating to ${migratingTo}`);
     if (entry.isResizingDisk) throw refuse('conflict', 'a disk of this VM is being resized');
     if (entry.isMovingDisk || mirror.last?.isSettled === false) {
-      throw refuse('conflict', 'another move of this VM is in progress');
+      throw refuse('conflict', 'another move or change of its disks is in progress');
     }
     if (!life.is('running') || disks === null || view.detached.includes(name)) {
       throw refuse('conflict', `the VM is ${life.is('running') ? 'waiting for it' : life.state}`);

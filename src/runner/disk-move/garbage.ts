@@ -7,11 +7,13 @@ import { isPathDisk, isRbdDisk, runnerService } from '../../model/vm/vm.ts';
 import { ImageFence } from '../ceph/image-fence.ts';
 import { releaseImage } from '../ceph/image-ownership.ts';
 import type { RunnerContext } from '../context.ts';
-import type { LocalVms } from '../local-vms.ts';
+import type { LocalVm, LocalVms } from '../local-vms.ts';
 
 const sweepIntervalMs = 10_000;
 
 export class MoveGarbage {
+  /** Called for a VM of this host after a sweep, which may have brought an interrupted commit to light. */
+  onSwept: (entry: LocalVm) => void = () => {};
   readonly #context: RunnerContext;
   readonly #vms: LocalVms;
   readonly #watched = new Set<VmId>();
@@ -93,6 +95,7 @@ export class MoveGarbage {
       await this.collect(vm).catch((error: unknown) => {
         log.debug(`what a disk move has left is not removed yet: ${String(error)}`, { vm });
       });
+      if (entry !== undefined) this.onSwept(entry);
     }
     this.#watched.delete(vm);
     if (this.#withSpares([vm]).length > 0) this.#watch(vm);

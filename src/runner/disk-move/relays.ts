@@ -1,5 +1,5 @@
-// Serves an RBD image to a running guest over NBD. A guest's jail may have no network, so a disk that moves to Ceph is
-// relayed by the daemon until the guest is next started or migrated. The daemon's client is listed like a guest's.
+// Serves an RBD image to a running guest over NBD. A guest's jail may have no network, so a disk that moves to Ceph or
+// is hot-plugged is relayed by the daemon until the guest is next started or migrated. The daemon's client is listed like a guest's.
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
@@ -9,12 +9,16 @@ import type { ImageWriters } from '../ceph/image-writers.ts';
 import type { RunnerContext } from '../context.ts';
 import type { LocalVm } from '../local-vms.ts';
 
-/** Adds the relay to `entry.relays`, under the id of its move. After `onError` all its requests fail. */
+/** Adds the relay to `entry.relays`, under the id of its move or hot-plug. After `onError` all its requests fail. */
 export async function openRelay(
   { storages, clock, serveImage, socketPath }: RunnerContext,
   writers: ImageWriters,
   entry: LocalVm,
-  { id, disk }: { readonly id: string; readonly disk: RbdDisk },
+  {
+    id,
+    disk,
+    name = `m${id}`,
+  }: { readonly id: string; readonly disk: RbdDisk; readonly name?: string },
   onError: (error: HoldfastError) => void,
 ): Promise<ServedDisk> {
   const { vm, epoch } = entry;
@@ -25,7 +29,7 @@ export async function openRelay(
     .filter((it) => it.storage === disk.storage && it.image === disk.image && it.epoch === epoch);
   await new ImageFence(storages, clock).fence(former);
   const image = await storages.provider(disk.storage).open(disk.image, { readOnly: false });
-  const served = { name: `m${id}`, socket: socketPath(vm, `m${id}`) };
+  const served = { name, socket: socketPath(vm, name) };
   try {
     await writers.list(entry, [{ ...disk, address: image.client }], former);
     const server = await serveImage({

@@ -123,7 +123,7 @@ export class OutgoingMigrations implements Migrations {
       throw new HoldfastError('conflict', `VM ${name} is ${state} on ${self}`);
     }
     if (entry.isMovingDisk || guest.mirror?.last?.isSettled === false) {
-      throw new HoldfastError('conflict', `A disk of VM ${name} is being moved`);
+      throw new HoldfastError('conflict', `A disk of VM ${name} is being moved, added or removed`);
     }
     // The target would have the new size from the start, and so never tell the guest.
     const resized = pendingResize(this.#context.storage, entry.vm)?.disk;

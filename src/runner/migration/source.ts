@@ -4,7 +4,7 @@
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { MigrationDetails } from '../../model/operations/history.ts';
 import type { Migration, MigrationOrder } from '../../model/operations/migration.ts';
-import { objectDisks, type VmSpec } from '../../model/vm/vm.ts';
+import { type DiskSpec, isObjectDisk, objectDisks, type VmSpec } from '../../model/vm/vm.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import { pause, type Timer } from '../../ports/clock.ts';
 import type { Guest } from '../../ports/guests.ts';
@@ -129,8 +129,12 @@ export class MigrationSource {
 
   async #prepare(): Promise<Prepared> {
     const { storage, guests } = this.#context;
-    const { entry, guest, disks, spec } = this.#departure;
+    const { entry, guest, disks, spec: defined } = this.#departure;
     await this.#abort.unless(entry.hardwareChange);
+    // The target plugs in a file or an image that the guest has not got yet.
+    const isKept = (disk: DiskSpec) =>
+      isObjectDisk(disk) || guest.disks?.includes(disk.name) !== false;
+    const spec = { ...defined, disks: defined.disks.filter(isKept) };
     const machine = await this.#abort.unless(guest.machineState());
     const open = disks.disks.map(({ name }) => name);
     const attached = objectDisks(spec.disks)

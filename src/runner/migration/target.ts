@@ -265,7 +265,7 @@ export class MigrationTarget {
       else if (!vms.isStopping(entry)) teardown.crashed(entry);
       return;
     }
-    disks.hotplugLater(entry, this.#absentDisks());
+    disks.hotplugLater(entry, disks.absent(entry));
     fencing.queueResume(entry);
     this.#reached('migration.opened');
   }

@@ -5,13 +5,15 @@
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { Epoch, VmId } from '../../model/ids.ts';
 import { restartKey } from '../../model/restart.ts';
-import { rbdDisks, runnerService, type VmSpec } from '../../model/vm/vm.ts';
+import { isScratch, rbdDisks, runnerService, type VmSpec } from '../../model/vm/vm.ts';
 import type { Guest } from '../../ports/guests.ts';
 import type { LockOptions, OpenDisks, VmView } from '../../storage/api/storage.ts';
 import { recordAbsentDisks } from '../absent-disks.ts';
 import type { PowerListener, StartOptions } from '../api.ts';
 import type { ImageWriters } from '../ceph/image-writers.ts';
 import type { RunnerContext } from '../context.ts';
+import type { DiskSets } from '../disk-changes/disk-set.ts';
+import { renewScratchDisks } from '../disk-changes/scratch.ts';
 import type { Fencing } from '../fencing.ts';
 import type { GuestDisks } from '../guest-disks.ts';
 import type { GuestEvents } from '../guest-events.ts';
@@ -31,6 +33,7 @@ interface Parts {
   readonly teardown: Teardown;
   readonly fencing: Fencing;
   readonly disks: GuestDisks;
+  readonly diskSets: DiskSets;
   readonly guestEvents: GuestEvents;
   readonly onPoweredOn: PowerListener;
 }
@@ -94,6 +97,11 @@ export class Starter {
       // The guest runs with the definition at the moment the lock was taken.
       entry.spec = (storage.vm(vm) ?? view).activeSpec;
       vms.setEpoch(entry, epoch);
+
+      if (entry.spec.disks.some(isScratch)) {
+        const held = { vm, name: view.name, epoch, isOver: () => entry.isLost || vms.isClosed };
+        await renewScratchDisks(this.#context, this.#parts.diskSets, held);
+      }
 
       cancellation.assertMay('openDisks');
       entry.disks = await disks.open(entry);

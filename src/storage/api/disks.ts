@@ -19,6 +19,8 @@ export interface OpenDisks {
   openLate(name: string): Promise<{ readonly socket: string } | { readonly reason: string }>;
   /** Opens the target of a move, whose disk is not in the store. `onWritesLost` replaces that of the other disks. */
   openSpare(target: SpareDisk, onWritesLost: () => void): Promise<OpenDisks['disks'][number]>;
+  /** Makes the acknowledged writes of one open disk durable. Never resolves if that fails. */
+  flushDisk(name: string): Promise<void>;
   /** Closes a disk that the guest no longer has, if it is open. */
   closeDisk(name: string): Promise<void>;
   /** Null: the disk is not open. */

@@ -75,6 +75,7 @@ export function createServedDisks(options: DiskOpenerOptions): ServedDisks {
       missing: vm.missing,
       openLate: (name) => vm.openLate(name),
       openSpare: (target, onWritesLost) => vm.openSpare(target, onWritesLost),
+      flushDisk: (name) => vm.flushDisk(name),
       closeDisk: (name) => vm.closeDisk(name),
       growable(name) {
         const found = vm.exports.find((one) => one.name === name);

@@ -121,6 +121,13 @@ export class VmExports {
     throw new HoldfastError('not-running', `VM ${record.name} is being stopped`);
   }
 
+  /** See `OpenDisks.flushDisk`. */
+  async flushDisk(name: string): Promise<void> {
+    const one = this.exports.find((it) => it.name === name);
+    if (one === undefined) throw new HoldfastError('not-running', `${name} was closed`);
+    await flushed(one.disk);
+  }
+
   /** See `OpenDisks.closeDisk`. */
   async closeDisk(name: string): Promise<void> {
     const one = this.exports.find((it) => it.name === name);

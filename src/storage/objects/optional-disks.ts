@@ -12,6 +12,7 @@ import {
   detachedKey,
   diskName,
   isObjectDisk,
+  isScratch,
   runnerService,
   specOf,
   withSpec,
@@ -48,6 +49,12 @@ export function withRequired(
   }
   if (!required && isFirmwareState({ name: disk })) {
     throw new HoldfastError('bad-request', `disk: VM ${record.name} cannot start without ${disk}`);
+  }
+  if (required && specOf(record).disks?.some((one) => one.name === disk && isScratch(one))) {
+    throw new HoldfastError(
+      'bad-request',
+      `disk: ${disk} is a scratch disk, which is never required`,
+    );
   }
   const { optional = [], ...rest } = record;
   if (optional.includes(object) !== required) return record;

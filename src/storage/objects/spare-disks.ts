@@ -4,7 +4,7 @@
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId, ObjectId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
-import { type NamespaceRecord, votingOf } from '../../model/record.ts';
+import { isQuorum, type NamespaceRecord, votingOf } from '../../model/record.ts';
 import { cephClientsKey, readClients } from '../../model/storage/clients.ts';
 import {
   diskMovesKey,
@@ -23,6 +23,7 @@ import {
   isObjectDisk,
   isPathDisk,
   isRbdDisk,
+  isScratch,
   objectDisks,
   runnerService,
   specOf,
@@ -30,6 +31,7 @@ import {
 } from '../../model/vm/vm.ts';
 import type { SpecEditor } from '../api/catalog.ts';
 import type { SpareDisks } from '../api/disk-moves.ts';
+import type { StoreReachable } from '../directory/accessibility.ts';
 import { type Directory, requireVm } from '../directory/directory.ts';
 import type { Records } from '../directory/records.ts';
 import type { Locks } from '../lock/locks.ts';
@@ -46,8 +48,9 @@ export function createSpareDisks(parts: {
   readonly locks: Locks;
   readonly creator: VmCreator;
   readonly remover: VmRemover;
+  readonly isReachable: StoreReachable;
 }): SpareDisks {
-  const { self, directory, records, locks, creator, remover } = parts;
+  const { self, directory, records, locks, creator, remover, isReachable } = parts;
   return {
     async add(vm, epoch, target, onNamed, placement = {}) {
       const name = (it: SpareDisk) => {
@@ -64,10 +67,12 @@ export function createSpareDisks(parts: {
     changeDisks: (vm, epoch, id, edit) =>
       locks.changeLocked(vm, epoch, (current) => withChangedDisks(current, id, edit)),
     abandon: async (vm) => stateOf(await records.changeNamespace(vm, abandoned)),
-    async removeObject(vm, { object }) {
+    async removeObject(vm, { object, disk }) {
       if (object === undefined || directory.isDeleted(object.id)) return;
       const voting = votingOf(directory.disk(object.id) ?? object);
-      if (remover.hasLostQuorum(voting)) records.abandon(object.id, vm, voting);
+      // A scratch disk is replaced because its host has failed, which must not leave the VM with garbage meanwhile.
+      const isAway = isScratch(disk) && !isQuorum(voting, (it) => isReachable(it.host, it.store));
+      if (isAway || remover.hasLostQuorum(voting)) records.abandon(object.id, vm, voting);
       else await records.writeTombstone(object.id, vm, voting);
     },
     async forget(vm, id) {

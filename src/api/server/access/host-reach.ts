@@ -21,10 +21,11 @@ const objectsIn = (list: unknown): object[] =>
 /** Returns the subject of "... needs the role admin", or null. The body must have passed its route's schema. */
 export function hostReach(body: unknown): string | null {
   const { boot, disks, nics = [], addNics = [], vms, to } = (body ?? {}) as Body;
-  if (objectsIn(disks).some((disk) => 'path' in disk)) return 'A disk at a path';
+  const allDisks = [...objectsIn(disks), ...objectsIn([body])]; // the body may be one disk
+  if (allDisks.some((disk) => 'path' in disk)) return 'A disk at a path';
   if (typeof to === 'string' && to.includes('/')) return 'A disk at a path';
   // The pool may hold the data of others.
-  if (objectsIn(disks).some((disk) => 'image' in disk)) return 'Adopting an RBD image';
+  if (allDisks.some((disk) => 'image' in disk)) return 'Adopting an RBD image';
   if (boot !== undefined && !openBoots.includes(boot)) return 'A boot image';
   const cards: NicRequestBody[] = objectsIn([...Object.values(nics), ...addNics]);
   if (cards.some(({ forwards = [] }) => forwards.length > 0)) return 'A forwarded port';

@@ -1,0 +1,109 @@
+// `holdfast disk add` and `holdfast disk remove`.
+
+import type { Command } from '@commander-js/extra-typings';
+import { type ApiClient, ApiError } from '../../api/client/client.ts';
+import { addDisk, removeDisk } from '../../api/client/operations/disk-changes.ts';
+import type { TaskReply } from '../../api/schema/operations/tasks.ts';
+import { limits } from '../../model/limits.ts';
+import { roundSize } from '../../model/quantities.ts';
+import { addWithImage, type DiskSource, planImport } from '../images/import.ts';
+import type { OpenSession } from '../shell/command.ts';
+import { confirm, isInteractive } from '../shell/confirm.ts';
+import { Interrupted } from '../shell/failure.ts';
+import { examples, note } from '../shell/help.ts';
+import type { Session } from '../shell/session.ts';
+import { interruption } from '../shell/signals.ts';
+import { waitForTask } from '../tasks/wait-for-task.ts';
+import { diskArguments } from '../values/disk-argument.ts';
+import { parseDiskName } from '../values/disk-name.ts';
+
+type Added = { readonly disk: string; readonly isAttached: boolean };
+
+export function addDiskChanges(disk: Command, open: OpenSession): void {
+  disk
+    .command('add')
+    .description('Add a disk to a VM, also while it runs')
+    .argument('<vm>', 'name or id of the VM')
+    .argument(
+      '<definition>',
+      'SIZE, from=FILE, path=PATH or image=NAME, with the options of `vm create --disk`',
+      (text) => diskArguments(text)[0] as DiskSource,
+    )
+    .addHelpText(
+      'after',
+      note(
+        "A running guest gets a virtio or SCSI disk at once. For a SATA disk the VM must be off. With from= and a running VM, run the command on the VM's host.",
+      ),
+    )
+    .addHelpText(
+      'after',
+      examples(
+        'holdfast disk add db 100GiB,policy=mirror-3',
+        'holdfast disk add db from=data.qcow2',
+        'holdfast disk add db 8GiB,scratch=yes',
+      ),
+    )
+    .action(async (vm, source, _options, command) => {
+      const session = open(command);
+      const added = await add(session, vm, source);
+      const state = added.isAttached
+        ? 'Its guest has the disk.'
+        : 'Its guest does not have it yet.';
+      session.print({ vm, ...added }, () => `Added ${added.disk} to VM ${vm}. ${state}\n`);
+    });
+  disk
+    .command('remove')
+    .description('Remove a disk from a VM and delete its data, also while the VM runs')
+    .argument('<disk>', 'VM/DISK, such as web/disk1')
+    .option('-y, --yes', 'do not ask for confirmation at a terminal')
+    .addHelpText(
+      'after',
+      note(
+        'Unmount the disk in the guest first. If the guest does not release it within 30 s, the disk stays. A file or an adopted image is not deleted.',
+      ),
+    )
+    .addHelpText('after', examples('holdfast disk remove web/disk1'))
+    .action(async (name, { yes }, command) => {
+      const session = open(command);
+      const place = parseDiskName(name);
+      const client = await session.client();
+      if (yes !== true && isInteractive(session.io)) await confirmRemoval(session, client, place);
+      await resultOf(session, client, await removeDisk(client, place.vm, place.disk));
+      session.print(place, () => `Removed ${place.disk} from VM ${place.vm}.\n`);
+    });
+}
+
+async function add(session: Session, vm: string, source: DiskSource): Promise<Added> {
+  const client = await session.client();
+  // Only the disk of this plan is used.
+  const plan = await planImport({ name: vm, memoryBytes: limits.minMemoryBytes, disks: [source] });
+  const [disk = {}] = plan.body.disks;
+  const [image] = plan.images.values();
+  if (image === undefined) {
+    return (await resultOf(session, client, await addDisk(client, vm, disk))) as Added;
+  }
+  const stop = interruption('The import', 'The disk was not added.');
+  const added = await addWithImage(session, client, { vm, disk, image }, stop.signal).finally(
+    stop.release,
+  );
+  return { disk: added.disk, isAttached: added.vm.power === 'running' };
+}
+
+async function resultOf(session: Session, client: ApiClient, begun: TaskReply): Promise<unknown> {
+  const { error, result } = await waitForTask(session, client, begun);
+  if (error !== null) throw new ApiError(error);
+  return result;
+}
+
+async function confirmRemoval(
+  { io }: Session,
+  client: ApiClient,
+  place: { readonly vm: string; readonly disk: string },
+): Promise<void> {
+  const { name, spec } = await client.vm(place.vm);
+  const disk = spec.disks.find((one) => one.name === place.disk);
+  if (disk === undefined || 'path' in disk || 'adopted' in disk) return;
+  const what = `${name}/${disk.name} (${roundSize(disk.sizeBytes)})`;
+  if (await confirm(io, `Remove ${what} and destroy all its data?`)) return;
+  throw new Interrupted('The removal was not confirmed.', `VM ${name} is unchanged.`);
+}

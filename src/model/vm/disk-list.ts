@@ -1,0 +1,46 @@
+// Edits of a VM's list of hard disks. A disk's number is its name and its place in the list, and gives its PCI address.
+
+import { HoldfastError } from '../errors.ts';
+import { limits } from '../limits.ts';
+import { withDiskPlace, withoutPlace } from './hardware.ts';
+import { type DiskSpec, hardDisks, type VmSpec } from './vm.ts';
+
+export const diskNames: readonly string[] = Array.from(
+  { length: limits.maxDisks },
+  (_, number) => `disk${number}`,
+);
+
+/** The names that a new disk may get, best first. Those after the last disk come before those of removed disks, because
+ * a guest numbers its disks in the order in which it finds them. */
+export function freeDiskNames(used: readonly string[]): string[] {
+  const next = 1 + diskNames.findLastIndex((name) => used.includes(name));
+  const ordered = [...diskNames.slice(next), ...diskNames.slice(0, next)];
+  return ordered.filter((name) => !used.includes(name));
+}
+
+export function withAddedDisk(spec: VmSpec, disk: DiskSpec): VmSpec {
+  const { name } = disk;
+  if (spec.disks.some((one) => one.name === name)) {
+    throw new HoldfastError('conflict', `it has a ${name} already`);
+  }
+  const number = diskNames.indexOf(name);
+  const earlier = diskNames.slice(0, number);
+  const at = 1 + spec.disks.findLastIndex((one) => earlier.includes(one.name));
+  const hardware = spec.hardware && withDiskPlace(spec.hardware, name, number);
+  return { ...spec, disks: spec.disks.toSpliced(at, 0, disk), ...(hardware && { hardware }) };
+}
+
+/** Throws if the VM cannot do without the disk. */
+export function withRemovedDisk(spec: VmSpec, name: string): VmSpec {
+  const refuse = (why: string, todo = '') => new HoldfastError('bad-request', why, { todo });
+  const names = hardDisks(spec.disks).map((disk) => disk.name);
+  if (!names.includes(name)) throw refuse(`its hard disks are ${names.join(', ')}`);
+  if (names.length === 1) throw refuse('it is the only disk of the VM');
+  if (spec.bootOrder?.some((device) => device === name) === true) {
+    const todo = `Change that first: \`holdfast vm set ${spec.name} --boot-order DEVICES\`.`;
+    throw refuse('the boot order names it', todo);
+  }
+  const hardware = spec.hardware && withoutPlace(spec.hardware, name);
+  const disks = spec.disks.filter((disk) => disk.name !== name);
+  return { ...spec, disks, ...(hardware && { hardware }) };
+}
