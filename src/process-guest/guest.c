@@ -532,18 +532,19 @@ static void qmp_request(const char *line)
 		result = disk_list("name", "virtio-", true);
 	} else if (strcmp(command, "blockdev-add") == 0) {
 		value_of(line, "node-name", name, sizeof name);
-		value_of(line, "path", path, sizeof path);
-		if (disk_named(name) != NULL || disk_add(name, path, false, NULL) == NULL)
+		bool is_file = strstr(line, "\"filename\"") != NULL;
+		value_of(line, is_file ? "filename" : "path", path, sizeof path);
+		if (disk_named(name) != NULL || disk_add(name, path, is_file, NULL) == NULL)
 			return qmp_refuse(id, "the disk cannot be opened");
 	} else if (strcmp(command, "blockdev-del") == 0) {
 		value_of(line, "node-name", name, sizeof name);
 		struct attached *one = disk_named(name);
-		/* Only the last disk can be without a device. */
 		if (one == NULL || one->has_device)
 			return qmp_refuse(id, "there is no such node, or it is in use");
 		close(one->disk.fd);
 		free(one->disk.page);
 		disks_count -= 1;
+		memmove(one, one + 1, (disks + disks_count - one) * sizeof *one);
 	} else if (strcmp(command, "device_add") == 0) {
 		value_of(line, "drive", name, sizeof name);
 		value_of(line, "bus", path, sizeof path);
@@ -551,6 +552,13 @@ static void qmp_request(const char *line)
 		if (one == NULL || !has_slot(path))
 			return qmp_refuse(id, "there is no such node, or no such bus");
 		one->has_device = true;
+	} else if (strcmp(command, "device_del") == 0) {
+		const char *device = strstr(line, "\"virtio-");
+		struct attached *one = device != NULL && sscanf(device, "\"virtio-%63[^\"]", name) == 1 ? disk_named(name) : NULL;
+		if (one == NULL)
+			return qmp_refuse(id, "there is no such device");
+		/* It never releases the disk that it counts on. */
+		one->has_device = one == &disks[0];
 	} else if (strcmp(command, "system_reset") == 0) {
 		return qmp_refuse(id, "a process-guest has no reset button");
 	} else if ((result = qmp_migration(command, line)) == NULL) {

@@ -18,10 +18,19 @@ export interface NicLayout {
   readonly plugged: readonly string[];
 }
 
+/** What a guest's present disks do not tell of its machine, once disks have been added or removed. */
+export interface DiskLayout {
+  /** It has root ports for this many disks, from `disk0` on. */
+  readonly ports: number;
+  /** The disks that have a device even while they are absent. */
+  readonly placeholders: readonly string[];
+}
+
 export interface MachineLaunch extends GuestLaunch {
   /** Absent: they follow from the disks and the cards. */
   readonly controllers?: DiskControllers;
   readonly nicLayout?: NicLayout;
+  readonly diskLayout?: DiskLayout;
   /** Set if the guest waits for its state from another host. It has what the source's definition does not tell. */
   readonly incoming?: {
     /** The exact size of the RAM; undefined for a process guest. */
@@ -53,7 +62,7 @@ export type StartedMachine = Pick<
   | 'uefi'
   | 'tpm'
 > &
-  Pick<MachineLaunch, 'settings' | 'attachments' | 'controllers' | 'nicLayout'> & {
+  Pick<MachineLaunch, 'settings' | 'attachments' | 'controllers' | 'nicLayout' | 'diskLayout'> & {
     readonly accelerator: string;
     readonly diskOrder: readonly string[];
     readonly hasSparePorts: boolean;

@@ -134,6 +134,10 @@ export interface LaunchRecord {
   readonly migration?: 'incoming' | 'stopped' | undefined;
   /** The epoch of a guest that came by migration. Its guard only knows the source's. */
   readonly activatedEpoch?: Epoch;
+  /** The disks that were added, or asked to leave, since the start. `isServed`: it was added at a socket. */
+  readonly diskChanges?: Readonly<
+    Record<string, { readonly isServed?: true; readonly isLeaving?: true }>
+  >;
   /** The last disk mirror; `source` is the node that it copies. */
   readonly mirror?: {
     readonly disk: string;

@@ -12,12 +12,16 @@
 // Linux names disks in the order in which it finds them. So an absent virtio disk gets a zero-size placeholder, which keeps
 // the next disk from taking its name. The last disk needs none, and gets an empty root port.
 
+import { diskNames } from '../../model/vm/disk-list.ts';
+import { diskPortAddress } from '../../model/vm/hardware.ts';
 import type { PathDisk } from '../../model/vm/path-disk.ts';
-import type { GuestDisk, GuestLaunch, ServedDisk } from '../../ports/guests.ts';
+import type { GuestDisk, ServedDisk } from '../../ports/guests.ts';
+import type { MachineLaunch } from '../machine-launch.ts';
 import type { PathKind } from '../path-kind.ts';
 import type { RunFiles } from '../run-files.ts';
 import type { BootIndexes } from './boot-order.ts';
 import { diskDevice } from './disk-buses.ts';
+import { diskLayoutOf } from './live/disk-layout.ts';
 import { blockdev, device } from './options.ts';
 import { diskOrderOf, hardwareOf, pciDevice, placeOf, rootPort } from './pci.ts';
 import { rbdArguments } from './rbd.ts';
@@ -99,31 +103,41 @@ function nodeArguments(
   );
 }
 
-/** The name of the disk that gets an empty root port: the last one, if it is absent. */
-function hotplugDisk(launch: GuestLaunch): string | null {
-  const last = diskOrderOf(launch).at(-1);
-  return last === undefined || launch.disks.some(({ name }) => name === last) ? null : last;
+/** Whether the disk is absent, and has only a root port. */
+function hasEmptyPort(launch: MachineLaunch, name: string): boolean {
+  if (launch.disks.some((disk) => disk.name === name)) return false;
+  const layout = diskLayoutOf(launch);
+  if (layout === undefined) return name === diskOrderOf(launch).at(-1);
+  return !layout.placeholders.includes(name);
 }
 
-export function diskPortCount(launch: GuestLaunch): number {
+/** The disks and the free ports. Their order numbers the ports for ACPI, so it must survive a migration. */
+function placesOf(launch: MachineLaunch): readonly string[] {
+  const layout = diskLayoutOf(launch);
+  return layout === undefined ? diskOrderOf(launch) : diskNames.slice(0, layout.ports);
+}
+
+export function diskPortCount(launch: MachineLaunch): number {
   const hasPort = (name: string): boolean =>
-    placeOf(launch, name).rootPort === true || name === hotplugDisk(launch);
-  return diskOrderOf(launch).filter(hasPort).length;
+    hasEmptyPort(launch, name) || placeOf(launch, name).rootPort === true;
+  return placesOf(launch).filter(hasPort).length;
 }
 
 /** `kinds` tells for each disk's path whether a file or a device lies there. `images` takes the place of the paths,
  * by the names of the disks. */
 export function diskArguments(
-  launch: GuestLaunch,
+  launch: MachineLaunch,
   bootIndexes: BootIndexes,
   files: RunFiles,
   kinds: ReadonlyMap<string, PathKind>,
   images?: ReadonlyMap<string, ImageLayer>,
 ): string[] {
   const { physicalBlockBytes } = hardwareOf(launch);
-  return diskOrderOf(launch).flatMap((name) => {
+  const order = diskOrderOf(launch);
+  return placesOf(launch).flatMap((name, number) => {
+    if (!order.includes(name)) return rootPort(name, diskPortAddress(number));
     const place = placeOf(launch, name);
-    if (name === hotplugDisk(launch)) return rootPort(name, place.address);
+    if (hasEmptyPort(launch, name)) return rootPort(name, place.address);
     const disk = launch.disks.find((one) => one.name === name);
     const source =
       disk === undefined || 'socket' in disk ? 'served' : 'path' in disk ? 'path' : 'rbd';

@@ -24,6 +24,7 @@ import type {
 } from '../../ports/migration.ts';
 import { GuestAgent } from '../agent/guest-agent.ts';
 import { HeartbeatReader } from '../agent/heartbeat.ts';
+import { LiveDisks } from '../devices/live/live-disks.ts';
 import { LiveDevices } from '../devices/live-devices.ts';
 import type { GuestMachine } from '../guest-machine.ts';
 import { GuestMigration } from '../migration/guest-migration.ts';
@@ -91,6 +92,7 @@ export class QemuGuest implements Guest {
   readonly wasMigrating: boolean;
   readonly diskSizes: GuestDiskSizes;
   readonly mirror: BlockMirror;
+  readonly hotplug: LiveDisks;
   readonly #firstEpoch: Epoch;
   readonly #context: GuestContext;
   readonly #launch: LaunchFile;
@@ -141,6 +143,7 @@ export class QemuGuest implements Guest {
       save: (change) => (this.#isReleased ? Promise.resolve() : this.#saveOrThrow(change)),
     });
     this.diskSizes = createDiskSizes(() => this.#requireQmp(), clock);
+    this.hotplug = this.#createHotplug(context);
     this.#up.promise.catch(() => {});
   }
 
@@ -561,6 +564,18 @@ export class QemuGuest implements Guest {
       setDeadline: (deadlineMs) => this.#setDeadline(deadlineMs),
       activated: () => this.#onActivated(),
       crash: () => this.#process.requireGuard().kill(),
+    });
+  }
+
+  #createHotplug({ files, guardPath, clock, machine }: GuestContext): LiveDisks {
+    return new LiveDisks({
+      ...{ vm: this.name, files, guardPath, clock, isQemu: machine.hasAgentPort },
+      qmp: () => this.#requireQmp(),
+      isMigrating: () => this.#migration.isActive,
+      record: () => this.#launch.record,
+      save: (change) => (this.#isReleased ? Promise.resolve() : this.#saveOrThrow(change)),
+      betweenChanges: (task) => this.#devices.betweenChanges(task),
+      attachAbsent: (disk) => this.attachDisk(disk),
     });
   }
 

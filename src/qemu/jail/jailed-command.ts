@@ -4,6 +4,7 @@
 import { existsSync, realpathSync } from 'node:fs';
 import { basename, delimiter, dirname, join, resolve } from 'node:path';
 import { HoldfastError } from '../../model/errors.ts';
+import { diskNames } from '../../model/vm/disk-list.ts';
 import { isBridged } from '../../model/vm/nic.ts';
 import { type PathDisk, unusableText } from '../../model/vm/path-disk.ts';
 import type { Clock } from '../../ports/clock.ts';
@@ -101,7 +102,9 @@ function grantSockets(
   for (const disk of launch.disks) {
     if ('socket' in disk) grants.add('--import', `${linkName(disk.name)}=${disk.socket}`);
   }
-  for (const name of launch.absentDisks) {
+  // Any hard disk may be added later, or move into the store.
+  const isServed = (name: string) => launch.disks.some((it) => it.name === name && 'socket' in it);
+  for (const name of new Set([...launch.absentDisks, ...diskNames.filter((it) => !isServed(it))])) {
     const socket = diskSocket?.(launch.vm, name);
     if (socket !== undefined) grants.add('--import-later', `${linkName(name)}=${socket}`);
   }

@@ -9,6 +9,7 @@ import type { MachineState } from '../../ports/migration.ts';
 import { isInDrive } from '../devices/cdrom.ts';
 import { controllersOf, deviceId } from '../devices/disk-buses.ts';
 import { emptyNodeName } from '../devices/disks.ts';
+import { diskLayoutOf } from '../devices/live/disk-layout.ts';
 import { diskOrderOf, hardwareOf } from '../devices/pci.ts';
 import { hasSparePorts, type MachineLaunch, type StartedMachine } from '../machine-launch.ts';
 import { type QmpClient, type QmpObject, textOf } from '../qmp/qmp.ts';
@@ -39,7 +40,9 @@ export interface RunningMachine {
 
 export function startedMachine(launch: MachineLaunch, accelerator: string): StartedMachine {
   const { cpus, memoryBytes, boot, absentDisks, hardware, nics, cloudInit, bootOrder } = launch;
+  const diskLayout = diskLayoutOf(launch);
   return {
+    ...(diskLayout && { diskLayout }),
     ...{ cpus, memoryBytes, boot, absentDisks, accelerator },
     ...(hardware && { hardware }),
     ...(nics && { nics }),

@@ -1,0 +1,261 @@
+// Adds disks to a running guest and removes them. The launch record names a disk before QEMU is told, and until QEMU has
+// closed it. Meanwhile the disk counts as one that the guest was started without, so a migration asks QEMU about it.
+
+import { realpath } from 'node:fs/promises';
+import { asHoldfastError, HoldfastError, isError } from '../../../model/errors.ts';
+import { diskNames } from '../../../model/vm/disk-list.ts';
+import { attachmentOf } from '../../../model/vm/disk-settings.ts';
+import { withDiskPlace, withoutPlace } from '../../../model/vm/hardware.ts';
+import type { PathDisk } from '../../../model/vm/path-disk.ts';
+import { type DiskSpec, isPathDisk } from '../../../model/vm/vm.ts';
+import type { Clock } from '../../../ports/clock.ts';
+import type { DiskHotplug, DiskPresence } from '../../../ports/disk-hotplug.ts';
+import type { ServedDisk } from '../../../ports/guests.ts';
+import { imageChain } from '../../jail/image-chain.ts';
+import { importDisk } from '../../jail/sockets.ts';
+import type { StartedMachine } from '../../machine-launch.ts';
+import { PathProbes } from '../../path-probes.ts';
+import type { QmpClient } from '../../qmp/qmp.ts';
+import { blockNodes, deviceIds } from '../../qmp/queries.ts';
+import { throttle } from '../../qmp/throttle.ts';
+import { guestFailed, type LaunchRecord, type RunFiles } from '../../run-files.ts';
+import { runTool } from '../../tool.ts';
+import { deviceId, diskDevice } from '../disk-buses.ts';
+import { type ImageLayer, nbdNode, pathNode } from '../disks.ts';
+
+interface LiveDisksOptions {
+  readonly vm: string;
+  readonly files: RunFiles;
+  readonly guardPath: string;
+  readonly clock: Clock;
+  /** False for a process guest, which takes any disk and has no limits. */
+  readonly isQemu: boolean;
+  /** Throws if the guest is not running or its monitor is not connected. */
+  qmp(): QmpClient;
+  isMigrating(): boolean;
+  record(): LaunchRecord | null;
+  save(change: Partial<LaunchRecord>): Promise<void>;
+  betweenChanges<T>(task: () => Promise<T>): Promise<T>;
+  /** Attaches a disk that the guest was started without. */
+  attachAbsent(disk: ServedDisk): Promise<void>;
+}
+
+/** Above the sets of the command line and of a disk move. */
+const fdSet = 10_100;
+const closeTimeoutMs = 20_000;
+
+const without = (names: readonly string[] = [], name: string) => names.filter((it) => it !== name);
+const including = (names: readonly string[] = [], name: string) => [...without(names, name), name];
+
+function withoutKey<T>(values: Readonly<Record<string, T>>, name: string): Record<string, T> {
+  return Object.fromEntries(Object.entries(values).filter(([key]) => key !== name));
+}
+
+export class LiveDisks implements DiskHotplug {
+  readonly #options: LiveDisksOptions;
+
+  constructor(options: LiveDisksOptions) {
+    this.#options = options;
+  }
+
+  get changed(): readonly string[] {
+    return Object.keys(this.#changes);
+  }
+
+  get served(): readonly string[] {
+    return this.changed.filter((name) => this.#changes[name]?.isServed === true);
+  }
+
+  get #changes(): NonNullable<LaunchRecord['diskChanges']> {
+    return this.#options.record()?.diskChanges ?? {};
+  }
+
+  async refusal(disk: DiskSpec): Promise<string | null> {
+    const { record, isQemu } = this.#options;
+    const machine = record()?.machine;
+    if (machine === undefined) return 'an older release has started its guest';
+    if (!isQemu) return null;
+    if (disk.bus === 'sata') return 'a SATA disk cannot be hot-plugged';
+    if (machine.diskLayout === undefined) return 'its guest has no ports for hot-plugging disks';
+    if (diskNames.indexOf(disk.name) >= machine.diskLayout.ports) {
+      return 'its guest has no free port left; it gets more at each start';
+    }
+    if (disk.bus === 'scsi' && (machine.controllers?.scsi ?? 0) === 0) {
+      return 'its guest was started without a SCSI disk, so it has no SCSI controller';
+    }
+    if (!isPathDisk(disk)) return null;
+    return this.#image(disk).then(
+      () => null,
+      (error: Error) => error.message,
+    );
+  }
+
+  async plug(disk: DiskSpec, socket: string | null): Promise<void> {
+    const { record, attachAbsent, betweenChanges } = this.#options;
+    const { name } = disk;
+    const isExpected = record()?.machine?.diskOrder.includes(name) !== false;
+    if (socket !== null && isExpected && !this.changed.includes(name)) {
+      return attachAbsent({ name, socket });
+    }
+    const refusal = await this.refusal(disk);
+    if (refusal !== null) throw guestFailed(refusal);
+    await betweenChanges(async () => {
+      this.#refuseWhileMigrating();
+      if ((await this.#presence(name)) !== 'absent') return;
+      try {
+        await this.#add(disk, socket);
+      } catch (error) {
+        if (isError(error, 'guest-failed')) await this.#presence(name);
+        throw error;
+      }
+    });
+  }
+
+  unplug(name: string): Promise<void> {
+    const { qmp, record, save, isQemu, betweenChanges } = this.#options;
+    return betweenChanges(async () => {
+      this.#refuseWhileMigrating();
+      const before = record();
+      const machine = before?.machine;
+      if (before === null || machine === undefined) {
+        throw guestFailed('an older release has started its guest');
+      }
+      if (machine.attachments?.[name]?.bus === 'sata') {
+        throw guestFailed('a SATA disk cannot be unplugged');
+      }
+      if (isQemu && machine.diskLayout === undefined) {
+        throw guestFailed('its guest has no ports for hot-plugging disks');
+      }
+      const change = this.#changes[name];
+      await save({
+        diskChanges: { ...this.#changes, [name]: { ...change, isLeaving: true } },
+        machine: { ...machine, absentDisks: including(machine.absentDisks, name) },
+      });
+      // QEMU refuses a disk that has gone, and a repeated request for a few seconds. `presence` tells the outcome.
+      await qmp()
+        .execute('device_del', { id: deviceId(name) })
+        .catch(ifRefused);
+    });
+  }
+
+  presence(name: string): Promise<DiskPresence> {
+    return this.#options.betweenChanges(() => this.#presence(name));
+  }
+
+  async #presence(name: string): Promise<DiskPresence> {
+    const qmp = this.#options.qmp();
+    if ((await deviceIds(qmp)).includes(deviceId(name))) {
+      return this.#changes[name]?.isLeaving === true ? 'leaving' : 'attached';
+    }
+    this.#refuseWhileMigrating();
+    // Those of a placeholder and of moves, each after the node above it.
+    const isOwn = (node: string): boolean => node === name || node.startsWith(`${name}-`);
+    for (const node of [...(await blockNodes(qmp))].filter(isOwn).sort()) {
+      await qmp.execute('blockdev-del', { 'node-name': node }, closeTimeoutMs).catch(ifRefused);
+    }
+    // QEMU frees a device a moment after it has gone.
+    if ([...(await blockNodes(qmp))].some(isOwn)) return 'leaving';
+    await this.#forget(name);
+    return 'absent';
+  }
+
+  async #add(disk: DiskSpec, socket: string | null): Promise<void> {
+    const { qmp, record, save, isQemu } = this.#options;
+    const { name, limits } = disk;
+    const { machine, disks, jail, physicalBlockBytes = 512, diskLimits } = record() as LaunchRecord;
+    await save({
+      disks: including(disks, name),
+      machine: machine && withDisk(machine, disk),
+      diskChanges: { ...this.#changes, [name]: socket === null ? {} : { isServed: true } },
+      ...(limits && { diskLimits: { ...diskLimits, [name]: limits } }),
+    });
+    if (isPathDisk(disk)) await this.#addFile(disk);
+    else {
+      const served = { name, socket: socket as string };
+      await qmp().execute('blockdev-add', nbdNode(jail ? await importDisk(jail, served) : served));
+    }
+    const source = socket === null ? 'path' : 'served';
+    const [driver, properties] = diskDevice(name, source, physicalBlockBytes, disk);
+    await qmp().execute('device_add', { driver, ...properties });
+    if (limits !== undefined && isQemu) await throttle(qmp(), { [name]: limits });
+  }
+
+  /** A jailed guest can open no file, so it gets a descriptor. */
+  async #addFile(disk: PathDisk): Promise<void> {
+    const { qmp, record, guardPath, files } = this.#options;
+    const image = await this.#image(disk);
+    const add = (path: string) =>
+      qmp().execute('blockdev-add', { ...pathNode(disk, image.kind, { ...image, path }) });
+    if (record()?.jail === undefined) return void (await add(disk.path));
+    const removeSet = () => qmp().execute('remove-fd', { 'fdset-id': fdSet }).catch(ifRefused);
+    await removeSet();
+    try {
+      const pass = ['--pass-file', files.screenSocket, String(fdSet), await realpath(disk.path)];
+      await runTool(guardPath, pass);
+    } catch (error) {
+      throw asHoldfastError(error, 'guest-failed');
+    }
+    await add(`/dev/fdset/${fdSet}`).finally(removeSet); // the node has a duplicate
+  }
+
+  async #image(disk: PathDisk): Promise<ImageLayer> {
+    const { clock } = this.#options;
+    const kind = await new PathProbes(clock).probe(disk.path);
+    if (typeof kind !== 'string') throw guestFailed(`${disk.path}: ${kind.problem}`);
+    const image = await imageChain(disk, kind, { clock, privatePaths: [] });
+    if (!image.backing && image.dataFile === undefined) return image;
+    throw guestFailed('an image with a backing file or a data file cannot be hot-plugged');
+  }
+
+  async #forget(name: string): Promise<void> {
+    const { record, save } = this.#options;
+    const { machine, disks = [], diskLimits } = record() ?? {};
+    if (machine === undefined || !machine.diskOrder.includes(name)) return;
+    await save({
+      disks: without(disks, name),
+      machine: withoutDisk(machine, name),
+      diskChanges: { ...this.#changes, [name]: {} },
+      ...(diskLimits && { diskLimits: withoutKey(diskLimits, name) }),
+    });
+  }
+
+  #refuseWhileMigrating(): void {
+    const { vm, isMigrating } = this.#options;
+    if (!isMigrating()) return;
+    throw new HoldfastError('conflict', `The devices of VM ${vm} cannot change while it migrates`);
+  }
+}
+
+function withDisk(machine: StartedMachine, disk: DiskSpec): StartedMachine {
+  const { name } = disk;
+  const { hardware, diskOrder, absentDisks, attachments } = machine;
+  const attachment = attachmentOf(disk);
+  return {
+    ...machine,
+    diskOrder: diskNames.filter((one) => one === name || diskOrder.includes(one)),
+    absentDisks: including(absentDisks, name),
+    ...(hardware && { hardware: withDiskPlace(hardware, name, diskNames.indexOf(name)) }),
+    ...(Object.keys(attachment).length > 0 && {
+      attachments: { ...attachments, [name]: attachment },
+    }),
+  };
+}
+
+function withoutDisk(machine: StartedMachine, name: string): StartedMachine {
+  const { hardware, diskOrder, absentDisks, attachments, diskLayout } = machine;
+  return {
+    ...machine,
+    diskOrder: without(diskOrder, name),
+    absentDisks: without(absentDisks, name),
+    ...(hardware && { hardware: withoutPlace(hardware, name) }),
+    ...(attachments && { attachments: withoutKey(attachments, name) }),
+    ...(diskLayout && {
+      diskLayout: { ...diskLayout, placeholders: without(diskLayout.placeholders, name) },
+    }),
+  };
+}
+
+/** Ignores that QEMU has refused a command. */
+function ifRefused(error: unknown): void {
+  if (!isError(error, 'guest-failed')) throw error;
+}
