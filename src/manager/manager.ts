@@ -8,7 +8,6 @@ import type { HostId } from '../model/ids.ts';
 import type { Timings } from '../model/limits.ts';
 import type { ClusterSettings } from '../model/operations/settings.ts';
 import { isDisarmed } from '../model/operations/settings.ts';
-import { policyText, type StoragePolicy } from '../model/policy.ts';
 import { readRestartReason, restartKey } from '../model/restart.ts';
 import { rbdDisks, runnerService } from '../model/vm/vm.ts';
 import type { Peer } from '../peer/peer.ts';
@@ -19,7 +18,7 @@ import type { Log } from '../ports/log.ts';
 import type { Runner } from '../runner/api.ts';
 import type { Storage, VmView } from '../storage/api/storage.ts';
 import type { Emit, EventLog } from '../telemetry/event-log.ts';
-import type { Manager, ObjectInfo, Policies, VmDetail, VmInfo } from './api.ts';
+import type { Manager, Policies, VmDetail, VmInfo } from './api.ts';
 import { createCapacity } from './capacity/capacity.ts';
 import { createCeph } from './ceph/ceph.ts';
 import type { ExportDisks } from './ceph/image-exports.ts';
@@ -28,8 +27,8 @@ import { createDiskChanges } from './disk/changes.ts';
 import type { DiskService, DiskServiceRequest, DiskServices } from './disk/export.ts';
 import { createDiskMoving } from './disk/move.ts';
 import { createObjectViews } from './disk/objects.ts';
+import { createPolicySetting } from './disk/policy.ts';
 import { createDiskResizing } from './disk/resize.ts';
-import { assertNotScratch } from './disk/scratch.ts';
 import { withForwarding } from './forward/forwarding.ts';
 import { createHostRemoval } from './host/removal.ts';
 import { createMigrations } from './migration/migrations.ts';
@@ -180,24 +179,6 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
     return again(view.vm);
   }
 
-  async function setDiskPolicy(
-    nameOrId: string,
-    disk: string,
-    wanted: string | StoragePolicy,
-  ): Promise<ObjectInfo> {
-    const view = find(nameOrId);
-    assertObjectDisk(view, disk);
-    assertNotScratch(view, disk);
-    const policy = await options.policies.resolve('policy', wanted);
-    await storage.setDiskPolicy(view.vm, disk, policy);
-    events.emit(
-      'storage.policySet',
-      `The policy of ${view.name}/${disk} is ${policyText(policy)} now`,
-      { vm: view.vm, name: view.name },
-    );
-    return object(`${view.name}/${disk}`);
-  }
-
   const detail = (nameOrId: string) => detailOf(options, find(nameOrId), info);
 
   const local: Manager & { stop(): Promise<void> } = {
@@ -253,7 +234,7 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
     ...createDiskChanges({ ...options, views, inUse, tasks }),
     moveDisk: createDiskMoving({ ...options, views, tasks, vmHosts }),
     resizeDisk: createDiskResizing({ ...options, views, inUse, tasks }),
-    setDiskPolicy,
+    setDiskPolicy: createPolicySetting({ ...options, views, object }),
     ...createVmMetadata(storage, find),
     async setRequired(nameOrId, disk, required, condition) {
       const view = find(nameOrId);

@@ -21,12 +21,12 @@ import type { PowerListener, Runner } from './api.ts';
 import { createOffer } from './capabilities.ts';
 import { ImageWriters } from './ceph/image-writers.ts';
 import type { RunnerContext } from './context.ts';
-import { changeFirmware } from './disk-changes/firmware-objects.ts';
 import { DiskChanges } from './disk-changes/disk-changes.ts';
 import { DiskSets } from './disk-changes/disk-set.ts';
+import { changeFirmware } from './disk-changes/firmware-objects.ts';
 import { DiskMoves } from './disk-move/disk-moves.ts';
-import { DiskResizes } from './disk-resize/disk-resizes.ts';
 import { MoveGarbage } from './disk-move/garbage.ts';
+import { DiskResizes } from './disk-resize/disk-resizes.ts';
 import { Fencing } from './fencing.ts';
 import { createGuestControl } from './guest-control.ts';
 import { GuestDisks } from './guest-disks.ts';
@@ -116,9 +116,8 @@ export function createRunner(context: RunnerContext): Runner {
     incoming: () => vms.incoming(),
     migrations: outgoing,
     diskMoves,
-    changeFirmware: (vm, change) =>
-      changeFirmware(context, diskSets, vm, change),
     diskResizes,
+    changeFirmware: (vm, change) => changeFirmware(context, diskSets, vm, change),
     diskChanges: new DiskChanges(context, shared),
     checkIncoming(refusal) {
       admission.ruleRefusal = refusal;

@@ -87,7 +87,16 @@ function pathFormat(text: string): (typeof diskFormats)[number] {
 }
 
 function objectDisk(parts: readonly string[]): DiskSource {
-  const keys = ['size', 'from', 'format', 'policy', 'required', 'scratch', 'storage', 'image'] as const;
+  const keys = [
+    'size',
+    'from',
+    'format',
+    'policy',
+    'required',
+    'scratch',
+    'storage',
+    'image',
+  ] as const;
   const settings = new Settings(parts, [...keys, ...diskSettingNames]);
   const [file] = settings.all('from');
   const format = settings.field('format', oneOf(imageFormats), 'format');

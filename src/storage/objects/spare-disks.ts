@@ -13,6 +13,7 @@ import {
   readMoveState,
   type SpareDisk,
 } from '../../model/storage/disk-move.ts';
+import { diskResizeKey, readPendingResize } from '../../model/storage/disk-resize.ts';
 import { rbdNeed } from '../../model/storage/storage.ts';
 import { withDiskSettings } from '../../model/vm/disk-settings.ts';
 import {
@@ -211,8 +212,12 @@ function withChangedDisks(record: NamespaceRecord, id: string, edit: SpecEditor)
     .reduce(withGarbage, next);
 }
 
-/** The record without the descriptors of these disks, and without the note that its guest lacks them. */
-function withoutTraces(record: NamespaceRecord, names: readonly string[]): NamespaceRecord {
+/** The record without the descriptors of these disks, and without the notes that they grow or that its guest lacks them. */
+function withoutTraces(current: NamespaceRecord, names: readonly string[]): NamespaceRecord {
+  const growing = readPendingResize(current.metadata[runnerService]?.[diskResizeKey])?.disk ?? '';
+  const record = names.includes(growing)
+    ? withMetadata(current, runnerService, diskResizeKey, null)
+    : current;
   const isGone = (file: string) => names.some((name) => file === `${name}.json`);
   const files = Object.fromEntries(Object.entries(record.files).filter(([it]) => !isGone(it)));
   const detached = record.metadata[runnerService]?.[detachedKey] as DetachedDisks | undefined;

@@ -195,7 +195,11 @@ export class LiveDisks implements DiskHotplug {
     } catch (error) {
       throw asHoldfastError(error, 'guest-failed');
     }
-    await add(`/dev/fdset/${fdSet}`).finally(removeSet); // the node has a duplicate
+    try {
+      await add(`/dev/fdset/${fdSet}`);
+    } finally {
+      await removeSet(); // the node has a duplicate
+    }
   }
 
   async #image(disk: PathDisk): Promise<ImageLayer> {
