@@ -140,7 +140,7 @@ node24: $(NODE24)
 $(NODE24):
 	@scripts/node24.sh
 
-dist/.built: $(SOURCES) tsconfig.json tsconfig.build.json scripts/bundle.mjs bin/cache.mjs node_modules/.stamp
+dist/.built: $(SOURCES) src/platform/disk/block-crc.c tsconfig.json tsconfig.build.json scripts/bundle.mjs bin/cache.mjs node_modules/.stamp | packages
 	@npm run --silent compile
 	@touch $@
 

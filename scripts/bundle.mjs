@@ -4,6 +4,7 @@
 // Usage: node scripts/bundle.mjs                      the last step of `make build`, from the compiled files in dist/
 //        node scripts/bundle.mjs --from-sources DIR   the build on first use, from src/; DIR gets a checkout's layout
 
+import { spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { basename, dirname, join, relative } from 'node:path';
@@ -68,6 +69,10 @@ for (const name of [native, '@koromix']) {
     dereference: true,
   });
 }
+// Without it, checksums are computed by zlib, which takes longer.
+const crcSource = join(root, 'src/platform/disk/block-crc.c');
+const crcLibrary = join(`${program}.new`, 'block-crc.so');
+spawnSync('gcc', ['-O2', '-shared', '-fPIC', '-nostdlib', '-o', crcLibrary, crcSource]);
 // Renamed into place, for the same reason.
 rmSync(program, { recursive: true, force: true });
 renameSync(`${program}.new`, program);

@@ -8,6 +8,7 @@
 import { performance } from 'node:perf_hooks';
 import koffi from 'koffi';
 import type { Clock, Timer } from '../ports/clock.ts';
+import { defer } from './turn.ts';
 
 /** Where the time comes from, in milliseconds with fractions; replaced in tests. */
 export interface TimeSources {
@@ -93,9 +94,7 @@ export function createClock(sources: TimeSources = systemSources): RunClock {
       timers.add(timer);
       return timer;
     },
-    defer(callback) {
-      setImmediate(callback);
-    },
+    defer,
     stop() {
       isStopped = true;
       for (const timer of timers) timer.cancel();

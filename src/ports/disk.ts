@@ -45,9 +45,14 @@ export interface SuspectComponents {
   delete(name: string): void;
 }
 
+/** Sets each of the first `sums` to the CRC-32 of one block of 4 KiB of `bytes`. */
+export type BlockCrcs = (bytes: Uint8Array, sums: Uint32Array) => void;
+
 export interface LocalDisk {
   /** CRC-32, the same as `crc32` of the model, but as fast as the machine can compute it. */
   readonly crc32: (bytes: Uint8Array) => number;
+  /** Absent if the machine has nothing faster than `crc32` for each block. */
+  readonly blockCrcs?: BlockCrcs | undefined;
   /**
    * Changes whenever writes that were not synced may have been lost (power loss, reboot). The end
    * of the daemon's process alone does not change it.

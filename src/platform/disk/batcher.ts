@@ -8,6 +8,7 @@
 import type { FileHandle } from 'node:fs/promises';
 import { type FileCall, maxBatch, runBatch } from '../linux/aio.ts';
 import type { CallLimiter } from '../linux/call-limiter.ts';
+import { atEndOfTurn } from '../turn.ts';
 
 interface Gathered extends FileCall {
   readonly done: (isWhole: boolean) => void;
@@ -32,12 +33,13 @@ export class CallBatcher {
   add(offset: number, bytes: Uint8Array, done: (isWhole: boolean) => void): void {
     if (this.#isRefused) return done(false);
     this.#gathered.push({ offset, bytes, done });
-    if (this.#gathered.length === 1) setImmediate(() => this.#submit());
+    if (this.#gathered.length === 1) atEndOfTurn(() => this.#submit());
   }
 
   #submit(): void {
     const calls = this.#gathered;
     this.#gathered = [];
+    if (calls.length === 1) return (calls[0] as Gathered).done(false);
     for (let from = 0; from < calls.length; from += maxBatch) {
       const batch = calls.slice(from, from + maxBatch);
       if (batch.length > 1) this.#run(batch);

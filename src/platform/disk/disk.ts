@@ -15,6 +15,7 @@ import { bootId } from '../linux/boot-id.ts';
 import { DeviceLimiters } from '../linux/call-limiter.ts';
 import { disableCopyOnWrite } from '../linux/nocow.ts';
 import { isOnZfs } from '../linux/zfs.ts';
+import { loadBlockCrcs } from './block-crc.ts';
 import { openDiskFile, toDiskError } from './disk-file.ts';
 import { syncFolder } from './durable-file.ts';
 import { makeFolder } from './mkdir.ts';
@@ -22,6 +23,7 @@ import { lockStore } from './store-lock.ts';
 import { SyncFailureMarks } from './sync-failure-marks.ts';
 
 const lockName = '.lock';
+const blockCrcs = loadBlockCrcs();
 
 export interface NodeDisk extends LocalDisk {
   /** Releases the store, so that another daemon may use it. Close its files first. */
@@ -170,6 +172,7 @@ function makeDisk(
 
   return {
     crc32,
+    blockCrcs,
     get incarnation() {
       return incarnation;
     },

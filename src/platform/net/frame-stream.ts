@@ -3,6 +3,7 @@
 
 import type { Writable } from 'node:stream';
 import { releaseBuffer, takeBuffer } from '../../ports/buffers.ts';
+import { atEndOfTurn } from '../turn.ts';
 
 const lengthBytes = 4;
 /** The most that one TLS record holds, and so the most that arrives at once. */
@@ -115,7 +116,7 @@ export class FrameWriter {
     }
     if (this.#isBusy) return;
     this.#isBusy = true;
-    setImmediate(this.#flush);
+    atEndOfTurn(this.#flush);
   }
 
   readonly #flush = (): void => {

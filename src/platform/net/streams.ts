@@ -6,6 +6,7 @@ import { createConnection, createServer, type Server, type Socket } from 'node:n
 import { HoldfastError } from '../../model/errors.ts';
 import type { Stream, Streams } from '../../ports/streams.ts';
 import { readSocket } from './socket-input.ts';
+import { SocketOutput } from './socket-output.ts';
 
 /** Length of the path in `sockaddr_un` on Linux, without the final zero. */
 export const maxSocketPathBytes = 107;
@@ -106,39 +107,24 @@ function isPeerGone(socket: Socket): boolean {
 }
 
 function makeStream(socket: Socket): Stream {
-  let corked = false;
-  const uncork = () => {
-    corked = false;
-    socket.uncork();
-  };
+  const output = new SocketOutput(socket);
   socket.on('error', () => {}); // `close` follows
   return {
-    write(chunks, written) {
-      if (socket.destroyed || socket.writableEnded) return true;
-      if (!corked) {
-        corked = true;
-        socket.cork();
-        setImmediate(uncork);
-      }
-      let left = chunks.length;
-      for (const chunk of chunks) {
-        left -= 1;
-        if (written === undefined || left > 0) socket.write(chunk);
-        else socket.write(chunk, (error) => void (error ?? written()));
-      }
-      return !socket.writableNeedDrain;
-    },
+    write: (chunks, written) => output.write(chunks, written),
     get unsentBytes() {
-      return socket.writableLength;
+      return output.unsentBytes;
     },
     pause: () => void socket.pause(),
     resume: () => void socket.resume(),
     isPeerGone: () => isPeerGone(socket),
-    end: () => void socket.end(),
+    end() {
+      output.flush();
+      socket.end();
+    },
     destroy: () => void socket.destroy(),
     handle(events) {
       readSocket(socket, events);
-      socket.on('drain', () => events.drained());
+      output.onDrained = () => events.drained();
       socket.on('close', () => events.closed());
     },
   };

@@ -79,7 +79,7 @@ export interface ReadComponent {
   readonly offset: number;
   readonly length: number;
   /** Accept blocks that a crash may have torn as they are, and update their checksums. */
-  readonly adopt: boolean;
+  readonly adopt?: boolean;
 }
 
 /** A block is empty if it is a hole and has the checksum of zeros. */

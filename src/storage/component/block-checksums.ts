@@ -11,7 +11,7 @@
 // they are (`adopt`) because no replica has a better one. docs/internals/protocols/disk.md says why that is safe.
 
 import { limits } from '../../model/limits.ts';
-import { DiskError, type DiskFile } from '../../ports/disk.ts';
+import { type BlockCrcs, DiskError, type DiskFile, type LocalDisk } from '../../ports/disk.ts';
 import { RegionSet } from '../block/region-set.ts';
 import { type BlockReads, UnreadableError } from './block-reads.ts';
 import type { WriteIntent } from './write-intent.ts';
@@ -75,7 +75,9 @@ export class BlockChecksums {
   private readonly reads: BlockReads;
   private readonly intent: WriteIntent;
   private readonly dataBytes: number;
-  private readonly crc: (bytes: Uint8Array) => number;
+  private readonly blockCrcs: BlockCrcs;
+  /** The result of `sumsOf`. */
+  private computed = new Uint32Array(32);
   private readonly crcOfZeros: number;
   private readonly cache: PageCache;
   private readonly pages = new Map<number, Page>();
@@ -97,7 +99,7 @@ export class BlockChecksums {
   constructor(
     file: DiskFile,
     sizeBytes: number,
-    crc: (bytes: Uint8Array) => number,
+    { crc32, blockCrcs }: Pick<LocalDisk, 'crc32' | 'blockCrcs'>,
     reads: BlockReads,
     intent: WriteIntent,
     cache: PageCache,
@@ -107,8 +109,8 @@ export class BlockChecksums {
     this.reads = reads;
     this.intent = intent;
     this.dataBytes = roundedUp(sizeBytes);
-    this.crc = crc;
-    this.crcOfZeros = crc(new Uint8Array(blockBytes));
+    this.blockCrcs = blockCrcs ?? blockByBlock(crc32);
+    this.crcOfZeros = crc32(new Uint8Array(blockBytes));
   }
 
   /** The size of the file, with data and table. */
@@ -163,7 +165,7 @@ export class BlockChecksums {
 
   /** Compares a whole block (the last one padded with zeros) with its entry, which must be loaded. */
   check(block: number, bytes: Uint8Array): Verdict {
-    const sum = this.sumOf(bytes);
+    const sum = this.sumsOf(bytes)[0];
     const entry = this.get(block);
     if (entry === sum) {
       if (this.isUnsettled) this.settle(block);
@@ -173,6 +175,16 @@ export class BlockChecksums {
     return isUnsettled ? 'unsettled' : 'bad';
   }
 
+  /** Whether `check` would find all of these whole blocks good. False also if some block is unsettled. */
+  areAllGood(firstBlock: number, bytes: Uint8Array): boolean {
+    if (this.isUnsettled) return false;
+    const sums = this.sumsOf(bytes);
+    for (let index = 0; index < bytes.length / blockBytes; index += 1) {
+      if (this.get(firstBlock + index) !== sums[index]) return false;
+    }
+    return true;
+  }
+
   /** Accepts the current content of an unsettled block as valid. */
   adopt(block: number, bytes: Uint8Array): void {
     this.adoptions += 1;
@@ -180,9 +192,12 @@ export class BlockChecksums {
     this.put(block, bytes);
   }
 
-  /** Enters the checksum of the bytes with which the block is, or will be, overwritten. */
-  put(block: number, bytes: Uint8Array): void {
-    this.change(block, this.sumOf(bytes));
+  /** Enters the checksums of the bytes with which whole blocks are, or will be, overwritten. */
+  put(firstBlock: number, bytes: Uint8Array): void {
+    const sums = this.sumsOf(bytes);
+    for (let index = 0; index < bytes.length / blockBytes; index += 1) {
+      this.change(firstBlock + index, sums[index] as number);
+    }
   }
 
   putZeros(firstBlock: number, lastBlock: number): void {
@@ -325,14 +340,17 @@ export class BlockChecksums {
   }
 
   private get(block: number): number {
+    return this.loadedPage(block).entries[block % entriesPerPage] as number;
+  }
+
+  private loadedPage(block: number): Page {
     const page = this.pages.get(Math.floor(block / entriesPerPage));
     if (!page?.isRead) throw new Error(`the checksum of block ${block} is not loaded`);
-    return page.entries[block % entriesPerPage] as number;
+    return page;
   }
 
   private change(block: number, entry: number): void {
-    const page = this.pages.get(Math.floor(block / entriesPerPage));
-    if (!page?.isRead) throw new Error(`the checksum of block ${block} is not loaded`);
+    const page = this.loadedPage(block);
     // An unchanged page is not written, or zeroing unwritten space would allocate its part of the table.
     if (!page.isDirty && page.entries[block % entriesPerPage] !== entry) this.markDirty(page);
     page.entries[block % entriesPerPage] = entry;
@@ -344,9 +362,17 @@ export class BlockChecksums {
     this.dirty.add(page);
   }
 
-  private sumOf(bytes: Uint8Array): number {
-    const sum = (this.crc(bytes) ^ this.crcOfZeros) >>> 0;
-    return sum === knownBad ? sum + 1 : sum;
+  /** The entries for whole blocks, at the start of an array that the next call overwrites. */
+  private sumsOf(bytes: Uint8Array): Uint32Array {
+    const count = bytes.length / blockBytes;
+    if (this.computed.length < count) this.computed = new Uint32Array(count);
+    const sums = this.computed;
+    this.blockCrcs(bytes, sums);
+    for (let index = 0; index < count; index += 1) {
+      const sum = ((sums[index] as number) ^ this.crcOfZeros) >>> 0;
+      sums[index] = sum === knownBad ? sum + 1 : sum;
+    }
+    return sums;
   }
 
   private isUnsettledBlock(block: number): boolean {
@@ -469,6 +495,14 @@ export class BlockChecksums {
     }
     landed(null);
   }
+}
+
+function blockByBlock(crc32: LocalDisk['crc32']): BlockCrcs {
+  return (bytes, sums) => {
+    for (let at = 0; at < bytes.length; at += blockBytes) {
+      sums[at / blockBytes] = crc32(bytes.subarray(at, at + blockBytes));
+    }
+  };
 }
 
 function roundedUp(bytes: number): number {

@@ -62,6 +62,7 @@ export class CheckedBlocks {
    * Checks the bytes of whole blocks. Returns null if all are what was written, or else the error for one that is not.
    */
   mismatch(firstBlock: number, bytes: Uint8Array, adopt: boolean): HoldfastError | null {
+    if (this.sums.areAllGood(firstBlock, bytes)) return null;
     let unsettled: HoldfastError | null = null;
     for (let at = 0; at < bytes.length; at += blockBytes) {
       const block = firstBlock + at / blockBytes;
@@ -141,12 +142,10 @@ export class CheckedBlocks {
   /** Enters the checksums of blocks that are overwritten as a whole. */
   putWhole(firstBlock: number, lastBlock: number, { bytes, offset }: Content): void {
     if (bytes === null) return this.sums.putZeros(firstBlock, lastBlock);
-    for (let block = firstBlock; block <= lastBlock; block += 1) {
-      const at = block * blockBytes - offset;
-      const one =
-        at === 0 && bytes.length === blockBytes ? bytes : bytes.subarray(at, at + blockBytes);
-      this.sums.put(block, one);
-    }
+    if (lastBlock < firstBlock) return;
+    const from = firstBlock * blockBytes - offset;
+    const to = (lastBlock + 1) * blockBytes - offset;
+    this.sums.put(firstBlock, to - from === bytes.length ? bytes : bytes.subarray(from, to));
   }
 
   /** Enters the checksum of a block that is overwritten in part, and holds `held` until then. A block that was not good

@@ -143,7 +143,7 @@ class Component implements OpenComponent {
   constructor(parts: ComponentParts) {
     const { disk, header, data, intent, cache, timeout } = parts;
     const reads = new BlockReads(disk, data, blockBytes, timeout);
-    const sums = new BlockChecksums(data, header.meta.sizeBytes, disk.crc32, reads, intent, cache);
+    const sums = new BlockChecksums(data, header.meta.sizeBytes, disk, reads, intent, cache);
     sums.unsettle(intent.regions());
     const syncs = new ComponentSyncs({
       ...{ disk, header, data, intent, sums, inFlight: this.inFlight },

@@ -77,7 +77,7 @@ export class ComponentServer {
 
   private read({ component: id, token, offset, length, adopt }: ReadComponent, reply: Reply): void {
     this.inTurn(id, 'read', length, reply, (component, ended) =>
-      component.read(token, offset, length, adopt, (error, bytes) => {
+      component.read(token, offset, length, adopt === true, (error, bytes) => {
         ended(error === null);
         if (error !== null) return reply.fail(this.withHost(error));
         reply.ok(null, bytes);

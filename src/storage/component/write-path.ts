@@ -14,6 +14,7 @@ import type { ComponentSyncs } from './syncs.ts';
 import type { WriteIntent } from './write-intent.ts';
 
 const { blockBytes } = limits;
+const none: readonly never[] = [];
 
 export interface WriteRequest extends Content {
   /** Whether the space may be deallocated; only for zeros. */
@@ -47,6 +48,9 @@ export class WritePath {
     const { sums, blocks } = this.parts;
     const first = firstBlock(request);
     const last = lastBlock(request);
+    if (request.offset % blockBytes === 0 && request.length % blockBytes === 0) {
+      return this.writeAligned(request, done);
+    }
     const edges: number[] = [];
     if (first < firstWholeBlock(request)) edges.push(first);
     if (last > lastWholeBlock(request) && (last !== first || edges.length === 0)) edges.push(last);
@@ -67,6 +71,18 @@ export class WritePath {
       });
     };
     this.setIntent(request.offset, request.length, readEdges);
+  }
+
+  /** The usual case: there is no block to read first. */
+  private writeAligned(request: WriteRequest, done: WriteDone): void {
+    let isLoaded = false;
+    const next = (error: DiskError | null): void => {
+      if (error !== null) return done(error);
+      if (isLoaded) return this.store(request, none, none, done);
+      isLoaded = true;
+      this.parts.sums.load(firstBlock(request), lastBlock(request), next);
+    };
+    this.setIntent(request.offset, request.length, next);
   }
 
   /** Marks whole blocks as bad. */

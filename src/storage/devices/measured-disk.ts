@@ -86,6 +86,7 @@ export function measured(
   const watch = new Watch(clock, onError);
   return {
     crc32: disk.crc32,
+    blockCrcs: disk.blockCrcs,
     get incarnation() {
       return incarnation ?? disk.incarnation;
     },

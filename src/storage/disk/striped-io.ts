@@ -93,6 +93,13 @@ export class StripedIo implements DiskIo {
   }
 
   write(offset: number, bytes: Uint8Array, fua: boolean, done: Done): void {
+    if (this.mirrors.length === 1 && bytes.length > 0) {
+      this.inFlight.began();
+      return this.mirror(0).write(offset, bytes, fua, (isRefused) => {
+        this.inFlight.ended();
+        done(isRefused);
+      });
+    }
     this.each(
       segments(this.mirrors.length, this.stripeBytes, offset, bytes.length),
       ({ stripe, offset: at, length, at: from }, landed) =>

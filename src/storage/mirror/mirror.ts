@@ -429,9 +429,13 @@ export class Mirror {
 
   /** The replica to read from: `first` if possible, or else the local one. Undefined: none can be read now. */
   private source(first: Replica | null): Replica | undefined {
-    const ready = this.replicas.filter((replica) => replica.state === 'inSync' && replica.isReady);
-    const wanted = ready.find((replica) => replica === first);
-    return wanted ?? ready.find((replica) => replica.isLocal) ?? ready[0];
+    let best: Replica | undefined;
+    for (const replica of this.replicas) {
+      if (replica.state !== 'inSync' || !replica.isReady) continue;
+      if (replica === first) return replica;
+      if (best === undefined || (replica.isLocal && !best.isLocal)) best = replica;
+    }
+    return best;
   }
 
   /** The source and the other replicas; none at all if there is no source. */

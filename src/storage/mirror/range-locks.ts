@@ -7,7 +7,7 @@ interface Waiting extends ListNode {
   readonly from: number;
   readonly to: number;
   readonly exclusive: boolean;
-  readonly granted: () => void;
+  readonly granted: (release: () => void) => void;
   active: boolean;
 }
 
@@ -25,6 +25,8 @@ export function createRangeLocks(): RangeLocks {
   /** Active and waiting requests, in their order of arrival. */
   const queue = new LinkedList<Waiting>();
 
+  let waiting = 0;
+
   function conflicts(a: Waiting, b: Waiting): boolean {
     return (a.exclusive || b.exclusive) && a.from < b.to && b.from < a.to;
   }
@@ -36,12 +38,17 @@ export function createRangeLocks(): RangeLocks {
     return true;
   }
 
+  function grant(request: Waiting): void {
+    request.active = true;
+    request.granted(() => release(request));
+  }
+
   function release(request: Waiting): void {
-    if (!queue.remove(request)) return;
+    if (!queue.remove(request) || waiting === 0) return;
     for (const other of queue.all()) {
       if (!other.active && conflicts(other, request) && queue.has(other) && isFree(other)) {
-        other.active = true;
-        other.granted();
+        waiting -= 1;
+        grant(other);
       }
     }
   }
@@ -53,15 +60,13 @@ export function createRangeLocks(): RangeLocks {
         to: offset + length,
         exclusive,
         active: false,
-        granted: () => granted(() => release(request)),
+        granted,
         previous: null,
         next: null,
       };
       queue.add(request);
-      if (isFree(request)) {
-        request.active = true;
-        request.granted();
-      }
+      if (isFree(request)) grant(request);
+      else waiting += 1;
     },
   };
 }

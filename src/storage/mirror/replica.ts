@@ -321,7 +321,9 @@ export class Replica {
   ): void {
     const { timings, clock } = this.options;
     const sentAtMs = clock.now();
-    const body = { component: this.component.id, token: this.token, offset, length, adopt };
+    const plain = { component: this.component.id, token: this.token, offset, length };
+    // Only a body without `adopt` has a compact form on the wire.
+    const body = adopt ? { ...plain, adopt } : plain;
     this.peer.request(
       this.component.host,
       'component.read',

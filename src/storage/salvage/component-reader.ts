@@ -57,7 +57,7 @@ class ComponentReader {
     this.#sums = new BlockChecksums(
       data,
       meta.sizeBytes,
-      disk.crc32,
+      disk,
       this.#reads,
       readOnlyIntent,
       new PageCache(),
