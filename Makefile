@@ -63,7 +63,7 @@ planted-bugs: node24 build ## check that the simulator finds each planted bug; A
 bench-sim: build ## measure the speed of the simulator; ARGS="small" for the quick half
 	@$(NODE) --max-semi-space-size=64 bench/sim-speed.mjs $(ARGS)
 
-bench-storage: build ## compare the object store with etcd, qemu-nbd, nbdkit and Ceph; ARGS="set disk --repetitions 9"
+bench-storage: build $(if $(filter guest,$(ARGS)),guest) ## compare the object store with etcd, qemu-nbd, nbdkit and Ceph; ARGS="set disk --repetitions 9"
 	@scripts/setup.sh bench
 	@$(NODE) bench/storage.mjs $(ARGS)
 

@@ -3,6 +3,7 @@
 import { once } from 'node:events';
 import { mkdirSync } from 'node:fs';
 import path from 'node:path';
+import { setTimeout } from 'node:timers/promises';
 import { ms, options, repetitions } from './options.mjs';
 import { start } from './processes.mjs';
 import { compare, divided, figuresOf, measure, print, round, spread } from './results.mjs';
@@ -33,6 +34,12 @@ export const shapes = {
   smallReads: { what: '4 KiB reads, depth 16', ...small },
   largeWrites: { what: '1 MiB writes, depth 4', ...large, write: true },
   largeDurable: { what: '1 MiB writes, depth 4, each durable', ...large, write: true, fua: true },
+  firstWrites: {
+    what: '1 MiB writes, depth 4, to quiet regions',
+    ...large,
+    write: true,
+    once: true,
+  },
   largeReads: { what: '1 MiB reads, depth 4', ...large },
   smallCold: { what: '4 KiB reads, depth 16, not cached', ...small, once: true },
   largeCold: { what: '1 MiB reads, depth 4, not cached', ...large, once: true },
@@ -40,6 +47,7 @@ export const shapes = {
 
 /** In the order of a repetition. The first system of each is compared with the others. */
 const workloads = [
+  [shapes.firstWrites, [mirrored]],
   [shapes.smallWrites, [mirrored, many, ceph, local, qemuNbd, nbdkit]],
   [shapes.singleWrites, [local, qemuNbd, mirrored]],
   [shapes.durableWrites, [mirrored, ceph]],
@@ -60,8 +68,20 @@ export async function benchDisk() {
 export const benchDirect = () =>
   runAll(
     'direct',
-    Object.values(shapes).map((shape) => [shape, [qemuDirect, qemuNbd]]),
+    Object.values(shapes)
+      .filter((shape) => shape !== shapes.firstWrites)
+      .map((shape) => [shape, [qemuDirect, qemuNbd]]),
   );
+
+/** V8 needs some seconds of each kind of request to compile the data path. */
+export async function warmUp(systems) {
+  for (const name of [mirrored, local].filter((one) => systems.has(one))) {
+    for (const shape of [shapes.smallReads, shapes.durableWrites, shapes.smallWrites]) {
+      await systems.get(name).run({ ...shape, ms: name === mirrored ? 2000 : 300 });
+    }
+    await systems.get(name).flush();
+  }
+}
 
 async function runAll(part, all) {
   const only = new RegExp(options.only);
@@ -73,20 +93,17 @@ async function runAll(part, all) {
     part,
     chosen.flatMap(([, names]) => names),
   );
-  // V8 needs some seconds of each kind of request to compile the data path.
-  for (const name of [mirrored, local].filter((one) => systems.has(one))) {
-    for (const shape of [shapes.smallReads, shapes.durableWrites, shapes.smallWrites]) {
-      await systems.get(name).run({ ...shape, ms: name === mirrored ? 2000 : 300 });
-    }
-    await systems.get(name).flush();
-  }
+  await warmUp(systems);
   const busyPeriods = [];
   for (let repetition = 0; repetition < repetitions; repetition += 1) {
     const cold = new Set();
+    // Until the write-intent bits of the last writes are cleared.
+    if (repetition === 0) await setTimeout(4000);
     for (const [shape, names] of chosen) {
       for (const name of names.filter((one) => systems.has(one))) {
         const system = systems.get(name);
-        if (shape.once) {
+        if (shape.write && !shape.once) await system.setIntentBits?.();
+        if (shape.once && !shape.write) {
           await dropCaches(system);
           cold.add(system);
         }
@@ -134,10 +151,11 @@ function printGoals() {
   const atLeast = (goal) => [goal, (value) => value >= goal];
   const atMost = (goal) => [`at most ${goal}`, (value) => value <= goal];
   const none = ['', () => true];
-  const durableLarge = divided(of(shapes.largeDurable, mirrored), of(largeWrites, ceph));
+  const besideLarge = (shape) => divided(of(shape, mirrored), of(largeWrites, ceph));
   const rows = [
     ['1 MiB writes, two replicas', 'Ceph RBD', ratio(largeWrites, mirrored, ceph), atLeast(2)],
-    ['The same, each durable', 'Ceph RBD', durableLarge, none],
+    ['The same, each durable', 'Ceph RBD', besideLarge(shapes.largeDurable), none],
+    ['The same, not durable, to quiet regions', 'Ceph RBD', besideLarge(shapes.firstWrites), none],
     [
       '1 MiB writes, CPU per MiB',
       'the bare pipeline',

@@ -50,10 +50,21 @@ function shakeHands(link) {
 }
 
 /** Runs for `ms`; null: no limit. With `once` or without a limit, it ends when it has been at each block once. */
-function run(link, { write, flush, fua, once, blockBytes, depth, ms, warmUpMs = 0 }) {
+function run(link, shape) {
+  const {
+    write,
+    flush,
+    fua,
+    once,
+    blockBytes,
+    stepBytes = blockBytes,
+    depth,
+    ms,
+    warmUpMs = 0,
+  } = shape;
   const { socket } = link;
   const samples = new Samples();
-  const blocks = flush ? 1 : Math.floor(link.sizeBytes / blockBytes);
+  const blocks = flush ? 1 : Math.floor(link.sizeBytes / stepBytes);
   const most = once || ms === null ? blocks : Infinity;
   const askedAt = new Float64Array(depth);
   const whole = headBytes + (write ? blockBytes : 0);
@@ -83,7 +94,7 @@ function run(link, { write, flush, fua, once, blockBytes, depth, ms, warmUpMs = 
     socket.cork();
     let first = null;
     for (const [index, slot] of free.entries()) {
-      const offset = nextBlock() * blockBytes;
+      const offset = nextBlock() * stepBytes;
       requests.writeUInt32BE(Math.floor(offset / 2 ** 32), slot * whole + 16);
       requests.writeUInt32BE(offset % 2 ** 32, slot * whole + 20);
       askedAt[slot] = now;

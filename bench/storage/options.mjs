@@ -13,6 +13,7 @@ export const { values: options, positionals } = parseArgs({
     seconds: { type: 'string', default: '1' },
     folder: { type: 'string' },
     without: { type: 'string', default: '' },
+    accel: { type: 'string', default: 'tcg' },
     only: { type: 'string', default: '' },
     network: { type: 'string', default: '127.0' },
     profile: { type: 'string' },

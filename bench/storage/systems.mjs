@@ -39,7 +39,10 @@ export async function startSystems(part, names) {
     const profile = options.profile !== undefined;
     daemons ??= await startDaemons({ dist, folder: own('holdfast'), network, profile });
     const socket = await daemons.serve(vm, sizeBytes, replicas);
-    return { ...daemons, ...(await openNbd({ path: socket })), socket };
+    const client = await openNbd({ path: socket });
+    // The first write to a quiet region waits for its bit to be durable. A longer warm-up would get past that too.
+    const touch = { write: true, blockBytes: 4096, stepBytes: MiB, depth: 64, ms: null };
+    return { ...daemons, ...client, socket, setIntentBits: () => client.run(touch) };
   };
   const qemu = (name, cache) => {
     const args = ['-t', '-e', '2', '-f', 'raw', `--cache=${cache}`, '-k', 'SOCKET', 'FILE'];
@@ -114,6 +117,7 @@ async function startBare(own) {
 function together(disks) {
   return {
     ...disks[0],
+    setIntentBits: () => Promise.all(disks.map((disk) => disk.setIntentBits())),
     flush: () => Promise.all(disks.map((disk) => disk.flush())),
     async run(shape) {
       const began = performance.now() + (shape.warmUpMs ?? 0);
