@@ -54,6 +54,11 @@ const DiskKeys = closed({
     'with `from`, the size of the image',
   ),
   from: optional(File, 'Image to import. The command reads it, with the permissions of its user.'),
+  backingFiles: optional(
+    Type.Array(File, { description: 'a list of files' }),
+    'The backing chain of `from`, the nearest file first. It is flattened into the new disk.',
+    'an image with a backing file is refused',
+  ),
   path: diskKeys.path,
   storage: diskKeys.storage,
   image: diskKeys.image,

@@ -181,9 +181,16 @@ function readDisk(
     ...defined({ bus: disk.bus, serial: disk.serial }),
     ...(disk.limits && { limits: readLimits(place.child('limits'), disk.limits) }),
   };
+  const backingFiles = disk.backingFiles?.map((file, index) =>
+    image(place.at(['backingFiles', index]), file),
+  );
   if (from !== undefined) {
-    return { ...common, from: { file: image(place.child('from'), from), ...defined({ format }) } };
+    return {
+      ...common,
+      from: { file: image(place.child('from'), from), ...defined({ format, backingFiles }) },
+    };
   }
+  if (backingFiles !== undefined) place.child('backingFiles').report('needs `from`');
   const stored = diskFormats.find((one) => one === format);
   if (stored !== format) {
     place.child('format').expected(diskFormats.join(' or '), 'import such an image with `from`');

@@ -20,6 +20,7 @@ import { showView, watchOption } from '../shell/watch.ts';
 import { tagsArgument } from '../values/machine-options.ts';
 import { guestMemoryText } from '../views/machine.ts';
 import { vmTable, vmText } from '../views/vm.ts';
+import { addImport } from '../vm-import/import-command.ts';
 import { addConsoleCommands } from './console.ts';
 import { metadataCommands } from './metadata.ts';
 import { addCreate } from './vm-create.ts';
@@ -31,6 +32,7 @@ export function vmCommands(open: OpenSession): Command {
     .description('Create, run and manage virtual machines')
     .addHelpText('after', examples('holdfast vm list'));
   addCreate(vm, open);
+  addImport(vm, open);
 
   addPowerCommands(vm, open);
   addRestarts(vm, open);

@@ -12,7 +12,7 @@ import { type CdromName, cdromNames } from '../../model/vm/vm.ts';
 import { UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { inspectEfivars, inspectTpmState } from './firmware-state.ts';
-import { type Image, inspectDiskImage, inspectIso } from './inspect.ts';
+import { type Image, imageNode, inspectDiskImage, inspectIso } from './inspect.ts';
 import { progressBar } from './progress.ts';
 import { convert, type ImageFormat, nbdImage } from './qemu-img.ts';
 
@@ -20,7 +20,11 @@ type DiskBody = VmRequestBody['disks'][number];
 
 /** A disk as the user describes it. `from` is the file that a new disk gets its content from. */
 export type DiskSource = DiskBody & {
-  readonly from?: { readonly file: string; readonly format?: ImageFormat };
+  readonly from?: {
+    readonly file: string;
+    readonly format?: ImageFormat;
+    readonly backingFiles?: readonly string[];
+  };
 };
 
 /** A request whose images are still files. */
@@ -75,7 +79,10 @@ async function planDisks({
         'A scratch disk is empty at each start, so nothing can be imported into it.',
       );
     }
-    const image = source === undefined ? null : await inspectDiskImage(source.file, source.format);
+    const image =
+      source === undefined
+        ? null
+        : await inspectDiskImage(source.file, source.format, source.backingFiles);
     if (image !== null) images.set(`disk${index}`, image);
     sized.push(image === null ? disk : { ...disk, sizeBytes: diskSize(image, disk.sizeBytes) });
   }
@@ -150,18 +157,24 @@ async function copy(
   const bar = progressBar(session, `importing ${vm}/${name}`);
   // A new disk reads as zeros, so holes are skipped. `writeback` makes qemu-img flush at the end.
   const options = ['-n', '--target-is-zero', '-W', '-t', 'writeback'];
-  const args = [...options, ...sourceArguments(image), nbdImage(socket, name)];
+  const args = [...options, ...(await sourceArguments(image)), nbdImage(socket, name)];
   const { status, stderr } = await convert(args, bar.update, stop).finally(bar.end);
   if (status !== 0) throw copyFailed(image, outcome, stderr || 'qemu-img was killed');
 }
 
-function sourceArguments({ path, format, sizeBytes, isCut }: Image): string[] {
+async function sourceArguments(image: Image): Promise<string[]> {
+  const { path, format, sizeBytes, isCut, backing } = image;
+  if (backing !== undefined) return [`json:${JSON.stringify(await imageNode(image))}`];
   if (isCut !== true) return ['-f', format, path];
-  const file = { driver: format, file: { filename: path } };
+  const file = await imageNode(image);
   return [`json:${JSON.stringify({ driver: 'raw', size: sizeBytes, file })}`];
 }
 
 function copyFailed({ path }: Image, outcome: string, why: string): ApiError {
+  if (/Failed to get .*lock/.test(why)) {
+    const message = `${path} is in use by another program. ${outcome}.`;
+    return new ApiError({ code: 'conflict', message, todo: 'Shut down the VM that uses it.' });
+  }
   const message = `Importing ${path} failed: ${why}. ${outcome}.`;
   const todo = why.includes('while reading')
     ? 'The image is damaged. Download or copy it again.'

@@ -6,6 +6,7 @@ import { dirname, resolve } from 'node:path';
 import { roundSize } from '../../model/quantities.ts';
 import { archiveProblem } from '../../model/vm/image-signature.ts';
 import { UsageError } from '../shell/failure.ts';
+import { namedFiles } from './named-files.ts';
 import { compressedEnd } from './qcow2-end.ts';
 import { formatOfName, type ImageFormat, imageFormats, qemuImg } from './qemu-img.ts';
 
@@ -17,12 +18,15 @@ export interface Image {
   readonly sizeBytes: number;
   /** Only the first `sizeBytes` of the image are wanted. */
   readonly isCut?: boolean;
+  /** The image that has the data which this one lacks. */
+  readonly backing?: Image;
 }
 
 interface Info {
   readonly format: string;
   readonly 'virtual-size': number;
   readonly 'backing-filename'?: string;
+  readonly 'backing-filename-format'?: string;
   readonly encrypted?: boolean;
   readonly 'format-specific'?: {
     readonly data?: {
@@ -45,8 +49,13 @@ const volumeOffset = 16 * isoBlockBytes;
 const headBytes = volumeOffset + isoBlockBytes;
 const copyAgain = 'Download or copy it again.';
 
-/** `format`: what the user says that it is. */
-export async function inspectDiskImage(file: string, format?: ImageFormat): Promise<Image> {
+/** `format`: what the user says that it is. `backingFiles` replace the names in the images, the nearest first; an image
+ * that needs more of them is refused. */
+export async function inspectDiskImage(
+  file: string,
+  format?: ImageFormat,
+  backingFiles: readonly string[] = [],
+): Promise<Image> {
   const path = resolve(file);
   const head = await readHead(path);
   if (format === undefined) assertNoArchive(path, head);
@@ -58,9 +67,67 @@ export async function inspectDiskImage(file: string, format?: ImageFormat): Prom
   }
   const image = { path, format: found, sizeBytes: info['virtual-size'] };
   if (format === undefined) await assertRecognised(image, head);
-  assertSelfContained(path, info);
+  const [next, ...further] = backingFiles;
+  assertSelfContained(path, info, next !== undefined);
   if (found !== 'raw') await assertComplete(image, info);
-  return image;
+  if (next === undefined) return image;
+  const backing = backingIn(path, info);
+  if (backing === null)
+    throw new UsageError(`${path} has no backing file, but ${next} is given as one.`, '');
+  return { ...image, backing: await inspectDiskImage(next, backing.format, further) };
+}
+
+interface Backing {
+  /** As the image spells it. */
+  readonly name: string;
+  readonly format: ImageFormat;
+}
+
+/** Returns the backing file that an image names, without opening that. */
+export async function backingOf(path: string, format: ImageFormat): Promise<Backing | null> {
+  await readHead(path);
+  return backingIn(path, await readInfo(path, format));
+}
+
+/** The format is never guessed: a guest may have written any header into a raw backing file. */
+function backingIn(path: string, info: Info): Backing | null {
+  const name = info['backing-filename'];
+  if (name === undefined) return null;
+  const stated = info.format === 'vmdk' ? 'vmdk' : info['backing-filename-format'];
+  const format = imageFormats.find((one) => one === stated);
+  if (format !== undefined) return { name, format };
+  throw new UsageError(
+    `${path} does not give its backing file ${JSON.stringify(name)} a known format.`,
+    'Record it: `qemu-img rebase -u -b BACKING -F FORMAT FILE`.',
+  );
+}
+
+/** Throws if a QEMU program has the file open for writing. Reading a raw file asks for no lock, so `blkdebug` adds one. */
+export async function assertNotInUse(path: string): Promise<void> {
+  await readHead(path);
+  const image = await fileNode(path);
+  const file = { driver: 'blkdebug', 'unshare-child-perms': ['write'], image };
+  const { stderr } = await qemuImg(
+    ['info', `json:${JSON.stringify({ driver: 'raw', file })}`],
+    () => {},
+  );
+  assertUnlocked(path, stderr);
+}
+
+function assertUnlocked(path: string, stderr: string): void {
+  if (!/Failed to get .*lock/.test(stderr)) return;
+  throw new UsageError(`${path} is in use by another program.`, 'Shut down the VM that uses it.');
+}
+
+async function fileNode(filename: string): Promise<object> {
+  return { driver: (await stat(filename)).isBlockDevice() ? 'host_device' : 'file', filename };
+}
+
+/** Describes an image to `qemu-img`, which then opens no backing file but those that were examined. */
+export async function imageNode({ path, format, backing }: Image): Promise<object> {
+  const below = backing === undefined ? null : await imageNode(backing);
+  const hasBacking = format === 'qcow2' || format === 'vmdk';
+  return { driver: format, file: await fileNode(path), ...(hasBacking ? { backing: below } : {}) };
 }
 
 export async function inspectIso(file: string): Promise<Image> {
@@ -112,13 +179,16 @@ function assertNoArchive(path: string, head: Buffer): void {
 }
 
 async function readInfo(path: string, format?: ImageFormat): Promise<Info> {
+  const { dataFile, extents } = await namedFiles(path, format);
+  const isFar = (name: string): boolean =>
+    /^[^/]*:/.test(name) || dirname(resolve(dirname(path), name)) !== dirname(path);
+  const other = dataFile ?? extents.find(isFar);
+  if (other !== undefined) throw takesData(path, 'data file', other);
   let text = '';
   const args = ['info', '--output=json', ...(format === undefined ? [] : ['-f', format]), path];
   const { status, stderr } = await qemuImg(args, (line) => (text += line));
   if (status === 0) return JSON.parse(text) as Info;
-  if (/Failed to get .*lock/.test(stderr)) {
-    throw new UsageError(`${path} is in use by another program.`, 'Shut down the VM that uses it.');
-  }
+  assertUnlocked(path, stderr);
   const why = stderr.replace(`Could not open '${path}': `, '');
   throw new UsageError(`${path} is damaged or incomplete: ${why}.`, copyAgain);
 }
@@ -163,22 +233,31 @@ function partitionsEnd(head: Buffer): number {
 
 /** An image that names other files could bring any file of this machine into the guest. The extents of a VMDK are part
  * of it, if they lie beside it. */
-function assertSelfContained(path: string, info: Info): void {
+function assertSelfContained(path: string, info: Info, mayHaveBacking: boolean): void {
   if (info.encrypted === true) {
     throw new UsageError(`${path} is encrypted.`, 'Decrypt it first, with `qemu-img convert`.');
   }
   const { 'data-file': dataFile, extents = [] } = info['format-specific']?.data ?? {};
   const far = extents.find(({ filename }) => dirname(resolve(filename)) !== dirname(path));
-  const other = info['backing-filename'] ?? dataFile ?? far?.filename;
-  if (other === undefined) return;
-  const kind = info['backing-filename'] === undefined ? 'data file' : 'backing file';
-  throw new UsageError(
+  const other = dataFile ?? far?.filename;
+  if (other !== undefined) throw takesData(path, 'data file', other);
+  const backing = info['backing-filename'];
+  if (backing !== undefined && !mayHaveBacking) throw takesData(path, 'backing file', backing);
+}
+
+function takesData(path: string, kind: string, other: string): UsageError {
+  return new UsageError(
     `${path} takes data from the ${kind} ${JSON.stringify(other)}.`,
     'If you trust it, merge them first: `qemu-img convert -O qcow2 FILE NEW.qcow2`.',
   );
 }
 
-async function assertComplete({ path, format }: Image, info: Info): Promise<void> {
+async function assertComplete(image: Image, info: Info): Promise<void> {
+  const { path, format } = image;
+  const alone =
+    info['backing-filename'] === undefined
+      ? ['-f', format, path]
+      : [`json:${JSON.stringify(await imageNode(image))}`];
   const extents = info['format-specific']?.data?.extents ?? [];
   for (const { filename, format: kind, 'virtual-size': bytes } of extents) {
     const { size } = await stat(filename);
@@ -186,7 +265,7 @@ async function assertComplete({ path, format }: Image, info: Info): Promise<void
       throw truncated(filename, size, bytes);
   }
   // Status 2 is corruption, 1 a check that could not finish. 3 is leaked space, which harms nobody.
-  const check = await qemuImg(['check', '-f', format, path], () => {});
+  const check = await qemuImg(['check', ...alone], () => {});
   if (check.status === 1 || check.status === 2) {
     const why = check.stderr.replace(/^ERROR:? /, '').replace(/\.$/, '');
     throw new UsageError(`${path} is damaged or truncated: ${why}.`, copyAgain);
@@ -194,7 +273,7 @@ async function assertComplete({ path, format }: Image, info: Info): Promise<void
   const file = await stat(path);
   if (!file.isFile() || extents.some(({ filename }) => filename !== path)) return;
   let endBytes = format === 'qcow2' ? await compressedEnd(path) : 0;
-  await qemuImg(['map', '--output=json', '-f', format, path], (line) => {
+  await qemuImg(['map', '--output=json', ...alone], (line) => {
     const [, length, offset] = /"length": (\d+).*"data": true.*"offset": (\d+)/.exec(line) ?? [];
     if (offset !== undefined) endBytes = Math.max(endBytes, Number(offset) + Number(length));
   });
