@@ -6,10 +6,10 @@ import { existsSync, mkdirSync, readFileSync, truncateSync, writeFileSync } from
 import path from 'node:path';
 import { promisify } from 'node:util';
 import { startCeph } from './ceph.mjs';
-import { startDaemons } from './daemons.mjs';
 import { openNbd } from './nbd.mjs';
 import { dist, folder, has, options } from './options.mjs';
 import { start, waitFor } from './processes.mjs';
+import { startDaemons } from './served-disks.mjs';
 
 const execute = promisify(execFile);
 export const MiB = 2 ** 20;
