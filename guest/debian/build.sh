@@ -1,7 +1,7 @@
 #!/bin/bash
 # Builds build/debian/debian.qcow2: a Debian server for demos and tests, made of Debian's packages and the files in
-# guest/debian/root. It boots with BIOS (syslinux) and UEFI (systemd-boot), and has sshd, cloud-init, the QEMU guest
-# agent and a service that commits rows to SQLite and serves their count over HTTP.
+# guest/debian/root. It boots with BIOS (syslinux) and with UEFI and secure boot (shim and GRUB). It has sshd,
+# cloud-init, the QEMU guest agent and a service that commits rows to SQLite and serves their count over HTTP.
 #
 # The release and the package sources are this machine's. Installing packages into a folder needs root; loop devices
 # are not used. Remove build/debian to rebuild the image from the archive's newest packages.
@@ -16,6 +16,7 @@ root=$work/root
 # tiny-initramfs mounts the root file system without starting udev, which saves seconds under emulation.
 packages=linux-image-cloud-amd64,tiny-initramfs,systemd-sysv,systemd-boot-efi,udev,dbus,kmod,e2fsprogs
 packages+=,iproute2,iputils-ping,sudo,openssh-server,qemu-guest-agent,sqlite3,cloud-init,cloud-guest-utils
+packages+=,efibootmgr,tpm2-tools
 # cloud-init looks for its seed before udev runs, so the initramfs loads the drivers of every device that may hold it.
 early_modules=virtio_pci,virtio_blk,virtio_scsi,sr_mod,sd_mod,virtio_net
 masked='systemd-networkd-wait-online.service e2scrub_reap.service e2scrub_all.timer apt-daily.timer
@@ -68,13 +69,22 @@ configure() {
     touch -r "$root/usr" "$root/etc/.updated" "$root/var/.updated"
 }
 
+# The signed boot loaders are only unpacked, because their packages would install GRUB's tools. systemd-boot is not
+# signed, which lets a test see that secure boot refuses it.
 make_boot_partition() {
-    local esp=$work/esp
+    local esp=$work/esp signed=$work/signed
+    (cd "$work" && apt-get download shim-signed grub-efi-amd64-signed)
+    for package in "$work"/*.deb; do
+        dpkg-deb -x "$package" "$signed"
+    done
     mkfs.vfat -n ESP -C "$esp" $(((root_start_mib - 1) * 1024))
-    mmd -i "$esp" ::EFI ::EFI/BOOT ::loader ::loader/entries
+    mmd -i "$esp" ::EFI ::EFI/BOOT ::EFI/debian ::EFI/systemd ::loader ::loader/entries
     mcopy -i "$esp" "$root"/boot/vmlinuz-* ::vmlinuz
     mcopy -i "$esp" "$root"/boot/initrd.img-* ::initrd
-    mcopy -i "$esp" "$root/usr/lib/systemd/boot/efi/systemd-bootx64.efi" ::EFI/BOOT/BOOTX64.EFI
+    mcopy -i "$esp" "$root/usr/lib/systemd/boot/efi/systemd-bootx64.efi" ::EFI/systemd/systemd-bootx64.efi
+    mcopy -i "$esp" "$signed/usr/lib/shim/shimx64.efi.signed" ::EFI/BOOT/BOOTX64.EFI
+    mcopy -i "$esp" "$signed/usr/lib/grub/x86_64-efi-signed/grubx64.efi.signed" ::EFI/BOOT/grubx64.efi
+    printf 'linux /vmlinuz %s\ninitrd /initrd\nboot\n' "$kernel_line" | mcopy -i "$esp" - ::EFI/debian/grub.cfg
     printf 'SERIAL 0 115200\nDEFAULT debian\nLABEL debian\n LINUX /vmlinuz\n INITRD /initrd\n APPEND %s\n' \
         "$kernel_line" | mcopy -i "$esp" - ::syslinux.cfg
     printf 'title Debian\nlinux /vmlinuz\ninitrd /initrd\noptions %s\n' "$kernel_line" |
