@@ -2,19 +2,20 @@
 // It needs the image of `make debian-image`. Everything that talks to the guest runs in the namespace of the lab's client.
 
 import { once } from 'node:events';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { fileURLToPath } from 'node:url';
-import { expect, onTestFailed, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { run } from '../../src/lab/program.ts';
 import { bridgedLab } from './support/bridged-lab.ts';
-
-const image = fileURLToPath(new URL('../../build/debian/debian.qcow2', import.meta.url));
-const address = '192.0.2.50';
-const MINUTE_MS = 60_000;
-/** An emulated boot takes half a minute on an idle machine, and many times that on a loaded one. */
-const patiently = { timeout: 8 * MINUTE_MS, interval: 1000 };
+import {
+  address,
+  image,
+  MINUTE_MS,
+  patiently,
+  showConsolesOnFailure,
+  sshCommand,
+} from './support/debian-guest.ts';
 
 /** Commits rows as fast as it can, and prints each id after its commit. */
 const writer = `{
@@ -25,33 +26,6 @@ const writer = `{
 /** What cloud-init sets up once per instance; the semaphore holds the time at which it did. */
 const identity = `hostname; ls /var/lib/cloud/instances
   sudo cat /var/lib/cloud/instance/sem/config_ssh /etc/ssh/ssh_host_ed25519_key.pub`;
-
-function sshCommand(folder: string, hostKeyChecking: string, script: string): string[] {
-  const options = {
-    BatchMode: 'yes',
-    ConnectTimeout: 60,
-    IdentitiesOnly: 'yes',
-    IdentityAgent: 'none',
-    GlobalKnownHostsFile: '/dev/null',
-    UserKnownHostsFile: join(folder, 'known_hosts'),
-    StrictHostKeyChecking: hostKeyChecking,
-  };
-  const flags = Object.entries(options).map(([name, value]) => `-o${name}=${value}`);
-  return ['ssh', '-F', 'none', '-i', join(folder, 'key'), ...flags, `debian@${address}`, script];
-}
-
-function showConsolesOnFailure(lab, vm: string): () => void {
-  let text = '';
-  onTestFailed(() => console.error(text));
-  // The lab is gone by the time of the report, so the logs are read earlier.
-  return () => {
-    const logs = lab.cluster.hosts.map(({ runDir }) => join(runDir, vm, 'serial.log'));
-    text = logs
-      .filter((log) => existsSync(log))
-      .map((log) => `${log}:\n${readFileSync(log, 'utf8').slice(-4000)}`)
-      .join('\n');
-  };
-}
 
 test('a Debian server survives its host with its address, its host key and every committed row', {
   timeout: 20 * MINUTE_MS,

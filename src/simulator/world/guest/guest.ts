@@ -3,6 +3,7 @@
 
 import { HoldfastError } from '../../../model/errors.ts';
 import type { Epoch, HostId, VmId } from '../../../model/ids.ts';
+import { isFirmwareState } from '../../../model/vm/firmware.ts';
 import type {
   DiskActivity,
   Guest,
@@ -88,7 +89,9 @@ export class VirtualGuest implements DiskWriter {
     this.#isIncoming = isIncoming;
     this.#with = surroundings;
     this.#process = new Process(surroundings.time, surroundings.clock);
-    this.#disks = launch.disks.map((disk) => ({ number: numberOf(disk.name), disk }));
+    this.#disks = launch.disks
+      .filter((disk) => !isFirmwareState(disk))
+      .map((disk) => ({ number: numberOf(disk.name), disk }));
     this.#deadlineMs = launch.deadlineMs;
     this.#armGuard();
     for (const disk of launch.disks) {

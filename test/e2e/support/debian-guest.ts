@@ -1,0 +1,39 @@
+// What the tests with a Debian guest share: the image of `make debian-image`, SSH, and the consoles of a failed test.
+
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { onTestFailed } from 'vitest';
+
+export const image = fileURLToPath(new URL('../../../build/debian/debian.qcow2', import.meta.url));
+export const address = '192.0.2.50';
+export const MINUTE_MS = 60_000;
+/** An emulated boot takes half a minute on an idle machine, and many times that on a loaded one. */
+export const patiently = { timeout: 8 * MINUTE_MS, interval: 1000 };
+
+export function sshCommand(folder: string, hostKeyChecking: string, script: string): string[] {
+  const options = {
+    BatchMode: 'yes',
+    ConnectTimeout: 60,
+    IdentitiesOnly: 'yes',
+    IdentityAgent: 'none',
+    GlobalKnownHostsFile: '/dev/null',
+    UserKnownHostsFile: join(folder, 'known_hosts'),
+    StrictHostKeyChecking: hostKeyChecking,
+  };
+  const flags = Object.entries(options).map(([name, value]) => `-o${name}=${value}`);
+  return ['ssh', '-F', 'none', '-i', join(folder, 'key'), ...flags, `debian@${address}`, script];
+}
+
+export function showConsolesOnFailure(lab, vm: string): () => void {
+  let text = '';
+  onTestFailed(() => console.error(text));
+  // The lab is gone by the time of the report, so the logs are read earlier.
+  return () => {
+    const logs = lab.cluster.hosts.map(({ runDir }) => join(runDir, vm, 'serial.log'));
+    text = logs
+      .filter((log) => existsSync(log))
+      .map((log) => `${log}:\n${readFileSync(log, 'utf8').slice(-4000)}`)
+      .join('\n');
+  };
+}
