@@ -52,15 +52,25 @@ const lazyBuiltIns = {
   },
 };
 
-const bundle = await rolldown({
-  input: ['cli/main', ...separate].map((name) => join(root, modules, `${name}${ending}`)),
+const common = {
   platform: 'node',
   external: [native],
   plugins: [originalUrls, lazyBuiltIns],
   ...(target === undefined ? {} : { tsconfig: join(root, 'tsconfig.json') }),
+};
+const bundle = await rolldown({
+  ...common,
+  input: ['cli/main', ...separate].map((name) => join(root, modules, `${name}${ending}`)),
 });
 await bundle.write({ dir: `${program}.new`, cleanDir: true });
 await bundle.close();
+// One file, because a daemon keeps it in memory (src/daemon/workers/io-threads.ts).
+const thread = await rolldown({
+  ...common,
+  input: join(root, modules, `daemon/workers/io-thread${ending}`),
+});
+await thread.write({ file: `${program}.new/io-thread.cjs`, format: 'cjs' });
+await thread.close();
 // Copied, because an upgrade reinstalls node_modules, and a daemon may have to start meanwhile.
 const packages = dirname(dirname(createRequire(import.meta.url).resolve(native)));
 for (const name of [native, '@koromix']) {

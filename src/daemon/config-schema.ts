@@ -212,6 +212,15 @@ export const configSchema = group({
       address,
       `Address on the storage network; the default port is ${defaultPorts.storage}. ${addressAdvice}`,
     ),
+    workers: optional(
+      Type.Integer({
+        minimum: 0,
+        maximum: limits.maxWorkers,
+        description: `a number from 0 to ${limits.maxWorkers}`,
+      }),
+      'Threads for disk I/O. Each disk uses one of them on each host, and hosts may differ. With `0`, disk I/O shares the thread of the heartbeats.',
+      'half of the CPUs, rounded down to 1, 2, 4 or 8',
+    ),
   }),
   ha: group({
     address: field(

@@ -61,7 +61,7 @@ export interface HostConfig {
   readonly dataDir: string;
   /** Folder of sockets and of the guests' logs. */
   readonly runDir: string;
-  readonly storage: { readonly address: string };
+  readonly storage: { readonly address: string; readonly workers?: number };
   readonly ha: { readonly address: string };
   readonly tls: {
     readonly ca: string;
@@ -260,7 +260,7 @@ function interpret(settings: ConfigSettings, file: string, root: Place): HostCon
     site: settings.site === undefined ? null : name(['site'], settings.site),
     dataDir,
     runDir,
-    storage,
+    storage: { ...settings.storage, ...storage },
     ha,
     tls: {
       ca: absolute(settings.tls.ca),

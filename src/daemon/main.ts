@@ -46,6 +46,7 @@ import { probeLog } from './probe-log.ts';
 import { remoteOptions } from './remote-access.ts';
 import { runDirInUse } from './run-dir.ts';
 import { serveUntilStopped } from './serve.ts';
+import { IoThreads } from './workers/io-threads.ts';
 
 /** Opening the store usually takes milliseconds. */
 const slowOpenMs = 5000;
@@ -112,6 +113,9 @@ async function runOnce(configFile: string): Promise<'stopped' | 'again'> {
   });
   const credentials = certificates.current;
   const migrations = new TlsMigrationStreams({ credentials, log, memberOf: members.get });
+  // Between two heartbeats a session may well be silent.
+  const idleTimeoutMs = Math.max(2000, 4 * config.timings.heartbeatIntervalMs);
+  const workers = openWorkers(config, members, certificates, log, idleTimeoutMs);
   const network = (name: string, address: string) =>
     createTlsTransport({
       self: config.name,
@@ -121,13 +125,15 @@ async function runOnce(configFile: string): Promise<'stopped' | 'again'> {
       clock,
       random,
       log,
-      // Between two heartbeats a session may well be silent.
-      idleTimeoutMs: Math.max(2000, 4 * config.timings.heartbeatIntervalMs),
+      idleTimeoutMs,
       installationOf: (other) => installationOf(members.get(other)),
       onSuperseded(by) {
         if (noteSuperseded(members, config.name, by)) host?.membersChanged();
       },
       ...(name === 'storage' ? { onMigrationStream: migrations.accept.bind(migrations) } : {}),
+      ...(name === 'storage' && workers
+        ? { onWorkerConnection: workers.accept.bind(workers) }
+        : {}),
       onJoin: async (request, ticket) => {
         const before = JSON.stringify(members.all());
         try {
@@ -162,6 +168,7 @@ async function runOnce(configFile: string): Promise<'stopped' | 'again'> {
       disk,
       devices: config.devices.map(deviceOf),
       streams: createStreams(),
+      workers,
       guests,
       ceph,
       consoles: createGuestConsoles({ runDir: config.runDir, clock, log }),
@@ -214,6 +221,26 @@ async function runOnce(configFile: string): Promise<'stopped' | 'again'> {
     disk.close();
     clock.stop();
   }
+}
+
+function openWorkers(
+  config: HostConfig,
+  members: Members,
+  certificates: HostCredentials,
+  log: Log,
+  idleTimeoutMs: number,
+): IoThreads | undefined {
+  const count = config.storage.workers ?? 0;
+  if (count === 0 || config.kind === 'witness') return undefined;
+  return new IoThreads({
+    ...{ count, log, logLevel: config.log.level, idleTimeoutMs },
+    credentials: () => certificates.current,
+    peer(host) {
+      const member = members.get(host);
+      if (member === undefined || member.removed) return null;
+      return { address: member.storageAddress, installation: installationOf(member) };
+    },
+  });
 }
 
 type Network = ReturnType<typeof createTlsTransport>;

@@ -179,6 +179,7 @@ function openStore(base: Base): Promise<Store> {
     devices: ports.devices ?? [],
     ...(options.diskClass === undefined ? {} : { diskClass: options.diskClass }),
     streams: ports.streams,
+    workers: ports.workers,
     timings,
     members: () =>
       members.list().map(({ name, kind, site = null }) => ({ host: name, kind, site })),

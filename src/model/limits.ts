@@ -99,6 +99,8 @@ export const limits = {
   maxPathLength: 1024,
   /** Devices of one host, besides its main one. */
   maxDevices: 64,
+  /** Threads for disk I/O on one host. */
+  maxWorkers: 16,
   maxStripes: 12,
   maxFailuresToTolerate: 3,
   /** Named policies, including those that were removed. */

@@ -48,6 +48,9 @@ export interface SuspectComponents {
 /** Sets each of the first `sums` to the CRC-32 of one block of 4 KiB of `bytes`. */
 export type BlockCrcs = (bytes: Uint8Array, sums: Uint32Array) => void;
 
+/** Plain data from which another thread of the daemon can open the same device, once. Only the ports read it. */
+export type SharedDevice = object;
+
 export interface LocalDisk {
   /** CRC-32, the same as `crc32` of the model, but as fast as the machine can compute it. */
   readonly crc32: (bytes: Uint8Array) => number;
@@ -74,4 +77,6 @@ export interface LocalDisk {
   space(): { readonly totalBytes: number; readonly freeBytes: number };
   /** Number of writes that the device has completed, whoever made them; null: unknown. */
   completedWrites(): number | null;
+  /** See `WorkerPorts.openDevice`. */
+  share(): SharedDevice;
 }

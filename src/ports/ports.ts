@@ -13,6 +13,7 @@ import type { Random } from './random.ts';
 import type { Streams } from './streams.ts';
 import type { Transport } from './transport.ts';
 import type { WebhookSender } from './webhooks.ts';
+import type { WorkerThreads } from './workers.ts';
 
 export interface HostPorts {
   readonly clock: Clock;
@@ -25,6 +26,8 @@ export interface HostPorts {
   /** Additional devices, which hold only components. */
   readonly devices?: readonly DevicePort[];
   readonly streams: Streams;
+  /** Absent: disk I/O runs on the host's own thread. */
+  readonly workers?: WorkerThreads | undefined;
   readonly guests: GuestDriver;
   /** Absent if the host cannot use Ceph. */
   readonly ceph?: CephPort;

@@ -205,6 +205,7 @@ function lifecycle(parts: StoreParts): Lifecycle {
       parts.watches.stop();
       parts.mainDevice.stop();
       await parts.devices.stop((device) => parts.components.close(device));
+      parts.workers?.stop();
       parts.rollbacks.stop();
       parts.registers.stop();
       if (!(parts.journal instanceof HoldfastError)) await parts.journal.close();

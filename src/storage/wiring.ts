@@ -15,6 +15,7 @@ import type { Log } from '../ports/log.ts';
 import type { Probe } from '../ports/probe.ts';
 import type { Random } from '../ports/random.ts';
 import type { Streams } from '../ports/streams.ts';
+import type { WorkerThreads } from '../ports/workers.ts';
 import type { VmImages } from './api/catalog.ts';
 import { createComponentStore } from './component/store.ts';
 import { defaultThresholds } from './devices/fullness.ts';
@@ -30,6 +31,8 @@ import { createRecords } from './directory/records.ts';
 import { createDirectorySync } from './directory/sync.ts';
 import { createTombstones } from './directory/tombstones.ts';
 import { FailingReplicas } from './disk/failing-replicas.ts';
+import { inThisThread } from './export/data-plane.ts';
+import { hostPresence } from './export/host-presence.ts';
 import { createServedDisks } from './export/served-disks.ts';
 import { floorOf } from './journal/floor.ts';
 import type { Journal } from './journal/journal.ts';
@@ -63,6 +66,7 @@ import { createOfflineRepair } from './repair/offline-repair.ts';
 import { createPolicyChange } from './repair/policy-change.ts';
 import { createRepair, type Repair } from './repair/repair.ts';
 import { createVoterChange } from './repair/voter-change.ts';
+import { createWorkers } from './workers/control/workers.ts';
 
 /** A journal that commits faster than this does not report its speed. */
 const minReportedCommitMs = 10;
@@ -74,6 +78,8 @@ export interface StoreOptions extends DeviceOptions {
   readonly log: Log;
   readonly probe: Probe;
   readonly streams: Streams;
+  /** Absent: disk I/O runs on this thread. */
+  readonly workers?: WorkerThreads | undefined;
   readonly timings: Timings;
   /** Hosts of the cluster, this one included, and whether they hold data. */
   readonly members: () => readonly StoreMember[];
@@ -123,7 +129,16 @@ async function openLocalState(options: StoreOptions) {
     intervalMs: timings.agingIntervalMs,
   });
   const opening = { self, clock, random, log, disk, rollbacks, emit };
-  const journal = await openMainStore(options, opening);
+  const onRollback = [options.onRollback];
+  const journal = await openMainStore(
+    {
+      ...options,
+      onRollback(error, note) {
+        for (const listener of onRollback) listener(error, note);
+      },
+    },
+    opening,
+  );
   const isDamaged = journal instanceof HoldfastError;
   if (isDamaged) emit('storage.damaged', `The store of ${self} is not used: ${journal.message}`);
   // A store that cannot be read gives no incarnation. The host then votes for nothing, but its heartbeats must still
@@ -139,7 +154,7 @@ async function openLocalState(options: StoreOptions) {
   const { devices, mainDevice } = await openPool(options, opening, journal, usage);
   return {
     ...{ options, self, peer, clock, random, log, probe, timings, emit, memberHosts, isMember },
-    ...{ rollbacks, journal, incarnation, longestLease, devices, mainDevice },
+    ...{ rollbacks, onRollback, journal, incarnation, longestLease, devices, mainDevice },
     ...{ directory, usage, sync },
   };
 }
@@ -233,6 +248,20 @@ function addDisks(parts: WithConsensus) {
   const members = parts.memberHosts;
   const link = new LinkMonitor({ peer, clock, timings, heartbeats, members, emit });
   directory.onChange((record) => failingReplicas.onRecord(record));
+  const presence = hostPresence(heartbeats, clock, timings);
+  const { workers: threads, streams, isRemoved } = options;
+  const workers =
+    threads &&
+    createWorkers({
+      ...parts,
+      threads,
+      failingReplicas,
+      presence,
+      members,
+      isRemoved,
+      ownLink: link.paths,
+    });
+  parts.onRollback.push(() => workers?.disconnect());
   const disks = createServedDisks({
     peer,
     clock,
@@ -248,10 +277,11 @@ function addDisks(parts: WithConsensus) {
     deviceBackoff,
     failingReplicas,
     ownLink: link.paths,
-    streams: options.streams,
+    presence,
+    dataPlane: workers?.disks ?? inThisThread(holder, { clock, log, streams }),
     socketPath: options.socketPath,
   });
-  return { ...parts, deviceBackoff, failingReplicas, link, disks };
+  return { ...parts, deviceBackoff, failingReplicas, link, workers, disks };
 }
 
 /** What is derived from the directory and the heartbeats. */
@@ -347,7 +377,7 @@ function addVmObjects(parts: WithViews) {
 }
 
 /** The server side: the replicas on this host's devices. */
-function wireComponents({ options, peer, clock, log, timings, emit, ...parts }: Local) {
+function wireComponents({ options, peer, clock, log, timings, emit, ...parts }: WithDisks) {
   const { directory, devices, incarnation } = parts;
   return createComponentStore({
     peer,
@@ -355,6 +385,7 @@ function wireComponents({ options, peer, clock, log, timings, emit, ...parts }: 
     log,
     incarnation,
     pool: devices,
+    owner: parts.workers?.components,
     scrubIntervalMs: timings.scrubIntervalMs,
     timeoutMs: timings.componentTimeoutMs,
     onBadBlock(object, text) {

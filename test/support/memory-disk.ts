@@ -201,6 +201,10 @@ class AttachedDisk implements LocalDisk {
     this.suspects = device.doubts;
   }
 
+  share(): object {
+    return this;
+  }
+
   async open(name: string, options: { readonly create: boolean }): Promise<DiskFile> {
     await this.#do('open', name);
     let file = this.#device.files.get(name);

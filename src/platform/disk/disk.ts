@@ -9,10 +9,11 @@ import { promisify } from 'node:util';
 import { crc32 } from 'node:zlib';
 import { HoldfastError } from '../../model/errors.ts';
 import { identityFile } from '../../ports/device.ts';
-import { DiskError, type LocalDisk } from '../../ports/disk.ts';
+import { DiskError, type LocalDisk, type SharedDevice } from '../../ports/disk.ts';
 import { type BlockDeviceInfo, blockDeviceOf } from '../linux/block-device-info.ts';
 import { bootId } from '../linux/boot-id.ts';
 import { DeviceLimiters } from '../linux/call-limiter.ts';
+import { duplicate } from '../linux/descriptors.ts';
 import { disableCopyOnWrite } from '../linux/nocow.ts';
 import { isOnZfs } from '../linux/zfs.ts';
 import { loadBlockCrcs } from './block-crc.ts';
@@ -86,7 +87,8 @@ async function locked(folder: string, hold?: () => Promise<number>): Promise<Nod
     const marks = new SyncFailureMarks(`${boot}/${place.ino}`, folder);
     const isSeekCheap = !(await isOnZfs(folder));
     const held = (await hold?.()) ?? null;
-    return makeDisk(folder, held, place, boot, marks, device, isSeekCheap, () => lock.release());
+    const where = { folder, held, place: { dev: place.dev, ino: place.ino }, boot, isSeekCheap };
+    return makeDisk(where, marks, marks.losses(), device, () => lock.release());
   } catch (error) {
     lock.release();
     throw toDiskError(error, `opening ${folder}`);
@@ -101,21 +103,47 @@ async function incarnationOf(folder: string, device: BlockDeviceInfo | null): Pr
   return `${bootId()}/${dev.toString(16)}${mounting === '' ? '' : `/${mounting}`}`;
 }
 
+interface Location {
+  readonly folder: string;
+  /** A descriptor of the folder, if its path must not be looked up again. */
+  readonly held: number | null;
+  readonly place: { readonly dev: number; readonly ino: number };
+  readonly boot: string;
+  readonly isSeekCheap: boolean;
+}
+
+interface SharedFolder extends Location {
+  readonly marks: SharedArrayBuffer;
+}
+
+/** Opens, in another thread, a folder that this process has locked. Its `incarnation` is not final: only the thread with
+ * the lock finds out about losses. */
+export function openSharedDevice(shared: SharedDevice): NodeDisk {
+  const where = shared as SharedFolder;
+  const { folder, boot, place } = where;
+  const marks = new SyncFailureMarks(`${boot}/${place.ino}`, folder, where.marks);
+  let device: BlockDeviceInfo | null = null;
+  blockDeviceOf(folder).then(
+    (found) => (device = found),
+    () => null,
+  );
+  const counter = { completedWrites: () => device?.completedWrites() ?? null };
+  return makeDisk(where, marks, Promise.resolve(0), counter, () => {});
+}
+
 function makeDisk(
-  folder: string,
-  held: number | null,
-  place: { readonly dev: number; readonly ino: number },
-  boot: string,
+  where: Location,
   marks: SyncFailureMarks,
-  device: BlockDeviceInfo | null,
-  isSeekCheap: boolean,
+  lossCount: Promise<number>,
+  device: Pick<BlockDeviceInfo, 'completedWrites'> | null,
   release: () => void,
 ): NodeDisk {
+  const { folder, held, place, boot, isSeekCheap } = where;
   /** One set of limiters per folder: register writes are small and urgent, while components have gigabytes to write. */
   const limiters = new Map<string, DeviceLimiters>();
   const root = held === null ? folder : `/proc/self/fd/${held}`;
   let incarnation = boot;
-  const settled = marks.losses().then((losses) => {
+  const settled = lossCount.then((losses) => {
     if (losses > 0) incarnation = `${boot}/lost ${losses}`;
   });
   let calls = 0;
@@ -250,6 +278,11 @@ function makeDisk(
       }
     },
     completedWrites: () => device?.completedWrites() ?? null,
+    share: (): SharedFolder => ({
+      ...where,
+      held: held === null ? null : duplicate(held),
+      marks: marks.memory,
+    }),
   };
 }
 

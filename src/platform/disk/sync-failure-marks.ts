@@ -5,6 +5,8 @@
 // the kernel reports the error only to the dead process: whoever opens the file later reads data that is not on the
 // device, and syncs it without an error. syncfs(2) does report it, once per file system (Linux 5.8), but takes as long
 // as writing everything. So each slow sync leaves a mark, and a daemon that finds one calls syncfs.
+//
+// The threads of a daemon share the marks of a device. They count in shared memory, and change marks under a mutex.
 
 import { existsSync, mkdirSync, readFileSync, rmdirSync, rmSync, writeFileSync } from 'node:fs';
 import { open } from 'node:fs/promises';
@@ -22,16 +24,23 @@ const syncing = '.syncing';
 const asked = '.asked';
 const losses = '.losses';
 
+/** Places in the shared memory. `asking` is 1 during a call of syncfs. */
+const slots = { mutex: 0, longSyncs: 1, asking: 2 };
+
 const syncfs = koffi.load('libc.so.6').func('int syncfs(int fd)');
 
 export class SyncFailureMarks implements SuspectComponents {
   readonly #folder: string;
   readonly #storeFolder: string;
-  #longSyncs = 0;
-  #isAsking = false;
+  readonly #shared: Int32Array;
+  /** For the marks of the same store in another thread. */
+  readonly memory: SharedArrayBuffer;
+  #hasMutex = false;
 
   /** `store` identifies the store, with its device and this boot; `folder` is its path. */
-  constructor(store: string, folder: string) {
+  constructor(store: string, folder: string, memory = new SharedArrayBuffer(12)) {
+    this.memory = memory;
+    this.#shared = new Int32Array(memory);
     this.#storeFolder = folder;
     const user = process.getuid?.() ?? 0;
     const home = user === 0 ? '/run/holdfast' : `/dev/shm/holdfast-${user}`;
@@ -44,8 +53,10 @@ export class SyncFailureMarks implements SuspectComponents {
 
   add(name: string, text = ''): void {
     try {
-      mkdirSync(this.#folder, { recursive: true, mode: 0o700 });
-      writeFileSync(this.#at(name), text);
+      this.#locked(() => {
+        mkdirSync(this.#folder, { recursive: true, mode: 0o700 });
+        writeFileSync(this.#at(name), text);
+      });
     } catch {
       // If even this memory cannot be written, there is no way to tell the next daemon.
     }
@@ -53,10 +64,27 @@ export class SyncFailureMarks implements SuspectComponents {
 
   delete(name: string): void {
     try {
-      rmSync(this.#at(name), { force: true });
-      rmdirSync(this.#folder);
+      this.#locked(() => {
+        rmSync(this.#at(name), { force: true });
+        rmdirSync(this.#folder);
+      });
     } catch {
       // There was no such mark, or the folder holds others.
+    }
+  }
+
+  /** The mutex is held only for calls on tmpfs, so the wait is short. */
+  #locked(action: () => void): void {
+    if (this.#hasMutex) return action();
+    const shared = this.#shared;
+    while (Atomics.exchange(shared, slots.mutex, 1) !== 0) Atomics.wait(shared, slots.mutex, 1);
+    this.#hasMutex = true;
+    try {
+      action();
+    } finally {
+      this.#hasMutex = false;
+      Atomics.store(shared, slots.mutex, 0);
+      Atomics.notify(shared, slots.mutex);
     }
   }
 
@@ -69,13 +97,13 @@ export class SyncFailureMarks implements SuspectComponents {
     let isLong = false;
     const timer = setTimeout(() => {
       isLong = true;
-      this.#longSyncs += 1;
+      Atomics.add(this.#shared, slots.longSyncs, 1);
       this.add(syncing);
     }, longSyncMs);
     timer.unref();
     return (hasFailed) => {
       clearTimeout(timer);
-      if (isLong) this.#longSyncs -= 1;
+      if (isLong) Atomics.sub(this.#shared, slots.longSyncs, 1);
       // This failure is known now, so the kernel must not report it to a later daemon again.
       if (hasFailed) void this.#isAllWritten().then(() => this.#clear());
       else if (isLong) this.#clear();
@@ -98,16 +126,19 @@ export class SyncFailureMarks implements SuspectComponents {
 
   /** Deletes the marks, unless a loss may still go unnoticed. */
   #clear(): void {
-    if (this.#isAsking || this.#longSyncs > 0) return;
-    this.delete(asked);
-    this.delete(syncing);
+    this.#locked(() => {
+      const isSet = (slot: number) => Atomics.load(this.#shared, slot) > 0;
+      if (isSet(slots.asking) || isSet(slots.longSyncs)) return;
+      this.delete(asked);
+      this.delete(syncing);
+    });
   }
 
   /** Calls syncfs. False if the file system has had a writeback error since the last call. If several stores share the
    * file system, as in tests, only one of them sees the error. */
   async #isAllWritten(): Promise<boolean> {
-    if (this.#isAsking) return true; // the call under way gets the answer
-    this.#isAsking = true;
+    // A call that is under way gets the answer.
+    if (Atomics.exchange(this.#shared, slots.asking, 1) === 1) return true;
     this.add(asked);
     const handle = await open(this.#storeFolder).catch(() => null);
     try {
@@ -119,7 +150,7 @@ export class SyncFailureMarks implements SuspectComponents {
       });
     } finally {
       await handle?.close().catch(() => undefined);
-      this.#isAsking = false;
+      Atomics.store(this.#shared, slots.asking, 0);
     }
   }
 }

@@ -9,7 +9,7 @@ import { DepthTuner } from './depth-tuner.ts';
 
 /** Threads in libuv's pool: four, unless the environment says otherwise (bin/holdfast does). */
 const threads = Number(process.env['UV_THREADPOOL_SIZE']) || 4;
-const threadsOfDevice = Math.max(1, Math.min(4, Math.floor(threads / 2)));
+let threadsOfDevice = Math.max(1, Math.min(4, Math.floor(threads / 2)));
 
 /** The most calls that a device gets at once: the queue depth of a SATA drive. */
 const maxDepth = 32;
@@ -20,6 +20,12 @@ export interface SpareThreads {
 }
 
 const spareThreads: SpareThreads = { free: Math.floor(threads / 5) };
+
+/** For a worker thread, before it opens a device: the pool serves all workers, so each gets only a share of it. */
+export function shareThreadPool(workers: number): void {
+  threadsOfDevice = Math.min(threadsOfDevice, Math.max(2, Math.ceil(threadsOfDevice / workers)));
+  spareThreads.free = Math.floor(spareThreads.free / workers);
+}
 
 export class CallLimiter {
   readonly #atOnce: number;

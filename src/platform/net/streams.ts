@@ -1,10 +1,11 @@
-// The `Streams` port on Unix sockets. A socket file is accessible only to its owner, even between its creation and the
-// chmod. Writes made in one turn of the event loop go out in one system call.
+// The `Streams` port on Unix sockets. A socket file is accessible only to its owner, from its creation on.
+// Writes made in one turn of the event loop go out in one system call.
 
-import { chmodSync, lstatSync, unlinkSync, writeSync } from 'node:fs';
+import { lstatSync, unlinkSync, writeSync } from 'node:fs';
 import { createConnection, createServer, type Server, type Socket } from 'node:net';
 import { HoldfastError } from '../../model/errors.ts';
 import type { Stream, Streams } from '../../ports/streams.ts';
+import { bindPrivateSocket } from '../linux/descriptors.ts';
 import { readSocket } from './socket-input.ts';
 import { SocketOutput } from './socket-output.ts';
 
@@ -27,37 +28,33 @@ export function createStreams(): Streams {
       const server = createServer((socket) => onStream(makeStream(socket)));
       await bindPrivately(server, path);
       return {
-        // Does not wait for the streams, which may live on. Closing also removes the socket file.
-        close: async () => void server.close(),
+        // Does not wait for the streams, which may live on.
+        async close() {
+          if (!server.listening) return;
+          try {
+            unlinkSync(path);
+          } catch {
+            // Somebody has removed it, or the next listener will.
+          }
+          server.close();
+        },
       };
     },
   };
 }
 
-function bindPrivately(server: Server, path: string): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const failed = (cause: Error) =>
-      reject(
-        new HoldfastError('disk-error', `Cannot listen on ${path}: ${cause.message}`, { cause }),
-      );
-    server.once('error', failed);
-    // Node binds within this call. The mask is the process's, but 077 harms no file that another
-    // thread makes meanwhile.
-    const mask = process.umask(0o077);
-    try {
-      server.listen({ path, backlog });
-      chmodSync(path, 0o600);
-    } catch {
-      // The path could not be bound: the event says why.
-    } finally {
-      process.umask(mask);
-    }
-    server.once('listening', () => {
-      server.off('error', failed);
-      server.on('error', () => {}); // of single connections that could not be accepted
-      resolve();
+async function bindPrivately(server: Server, path: string): Promise<void> {
+  try {
+    const fd = bindPrivateSocket(path);
+    await new Promise<void>((resolve, reject) => {
+      server.once('error', reject);
+      server.listen({ fd }, backlog, resolve);
     });
-  });
+    server.on('error', () => {}); // of single connections that could not be accepted
+  } catch (cause) {
+    const text = `Cannot listen on ${path}: ${(cause as Error).message}`;
+    throw new HoldfastError('disk-error', text, { cause });
+  }
 }
 
 /** Removes the socket of a process that was killed. Never removes a file or a socket that answers. */

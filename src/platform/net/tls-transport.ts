@@ -9,7 +9,7 @@
 // session with a host may always replace an older one.
 
 import { constants } from 'node:crypto';
-import type { Socket } from 'node:net';
+import type { Server as Listener, Socket } from 'node:net';
 import {
   createSecureContext,
   createServer,
@@ -25,6 +25,7 @@ import type { Log } from '../../ports/log.ts';
 import type { Random } from '../../ports/random.ts';
 import type { Transport, TransportEvents } from '../../ports/transport.ts';
 import { bindServer } from './bind.ts';
+import { createSortingListener, type SortingEvents } from './data/sorting-listener.ts';
 import { readIdentity, type TlsCredentials } from './identity.ts';
 import { type JoinHandler, serveJoin } from './join-channel.ts';
 import { levelProtocols, negotiatedLevel } from './level-negotiation.ts';
@@ -46,6 +47,8 @@ export interface TlsTransportOptions {
   readonly onJoin?: JoinHandler;
   /** Takes the connections of hosts that send a migrating guest. Default: they are refused. */
   readonly onMigrationStream?: (host: HostId, socket: TLSSocket) => void;
+  /** Takes the connections of other hosts' workers. Default: they are refused. */
+  readonly onWorkerConnection?: SortingEvents['worker'];
   /** The latest installation that is known of a host; earlier ones get no session. Default: 1. */
   readonly installationOf?: (host: HostId) => number;
   /** Another host has refused this one, because a later installation has its name. */
@@ -98,7 +101,7 @@ export function createTlsTransport(options: TlsTransportOptions): TlsTransport {
   };
 }
 
-function contextOptions({ ca, certificate, key }: TlsCredentials): SecureContextOptions {
+export function contextOptions({ ca, certificate, key }: TlsCredentials): SecureContextOptions {
   return {
     ...{ ca, cert: certificate, key },
     minVersion: 'TLSv1.3',
@@ -117,6 +120,8 @@ class MutualTlsTransport implements TlsTransport {
   readonly #options: TlsTransportOptions;
   readonly #log: Log;
   readonly #server: Server;
+  /** What is bound to the address: the server itself, or a listener that passes connections to it. */
+  readonly #listener: Listener;
   readonly #dialer: TlsDialer;
   /** The sessions that are up. */
   readonly #sessions = new Map<HostId, TlsSession>();
@@ -159,8 +164,16 @@ class MutualTlsTransport implements TlsTransport {
       rejectUnauthorized: true,
       handshakeTimeout: handshakeTimeoutMs,
     });
-    this.#server.maxConnections = maxConnections;
-    this.#server.on('connection', (socket: Socket) => {
+    const worker = options.onWorkerConnection;
+    this.#listener =
+      worker === undefined
+        ? this.#server
+        : createSortingListener({
+            worker,
+            tls: (socket) => this.#server.emit('connection', socket),
+          });
+    this.#listener.maxConnections = maxConnections;
+    this.#listener.on('connection', (socket: Socket) => {
       if (this.#isRunning()) this.#track(socket);
       else socket.destroy();
     });
@@ -172,7 +185,7 @@ class MutualTlsTransport implements TlsTransport {
 
   listen(how?: ListenOptions): Promise<string | null> {
     const { network, address, clock } = this.#options;
-    return bindServer(this.#server, {
+    return bindServer(this.#listener, {
       network,
       address,
       clock,
@@ -219,7 +232,7 @@ class MutualTlsTransport implements TlsTransport {
       this.#disconnect(host, 'this host is shutting down');
     }
     for (const socket of this.#sockets) socket.destroy();
-    if (this.#server.listening) await new Promise((resolve) => this.#server.close(resolve));
+    if (this.#listener.listening) await new Promise((resolve) => this.#listener.close(resolve));
   }
 
   #isRunning(): boolean {

@@ -41,6 +41,7 @@ import { LocalStreams } from './streams.ts';
 import type { VirtualTime } from './time.ts';
 import { isTraced } from './trace.ts';
 import { type LogLevel, unexpectedErrorIn } from './unexpected-errors.ts';
+import { VirtualThreads } from './workers/threads.ts';
 
 /** What a machine needs of the world around it. */
 export interface Surroundings {
@@ -89,6 +90,8 @@ export interface MachineSize {
   readonly diskBytes: number;
   readonly diskClass?: DeviceClass;
   readonly devices?: readonly DeviceSize[];
+  /** Threads for disk I/O; absent: none. */
+  readonly workers?: number;
 }
 
 /** When a frozen host wakes, its guests execute this long before their guards and the daemon do. */
@@ -97,6 +100,8 @@ const guardLagMs = 1200;
 const restartMs = 5000;
 /** A daemon that was asked to stop is killed after this time. */
 const endTimeoutMs = 10_000;
+/** How long two workers take to connect. */
+const handshakeMs = 2;
 
 export class Machine {
   readonly member: Member;
@@ -141,6 +146,10 @@ export class Machine {
   readonly removed = new Set<HostId>();
   /** Members that joined through another host, and that this machine does not know of yet. */
   readonly unheardOf = new Set<HostId>();
+  /** The I/O workers of its next daemon. */
+  workerCount: number;
+  /** Those of the present daemon; null: it has none. */
+  threads: VirtualThreads | null = null;
   /** The release that the next daemon runs. */
   build: Build = thisBuild;
   /** Content of the machine's level file; null: there is none. */
@@ -172,6 +181,7 @@ export class Machine {
     this.#world = world;
     this.member = member;
     this.cpus = size.cpus;
+    this.workerCount = size.workers ?? 0;
     this.memoryBytes = size.memoryBytes;
     this.#drift = drift;
     this.#random = world.random.stream(`machine ${member.name}`);
@@ -365,6 +375,13 @@ export class Machine {
     this.#process?.freeze();
   }
 
+  /** Stops one I/O worker for a while; the others and the control thread go on. False: it does not run. */
+  stickWorker(index: number, forMs: number): boolean {
+    const thread = this.threads?.running.get(index);
+    if (thread !== undefined) this.#process?.stick(thread.process, forMs);
+    return thread !== undefined;
+  }
+
   thawDaemon(): void {
     if (!this.#isHostFrozen) this.#process?.thaw();
   }
@@ -448,6 +465,7 @@ export class Machine {
     process.kill();
     this.#process = null;
     this.host = null;
+    this.threads = null;
     world.storageNetwork.detach(this.name, isSilent);
     world.haNetwork.detach(this.name, isSilent);
     this.streams.kill();
@@ -461,6 +479,8 @@ export class Machine {
     const world = this.#world;
     const { name, kind } = this.member;
     const parts: HostParts = world.options.parts?.(this, process) ?? {};
+    const hasWorkers = this.workerCount > 0 && this.build.supportedLevel >= 2;
+    this.threads = hasWorkers ? this.#threadsOf(process) : null;
     return createHost(
       {
         clock: process,
@@ -472,6 +492,7 @@ export class Machine {
         disk: this.disk.attach(process),
         devices: this.devices.map((device) => device.port(process)),
         streams: this.streams.attach(process),
+        workers: this.threads ?? undefined,
         guests: this.#hypervisor.driver(process),
         ceph: { connect: (access) => new VirtualProvider(world.ceph, name, process, access) },
         ...(this.history === null ? {} : { history: this.history.attach(process) }),
@@ -523,6 +544,30 @@ export class Machine {
       },
       parts,
     );
+  }
+
+  #threadsOf(daemon: Process): VirtualThreads {
+    const world = this.#world;
+    const { time, storageNetwork } = world;
+    return new VirtualThreads({
+      ...{ time, daemon, count: this.workerCount, random: this.#random.stream('threads') },
+      ports: (thread) => ({
+        log: this.#log(thread, ''),
+        probe: { reached: (point) => this.#reached(thread, point) },
+        streams: this.streams.attach(thread),
+      }),
+      connect: (thread, host, worker, done) => {
+        const connect = () => {
+          const other = world.machine(host).threads?.running.get(worker);
+          const ends =
+            other && storageNetwork.connectWorkers([this.name, thread], [host, other.process]);
+          if (ends) other.accept(ends[1]);
+          done(ends?.[0] ?? null);
+        };
+        time.after(handshakeMs, connect, thread);
+      },
+      abort: (reason) => void (daemon.isAlive && this.#failed(`ends: ${reason}`)),
+    });
   }
 
   /** Takes over another machine's member list; returns whether anything was new. */

@@ -7,6 +7,7 @@ import { supportedLevel } from '../../model/feature-level.ts';
 import type { HostId } from '../../model/ids.ts';
 import { releaseBuffer } from '../../ports/buffers.ts';
 import type { SessionEnd, Transport, TransportEvents } from '../../ports/transport.ts';
+import type { DataConnection } from '../../ports/workers.ts';
 import { probePayload } from '../../storage/link/messages.ts';
 import type { SeededRandom } from './random.ts';
 import { allocateFromSlab } from './slab.ts';
@@ -54,6 +55,13 @@ interface Endpoint {
   peers: ReadonlySet<HostId>;
   former: ReadonlySet<HostId>;
   readonly sessions: Map<HostId, Session>;
+}
+
+function newEndpoint(host: HostId, receiver: Listener, level: number): Endpoint {
+  return {
+    ...{ host, receiver, level, isAdmitted: () => true, events: null },
+    ...{ peers: new Set(), former: new Set(), sessions: new Map() },
+  };
 }
 
 /** One direction of a session. */
@@ -112,6 +120,10 @@ export class VirtualNetwork {
   readonly #endpoints = new Map<HostId, Endpoint>();
   /** From -> to, for links that carry nothing. */
   readonly #cut = new Map<HostId, Set<HostId>>();
+  /** Connections between workers. */
+  readonly #lanes = new Set<Session>();
+  /** Hosts whose workers cannot connect or be connected to, as behind a proxy that passes only TLS. */
+  readonly refusesLanes = new Set<HostId>();
   /** Hosts whose ports drop large frames, in both directions. */
   readonly #blackHoles = new Set<HostId>();
 
@@ -123,16 +135,7 @@ export class VirtualNetwork {
 
   /** The transport of one run of a host's daemon; `receiver` is that run, and `level` what its build supports. */
   attach(host: HostId, receiver: Listener, level = supportedLevel): Transport {
-    const endpoint: Endpoint = {
-      host,
-      receiver,
-      level,
-      isAdmitted: () => true,
-      events: null,
-      peers: new Set(),
-      former: new Set(),
-      sessions: new Map(),
-    };
+    const endpoint = newEndpoint(host, receiver, level);
     return {
       start: (events) => {
         endpoint.events = events;
@@ -171,13 +174,75 @@ export class VirtualNetwork {
     };
   }
 
+  /** Connects two workers at once, and returns their ends. Null: they cannot reach each other. */
+  connectWorkers(
+    ...ends: [[HostId, Listener], [HostId, Listener]]
+  ): [DataConnection, DataConnection] | null {
+    const [a, b] = ends.map(([host, receiver]) => newEndpoint(host, receiver, 0)) as [
+      Endpoint,
+      Endpoint,
+    ];
+    if (!this.#isOpen(a.host, b.host) || b.receiver.isFrozen) return null;
+    if (this.refusesLanes.has(a.host) || this.refusesLanes.has(b.host)) return null;
+    const session = new Session(a, b);
+    session.toldA = true;
+    session.toldB = true;
+    this.#lanes.add(session);
+    return [this.#laneEnd(session, a, b.host), this.#laneEnd(session, b, a.host)];
+  }
+
+  get laneCount(): number {
+    return this.#lanes.size;
+  }
+
+  /** Breaks the connections of a host's workers, and leaves its sessions alone. */
+  breakLanes(host: HostId): void {
+    for (const lane of this.#lanesOf(host)) this.#breakSession(lane, 'closed');
+  }
+
+  #laneEnd(session: Session, end: Endpoint, host: HostId): DataConnection {
+    let isClosed = false;
+    return {
+      host,
+      send: (chunks, sent) => {
+        if (isClosed) return false;
+        end.receiver.receive(
+          () => void (session.isBroken || this.#send(session, end, host, chunks)),
+        );
+        sent?.();
+        return true;
+      },
+      handle(events) {
+        end.events = {
+          up() {},
+          frame: (_from, frame) => void (isClosed || events.frame(frame)),
+          down() {
+            if (isClosed) return;
+            isClosed = true;
+            events.closed();
+          },
+        };
+      },
+      close: () => {
+        end.events?.down(host, 'closed');
+        if (this.#isOpen(end.host, host)) this.#breakSession(session, 'closed');
+        else this.#time.after(this.#giveUpMs(), () => this.#breakSession(session));
+      },
+    };
+  }
+
+  #lanesOf(host: HostId, other?: HostId): Session[] {
+    const has = ({ a, b }: Session, end?: HostId) =>
+      end === undefined || a.host === end || b.host === end;
+    return [...this.#lanes].filter((lane) => has(lane, host) && has(lane, other));
+  }
+
   /** Ends the sessions of a daemon that is gone: its kernel closes them, or they fall silent (`isSilent`: loss of power),
    * as they do over a cut link. */
   detach(host: HostId, isSilent = false): void {
-    const endpoint = this.#endpoints.get(host);
-    if (endpoint === undefined) return;
+    const sessions = this.#endpoints.get(host)?.sessions.values() ?? [];
     this.#endpoints.delete(host);
-    for (const session of [...endpoint.sessions.values()]) {
+    for (const session of [...sessions, ...this.#lanesOf(host)]) {
       const isHeard = !isSilent && this.#isOpen(session.a.host, session.b.host);
       if (!isHeard) this.#time.after(this.#giveUpMs(), () => this.#breakSession(session));
       else this.#breakSession(session, 'closed');
@@ -188,10 +253,11 @@ export class VirtualNetwork {
     const targets = this.#cut.get(from) ?? new Set();
     this.#cut.set(from, targets.add(to));
     const session = this.#endpoints.get(from)?.sessions.get(to);
-    if (session === undefined) return;
-    this.#time.after(this.#giveUpMs(), () => {
-      if (!this.#isOpen(from, to)) this.#breakSession(session);
-    });
+    for (const one of [session ?? [], this.#lanesOf(from, to)].flat()) {
+      this.#time.after(this.#giveUpMs(), () => {
+        if (!this.#isOpen(from, to)) this.#breakSession(one);
+      });
+    }
   }
 
   heal(from: HostId, to: HostId): void {
@@ -199,6 +265,7 @@ export class VirtualNetwork {
     const session = this.#endpoints.get(from)?.sessions.get(to);
     if (session !== undefined) this.#sendAgain(session, from, to);
     else this.#connectSoon(from, to);
+    for (const lane of this.#lanesOf(from, to)) this.#sendAgain(lane, from, to);
   }
 
   dropLargeFrames(host: HostId): void {
@@ -212,6 +279,10 @@ export class VirtualNetwork {
       for (const [other, session] of this.#endpoints.get(host)?.sessions ?? []) {
         this.#sendAgain(session, host, other);
         this.#sendAgain(session, other, host);
+      }
+      for (const lane of this.#lanesOf(host)) {
+        this.#sendAgain(lane, lane.a.host, lane.b.host);
+        this.#sendAgain(lane, lane.b.host, lane.a.host);
       }
     }
     for (const [from, targets] of this.#cut) for (const to of [...targets]) this.heal(from, to);
@@ -300,7 +371,7 @@ export class VirtualNetwork {
     if (b.sessions.get(a.host) === session) b.sessions.delete(a.host);
     this.#time.after(0, () => session.toldA && a.events?.down(b.host, end), a.receiver);
     this.#time.after(0, () => session.toldB && b.events?.down(a.host, end), b.receiver);
-    this.#connectSoon(a.host, b.host);
+    if (!this.#lanes.delete(session)) this.#connectSoon(a.host, b.host);
   }
 
   #send(session: Session, from: Endpoint, to: HostId, chunks: readonly Uint8Array[]): boolean {

@@ -40,6 +40,9 @@ export class Process implements Receiver, Clock {
   /** Called with what the program throws; null: that is a fault of the simulator. */
   onError: ((error: unknown) => void) | null = null;
   #state: 'running' | 'frozen' | 'dead' = 'running';
+  readonly #threads: Process[] = [];
+  /** This thread does not run even while its process does. */
+  #isStuck = false;
   #held: (() => void)[] = [];
   #heldTimers: (() => void)[] = [];
   readonly #timers: Receiver = {
@@ -78,13 +81,35 @@ export class Process implements Receiver, Clock {
     }
   }
 
+  /** Another thread of this process, which is frozen, thawed and killed with it. */
+  newThread(): Process {
+    const thread = new Process(this.#time, this.#clock, this.#turnMs, this.#phase);
+    thread.onError = this.onError;
+    thread.#state = this.#state;
+    this.#threads.push(thread);
+    return thread;
+  }
+
+  /** Stops one thread of this process for a while, as an endless loop or a blocking call would. */
+  stick(thread: Process, forMs: number): void {
+    if (thread.#isStuck) return;
+    thread.#isStuck = true;
+    thread.freeze();
+    this.#time.after(forMs, () => {
+      thread.#isStuck = false;
+      if (!this.isFrozen) thread.thaw();
+    });
+  }
+
   freeze(): void {
+    for (const thread of this.#threads) thread.freeze();
     if (this.#state === 'running') this.#state = 'frozen';
   }
 
   /** Delivers what waited, in the order in which it came; but timers first, as on a real event loop. */
   thaw(): void {
-    if (this.#state !== 'frozen') return;
+    if (this.#state !== 'frozen' || this.#isStuck) return;
+    for (const thread of this.#threads) thread.thaw();
     this.#state = 'running';
     const held = [...this.#heldTimers, ...this.#held];
     this.#heldTimers = [];
@@ -93,6 +118,7 @@ export class Process implements Receiver, Clock {
   }
 
   kill(): void {
+    for (const thread of this.#threads) thread.kill();
     this.#state = 'dead';
     this.#heldTimers = [];
     this.#held = [];

@@ -26,6 +26,9 @@ export interface ComponentMessages {
   'component.clear': Message<ClearIntent>;
   /** The response says whether the receiver still has the disk open, and so will repair the block. */
   'component.bad': Message<BadBlock, boolean>;
+  /** The response is the number of the receiver's worker threads; that of the object runs now. A host without workers
+   * answers `bad-request`. */
+  'component.workers': Message<{ readonly object: ObjectId }, number>;
 }
 
 export interface CreateComponent {

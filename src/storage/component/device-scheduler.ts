@@ -24,12 +24,15 @@ const always = () => true;
 const never = () => false;
 
 export class DeviceScheduler {
+  readonly keepalives: Keepalives;
   private readonly clock: Clock;
+  private readonly threads: number;
   private readonly targetMs: number;
-  private readonly keepalives: Keepalives;
   private readonly queues = new WeakMap<LocalDisk, Record<RequestKind, FairQueue>>();
 
-  constructor(clock: Clock, timeoutMs: number) {
+  /** `threads`: how many schedulers share the devices. Each assumes that the others are as busy. */
+  constructor(clock: Clock, timeoutMs: number, threads = 1) {
+    this.threads = threads;
     this.clock = clock;
     this.targetMs = timeoutMs * targetPart;
     this.keepalives = new Keepalives(clock, timeoutMs);
@@ -72,7 +75,7 @@ export class DeviceScheduler {
 
   /** The data that the writer of one component may have unanswered. Null: there is no limit. */
   windowBytes(disk: LocalDisk): number | null {
-    const components = this.queuesOf(disk).write.activeComponents;
+    const components = this.queuesOf(disk).write.activeComponents * this.threads;
     return components > maxUnboundedComponents ? Math.floor(maxQueuedBytes / components) : null;
   }
 

@@ -9,13 +9,13 @@ import { objectOf } from '../block/orphans.ts';
 import type { Device, DevicePool } from '../devices/pool.ts';
 import { allocate } from './allocate.ts';
 import { createComponentFiles, dataPath, removeComponentFiles } from './files.ts';
-import type { OpenComponents } from './open-components.ts';
+import type { ComponentOwner } from './open-components.ts';
 import type { SpaceReservations } from './space-reservations.ts';
 
 interface InventoryOptions {
   readonly self: HostId;
   readonly pool: DevicePool;
-  readonly open: OpenComponents;
+  readonly open: ComponentOwner;
   readonly reservations: SpaceReservations;
   readonly isDeleted: (object: ObjectId) => boolean;
 }

@@ -40,6 +40,8 @@ export class Keepalives {
   private writes = new Map<LocalDisk, number | null>();
   /** The cost of the delayed requests that each device has completed since the last poll. */
   private readonly delayedCosts = new Map<LocalDisk, number>();
+  /** The same, since it was last taken for the other worker threads. */
+  private readonly untakenCosts = new WeakMap<LocalDisk, number>();
   private isPolling = false;
 
   constructor(clock: Clock, timeoutMs: number) {
@@ -70,7 +72,20 @@ export class Keepalives {
     const { disk, arrivedAtMs } = request;
     this.pending.remove(request);
     if (this.clock.now() - arrivedAtMs < this.timeoutMs * delayedPart) return;
-    this.delayedCosts.set(disk, (this.delayedCosts.get(disk) ?? 0) + cost);
+    this.credit(disk, cost);
+    this.untakenCosts.set(disk, (this.untakenCosts.get(disk) ?? 0) + cost);
+  }
+
+  /** Counts delayed requests that the device has completed, also for another thread: they explain a wait here too. */
+  credit(disk: LocalDisk, cost: number): void {
+    if (this.isPolling) this.delayedCosts.set(disk, (this.delayedCosts.get(disk) ?? 0) + cost);
+  }
+
+  /** Returns the cost of this thread's delayed requests that the device has completed since the last call. */
+  takeDelayedCost(disk: LocalDisk): number {
+    const cost = this.untakenCosts.get(disk) ?? 0;
+    this.untakenCosts.delete(disk);
+    return cost;
   }
 
   private schedulePoll(): void {

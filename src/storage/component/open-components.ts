@@ -16,7 +16,7 @@ import type { Growth } from './growth/reservation.ts';
 interface OpenComponentsOptions {
   readonly self: HostId;
   readonly clock: Clock;
-  readonly pool: DevicePool;
+  readonly pool: Pick<DevicePool, 'holding'>;
   readonly log: Log;
   readonly timeoutMs: number;
   readonly incarnation: number;
@@ -24,11 +24,17 @@ interface OpenComponentsOptions {
 
 /** A component that is open for a user other than a writer. */
 export interface BorrowedComponent {
-  readonly component: OpenComponent;
+  readonly component: Pick<OpenComponent, 'meta' | 'hasWriter' | 'emptyBytes' | 'verify'>;
   /** Whether the component has been closed since it was borrowed. */
   isClosed(): boolean;
   release(): Promise<void>;
 }
+
+/** What the inventory and the scrub need of the open components, on whichever threads these are. */
+export type ComponentOwner = Pick<
+  OpenComponents,
+  'writers' | 'isStopped' | 'isBusy' | 'borrow' | 'evictDevice' | 'discard' | 'shutDown'
+>;
 
 export class OpenComponents {
   /** The host that fenced each component last. */

@@ -6,7 +6,6 @@ import type { ComponentId } from '../../model/ids.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import { HoleSkipper } from '../block/hole-skipper.ts';
-import type { OpenComponent } from './component.ts';
 import type { BorrowedComponent } from './open-components.ts';
 
 const pieceBytes = 1024 * 1024;
@@ -29,7 +28,7 @@ export function createScrub(options: {
   readonly list: () => Promise<readonly ComponentId[]>;
   readonly use: (id: ComponentId) => Promise<BorrowedComponent>;
   readonly isBusy: () => boolean;
-  readonly onBad: (component: OpenComponent, offset: number) => void;
+  readonly onBad: (component: BorrowedComponent['component'], offset: number) => void;
   readonly log: Log;
 }): Scrub {
   const { clock, intervalMs, log } = options;

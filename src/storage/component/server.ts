@@ -1,16 +1,16 @@
-// The server side of the component protocol (`block/messages.ts`). Reads, writes and flushes go through the
-// scheduler to an open component, without a promise. The other requests are asynchronous and share their error handling.
+// Serves the writers of open components (`block/messages.ts`). Reads, writes and flushes go through the scheduler,
+// without a promise. Creation and removal are in `requests/inventory-server.ts`.
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { ComponentId, HostId } from '../../model/ids.ts';
 import { compareFences } from '../../model/record.ts';
-import type { TypedPeer, TypedReply } from '../../peer/typed-peer.ts';
+import type { Peer } from '../../peer/peer.ts';
+import { type TypedReply, typedPeer } from '../../peer/typed-peer.ts';
 import { releaseBuffer } from '../../ports/buffers.ts';
-import { DiskError, type LocalDisk } from '../../ports/disk.ts';
+import type { LocalDisk } from '../../ports/disk.ts';
 import type { Log } from '../../ports/log.ts';
 import {
   type ComponentMessages,
-  type CreateComponent,
   decodeRegions,
   encodeRegions,
   type FenceComponent,
@@ -22,45 +22,36 @@ import {
   type WriteComponent,
   type ZeroComponent,
 } from '../block/messages.ts';
-import type { Device, DevicePool } from '../devices/pool.ts';
-import { componentsOn } from '../devices/pooled-device.ts';
 import type { OpenComponent } from './component.ts';
 import type { DeviceScheduler, Ended, RequestKind } from './device-scheduler.ts';
-import { componentError } from './errors.ts';
-import type { ComponentInventory } from './inventory.ts';
 import type { OpenComponents } from './open-components.ts';
-import type { Sweeper } from './sweeper.ts';
+import { Responder, type ResponderOptions } from './requests/responder.ts';
 
 type Reply = TypedReply<null>;
 type Done = (error: HoldfastError | null) => void;
 
 interface ServerOptions {
-  readonly peer: TypedPeer<ComponentMessages>;
+  readonly self: HostId;
   readonly log: Log;
-  readonly pool: DevicePool;
+  readonly pool: ResponderOptions['pool'];
   readonly open: OpenComponents;
-  readonly inventory: ComponentInventory;
-  readonly sweeper: Sweeper;
   readonly scheduler: DeviceScheduler;
 }
 
 export class ComponentServer {
   private readonly options: ServerOptions;
   private readonly self: HostId;
-  /** The error that was logged last for each component. */
-  private readonly lastErrors = new Map<ComponentId, string>();
+  private readonly responder: Responder;
 
   constructor(options: ServerOptions) {
     this.options = options;
-    this.self = options.peer.self;
+    this.self = options.self;
+    this.responder = new Responder(options);
   }
 
-  listen(): void {
-    const { peer, open } = this.options;
-    peer.on('component.create', (_from, request, _payload, reply) => this.create(request, reply));
-    peer.on('component.abandon', (_from, { component }, _payload, reply) =>
-      this.abandon(component, reply),
-    );
+  listen(untyped: Pick<Peer, 'on'>): void {
+    const peer = typedPeer<ComponentMessages>(untyped as Peer);
+    const { open } = this.options;
     peer.on('component.take', (from, request, _payload, reply) =>
       this.openAndFence(from, request, reply),
     );
@@ -162,52 +153,17 @@ export class ComponentServer {
     });
   }
 
-  private create(request: CreateComponent, reply: Reply): void {
-    const { pool, inventory, sweeper } = this.options;
-    const device = pool.named(request.store);
-    if (device === null) {
-      const text = `${this.self} has no device ${request.store}`;
-      reply.fail(new HoldfastError('store-damaged', text));
-      return;
-    }
-    this.respond(reply, request.component, device, async () => {
-      await inventory.create(request, device, {
-        onProgress: () => reply.working(),
-        onCleanupFailed: () => sweeper.scanLater(device),
-      });
-      return [null];
-    });
-  }
-
   private reserve({ component: id, fence, ...growth }: ReserveComponent, reply: Reply): void {
     const { pool, scheduler } = this.options;
     const component = this.usable(id, reply);
     if (component === null) return;
     const device = pool.holding(id);
-    this.respond(reply, id, device, async () => {
+    this.responder.respond(reply, id, device, async () => {
       if (compareFences(fence, component.meta.fence) !== 0) {
         throw new HoldfastError('fenced', `component ${id} was opened by another writer`);
       }
       const ended = scheduler.began(device.disk, reply.working);
       await component.reservation.set(growth, () => reply.working()).finally(() => ended(false));
-      return [null];
-    });
-  }
-
-  private abandon(id: ComponentId, reply: Reply): void {
-    const { pool, inventory } = this.options;
-    const device = pool.holding(id);
-    this.respond(reply, id, device, async () => {
-      // A daemon that has just started may not have indexed its components yet.
-      const exists =
-        inventory.has(id) ||
-        device.components.has(id) ||
-        (await componentsOn(device.disk)).includes(id);
-      if (exists) await inventory.remove(id);
-      else if (pool.devices.some(({ problem }) => problem !== null)) {
-        const text = `component ${id} may be on an unavailable device of ${this.self}`;
-        throw new HoldfastError('store-damaged', text);
-      }
       return [null];
     });
   }
@@ -220,7 +176,7 @@ export class ComponentServer {
     const { pool, open, scheduler, log } = this.options;
     const { component: id, fence, growth } = request;
     const device = pool.holding(id);
-    this.respond(reply, id, device, async () => {
+    this.responder.respond(reply, id, device, async () => {
       // Fencing waits for the requests that an older writer has in flight.
       const mayAwaitSync = () => open.get(id)?.isOnlyReading !== true;
       const ended = scheduler.began(device.disk, reply.working, mayAwaitSync);
@@ -232,46 +188,6 @@ export class ComponentServer {
       const hasFailedSync = open.failedSyncs.has(id);
       return [hasFailedSync ? { ...response, hasFailedSync } : response, encodeRegions(regions)];
     });
-  }
-
-  /** Runs an asynchronous request on a device, and replies with its result. */
-  private respond<Response>(
-    reply: TypedReply<Response>,
-    id: ComponentId,
-    device: Device,
-    action: () => Promise<[body: Response, payload?: Uint8Array]>,
-  ): void {
-    const { pool, log } = this.options;
-    if (device.problem !== null) {
-      const where = pool.devices.length === 1 ? 'store' : `device ${device.name}`;
-      const text = `the ${where} of ${this.self}: ${device.problem}`;
-      reply.fail(new HoldfastError('store-damaged', text));
-      return;
-    }
-    action().then(
-      ([body, payload]) => {
-        this.lastErrors.delete(id);
-        reply.ok(body, payload);
-      },
-      (thrown: unknown) => {
-        const error = this.errorFor(thrown, id);
-        // Writers retry while the fault lasts, so only the first failure is a warning.
-        const level = this.lastErrors.get(id) === error.message ? 'debug' : 'warn';
-        this.lastErrors.set(id, error.message);
-        log[level](error.message, { component: id });
-        reply.fail(error);
-      },
-    );
-  }
-
-  private errorFor(thrown: unknown, id: ComponentId): HoldfastError {
-    const { self } = this;
-    if (thrown instanceof DiskError && thrown.kind === 'missing') {
-      return this.options.pool.isComplete()
-        ? new HoldfastError('not-a-voter', `${self} has no component ${id}`)
-        : new HoldfastError('unreachable', `${self} is still opening its devices`);
-    }
-    return componentError(thrown, `component ${id} on ${self}`);
   }
 
   /** Adds the host's name to block errors, because a component does not know where it is. */

@@ -12,10 +12,10 @@ import type { ComponentMessages } from '../block/messages.ts';
 import { objectOf } from '../block/orphans.ts';
 import type { Device, DevicePool } from '../devices/pool.ts';
 import { componentsOn } from '../devices/pooled-device.ts';
-import type { OpenComponent } from './component.ts';
 import { DeviceScheduler } from './device-scheduler.ts';
 import { ComponentInventory } from './inventory.ts';
-import { OpenComponents } from './open-components.ts';
+import { type BorrowedComponent, type ComponentOwner, OpenComponents } from './open-components.ts';
+import { InventoryServer } from './requests/inventory-server.ts';
 import { createScrub, type Scrub } from './scrub.ts';
 import { ComponentServer } from './server.ts';
 import { SpaceReservations, type SpaceReservationsOptions } from './space-reservations.ts';
@@ -48,13 +48,15 @@ interface ComponentStoreOptions {
   /** The last known record of the disk. */
   readonly diskOf: (object: ObjectId) => DiskRecord | null;
   readonly freeBytesForReplicas: SpaceReservationsOptions['freeBytesOn'];
+  /** Opens the components and serves their writers. Absent: this thread does. */
+  readonly owner?: ComponentOwner | undefined;
 }
 
 export function createComponentStore(options: ComponentStoreOptions): ComponentStore {
-  const { clock, pool, log, timeoutMs, incarnation, isDeleted, diskOf } = options;
+  const { clock, pool, log, isDeleted, diskOf } = options;
   const peer = typedPeer<ComponentMessages>(options.peer);
   const { self } = peer;
-  const open = new OpenComponents({ self, clock, pool, log, timeoutMs, incarnation });
+  const open = options.owner ?? serveInThisThread(options);
   const reservations = new SpaceReservations({
     self,
     freeBytesOn: options.freeBytesForReplicas,
@@ -68,7 +70,6 @@ export function createComponentStore(options: ComponentStoreOptions): ComponentS
   const inventory = new ComponentInventory({ self, pool, open, reservations, isDeleted });
   const isStopped = () => open.isStopped;
   const sweeper = new Sweeper({ clock, log, pool, inventory, isDeleted, diskOf, isStopped });
-  const scheduler = new DeviceScheduler(clock, timeoutMs);
 
   pool.onChange((device) => {
     if (device.problem === null) sweeper.scan(device);
@@ -79,7 +80,7 @@ export function createComponentStore(options: ComponentStoreOptions): ComponentS
     // A data device is scanned when it becomes available.
     if (device.problem === null || device === pool.devices[0]) sweeper.scan(device);
   }
-  new ComponentServer({ peer, log, pool, open, inventory, sweeper, scheduler }).listen();
+  new InventoryServer({ self, log, pool, inventory, sweeper }).listen(peer);
 
   return {
     objectDeleted: (object) => sweeper.removeObject(object),
@@ -95,8 +96,17 @@ export function createComponentStore(options: ComponentStoreOptions): ComponentS
   };
 }
 
+function serveInThisThread(options: ComponentStoreOptions): ComponentOwner {
+  const { peer, clock, pool, log, timeoutMs, incarnation } = options;
+  const { self } = peer;
+  const open = new OpenComponents({ self, clock, pool, log, timeoutMs, incarnation });
+  const scheduler = new DeviceScheduler(clock, timeoutMs);
+  new ComponentServer({ self, log, pool, open, scheduler }).listen(peer);
+  return open;
+}
+
 /** Starts one scrub per device, so that a hung device does not block the others. */
-function startScrubs(options: ComponentStoreOptions, open: OpenComponents): Scrub[] {
+function startScrubs(options: ComponentStoreOptions, open: ComponentOwner): Scrub[] {
   const onBad = badBlockReporter(options, open);
   return options.pool.devices.map((device) =>
     createScrub({
@@ -116,8 +126,8 @@ function startScrubs(options: ComponentStoreOptions, open: OpenComponents): Scru
  * an event, once per block. */
 function badBlockReporter(
   options: ComponentStoreOptions,
-  open: OpenComponents,
-): (component: OpenComponent, offset: number) => void {
+  open: ComponentOwner,
+): (component: BorrowedComponent['component'], offset: number) => void {
   const peer = typedPeer<ComponentMessages>(options.peer);
   const reported = new Set<string>();
 

@@ -14,12 +14,23 @@ export interface DeviceLoad {
   readonly writtenBytes: number;
 }
 
+/** What one thread has measured. */
+export interface DeviceFigures extends DeviceLoad {
+  readonly latencyMs: number | null;
+  readonly syncingMs: number;
+}
+
 export interface MeasuredDisk extends LocalDisk {
   load(): DeviceLoad;
   /** Moving average of a small write plus its sync; null: nothing was made durable yet. */
   latencyMs(): number | null;
   /** How long the oldest unfinished sync has been under way; 0: there is none. */
   syncingMs(): number;
+  figures(): DeviceFigures;
+  /** Replaces what a worker thread has measured. All results include that. */
+  include(worker: number, figures: DeviceFigures): void;
+  /** An operation of a worker thread has failed. */
+  reportError(error: DiskError): void;
 }
 
 /** The weight of the newest measurement in the average. */
@@ -56,6 +67,17 @@ class Watch {
     this.onError = onError;
   }
 
+  figures(): DeviceFigures {
+    const { calls, writtenBytes } = this;
+    const syncMs = this.syncs.valueMs;
+    const oldest = this.syncing.first;
+    return {
+      ...{ calls, writtenBytes },
+      latencyMs: syncMs === null ? null : syncMs + (this.writes.valueMs ?? 0),
+      syncingMs: oldest === null ? 0 : this.clock.now() - oldest.sinceMs,
+    };
+  }
+
   reporting(done: Done): Done {
     this.calls += 1;
     return (error) => {
@@ -84,6 +106,8 @@ export function measured(
   incarnation?: string,
 ): MeasuredDisk {
   const watch = new Watch(clock, onError);
+  const workers = new Map<number, DeviceFigures>();
+  const figures = () => combined([watch.figures(), ...workers.values()]);
   return {
     crc32: disk.crc32,
     blockCrcs: disk.blockCrcs,
@@ -105,15 +129,24 @@ export function measured(
     rename: (from, to) => watch.attempt(disk.rename(from, to)),
     space: () => disk.space(),
     completedWrites: () => disk.completedWrites(),
-    load: () => ({ calls: watch.calls, writtenBytes: watch.writtenBytes }),
-    latencyMs() {
-      const { valueMs: syncMs } = watch.syncs;
-      return syncMs === null ? null : syncMs + (watch.writes.valueMs ?? 0);
-    },
-    syncingMs() {
-      const oldest = watch.syncing.first;
-      return oldest === null ? 0 : clock.now() - oldest.sinceMs;
-    },
+    share: () => disk.share(),
+    figures,
+    load: figures,
+    latencyMs: () => figures().latencyMs,
+    syncingMs: () => figures().syncingMs,
+    include: (worker, reported) => void workers.set(worker, reported),
+    reportError: onError,
+  };
+}
+
+function combined(threads: readonly DeviceFigures[]): DeviceFigures {
+  const sum = (values: readonly number[]) => values.reduce((total, one) => total + one, 0);
+  const latencies = threads.flatMap(({ latencyMs }) => latencyMs ?? []);
+  return {
+    calls: sum(threads.map(({ calls }) => calls)),
+    writtenBytes: sum(threads.map(({ writtenBytes }) => writtenBytes)),
+    latencyMs: latencies.length === 0 ? null : sum(latencies) / latencies.length,
+    syncingMs: Math.max(...threads.map(({ syncingMs }) => syncingMs)),
   };
 }
 

@@ -8,7 +8,7 @@
 import type { HoldfastError } from '../../model/errors.ts';
 import type { ComponentId, ObjectId } from '../../model/ids.ts';
 import { InFlight } from '../../model/in-flight.ts';
-import type { Blueprint, Component } from '../../model/record.ts';
+import type { Blueprint, Component, Fence } from '../../model/record.ts';
 import { sumProgress } from '../api/progress.ts';
 import type { ZeroOptions } from '../block/block-device.ts';
 import { nameSuffix } from '../block/orphans.ts';
@@ -109,6 +109,10 @@ class Disk implements OpenDisk {
     if (isAnyLost) for (const mirror of state.mirrors) mirror.flush(() => {});
     this.resyncer.begin();
     probe.reached({ at: 'disk.opened', object, epoch });
+  }
+
+  get fence(): Fence {
+    return this.state.fence;
   }
 
   get sizeBytes(): number {
@@ -235,12 +239,12 @@ class Disk implements OpenDisk {
     return (await Promise.all(inSyncSet.map(probe))).every((isAlive) => isAlive);
   }
 
-  wasRefused(component: ComponentId): boolean {
-    const replica = this.state.replicas.find((one) => one.component.id === component);
-    return replica !== undefined && replica.refusedAtMs !== null;
+  refusedReplicas(): ComponentId[] {
+    const refused = this.state.replicas.filter(({ refusedAtMs }) => refusedAtMs !== null);
+    return refused.map(({ component }) => component.id);
   }
 
-  assertReplaceable(old: ComponentId): void {
+  async assertReplaceable(old: ComponentId): Promise<void> {
     this.layoutChanges.replaceable(old);
   }
 

@@ -9,7 +9,7 @@ import { objectOf } from '../block/orphans.ts';
 
 /** `writeRejected`: the component opens, but its device rejects the resync. `openFailed`: the component's files are
  * unusable. `late`: the component may be intact, but does not respond in time. */
-type FailureKind = 'writeRejected' | 'openFailed' | 'late';
+export type FailureKind = 'writeRejected' | 'openFailed' | 'late';
 
 interface Refusal {
   readonly sinceMs: number;
@@ -18,6 +18,8 @@ interface Refusal {
 }
 
 export class FailingReplicas {
+  /** Tells another thread's copy of a change, which calls `apply`. Null: the failure has ended. */
+  onChange: (component: ComponentId, kind: FailureKind | null) => void = () => {};
   readonly #clock: Clock;
   readonly #refusals = new Map<ComponentId, Refusal>();
 
@@ -27,6 +29,12 @@ export class FailingReplicas {
 
   /** Records a failed resync. */
   note(component: ComponentId, kind: FailureKind): void {
+    this.apply(component, kind);
+    this.onChange(component, kind);
+  }
+
+  apply(component: ComponentId, kind: FailureKind | null): void {
+    if (kind === null) return void this.#refusals.delete(component);
     const lastMs = this.#clock.now();
     const before = this.#refusals.get(component);
     this.#refusals.set(component, {
@@ -43,7 +51,7 @@ export class FailingReplicas {
   }
 
   forget(component: ComponentId): void {
-    this.#refusals.delete(component);
+    if (this.#refusals.delete(component)) this.onChange(component, null);
   }
 
   /** Whether all attempts have failed for at least `forMs`. */

@@ -2,7 +2,7 @@
 
 import type { ComponentId, Epoch, HostId, ObjectId, StoreId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
-import type { Blueprint, Component, DiskRecord } from '../../model/record.ts';
+import type { Blueprint, Component, DiskRecord, Fence } from '../../model/record.ts';
 import type { Peer } from '../../peer/peer.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
@@ -64,6 +64,7 @@ export interface DiskOptions {
 
 export interface OpenDisk extends BlockDevice {
   readonly object: ObjectId;
+  readonly fence: Fence;
   /** Checks a block that was reported as bad in this component, and replaces it from another replica if it is. */
   verify(component: ComponentId, offset: number): void;
   /** Progress of the running resyncs and of the copy to a target layout. Null: there are none. */
@@ -71,10 +72,10 @@ export interface OpenDisk extends BlockDevice {
   /** Probes the in-sync replicas, and returns whether all respond. One that does not is handled as faulty. An idle disk
    * would not notice otherwise. */
   probeReplicas(): Promise<boolean>;
-  /** Whether the device refused this replica's data when that was tried last. */
-  wasRefused(component: ComponentId): boolean;
-  /** Throws if `replaceReplica` would be refused now, so that no component is created needlessly. */
-  assertReplaceable(old: ComponentId): void;
+  /** The replicas whose devices refused their data when that was tried last. */
+  refusedReplicas(): readonly ComponentId[];
+  /** Rejects if `replaceReplica` would be refused now, so that no component is created needlessly. */
+  assertReplaceable(old: ComponentId): Promise<void>;
   /** Puts a component that exists and holds nothing yet in the place of one that is not in sync. Rejects with
    * `conflict` if the old one is in sync or resyncing, and with the error of the record's change. */
   replaceReplica(old: ComponentId, added: Component): Promise<void>;

@@ -3,7 +3,7 @@
 
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import type { EventType } from '../../model/events.ts';
-import type { HostId, ObjectId, VmId } from '../../model/ids.ts';
+import type { ObjectId, VmId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
 import { components, type NamespaceRecord } from '../../model/record.ts';
 import { efivarsName } from '../../model/vm/firmware.ts';
@@ -12,23 +12,19 @@ import type { Peer } from '../../peer/peer.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Probe } from '../../ports/probe.ts';
-import type { Streams } from '../../ports/streams.ts';
 import type { OpenDisksOptions } from '../api/disks.ts';
 import { objectAccessibility, type StoreReachable } from '../directory/accessibility.ts';
 import type { Directory } from '../directory/directory.ts';
 import type { Records } from '../directory/records.ts';
-import { openDisk } from '../disk/disk.ts';
 import type { FailingReplicas } from '../disk/failing-replicas.ts';
 import type { OpenDisk } from '../disk/open-disk.ts';
 import type { OwnLink } from '../link/path-probes.ts';
 import type { Heartbeats } from '../lock/heartbeat.ts';
 import type { LeaseHolder } from '../lock/holder.ts';
-import type { Gate } from '../mirror/mirror.ts';
 import type { DeviceBackoff } from '../placement/device-backoff.ts';
-import { createLeaseGates } from './lease-gates.ts';
-import { type NbdServer, serveNbd } from './nbd/server.ts';
-import { ParkedDevice } from './parked-device.ts';
-import { SelfFlushingDevice } from './self-flushing-device.ts';
+import type { DataPlane, ExportOptions, ParkedExport } from './data-plane.ts';
+import type { HostPresence } from './host-presence.ts';
+import type { NbdServer } from './nbd/server.ts';
 
 export interface DiskOpenerOptions {
   readonly peer: Peer;
@@ -36,7 +32,8 @@ export interface DiskOpenerOptions {
   readonly log: Log;
   readonly probe: Probe;
   readonly timings: Timings;
-  readonly streams: Streams;
+  readonly dataPlane: DataPlane;
+  readonly presence: HostPresence;
   readonly directory: Directory;
   readonly records: Records;
   readonly holder: LeaseHolder;
@@ -60,11 +57,6 @@ export interface OpenRequest extends OpenDisksOptions {
   readonly parked?: ReadonlyMap<string, ParkedExport>;
 }
 
-export interface ParkedExport {
-  readonly device: ParkedDevice;
-  readonly server: NbdServer;
-}
-
 export interface DiskExport {
   readonly name: string;
   readonly disk: OpenDisk;
@@ -74,12 +66,10 @@ export interface DiskExport {
 export class DiskOpener {
   private readonly options: DiskOpenerOptions;
   private readonly startedAtMs: number;
-  private readonly gateOf: (vm: VmId) => Gate;
 
   constructor(options: DiskOpenerOptions) {
     this.options = options;
     this.startedAtMs = options.clock.now();
-    this.gateOf = createLeaseGates(options.holder);
   }
 
   /** Opens a disk without exporting it. */
@@ -88,7 +78,7 @@ export class DiskOpener {
     const { peer, clock, timings, log, probe, holder, records } = options;
     const { epoch, guestRuns, onWritesLost, isCancelled = () => false } = request;
     this.probeIfDegraded(object);
-    return openDisk({
+    return options.dataPlane.open(record.vm, {
       object,
       name: `${record.name}/${diskName(record, object)}`,
       epoch,
@@ -102,11 +92,8 @@ export class DiskOpener {
         options.deviceBackoff.recordFailure(store, startedAtMs),
       failingReplicas: options.failingReplicas,
       ownLink: options.ownLink,
-      gate: this.gateOf(record.vm),
+      ...options.presence,
       change: (id, change) => records.changeDisk(id, change),
-      isReachable: (host) => options.heartbeats.isReachable(host) || this.isNotSeenYet(host),
-      mayReturn: (host) => this.wasSeenRecently(host),
-      isPresumedDown: (host) => this.isPresumedDown(host),
       peer,
       clock,
       timings,
@@ -141,26 +128,18 @@ export class DiskOpener {
 
   /** Exports a disk without opening it. Rejects if this host could not open it now, even with the lock. */
   async park(record: NamespaceRecord, name: string): Promise<ParkedExport> {
-    const { directory, isReachable, streams, socketPath, log } = this.options;
+    const { directory, isReachable, dataPlane, socketPath } = this.options;
     const object = record.disks.find((one) => diskName(record, one) === name);
     const disk = object === undefined ? null : directory.disk(object);
     if (disk === null) throw new HoldfastError('inaccessible', `it has no record of ${name}`);
     const access = objectAccessibility(disk, isReachable);
     if (!access.accessible) throw new HoldfastError('inaccessible', access.text);
-    const device = new ParkedDevice(
-      disk.sizeBytes,
-      disk.blueprint.thick !== true,
-      name === efivarsName,
-    );
-    const path = socketPath(record.vm, name);
-    const server = await serveNbd({
-      streams,
-      path,
-      exportName: name,
-      device,
-      log: log.child('nbd'),
-    });
-    return { device, server };
+    const shape = {
+      object: disk.id,
+      sizeBytes: disk.sizeBytes,
+      canUnmap: disk.blueprint.thick !== true,
+    };
+    return dataPlane.park(shape, exportOf(name, socketPath(record.vm, name), false));
   }
 
   /** The VM's record as it is now: disks are added and removed while others are open. */
@@ -179,24 +158,20 @@ export class DiskOpener {
     object: ObjectId,
     request: OpenRequest,
   ): Promise<DiskExport> {
-    const { streams, socketPath, log } = this.options;
+    const { dataPlane, socketPath } = this.options;
     const name = diskName(record, object);
     const disk = await this.open(record, object, request);
-    const device = name === efivarsName ? new SelfFlushingDevice(disk, this.options.clock) : disk;
     const parked = request.parked?.get(name);
     if (parked !== undefined) {
-      if (request.isCancelled?.() !== true) parked.device.attach(device);
+      if (request.isCancelled?.() !== true) parked.attach(disk);
       return { name, disk, server: parked.server };
     }
     try {
-      const server = await serveNbd({
-        streams,
-        path: request.only?.socket ?? socketPath(record.vm, name),
-        exportName: name,
-        device,
-        readOnly: request.only?.readOnly ?? false,
-        log: log.child('nbd'),
-      });
+      const path = request.only?.socket ?? socketPath(record.vm, name);
+      const server = await dataPlane.serve(
+        disk,
+        exportOf(name, path, request.only?.readOnly ?? false),
+      );
       return { name, disk, server };
     } catch (error) {
       await disk.close();
@@ -220,24 +195,8 @@ export class DiskOpener {
     if (replicas.every(({ host }) => heartbeats.isReachable(host))) return;
     ownLink.confirm(clock.now(), () => {});
   }
+}
 
-  /** Right after this daemon's start, a missing heartbeat says nothing about the host. */
-  private isNotSeenYet(host: HostId): boolean {
-    const { clock, timings, heartbeats } = this.options;
-    const isStarting = clock.now() - this.startedAtMs < timings.componentTimeoutMs;
-    return isStarting && heartbeats.lastFrom(host) === null;
-  }
-
-  /** Whether the host's daemon may just be restarting. */
-  private wasSeenRecently(host: HostId): boolean {
-    const { clock, timings, heartbeats } = this.options;
-    const lastSeenMs = heartbeats.lastFrom(host)?.receivedAtMs ?? Number.NEGATIVE_INFINITY;
-    return clock.now() - lastSeenMs < timings.componentTimeoutMs;
-  }
-
-  private isPresumedDown(host: HostId): boolean {
-    const { timings, heartbeats } = this.options;
-    const leaseMs = heartbeats.lastFrom(host)?.leaseMs ?? Number.POSITIVE_INFINITY;
-    return leaseMs < timings.componentTimeoutMs && !heartbeats.isReachable(host);
-  }
+function exportOf(name: string, path: string, readOnly: boolean): ExportOptions {
+  return { path, exportName: name, readOnly, isFlash: name === efivarsName };
 }

@@ -10,12 +10,8 @@ import type { ParkedDisks } from '../api/handover.ts';
 import type { ComponentMessages } from '../block/messages.ts';
 import type { OpenDisk } from '../disk/open-disk.ts';
 import type { ObjectResync } from '../objects/resync-progress.ts';
-import {
-  DiskOpener,
-  type DiskOpenerOptions,
-  type OpenRequest,
-  type ParkedExport,
-} from './disk-opener.ts';
+import type { ParkedExport } from './data-plane.ts';
+import { DiskOpener, type DiskOpenerOptions, type OpenRequest } from './disk-opener.ts';
 import { VmExports } from './vm-exports.ts';
 
 export interface ServedDisks {

@@ -41,6 +41,7 @@ export class LeaseHolder {
   readonly #quorums: LeaseQuorums;
   readonly #disowned = new Set<VmId>();
   readonly #listeners: LeaseEvents[] = [];
+  readonly #deadlineListeners: ((vm: VmId) => void)[] = [];
   #lastSequence = 0;
   /** The latest deadline that a guard may have apart from those of the leases: see `guardedUntil`. */
   #guardedUntilMs = Number.NEGATIVE_INFINITY;
@@ -130,6 +131,7 @@ export class LeaseHolder {
     lease.state = 'lapsed';
     lease.isPaused = true;
     lease.isYielded = true;
+    this.#deadlineChanged(vm);
     lease.lapse += 1;
     this.#quorums.clear(lease);
     return true;
@@ -235,6 +237,15 @@ export class LeaseHolder {
     this.#listeners.push(events);
   }
 
+  /** Called whenever `deadline` changes other than by the passing of time, before anything else can follow from that. */
+  onDeadline(listener: (vm: VmId) => void): void {
+    this.#deadlineListeners.push(listener);
+  }
+
+  #deadlineChanged(vm: VmId): void {
+    for (const listener of this.#deadlineListeners) listener(vm);
+  }
+
   /** The lease could not be acquired. Maybe a voter accepted a rival's record that is not committed. As long as
    * heartbeats claim the lease, the other voters protect it from that record, and neither host can get the lock. So the
    * VM is listed for one lease duration, which is as long as the attempt took. */
@@ -261,6 +272,7 @@ export class LeaseHolder {
     lease.state = 'valid';
     lease.isSettled = true;
     lease.deadlineMs = deadlineMs;
+    this.#deadlineChanged(lease.vm);
     if (deadlineMs < this.#timerAtMs) this.#arm(deadlineMs);
     const { vm, epoch } = lease;
     if (wasValid || !lease.everValid) {
@@ -302,6 +314,7 @@ export class LeaseHolder {
     lease.state = 'lapsed';
     lease.isPaused = false;
     lease.lapse += 1;
+    this.#deadlineChanged(vm);
     this.#quorums.clear(lease);
     this.#options.probe.reached({ at: 'lease.lapsed', vm, epoch });
     const { lapse } = lease;
@@ -315,6 +328,7 @@ export class LeaseHolder {
     const lease = this.#leases.get(vm);
     if (lease === undefined) return;
     this.#leases.delete(vm);
+    this.#deadlineChanged(vm);
     this.#quorums.unseat(lease);
   }
 }

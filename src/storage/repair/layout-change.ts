@@ -125,7 +125,7 @@ class LayoutChanger implements LayoutChange {
   }
 
   wasRefused(record: DiskRecord, { id }: Component): boolean {
-    return this.options.openDisk(record)?.wasRefused(id) === true;
+    return this.options.openDisk(record)?.refusedReplicas().includes(id) === true;
   }
 
   probeReplicas(record: DiskRecord): void {
@@ -139,7 +139,7 @@ class LayoutChanger implements LayoutChange {
   ): Promise<boolean> {
     const disk = this.options.openDisk(record);
     if (disk === null) return false;
-    disk.assertReplaceable(old.id);
+    await disk.assertReplaceable(old.id);
     const [position = old.id] = /^.*\.m\d+\.s\d+/.exec(old.id) ?? [];
     const id = componentId(`${position}.${disk.newSuffix()}`);
     const added: Component = { id, host, store, sizeBytes: old.sizeBytes };

@@ -64,6 +64,15 @@ export class AttachedDisk implements LocalDisk {
     this.suspects = device.doubts;
   }
 
+  share(): AttachedDisk {
+    return this;
+  }
+
+  /** The same run of the device, for another thread of the daemon. */
+  inThread(thread: Receiver): LocalDisk {
+    return new AttachedDisk(this.#device, this.#run, thread);
+  }
+
   async open(name: string, options: { readonly create: boolean }): Promise<DiskFile> {
     await this.#do('open', name);
     let file = this.#device.files.get(name);

@@ -1,0 +1,71 @@
+// Where open disks and their NBD exports run: in worker threads (`../workers/`), or on the thread of the caller.
+
+import type { ObjectId, VmId } from '../../model/ids.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { Log } from '../../ports/log.ts';
+import type { Streams } from '../../ports/streams.ts';
+import { openDisk } from '../disk/disk.ts';
+import type { DiskOptions, OpenDisk } from '../disk/open-disk.ts';
+import type { LeaseHolder } from '../lock/holder.ts';
+import { createLeaseGates } from './lease-gates.ts';
+import { type NbdServer, serveNbd } from './nbd/server.ts';
+import { ParkedDevice } from './parked-device.ts';
+import { SelfFlushingDevice } from './self-flushing-device.ts';
+
+export interface ExportOptions {
+  readonly path: string;
+  readonly exportName: string;
+  readonly readOnly: boolean;
+  /** The firmware's variables: they flush themselves, and read as zeros while they are parked. */
+  readonly isFlash: boolean;
+}
+
+export interface ParkedExport {
+  readonly server: NbdServer;
+  /** Passes the requests that have waited, and all later ones, to the disk. */
+  attach(disk: OpenDisk): void;
+}
+
+export interface ParkedShape {
+  readonly object: ObjectId;
+  readonly sizeBytes: number;
+  readonly canUnmap: boolean;
+}
+
+export interface DataPlane {
+  /** Opens a disk behind the gate of this VM's lease. Rejects as `openDisk` does. */
+  open(vm: VmId, options: Omit<DiskOptions, 'gate'>): Promise<OpenDisk>;
+  /** Exports a disk that `open` has returned. */
+  serve(disk: OpenDisk, options: ExportOptions): Promise<NbdServer>;
+  /** Exports a disk that is not open yet; see `ParkedDevice`. */
+  park(shape: ParkedShape, options: ExportOptions): Promise<ParkedExport>;
+}
+
+interface ExportPorts {
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly streams: Streams;
+}
+
+/** Exports disks that are open on this thread. */
+export function exportsHere({ clock, log, streams }: ExportPorts): Omit<DataPlane, 'open'> {
+  const common = { streams, log: log.child('nbd') };
+  const deviceOf = (disk: OpenDisk, { isFlash }: ExportOptions) =>
+    isFlash ? new SelfFlushingDevice(disk, clock) : disk;
+  return {
+    serve: (disk, options) => serveNbd({ ...options, ...common, device: deviceOf(disk, options) }),
+    async park({ sizeBytes, canUnmap }, options) {
+      const device = new ParkedDevice(sizeBytes, canUnmap, options.isFlash);
+      const server = await serveNbd({ ...options, ...common, device });
+      return { server, attach: (disk) => device.attach(deviceOf(disk, options)) };
+    },
+  };
+}
+
+export function inThisThread(holder: LeaseHolder, ports: ExportPorts): DataPlane {
+  const gateOf = createLeaseGates(holder);
+  return {
+    ...exportsHere(ports),
+    open: (vm, options) => openDisk({ ...options, gate: gateOf(vm) }),
+  };
+}

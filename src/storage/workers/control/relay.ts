@@ -1,0 +1,75 @@
+// Carries the component protocol between the workers and the control thread's sessions, in both directions and in order.
+// This is the slow path: for hosts without workers, and while no lane can be had.
+
+import { HoldfastError, isError } from '../../../model/errors.ts';
+import type { ComponentId } from '../../../model/ids.ts';
+import type { Peer, Reply } from '../../../peer/peer.ts';
+import { failing } from '../../../peer/replies.ts';
+import { typedPeer } from '../../../peer/typed-peer.ts';
+import { releaseBuffer } from '../../../ports/buffers.ts';
+import type { ComponentMessages } from '../../block/messages.ts';
+import { objectOf } from '../../block/orphans.ts';
+import { errorFrom, plainError } from '../calls.ts';
+import { type ControlProcedures, type Handle, type Relayed, servedBy } from '../procedures.ts';
+import type { Worker, WorkerPool } from './worker-pool.ts';
+
+interface RelayOptions {
+  readonly peer: Peer;
+  readonly pool: WorkerPool;
+  readonly count: number;
+  readonly timeoutMs: number;
+  /** The components are being closed, so no worker may be started for them. */
+  readonly isStopping: () => boolean;
+}
+
+type Procedures = Pick<ControlProcedures, 'relay' | 'relayOneWay' | 'working' | 'workersOf'>;
+
+/** Starts to serve other hosts, and returns what the workers call. */
+export function startRelay(options: RelayOptions): Procedures {
+  const { peer, pool, count, timeoutMs, isStopping } = options;
+  const typed = typedPeer<ComponentMessages>(peer);
+  const replies = new Map<Handle, Reply>();
+  const stopping = () => new HoldfastError('unreachable', `the daemon of ${peer.self} is stopping`);
+
+  function forward(calls: Worker['calls'], relayed: Relayed, reply: Reply): void {
+    const request = pool.newHandle();
+    replies.set(request, reply);
+    calls.call('request', request, ...relayed).then(([error, answer, bytes]) => {
+      replies.delete(request);
+      if (error === null) reply.ok(answer, bytes);
+      else reply.fail(errorFrom(error));
+    }, failing(reply));
+  }
+
+  for (const [type, thread] of Object.entries(servedBy)) {
+    if (thread !== 'worker') continue;
+    peer.on(type, (from, body, payload, reply) => {
+      const { component } = body as unknown as { readonly component: ComponentId };
+      const calls = isStopping() ? undefined : pool.of(objectOf(component))?.calls;
+      if (calls === undefined) return reply.fail(stopping());
+      if (type === 'component.clear') calls.notify('oneWay', from, type, body, payload);
+      else forward(calls, [from, type, body, payload], reply);
+      releaseBuffer(payload);
+    });
+  }
+  typed.on('component.workers', (_from, { object }, _payload, reply) => {
+    if (isStopping() || pool.of(object) === null) reply.fail(stopping());
+    else reply.ok(count);
+  });
+
+  return {
+    relay: (withinMs, to, type, body, payload) =>
+      new Promise((resolve) =>
+        peer.request(to, type, body, payload, withinMs, (error, answer, bytes) =>
+          resolve([error && plainError(error), answer, bytes]),
+        ),
+      ),
+    relayOneWay: (to, type, body, payload) => peer.send(to, type, body, payload),
+    working: (request) => replies.get(request)?.working(),
+    workersOf: (host, object) =>
+      typed.ask(host, 'component.workers', { object }, timeoutMs).catch((error: unknown) => {
+        if (isError(error, 'bad-request')) return 0;
+        throw error;
+      }),
+  };
+}

@@ -1,0 +1,105 @@
+// Puts a host's data plane on worker threads (docs/internals/protocols/workers.md), and connects them to the parts that
+// stay on the control thread: leases, registers, device health and link probes.
+
+import type { HostId } from '../../../model/ids.ts';
+import type { Peer } from '../../../peer/peer.ts';
+import { objectOf } from '../../block/orphans.ts';
+import type { ComponentOwner } from '../../component/open-components.ts';
+import type { DevicePool } from '../../devices/pool.ts';
+import type { Directory } from '../../directory/directory.ts';
+import type { FailingReplicas } from '../../disk/failing-replicas.ts';
+import type { DataPlane } from '../../export/data-plane.ts';
+import type { HostPresence } from '../../export/host-presence.ts';
+import type { OwnLink } from '../../link/path-probes.ts';
+import type { LeaseHolder } from '../../lock/holder.ts';
+import type { HostsView } from '../procedures.ts';
+import { ComponentsInWorkers } from './components-in-workers.ts';
+import { DeviceGrants } from './device-grants.ts';
+import { startRelay } from './relay.ts';
+import { RemoteDisks } from './remote-disks.ts';
+import { WorkerPool, type WorkerPoolOptions } from './worker-pool.ts';
+
+export interface WorkersOptions extends WorkerPoolOptions {
+  readonly peer: Peer;
+  readonly devices: DevicePool;
+  readonly directory: Directory;
+  readonly holder: LeaseHolder;
+  readonly failingReplicas: FailingReplicas;
+  readonly ownLink: OwnLink;
+  readonly presence: HostPresence;
+  readonly members: () => readonly HostId[];
+  readonly isRemoved: (host: HostId) => boolean;
+}
+
+export interface Workers {
+  readonly disks: DataPlane;
+  readonly components: ComponentOwner;
+  /** From now on the workers send and answer no request. */
+  disconnect(): void;
+  /** Call this after the disks were closed and the devices shut down. */
+  stop(): void;
+}
+
+export function createWorkers(options: WorkersOptions): Workers {
+  const { self, peer, threads, timings, devices, directory, holder, failingReplicas } = options;
+  let isDisconnected = false;
+  const admits = (host: HostId) =>
+    !isDisconnected && (host === self || (peer.isConnected(host) && !options.isRemoved(host)));
+  const connected = () => peer.connected().filter(admits);
+
+  function hosts(): HostsView {
+    const members = options.members();
+    return {
+      connected: connected(),
+      reachable: members.filter((host) => options.presence.isReachable(host)),
+      mayReturn: members.filter((host) => options.presence.mayReturn(host)),
+      presumedDown: members.filter((host) => options.presence.isPresumedDown(host)),
+      blackHoles: members.filter((host) => options.ownLink.isBlackHole(host)),
+    };
+  }
+
+  const pool: WorkerPool = new WorkerPool(options, {
+    procedures: (worker) => ({
+      ...disks.procedures(),
+      ...relay,
+      replicaFailure: (component, kind) => failingReplicas.apply(component, kind),
+      locate: (component, writer) => components.locate(worker, component, writer),
+      deviceError: (grant, kind, message) => grants.failed(grant, kind, message),
+    }),
+    started: (worker) => grants.started(worker),
+    pollArguments: (worker) => [hosts(), grants.takeCredits(worker)],
+    reported(worker, report) {
+      disks.reported(report);
+      grants.reported(worker, report.devices);
+      if (report.isBusy) components.busy.add(worker);
+      else components.busy.delete(worker);
+    },
+    stuck(worker) {
+      // Long enough for another host to take the lock, even if the worker recovers now.
+      for (const vm of disks.vmsIn(worker)) holder.withhold(vm, 2 * timings.leaseDurationMs);
+    },
+  });
+  const grants = new DeviceGrants(devices, pool);
+  const disks = new RemoteDisks({ pool, threads, holder, directory, hosts });
+  const components = new ComponentsInWorkers({ self, pool, devices, grants, admits });
+  const relay = startRelay({
+    ...{ peer, pool, count: threads.count, timeoutMs: timings.componentTimeoutMs },
+    isStopping: () => components.isStopped,
+  });
+
+  peer.onSession((host) => {
+    for (const { calls } of pool.started) calls.notify('sessionChanged', host, connected());
+  });
+  failingReplicas.onChange = (component) =>
+    pool.running(objectOf(component))?.calls.notify('forgetFailure', component);
+
+  return {
+    disks,
+    components,
+    disconnect() {
+      isDisconnected = true;
+      for (const { calls } of pool.started) calls.notify('disconnect');
+    },
+    stop: () => pool.stop(components.idle()),
+  };
+}

@@ -1,0 +1,13 @@
+// Which worker owns an object. Hosts compute this for each other, so it is a wire format and must never change.
+
+import type { ObjectId } from '../../model/ids.ts';
+
+/** The worker, of `count`, that has the object's open disk and its open components. The hash is FNV-1a, with the high
+ * bits folded into the low ones. */
+export function shardOf(object: ObjectId, count: number): number {
+  let hash = 0x811c9dc5;
+  for (let at = 0; at < object.length; at += 1) {
+    hash = Math.imul(hash ^ object.charCodeAt(at), 0x01000193);
+  }
+  return ((hash ^ (hash >>> 16)) >>> 0) % count;
+}

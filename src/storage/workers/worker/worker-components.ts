@@ -1,0 +1,153 @@
+// The server side in a worker: the open components of its objects, and the requests of their writers.
+
+import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
+import type { ComponentId } from '../../../model/ids.ts';
+import type { Handler } from '../../../peer/api.ts';
+import { noPayload } from '../../../peer/frame.ts';
+import type { Peer, Reply } from '../../../peer/peer.ts';
+import { failing, noReply } from '../../../peer/replies.ts';
+import type { WorkerPorts } from '../../../ports/workers.ts';
+import type { FenceComponent } from '../../block/messages.ts';
+import { DeviceScheduler } from '../../component/device-scheduler.ts';
+import { type BorrowedComponent, OpenComponents } from '../../component/open-components.ts';
+import { ComponentServer } from '../../component/server.ts';
+import { type Calls, plainError } from '../calls.ts';
+import type {
+  ComponentProcedures,
+  ControlProcedures,
+  DeviceUse,
+  Handle,
+  Relayed,
+  RelayedResult,
+  WorkerSetup,
+} from '../procedures.ts';
+import { GrantedDevices } from './granted-devices.ts';
+
+export class WorkerComponents {
+  readonly #control: Calls<ControlProcedures>;
+  readonly #setup: WorkerSetup;
+  readonly #devices: GrantedDevices;
+  readonly #open: OpenComponents;
+  readonly #scheduler: DeviceScheduler;
+  readonly #handlers = new Map<string, Handler>();
+  readonly #loans = new Map<Handle, BorrowedComponent>();
+
+  constructor(ports: WorkerPorts, control: Calls<ControlProcedures>, setup: WorkerSetup) {
+    const { clock, log } = ports;
+    const { self, incarnation, count } = setup;
+    const timeoutMs = setup.timings.componentTimeoutMs;
+    const pool = new GrantedDevices(ports, control);
+    const open = new OpenComponents({ self, clock, pool, log, timeoutMs, incarnation });
+    const scheduler = new DeviceScheduler(clock, timeoutMs, count);
+    this.#control = control;
+    this.#setup = setup;
+    this.#devices = pool;
+    this.#open = open;
+    this.#scheduler = scheduler;
+    new ComponentServer({ self, log, pool, open, scheduler }).listen({
+      on: (type, handler) =>
+        void this.#handlers.set(type, type === 'component.take' ? this.#located(handler) : handler),
+    });
+  }
+
+  get isBusy(): boolean {
+    return this.#open.isBusy;
+  }
+
+  /** Serves the requests that arrive at this peer. */
+  serve(peer: Peer): void {
+    for (const [type, handler] of this.#handlers) peer.on(type, handler);
+  }
+
+  /** Takes in what other workers have seen of the devices, and returns what this one has. */
+  exchange(delayedCosts: readonly (readonly [Handle, number])[]): DeviceUse[] {
+    const { keepalives } = this.#scheduler;
+    return this.#devices.grants().map(({ handle, disk }) => {
+      for (const [grant, cost] of delayedCosts) if (grant === handle) keepalives.credit(disk, cost);
+      return { grant: handle, ...disk.figures(), delayedCost: keepalives.takeDelayedCost(disk) };
+    });
+  }
+
+  procedures(): ComponentProcedures {
+    const devices = this.#devices;
+    const open = this.#open;
+    return {
+      deviceChanged(state, grant) {
+        const device = devices.change(state, grant);
+        if (grant === null) open.evictDevice(device);
+      },
+      deviceSettled(handle, incarnation) {
+        for (const grant of devices.grants())
+          if (grant.handle === handle) grant.settle(incarnation);
+      },
+      located: (component, device, isComplete) => devices.locate(component, device, isComplete),
+      discard: (component) => open.discard(component, async () => devices.forget(component)),
+      async shutDown(index) {
+        const device = devices.at(index);
+        await open.shutDown(device).finally(() => device.grant?.close());
+      },
+      borrow: async (loan, component) => (await this.#borrow(loan, component)).meta,
+      scrubEmpty: async (loan, offset, length) => {
+        const component = await this.#borrowed(loan);
+        return new Promise((resolve) =>
+          component.emptyBytes(null, offset, length, (_error, bytes) => resolve(bytes)),
+        );
+      },
+      scrubVerify: async (loan, offset, length) => {
+        const component = await this.#borrowed(loan);
+        const bad = await component.verify(offset, length);
+        const writer = component.hasWriter ? open.writers.get(component.meta.component) : null;
+        return { bad, writer: writer ?? null };
+      },
+      release: async (loan) => {
+        const borrowed = this.#loans.get(loan);
+        this.#loans.delete(loan);
+        await borrowed?.release();
+      },
+      request: (request, ...relayed) => this.#serveRelayed(request, relayed),
+      oneWay: (from, type, body, payload) =>
+        this.#handlers.get(type)?.(from, body, payload, noReply),
+    };
+  }
+
+  /** Every other request needs the token of a `component.take`, so the control thread admits each writer here. */
+  #located(take: Handler): Handler {
+    return (from, body, payload, reply) => {
+      this.#control
+        .call('locate', (body as unknown as FenceComponent).component, from)
+        .then(() => take(from, body, payload, reply))
+        .catch(failing(reply));
+    };
+  }
+
+  #serveRelayed(request: Handle, [from, type, body, payload]: Relayed): Promise<RelayedResult> {
+    return new Promise((resolve) => {
+      const reply: Reply = {
+        // Copied now, because the handler releases its buffer.
+        ok: (answer, bytes = noPayload) => resolve([null, answer, new Uint8Array(bytes)]),
+        fail: (error) => resolve([plainError(error), null, noPayload]),
+        working: () => this.#control.notify('working', request),
+        isAwaited: () => true,
+      };
+      try {
+        (this.#handlers.get(type) as Handler)(from, body, payload, reply);
+      } catch (error) {
+        reply.fail(asHoldfastError(error, 'internal'));
+      }
+    });
+  }
+
+  async #borrow(loan: Handle, id: ComponentId): Promise<BorrowedComponent['component']> {
+    await this.#control.call('locate', id, this.#setup.self);
+    const borrowed = await this.#open.borrow(id);
+    this.#loans.set(loan, borrowed);
+    return borrowed.component;
+  }
+
+  async #borrowed(loan: Handle): Promise<BorrowedComponent['component']> {
+    const borrowed = this.#loans.get(loan);
+    if (borrowed === undefined) throw new HoldfastError('stopped', 'The component is closed');
+    const { component } = borrowed;
+    return borrowed.isClosed() ? this.#borrow(loan, component.meta.component) : component;
+  }
+}
