@@ -76,6 +76,9 @@ bench-import: packages build ## compare an import with qemu-img into a served di
 bench-resize: packages build guest ## measure how long an empty 1 TiB disk takes to grow to 2 TiB
 	@$(NODE) bench/resize.mjs $(ARGS)
 
+bench-neighbour: packages-test build guest ## measure a guest's disk latency beside a greedy one, with and without a limit
+	@$(NODE) bench/neighbour.mjs $(ARGS)
+
 bench-api: packages-test build ## measure how much API clients delay heartbeats; ARGS="--streams 1000 --rate 200"
 	@$(NODE) bench/api.mjs $(ARGS)
 

@@ -19,8 +19,8 @@ export interface ManagerMessages {
   'manager.reboot': Message<VmAction>;
   'manager.reset': Message<VmAction>;
   'manager.syncCdrom': Message<VmAction>;
-  /** The response says what the guest has not got. From feature level 2. */
-  'manager.syncDevices': Message<VmAction, readonly string[]>;
+  /** The response says what the guest has not got, and has the record with what it has. From feature level 2. */
+  'manager.syncDevices': Message<VmAction, VmAction & { readonly problems: readonly string[] }>;
   /** Begins to move a disk of a VM that runs on the receiver. From feature level 2. */
   'manager.moveDisk': Message<
     VmAction & {

@@ -68,7 +68,7 @@ function differenceLine({ key, from, to }: VmPlanReply['differences'][number]): 
 function valueText(key: string, value: unknown): string {
   if (value === null || value === '' || (Array.isArray(value) && value.length === 0)) return 'none';
   if (key === 'topology') return topologyText(value as object);
-  if (key.endsWith('.limits')) return limitsText(value as object);
+  if (key.endsWith('.limits')) return limitsText(value);
   if (key === 'memoryBytes' || key.endsWith('.sizeBytes')) return formatSize(value as number);
   if (key === 'readyWhen' && value === 'heard') return 'heartbeat';
   if (key === 'whenHung' && value === 'leave') return 'ignore';

@@ -37,7 +37,10 @@ export function createVmControl(options: {
         throw new HoldfastError('unreachable', `The daemon of ${peer.self} was stalled; try again`);
       }
       storage.importEntries(knowledge);
-      runner[action](vm).then((result) => reply.ok((result ?? null) as never), failing(reply));
+      runner[action](vm).then((problems) => {
+        const result = problems ? { vm, problems, knowledge: storage.exportEntries(vm) } : null;
+        reply.ok(result as never);
+      }, failing(reply));
     });
   }
 
@@ -60,6 +63,8 @@ export function createVmControl(options: {
         const text = `VM ${name} is running on ${at.host}, whose release of Holdfast does not support this`;
         throw new HoldfastError('upgrade-required', text, { todo: `Upgrade ${at.host}.` });
       });
-    return result ?? [];
+    if (!result) return [];
+    storage.importEntries(result.knowledge);
+    return result.problems;
   };
 }
