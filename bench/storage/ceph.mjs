@@ -3,10 +3,21 @@
 // two copies, client caches off; fio drives it through librbd, which is part of the path and counted with it.
 
 import { execFile } from 'node:child_process';
+import { once } from 'node:events';
+import { connect } from 'node:net';
 import { promisify } from 'node:util';
 import { LocalCeph } from '../../dist/lab/ceph/local-ceph.js';
 
 const run = promisify(execFile);
+
+/** Asks an OSD directly, because the `ceph` command takes a second to start. Success is an answer of length 0. */
+async function dropCache(adminSocket) {
+  const socket = connect(adminSocket);
+  socket.write('{"prefix":"cache drop"}\0');
+  const [answer] = await once(socket, 'data', { signal: AbortSignal.timeout(30_000) });
+  socket.destroy();
+  if (answer.readUInt32BE(0) > 0) throw new Error(`${adminSocket}: ${answer.subarray(4)}`);
+}
 
 export async function startCeph({ folder, network, sizeBytes }) {
   const ceph = new LocalCeph({
@@ -20,6 +31,7 @@ export async function startCeph({ folder, network, sizeBytes }) {
       auth_client_required: 'none',
       osd_memory_target: 2 ** 30,
       rbd_cache: false,
+      admin_socket: `${folder}/$name.asok`,
     },
   });
   // Before the benchmark's folder is removed.
@@ -69,7 +81,7 @@ export async function startCeph({ folder, network, sizeBytes }) {
     run: load,
     // Each write of RBD is durable on both replicas before it is answered.
     flush: async () => {},
-    dropOwnCache: () => ceph.ceph('tell', 'osd.*', 'cache', 'drop'),
+    dropOwnCache: () => Promise.all(ceph.osds.map((id) => dropCache(`${folder}/osd.${id}.asok`))),
     stop: () => ceph.stop(),
   };
 }

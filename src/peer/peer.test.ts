@@ -6,6 +6,7 @@ import { VirtualClock } from '../../test/support/virtual-clock.ts';
 import { HoldfastError } from '../model/errors.ts';
 import { hostId } from '../model/ids.ts';
 import type { JsonValue } from '../model/json.ts';
+import { releaseBuffer, takeBuffer } from '../ports/buffers.ts';
 import type { TransportEvents } from '../ports/transport.ts';
 import { decodeFrame, encodeFrame, type FrameKind, noPayload } from './frame.ts';
 import { createPeer, type Reply } from './peer.ts';
@@ -146,4 +147,20 @@ test.each(['Stop it first.', '', undefined])('an error keeps its hint (%j)', asy
   peer.on('refuse', (_from, _body, _payload, reply) => reply.fail(error));
   const outcome = peer.ask(peer.self, 'refuse', null, 1000).catch((thrown: unknown) => thrown);
   expect(await clock.wait(outcome)).toMatchObject({ todo: error.todo });
+});
+
+test('a payload stays intact for a slow receiver after its sender has timed out and released it', async () => {
+  const { peer, clock } = peerWithTransport();
+  const payload = takeBuffer(4096).fill(7);
+  const received: Uint8Array[] = [];
+  const errors: unknown[] = [];
+  peer.on('write', (_from, _body, bytes) => void received.push(bytes));
+  peer.request(peer.self, 'write', null, payload, 100, (error) => {
+    errors.push(error?.code);
+    releaseBuffer(payload);
+  });
+  await clock.run(1000);
+  takeBuffer(4096).fill(8);
+  expect(errors).toEqual(['timeout']);
+  expect(received.map((bytes) => bytes.every((byte) => byte === 7))).toEqual([true]);
 });

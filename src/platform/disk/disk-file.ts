@@ -64,6 +64,8 @@ class NodeDiskFile implements DiskFile {
   readonly #writes: CallBatcher;
   #failure: DiskError | null = null;
   #syncing = false;
+  /** The last long read found data, so the next one does not look for a hole first. */
+  #isAmidData = false;
   #waiting: Done[] = [];
   readonly #underWay = { reads: new InFlight(), changes: new InFlight() };
   #closed: Promise<void> | null = null;
@@ -107,7 +109,12 @@ class NodeDiskFile implements DiskFile {
   #read(offset: number, target: Uint8Array, done: Done): void {
     if (target.length === 0) return void setImmediate(done, null);
     if (target.length >= maybeHoleBytes && this.#isSeekCheap) {
-      return this.#readUnlessHole(offset, target, done);
+      const landed: Done = (error) => {
+        this.#isAmidData = error === null && target.subarray(0, 64).some((byte) => byte !== 0);
+        done(error);
+      };
+      if (this.#isAmidData) return this.#readSingly(offset, target, landed);
+      return this.#readUnlessHole(offset, target, landed);
     }
     if (target.length > maxSmallBytes) return this.#readSingly(offset, target, done);
     this.#reads.add(offset, target, (isWhole) => {

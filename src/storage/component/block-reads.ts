@@ -45,6 +45,7 @@ export class BlockReads {
 
   /** Notes a write, which heals what it overwrites. */
   written(offset: number, length: number): void {
+    if (this.lost.size === 0) return;
     for (const [at, { length: bytes }] of this.lost) {
       if (at < offset + length && offset < at + bytes) this.lost.delete(at);
     }

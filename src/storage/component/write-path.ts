@@ -118,9 +118,11 @@ export class WritePath {
     const firstWhole = firstWholeBlock(request);
     const lastWhole = lastWholeBlock(request);
     const bad = sums.knownBad(firstWhole, lastWhole);
-    for (const [index, edge] of edges.entries())
-      blocks.putPart(edge, edgeBytes[index] as Uint8Array, request);
-    for (const bytes of edgeBytes) releaseBuffer(bytes);
+    for (let index = 0; index < edges.length; index += 1) {
+      const held = edgeBytes[index] as Uint8Array;
+      blocks.putPart(edges[index] as number, held, request);
+      releaseBuffer(held);
+    }
     blocks.putWhole(firstWhole, lastWhole, request);
     for (const block of bad) sums.putBad(block, block);
     const written = (error: DiskError | null) => {
