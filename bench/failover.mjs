@@ -1,6 +1,6 @@
 // How long VMs are gone when something fails: `make bench-failover`, or
 //
-//   node bench/failover.mjs [crash] [many] [ha] [storage] [load] [--failures N] [--qemu] [--vms 100,200] [--minutes 30]
+//   node bench/failover.mjs [crash] [many] [ha] [storage] [load] [--failures N] [--qemu] [--fast] [--vms 100,200] [--minutes 30]
 //   node bench/failover.mjs migration [--repetitions 9] [--memory 256MiB]
 //   node bench/failover.mjs what-if
 //   node bench/failover.mjs [ceph-restart] [ceph] [--failures N]
@@ -9,10 +9,11 @@
 // the goal. It judges nothing: machines are noisy, and this one may do other work.
 //
 // crash: five hosts lose their power one after the other, and get it back; whoever is master at that moment is known
-// from the hosts. Of each failure the slowest VM counts, from the loss of power to the start of the guest's process.
+// from the hosts. Of each failure the slowest VM counts, from the loss of power until the guest's processors run.
 // many: one host with many process-guests dies. ha, storage: what must not happen, with guests counted that it did to.
 // load: nothing happens, but that so many guests write, with no pause, that the processors have nothing left; only when
-// it is asked for. migration, what-if, ceph: see failover/; also only when they are asked for.
+// it is asked for. --fast sets the timing profile `fast` in crash, many and load.
+// migration, what-if, ceph: see failover/; also only when they are asked for.
 
 import { execFileSync, spawn } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -26,6 +27,7 @@ const { values, positionals } = parseArgs({
   options: {
     failures: { type: 'string', default: '25' },
     qemu: { type: 'boolean', default: false },
+    fast: { type: 'boolean', default: false },
     vms: { type: 'string', default: '100,200' },
     minutes: { type: 'string', default: '30' },
     repetitions: { type: 'string', default: '9' },
@@ -36,6 +38,8 @@ const failures = Number(values.failures);
 const guest = values.qemu ? 'qemu' : 'process';
 /** The built-in guest needs this much in QEMU. */
 const memoryMiB = values.qemu ? 96 : 16;
+
+const profileSteps = values.fast ? ['  - {at: 0s, timing: fast}'] : [];
 
 const folder = mkdtempSync(path.join(tmpdir(), 'hf-failover-'));
 let lab = null;
@@ -73,6 +77,8 @@ const hosts = ['h1', 'h2', 'h3', 'h4', 'h5'];
 /** From one loss of power to the next, and to its return. Emulated guests boot for long. */
 const cycleSeconds = values.qemu ? 30 : 16;
 const bootSeconds = values.qemu ? 10 : 7;
+/** By then the leases from before a switch of the profile have run out. */
+const firstSeconds = 5;
 /** In one lab; more of them in further ones. */
 const mostInOneLab = 15;
 
@@ -84,10 +90,10 @@ async function crash() {
     // Each lab begins with another host, because the first one is its first master.
     const crashes = Array.from({ length: count }, (_, index) => ({
       host: hosts[(first / mostInOneLab + index) % hosts.length],
-      atSeconds: 2 + index * cycleSeconds,
+      atSeconds: firstSeconds + index * cycleSeconds,
     }));
     const result = await play('Hosts lose their power in turn', [
-      `duration: ${2 + count * cycleSeconds}s`,
+      `duration: ${firstSeconds + count * cycleSeconds}s`,
       `cluster: {hosts: ${hosts.length}, guest: ${guest}}`,
       'vms:',
       ...hosts.map((host, index) => {
@@ -95,6 +101,7 @@ async function crash() {
         return `  - {name: v${index + 1}, on: ${host}, memoryMiB: ${memoryMiB}, disks: [4MiB], components: [${components.join()}]}`;
       }),
       'steps:',
+      ...profileSteps,
       ...crashes.flatMap(({ host, atSeconds }) => [
         `  - {at: ${atSeconds}s, crash: ${host}}`,
         `  - {at: ${atSeconds + bootSeconds}s, boot: ${host}}`,
@@ -121,10 +128,11 @@ async function crash() {
       ? 'not seen'
       : `median ${seconds(median(list))}, worst ${seconds(Math.max(...list))}, of ${list.length}`;
   row(
-    'power loss of an ordinary host, to the start of the guest',
-    'median 4.5 s, worst of 20: 6 s',
-    text(took.ordinary),
+    'power loss of any host, to the running guest',
+    values.fast ? 'median under 2 s' : 'median 3.9 s',
+    text([...took.ordinary, ...took.master]),
   );
+  row('the same of an ordinary host', 'worst of 20: 6 s', text(took.ordinary));
   const more =
     took.ordinary.length === 0 || took.master.length === 0
       ? ''
@@ -135,25 +143,26 @@ async function crash() {
 
 async function many() {
   for (const count of values.vms.split(',').map(Number)) {
-    const watchedSeconds = 20 + Math.ceil(count / 6);
+    const watchedSeconds = 20 + Math.ceil(count / 20);
     const result = await play('A host with many VMs dies', [
       `duration: ${5 + watchedSeconds}s`,
       'cluster: {hosts: 4, guest: process}',
       'vms:',
       `  - {name: v, count: ${count}, on: h4, memoryMiB: 16, disks: [1MiB]}`,
       'steps:',
+      ...profileSteps,
       '  - {at: 5s, crash: h4}',
     ]);
     const took = result.recoveries.flatMap(({ failedAtMs, startedAtMs }) =>
       startedAtMs === null ? [] : [startedAtMs - failedAtMs],
     );
-    const inTime = took.filter((ms) => ms <= 15_000).length;
+    const inTime = took.filter((ms) => ms <= 12_000).length;
     const end =
       took.length < count ? `${took.length} in all` : `all after ${seconds(Math.max(...took))}`;
     row(
       `a host with ${count} process-guests dies: all run elsewhere`,
-      count === 500 ? 'within 15 s' : '(500 within 15 s)',
-      `${inTime} after 15 s, half after ${seconds(median(took))}, ${end}`,
+      count === 500 ? 'within 12 s' : '(500 within 12 s)',
+      `${inTime} after 12 s, half after ${seconds(median(took))}, ${end}`,
     );
   }
 }
@@ -220,6 +229,7 @@ async function load() {
       `cluster: {hosts: 6, guest: ${guest}}`,
       'vms:',
       `  - {name: v, count: ${count}, memoryMiB: ${memoryMiB}, disks: [4MiB]}`,
+      ...(values.fast ? ['steps:', ...profileSteps] : []),
     ],
     ['--guest-interval', '0'],
   );
@@ -265,7 +275,7 @@ try {
     .trim();
   const average = () => loadavg()[0].toFixed(1);
   console.log(
-    `commit ${commit}, ${cpus().length} processors, Node ${process.version}, guests: ${chosen.join() === 'migration' ? 'qemu' : guest}, load average ${average()}\n`,
+    `commit ${commit}, ${cpus().length} processors, Node ${process.version}, guests: ${chosen.join() === 'migration' ? 'qemu' : guest}, timing: ${values.fast ? 'fast' : 'default'}, load average ${average()}\n`,
   );
   console.log('| what | goal | measured |\n|---|---|---|');
   for (const name of chosen) {

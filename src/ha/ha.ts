@@ -563,6 +563,7 @@ class HaModule implements Ha {
     const { self, peer, clock, random, probe, storage } = this.#options;
     return new Master({
       disarm: () => this.#disarm.current,
+      level: this.#options.level,
       self,
       peer,
       clock,

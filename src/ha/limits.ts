@@ -26,6 +26,9 @@ export const haLimits = {
   startsAtMost: 16,
   /** A start that takes longer is slow. It counts from the order to the answer: lock, disks and process. */
   slowStartMs: 3000,
+  /** Standby guests per target, and how long one is kept after the lease should have expired. */
+  standbysPerHost: 16,
+  standbyKeptMs: 10_000,
   /** For how many VMs the lock is queried at once. */
   lockQueriesInFlight: 64,
   /** Timeout of `ha.start`; longer than a change of a record and the start of a process together. */

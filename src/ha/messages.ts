@@ -38,6 +38,8 @@ export interface HaMessages {
   'ha.canReach': Message<ReachQuestion, ReachQuestion>;
   /** A failure carries the runner's error code. */
   'ha.start': Message<StartOrder, StartAnswer>;
+  /** One way: launches a standby guest and keeps it for this time, or with 0 discards it. */
+  'ha.standby': Message<{ readonly vm: VmId; readonly forMs: number }>;
   /** Kills a hung guest. Refused if the guest is not hung. */
   'ha.endHung': Message<KillHungOrder>;
 

@@ -37,6 +37,7 @@ function commandLine(launch: MachineLaunch, files: RunFiles, image: BootImage | 
     ...['--append', image.append ?? ''],
     ...launch.disks.flatMap((disk) => diskArguments(launch, disk, files)),
     ...[...new Set([...launch.absentDisks, ...diskNames])].flatMap((name) => ['--slot', name]),
+    ...(launch.isStandby === true ? ['--wait-for', 'cont'] : []),
     ...(launch.incoming === undefined ? [] : ['--incoming', files.receiveSocket]),
   ];
 }

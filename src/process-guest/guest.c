@@ -11,7 +11,7 @@
  *
  * Usage: process-guest --qmp CHARDEV --port SOCKET --console FILE [--append KERNEL-LINE]
  *                      [--disk NAME SOCKET | --file NAME PATH | --rbd NAME CONF KEY-FILE USER POOL IMAGE]...
- *                      [--slot NAME]... [--incoming SOCKET]
+ *                      [--slot NAME]... [--incoming SOCKET] [--wait-for cont]
  * With an RBD image it waits for `cont`.
  * CHARDEV is written as for QEMU (socket,id=qmp,path=PATH,server=on,wait=off): the driver recognises its processes by
  * it.
@@ -708,6 +708,8 @@ int main(int argc, char **argv)
 		} else if (strcmp(option, "--incoming") == 0) {
 			incoming = listen_at(value);
 			migration.run_state = "inmigrate";
+		} else if (strcmp(option, "--wait-for") == 0) {
+			migration.run_state = prelaunch;
 		} else if (strcmp(option, "--slot") == 0 && slots_count < DISKS_MAX) {
 			snprintf(slots[slots_count++], NAME_BYTES, "%s", value);
 		} else if ((strcmp(option, "--disk") == 0 || strcmp(option, "--file") == 0) && i + 1 < argc) {

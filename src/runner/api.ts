@@ -112,6 +112,12 @@ export interface VmRunner {
   /** Takes the lock, opens the disks and starts the guest. Rejects with `lock-held`, `not-protected`, `inaccessible`,
    * `no-capacity`, `already-running`, `guest-failed`, ...; then nothing runs and the lock is released. */
   start(vm: VmId, options: StartOptions): Promise<Epoch>;
+  /** Processes that are launched ahead of a start by HA, and run nothing until then. A host may decline. */
+  readonly standbys?: {
+    /** The guest is discarded after this time unless a start has taken it. */
+    prepare(vm: VmId, forMs: number): void;
+    discard(vm: VmId): Promise<void>;
+  };
   /** Kills a hung guest, as if it had crashed. Rejects with `conflict`, and does nothing, if the guest is not hung (any
    * more) or has another epoch. */
   killHung(vm: VmId, epoch: Epoch): Promise<void>;

@@ -45,6 +45,11 @@ export class GuestDisks {
     });
   }
 
+  /** See `ParkedDisks.openAll`. */
+  openAllParked(entry: LocalVm, parked: ParkedDisks): Promise<OpenDisks | null> {
+    return parked.openAll({ epoch: entry.epoch, onWritesLost: () => this.#writesLost(entry) });
+  }
+
   /** Opens the disks of a guest that has migrated here, in `entry.reopening`. */
   openParked(entry: LocalVm, parked: ParkedDisks): void {
     const options = { epoch: entry.epoch, onWritesLost: () => this.#writesLost(entry) };

@@ -40,6 +40,7 @@ import { prepareRestart } from './prepare-restart.ts';
 import { createPathProvider } from './providers/path-provider.ts';
 import { createStoreProvider } from './providers/store-provider.ts';
 import { Admission } from './start/admission.ts';
+import { Standbys } from './start/standbys.ts';
 import { Starter } from './start/start.ts';
 import { closeRelays, Teardown } from './teardown.ts';
 
@@ -71,13 +72,14 @@ export function createRunner(context: RunnerContext): Runner {
     guestEvents,
     onPoweredOn: poweredOn.emit,
   };
-  const starter = new Starter(context, { ...shared, admission });
+  const standbys = new Standbys(context, vms, admission);
+  const starter = new Starter(context, { ...shared, admission, standbys });
   const diskMoves = new DiskMoves(context, shared);
   const diskResizes = new DiskResizes(context, vms, writers);
   const adopter = new Adopter(context, { ...shared, diskMoves, diskResizes });
   const powerOff = new PowerOff(context, { vms, teardown, recorder });
   const outgoing = new OutgoingMigrations(context, vms, fencing);
-  const incoming = new IncomingMigrations(context, { ...shared, admission });
+  const incoming = new IncomingMigrations(context, { ...shared, admission, standbys });
   storage.onLease(fencing);
   context.storages.onChange(() => vms.notify());
 
@@ -87,6 +89,7 @@ export function createRunner(context: RunnerContext): Runner {
     providers: { store: createStoreProvider(storage), paths },
     imageWriters: writers,
     start: (vm, options) => starter.start(vm, options),
+    standbys,
     async stopVm(vm, { force }) {
       await (outgoing.interrupt(vm, 'the VM is being stopped') ?? incoming.pending(vm));
       const entry = vms.get(vm);
@@ -148,7 +151,7 @@ export function createRunner(context: RunnerContext): Runner {
       const why = `the daemon of ${self} is stopping`;
       await Promise.all([outgoing.stop(), incoming.refuse(why, Number.POSITIVE_INFINITY)]);
       vms.close();
-      await starter.drain();
+      await Promise.all([starter.drain(), standbys.discardAll()]);
       for (const entry of vms.all()) entry.guest?.detach();
       const open = [...vms.all()].flatMap((entry) => entry.disks ?? []);
       await Promise.allSettled([

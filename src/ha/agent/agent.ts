@@ -46,6 +46,12 @@ export function serveMasterRequests(options: {
     return { epoch: await runner.start(vm, { byHa: true, proof }) };
   });
 
+  peer.on('ha.standby', (from, { vm, forMs }) => {
+    if (options.master() !== from) return;
+    if (forMs > 0) runner.standbys?.prepare(vm, forMs);
+    else void runner.standbys?.discard(vm);
+  });
+
   forMaster('ha.endHung', async ({ vm, epoch }) => {
     await runner.killHung(vm, epoch);
     return null;

@@ -134,6 +134,8 @@ interface LockHistory {
   renewedAtMs: number;
   /** A host in another partition keeps renewing the lease. */
   isHeldElsewhere: boolean;
+  /** When the lease of a silent holder will have expired, by the last answer; null after any other answer. */
+  expiresAtMs: number | null;
 }
 
 /** What the attempts to place the VM have shown so far. */
@@ -158,6 +160,8 @@ interface PlacementHistory {
   reachTimeouts: number;
   /** Since when the VM has been blocked by its start dependencies; null if it is not. */
   blockedSinceMs: number | null;
+  /** The target that was asked for a standby guest, until a start is ordered or that request is withdrawn. */
+  standbyOn: HostId | null;
 }
 
 /** Which hosts can reach the VM's objects (`hosts`), of those that answered. */
@@ -180,6 +184,7 @@ export class Entry {
     liveAnswers: 0,
     renewedAtMs: Number.NEGATIVE_INFINITY,
     isHeldElsewhere: false,
+    expiresAtMs: null,
   };
   readonly placement: PlacementHistory = {
     tried: new Map(),
@@ -191,6 +196,7 @@ export class Entry {
     reach: null,
     reachTimeouts: 0,
     blockedSinceMs: null,
+    standbyOn: null,
   };
   /** What users have been told, so that no event is repeated. */
   readonly reported = { failure: false, waitText: '' };

@@ -25,6 +25,7 @@ import { LockWait } from './lock-wait.ts';
 import { Outbox } from './outbox.ts';
 import { progressOf } from './progress.ts';
 import { RestartList } from './restart-list.ts';
+import { StandbyOrders } from './standbys.ts';
 import { StartOutcomes } from './start-outcomes.ts';
 import { StartThrottle } from './start-throttle.ts';
 import { WaitList } from './wait-list.ts';
@@ -39,6 +40,7 @@ export class Failover {
   readonly #restartList: RestartList;
   readonly #lockWait: LockWait;
   readonly #starts: StartOutcomes;
+  readonly #standbys: StandbyOrders;
   #hasStorageChanged = false;
 
   constructor(world: World, leaseDurationMs: () => number, random: Random, log: Log, probe: Probe) {
@@ -53,6 +55,7 @@ export class Failover {
     this.#restartList = new RestartList(context, this.#waitList, throttle);
     this.#lockWait = new LockWait(context, this.#waitList, this.#restartList);
     this.#starts = new StartOutcomes(context, this.#waitList, this.#restartList, throttle);
+    this.#standbys = new StandbyOrders(context, this.#restartList);
   }
 
   // ---- input --------------------------------------------------------------------------------------
@@ -126,6 +129,7 @@ export class Failover {
       this.#settleAndQueryLocks(nowMs);
       if (mayPlace) this.#restartList.placeAll(nowMs);
     }
+    this.#standbys.advance(nowMs, mayPlace);
     for (const save of this.#attempts.toSave(nowMs)) this.#outbox.push({ kind: 'save', save });
     return this.#outbox.take();
   }

@@ -30,6 +30,8 @@ export interface Disarm {
 export interface World {
   /** Null or absent: HA is armed. */
   disarm?(): Disarm | null;
+  /** False or absent: the cluster's feature level is too low for standby guests. */
+  allowsStandbys?(): boolean;
   accessibility(vms: readonly VmId[]): ReadonlyMap<VmId, Accessibility>;
   /** The lock as the directory has it, which may lag. */
   lock(vm: VmId): LockView | null;
@@ -84,6 +86,8 @@ export type Action =
       /** The last answer of the voters: the lock is free. */
       readonly lock: LockStatus;
     }
+  /** `forMs` 0: discard it. */
+  | { readonly kind: 'standby'; readonly vm: VmId; readonly host: HostId; readonly forMs: number }
   | { readonly kind: 'save'; readonly save: AttemptsToSave }
   | { readonly kind: 'note'; readonly note: Note };
 

@@ -43,6 +43,7 @@ export class LockWait {
     const { entries } = this.#context;
     const entry = entries.get(vm);
     if (entry?.stage.name !== 'asking') return; // the answer is no longer needed
+    entry.lock.expiresAtMs = null;
     if (!answer.ok) this.#queryFailed(entry, answer, nowMs);
     else if (!answer.status.isProtected) entries.dismiss(entry, 'it was powered off', nowMs);
     else if (answer.status.remainingMs <= 0) this.#lockIsFree(entry, answer.status, nowMs);
@@ -89,7 +90,10 @@ export class LockWait {
     const isHeld = isElsewhere && isFresh && entry.lock.liveAnswers > 1; // renewed since the first answer
     entry.lock.isHeldElsewhere = isHeld;
     entry.lock.renewedAtMs = nowMs + Math.min(status.remainingMs - leaseDurationMs, 0);
-    if (lock?.holderIs === 'silent') this.#reportFailure(entry, nowMs);
+    if (lock?.holderIs === 'silent') {
+      entry.lock.expiresAtMs = nowMs + status.remainingMs;
+      this.#reportFailure(entry, nowMs);
+    }
     const holder = status.holder ?? 'its last holder';
     const text = isHeld
       ? `it is running on ${holder}, in another partition`

@@ -165,14 +165,12 @@ export class RestartList {
     if (displaced !== null) this.add(entry, displaced.freeLock, nowMs, 'capacity is available');
     if (entry.stage.name !== 'restart') return;
     const listed = { entry, freeLock: entry.stage.freeLock };
+    const isFailing = this.#throttle.isFailing(planned);
+    if (entry.placement.standbyOn === planned && !open.has(planned) && !isFailing) return;
     // The throttle delays a start and does not override the VM's rules, unless the starts on that host do not succeed.
     const target = open.has(planned)
       ? planned
-      : plan.alternative(
-          entry.vm,
-          this.#plan.allowedAmong(entry, open),
-          !this.#throttle.isFailing(planned),
-        );
+      : plan.alternative(entry.vm, this.#plan.allowedAmong(entry, open), !isFailing);
     if (target === null) return; // it keeps its turn and its `reach`
     if (isFresh(entry.placement.reach, nowMs)) this.#orderStart(listed, target, round);
     else round.toAsk.push(listed);

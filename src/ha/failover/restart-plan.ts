@@ -140,7 +140,8 @@ export class RestartPlan {
     entries.forEachInOrder((entry) => {
       const hosts = vms.get(entry)?.hosts;
       if (hosts === undefined) return;
-      const { vm, cpus, memoryBytes, prefer, affinity } = entry.candidate;
+      const { vm, cpus, memoryBytes, affinity } = entry.candidate;
+      const prefer = entry.candidate.prefer ?? entry.placement.standbyOn;
       const history = { failedHosts: attempts.failedHosts(vm), dataHosts: world.dataHosts(vm) };
       demands.set(entry, { vm, cpus, memoryBytes, hosts, prefer, affinity, ...history });
     });

@@ -49,6 +49,8 @@ interface MasterOptions {
   readonly timings: () => FailoverTimings;
   /** Null: HA is armed. */
   readonly disarm: () => Disarm | null;
+  /** The cluster's feature level. */
+  readonly level: () => number;
   /** The term for which this master was elected. */
   readonly term: Term;
   /** When this host entered that election. */
@@ -107,6 +109,7 @@ export class Master {
         accessibility: (vms) => this.#images.narrow(vmAccess.accessibility(vms)),
         lock: (vm) => this.#lock(vm),
         disarm: options.disarm,
+        allowsStandbys: () => options.level() >= 2,
         targets: () => targets.list(clock.now(), self),
         dataHosts: (vm) => vmAccess.vm(vm)?.dataHosts ?? [],
         condition: (host) => this.#condition(host),
@@ -282,6 +285,11 @@ export class Master {
         return this.#askReach(action);
       case 'start':
         return this.#start(action);
+      case 'standby':
+        return this.#peer.send(action.host, 'ha.standby', {
+          vm: action.vm,
+          forMs: action.forMs,
+        });
       case 'save':
         return void this.#saveAttempts(action.save);
       case 'note':

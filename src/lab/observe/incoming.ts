@@ -1,4 +1,4 @@
-// Tells when a process that was started to receive a migration becomes an instance of its VM. Until then its processors
+// Tells when a process that was started to receive a migration, or with its processors stopped, becomes an instance of its VM. Until then its processors
 // have never run, and the kernel does not show that. Either of two signs is enough: the guest prints on its console, or
 // its host has recorded the activation, which it does before it starts the processors.
 
@@ -8,6 +8,10 @@ import { readOrNull } from '../infra/processes.ts';
 
 export function isIncoming(args: readonly string[]): boolean {
   return args.includes('-incoming') || args.includes('--incoming');
+}
+
+export function startsStopped(args: readonly string[]): boolean {
+  return args.includes('-S') || args.includes('--wait-for');
 }
 
 export class IncomingGuest {

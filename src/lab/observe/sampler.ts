@@ -12,7 +12,7 @@ import {
   readArguments,
   readStat,
 } from '../infra/processes.ts';
-import { IncomingGuest, isIncoming } from './incoming.ts';
+import { IncomingGuest, isIncoming, startsStopped } from './incoming.ts';
 import type { Change, InstanceState } from './instances.ts';
 
 /** How long a new process is re-examined: just after a fork it shows its parent's command line. */
@@ -116,9 +116,9 @@ export class Sampler {
     if (vm === null) return { guest: null };
     for (const [folder, host] of this.#watched.hosts) {
       if (!mentions(args, folder)) continue;
-      if (!isIncoming(args)) return { guest: { vm, host } };
       const incoming = new IncomingGuest(join(folder, 'run', vm));
-      return { guest: { vm, host, hasMigratedIn: true }, incoming };
+      if (isIncoming(args)) return { guest: { vm, host, hasMigratedIn: true }, incoming };
+      return { guest: { vm, host }, ...(startsStopped(args) ? { incoming } : {}) };
     }
     return { guest: null };
   }

@@ -21,6 +21,7 @@ import type { LocalVm, LocalVms } from '../local-vms.ts';
 import type { Admission } from '../start/admission.ts';
 import { StartCancellation } from '../start/cancellation.ts';
 import { launchOf } from '../start/launch.ts';
+import type { Standbys } from '../start/standbys.ts';
 import type { Teardown } from '../teardown.ts';
 import type { Commit, Preparation, Prepared } from './messages.ts';
 import { Abort } from './waiting.ts';
@@ -33,6 +34,7 @@ const unlistedMs = 100;
 export interface TargetParts {
   readonly vms: LocalVms;
   readonly admission: Admission;
+  readonly standbys: Standbys;
   readonly writers: ImageWriters;
   readonly teardown: Teardown;
   readonly fencing: Fencing;
@@ -142,6 +144,7 @@ export class MigrationTarget {
       const text = `${self} runs its guests with ${guests.accelerator}, and ${from} with ${accelerator}`;
       throw new HoldfastError('conflict', text);
     }
+    await this.#parts.standbys.makeWayFor(vm);
     await admission.assertResources(view);
     const parked = await storage.parkDisks(vm, disks);
     this.#parked = parked;

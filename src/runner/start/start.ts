@@ -18,10 +18,11 @@ import type { Fencing } from '../fencing.ts';
 import type { GuestDisks } from '../guest-disks.ts';
 import type { GuestEvents } from '../guest-events.ts';
 import type { LocalVm, LocalVms } from '../local-vms.ts';
-import type { Teardown } from '../teardown.ts';
+import { closeDisks, type Teardown } from '../teardown.ts';
 import type { Admission } from './admission.ts';
 import { StartCancellation } from './cancellation.ts';
 import { launchOf } from './launch.ts';
+import type { Standby, Standbys } from './standbys.ts';
 
 /** How long a stopping daemon waits for starts in progress. */
 const drainTimeoutMs = 10_000;
@@ -29,6 +30,7 @@ const drainTimeoutMs = 10_000;
 interface Parts {
   readonly vms: LocalVms;
   readonly admission: Admission;
+  readonly standbys: Standbys;
   readonly writers: ImageWriters;
   readonly teardown: Teardown;
   readonly fencing: Fencing;
@@ -85,9 +87,10 @@ export class Starter {
 
   async #start(vm: VmId, options: StartOptions): Promise<Epoch> {
     const { storage } = this.#context;
-    const { vms, admission, disks, fencing, teardown } = this.#parts;
+    const { vms, admission, standbys, fencing, teardown } = this.#parts;
     const start = this.#admit(vm, options);
     const { entry, view, cancellation } = start;
+    const standby = standbys.take(vm);
     let epoch: Epoch | null = null;
     try {
       await admission.assertResources(view);
@@ -104,15 +107,9 @@ export class Starter {
       }
 
       cancellation.assertMay('openDisks');
-      entry.disks = await disks.open(entry);
-      await recordAbsentDisks(this.#context, { vm, name: view.name, epoch }, entry.disks.missing);
-
-      // Changes to disks and the CD-ROM drive take effect at once, so these come from the current record.
-      const spec = { ...entry.spec, disks: (storage.vm(vm) ?? view).spec.disks };
-      const usesCeph = rbdDisks(spec.disks).length + this.#parts.writers.listed(vm).length > 0;
-      const guest = usesCeph
-        ? await this.#launchOnCeph(start, epoch, spec, entry.disks)
-        : await this.#launch(start, epoch, spec, entry.disks);
+      const guest =
+        (standby === null ? null : await this.#beginStandby(start, epoch, standby)) ??
+        (await this.#openAndLaunch(start, epoch));
 
       const deadlineMs = this.#run(start, epoch, guest);
       if (deadlineMs === null) await fencing.pause(entry);
@@ -123,6 +120,7 @@ export class Starter {
         fencing.queueResume(entry);
       }
     } catch (error) {
+      await standby?.discard();
       await teardown.run(entry, epoch).catch(() => {
         vms.step(entry, 'teardown after a failed start', () => teardown.run(entry, epoch));
       });
@@ -149,13 +147,64 @@ export class Starter {
     return { entry, view, cancellation };
   }
 
-  #launch(
-    { view, cancellation }: Start,
-    epoch: Epoch,
-    spec: VmSpec,
-    disks: OpenDisks,
-  ): Promise<Guest> {
-    const { storage, guests, storages, probe } = this.#context;
+  /** Changes to disks and the CD-ROM drive take effect at once, so these come from the current record. */
+  #specOf({ entry, view }: Start): VmSpec {
+    const { disks } = (this.#context.storage.vm(view.vm) ?? view).spec;
+    return { ...(entry.spec ?? view.activeSpec), disks };
+  }
+
+  async #openAndLaunch(start: Start, epoch: Epoch): Promise<Guest> {
+    const { disks, standbys, writers } = this.#parts;
+    const { entry, view } = start;
+    const { vm, name } = view;
+    await standbys.makeWayFor(vm);
+    entry.disks = await disks.open(entry);
+    await recordAbsentDisks(this.#context, { vm, name, epoch }, entry.disks.missing);
+    const spec = this.#specOf(start);
+    const usesCeph = rbdDisks(spec.disks).length + writers.listed(vm).length > 0;
+    return usesCeph
+      ? this.#launchOnCeph(start, epoch, spec, entry.disks)
+      : this.#launch(start, epoch, spec, entry.disks);
+  }
+
+  /** Lets the standby guest run once all its disks are fenced and its guard has the lease's deadline. Null: it does not
+   * fit this start, and nothing is left of it. */
+  async #beginStandby(start: Start, epoch: Epoch, standby: Standby): Promise<Guest | null> {
+    const { disks, writers } = this.#parts;
+    const { entry, view } = start;
+    const spec = this.#specOf(start);
+    const hasWriters = writers.listed(view.vm).length > 0; // of images that it had before
+    const parked = hasWriters ? null : await standby.disksFor(epoch, spec);
+    entry.disks = parked === null ? null : await disks.openAllParked(entry, parked);
+    const isSame = JSON.stringify(spec) === JSON.stringify(this.#specOf(start));
+    const deadlineMs = entry.disks !== null && isSame ? this.#deadlineToLaunch(start, epoch) : null;
+    const guest = deadlineMs === null ? null : standby.release();
+    if (deadlineMs === null || guest === null) {
+      await standby.discard();
+      await closeDisks(entry);
+      return null;
+    }
+    entry.guest = guest; // from here on a lapse pauses it, and the teardown of a failed start kills it
+    await guest.resume(deadlineMs);
+    start.cancellation.assertMay('run');
+    await guest.begin?.();
+    return guest;
+  }
+
+  #launch(start: Start, epoch: Epoch, spec: VmSpec, disks: OpenDisks): Promise<Guest> {
+    const { guests, storages } = this.#context;
+    const deadlineMs = this.#deadlineToLaunch(start, epoch);
+    return guests.start({
+      vm: start.view.vm,
+      epoch,
+      ...launchOf(spec, disks, storages),
+      deadlineMs,
+    });
+  }
+
+  /** Throws unless the guest may run now. Do not await anything between this call and passing the deadline on. */
+  #deadlineToLaunch({ view, cancellation }: Start, epoch: Epoch): number {
+    const { storage, probe } = this.#context;
     const { vm, name } = view;
     const deadlineMs = storage.leaseDeadline(vm);
     if (deadlineMs === null) {
@@ -163,7 +212,7 @@ export class Starter {
     }
     probe.reached({ at: 'guest.starting', vm, epoch });
     cancellation.assertMay('launch');
-    return guests.start({ vm, epoch, ...launchOf(spec, disks, storages), deadlineMs });
+    return deadlineMs;
   }
 
   /** Fences the former writers of the VM's images, and lets the guest begin only when the record lists its clients. */

@@ -109,8 +109,8 @@ export class Machine {
   readonly disk: VirtualDisk;
   readonly devices: readonly VirtualDevice[];
   readonly guests = new Map<VmId, VirtualGuest>();
-  /** Guests that wait for their memory from another host, and have never run here. */
-  readonly incoming = new Map<VirtualGuest, StreamReceiver>();
+  /** Guests that wait for their memory from another host or for a start by HA, and have never run here. */
+  readonly incoming = new Map<VirtualGuest, StreamReceiver | null>();
   readonly #hypervisor: Hypervisor;
   readonly #diskUsers = new Set<DiskUser>();
   /** The daemon, once it is up. */

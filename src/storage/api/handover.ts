@@ -19,6 +19,9 @@ export interface ParkedDisks {
   /** Opens all disks at once behind their exports. Resolves after one attempt each; those that fail are retried, while
    * their requests wait. Rejects with `fenced`, and then the exports are closed. */
   open(options: Pick<OpenDisksOptions, 'epoch' | 'onWritesLost'>): Promise<OpenDisks>;
+  /** Like `open`, but all or nothing. Resolves with null, and then the exports are closed, if a disk cannot be opened now,
+   * or the VM's disks are not those that were parked. */
+  openAll(options: Pick<OpenDisksOptions, 'epoch' | 'onWritesLost'>): Promise<OpenDisks | null>;
   /** Only for disks that are not to be opened. */
   close(): Promise<void>;
 }

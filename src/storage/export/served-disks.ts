@@ -93,6 +93,7 @@ export function createServedDisks(options: DiskOpenerOptions): ServedDisks {
 
   async function park(record: NamespaceRecord, names: readonly string[]): Promise<ParkedDisks> {
     const parked = new Map<string, ParkedExport>();
+    const sizes = new Map(record.disks.map((id) => [id, options.directory.disk(id)?.sizeBytes]));
     const close = async () => {
       closers.delete(close);
       for (const { server } of parked.values()) await server.close();
@@ -110,6 +111,18 @@ export function createServedDisks(options: DiskOpenerOptions): ServedDisks {
         closers.delete(close);
         // The source has flushed all that this guest wrote, so a replica that lost unflushed writes does not concern it.
         return open(record, { ...wanted, guestRuns: false, parked });
+      },
+      async openAll(wanted) {
+        const current = options.directory.namespace(record.vm);
+        if (current === null || current.disks.join() !== record.disks.join()) {
+          return close().then(() => null);
+        }
+        closers.delete(close);
+        const opened = await open(current, { ...wanted, guestRuns: false, parked });
+        const asParked = exported
+          .get(record.vm)
+          ?.exports.filter(({ disk }) => disk.sizeBytes === sizes.get(disk.object));
+        return asParked?.length === current.disks.length ? opened : opened.close().then(() => null);
       },
       close,
     };

@@ -56,7 +56,7 @@ export class VirtualGuest implements DiskWriter {
   readonly #process: Process;
   readonly #disks: AttachedDisk[];
   readonly #images = new Map<string, GuestImage>();
-  /** A guest with disks on Ceph has opened them, and waits for `begin`. */
+  /** It waits for `begin`: a standby guest, or one that has opened its disks on Ceph. */
   #isHeld = false;
   #isFrozenWithGuard = false;
   #state: Guest['state'] = 'running';
@@ -86,7 +86,7 @@ export class VirtualGuest implements DiskWriter {
     this.#cpus = launch.cpus;
     this.#busyBeforeMs = surroundings.load.busyMs(surroundings.time.now());
     this.hasMigratedIn = isIncoming;
-    this.#isIncoming = isIncoming;
+    this.#isIncoming = isIncoming || launch.isStandby === true;
     this.#with = surroundings;
     this.#process = new Process(surroundings.time, surroundings.clock);
     this.#disks = launch.disks
@@ -110,7 +110,7 @@ export class VirtualGuest implements DiskWriter {
       this.#images.get(name)?.session.close();
       this.#images.delete(name);
     });
-    this.#isHeld = !isIncoming && this.#images.size > 0;
+    this.#isHeld = !isIncoming && (this.#images.size > 0 || launch.isStandby === true);
     if (!isIncoming && !this.#isHeld) this.#program.boot();
   }
 
@@ -134,6 +134,10 @@ export class VirtualGuest implements DiskWriter {
   begin(): void {
     if (!this.#isHeld) return;
     this.#isHeld = false;
+    if (this.#isIncoming && this.#state !== 'exited') {
+      this.#isIncoming = false;
+      this.#with.changed(this);
+    }
     const boot = () => {
       this.#useImages();
       this.#program.boot();
@@ -256,7 +260,8 @@ export class VirtualGuest implements DiskWriter {
   }
 
   resume(deadlineMs: number): void {
-    if (this.#state !== 'paused' || deadlineMs <= this.#with.clock.now()) return;
+    const isStandby = this.#isHeld && this.#isIncoming && this.#state === 'running';
+    if ((this.#state !== 'paused' && !isStandby) || deadlineMs <= this.#with.clock.now()) return;
     this.#isFrozenWithGuard = false;
     this.#deadlineMs = deadlineMs;
     this.#enter('running');

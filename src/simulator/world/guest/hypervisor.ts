@@ -15,7 +15,7 @@ import { StreamReceiver, StreamSender } from './migration.ts';
 /** The part of `Machine` that the driver reads. Tests change it at any time. */
 interface GuestHost {
   readonly guests: Map<VmId, VirtualGuest>;
-  readonly incoming: Map<VirtualGuest, StreamReceiver>;
+  readonly incoming: Map<VirtualGuest, StreamReceiver | null>;
   readonly cpus: number;
   readonly memoryBytes: number;
   readonly capabilities: HostCapabilities;
@@ -123,7 +123,8 @@ export class Hypervisor {
     if (launch.deadlineMs <= surroundings.clock.now())
       return failure(launch, 'is past its deadline');
     const guest = new VirtualGuest(surroundings, launch, request !== null);
-    if (request === null) {
+    if (launch.isStandby === true) incoming.set(guest, null);
+    else if (request === null) {
       guests.set(launch.vm, guest);
       surroundings.changed(guest);
     } else if (request.machine === guest.hardware) {
@@ -140,8 +141,8 @@ export class Hypervisor {
     const world = this.#world;
     const send = (sent: VirtualGuest, { target, endpoint, ...limits }: OutgoingRequest) => {
       const receivers = [...world.machine(target).incoming.values()];
-      const receiver = receivers.find((one) => one.endpoint === endpoint);
-      if (receiver === undefined) {
+      const receiver = receivers.find((one) => one?.endpoint === endpoint) ?? null;
+      if (receiver === null) {
         throw new HoldfastError('guest-failed', `${target} does not accept the stream`);
       }
       const isLinked = () => world.isLinked(target);
@@ -150,7 +151,7 @@ export class Hypervisor {
         limits,
       );
     };
-    const receiver = this.#host.incoming.get(guest);
+    const receiver = this.#host.incoming.get(guest) ?? undefined;
     return new GuestHandle(guest, daemon, receiver === undefined ? { send } : { send, receiver });
   }
 }

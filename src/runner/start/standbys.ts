@@ -1,0 +1,173 @@
+// Standby guests: the process of a VM that HA is about to restart here, launched while the failed host's lease runs out.
+// Its processors are stopped and its exports are parked, so it is no instance of the VM, and may be discarded at any
+// time. Only a start that has the lock uses it. See "Standby guests" in docs/internals/protocols/ha.md.
+
+import type { Epoch, VmId } from '../../model/ids.ts';
+import { guestDevicesNeed } from '../../model/vm/machine-settings.ts';
+import { objectDisks, type VmSpec } from '../../model/vm/vm.ts';
+import type { Timer } from '../../ports/clock.ts';
+import type { Guest } from '../../ports/guests.ts';
+import type { ParkedDisks, VmView } from '../../storage/api/storage.ts';
+import type { RunnerContext } from '../context.ts';
+import type { LocalVms } from '../local-vms.ts';
+import type { Admission } from './admission.ts';
+import { launchOf } from './launch.ts';
+
+/** The guard's deadline until the start replaces it. It only stops a process that a dead daemon has left behind. */
+const guardedForMs = 60_000;
+
+/** The process must neither read nor open a disk before it runs. So it cannot have a disk at a path or on Ceph, UEFI
+ * variables or a TPM, nor any need that is not listed here. */
+const harmlessNeeds: readonly string[] = [guestDevicesNeed];
+
+function allowsStandby({ spec, needs }: VmView): boolean {
+  return (
+    objectDisks(spec.disks).length === spec.disks.length &&
+    needs.every((need) => harmlessNeeds.includes(need))
+  );
+}
+
+export class Standby {
+  readonly memoryBytes: number;
+  readonly #context: RunnerContext;
+  readonly #view: VmView;
+  /** The epoch that the next lock will have, unless another host takes one first. */
+  readonly #epoch: Epoch;
+  /** Never rejects. */
+  readonly #launching: Promise<void>;
+  #parked: ParkedDisks | null = null;
+  #guest: Guest | null = null;
+  #discarding: Promise<void> | null = null;
+
+  constructor(context: RunnerContext, admission: Admission, view: VmView) {
+    this.#context = context;
+    this.#view = view;
+    this.#epoch = (view.lock.epoch + 1) as Epoch;
+    this.memoryBytes = view.spec.memoryBytes;
+    this.#launching = this.#launch(admission).catch((error: unknown) => {
+      context.log.debug(`${view.name}: no standby guest: ${String(error)}`, { vm: view.vm });
+    });
+  }
+
+  /** The parked disks, if the guest is what a start with this lock and specification would launch; otherwise null. */
+  async disksFor(epoch: Epoch, spec: VmSpec): Promise<ParkedDisks | null> {
+    await this.#launching;
+    const isSame =
+      epoch === this.#epoch && JSON.stringify(spec) === JSON.stringify(this.#view.spec);
+    return isSame && this.#isUsable() ? this.#parked : null;
+  }
+
+  /** Hands the guest over, for a start that has opened the parked disks; null if it is not usable any more. */
+  release(): Guest | null {
+    if (!this.#isUsable()) return null;
+    this.#discarding = Promise.resolve();
+    return this.#guest;
+  }
+
+  /** Does nothing after `release`. Never rejects. */
+  discard(): Promise<void> {
+    this.#discarding ??= (async () => {
+      await this.#launching;
+      await this.#kill();
+      await this.#parked?.close().catch((error: unknown) => this.#context.log.debug(String(error)));
+    })();
+    return this.#discarding;
+  }
+
+  #isUsable(): boolean {
+    return this.#discarding === null && this.#guest?.state === 'running';
+  }
+
+  async #launch(admission: Admission): Promise<void> {
+    const { storage, guests, storages, clock, log } = this.#context;
+    const { vm, name, spec } = this.#view;
+    await admission.assertResources(this.#view);
+    const names = spec.disks.map((disk) => disk.name);
+    this.#parked = await storage.parkDisks(vm, names);
+    if (this.#discarding !== null) return;
+    this.#guest = await guests.start({
+      ...launchOf(spec, { disks: this.#parked.disks, missing: [] }, storages),
+      ...{ vm, epoch: this.#epoch, deadlineMs: clock.now() + guardedForMs, isStandby: true },
+    });
+    log.debug(`${name}: its standby guest is ready`, { vm });
+  }
+
+  /** Waits for one attempt only: a start that holds the VM's lock may be waiting. */
+  async #kill(): Promise<void> {
+    const { clock, log, timings } = this.#context;
+    await this.#guest?.kill().catch((error: unknown) => {
+      log.warn(`${this.#view.name}: cannot kill its standby guest: ${String(error)}`);
+      clock.after(timings.changeTimeoutMs, () => void this.#kill());
+    });
+  }
+}
+
+/** The standby guests that no start has taken. They reserve no memory: they yield it to any real guest. */
+export class Standbys {
+  readonly #context: RunnerContext;
+  readonly #vms: LocalVms;
+  readonly #admission: Admission;
+  /** An entry stays until its guest and its exports are gone. */
+  readonly #all = new Map<VmId, { readonly standby: Standby; readonly expiry: Timer }>();
+
+  constructor(context: RunnerContext, vms: LocalVms, admission: Admission) {
+    this.#context = context;
+    this.#vms = vms;
+    this.#admission = admission;
+  }
+
+  /** See `VmRunner.standbys`. */
+  prepare(vm: VmId, forMs: number): void {
+    if (this.#all.has(vm) || this.#vms.isClosed) return;
+    const view = this.#admitted(vm);
+    if (view === null || !allowsStandby(view) || view.spec.memoryBytes > this.#freeBytes()) return;
+    const standby = new Standby(this.#context, this.#admission, view);
+    const expiry = this.#context.clock.after(forMs, () => void this.discard(vm));
+    this.#all.set(vm, { standby, expiry });
+  }
+
+  /** The caller must release or discard it. */
+  take(vm: VmId): Standby | null {
+    const known = this.#all.get(vm);
+    known?.expiry.cancel();
+    this.#all.delete(vm);
+    return known?.standby ?? null;
+  }
+
+  async discard(vm: VmId): Promise<void> {
+    const known = this.#all.get(vm);
+    if (known === undefined) return;
+    known.expiry.cancel();
+    await known.standby.discard();
+    if (this.#all.get(vm) === known) this.#all.delete(vm);
+  }
+
+  async discardAll(): Promise<void> {
+    await Promise.all([...this.#all.keys()].map((vm) => this.discard(vm)));
+  }
+
+  /** Call it before a guest of this VM is launched, once its memory is reserved. */
+  async makeWayFor(vm: VmId): Promise<void> {
+    await this.discard(vm);
+    for (const other of [...this.#all.keys()].reverse()) {
+      if (this.#freeBytes() >= 0) return;
+      await this.discard(other);
+    }
+  }
+
+  #admitted(vm: VmId): VmView | null {
+    try {
+      this.#context.requireLevel(2, 'A standby guest');
+      return this.#admission.admit(vm);
+    } catch (error) {
+      this.#context.log.debug(`no standby guest: ${String(error)}`, { vm });
+      return null;
+    }
+  }
+
+  #freeBytes(): number {
+    let bytes = this.#context.guests.capacity().memoryBytes - this.#vms.usedMemoryBytes();
+    for (const { standby } of this.#all.values()) bytes -= standby.memoryBytes;
+    return bytes;
+  }
+}

@@ -1,0 +1,51 @@
+// The guest that a target launches while a silent host's lease runs out: when it is used, and when it is discarded.
+
+import { expect, it } from 'vitest';
+import { MiB, QuietCluster } from '../maintenance/fixture.ts';
+
+/** host-3 runs the VM and is cut off. Resolves when another host has a standby guest. */
+async function withStandby() {
+  const cluster = await QuietCluster.started({ hosts: 3 });
+  await cluster.runVm('web', 3);
+  await cluster.run(3000);
+  cluster.world.isolate('both', 'host-3');
+  const find = () => cluster.world.machines.find(({ incoming }) => incoming.size > 0);
+  await cluster.until(() => find() !== undefined, 3000, 10);
+  const target = find() as NonNullable<ReturnType<typeof find>>;
+  const [standby] = target.incoming.keys();
+  return { cluster, target, standby };
+}
+
+it('becomes the guest of the restart, under the deadline of its lease', async () => {
+  const { cluster, target, standby } = await withStandby();
+  expect([standby?.hasRead, standby?.isHeld]).toEqual([false, true]);
+  await cluster.untilOn('web', target.name);
+  expect(target.guest('web')).toBe(standby);
+  target.killDaemon();
+  await cluster.run(3100);
+  expect(standby?.state).toBe('paused');
+});
+
+it('is discarded with its exports when the old host returns', async () => {
+  const { cluster, target, standby } = await withStandby();
+  cluster.world.heal('both');
+  await cluster.run(2000);
+  expect([standby?.state, target.streams.paths]).toEqual(['exited', []]);
+  expect([cluster.running('web'), cluster.boots('web')]).toEqual([['host-3'], 1]);
+});
+
+it('is replaced if the definition has changed meanwhile', async () => {
+  const { cluster, target, standby } = await withStandby();
+  await cluster.wait(cluster.at(1).changeVm('web', { memoryBytes: 128 * MiB }));
+  await cluster.untilOn('web', target.name);
+  expect([standby?.state, standby?.hasRead]).toEqual(['exited', false]);
+  expect(target.guest('web')?.memoryBytes).toBe(128 * MiB);
+});
+
+it('is killed by the next daemon', async () => {
+  const { cluster, target, standby } = await withStandby();
+  target.killDaemon();
+  await cluster.machine(target.name).boot();
+  expect([standby?.state, standby?.hasRead]).toEqual(['exited', false]);
+  await cluster.until(() => cluster.boots('web') === 2, 15_000);
+});
