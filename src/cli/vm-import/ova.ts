@@ -47,7 +47,9 @@ export async function unpackOva(
   const reading = pipeline([input, ...(kind === 'gzip' ? [createGunzip()] : []), entries], {
     signal,
   });
-  reading.catch(() => undefined); // the loop gets the same error
+  // An entry that has failed before it is read reports neither that nor its end.
+  const failed = new AbortController();
+  reading.catch((error: unknown) => failed.abort(error));
   input.on('data', () => unpacking.onProgress(input.bytesRead / size));
   const names = new Set<string>();
   let descriptor: string | null = null;
@@ -63,7 +65,7 @@ export async function unpackOva(
         throw scratch.tooSmall(`${name} of ${path}`, freeBytes);
       const target = join(folder, name);
       await mkdir(dirname(target), { recursive: true });
-      await pipeline(entry, createWriteStream(target, { flags: 'wx' }), { signal });
+      await pipeline(entry, createWriteStream(target, { flags: 'wx' }), { signal: failed.signal });
       if (!/\.ovf$/i.test(name)) continue;
       if (descriptor !== null)
         throw new UsageError(`${path} has more than one OVF descriptor.`, '');
@@ -74,7 +76,7 @@ export async function unpackOva(
   } catch (error) {
     if (error instanceof UsageError || error instanceof HoldfastError) throw error;
     if ((error as NodeJS.ErrnoException).code === 'ENOSPC') throw scratch.tooSmall(path, 0);
-    const why = (error as Error).message.replace(/\.$/, '');
+    const why = ((failed.signal.reason ?? error) as Error).message.replace(/\.$/, '');
     throw new UsageError(
       `${path} is damaged, truncated or not an OVA: ${why}.`,
       'Download or copy it again.',
