@@ -115,3 +115,14 @@ it('does not count the time in which its host itself stood still', async () => {
   await go(10_000);
   expect(said).toEqual([true]);
 });
+
+it('hangs from the expiry of its watchdog until it is reset, even if it sends heartbeats', async () => {
+  const { said, watch, go } = watched();
+  watch.setWatchdogExpired(true);
+  watch.end();
+  const isHung = watch.isStillHung();
+  await go(500);
+  expect(await isHung).toBe(true);
+  watch.setWatchdogExpired(false);
+  expect(said).toEqual([true, false]);
+});

@@ -39,7 +39,7 @@ export function createVmControl(options: {
       storage.importEntries(knowledge);
       runner[action](vm).then((problems) => {
         const result = problems ? { vm, problems, knowledge: storage.exportEntries(vm) } : null;
-        reply.ok(result as never);
+        reply.ok(result);
       }, failing(reply));
     });
   }
