@@ -12,6 +12,7 @@
  *   wrote N      the number N and its block have been written and flushed
  *   disks S ...  a disk has come or gone since the boot: the serials of all that are there. Of one that
  *                has come the first page was read
+ *   grew S N     the disk with serial S has grown to N bytes, and its last page was read
  *   error TEXT   something failed (a write, a flush, a module); it is tried again
  *   off          the power button was pressed, the last step is finished, the power goes off
  *

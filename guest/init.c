@@ -253,6 +253,25 @@ static bool is_listed(const char *list, const char *serial)
 	return false;
 }
 
+/* Reports "grew SERIAL BYTES" if the disk is larger than at the last call, and its last page can be read. */
+static void size_look(const char *disk, const char *serial, bool is_known, void *page)
+{
+	static long sectors_of['z' - 'a' + 1];
+	long *known = &sectors_of[disk[2] - 'a'], sectors = sysfs_number("/sys/block/%s/size", disk);
+	if (is_known && sectors > *known) {
+		char path[300];
+		snprintf(path, sizeof path, "/dev/%.20s", disk);
+		int fd = open(path, O_RDONLY | O_DIRECT | O_CLOEXEC);
+		if (fd >= 0 && pread(fd, page, PAGE_BYTES, sectors * 512 - PAGE_BYTES) == PAGE_BYTES)
+			report("grew %s %ld", serial, sectors * 512);
+		else
+			report("error read at the end of %s: %s", disk, strerror(errno));
+		if (fd >= 0)
+			close(fd);
+	}
+	*known = sectors;
+}
+
 static void disks_look(struct disk *disk)
 {
 	static char known[LINE_BYTES - 16];
@@ -270,6 +289,7 @@ static void disks_look(struct disk *disk)
 		snprintf(now + used, sizeof now - used, " %s", serial);
 		if (!is_first && !is_listed(known, serial))
 			answers = disk_answers(entries[i]->d_name, disk->page) && answers;
+		size_look(entries[i]->d_name, serial, is_listed(known, serial), disk->page);
 		free(entries[i]);
 	}
 	free(entries);

@@ -1,10 +1,12 @@
 // Applies the steps of planned operations to the lab. Requests run in the background, as they do in the simulator.
 
 import { clusterShutdown, setMaintenance } from '../api/client/maintenance.ts';
+import { addDisk, removeDisk } from '../api/client/operations/disk-changes.ts';
 import { resizeDisk } from '../api/client/operations/disk-resize.ts';
 import { armHa, disarmHa, setTimingProfile } from '../api/client/operations/ha.ts';
 import { cancelMigration, migrateVm } from '../api/client/operations/migration.ts';
 import {
+  diskRequestOf,
   maintenanceRequestOf,
   migrationRequestOf,
   type OperationStep,
@@ -59,6 +61,16 @@ export function applyOperation(step: Step & OperationStep, world: World): void {
       return ask(`the user of ${step.vm}`, async () => {
         const { protection } = await client.changeVm(step.vm, { protected: step.on });
         return protection.status;
+      });
+    case 'addDisk':
+      return ask(`the user of ${step.vm}`, async () => {
+        await addDisk(client, step.vm, diskRequestOf(step));
+        return 'the addition has begun';
+      });
+    case 'removeDisk':
+      return ask(`the user of ${step.vm}`, async () => {
+        await removeDisk(client, step.vm, step.disk);
+        return 'the removal has begun';
       });
     case 'resizeDisk':
       return ask(`the user of ${step.vm}`, async () => {

@@ -216,6 +216,8 @@ function drawStep(draw: Draw, hosts: readonly ScenarioHost[], vms: readonly Scen
           { kind: 'migrate', vm, to, via },
           { kind: 'migrate', vm, to: null, bandwidthBytesPerSecond: 2 ** 21, via },
           { kind: 'cancelMigration', vm, via },
+          { kind: 'addDisk', vm, sizeBytes: 2 ** 21, storage: 'scratch', via },
+          { kind: 'removeDisk', vm, disk: draw(diskName), via },
           { kind: 'resizeDisk', vm, disk: draw(diskName), addBytes: 2 ** 20, via },
           { kind: 'protect', vm, on: draw(fc.boolean()), via },
           { kind: 'setLoad', vm, cpu: 0.35, memory: draw(fc.constantFrom(null, 1)) },

@@ -15,6 +15,7 @@ import {
   isObjectDisk,
   isPathDisk,
   isRbdDisk,
+  isScratch,
   type ObjectDisk,
   type VmSpec,
 } from '../../model/vm/vm.ts';
@@ -58,7 +59,7 @@ export async function diffDisks(
   for (const [index, wanted] of request.disks.entries()) {
     const disk = current[index];
     if (disk === undefined) {
-      diff.immutable.push(`disk${index} is new, and a disk cannot be added to an existing VM`);
+      diff.immutable.push(`disk${index} is new; add it with \`holdfast disk add\``);
       continue;
     }
     const mismatch = mismatchOf(disk, wanted);
@@ -69,12 +70,14 @@ export async function diffDisks(
       diff.differences.push({ key: `${disk.name}.sizeBytes`, from: disk.sizeBytes, to: sizeBytes });
       diff.disks.push({ disk: disk.name, sizeBytes });
     }
-    if (!isObjectDisk(disk)) continue;
+    if (!isObjectDisk(disk) || disk.scratch === true) continue;
     const own = wanted.policy && (await policies.resolve(`disks[${index}].policy`, wanted.policy));
     compare(disk, own || common || undefined, wanted.required !== false);
   }
   for (const { name } of current.slice(request.disks.length)) {
-    diff.immutable.push(`${name} is missing from the definition, and a disk is never removed`);
+    diff.immutable.push(
+      `${name} is missing from the definition; remove it with \`holdfast disk remove\``,
+    );
   }
   for (const drive of cdromNames) {
     const cdrom = cdromOf(spec, drive);
@@ -94,6 +97,9 @@ const inBlocks = (bytes: number): number =>
 function mismatchOf(disk: DiskSpec, wanted: DiskRequest): string | null {
   const { name } = disk;
   const { path, sizeBytes } = wanted;
+  if (isScratch(disk) !== (wanted.scratch === true)) {
+    return `${name} is ${isScratch(disk) ? 'a' : 'no'} scratch disk, and that cannot be changed`;
+  }
   const misplaced = storageMismatch(disk, wanted);
   if (misplaced !== null) return misplaced;
   if (isPathDisk(disk) || path !== undefined) {

@@ -120,8 +120,12 @@ function requestLike(spec: VmSpec, { name, policy }: RecoveryRequest): VmRequest
     disks: disks.map((disk, index) => ({
       ...diskSettingsOf(disk),
       sizeBytes: disk.sizeBytes,
-      policy: policy ?? disk.policy,
-      required: disk.required !== false || (index === 0 && boot === 'disk'),
+      ...(disk.scratch === true
+        ? { scratch: true }
+        : {
+            policy: policy ?? disk.policy,
+            required: disk.required !== false || (index === 0 && boot === 'disk'),
+          }),
     })),
     nics: nics.map(({ name: _name, mac: _mac, ...nic }) => nic),
     ...(cdrom === null

@@ -15,6 +15,8 @@ import type { RunnerContext } from '../context.ts';
 import type { MoveGarbage } from '../disk-move/garbage.ts';
 
 const askAgainMs = 200;
+const lateCreationPollMs = 30_000;
+const lateCreationRemovals = 3;
 
 /** A VM whose lock this host holds, and on which it does no other change or move of disks. */
 export interface HeldVm extends LockedVm {
@@ -57,7 +59,7 @@ export class DiskSets {
         const disk = isNewImage ? { ...create, image: `${create.image}-${id}` } : create;
         const target = { id, role: 'target', disk } as const;
         await storage.spareDisks.add(vm, epoch, target, (it) => named.push(it), placement);
-        await this.#createImage(held, disk);
+        await this.#createImage(held, target);
         await prepare?.(named[0] as SpareDisk);
       }
       if (held.isOver()) throw new HoldfastError('not-running', 'its guest or daemon stopped');
@@ -77,14 +79,27 @@ export class DiskSets {
     await this.#garbage.collect(vm).catch((error: unknown) => this.#deferred(vm, name, error));
   }
 
-  async #createImage({ vm, name }: LockedVm, disk: DiskSpec): Promise<void> {
+  async #createImage({ vm, name }: LockedVm, target: SpareDisk): Promise<void> {
+    const { disk } = target;
     if (!isRbdDisk(disk)) return;
     const provider = this.#context.storages.provider(disk.storage);
     if (disk.adopted === true) return claimImage(provider, disk.image, vm, name);
     await provider.create(disk.image, disk.sizeBytes).catch((error: unknown) => {
       const { code, message, todo } = asHoldfastError(error);
+      if (code === 'outcome-unknown') this.#removeLater(vm, target, lateCreationRemovals);
       const known = code === 'outcome-unknown' ? 'storage-unavailable' : code;
       throw new HoldfastError(known, `storage ${disk.storage}: ${message}`, { todo });
+    });
+  }
+
+  /** A creation that timed out may still take effect when Ceph recovers. The image's name is never used again. */
+  #removeLater(vm: VmId, target: SpareDisk, left: number): void {
+    if (left === 0) return;
+    this.#context.clock.after(lateCreationPollMs, () => {
+      this.#garbage.remove(vm, target, false).then(
+        () => this.#removeLater(vm, target, left - 1),
+        () => this.#removeLater(vm, target, left),
+      );
     });
   }
 

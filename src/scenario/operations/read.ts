@@ -16,12 +16,13 @@ import {
   required,
 } from '../fields.ts';
 import { diskName, type HostNames, type VmNames } from '../names.ts';
-import type { OperationStep } from './step-kinds.ts';
+import { addedDiskStorages, type OperationStep } from './step-kinds.ts';
 
 type Read = { readonly atMs: number } & OperationStep;
 
 /** Bytes per second. */
 const bandwidth: Field<number> = (place) => sizeAt(place, { minBytes: 2 ** 20 });
+const diskSize: Field<number> = (place) => sizeAt(place, { minBytes: 2 ** 20 });
 const growth: Field<number> = (place) => sizeAt(place, { minBytes: 4096 });
 
 export function operationForms(
@@ -80,6 +81,30 @@ export function operationForms(
       kind: 'protect',
       vm,
       on,
+      via,
+    })),
+    addDisk: form(
+      vm,
+      {
+        at,
+        size: required(diskSize),
+        storage: optional(oneOf(...addedDiskStorages), 'object'),
+        via,
+      },
+      (vm, { at: atMs, size, storage, via }) => ({
+        atMs,
+        kind: 'addDisk',
+        vm,
+        sizeBytes: size,
+        storage,
+        via,
+      }),
+    ),
+    removeDisk: form(vm, { at, disk: required(diskName), via }, (vm, { at: atMs, disk, via }) => ({
+      atMs,
+      kind: 'removeDisk',
+      vm,
+      disk,
       via,
     })),
     resizeDisk: form(

@@ -4,6 +4,10 @@
 import { hostId } from '../../model/ids.ts';
 import type { MigrationRequest } from '../../model/operations/migration.ts';
 import type { TimingProfile } from '../../model/operations/timing-profile.ts';
+import { builtInStorage } from '../../model/storage/storage.ts';
+import { scenarioCeph } from '../ceph/step-kinds.ts';
+
+export const addedDiskStorages = ['object', 'scratch', 'ceph'] as const;
 
 /** `via`: the host that receives the request; null: the first that responds. */
 type OperationRequest = { readonly via: string | null } & (
@@ -31,6 +35,13 @@ type OperationRequest = { readonly via: string | null } & (
       readonly disk: string;
       readonly addBytes: number;
     }
+  | {
+      readonly kind: 'addDisk';
+      readonly vm: string;
+      readonly sizeBytes: number;
+      readonly storage: (typeof addedDiskStorages)[number];
+    }
+  | { readonly kind: 'removeDisk'; readonly vm: string; readonly disk: string }
   | { readonly kind: 'protect'; readonly vm: string; readonly on: boolean }
 );
 
@@ -63,6 +74,8 @@ const operationKinds: Readonly<Record<OperationStep['kind'], true>> = {
   timing: true,
   protect: true,
   resizeDisk: true,
+  addDisk: true,
+  removeDisk: true,
   shutdown: true,
   shutdownCluster: true,
   setLoad: true,
@@ -83,6 +96,14 @@ export function migrationRequestOf({
   };
 }
 
+export function diskRequestOf({
+  sizeBytes,
+  storage,
+}: Extract<OperationStep, { readonly kind: 'addDisk' }>) {
+  if (storage === 'scratch') return { sizeBytes, scratch: true };
+  return { sizeBytes, storage: storage === 'ceph' ? scenarioCeph.storage : builtInStorage };
+}
+
 export function maintenanceRequestOf({
   on,
   evacuateData,
@@ -100,6 +121,8 @@ export const requestKinds = [
   'timing',
   'protect',
   'resizeDisk',
+  'addDisk',
+  'removeDisk',
   'shutdownCluster',
   'powerOn',
   'powerOff',

@@ -23,6 +23,14 @@ export function operationText(step: OperationStep): string {
       return `an administrator sets the timing profile ${step.profile}${at}`;
     case 'protect':
       return `a user turns the protection of ${step.vm} ${step.on ? 'on' : 'off'}${at}`;
+    case 'addDisk': {
+      const what = { object: 'a disk', scratch: 'a scratch disk', ceph: 'a Ceph disk' }[
+        step.storage
+      ];
+      return `a user adds ${what} of ${formatSize(step.sizeBytes)} to ${step.vm}${at}`;
+    }
+    case 'removeDisk':
+      return `a user removes ${step.vm}/${step.disk}${at}`;
     case 'resizeDisk':
       return `a user grows ${step.vm}/${step.disk} by ${formatSize(step.addBytes)}${at}`;
     case 'shutdown':

@@ -26,6 +26,10 @@ export function operationKeys(step: OperationStep): Keys {
       return { timing: step.profile, via };
     case 'protect':
       return { protect: step.vm, on: step.on, via };
+    case 'addDisk':
+      return { addDisk: step.vm, size: formatSize(step.sizeBytes), storage: step.storage, via };
+    case 'removeDisk':
+      return { removeDisk: step.vm, disk: step.disk, via };
     case 'resizeDisk':
       return { resizeDisk: step.vm, disk: step.disk, by: formatSize(step.addBytes), via };
     case 'shutdown':

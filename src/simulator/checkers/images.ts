@@ -46,6 +46,7 @@ export class Images implements CephObserver {
     const used = [...this.#users].find(([, user]) => user === client)?.[0];
     // The disk has moved away from that image.
     if (used !== undefined && !this.#imagesOf(guest.vm).includes(used.name)) return;
+    if (used !== undefined && !guest.opensImage(used.name)) return; // it has released the disk
     const lock = this.#ledger.namespace(guest.vm)?.lock;
     if (lock?.holder !== host || lock.epoch !== guest.epoch) return;
     this.#report(

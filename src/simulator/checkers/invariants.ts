@@ -42,7 +42,7 @@ export class Invariants implements Observer {
   readonly images: Images;
   readonly #bystanders: Bystanders;
   readonly #disarm: Disarm;
-  readonly #world: Pick<World, 'nowMs'>;
+  readonly #world: Pick<World, 'nowMs' | 'machines'>;
   readonly #counts = new Map<InvariantName, number>();
   readonly #registers: Registers;
   readonly #votes: Votes;
@@ -143,6 +143,7 @@ export class Invariants implements Observer {
   /** Null: the world is changed by something else than a step. */
   stepApplied(step: StepKind | null): void {
     this.#bystanders.stepApplied(step);
+    if (step?.kind === 'removeDisk') this.#removals.askedForDisk(step.vm, step.disk);
   }
 
   guestChanged(machine: Machine, guest: VirtualGuest): void {
@@ -197,10 +198,13 @@ export class Invariants implements Observer {
     if (record.kind === 'namespace') {
       this.#guests.lockCommitted(record.vm, record.lock.epoch);
       this.#protection.committed(record, before?.kind === 'namespace' ? before : null);
+      if (before?.kind === 'namespace') {
+        this.#removals.committed(before, record, (disk) => this.#usersOf(record.vm, disk));
+      }
     } else if (record.kind === 'disk') {
       this.#disks.committed(record);
     } else if (record.kind === 'tombstone') {
-      // A move removes a disk that its VM's record does not name.
+      // A move or a change of disks removes one that its VM's record does not name.
       const isSpare =
         before?.kind === 'disk' &&
         this.ledger.namespace(before.vm)?.disks.includes(before.id) === false;
@@ -212,6 +216,13 @@ export class Invariants implements Observer {
       }
       if (before?.kind === 'disk') this.#disks.removed(before);
     }
+  }
+
+  #usersOf(vm: VmId, disk: string): string[] {
+    return this.#world.machines.flatMap(({ name, guests }) => {
+      const guest = guests.get(vm);
+      return guest?.state === 'running' && guest.diskNames.includes(disk) ? [name] : [];
+    });
   }
 
   #violated(invariant: InvariantName, text: string): void {

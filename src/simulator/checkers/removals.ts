@@ -1,8 +1,11 @@
 // Checks that a fully created VM is removed only when a user asks for it. Hosts also clean up half-created and
-// half-removed VMs, and that must never hit a VM in use.
+// half-removed VMs, and that must never hit a VM in use. Likewise for a disk, unless it is a scratch disk that no guest
+// has.
 
 import type { VmId } from '../../model/ids.ts';
 import type { DiskRecord, NamespaceRecord } from '../../model/record.ts';
+import { isScratch } from '../../model/vm/vm.ts';
+import { diskRenewals } from '../world/disk/disk-renewals.ts';
 import type { Report } from './violation.ts';
 
 export class Removals {
@@ -11,6 +14,8 @@ export class Removals {
   readonly #made = new Set<VmId>();
   /** VMs that their users have asked to remove; for each request, whether it is still under way. */
   readonly #unwanted = new Map<VmId, (() => boolean)[]>();
+  /** `VM/DISK`, once for each request that has not had its effect. */
+  readonly #unwantedDisks: string[] = [];
 
   constructor(report: Report) {
     this.#report = report;
@@ -31,6 +36,30 @@ export class Removals {
     const underWay = this.#unwanted.get(vm)?.filter((isUnderWay) => isUnderWay()) ?? [];
     if (underWay.length > 0) this.#unwanted.set(vm, underWay);
     else this.#unwanted.delete(vm);
+  }
+
+  askedForDisk(vm: string, disk: string): void {
+    this.#unwantedDisks.push(`${vm}/${disk}`);
+  }
+
+  /** `users`: the hosts on which a guest with that disk runs. */
+  committed(
+    before: NamespaceRecord,
+    record: NamespaceRecord,
+    users: (disk: string) => string[],
+  ): void {
+    for (const { name, before: former, after } of diskRenewals(before, record)) {
+      if (former === undefined) continue;
+      const what = `${record.name}/${name}`;
+      const [host] = users(name);
+      if (host !== undefined) {
+        this.#report('no-lost-write', `${what} was removed, but its guest on ${host} has it`);
+      }
+      if (isScratch(former) && after !== undefined && isScratch(after)) continue;
+      const request = this.#unwantedDisks.indexOf(what);
+      if (request >= 0) this.#unwantedDisks.splice(request, 1);
+      else this.#report('removed-by-user', `${what} was removed, but no user asked for that`);
+    }
   }
 
   removed(record: NamespaceRecord | DiskRecord): void {

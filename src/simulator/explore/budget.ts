@@ -319,6 +319,8 @@ function isDisturbance({ kind }: StepKind): boolean {
     'ha',
     'protect',
     'resizeDisk',
+    'addDisk',
+    'removeDisk',
     'failStart',
     'startOsd',
     'thawOsd',

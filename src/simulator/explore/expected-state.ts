@@ -10,6 +10,8 @@ import {
   type NamespaceRecord,
   type ObjectRecord,
 } from '../../model/record.ts';
+import { diskMovesKey, readMoveState } from '../../model/storage/disk-move.ts';
+import { hardDisks, runnerService, specOf } from '../../model/vm/vm.ts';
 import type { Ledger } from '../checkers/ledger.ts';
 import type { Expected } from '../checkers/liveness.ts';
 import type { World } from '../world/world.ts';
@@ -90,6 +92,34 @@ export function orphanProblems(
     ...halfMade.map(({ name, lifecycle }) => `${name} is left half-way: ${lifecycle}`),
     ...orphans.map(({ name, vm }) => `${name} of VM ${vm} exists, but the VM does not`),
   ];
+}
+
+/** What changes of disks have left unfinished. Call it only if no host is lost for good. */
+export function diskChangeProblems(world: World, ledger: Ledger): string[] {
+  const strays = ledger
+    .disks()
+    .filter(({ id, vm }) => ledger.namespace(vm)?.disks.includes(id) === false)
+    .map(({ name, vm }) => `an object ${name} of VM ${vm} exists, but is none of its disks`);
+  const ofVms = ledger.namespaces().flatMap((record) => {
+    const { spares, changed } = readMoveState(record.metadata[runnerService]?.[diskMovesKey]);
+    const wanted = hardDisks(specOf(record).disks ?? [])
+      .map(({ name }) => name)
+      .sort()
+      .join();
+    const guests =
+      changed === undefined
+        ? []
+        : world.machines.flatMap(({ guests }) => guests.get(record.vm) ?? []);
+    return [
+      ...spares.map(({ role, disk }) => `${record.name} keeps a ${disk.name} as ${role}`),
+      ...guests
+        .filter(({ state, diskNames }) => state === 'running' && diskNames.sort().join() !== wanted)
+        .map(
+          ({ diskNames }) => `the guest of ${record.name} has ${diskNames.join()}, not ${wanted}`,
+        ),
+    ];
+  });
+  return [...strays, ...ofVms];
 }
 
 function objectsOf(ledger: Ledger, record: NamespaceRecord): (ObjectRecord | null)[] {

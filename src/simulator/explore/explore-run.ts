@@ -16,7 +16,7 @@ import type { Machine } from '../world/machine.ts';
 import type { World } from '../world/world.ts';
 import { hasLostData } from './budget.ts';
 import { cephEnds } from './ceph/ending.ts';
-import { expectedVms, orphanProblems, reachable } from './expected-state.ts';
+import { diskChangeProblems, expectedVms, orphanProblems, reachable } from './expected-state.ts';
 import { type Done, Faults } from './faults.ts';
 import { endOperations, MigrationLeftovers } from './operations/ending.ts';
 import type { Plan } from './plan.ts';
@@ -159,6 +159,7 @@ function recover(
       ...(isWhole ? rules.splitGroups() : []),
       ...liveness(world, due, invariants),
       ...orphanProblems(ledger, isReachable),
+      ...(isWhole ? diskChangeProblems(world, ledger) : []),
       // A VM that has lost its voters is removed without its images.
       ...(isWhole ? invariants.images.orphans().map((name) => `image ${name} has no VM`) : []),
       ...(isWhole ? layoutProblems(ledger, due) : []),

@@ -225,6 +225,14 @@ function drawFaultPointsFrom(
   });
 }
 
+export function drawFaultPointsAtDiskChanges(
+  random: SeededRandom,
+  steps: readonly Step[],
+): FaultPoint[] {
+  const changes = steps.filter(({ kind }) => kind.endsWith('Disk'));
+  return drawFaultPointsFrom(random, changes, lifecyclePoints);
+}
+
 function drawFaultPoint(random: SeededRandom, from: typeof points, durationMs: number): FaultPoint {
   const [point, often] = random.pick(from);
   const [least, most] = random.pick([

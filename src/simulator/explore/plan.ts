@@ -35,6 +35,7 @@ import {
   drawMigrationFaultPoints,
   type FaultPoint,
 } from './fault-points.ts';
+import { withDiskChanges } from './operations/draw-disk-changes.ts';
 import { drawOperations } from './operations/draw-operations.ts';
 import { drawPlacementRules } from './operations/draw-placement-rules.ts';
 
@@ -127,7 +128,11 @@ export function planOf(seed: number): Plan {
   };
   const scenario = withPlannedRestarts(random.stream('planned restarts'), plan.scenario);
   const busy = withOperations(random.stream('operations'), { ...plan, scenario });
-  return withLongTimes(random.stream('long times'), withCeph(random.stream('Ceph'), busy));
+  const changing = withDiskChanges(
+    random.stream('disk changes'),
+    withCeph(random.stream('Ceph'), busy),
+  );
+  return withLongTimes(random.stream('long times'), changing);
 }
 
 /** Adds planned operations to 40% of the plans. Most of those keep only their later faults, because migrations are

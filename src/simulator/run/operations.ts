@@ -1,6 +1,7 @@
 // Applies the steps of planned operations to the simulated world.
 
 import {
+  diskRequestOf,
   maintenanceRequestOf,
   migrationRequestOf,
   type OperationStep,
@@ -32,6 +33,16 @@ export function applyOperation(world: World, step: OperationStep): Request {
       return ask(world, `the user of ${step.vm}`, step.via, async (manager) => {
         const { protection } = await manager.changeVm(step.vm, { protected: step.on });
         return protection.status;
+      });
+    case 'addDisk':
+      return ask(world, `the user of ${step.vm}`, step.via, async (manager) => {
+        await manager.addDisk(step.vm, diskRequestOf(step), null);
+        return 'the addition has begun';
+      });
+    case 'removeDisk':
+      return ask(world, `the user of ${step.vm}`, step.via, async (manager) => {
+        await manager.removeDisk(step.vm, step.disk, null);
+        return 'the removal has begun';
       });
     case 'resizeDisk':
       return ask(world, `the user of ${step.vm}`, step.via, async (manager) => {

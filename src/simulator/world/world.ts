@@ -5,20 +5,25 @@
 import type { HostParts } from '../../host/create-host.ts';
 import type { Member } from '../../host/members.ts';
 import type { Manager } from '../../manager/api.ts';
+import { type Ballot, compareBallots } from '../../model/ballot.ts';
 import type { ClusterEvent } from '../../model/events.ts';
 import type { HostKind } from '../../model/host.ts';
 import { type HostId, hostId, type VmId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
+import type { NamespaceRecord } from '../../model/record.ts';
+import { isPathDisk, specOf } from '../../model/vm/vm.ts';
 import { poisonFreeBuffers } from '../../ports/buffers.ts';
 import type { Point } from '../../ports/probe.ts';
 import type { StepKind } from '../../scenario/scenario.ts';
 import { VirtualCeph } from './ceph/ceph.ts';
 import type { PoolShape } from './ceph/rados.ts';
+import { diskRenewals } from './disk/disk-renewals.ts';
 import { SharedDisk } from './disk/shared-disk.ts';
-import { DiskTruth, type Stamp } from './guest/disk-truth.ts';
+import { blockBytes, DiskTruth, type Stamp } from './guest/disk-truth.ts';
 import type { VirtualGuest } from './guest/guest.ts';
 import { GuestLoad } from './guest/load.ts';
 import type { DisksOfVm, DiskWriter, Workload } from './guest/program.ts';
+import { numberOf } from './guest/program.ts';
 import { Machine, type MachineSize, type Surroundings } from './machine.ts';
 import { VirtualNetwork } from './network.ts';
 import type { Process } from './process.ts';
@@ -97,6 +102,7 @@ export class World implements Surroundings {
   readonly #vms = new Map<string, WorldVm>();
   /** By VM id, because a later VM of the same name has other disks; by name for disks at a path. */
   readonly #truths = new Map<string, DiskTruth>();
+  readonly #records = new Map<VmId, { ballot: Ballot; record: NamespaceRecord }>();
   readonly #sharedDisks = new Map<string, SharedDisk>();
   readonly #names = new Names(() => this.machines.flatMap(({ host }) => host?.manager ?? []));
 
@@ -174,12 +180,28 @@ export class World implements Surroundings {
     if (found === undefined) throw new Error(`there is no VM ${name}`);
     // The content of a disk at a path outlives its VM.
     const key = disks.some((disk) => 'path' in disk) ? name : vm;
+    return { ...found, truth: this.#truth(key) };
+  }
+
+  #truth(key: string): DiskTruth {
     let truth = this.#truths.get(key);
     if (truth === undefined) {
       truth = new DiskTruth(this.#truths.size + 1);
       this.#truths.set(key, truth);
     }
-    return { ...found, truth };
+    return truth;
+  }
+
+  /** A new disk reads as zeros, whatever its name has held. `Removals` checks that the former one was not wanted. */
+  #renewDisks(ballot: Ballot, record: NamespaceRecord): void {
+    const known = this.#records.get(record.vm);
+    if (known !== undefined && compareBallots(ballot, known.ballot) <= 0) return;
+    this.#records.set(record.vm, { ballot, record });
+    for (const { name, after } of known === undefined ? [] : diskRenewals(known.record, record)) {
+      const key = specOf(record).disks?.some(isPathDisk) === true ? record.name : record.vm;
+      const sizeBytes = after !== undefined && 'sizeBytes' in after ? after.sizeBytes : blockBytes;
+      this.#truth(key).renew(numberOf(name), { epoch: record.lock.epoch, sizeBytes });
+    }
   }
 
   sharedDisk(path: string, vm: VmId): SharedDisk {
@@ -266,6 +288,9 @@ export class World implements Surroundings {
   // ---- what the machines say ----------------------------------------------------------------------
 
   reached(machine: Machine, point: Point): void {
+    if (point.at === 'register.committed' && point.record.kind === 'namespace') {
+      this.#renewDisks(point.ballot, point.record);
+    }
     for (const one of this.#observers) one.reached?.(machine, point);
   }
 

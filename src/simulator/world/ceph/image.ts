@@ -16,6 +16,7 @@ export interface CephClient extends Sender {
     readonly epoch: Epoch;
     readonly state: 'running' | 'paused' | 'exited';
     readonly isIncoming: boolean;
+    opensImage(image: string): boolean;
   } | null;
 }
 

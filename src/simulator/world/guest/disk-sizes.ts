@@ -19,8 +19,13 @@ export class VirtualDiskSizes {
   }
 
   sizeOf(disk: string): number {
-    const atStart = this.#nbd(disk)?.firstSizeBytes ?? this.#with.diskBytes[numberOf(disk)];
+    const atStart = this.#nbd(disk)?.firstSizeBytes ?? this.#program.firstSizeOf(numberOf(disk));
     return this.#grown.get(disk) ?? atStart ?? 0;
+  }
+
+  /** The guest has released the disk. */
+  forget(disk: string): void {
+    this.#grown.delete(disk);
   }
 
   seenBy(daemon: Process, isRunning: () => boolean): GuestDiskSizes {

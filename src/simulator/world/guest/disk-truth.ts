@@ -66,6 +66,12 @@ export interface WriteToken {
   readonly version: Version;
 }
 
+/** A disk was added, removed or replaced by an empty one, under the lock of this epoch. */
+interface Renewal {
+  readonly epoch: number;
+  readonly sizeBytes: number;
+}
+
 export class DiskTruth {
   /** Number of the VM in the world; part of each stamp. */
   readonly vm: number;
@@ -74,6 +80,7 @@ export class DiskTruth {
   /** The last round that the guest of this boot has begun. */
   #round = 0;
   readonly #blocks = new Map<string, Block>();
+  readonly #renewals = new Map<number, Renewal>();
 
   constructor(vm: number) {
     this.vm = vm;
@@ -87,6 +94,15 @@ export class DiskTruth {
       for (const version of block.versions) version.isAcknowledged = version.isFlushed;
     }
     return this.#boot;
+  }
+
+  renew(disk: number, renewal: Renewal): void {
+    this.#renewals.set(disk, renewal);
+    for (const key of this.#blocks.keys()) if (key.startsWith(`${disk}/`)) this.#blocks.delete(key);
+  }
+
+  renewal(disk: number): Renewal | undefined {
+    return this.#renewals.get(disk);
   }
 
   beganRound(boot: number, round: number): void {

@@ -2,6 +2,7 @@
 // effect.
 
 import { HoldfastError } from '../../../model/errors.ts';
+import type { DiskHotplug } from '../../../ports/disk-hotplug.ts';
 import type { DiskMirror } from '../../../ports/disk-mirror.ts';
 import type {
   DiskActivity,
@@ -129,6 +130,10 @@ export class GuestHandle implements Guest {
   get mirror(): DiskMirror {
     const sizeOf = (disk: string) => this.#guest.diskSizes.sizeOf(disk);
     return this.#guest.mirror.seenBy(this.#daemon, () => this.state === 'running', sizeOf);
+  }
+
+  get hotplug(): DiskHotplug {
+    return this.#guest.hotplug.seenBy(this.#daemon);
   }
 
   get incoming(): IncomingMigration | null {

@@ -17,6 +17,7 @@ import { GuestImage } from '../ceph/guest-image.ts';
 import { type MachineClock, Process } from '../process.ts';
 import type { Receiver } from '../time.ts';
 import { VirtualDiskSizes } from './disk-sizes.ts';
+import { VirtualHotplug } from './hotplug.ts';
 import type { GuestLoad } from './load.ts';
 import { VirtualMirror } from './mirror.ts';
 import {
@@ -76,6 +77,7 @@ export class VirtualGuest implements DiskWriter {
   /** A daemon has received a heartbeat since the guest was started. */
   wasHeard = false;
   readonly mirror: VirtualMirror;
+  readonly hotplug: VirtualHotplug;
   readonly diskSizes: VirtualDiskSizes;
 
   constructor(surroundings: GuestSurroundings, launch: GuestLaunch, isIncoming = false) {
@@ -110,6 +112,16 @@ export class VirtualGuest implements DiskWriter {
       this.#images.get(name)?.session.close();
       this.#images.delete(name);
     });
+    this.hotplug = new VirtualHotplug(
+      surroundings.time,
+      {
+        isRunning: () => this.#state === 'running',
+        has: (name) => this.diskNames.includes(name),
+        attach: (disk) => this.attachDisk(disk),
+        release: (name, done) => this.#release(name, done),
+      },
+      launch.absentDisks,
+    );
     this.#isHeld = !isIncoming && (this.#images.size > 0 || launch.isStandby === true);
     if (!isIncoming && !this.#isHeld) this.#program.boot();
   }
@@ -205,7 +217,12 @@ export class VirtualGuest implements DiskWriter {
 
   bypassesStore(number: number): boolean {
     const isDirect = this.#disks.some((one) => one.number === number && !('socket' in one.disk));
-    return this.mirror.isRelayed(number) ?? isDirect;
+    return this.mirror.isRelayed(number) ?? (isDirect || this.hotplug.isRelayed(`disk${number}`));
+  }
+
+  /** Whether it has the image open with a Ceph client of its own. */
+  opensImage(image: string): boolean {
+    return this.#disks.some(({ disk }) => 'image' in disk && disk.image === image);
   }
 
   get state(): Guest['state'] {
@@ -280,6 +297,21 @@ export class VirtualGuest implements DiskWriter {
     this.#disks.push(disk);
     this.#program.attach(disk);
     this.#with.changed(this);
+  }
+
+  #release(name: string, done: () => void): void {
+    const number = numberOf(name);
+    this.#program.release(number, () => {
+      this.#disks.splice(
+        this.#disks.findIndex((one) => one.number === number),
+        1,
+      );
+      this.#images.get(name)?.session.close();
+      this.#images.delete(name);
+      this.mirror.forget(number);
+      this.diskSizes.forget(name);
+      done();
+    });
   }
 
   /** It shuts down to be started again. */

@@ -53,6 +53,11 @@ export class VirtualMirror {
     return this.#isRelayed.get(number);
   }
 
+  /** The guest has released the disk. */
+  forget(number: number): void {
+    this.#isRelayed.delete(number);
+  }
+
   /** The guest has exited. */
   end(): void {
     if (this.isActive) this.#job?.target.close();

@@ -106,6 +106,8 @@ export class Program {
   /** Set while the processors are stopped, or are to stop after this round. */
   #onStopped: (() => void) | null = null;
   #nextRound: Timer | null = null;
+  /** The disks that it was asked to release, by number. */
+  readonly #releases = new Map<number, () => void>();
 
   constructor(
     surroundings: ProgramSurroundings,
@@ -202,6 +204,36 @@ export class Program {
     this.#unflushed.push([]);
   }
 
+  /** In one of its next rounds, flushes the disk, closes it and calls back. */
+  release(number: number, done: () => void): void {
+    this.#releases.set(number, done);
+  }
+
+  #release(number: number, done: () => void): void {
+    const disk = this.#numbers.indexOf(number);
+    this.#clients[disk]?.flush((error) => {
+      if (this.#isOver) return;
+      if (error !== 0) return this.#giveUp();
+      this.#with.truth.flushed(this.#unflushed[disk] ?? [], this.#boot);
+      this.#clients[disk]?.close();
+      for (const list of [this.#numbers, this.#clients, this.#unflushed]) list.splice(disk, 1);
+      this.#known -= 1;
+      this.#releases.delete(number);
+      done();
+      this.#idle();
+    });
+  }
+
+  /** The size with which the disk was created. */
+  firstSizeOf(number: number): number | undefined {
+    return this.#with.truth.renewal(number)?.sizeBytes ?? this.#with.diskBytes[number];
+  }
+
+  /** A stalled guest may get late replies from a disk that a later holder of the lock has replaced. */
+  #isReplaced(number: number): boolean {
+    return this.#writer.epoch < (this.#with.truth.renewal(number)?.epoch ?? 0);
+  }
+
   /** Copies the blocks that the workload uses, and flushes the target. Calls back with an error number, or 0. */
   copyDisk(number: number, target: DiskClient, done: (error: number) => void, index = 0): void {
     if (index >= this.#with.workload.blocks) return target.flush(done);
@@ -253,7 +285,7 @@ export class Program {
 
   /** The block of the disk that is number `index` of the workload. */
   #blockAt(disk: number, index: number): number {
-    const bytes = this.#with.diskBytes[this.#numberOf(disk)] ?? blockBytes;
+    const bytes = this.firstSizeOf(this.#numberOf(disk)) ?? blockBytes;
     const blocks = Math.floor(bytes / blockBytes);
     return Math.floor((index * blocks) / this.#with.workload.blocks);
   }
@@ -276,7 +308,8 @@ export class Program {
         this.#giveUp();
         return this.#events.heartbeat(`disk${number} error ${error}`);
       }
-      const problem = isJudged() ? this.#with.truth.check(number, block, data) : null;
+      const isChecked = isJudged() && !this.#isReplaced(number);
+      const problem = isChecked ? this.#with.truth.check(number, block, data) : null;
       if (problem !== null) this.#with.misread(this.#writer, problem);
       this.#events.read();
       then();
@@ -309,6 +342,8 @@ export class Program {
       this.#known = this.#clients.length;
       return this.#readAll(first, 0);
     }
+    const [leaving] = this.#releases;
+    if (leaving !== undefined) return this.#release(...leaving);
     if (workload.blocks === 0 || this.#clients.length === 0) return this.#idle();
     const disk = workload.usesFirstOnly === true ? 0 : this.#round % this.#clients.length;
     const index = random.below(workload.blocks);
@@ -321,6 +356,7 @@ export class Program {
     this.#clients[disk]?.write(block * blockBytes, stampBlock(stamp), fua, (error) => {
       if (this.#isOver) return;
       if (error !== 0) return this.#giveUp();
+      if (this.#isReplaced(number)) return this.#idle();
       truth.acknowledged(token, fua, this.#boot);
       this.#with.acknowledged(this.#writer, stamp, fua);
       if (!fua) this.#unflushed[disk]?.push(token);

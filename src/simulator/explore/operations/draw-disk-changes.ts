@@ -1,0 +1,71 @@
+// Draws additions, removals and resizes of disks, scratch disks among them. Many begin shortly before a fault, are hit by
+// a fault point, or race with another operation on their VM.
+
+import type { Scenario, Step, StepKind } from '../../../scenario/scenario.ts';
+import type { SeededRandom } from '../../world/random.ts';
+import { drawVia } from '../draw-policies.ts';
+import { drawFaultPointsAtDiskChanges, type FaultPoint } from '../fault-points.ts';
+
+const mebibyte = 2 ** 20;
+
+interface Timeline {
+  readonly scenario: Scenario;
+  readonly faultPoints: readonly FaultPoint[];
+}
+
+/** Most of these plans keep only their later faults, because changes are refused while much is broken. */
+export function withDiskChanges<Plan extends Timeline>(random: SeededRandom, plan: Plan): Plan {
+  const { scenario } = plan;
+  const vms = scenario.vms.filter(({ storage }) => storage === 'object');
+  if (!random.chance(0.3) || vms.length === 0) return plan;
+  const { durationMs } = scenario;
+  const calmUntilMs = random.pick([0, 0.2, 0.5, 0.8]) * durationMs;
+  const others = scenario.steps.filter(({ atMs }) => atMs >= calmUntilMs);
+  const own = Array.from({ length: random.pick([3, 6, 12, 20]) }, (_, index): Step[] => {
+    const one = random.stream(String(index));
+    const atMs =
+      others.length > 0 && one.chance(0.25)
+        ? Math.max(0, one.pick(others).atMs - one.below(one.pick([30, 1000])))
+        : one.below(durationMs);
+    const vm = one.pick(vms).name;
+    const change = { atMs, ...drawChange(one, scenario, vm) };
+    if (!one.chance(0.3)) return [change];
+    const nearMs = Math.max(0, atMs + one.pick([-1, 1]) * one.below(one.pick([20, 1000])));
+    return [change, ...drawRace(one, scenario, vm, nearMs)];
+  }).flat();
+  const steps = [...others, ...own].filter(({ atMs }) => atMs < durationMs);
+  return {
+    ...plan,
+    scenario: { ...scenario, steps: steps.sort((a, b) => a.atMs - b.atMs) },
+    faultPoints: [
+      ...plan.faultPoints.filter(({ fromMs }) => fromMs >= calmUntilMs),
+      ...drawFaultPointsAtDiskChanges(random.stream('fault points'), own),
+    ],
+  };
+}
+
+function drawChange(random: SeededRandom, { cluster }: Scenario, vm: string): StepKind {
+  const via = drawVia(random, cluster.hosts);
+  const disk = `disk${random.pick([0, 1, 1, 1, 2, 2, 3])}`;
+  const kind = random.pick(['add', 'add', 'remove', 'remove', 'resize'] as const);
+  if (kind === 'remove') return { kind: 'removeDisk', vm, disk, via };
+  const bytes = (1 + random.below(3)) * mebibyte;
+  if (kind === 'resize') return { kind: 'resizeDisk', vm, disk, addBytes: bytes, via };
+  const isOnCeph = cluster.backend === 'ceph' && random.chance(0.6);
+  const storage = isOnCeph ? 'ceph' : random.pick(['object', 'scratch'] as const);
+  return { kind: 'addDisk', vm, sizeBytes: bytes, storage, via };
+}
+
+function drawRace(random: SeededRandom, scenario: Scenario, vm: string, atMs: number): Step[] {
+  const via = drawVia(random, scenario.cluster.hosts);
+  const laterMs = atMs + random.below(random.pick([500, 5000]));
+  return random.pick<Step[]>([
+    [{ atMs, kind: 'migrate', vm, to: null, via }],
+    [{ atMs, kind: 'killGuest', vm }],
+    [{ atMs, ...drawChange(random, scenario, vm) }],
+    [
+      { atMs, kind: 'powerOff', vm, via },
+      { atMs: laterMs, kind: 'powerOn', vm, via },
+    ],
+  ]);
+}
