@@ -19,7 +19,7 @@ import {
   type NamespaceRecord,
 } from '../../model/record.ts';
 import { needsOf } from '../../model/vm/needs.ts';
-import { isObjectDisk, objectDisks, type VmSpec } from '../../model/vm/vm.ts';
+import { isObjectDisk, isScratch, objectDisks, type VmSpec } from '../../model/vm/vm.ts';
 import type { Random } from '../../ports/random.ts';
 import type { Creation, VmPlacement } from '../api/catalog.ts';
 import type { ReplicaShape } from '../placement/offers.ts';
@@ -99,10 +99,12 @@ class Planner {
     this.#preferred = context.preferred ?? [];
     this.#wanted = wanted;
     this.#allowDegraded = placement.allowDegraded === true;
-    this.#pinOf = pinsOf(
+    const pinOf = pinsOf(
       placement,
       wanted.map((disk) => disk.name),
     );
+    // A scratch disk follows its guest.
+    this.#pinOf = (name) => wanted.some((it) => it.name === name && isScratch(it)) ? null : pinOf(name);
     for (const disk of context.pendingDisks)
       this.#reserve(disk.blueprint, disk.overcommitted === true);
   }

@@ -45,7 +45,7 @@ it('keeps hot-plugged disks through a daemon restart and a migration, and delete
   expect((await add(onCeph)).result).toEqual({ disk: 'disk2', isAttached: true });
   await cluster.run(4000);
   cluster.machine('host-1').killDaemon();
-  cluster.machine('host-1').startDaemon();
+  await cluster.machine('host-1').boot();
   await cluster.run(4000);
   await web.writes();
   await migrate('host-3');
@@ -87,7 +87,7 @@ it('imports a disk for a VM that is off, and leaves nothing of an interrupted im
   await expect(cluster.wait(manager.startVm('web', {}))).rejects.toThrow('lock');
   expect(replicas()).toBe(4);
   other.killDaemon();
-  other.startDaemon();
+  await other.boot();
   await cluster.until(() => replicas() === 2, 30_000);
 
   const work = await cluster.wait(manager.importDisk('web', inStore, null));
@@ -110,13 +110,13 @@ it('keeps a scratch disk through a migration, and recreates it where the VM rest
   expect(scratch().object).toBe(first.object);
   await expect(manager.setRequired('web', 'disk1', true)).rejects.toThrow('scratch');
 
-  cluster.machine('host-1').cutPower();
+  cluster.machine('host-1').crash();
   await web.restarted(20_000);
   expect([guest().diskNames, scratch().voters]).toEqual([
     ['disk0', 'disk1'],
     cluster.running('web'),
   ]);
   await cluster.run(11_000);
-  cluster.machine('host-1').powerOn();
+  await cluster.machine('host-1').boot();
   await cluster.until(() => replicas() === 3, 20_000);
 });
