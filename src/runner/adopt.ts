@@ -5,6 +5,7 @@ import { asHoldfastError, isError } from '../model/errors.ts';
 import type { Guest } from '../ports/guests.ts';
 import type { PowerListener } from './api.ts';
 import type { RunnerContext } from './context.ts';
+import { gatherScratchDisks } from './disk-changes/scratch.ts';
 import type { DiskMoves } from './disk-move/disk-moves.ts';
 import type { Fencing } from './fencing.ts';
 import type { GuestDisks } from './guest-disks.ts';
@@ -120,6 +121,7 @@ export class Adopter {
     const { vms, disks, fencing } = this.#parts;
     entry.reopenProblem = null;
     disks.followRecord(entry);
+    gatherScratchDisks(this.#context, vms, entry);
     fencing.queueResume(entry); // a step of its own: a retry of this step does nothing once the disks are open
     vms.changed(entry);
   }

@@ -10,6 +10,7 @@ import type { OpenImage } from '../ports/disk-provider.ts';
 import type { GuestDriver } from '../ports/guests.ts';
 import type { Log } from '../ports/log.ts';
 import type { Probe } from '../ports/probe.ts';
+import type { StorageMoves } from '../storage/api/moves.ts';
 import type {
   StorageCatalog,
   StorageDisks,
@@ -24,6 +25,7 @@ import type { Storages } from './ceph/storages.ts';
 export type RunnerStorage = StorageLocks &
   StorageHandover &
   Pick<StorageCatalog, 'vm' | 'changeSpec' | 'exportEntries' | 'importEntries'> &
+  Pick<StorageMoves, 'gatherScratchDisks'> &
   Pick<StorageInventory, 'objects'> &
   Pick<StorageMetadata, 'getMetadata' | 'setMetadata' | 'watchMetadata'> &
   Pick<StorageDisks, 'openDisks' | 'spareDisks' | 'diskSizes'>;

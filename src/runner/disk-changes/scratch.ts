@@ -1,9 +1,13 @@
-// Gives a VM that is starting new, empty scratch disks on this host. The former ones become garbage.
+// Keeps a VM's scratch disks on its guest's host. A start gets new, empty ones, and the former ones become garbage. After
+// a migration they follow the guest.
 
 import { asHoldfastError, isError } from '../../model/errors.ts';
 import { isScratch } from '../../model/vm/vm.ts';
 import type { RunnerContext } from '../context.ts';
+import type { LocalVm, LocalVms } from '../local-vms.ts';
 import type { DiskSets, HeldVm } from './disk-set.ts';
+
+const gatherIntervalMs = 5000;
 
 /** A scratch disk never keeps a VM from starting: one that cannot be renewed is an optional disk like any other. */
 export async function renewScratchDisks(
@@ -22,4 +26,13 @@ export async function renewScratchDisks(
       log.warn(`${name}: its scratch disk ${disk.name} cannot be recreated: ${message}`, { vm });
     }
   }
+}
+
+/** For a guest that has migrated here, or was adopted. Until its scratch disks are here, it depends on another host. */
+export function gatherScratchDisks(context: RunnerContext, vms: LocalVms, entry: LocalVm): void {
+  const { storage, clock } = context;
+  if (!vms.isCurrent(entry) || vms.isStopping(entry) || entry.isLost) return;
+  if (storage.vm(entry.vm)?.spec.disks.some(isScratch) !== true) return;
+  if (storage.gatherScratchDisks(entry.vm)) return;
+  clock.after(gatherIntervalMs, () => gatherScratchDisks(context, vms, entry));
 }

@@ -14,6 +14,7 @@ import type { HandoverTicket, ParkedDisks } from '../../storage/api/storage.ts';
 import type { PowerListener } from '../api.ts';
 import type { ImageWriters } from '../ceph/image-writers.ts';
 import type { RunnerContext } from '../context.ts';
+import { gatherScratchDisks } from '../disk-changes/scratch.ts';
 import type { Fencing } from '../fencing.ts';
 import type { GuestDisks } from '../guest-disks.ts';
 import type { GuestEvents } from '../guest-events.ts';
@@ -269,6 +270,7 @@ export class MigrationTarget {
       return;
     }
     disks.hotplugLater(entry, disks.absent(entry));
+    gatherScratchDisks(this.#context, vms, entry);
     fencing.queueResume(entry);
     this.#reached('migration.opened');
   }

@@ -28,6 +28,8 @@ export interface StorageMoves {
   /** Begins to move one replica of each of the VM's disks to the host, unless it has one. Call it on the host that runs
    * the VM. Rejects with the reason if a disk cannot move; the others move all the same. */
   moveReplicasTo(vm: VmId, host: HostId): Promise<void>;
+  /** Begins to move the VM's scratch disks to this host, which must run the VM. Returns whether they are all here. */
+  gatherScratchDisks(vm: VmId): boolean;
   /** What the host still has, by the directory. */
   dataOn(host: HostId): { readonly replicas: number; readonly votes: number };
   /** Why the evacuation of the host's data cannot finish; null if nothing is in its way, or none was asked for. */

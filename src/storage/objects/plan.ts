@@ -104,7 +104,8 @@ class Planner {
       wanted.map((disk) => disk.name),
     );
     // A scratch disk follows its guest.
-    this.#pinOf = (name) => wanted.some((it) => it.name === name && isScratch(it)) ? null : pinOf(name);
+    this.#pinOf = (name) =>
+      wanted.some((it) => it.name === name && isScratch(it)) ? null : pinOf(name);
     for (const disk of context.pendingDisks)
       this.#reserve(disk.blueprint, disk.overcommitted === true);
   }

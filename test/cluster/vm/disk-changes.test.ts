@@ -106,17 +106,18 @@ it('keeps a scratch disk through a migration, and recreates it where the VM rest
   const first = scratch();
   expect(first.voters).toEqual(['host-1']);
   await migrate('host-3');
-  await migrate('host-1');
+  await cluster.until(() => scratch().voters.join() === 'host-3', 20_000);
   expect(scratch().object).toBe(first.object);
   await expect(manager.setRequired('web', 'disk1', true)).rejects.toThrow('scratch');
 
-  cluster.machine('host-1').crash();
-  await web.restarted(20_000);
+  cluster.machine('host-3').crash();
+  await cluster.until(() => cluster.running('web').length === 1, 20_000);
+  await web.writes();
   expect([guest().diskNames, scratch().voters]).toEqual([
     ['disk0', 'disk1'],
     cluster.running('web'),
   ]);
   await cluster.run(11_000);
-  await cluster.machine('host-1').boot();
+  await cluster.machine('host-3').boot();
   await cluster.until(() => replicas() === 3, 20_000);
 });

@@ -3,6 +3,7 @@
 import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
 import type { HostId, VmId } from '../../../model/ids.ts';
 import { allComponents, type DiskRecord, votersOf } from '../../../model/record.ts';
+import { isScratch, specOf } from '../../../model/vm/vm.ts';
 import type { StorageMoves } from '../../api/moves.ts';
 import { objectAccessibility } from '../../directory/accessibility.ts';
 import { requireVm } from '../../directory/directory.ts';
@@ -18,6 +19,7 @@ export function createMoves(context: MovesContext): { api: StorageMoves; balance
   const balancer = new Balancer(context);
   const api: StorageMoves = {
     moveReplicasTo: async (vm, host) => moveReplicasTo(context, vm, host),
+    gatherScratchDisks: (vm) => gatherScratchDisks(context, vm),
     dataOn: (host) => dataOn(context, host),
     evacuationProblem: (host) => evacuationProblem(context, host),
     balanceDisks: ({ apply }) => balancer.request(apply),
@@ -40,6 +42,24 @@ function moveReplicasTo(context: MovesContext, id: VmId, host: HostId): void {
     }
   }
   if (problems.length > 0) throw new HoldfastError('conflict', problems.join('; '));
+}
+
+function gatherScratchDisks(context: MovesContext, id: VmId): boolean {
+  const { directory, peer } = context;
+  const vm = requireVm(directory, id, peer.self);
+  const scratch = (specOf(vm).disks ?? []).filter(isScratch).map(({ name }) => name);
+  const away = vm.disks
+    .flatMap((disk) => directory.disk(disk) ?? [])
+    .filter(({ name }) => scratch.includes(name))
+    .filter((record) => replicasOf(record).some(({ host }) => host !== peer.self));
+  for (const record of away) {
+    try {
+      moveReplicaTo(context, record, peer.self);
+    } catch (error) {
+      if (!(error instanceof HoldfastError)) throw error; // it is moving, or there is no space now
+    }
+  }
+  return away.length === 0;
 }
 
 /** The replica on the host with the largest provisioned share leaves. */
