@@ -99,8 +99,9 @@ export class DiskChanges implements DiskChanger {
     } catch (error) {
       const { code, message, todo } = asHoldfastError(error);
       const why = message.replace(`VM ${name}: `, '');
+      this.#context.log.info(`${what}${name}: ${why}`, { vm });
       const subject =
-        code === 'outcome-unknown' ? 'It is unknown whether the disks have changed of VM ' : what;
+        code === 'outcome-unknown' ? 'The disks may or may not have changed in VM ' : what;
       throw new HoldfastError(code, `${subject}${name}: ${why}`, { todo, cause: error });
     }
   }
