@@ -13,15 +13,15 @@ interface Timeline {
   readonly faultPoints: readonly FaultPoint[];
 }
 
-/** Most of these plans keep only their later faults, because changes are refused while much is broken. */
+/** These plans keep only their later faults, because changes are refused while much is broken. */
 export function withDiskChanges<Plan extends Timeline>(random: SeededRandom, plan: Plan): Plan {
   const { scenario } = plan;
   const vms = scenario.vms.filter(({ storage }) => storage === 'object');
   if (!random.chance(0.3) || vms.length === 0) return plan;
   const { durationMs } = scenario;
-  const calmUntilMs = random.pick([0, 0.2, 0.5, 0.8]) * durationMs;
+  const calmUntilMs = random.pick([0.1, 0.5, 0.7, 0.9]) * durationMs;
   const others = scenario.steps.filter(({ atMs }) => atMs >= calmUntilMs);
-  const own = Array.from({ length: random.pick([3, 6, 12, 20]) }, (_, index): Step[] => {
+  const own = Array.from({ length: random.pick([6, 12, 20, 30]) }, (_, index): Step[] => {
     const one = random.stream(String(index));
     const atMs =
       others.length > 0 && one.chance(0.25)
