@@ -28,7 +28,7 @@ export function daemonsIn(folder) {
       const hosts = JSON.parse(await holdfast('-o', 'json', 'host', 'list').catch(() => '[]'));
       return hosts.filter(({ storage }) => storage === 'reachable').length === number;
     };
-    await waitFor(`${host} is online`, isOnline, daemon);
+    await waitFor(`${host} is online`, isOnline, daemon, 120_000, 500);
     return daemon;
   }
 

@@ -98,6 +98,22 @@ it('does not grow a disk that is being restriped, and restripes one that has gro
   expect(await resize({ addBytes: MiB })).toMatchObject({ sizeBytes: 33 * MiB });
 });
 
+it('a VM that is off cannot start while its disk grows', async () => {
+  const { cluster, owner, other, begin, seen, isPending } = await webWith(thick, false);
+  owner.disk.slowerByMs = 100;
+  await begin({ sizeBytes: 32 * MiB });
+  await cluster.until(isPending, 5000);
+  for (const on of [owner.name, cluster.machine('host-2').name]) {
+    await expect(cluster.wait(other().startVm('web', { on }))).rejects.toThrow('lock');
+  }
+  await cluster.until(() => !isPending(), 10_000);
+  owner.disk.slowerByMs = 0;
+  await cluster.run(1000);
+  await cluster.wait(other().startVm('web', {}));
+  await cluster.run(500);
+  expect(seen()).toEqual([32 * MiB]);
+});
+
 describe.each([true, false])('with a guest: %s', (isRunning) => {
   it.each([
     ['daemon', 'growth.reserved', 4],

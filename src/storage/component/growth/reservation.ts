@@ -98,11 +98,15 @@ export class Reservation {
   /** Includes the checksums, so that they are exact when the component is reopened with its new size. */
   #sync(): Promise<void> {
     const { syncs, header } = this.#parts;
-    return new Promise((resolve, reject) =>
-      syncs.syncAll(reject, (error) =>
-        error === null ? resolve() : reject(syncFailed(error, header.meta.component)),
-      ),
-    );
+    return new Promise((resolve, reject) => {
+      const synced = (error: DiskError | null) =>
+        error === null ? resolve() : reject(syncFailed(error, header.meta.component));
+      // As for a flush, a full device must not keep a replica from opening. The regions keep their intent bits.
+      syncs.syncAll(
+        (error) => (error.kind === 'full' ? syncs.syncData(synced) : reject(error)),
+        synced,
+      );
+    });
   }
 
   /** Closing and fencing wait for a step, but not for the whole reservation. */
