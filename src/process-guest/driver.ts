@@ -3,7 +3,6 @@
 // of VMs fit on a small machine. The program is not a virtual machine: it boots nothing, and nothing confines it.
 
 import { join } from 'node:path';
-import { diskNames } from '../model/vm/disk-list.ts';
 import type { GuestDisk, GuestDriver, GuestLaunch } from '../ports/guests.ts';
 import { type BootImage, qmpChardev } from '../qemu/command-line.ts';
 import { cephFileNames } from '../qemu/devices/rbd.ts';
@@ -36,7 +35,7 @@ function commandLine(launch: MachineLaunch, files: RunFiles, image: BootImage | 
     ...['--port', files.heartbeatSocket, '--console', files.serialLog],
     ...['--append', image.append ?? ''],
     ...launch.disks.flatMap((disk) => diskArguments(launch, disk, files)),
-    ...[...new Set([...launch.absentDisks, ...diskNames])].flatMap((name) => ['--slot', name]),
+    ...launch.absentDisks.flatMap((name) => ['--slot', name]),
     ...(launch.isStandby === true ? ['--wait-for', 'cont'] : []),
     ...(launch.incoming === undefined ? [] : ['--incoming', files.receiveSocket]),
   ];

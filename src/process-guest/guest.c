@@ -466,8 +466,11 @@ static const char *disk_list(const char *key, const char *prefix, bool with_devi
 	return list;
 }
 
+/* The bus "added" takes any disk that a user adds. */
 static bool has_slot(const char *bus)
 {
+	if (strcmp(bus, "added") == 0)
+		return true;
 	for (int i = 0; i < slots_count; i++)
 		if (strncmp(bus, "slot-", 5) == 0 && strcmp(bus + 5, slots[i]) == 0)
 			return true;

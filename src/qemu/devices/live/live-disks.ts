@@ -176,7 +176,7 @@ export class LiveDisks implements DiskHotplug {
     }
     const source = socket === null ? 'path' : 'served';
     const [driver, properties] = diskDevice(name, source, physicalBlockBytes, disk);
-    await qmp().execute('device_add', { driver, ...properties });
+    await qmp().execute('device_add', { driver, ...properties, ...(!isQemu && { bus: 'added' }) });
     if (limits !== undefined && isQemu) await throttle(qmp(), { [name]: limits });
   }
 
