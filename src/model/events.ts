@@ -65,7 +65,7 @@ export const eventTypes = {
   'vm.diskDetached': 'A VM was started without an optional disk that is inaccessible.',
   'vm.nicAttached': 'A network card was hot-plugged.',
   'vm.nicDetached': 'A running guest has released a network card.',
-  'vm.diskAttached': 'An optional disk became accessible and was hot-plugged.',
+  'vm.diskAttached': 'A disk that the guest lacked, such as an optional one, was hot-plugged.',
   'vm.diskResized': 'A disk has grown.',
   'vm.diskAdded': 'A disk was added to a VM.',
   'vm.diskRemoved': 'A disk was removed from a VM.',

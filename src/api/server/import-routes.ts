@@ -81,7 +81,7 @@ export function addImportRoutes(app: App, manager: Manager): { close(): void } {
       schema: {
         summary: 'Add a disk to a VM and serve it over NBD, to be filled.',
         details:
-          'It continues like `POST /v1/imports`, and `created` is the VM with its new disk. If the connection closes before, the disk is deleted. For a running VM, ask its host.',
+          'The reply is lines of JSON, and the import continues like `POST /v1/imports`; `created` is the VM with its new disk. If the connection closes before, the disk is deleted. For a running VM, ask its host.',
         params: VmParamsSchema,
         body: DiskRequestSchema,
         returns: ImportBegunSchema,

@@ -97,7 +97,7 @@ export function diskPortAddress(number: number): string {
 }
 
 /** The VM is from feature level 0, and has its disks on the root bus. */
-export function hasLegacyDisks({ physicalBlockBytes }: Hardware): boolean {
+function hasLegacyDisks({ physicalBlockBytes }: Hardware): boolean {
   return physicalBlockBytes === 512;
 }
 

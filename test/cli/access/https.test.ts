@@ -114,6 +114,8 @@ it('refuses an operator whatever reaches the host', async () => {
     ['POST /v1/vms', atPath],
     ['POST /v1/imports', atPath],
     ['POST /v1/plans', { vms: [vm, atPath] }],
+    ['POST /v1/vms/web/disks', { path: '/srv/images/web.raw' }],
+    ['POST /v1/vms/web/disks', adopting.disks[0]],
     ['POST /v1/vms', adopting],
     ['POST /v1/imports', adopting],
     ['POST /v1/plans', { vms: [adopting] }],

@@ -25,6 +25,7 @@ const streams = [
   ...consoleStreams,
   importTunnel,
   'POST /v1/imports',
+  'POST /v1/vms/:vm/disk-imports',
   'POST /v1/vms/:vm/disks/:disk/serve',
 ];
 /** Only these are copied from a body or query: any other key may hold a secret. */
