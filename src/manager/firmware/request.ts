@@ -11,7 +11,13 @@ import {
   tpmName,
   tpmStateBytes,
 } from '../../model/vm/firmware.ts';
-import { type Boot, type DiskSpec, type ObjectDisk, objectDisks } from '../../model/vm/vm.ts';
+import {
+  type Boot,
+  type DiskSpec,
+  hardDisks,
+  isObjectDisk,
+  type ObjectDisk,
+} from '../../model/vm/vm.ts';
 import { refused } from '../vm/refused.ts';
 
 export interface FirmwareRequest extends FirmwareChoice {
@@ -48,7 +54,7 @@ export function firmwareObjects(
   if (!sizes.includes(sizeBytes)) {
     throw refused('efivars.sizeBytes', `expected ${sizes.join(' or ')}, found ${sizeBytes}`);
   }
-  const ofDisks = objectDisks(disks).flatMap((disk) => (disk.media ? [] : [disk.policy]));
+  const ofDisks = hardDisks(disks).map((disk) => (isObjectDisk(disk) ? disk.policy : common));
   const [strongest = common] = ofDisks.sort((a, b) => b.failuresToTolerate - a.failuresToTolerate);
   return [
     ...(firmware === 'uefi' ? [firmwareObject(efivarsName, sizeBytes, strongest)] : []),

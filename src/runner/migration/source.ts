@@ -4,6 +4,7 @@
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { MigrationDetails } from '../../model/operations/history.ts';
 import type { Migration, MigrationOrder } from '../../model/operations/migration.ts';
+import { efivarsName } from '../../model/vm/firmware.ts';
 import { type DiskSpec, isObjectDisk, objectDisks, type VmSpec } from '../../model/vm/vm.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import { pause, type Timer } from '../../ports/clock.ts';
@@ -113,7 +114,14 @@ export class MigrationSource {
   async #migrate(): Promise<HandoverEnd> {
     const { endpoint, ticket } = await this.#prepare();
     this.#reached('migration.prepared');
+    const variableWrites = this.#variableWrites();
     const stream = await this.#copy(endpoint);
+    if (this.#variableWrites() !== variableWrites) {
+      throw new HoldfastError(
+        'conflict',
+        'the guest changed its UEFI variables meanwhile; try again',
+      );
+    }
     this.#reached('migration.converged');
     await this.#sendRest(stream);
     this.#reached('migration.sent');
@@ -125,6 +133,12 @@ export class MigrationSource {
       onOffered: () => this.#ticker?.cancel(),
       rollBack: () => this.#rollBack(),
     }).run();
+  }
+
+  /** QEMU does not send a page of flash again after the guest has written to it. The target would overwrite the UEFI
+   * variables with its stale copy. */
+  #variableWrites(): number {
+    return this.#departure.disks.io().find(({ disk }) => disk === efivarsName)?.writes ?? 0;
   }
 
   async #prepare(): Promise<Prepared> {

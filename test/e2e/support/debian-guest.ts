@@ -30,10 +30,18 @@ export function showConsolesOnFailure(lab, vm: string): () => void {
   onTestFailed(() => console.error(text));
   // The lab is gone by the time of the report, so the logs are read earlier.
   return () => {
-    const logs = lab.cluster.hosts.map(({ runDir }) => join(runDir, vm, 'serial.log'));
+    const logs = lab.cluster.hosts.flatMap(({ runDir }) =>
+      ['serial.log', 'guest.log'].map((name) => join(runDir, vm, name)),
+    );
+    const events = lab.cluster.hosts.flatMap(({ log }) =>
+      readFileSync(log, 'utf8')
+        .split('\n')
+        .filter((line) => line.includes('"event":"vm.')),
+    );
     text = logs
       .filter((log) => existsSync(log))
       .map((log) => `${log}:\n${readFileSync(log, 'utf8').slice(-4000)}`)
+      .concat(events)
       .join('\n');
   };
 }
