@@ -123,6 +123,16 @@ export function assertAtMost(count: number, most: number, what: string): void {
   if (count > most) throw invalid(`The definition has more than ${most} ${what}`);
 }
 
+/** For a setting that decides whether the guest boots: an unknown value must not pass for the default. */
+export function keyword(
+  what: string,
+  text: string | undefined,
+  words: readonly string[],
+): string | undefined {
+  if (text === undefined || words.includes(text)) return text;
+  throw invalid(`${what}: expected ${words.join(' or ')}, found ${JSON.stringify(text)}`);
+}
+
 /** Reads a whole number that is not negative. `what` names it in the error. */
 export function wholeNumber(what: string, text: string): number;
 export function wholeNumber(what: string, text: string | undefined): number | undefined;

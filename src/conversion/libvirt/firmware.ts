@@ -1,6 +1,6 @@
 // The firmware and the TPM of a libvirt domain, and where libvirt keeps their state.
 
-import type { Content, ForeignVm, Omissions } from '../foreign-vm.ts';
+import { type Content, type ForeignVm, keyword, type Omissions } from '../foreign-vm.ts';
 import type { XmlNode } from '../xml.ts';
 
 type Firmware = Pick<ForeignVm, 'uefi' | 'secureBoot' | 'uefiVariables' | 'tpm' | 'tpmState'>;
@@ -8,7 +8,7 @@ type Firmware = Pick<ForeignVm, 'uefi' | 'secureBoot' | 'uefiVariables' | 'tpm' 
 export function readFirmware(domain: XmlNode, isWindows: boolean, omissions: Omissions): Firmware {
   const loader = domain.value('os/loader');
   const uefi =
-    domain.value('os@firmware') === 'efi' ||
+    keyword('<os firmware>', domain.value('os@firmware'), ['bios', 'efi']) === 'efi' ||
     domain.value('os/loader@type') === 'pflash' ||
     /ovmf|edk2/i.test(loader ?? '');
   if (!uefi && loader !== undefined) omissions.add(`firmware ${loader}`, 'replaced by SeaBIOS');

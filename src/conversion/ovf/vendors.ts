@@ -1,6 +1,6 @@
 // What the OVF standard leaves to its extensions: VMware's `vmw:Config` and VirtualBox's `vbox:Machine`.
 
-import type { BootEntry, ForeignVm, Omissions } from '../foreign-vm.ts';
+import { type BootEntry, type ForeignVm, keyword, type Omissions } from '../foreign-vm.ts';
 import type { XmlNode } from '../xml.ts';
 
 /** A label in `bootOrder` is the InstanceID of an item. */
@@ -45,7 +45,7 @@ function vmware(system: XmlNode, hardware: XmlNode, omissions: Omissions): Vendo
     config.delete(key);
     return value;
   };
-  const uefi = take('firmware') === 'efi';
+  const uefi = keyword('firmware', take('firmware'), ['bios', 'efi']) === 'efi';
   const secureBoot = [
     take('bootOptions.efiSecureBootEnabled'),
     take('uefi.secureBoot.enabled'),

@@ -5,6 +5,7 @@ import {
   type ForeignNic,
   type ForeignVm,
   invalid,
+  keyword,
   type Omissions,
   wholeNumber,
 } from '../foreign-vm.ts';
@@ -130,11 +131,12 @@ function processorOf(keys: Keys, omissions: Omissions) {
 }
 
 function firmwareOf(keys: Keys, omissions: Omissions) {
-  const uefi = keys.get('bios') === 'ovmf';
+  const uefi = keyword('bios', keys.get('bios'), ['seabios', 'ovmf']) === 'ovmf';
   const hasVariables = uefi && keys.has('efidisk0');
   const efi = properties(keys.get('efidisk0'), 'file');
   const tpm = keys.has('tpmstate0');
-  const isTpm2 = properties(keys.get('tpmstate0'), 'file').get('version') === 'v2.0';
+  const version = properties(keys.get('tpmstate0'), 'file').get('version');
+  const isTpm2 = keyword('tpmstate0: version', version, ['v1.2', 'v2.0']) === 'v2.0';
   if (tpm && !isTpm2) {
     omissions.addEssential('TPM 1.2', 'replaced by an empty TPM 2.0, which cannot unseal its keys');
   }

@@ -151,6 +151,7 @@ it.each([
   ['uses file file1, and does not define it', vmware.replace('id="file1"', 'id="other"')],
   ['expected a volume', proxmox.replace('nas:90', 'nas:../90')],
   ['memory is given twice', `memory: 1\n${proxmox}`],
+  ['bios: expected seabios or ovmf', proxmox.replace('ovmf', 'OVMF')],
   ['a container', 'ostype: debian\nrootfs: local:subvol-100-disk-0'],
   ["Expected libvirt's", 'name: web\nmemory: 1GiB\n'],
 ])('refuses a definition: %s', (message, text) => {
