@@ -1,4 +1,4 @@
-// Three real hosts in network namespaces, each with a bridge br0 on one segment, and a client on that segment. It is
+// Real hosts in network namespaces, each with a bridge br0 on one segment, and a client on that segment. It is
 // removed when the test ends, and also if the test's process is killed.
 
 import { spawn } from 'node:child_process';
@@ -11,9 +11,10 @@ import { registerLab, remove } from '../../../src/lab/labs.ts';
 import { holdfast, run } from '../../../src/lab/program.ts';
 import { readScenario } from '../../../src/scenario/read.ts';
 
-const scenario = readScenario('{name: Bridged guests, duration: 1s, cluster: {hosts: 3}, vms: []}');
-
-export async function bridgedLab(signal: AbortSignal, { ui = false } = {}) {
+export async function bridgedLab(signal: AbortSignal, { ui = false, hosts: count = 3 } = {}) {
+  const scenario = readScenario(
+    `{name: Bridged guests, duration: 1s, cluster: {hosts: ${count}}, vms: []}`,
+  );
   const hosts = scenario.cluster.hosts.map(({ name }) => name);
   const lab = registerLab({ kind: 'run', scenario: scenario.name, hosts });
   const reaper = startReaper(holdfast, ['lab', 'down', lab.id]);
