@@ -33,6 +33,12 @@ const scenario = readScenario('{name: Neighbours, duration: 1s, cluster: {hosts:
 const lab = registerLab({ kind: 'run', scenario: scenario.name, hosts: ['h1', 'h2', 'h3'] });
 const reaper = startReaper(program, ['lab', 'down', lab.id]);
 
+let isEnding = false;
+
+function onDaemonExit(name, why) {
+  if (!isEnding) console.error(`${name}: ${why}`);
+}
+
 async function until(what, check) {
   for (const endMs = Date.now() + 120_000; Date.now() < endMs; await sleep(200)) {
     if (await check().catch(() => false)) return;
@@ -65,13 +71,13 @@ async function addImages(host) {
   }
   writeFileSync(host.configFile, stringify(config));
   await host.endDaemon();
-  host.startDaemon((why) => console.error(`${host.name}: ${why}`));
+  host.startDaemon((why) => onDaemonExit(host.name, why));
 }
 
 async function measure() {
   const cluster = await LabCluster.start({
     ...{ lab, scenario, signal: new AbortController().signal, guestIntervalMs: null },
-    ...{ say() {}, onDaemonExit: (name, why) => console.error(`${name}: ${why}`) },
+    ...{ say() {}, onDaemonExit },
   });
   const [host] = cluster.hosts;
   const holdfast = (...args) => run([process.execPath, program, '--socket', host.socket, ...args]);
@@ -147,6 +153,7 @@ const [loadBefore] = loadavg();
 try {
   await measure();
 } finally {
+  isEnding = true;
   await remove(lab, 60_000);
   await reaper.dismiss();
 }

@@ -21,7 +21,7 @@ export function limitsText(limits: DiskLimits = {}): string {
 }
 
 /** In the syntax of `--disk`. */
-export function diskSettingsText({ bus = 'virtio', serial, limits }: DiskSettings): string {
+function diskSettingsText({ bus = 'virtio', serial, limits }: DiskSettings): string {
   const parts = [`bus=${bus}`, serial === undefined ? '' : `serial=${serial}`, limitsText(limits)];
   return parts.filter((part) => part !== '').join(',');
 }

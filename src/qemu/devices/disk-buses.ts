@@ -8,7 +8,7 @@ import { fixedAddresses, slotId } from './pci.ts';
 
 /** The same on every bus. */
 export const deviceId = (disk: string): string => `virtio-${disk}`;
-export const scsiControllerId = 'scsi';
+const scsiControllerId = 'scsi';
 
 const sataPorts = 6;
 const numberOf = (disk: string): number => Number(disk.replace(/\D/g, ''));
