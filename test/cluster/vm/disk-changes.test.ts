@@ -108,7 +108,7 @@ it('keeps a scratch disk through a migration, and recreates it where the VM rest
   await migrate('host-3');
   await cluster.until(() => scratch().voters.join() === 'host-3', 20_000);
   expect(scratch().object).toBe(first.object);
-  await expect(manager.setRequired('web', 'disk1', true)).rejects.toThrow('scratch');
+  await expect(cluster.wait(manager.setRequired('web', 'disk1', true))).rejects.toThrow('scratch');
 
   cluster.machine('host-3').crash();
   await cluster.until(() => cluster.running('web').length === 1, 20_000);
