@@ -10,11 +10,14 @@ import type { Guest } from '../../ports/guests.ts';
 import type { ParkedDisks, VmView } from '../../storage/api/storage.ts';
 import type { RunnerContext } from '../context.ts';
 import type { LocalVms } from '../local-vms.ts';
+import { atMost } from '../migration/waiting.ts';
 import type { Admission } from './admission.ts';
 import { launchOf } from './launch.ts';
 
 /** The guard's deadline until the start replaces it. It only stops a process that a dead daemon has left behind. */
 const guardedForMs = 60_000;
+/** How long a discard waits for the process. One that hangs must hold up no start, and is killed when it can be. */
+const killTimeoutMs = 2000;
 
 /** The process must neither read nor open a disk before it runs. So it cannot have a disk at a path or on Ceph, UEFI
  * variables or a TPM, nor any need that is not listed here. */
@@ -67,24 +70,29 @@ export class Standby {
   /** Does nothing after `release`. Never rejects. */
   discard(): Promise<void> {
     this.#discarding ??= (async () => {
-      await this.#launching;
-      await this.#kill();
+      const killed = this.#launching.then(() => this.#kill());
+      await atMost(this.#context.clock, killTimeoutMs, killed);
       await this.#parked?.close().catch((error: unknown) => this.#context.log.debug(String(error)));
     })();
     return this.#discarding;
   }
 
+  #isDiscarded(): boolean {
+    return this.#discarding !== null;
+  }
+
   #isUsable(): boolean {
-    return this.#discarding === null && this.#guest?.state === 'running';
+    return !this.#isDiscarded() && this.#guest?.state === 'running';
   }
 
   async #launch(admission: Admission): Promise<void> {
     const { storage, guests, storages, clock, log } = this.#context;
     const { vm, name, spec } = this.#view;
     await admission.assertResources(this.#view);
+    if (this.#isDiscarded()) return;
     const names = spec.disks.map((disk) => disk.name);
     this.#parked = await storage.parkDisks(vm, names);
-    if (this.#discarding !== null) return;
+    if (this.#isDiscarded()) return this.#parked.close();
     this.#guest = await guests.start({
       ...launchOf(spec, { disks: this.#parked.disks, missing: [] }, storages),
       ...{ vm, epoch: this.#epoch, deadlineMs: clock.now() + guardedForMs, isStandby: true },
@@ -92,7 +100,7 @@ export class Standby {
     log.debug(`${name}: its standby guest is ready`, { vm });
   }
 
-  /** Waits for one attempt only: a start that holds the VM's lock may be waiting. */
+  /** Resolves after the first attempt. */
   async #kill(): Promise<void> {
     const { clock, log, timings } = this.#context;
     await this.#guest?.kill().catch((error: unknown) => {

@@ -19,10 +19,7 @@ it('a start that hangs where the lock was lost does not hide that the VM is gone
   await cluster.until(() => manager.vm('web').protection.status === 'protected', 10_000);
   cluster.machine('host-5').virtual.comesUpMs = Number.POSITIVE_INFINITY; // QEMU waits uninterruptibly
   cluster.machine('host-1').crash();
-  await cluster.until(
-    () => cluster.points.filter((p) => p.at === 'guest.starting').length === 2,
-    30_000,
-  );
+  await cluster.until(() => cluster.points.some((p) => p.at === 'lock.taken' && p.byHa), 30_000);
   await cluster.run(1000);
   cluster.world.partition('both', [['host-5'], others]);
   await cluster.until(() => cluster.running('web').some((h) => h !== 'host-5'), 30_000);

@@ -4,10 +4,11 @@ import { expect, it } from 'vitest';
 import { MiB, QuietCluster } from '../maintenance/fixture.ts';
 
 /** host-3 runs the VM and is cut off. Resolves when another host has a standby guest. */
-async function withStandby() {
+async function withStandby(comesUpMs = 0) {
   const cluster = await QuietCluster.started({ hosts: 3 });
   await cluster.runVm('web', 3);
   await cluster.run(3000);
+  for (const machine of cluster.world.machines) machine.comesUpMs = comesUpMs;
   cluster.world.isolate('both', 'host-3');
   const find = () => cluster.world.machines.find(({ incoming }) => incoming.size > 0);
   await cluster.until(() => find() !== undefined, 3000, 10);
@@ -48,4 +49,12 @@ it('is killed by the next daemon', async () => {
   await cluster.machine(target.name).boot();
   expect([standby?.state, standby?.hasRead]).toEqual(['exited', false]);
   await cluster.until(() => cluster.boots('web') === 2, 15_000);
+});
+
+it('does not keep its exports or a stopping daemon waiting if its process hangs', async () => {
+  const { cluster, target } = await withStandby(Number.POSITIVE_INFINITY);
+  cluster.world.heal('both');
+  await cluster.run(4000);
+  expect(target.streams.paths).toEqual([]);
+  await cluster.wait(target.host?.stop() ?? Promise.reject(new Error('no daemon')));
 });
