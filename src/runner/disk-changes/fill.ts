@@ -1,9 +1,9 @@
 // Serves a new disk to the client that imports its content, before it becomes a disk of its VM.
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
-import type { SpareDisk } from '../../model/storage/disk-move.ts';
+import { diskMovesKey, readMoveState, type SpareDisk } from '../../model/storage/disk-move.ts';
 import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
-import { isRbdDisk } from '../../model/vm/vm.ts';
+import { isRbdDisk, runnerService } from '../../model/vm/vm.ts';
 import type { ServedDisk } from '../../ports/guests.ts';
 import type { OpenDisks } from '../../storage/api/storage.ts';
 import type { FillDisk } from '../api.ts';
@@ -37,10 +37,18 @@ export async function fillTarget(
     ? exportImage(context, writers, held, disk, fail)
     : exportObject(context, disks, held, target, fail));
 
+  /** Another host's sweep, begun while the lock was free, may have made it garbage. */
+  function isAbandoned(): boolean {
+    const { values, lastKnown } = storage.getMetadata(runnerService, diskMovesKey, [held.vm]);
+    const { spares } = readMoveState((values[0] ?? lastKnown[0])?.value);
+    return !spares.some(({ id, role }) => id === target.id && role === 'target');
+  }
+
   /** Writes wait while the lease has lapsed or the disk has no quorum, which may be forever. */
   function watch(workedAtMs: number): void {
     const isBlocked = storage.leaseDeadline(held.vm) === null;
     if (held.isOver()) fail(new HoldfastError('not-running', 'its guest or daemon stopped'));
+    else if (isAbandoned()) fail(new HoldfastError('conflict', 'it was abandoned; try again'));
     else if (clock.now() - workedAtMs > timings.changeTimeoutMs && isBlocked) {
       fail(new HoldfastError('inaccessible', `${self} lost contact with the other hosts`));
     }

@@ -89,6 +89,7 @@ it('imports a disk for a VM that is off, and leaves nothing of an interrupted im
   other.killDaemon();
   await other.boot();
   await cluster.until(() => replicas() === 2, 30_000);
+  await cluster.run(3000); // until the sweeps of all hosts have ended
 
   const work = await cluster.wait(manager.importDisk('web', inStore, null));
   await cluster.run(11_000); // past a sweep for garbage
