@@ -1,6 +1,7 @@
 // The objects that hold the state of a VM's firmware and TPM: their creation, their changes and their durability.
 
 import { afterEach, expect, it } from 'vitest';
+import { hostId } from '../../../src/model/ids.ts';
 import { NbdClient } from '../../../src/simulator/world/guest/nbd-client.ts';
 import type { Cluster } from '../../support/cluster.ts';
 import { disks, MiB, offer, threeHosts } from './support.ts';
@@ -127,4 +128,32 @@ it('recovers each state into the object of its name', async () => {
   for (const [disk, mark] of marks) {
     expect(await (await serve(survivor, 'web2', disk)).readAndClose()).toBe(mark);
   }
+});
+
+it('aborts a migration during which the variables were written', async () => {
+  cluster = await threeHosts(everywhere);
+  await cluster.runWeb({ disks, firmware: 'uefi' });
+  const { manager, virtual } = cluster.machine('host-1');
+  const socket = `${manager.vm('web').id}/efivars`;
+  const client = new NbdClient(cluster.world.time, virtual.streams, socket, program);
+  const begin = async () => {
+    const request = { to: hostId('host-2'), bandwidthBytesPerSecond: 64 * MiB };
+    return (await cluster.wait(manager.migrations.start('web', request)))[0].id;
+  };
+  const ended = (id) => cluster.wait(manager.migrations.wait(id));
+  const id = await begin();
+  await cluster.run(500);
+  await cluster.wait(new Promise((done) => client.write(0, new Uint8Array(512), false, done)));
+  expect((await ended(id)).error).toContain('the guest changed its UEFI variables');
+  expect(cluster.running('web')).toEqual(['host-1']);
+  expect((await ended(await begin())).phase).toBe('completed');
+});
+
+it('replicates the state of a VM whose boot disk is outside the store', async () => {
+  cluster = await threeHosts(everywhere);
+  const single = { sizeBytes: MiB, policy: { failuresToTolerate: 0, stripes: 1 } };
+  const mixed = [{ path: '/shared/web.raw' }, single];
+  await cluster.makeWeb({ disks: mixed, tpm: true, hosts: undefined });
+  const { components } = cluster.machine('host-1').manager.object('web/tpm');
+  expect(new Set(components.map(({ host }) => host)).size).toBe(2);
 });

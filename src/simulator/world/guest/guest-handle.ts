@@ -59,7 +59,7 @@ export class GuestHandle implements Guest {
   }
 
   get disks() {
-    return this.#guest.diskNames;
+    return [...this.#guest.diskNames, ...this.#guest.firmwareObjects];
   }
 
   get hasSentHeartbeat() {

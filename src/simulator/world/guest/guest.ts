@@ -79,6 +79,8 @@ export class VirtualGuest implements DiskWriter {
   readonly mirror: VirtualMirror;
   readonly hotplug: VirtualHotplug;
   readonly diskSizes: VirtualDiskSizes;
+  /** The objects of its firmware and TPM. They are attached like disks, but the workload does not use them. */
+  readonly firmwareObjects: readonly string[];
 
   constructor(surroundings: GuestSurroundings, launch: GuestLaunch, isIncoming = false) {
     this.vm = launch.vm;
@@ -94,6 +96,7 @@ export class VirtualGuest implements DiskWriter {
     this.#disks = launch.disks
       .filter((disk) => !isFirmwareState(disk))
       .map((disk) => ({ number: numberOf(disk.name), disk }));
+    this.firmwareObjects = launch.disks.filter(isFirmwareState).map(({ name }) => name);
     this.#deadlineMs = launch.deadlineMs;
     this.#armGuard();
     for (const disk of launch.disks) {
