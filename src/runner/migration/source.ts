@@ -116,14 +116,14 @@ export class MigrationSource {
     this.#reached('migration.prepared');
     const variableWrites = this.#variableWrites();
     const stream = await this.#copy(endpoint);
+    this.#reached('migration.converged');
+    await this.#sendRest(stream);
     if (this.#variableWrites() !== variableWrites) {
       throw new HoldfastError(
         'conflict',
         'the guest changed its UEFI variables meanwhile; try again',
       );
     }
-    this.#reached('migration.converged');
-    await this.#sendRest(stream);
     this.#reached('migration.sent');
     this.#abort.assertNone();
     return new SourceHandover(this.#context, {
@@ -136,7 +136,7 @@ export class MigrationSource {
   }
 
   /** QEMU does not send a page of flash again after the guest has written to it. The target would overwrite the UEFI
-   * variables with its stale copy. */
+   * variables with its stale copy. The count may lag, except after a checkpoint. */
   #variableWrites(): number {
     return this.#departure.disks.io().find(({ disk }) => disk === efivarsName)?.writes ?? 0;
   }

@@ -28,6 +28,7 @@ export interface OpenDisks {
   /** What the guest has asked of all its disks. A new connection counts as a request, because a guest that was waiting
    * for a disk connects first. */
   activity(): DiskActivity;
+  /** The counters may lag by a heartbeat, but they include all requests before the last `checkpoint`. */
   io(): DiskIo[];
   /** Makes all acknowledged writes durable, and clears the write-intent bits, so that the next writer has nothing to
    * reconcile. Sends nothing for an idle disk. Never resolves if writes were lost. */

@@ -206,6 +206,7 @@ export interface ControlProcedures {
     proposal: Proposal,
   ): Promise<ChangeResult>;
   diskStatus(disk: Handle, status: DiskStatus): void;
+  exportStatus(server: Handle, status: ExportStatus): void;
   diskEvent(disk: Handle, type: DiskEvent, text: string): void;
   writesLost(disk: Handle): void;
   fenced(disk: Handle): void;

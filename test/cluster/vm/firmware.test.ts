@@ -3,7 +3,7 @@
 import { afterEach, expect, it } from 'vitest';
 import { hostId } from '../../../src/model/ids.ts';
 import { NbdClient } from '../../../src/simulator/world/guest/nbd-client.ts';
-import type { Cluster } from '../../support/cluster.ts';
+import { Cluster } from '../../support/cluster.ts';
 import { disks, MiB, offer, threeHosts } from './support.ts';
 
 const installed = { firmwares: ['uefi', 'uefi-secure-boot'], hasTpm: true };
@@ -156,4 +156,33 @@ it('replicates the state of a VM whose boot disk is outside the store', async ()
   await cluster.makeWeb({ disks: mixed, tpm: true, hosts: undefined });
   const { components } = cluster.machine('host-1').manager.object('web/tpm');
   expect(new Set(components.map(({ host }) => host)).size).toBe(2);
+});
+
+it('aborts a migration during which the variables are written, also in an I/O worker', async () => {
+  cluster = new Cluster({ hosts: 3 });
+  for (const { name, virtual } of cluster.machines) {
+    offer(cluster, name, installed);
+    virtual.workerCount = 1;
+  }
+  await cluster.start();
+  await cluster.run(1000);
+  await cluster.runWeb({ disks, firmware: 'uefi' });
+  const { manager, virtual } = cluster.machine('host-1');
+  const socket = `${manager.vm('web').id}/efivars`;
+  const firmware = new NbdClient(cluster.world.time, virtual.streams, socket, program);
+  let writesLeft = 1;
+  cluster.world.observe({
+    reached(_, { at }) {
+      if (at !== 'migration.copying' || writesLeft-- <= 0) return;
+      firmware.write(0, new Uint8Array(512).fill(1), false, () => {});
+    },
+  });
+  async function migrate() {
+    const [begun] = await cluster.wait(manager.migrations.start('web', {}));
+    return cluster.wait(manager.migrations.wait(begun!.id));
+  }
+  expect(JSON.stringify(await migrate())).toContain('changed its UEFI variables');
+  await cluster.run(1000);
+  expect(cluster.running('web')).toEqual(['host-1']);
+  expect((await migrate()).phase).toBe('completed');
 });

@@ -52,6 +52,7 @@ type Procedures = Pick<
   ControlProcedures,
   | 'changeRecord'
   | 'diskStatus'
+  | 'exportStatus'
   | 'diskEvent'
   | 'writesLost'
   | 'fenced'
@@ -140,10 +141,7 @@ export class RemoteDisks implements DataPlane {
 
   reported({ disks, exports }: WorkerReport): void {
     for (const [handle, status] of disks) this.#setStatus(handle, status);
-    for (const [handle, status] of exports) {
-      const known = this.#exports.get(handle);
-      if (known !== undefined) known.status = status;
-    }
+    for (const [handle, status] of exports) this.#setExportStatus(handle, status);
   }
 
   /** The VMs that have a disk in this worker under their present lock. */
@@ -164,6 +162,7 @@ export class RemoteDisks implements DataPlane {
         return compareAndSwap(options, expected, proposal);
       },
       diskStatus: (handle, status) => this.#setStatus(handle, status),
+      exportStatus: (handle, status) => this.#setExportStatus(handle, status),
       diskEvent: (handle, type, text) => optionsOf(handle)?.onEvent(type, text),
       writesLost: (handle) => optionsOf(handle)?.onWritesLost(),
       fenced: (handle) => optionsOf(handle)?.onFenced(),
@@ -200,6 +199,11 @@ export class RemoteDisks implements DataPlane {
   #setStatus(handle: Handle, status: DiskStatus): void {
     const entry = this.#entries.get(handle);
     if (entry !== undefined) entry.status = status;
+  }
+
+  #setExportStatus(handle: Handle, status: ExportStatus): void {
+    const known = this.#exports.get(handle);
+    if (known !== undefined) known.status = status;
   }
 
   #remove(entry: Entry): void {

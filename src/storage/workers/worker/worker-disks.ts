@@ -80,8 +80,10 @@ export class WorkerDisks {
         this.#using(handle, (disk) =>
           disk.restripe(next, () => this.#control.call('makeComponents', make)),
         ),
-      checkpoint: (handle) =>
-        this.#using(handle, (disk) => new Promise<void>((resolve) => disk.checkpoint(resolve))),
+      checkpoint: async (handle) => {
+        await this.#using(handle, (disk) => new Promise<void>((done) => disk.checkpoint(done)));
+        this.#pushExports();
+      },
       read: (handle, offset, length) =>
         new Promise((resolve, reject) =>
           this.#disk(handle).read(offset, length, (error, bytes) =>
@@ -186,6 +188,14 @@ export class WorkerDisks {
     if (disk === undefined) return;
     const status = diskStatus(disk);
     if (this.#isNews(handle, status)) this.#control.notify('diskStatus', handle, status);
+  }
+
+  /** A migration relies on exact counters after a checkpoint. */
+  #pushExports(): void {
+    for (const [handle, server] of this.#servers) {
+      const status = exportStatus(server);
+      if (this.#isNews(handle, status)) this.#control.notify('exportStatus', handle, status);
+    }
   }
 
   #isNews(handle: Handle, status: DiskStatus | ExportStatus): boolean {
