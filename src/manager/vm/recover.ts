@@ -77,7 +77,7 @@ export function createVmRecoverer(options: {
       const text = `acceptDataLoss: a recovered VM may lack writes that ${name} had flushed, so this must be true`;
       throw new HoldfastError('bad-request', text, { todo: '' });
     }
-    const request = requestLike(views.find(vm).spec, wanted);
+    const request = requestLike(views.find(vm).spec, survey, wanted);
     const work = await imports.begin((fill) => create(request, fill, survey.overcommitted));
     let isOver = false;
     let disks: readonly SalvagedDisk[] = [];
@@ -100,7 +100,7 @@ export function createVmRecoverer(options: {
 }
 
 /** The network cards get new MAC addresses and the VM a new UUID, because the original still has its own. */
-function requestLike(spec: VmSpec, { name, policy }: RecoveryRequest): VmRequest {
+function requestLike(spec: VmSpec, survey: VmSurvey, { name, policy }: RecoveryRequest): VmRequest {
   const { cpus, memoryBytes, boot, nics = [], hardware, cloudInit } = spec;
   const { uuid: _uuid, ...machine } = machineSettingsOf(spec);
   const cdrom2 = cdromOf(spec, 'cdrom2');
@@ -119,7 +119,7 @@ function requestLike(spec: VmSpec, { name, policy }: RecoveryRequest): VmRequest
     ...(spec.firmware && efivars && { efivars: { sizeBytes: efivars.sizeBytes } }),
     disks: disks.map((disk, index) => ({
       ...diskSettingsOf(disk),
-      sizeBytes: disk.sizeBytes,
+      sizeBytes: (survey.disks.find((one) => one.name === disk.name) ?? disk).sizeBytes,
       ...(disk.scratch === true
         ? { scratch: true }
         : {

@@ -55,7 +55,9 @@ export function createSalvage({ self, directory, openDisk, ...options }: Options
       const object = namespace.disks[index];
       const record = object === undefined ? null : directory.disk(object);
       const stripes = record === null ? [] : await survey(peer, record);
-      return { record, stripes, view: describe(spec, stripes) };
+      // The definition is behind a disk whose resize is not settled, and the guest may have used the new space.
+      const sizeBytes = Math.max(spec.sizeBytes, record?.sizeBytes ?? 0);
+      return { record, stripes, view: describe({ ...spec, sizeBytes }, stripes) };
     });
     return Promise.all(sources);
   }

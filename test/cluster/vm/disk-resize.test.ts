@@ -6,7 +6,7 @@ import type { DiskRequest } from '../../../src/manager/api.ts';
 import { hasTaskEnded } from '../../../src/model/operations/task.ts';
 import type { SizeChange } from '../../../src/model/storage/disk-resize.ts';
 import { BlockChecksums } from '../../../src/storage/component/block-checksums.ts';
-import { MiB, onCeph, WebOnCeph } from '../ceph/web-on-ceph.ts';
+import { MiB, onCeph, storage, WebOnCeph } from '../ceph/web-on-ceph.ts';
 
 const thin = { sizeBytes: 4 * MiB };
 const thick = { ...thin, policy: { failuresToTolerate: 1, stripes: 1, thick: true } } as const;
@@ -96,6 +96,50 @@ it('does not grow a disk that is being restriped, and restripes one that has gro
   expect(await resize({ addBytes: MiB })).toContain('being copied to a new layout');
   await cluster.until(() => has('next.swapped'), 60_000);
   expect(await resize({ addBytes: MiB })).toMatchObject({ sizeBytes: 33 * MiB });
+});
+
+it('a resize excludes a migration and a move, and a moved disk keeps its limits', async () => {
+  const limits = { iops: 100 };
+  const { cluster, owner, other, begin, resize, isPending } = await webWith({ ...thick, limits });
+  const migrate = () => cluster.wait(owner.manager.migrations.start('web', {}));
+  const move = () => cluster.wait(owner.manager.moveDisk('web', 'disk0', { to: storage }, null));
+  owner.disk.slowerByMs = 50;
+  await begin({ sizeBytes: 8 * MiB });
+  const [refused] = await migrate();
+  expect(JSON.stringify(await cluster.wait(owner.manager.migrations.wait(refused!.id)))).toContain(
+    'being resized',
+  );
+  await expect(move()).rejects.toThrow('being resized');
+  await cluster.until(isPending, 5000);
+  owner.disk.slowerByMs = 0;
+  await cluster.until(() => !isPending(), 5000);
+  await cluster.run(200);
+
+  await move();
+  expect(await resize({ addBytes: MiB })).toContain('being moved');
+  await cluster.until(() => 'image' in other().vm('web').spec.disks[0]!, 20_000);
+  await cluster.run(2000);
+  expect(other().vm('web').spec.disks).toMatchObject([{ sizeBytes: 8 * MiB, limits }]);
+  await migrate();
+  await cluster.until(() => cluster.points.some(({ at }) => at === 'migration.copying'), 5000, 1);
+  expect(await resize({ addBytes: MiB })).toContain('it is migrating');
+});
+
+it('recovers all of a disk whose resize was not settled', async () => {
+  const { cluster, owner, begin } = await webWith(thin);
+  const survivor = cluster.machine('host-2');
+  const recordedBytes = () => survivor.manager.object('web/disk0').sizeBytes;
+  const never = () => new Promise<never>(() => {});
+  owner.guest('web').diskSizes.seenBy = () => ({ sizeOf: never, grow: never });
+  await begin({ sizeBytes: 8 * MiB });
+  await cluster.until(() => recordedBytes() === 8 * MiB, 5000);
+  await cluster.run(500);
+  for (const machine of cluster.machines) if (machine !== survivor) machine.crash();
+  await cluster.run(8000);
+  expect(survivor.manager.vm('web').spec.disks).toMatchObject([thin]);
+  const consent = { name: 'web2', acceptDataLoss: true };
+  const { vm } = await cluster.wait(survivor.manager.recoverVm('web', consent));
+  expect(vm.spec.disks).toMatchObject([{ sizeBytes: 8 * MiB }]);
 });
 
 it('a VM that is off cannot start while its disk grows', async () => {
