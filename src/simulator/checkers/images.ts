@@ -14,6 +14,7 @@ export class Images implements CephObserver {
   readonly #report: Report;
   /** The newest instance that has begun to use each image. */
   readonly #users = new Map<Image, CephClient>();
+  readonly #usedSinceMs = new Map<Image, number>();
 
   constructor(ceph: VirtualCeph, ledger: Ledger, report: Report) {
     this.#ceph = ceph;
@@ -22,12 +23,16 @@ export class Images implements CephObserver {
     ceph.observers.push(this);
   }
 
-  imageUsed(image: Image, client: CephClient): void {
+  imageUsed(image: Image, client: CephClient, sinceMs: number): void {
     const before = this.#users.get(image)?.guest;
     const { guest } = client;
     // A guest whose host was frozen may begin after its successor.
     const isLate = guest !== null && before?.vm === guest.vm && before.epoch > guest.epoch;
-    if (!isLate) this.#users.set(image, client);
+    // So may a daemon that opened the image earlier.
+    if (!isLate && sinceMs >= (this.#usedSinceMs.get(image) ?? sinceMs)) {
+      this.#users.set(image, client);
+      this.#usedSinceMs.set(image, sinceMs);
+    }
     if (this.#ceph.rados.isBlocklisted(client.address)) this.blocklisted(client);
   }
 

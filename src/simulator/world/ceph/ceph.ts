@@ -14,8 +14,8 @@ import { type CephClient, Image } from './image.ts';
 import { groupCount, type PoolShape, Rados } from './rados.ts';
 
 export interface CephObserver {
-  /** The client may read and write the image from now on. */
-  imageUsed?(image: Image, client: CephClient): void;
+  /** The client may read and write the image from now on. A daemon's client could have since it was opened. */
+  imageUsed?(image: Image, client: CephClient, sinceMs: number): void;
   /** A write has taken effect. */
   imageWritten?(image: Image, client: CephClient): void;
   /** The monitors have put the client on the blocklist. */

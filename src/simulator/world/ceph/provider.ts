@@ -189,8 +189,9 @@ export class VirtualProvider implements ImageProvider {
     const fenced = refuse('storage-refused', `the client of image ${image.name} is blocklisted`);
     // A client that only resizes the image may do so beside the guest.
     let isUsed = isReadOnly;
+    const openedMs = this.#ceph.time.now();
     const use = () => {
-      if (!isUsed) session.use();
+      if (!isUsed) session.use(openedMs);
       isUsed = true;
     };
     const write = (offset: number, length: number, data: Uint8Array | null) =>

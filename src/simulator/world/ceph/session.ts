@@ -49,9 +49,9 @@ export class ImageSession {
     );
   }
 
-  /** The client begins to use the image. */
-  use(): void {
-    for (const one of this.#ceph.observers) one.imageUsed?.(this.image, this.client);
+  /** The client begins to use the image. It has been entitled to since `sinceMs`. */
+  use(sinceMs = this.#ceph.time.now()): void {
+    for (const one of this.#ceph.observers) one.imageUsed?.(this.image, this.client, sinceMs);
   }
 
   /** `done` gets null if the client is fenced. */
