@@ -44,6 +44,18 @@ describe('the settings of a machine', () => {
     });
   });
 
+  it('restart a guest whose watchdog has expired, although it still writes', async () => {
+    cluster = await threeHosts();
+    await cluster.runWeb({ disks, watchdog: true });
+    const owner = cluster.machine('host-1');
+    cluster.allowViolation('ends-only-hung');
+    owner.guest('web').expireWatchdog();
+    await cluster.until(() => cluster.boots('web') === 2, 10_000);
+    await cluster.run(3000);
+    expect(owner.events.find(({ type }) => type === 'vm.hung')?.text).toContain('watchdog');
+    expect([cluster.boots('web'), manager().vm('web').power]).toEqual([2, 'running']);
+  });
+
   it('are refused if they contradict, and follow a definition', async () => {
     cluster = await threeHosts();
     const web = { name: 'web', memoryBytes: 96 * MiB, disks };

@@ -365,6 +365,10 @@ export class VirtualGuest implements DiskWriter {
     this.#tell({ type: 'panicked' });
   }
 
+  expireWatchdog(): void {
+    this.#tell({ type: 'watchdog' });
+  }
+
   /** A daemon has adopted the guest, and receives its events from now on. */
   attach(receiver: Receiver, tell: (event: GuestEvent) => void): void {
     this.#daemon = { receiver, tell };
