@@ -1,7 +1,9 @@
 // `disk set-policy`.
 
-import { policyText } from '../../model/policy.ts';
-import type { StorageDisks } from '../../storage/api/storage.ts';
+import { policyText, type StoragePolicy } from '../../model/policy.ts';
+import { isFirmwareState } from '../../model/vm/firmware.ts';
+import { hardDisks } from '../../model/vm/vm.ts';
+import type { StorageDisks, VmView } from '../../storage/api/storage.ts';
 import type { EventLog } from '../../telemetry/event-log.ts';
 import type { Manager, Policies } from '../api.ts';
 import { assertObjectDisk } from '../vm/spec.ts';
@@ -16,17 +18,31 @@ export function createPolicySetting(options: {
   readonly object: Manager['object'];
 }): Manager['setDiskPolicy'] {
   const { storage, views, events, object } = options;
+
+  async function set({ vm, name }: VmView, disk: string, policy: StoragePolicy): Promise<void> {
+    await storage.setDiskPolicy(vm, disk, policy);
+    const text = `The policy of ${name}/${disk} is ${policyText(policy)} now`;
+    events.emit('storage.policySet', text, { vm, name });
+  }
+
+  /** A VM does not start without these objects, so they must survive what its hard disks survive. */
+  function weakerFirmwareState(view: VmView, disk: string, policy: StoragePolicy): string[] {
+    const { disks } = view.spec;
+    if (!hardDisks(disks).some(({ name }) => name === disk)) return [];
+    const tolerated = (name: string) => object(`${view.name}/${name}`).policy.failuresToTolerate;
+    const names = disks.filter(isFirmwareState).map(({ name }) => name);
+    return names.filter((name) => tolerated(name) < policy.failuresToTolerate);
+  }
+
   return async (nameOrId, disk, wanted) => {
     const view = views.find(nameOrId);
     assertObjectDisk(view, disk);
     assertNotScratch(view, disk);
     const policy = await options.policies.resolve('policy', wanted);
-    await storage.setDiskPolicy(view.vm, disk, policy);
-    events.emit(
-      'storage.policySet',
-      `The policy of ${view.name}/${disk} is ${policyText(policy)} now`,
-      { vm: view.vm, name: view.name },
-    );
+    const weaker = weakerFirmwareState(view, disk, policy);
+    if (weaker.length > 0) storage.checkDiskPolicy(view.vm, disk, policy);
+    for (const name of weaker) await set(view, name, { ...policy, stripes: 1 });
+    await set(view, disk, policy);
     return object(`${view.name}/${disk}`);
   };
 }

@@ -30,7 +30,7 @@ it('the only replica keeps its data if it loses power at any call of its growth'
     await disk.run(200);
     world.open(disk.host(2), false, false);
     await disk.run(400);
-    expect(disk.opened, world.trace.join('\n')).not.toBeNull();
+    expect(disk.opened).not.toBeNull();
     const { sizeBytes } = world.record;
     sizes.add(sizeBytes);
     if (sizeBytes > small.sizeBytes) {

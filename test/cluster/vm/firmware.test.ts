@@ -186,3 +186,15 @@ it('aborts a migration during which the variables are written, also in an I/O wo
   expect(cluster.running('web')).toEqual(['host-1']);
   expect((await migrate()).phase).toBe('completed');
 });
+
+it('raises the policy of the state with that of a disk, and never lowers it', async () => {
+  cluster = await threeHosts(everywhere);
+  const single = { failuresToTolerate: 0, stripes: 1 };
+  await cluster.makeWeb({ disks, policy: single, tpm: true, hosts: undefined });
+  const { manager } = cluster.machine('host-1');
+  expect(manager.object('web/tpm').policy).toEqual(single);
+  for (const policy of [{ failuresToTolerate: 1, stripes: 2 }, single]) {
+    await cluster.wait(manager.setDiskPolicy('web', 'disk0', policy));
+    expect(manager.object('web/tpm').policy).toEqual({ failuresToTolerate: 1, stripes: 1 });
+  }
+});
