@@ -90,7 +90,7 @@ async function request<Reply>(method: string, url: string, options?: RequestOpti
       throw noAnswer(method);
     })) as Reply;
   } finally {
-    if (method !== 'GET' && !url.endsWith('/what-if')) ownChanges.value++;
+    if (method !== 'GET' && !/\/(what-if|conversions)$/.test(url)) ownChanges.value++;
   }
 }
 

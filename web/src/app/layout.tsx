@@ -15,7 +15,9 @@ export function Layout({ children }: { children: ComponentChildren }) {
   const { path } = useLocation();
   const [isMenuOpen, setMenuOpen] = useState(false);
   const main = useRef<HTMLElement>(null);
-  const section = `/${path.split('/')[1] ?? ''}`.replace(/^\/(devices|what-if)$/, '/hosts');
+  const section = `/${path.split('/')[1] ?? ''}`
+    .replace(/^\/(devices|what-if)$/, '/hosts')
+    .replace(/^\/import$/, '/vms');
   useEffect(() => setMenuOpen(false), [path]);
 
   return (

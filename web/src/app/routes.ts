@@ -25,6 +25,7 @@ const failovers = lazy(
 export const pages: Readonly<Record<string, ComponentType>> = {
   '/vms': lazy(async () => (await import('../pages/vms/vm-list-page.tsx')).VmListPage),
   '/vms/:vm/:tab?': lazy(async () => (await import('../pages/vms/vm-page.tsx')).VmPage),
+  '/import': lazy(async () => (await import('../pages/import/import-page.tsx')).ImportPage),
   '/': lazy(async () => (await import('../pages/overview/overview-page.tsx')).OverviewPage),
   '/hosts': hosts,
   '/devices': hosts,

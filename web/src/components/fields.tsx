@@ -10,6 +10,14 @@ interface FieldProps<Value> {
   readonly hint?: ComponentChildren;
 }
 
+/** Makes the props of a field from a key of `value`. */
+export function binder<Value>(value: Value, onChange: (value: Value) => void) {
+  return <Key extends keyof Value>(key: Key) => ({
+    value: value[key],
+    onChange: (changed: Value[Key]) => onChange({ ...value, [key]: changed }),
+  });
+}
+
 export function Field(props: {
   label: string;
   hint?: ComponentChildren;
@@ -53,10 +61,32 @@ export function TextField(props: FieldProps<string> & InputOptions) {
   );
 }
 
+export function TextAreaField({ label, hint, value, onChange }: FieldProps<string>) {
+  return (
+    <Field label={label} hint={hint}>
+      {(control) => (
+        <textarea
+          {...control}
+          rows={3}
+          value={value}
+          onInput={(event) => onChange(event.currentTarget.value)}
+        />
+      )}
+    </Field>
+  );
+}
+
 export interface Option<Value> {
   readonly value: Value;
   readonly label: string;
   readonly disabled?: boolean;
+}
+
+/** The options of a select field, from their labels by value. */
+export function optionsFrom<Value extends string>(
+  labels: Readonly<Record<Value, string>>,
+): Option<Value>[] {
+  return (Object.keys(labels) as Value[]).map((value) => ({ value, label: labels[value] }));
 }
 
 export function SelectField<Value extends string>(

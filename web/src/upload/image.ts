@@ -16,7 +16,7 @@ export interface Image {
   parts(): AsyncGenerator<Part>;
 }
 
-const convertFirst = 'Import it with `holdfast vm create`, or convert it with `qemu-img convert`.';
+const convertFirst = 'Convert it with `qemu-img convert -O qcow2`, or use the command line.';
 const offsetMask = 0x00ff_ffff_ffff_fe00n;
 
 async function read(file: Blob, offset: number, length: number): Promise<Uint8Array<ArrayBuffer>> {
@@ -43,8 +43,19 @@ export async function openImage(file: File): Promise<Image> {
   if (!isIso && (isForeign || !isDisk || file.size === 0 || file.size % 512 !== 0)) {
     throw new Error(`${file.name} is not a raw, qcow2 or ISO image. ${convertFirst}`);
   }
+  return { ...rawImage(file), format: isIso ? 'iso' : 'raw' };
+}
+
+export async function openIso(file: File): Promise<Image> {
+  const image = await openImage(file).catch(() => null);
+  if (image?.format !== 'iso') throw new Error(`${file.name} is not an ISO image.`);
+  return image;
+}
+
+/** The file as it is, whatever it holds. */
+export function rawImage(file: Blob): Image {
   return {
-    format: isIso ? 'iso' : 'raw',
+    format: 'raw',
     sizeBytes: file.size,
     async *parts() {
       for (let offset = 0; offset < file.size; offset += partBytes) {

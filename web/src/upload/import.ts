@@ -1,9 +1,9 @@
-// Creates a VM with an image on one of its disks. The host removes the VM if the import's connection closes early.
+// Creates a VM with images on its disks. The host removes the VM if the import's connection closes early.
 
 import type { ImportBegun, ImportEnded } from '../../../src/api/schema/vm-change.ts';
 import type { VmRequestBody } from '../../../src/api/schema/vm-request.ts';
 import { ApiError, api, path, send } from '../api/client.ts';
-import type { Image } from './image.ts';
+import type { Image, Part } from './image.ts';
 
 const partsInFlight = 2;
 
@@ -17,10 +17,27 @@ async function* jsonLines(response: Response): AsyncGenerator<unknown, void> {
   }
 }
 
+export interface Uploaded {
+  readonly disk: string;
+  /** Of all images together. */
+  readonly fraction: number;
+}
+
+async function* partsOf(images: ReadonlyMap<string, Image>): AsyncGenerator<Part & Uploaded> {
+  const totalBytes = [...images.values()].reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+  let doneBytes = 0;
+  for (const [disk, image] of images) {
+    for await (const part of image.parts())
+      yield { ...part, disk, fraction: (doneBytes + part.offset) / totalBytes };
+    doneBytes += image.sizeBytes;
+  }
+}
+
+/** `images` are by the names of the disks. */
 export async function importVm(
   body: VmRequestBody,
-  image: Image,
-  onProgress: (fraction: number) => void,
+  images: ReadonlyMap<string, Image>,
+  onProgress: (uploaded: Uploaded) => void,
   cancelled: AbortSignal,
 ): Promise<void> {
   const ended = new AbortController();
@@ -36,20 +53,19 @@ export async function importVm(
         throw new Error('The connection to the host ended during the upload.');
       if ('ended' in last) throw new ApiError(500, last.ended);
     });
-    const disk = image.format === 'iso' ? 'cdrom' : 'disk0';
-    const parts = image.parts();
+    const parts = partsOf(images);
     const upload = async (): Promise<void> => {
       for (let part = await parts.next(); !part.done; part = await parts.next()) {
         signal.throwIfAborted();
-        const { offset, bytes } = part.value;
-        onProgress(offset / image.sizeBytes);
+        const { disk, offset, bytes, fraction } = part.value;
+        onProgress({ disk, fraction });
         if (bytes.every((byte) => byte === 0)) continue;
         const url = path`/v1/imports/${id}/disks/${disk}?offset=${offset}`;
         await (await send('PUT', url, { body: bytes, signal })).text();
       }
     };
     await Promise.race([outcome, Promise.all(Array.from({ length: partsInFlight }, upload))]);
-    onProgress(1);
+    onProgress({ disk: [...images.keys()].at(-1) ?? '', fraction: 1 });
     await api.post(path`/v1/imports/${id}/finish`);
     await outcome;
   } finally {

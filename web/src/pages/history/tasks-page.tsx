@@ -3,54 +3,21 @@
 import { ListChecks } from 'lucide-preact';
 import { useState } from 'preact/hooks';
 import type { TaskPageReply, TaskReply } from '../../../../src/api/schema/operations/tasks.ts';
-import { api, path } from '../../api/client.ts';
+import { path } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
-import { Badge, type Tone } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
 import { Card } from '../../components/card.tsx';
-import { confirm } from '../../components/dialog.tsx';
 import { CheckField } from '../../components/fields.tsx';
 import { Gaps } from '../../components/gaps.tsx';
 import { Page } from '../../components/page.tsx';
-import { Progress } from '../../components/progress.tsx';
 import { EmptyState, Loaded, Sentence } from '../../components/states.tsx';
 import { type Column, Table } from '../../components/table.tsx';
+import { CancelTask, TaskState } from '../../components/task-state.tsx';
 import { formatDuration, formatTime } from '../../format.ts';
 
 const pageTasks = 100;
 const maxTasks = 1000;
 const pollMs = 1500;
-
-const states: Readonly<Record<TaskReply['state'], readonly [string, Tone]>> = {
-  queued: ['Queued', 'neutral'],
-  running: ['Running', 'info'],
-  succeeded: ['Succeeded', 'good'],
-  failed: ['Failed', 'danger'],
-  cancelled: ['Cancelled', 'neutral'],
-};
-
-function askToCancel(task: TaskReply): void {
-  confirm({
-    title: 'Cancel this task?',
-    body: `${task.title}. It may run on while it cleans up.`,
-    action: 'Cancel the task',
-    run: () => api.post(path`/v1/tasks/${task.id}/cancel`, {}),
-  });
-}
-
-function State({ task }: { task: TaskReply }) {
-  const { percent, text } = task.progress;
-  if (task.state !== 'running')
-    return <Badge tone={states[task.state][1]}>{states[task.state][0]}</Badge>;
-  const note = [percent === null ? '' : `${percent}%`, text].filter(Boolean).join(' · ');
-  return (
-    <Progress
-      label={task.title}
-      fraction={percent === null ? null : percent / 100}
-      text={note || 'Running'}
-    />
-  );
-}
 
 const columns: readonly Column<TaskReply>[] = [
   {
@@ -66,7 +33,7 @@ const columns: readonly Column<TaskReply>[] = [
       </>
     ),
   },
-  { header: 'State', width: '18%', cell: (task) => <State task={task} /> },
+  { header: 'State', width: '18%', cell: (task) => <TaskState task={task} /> },
   { header: 'Host', secondary: true, cell: ({ host }) => host },
   { header: 'User', secondary: true, cell: ({ user }) => user ?? '–' },
   {
@@ -83,12 +50,7 @@ const columns: readonly Column<TaskReply>[] = [
   {
     header: 'Actions',
     align: 'end',
-    cell: (task) =>
-      task.cancelRole !== null && (
-        <Button needs={task.cancelRole} onClick={() => askToCancel(task)}>
-          Cancel
-        </Button>
-      ),
+    cell: (task) => <CancelTask task={task} />,
   },
 ];
 

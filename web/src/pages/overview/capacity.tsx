@@ -9,6 +9,7 @@ import { Progress } from '../../components/progress.tsx';
 import { Usage } from '../../components/usage.tsx';
 import { plural } from '../../format.ts';
 import { isConnected } from '../hosts/host-state.tsx';
+import { Timing } from './timing.tsx';
 
 const sum = <Item,>(items: readonly Item[], of: (item: Item) => number) =>
   items.reduce((total, item) => total + of(item), 0);
@@ -63,6 +64,7 @@ export function Capacity({ status, vms }: { status: ClusterReply; vms: readonly 
                 {admission.problem !== null && <p class="muted">{admission.problem}</p>}
               </>,
             ],
+            ['HA timing', <Timing profile={status.timingProfile} />],
           ]}
         />
       </div>

@@ -2,18 +2,16 @@
 
 import { useEffect, useMemo, useState } from 'preact/hooks';
 import { useLocation } from 'preact-iso';
-import type { StorageReply } from '../../../../src/api/schema/operations/storages.ts';
 import type { VmRequestBody } from '../../../../src/api/schema/vm-request.ts';
-import { api, asApiError, path } from '../../api/client.ts';
-import { useResource } from '../../api/resource.ts';
+import { api, path } from '../../api/client.ts';
 import { Dialog } from '../../components/dialog.tsx';
-import { CheckField, Field, SelectField, TextField } from '../../components/fields.tsx';
-import { Progress } from '../../components/progress.tsx';
-import { Notice, Sentence } from '../../components/states.tsx';
+import { CheckField, optionsFrom, SelectField, TextField } from '../../components/fields.tsx';
 import { toast, toastError } from '../../components/toast.tsx';
 import { formatBytes } from '../../format.ts';
-import { type Image, openImage } from '../../upload/image.ts';
-import { importVm } from '../../upload/import.ts';
+import { type Image, openImage, openIso } from '../../upload/image.ts';
+import { type ChosenImage, ImageField, usable } from '../../upload/image-field.tsx';
+import { importVm, type Uploaded } from '../../upload/import.ts';
+import { UploadProgress } from '../../upload/upload-progress.tsx';
 import {
   type Card,
   cardRequests,
@@ -23,15 +21,18 @@ import {
   rulesOf,
   sizesOf,
 } from './form-values.ts';
+import { type Bus, busNames, diskBytes } from './hardware/disk-values.ts';
+import { LabelFields, MachineFields } from './hardware/machine-fields.tsx';
+import { cpusOf, type Machine, machineOf, machineRequest } from './hardware/machine-values.ts';
 import {
   CardFields,
   CloudInitFields,
-  mebibyte,
   RuleFields,
   requestOf,
   type Settings,
   SettingsFields,
 } from './settings-fields.tsx';
+import { defaultPlacement, PlacementFields } from './storage-fields.tsx';
 
 const defaults: Settings = {
   name: '',
@@ -44,97 +45,72 @@ const boots = [
   { value: 'disk', label: 'Disk or CD-ROM' },
   { value: 'counter', label: 'Built-in test guest' },
 ];
-const once = { everyMs: Infinity, when: () => false };
-
-function ImageField({
-  image,
-  onChange,
-}: {
-  image: Image | Error | null;
-  onChange: (image: Image | Error | null) => void;
-}) {
-  const hint =
-    image === null || image instanceof Error
-      ? 'A raw or qcow2 disk image, or an ISO installer. Without one, the disk is empty.'
-      : `${image.format}, ${formatBytes(image.sizeBytes)}`;
-  return (
-    <>
-      <Field label="Image" hint={hint}>
-        {(control) => (
-          <input
-            {...control}
-            type="file"
-            onChange={(event) => {
-              const file = event.currentTarget.files?.[0];
-              if (file === undefined) onChange(null);
-              else void openImage(file).catch(asApiError).then(onChange);
-            }}
-          />
-        )}
-      </Field>
-      {image instanceof Error && (
-        <div role="alert">
-          <Notice tone="danger">
-            <Sentence text={image.message} />
-          </Notice>
-        </div>
-      )}
-    </>
-  );
-}
 
 export function CreateDialog({ onClose }: { onClose: () => void }) {
   const { route } = useLocation();
-  const storages = useResource<StorageReply[]>('/v1/storages', once).data ?? [];
-  const policies = useResource<{ name: string }[]>('/v1/policies', once).data ?? [];
   const [settings, setSettings] = useState(defaults);
-  const [chosen, setChosen] = useState<Image | Error | null>(null);
+  const [chosen, setChosen] = useState<ChosenImage>(null);
+  const [chosenDrivers, setChosenDrivers] = useState<ChosenImage>(null);
+  const [machine, setMachine] = useState(machineOf({}));
+  const [bus, setBus] = useState<Bus>('virtio');
+  const [scratchGiB, setScratchGiB] = useState('');
   const [sizeGiB, setSizeGiB] = useState('');
-  const [storage, setStorage] = useState('');
-  const [policy, setPolicy] = useState('');
+  const [placement, setPlacement] = useState(defaultPlacement);
   const [boot, setBoot] = useState('disk');
   const [moreGiB, setMoreGiB] = useState('');
   const [cards, setCards] = useState<readonly Card[]>([]);
   const [cloudInit, setCloudInit] = useState(noCloudInit);
   const [rules, setRules] = useState(rulesOf({}));
   const [shouldStart, setShouldStart] = useState(true);
-  const [uploaded, setUploaded] = useState<number | null>(null);
+  const [uploaded, setUploaded] = useState<Uploaded | null>(null);
   const closed = useMemo(() => new AbortController(), []);
   useEffect(() => () => closed.abort(), [closed]);
 
-  const image = chosen instanceof Error ? null : chosen;
+  const [image, drivers] = [usable(chosen), usable(chosenDrivers)];
   const leastBytes = image === null || image.format === 'iso' ? 0 : image.sizeBytes;
-  const isCeph =
-    storages.find((one) => (storage === '' ? one.isDefault : one.name === storage))?.type ===
-    'ceph';
-  const options = (none: string, names: Iterable<string>) => [
-    { value: '', label: none },
-    ...[...names].map((name) => ({ value: name, label: name })),
-  ];
+  const { storage, policy } = placement;
+
+  function changeMachine(changed: Machine): void {
+    const cpus = cpusOf(changed);
+    if (cpus !== null) setSettings({ ...settings, cpus: `${cpus}` });
+    setMachine(changed);
+  }
 
   async function create(): Promise<void> {
     const wantedBytes = sizeGiB === '' ? leastBytes : Number(sizeGiB) * 2 ** 30;
     if (wantedBytes < leastBytes)
       throw new Error(`The image needs a disk of at least ${formatBytes(leastBytes)}.`);
-    const disks = [wantedBytes, ...sizesOf(moreGiB)].map((bytes) => ({
-      sizeBytes: Math.ceil(bytes / mebibyte) * mebibyte,
-      ...(storage === '' ? {} : { storage }),
-    }));
+    const sized = (bytes: number) => ({
+      sizeBytes: diskBytes(bytes),
+      ...(bus === 'virtio' ? {} : { bus }),
+    });
+    const disks = [
+      ...[wantedBytes, ...sizesOf(moreGiB)].map((bytes) => ({
+        ...sized(bytes),
+        ...(storage === '' ? {} : { storage }),
+      })),
+      ...sizesOf(scratchGiB).map((bytes) => ({ ...sized(bytes), scratch: true })),
+    ];
+    const images = new Map<string, Image>();
+    if (image !== null) images.set(image.format === 'iso' ? 'cdrom' : 'disk0', image);
+    if (drivers !== null) images.set('cdrom2', drivers);
     const body: VmRequestBody = {
       ...requestOf(settings),
+      ...machineRequest(machine),
       boot,
       disks,
-      ...(policy === '' || isCeph ? {} : { policy }),
+      ...(policy === '' ? {} : { policy }),
       ...cardRequests(cards),
       ...cloudInitRequest(cloudInit),
       ...ruleRequests(rules),
       ...(image?.format === 'iso' ? { cdrom: { sizeBytes: image.sizeBytes } } : {}),
+      ...(drivers === null ? {} : { cdrom2: { sizeBytes: drivers.sizeBytes } }),
     };
     try {
-      if (image === null) await api.post('/v1/vms', body);
-      else await importVm(body, image, setUploaded, closed.signal);
+      if (images.size === 0) await api.post('/v1/vms', body);
+      else await importVm(body, images, setUploaded, closed.signal);
     } catch (error) {
-      if (image !== null && closed.signal.aborted)
+      if (images.size > 0 && closed.signal.aborted)
         return toast('The upload was cancelled.', 'info');
       throw error;
     } finally {
@@ -149,20 +125,22 @@ export function CreateDialog({ onClose }: { onClose: () => void }) {
     <Dialog
       title="Create a VM"
       submitLabel="Create"
-      disabledReason={chosen instanceof Error ? 'Choose another image.' : null}
+      disabledReason={
+        chosen instanceof Error || chosenDrivers instanceof Error ? 'Choose another image.' : null
+      }
       onSubmit={create}
       onClose={onClose}
     >
-      {uploaded !== null ? (
-        <Progress
-          label="Upload"
-          fraction={uploaded}
-          text={`Uploading the image: ${Math.floor(100 * uploaded)}%. Keep this page open.`}
-        />
-      ) : null}
+      {uploaded && <UploadProgress uploaded={uploaded} />}
       <div class="stack" style={{ display: uploaded === null ? undefined : 'none' }}>
         <SettingsFields value={settings} onChange={setSettings} />
-        <ImageField image={chosen} onChange={setChosen} />
+        <ImageField
+          label="Image"
+          hint="A raw or qcow2 disk image, or an ISO installer. Without one, the disk is empty."
+          open={openImage}
+          value={chosen}
+          onChange={setChosen}
+        />
         <div class="grid vm-fields">
           <TextField
             label="Disk size (GiB)"
@@ -174,28 +152,7 @@ export function CreateDialog({ onClose }: { onClose: () => void }) {
             value={sizeGiB}
             onChange={setSizeGiB}
           />
-          {storages.length > 1 && (
-            <SelectField
-              label="Storage"
-              options={options(
-                'Default',
-                storages.map(({ name }) => name),
-              )}
-              value={storage}
-              onChange={setStorage}
-            />
-          )}
-          {!isCeph && (
-            <SelectField
-              label="Storage policy"
-              options={options(
-                'Default',
-                policies.map(({ name }) => name),
-              )}
-              value={policy}
-              onChange={setPolicy}
-            />
-          )}
+          <PlacementFields value={placement} onChange={setPlacement} />
         </div>
         <div class="grid vm-fields">
           <SelectField label="Boot from" options={boots} value={boot} onChange={setBoot} />
@@ -207,6 +164,31 @@ export function CreateDialog({ onClose }: { onClose: () => void }) {
           />
         </div>
         <CardFields value={cards} onChange={setCards} />
+        <MachineFields value={machine} onChange={changeMachine}>
+          <div class="grid vm-fields">
+            <SelectField
+              label="Disk bus"
+              options={optionsFrom(busNames)}
+              value={bus}
+              onChange={setBus}
+            />
+            <TextField
+              label="Scratch disks (GiB)"
+              hint="Not replicated, and empty at each start."
+              placeholder="Such as 4"
+              value={scratchGiB}
+              onChange={setScratchGiB}
+            />
+          </div>
+          <ImageField
+            label="Second CD-ROM"
+            hint="An ISO image, such as one with drivers."
+            open={openIso}
+            value={chosenDrivers}
+            onChange={setChosenDrivers}
+          />
+        </MachineFields>
+        <LabelFields value={machine} onChange={setMachine} />
         <CloudInitFields value={cloudInit} onChange={setCloudInit} />
         <RuleFields value={rules} onChange={setRules} />
         <CheckField label="Start after creation" value={shouldStart} onChange={setShouldStart} />

@@ -37,7 +37,7 @@ const cardOf = ({ bridge, vlan }: Nic): Card => ({
 });
 export const cardsOf = (nics: readonly Nic[]): Card[] => nics.map(cardOf);
 
-function attachment({ network, vlan }: Card) {
+export function attachment({ network, vlan }: Card) {
   if (network === userNetwork) return { user: true };
   return { bridge: network, ...(vlan === '' ? {} : { vlan: Number(vlan) }) };
 }

@@ -2,7 +2,7 @@
 
 import type { VmReply } from '../../../../src/api/schema/vm.ts';
 import { cluster } from '../../api/live.ts';
-import { CheckField, SelectField, TextField } from '../../components/fields.tsx';
+import { binder, CheckField, SelectField, TextField } from '../../components/fields.tsx';
 import { type Card, type CloudInitForm, type Rules, userNetwork } from './form-values.ts';
 
 export const mebibyte = 2 ** 20;
@@ -23,14 +23,6 @@ export function requestOf({ cpus, memoryMiB, ...rest }: Settings) {
 interface Props<Value> {
   readonly value: Value;
   readonly onChange: (value: Value) => void;
-}
-
-/** Makes the props of a field from a key of `value`. */
-function binder<Value>(value: Value, onChange: (value: Value) => void) {
-  return <Key extends keyof Value>(key: Key) => ({
-    value: value[key],
-    onChange: (changed: Value[Key]) => onChange({ ...value, [key]: changed }),
-  });
 }
 
 export function SettingsFields({ value, onChange }: Props<Settings>) {
@@ -63,12 +55,15 @@ export function SettingsFields({ value, onChange }: Props<Settings>) {
   );
 }
 
+export const knownBridges = (): string[] => [
+  ...new Set(cluster.value?.hosts.flatMap((host) => host.capabilities?.bridges ?? [])),
+];
+
 /** A row for each card, and an empty one that adds a card. */
 export function CardFields({ value, onChange }: Props<readonly Card[]>) {
   const canAdd = value.at(-1)?.network !== '';
   const rows = canAdd ? [...value, { network: '', vlan: '' }] : value;
-  const known = cluster.value?.hosts.flatMap((host) => host.capabilities?.bridges ?? []) ?? [];
-  const bridges = new Set([...known, ...value.map(({ network }) => network)]);
+  const bridges = new Set([...knownBridges(), ...value.map(({ network }) => network)]);
   const options = [
     { value: '', label: 'None' },
     ...[...bridges]

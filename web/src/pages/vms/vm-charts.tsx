@@ -1,4 +1,4 @@
-// Charts of a VM's recent CPU, disk and network load.
+// Charts of a VM's recent CPU, memory, disk and network load.
 
 import 'uplot/dist/uPlot.min.css';
 import { useEffect, useRef } from 'preact/hooks';
@@ -54,6 +54,17 @@ const kinds: readonly Kind[] = [
     ...rate,
   },
 ];
+
+/** Only a guest with a balloon device reports this. */
+const memory: Kind = {
+  ...rate,
+  title: 'Memory',
+  series: [
+    ['Used', 'memoryUsedBytes'],
+    ['Total', 'memoryTotalBytes'],
+  ],
+  format: formatBytes,
+};
 
 function optionsOf({ series, format, leastMax, steps }: Kind, width: number): UPlot.Options {
   const token = (name: string) => getComputedStyle(document.documentElement).getPropertyValue(name);
@@ -119,7 +130,7 @@ function Chart({ kind, samples }: { kind: Kind; samples: readonly Sample[] }) {
   useEffect(() => {
     plot.current?.setData([
       samples.map(({ at }) => at),
-      ...kind.series.map(([, key]) => samples.map((sample) => sample[key])),
+      ...kind.series.map(([, key]) => samples.map((sample) => sample[key] ?? null)),
     ]);
   }, [kind, samples, isDark.value]);
   const now = kind.series.flatMap(([label, key]) => {
@@ -145,6 +156,9 @@ export function VmCharts({ vm }: { vm: string }) {
           {kinds.map((kind) => (
             <Chart key={kind.title} kind={kind} samples={samples} />
           ))}
+          {samples.some(({ memoryUsedBytes }) => memoryUsedBytes !== undefined) && (
+            <Chart kind={memory} samples={samples} />
+          )}
         </div>
       )}
     </Loaded>

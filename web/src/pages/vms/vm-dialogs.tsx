@@ -7,8 +7,17 @@ import { ApiError, api, path, send } from '../../api/client.ts';
 import { cluster } from '../../api/live.ts';
 import { Dialog } from '../../components/dialog.tsx';
 import { CheckField, SelectField } from '../../components/fields.tsx';
-import { toast, toastError } from '../../components/toast.tsx';
+import { toastError } from '../../components/toast.tsx';
+import { reportChange } from './change-report.ts';
 import { type Card, cardChanges, cardsOf, ruleChanges, rulesOf } from './form-values.ts';
+import { LabelFields, MachineFields } from './hardware/machine-fields.tsx';
+import {
+  cpusOf,
+  type Machine,
+  machineChanges,
+  machineOf,
+  replacesVariables,
+} from './hardware/machine-values.ts';
 import {
   CardFields,
   mebibyte,
@@ -24,13 +33,20 @@ interface Props {
 }
 
 /** The form starts from a fresh reply, and its ETag keeps it from overwriting another user's change. */
-export function EditDialog({ vm, onClose }: Props) {
+export function EditDialog({
+  vm,
+  onClose,
+  showsMachine = false,
+}: Props & { showsMachine?: boolean }) {
   const { route } = useLocation();
   const url = path`/v1/vms/${vm.id}`;
   const [base, setBase] = useState<{ spec: VmReply['spec']; etag: string | null } | null>(null);
   const [settings, setSettings] = useState<Settings | null>(null);
   const [cards, setCards] = useState<readonly Card[]>([]);
   const [rules, setRules] = useState(rulesOf({}));
+  const [machine, setMachine] = useState(machineOf({}));
+  const [mayReset, setMayReset] = useState(false);
+  const needsReset = base !== null && replacesVariables(base.spec, machine);
 
   async function load(): Promise<void> {
     const response = await send('GET', url);
@@ -39,6 +55,7 @@ export function EditDialog({ vm, onClose }: Props) {
     setBase({ spec, etag: response.headers.get('etag') });
     setCards(cardsOf(spec.nics ?? []));
     setRules(rulesOf(spec));
+    setMachine(machineOf(spec));
     setSettings({
       name,
       priority,
@@ -63,28 +80,62 @@ export function EditDialog({ vm, onClose }: Props) {
       ...Object.fromEntries(changes),
       ...cardChanges(base.spec.nics ?? [], cards),
       ...ruleChanges(base.spec, rules),
+      ...machineChanges(base.spec, machine),
+      ...(needsReset && mayReset ? { resetEfivars: true } : {}),
     };
     if (Object.keys(body).length === 0) return;
     const headers = base.etag === null ? {} : { 'if-match': base.etag };
-    const { name } = await api
+    const changed = await api
       .patch<VmReply>(url, body, { headers })
       .catch(async (error: unknown) => {
         if (!(error instanceof ApiError) || error.status !== 412) throw error;
         await load();
         throw new Error('Someone else has changed this VM. The form now shows its new settings.');
       });
-    toast(`Changed VM ${name}`);
+    const { name } = changed;
+    reportChange(`Changed VM ${name}`, changed);
     if (name !== vm.name) route(path`/vms/${name}`, true);
+  }
+
+  function changeMachine(changed: Machine): void {
+    const cpus = cpusOf(changed);
+    if (cpus !== null && settings !== null) setSettings({ ...settings, cpus: `${cpus}` });
+    setMachine(changed);
   }
 
   // The dialog opens with its fields, so that the first of them gets the focus.
   if (settings === null) return null;
   return (
-    <Dialog title={`Edit ${vm.name}`} onSubmit={save} onClose={onClose}>
+    <Dialog
+      title={`Edit ${vm.name}`}
+      disabledReason={
+        needsReset && !mayReset ? 'Changing secure boot needs new UEFI variables.' : null
+      }
+      onSubmit={save}
+      onClose={onClose}
+    >
       <SettingsFields value={settings} onChange={setSettings} />
       <CardFields value={cards} onChange={setCards} />
+      <MachineFields
+        value={machine}
+        onChange={changeMachine}
+        isOpen={showsMachine}
+        isRunning={vm.power !== 'off'}
+      >
+        {needsReset && (
+          <CheckField
+            label="Replace the UEFI variables"
+            hint="Changing secure boot needs this. The VM loses its boot entries and enrolled keys."
+            value={mayReset}
+            onChange={setMayReset}
+          />
+        )}
+      </MachineFields>
+      <LabelFields value={machine} onChange={setMachine} />
       <RuleFields value={rules} onChange={setRules} />
-      <p class="muted">vCPUs, memory and network cards change at the next start or reboot.</p>
+      <p class="muted">
+        vCPUs, memory and devices change at the next start or reboot. Network cards are hot-plugged.
+      </p>
     </Dialog>
   );
 }

@@ -1,8 +1,9 @@
 // The list of VMs.
 
 import './vms.css';
-import { Monitor, Plus, SearchX } from 'lucide-preact';
+import { Import, Monitor, Plus, SearchX } from 'lucide-preact';
 import { useMemo, useState } from 'preact/hooks';
+import { ErrorBoundary, lazy, useLocation } from 'preact-iso';
 import type { VmReply } from '../../../../src/api/schema/vm.ts';
 import { path } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
@@ -13,13 +14,19 @@ import { EmptyState, Loaded } from '../../components/states.tsx';
 import type { Column } from '../../components/table.tsx';
 import { WindowedTable } from '../../components/windowed-table.tsx';
 import { formatBytes, plural } from '../../format.ts';
-import { CreateDialog } from './create-dialog.tsx';
-import { badge, protectionOf, stateOf, storageOf } from './vm-state.tsx';
+import { badge, protectionOf, stateOf, storageOf, Tags } from './vm-state.tsx';
+
+const CreateDialog = lazy(async () => (await import('./create-dialog.tsx')).CreateDialog);
 
 const columns: readonly Column<VmReply>[] = [
   {
     header: 'Name',
-    cell: (vm) => <a href={path`/vms/${vm.name}`}>{vm.name}</a>,
+    cell: (vm) => (
+      <>
+        <a href={path`/vms/${vm.name}`}>{vm.name}</a>
+        <Tags vm={vm} />
+      </>
+    ),
     sortBy: (vm) => vm.name,
   },
   {
@@ -28,7 +35,7 @@ const columns: readonly Column<VmReply>[] = [
     sortBy: (vm) => stateOf(vm)[0],
     width: '164px',
   },
-  { header: 'Host', cell: (vm) => vm.host ?? '–', sortBy: (vm) => vm.host ?? '', width: '16%' },
+  { header: 'Host', cell: (vm) => vm.host ?? '–', sortBy: (vm) => vm.host ?? '', width: '12%' },
   {
     header: 'HA',
     cell: (vm) => badge(protectionOf(vm)),
@@ -61,18 +68,23 @@ const columns: readonly Column<VmReply>[] = [
   },
 ];
 
+/** Every word must occur. `tag:NAME` matches only that whole tag. */
 function search(vms: readonly VmReply[], query: string): readonly VmReply[] {
   const words = query.toLowerCase().match(/\S+/g);
   if (words === null) return vms;
   return vms.filter((vm) => {
+    const tags = (vm.spec.tags ?? []).map((tag) => tag.toLowerCase());
     const text =
-      `${vm.name} ${vm.host ?? ''} ${stateOf(vm)[0]} ${storageOf(vm)[0]} ${vm.addresses.join(' ')}`.toLowerCase();
-    return words.every((word) => text.includes(word));
+      `${vm.name} ${vm.host ?? ''} ${stateOf(vm)[0]} ${storageOf(vm)[0]} ${vm.addresses.join(' ')} ${tags.join(' ')}`.toLowerCase();
+    return words.every((word) =>
+      word.startsWith('tag:') ? tags.includes(word.slice(4)) : text.includes(word),
+    );
   });
 }
 
 export function VmListPage() {
   const vms = useResource<VmReply[]>('/v1/vms', { when: (event) => event.audit === undefined });
+  const { route } = useLocation();
   const [query, setQuery] = useState('');
   const [isCreating, setCreating] = useState(false);
   const found = useMemo(() => search(vms.data ?? [], query), [vms.data, query]);
@@ -80,9 +92,14 @@ export function VmListPage() {
     <Page
       title="VMs"
       actions={
-        <Button variant="primary" icon={Plus} needs="operator" onClick={() => setCreating(true)}>
-          Create VM
-        </Button>
+        <>
+          <Button icon={Import} needs="operator" onClick={() => route('/import')}>
+            Import VM
+          </Button>
+          <Button variant="primary" icon={Plus} needs="operator" onClick={() => setCreating(true)}>
+            Create VM
+          </Button>
+        </>
       }
     >
       <Loaded resource={vms}>
@@ -93,7 +110,7 @@ export function VmListPage() {
                 class="vm-search"
                 type="search"
                 aria-label="Search VMs"
-                placeholder="Search by name, host, state or address"
+                placeholder="Search by name, tag, host, state or address"
                 value={query}
                 onInput={(event) => setQuery(event.currentTarget.value)}
               />
@@ -109,14 +126,16 @@ export function VmListPage() {
                 <EmptyState icon={SearchX} title="No VM matches the search" />
               ) : (
                 <EmptyState icon={Monitor} title="No VMs yet">
-                  Create one from a disk image or an installer.
+                  Create one from a disk image or an installer, or import one.
                 </EmptyState>
               )}
             </Card>
           </>
         )}
       </Loaded>
-      {isCreating && <CreateDialog onClose={() => setCreating(false)} />}
+      <ErrorBoundary>
+        {isCreating && <CreateDialog onClose={() => setCreating(false)} />}
+      </ErrorBoundary>
     </Page>
   );
 }

@@ -1,4 +1,4 @@
-// One VM, with its tabs. The consoles are large, and load only when they are opened.
+// One VM, with its tabs. The consoles and the hardware load only when they are opened.
 
 import './vms.css';
 import { Lock } from 'lucide-preact';
@@ -20,9 +20,18 @@ const SerialConsole = lazy(
 );
 const Screen = lazy(async () => (await import('../../console/screen.tsx')).Screen);
 
-const tabs = { '': 'Summary', console: 'Console', screen: 'Screen', timeline: 'Timeline' };
+const HardwareTab = lazy(async () => (await import('./hardware/hardware-tab.tsx')).HardwareTab);
+
+const tabs = {
+  '': 'Summary',
+  hardware: 'Hardware',
+  console: 'Console',
+  screen: 'Screen',
+  timeline: 'Timeline',
+};
 
 function Tab({ vm, tab }: { vm: VmDetailReply; tab: string }) {
+  if (tab === 'hardware') return <HardwareTab key={vm.id} vm={vm} />;
   if (tab === 'timeline') return <VmTimeline vm={vm.id} />;
   if (tab !== 'console' && tab !== 'screen') return <VmSummary vm={vm} />;
   const reason = refusal('operator');

@@ -1,5 +1,6 @@
 // A VM's state, protection and redundancy, each in a word.
 
+import { Fragment } from 'preact';
 import type { VmReply } from '../../../../src/api/schema/vm.ts';
 import { Badge, type Tone } from '../../components/badge.tsx';
 import { hostInOtherPartition } from '../overview/other-partitions.ts';
@@ -37,3 +38,12 @@ export function storageOf({ accessible, redundancy: { state } }: VmReply): Word 
 }
 
 export const badge = ([word, tone]: Word) => <Badge tone={tone}>{word}</Badge>;
+
+export function Tags({ vm }: { vm: VmReply }) {
+  return (vm.spec.tags ?? []).map((tag) => (
+    <Fragment key={tag}>
+      {' '}
+      <span class="tag">{tag}</span>
+    </Fragment>
+  ));
+}

@@ -11,17 +11,13 @@ import { Card, Facts } from '../../components/card.tsx';
 import { Progress } from '../../components/progress.tsx';
 import { Loaded, Notice, Sentence } from '../../components/states.tsx';
 import { formatBytes, formatTime, plural } from '../../format.ts';
+import { pendingText } from './change-report.ts';
 import { rulesOf } from './form-values.ts';
-import { badge, storageOf } from './vm-state.tsx';
+import { isDrive } from './hardware/disk-values.ts';
+import { firmwareText } from './hardware/machine-values.ts';
+import { badge, storageOf, Tags } from './vm-state.tsx';
 
 const VmCharts = lazy(async () => (await import('./vm-charts.tsx')).VmCharts);
-
-const fieldNames: Readonly<Record<string, string>> = {
-  cpus: 'vCPUs',
-  memoryBytes: 'memory',
-  nics: 'network cards',
-  bootOrder: 'boot order',
-};
 
 function Why({ why }: { why: VmExplanationReply }) {
   const isGood = why.state === 'running' && why.findings.length <= 1;
@@ -108,6 +104,7 @@ function Migration({
 function diskText(disk: VmReply['spec']['disks'][number]): string {
   if ('path' in disk) return `${disk.path} (${disk.format})`;
   const size = formatBytes(disk.sizeBytes);
+  if ('scratch' in disk && disk.scratch) return `${size}, scratch`;
   if ('storage' in disk) return `${size} on ${disk.storage}`;
   return `${size}, tolerates ${plural(disk.policy.failuresToTolerate, 'host failure')}`;
 }
@@ -120,6 +117,11 @@ export function VmSummary({ vm }: { vm: VmReply }) {
     <>
       <Loaded resource={why}>{(reply) => <Why why={reply} />}</Loaded>
       {vm.migration && <Migration migration={vm.migration} />}
+      {spec.description !== undefined && (
+        <Card title="Description">
+          <p class="vm-description">{spec.description}</p>
+        </Card>
+      )}
       {vm.power !== 'off' && <VmCharts vm={vm.id} />}
       <div class="grid">
         <Card title="Status">
@@ -132,6 +134,7 @@ export function VmSummary({ vm }: { vm: VmReply }) {
                   ? protection.reason
                   : (protection.error ?? 'Will restart it after a failure'),
               ],
+              spec.tags !== undefined && ['Tags', <Tags vm={vm} />],
               ['Restart priority', spec.priority],
               rules.after !== '' && ['Restarts after', rules.after],
               rules.separate !== '' && ['Anti-affinity', rules.separate],
@@ -148,10 +151,7 @@ export function VmSummary({ vm }: { vm: VmReply }) {
               ],
               ['Guest heartbeat', vm.ready ? 'Received' : 'None'],
               vm.addresses.length > 0 && ['Addresses', vm.addresses.join(', ')],
-              vm.pending.length > 0 && [
-                'At the next start',
-                `Changes to ${vm.pending.map(({ field }) => fieldNames[field] ?? field).join(', ')}`,
-              ],
+              vm.pending.length > 0 && ['At the next start', `Changes to ${pendingText(vm)}`],
             ]}
           />
         </Card>
@@ -161,7 +161,8 @@ export function VmSummary({ vm }: { vm: VmReply }) {
               ['vCPUs', spec.cpus],
               ['Memory', formatBytes(spec.memoryBytes)],
               ['Boot', spec.boot],
-              ...spec.disks.map((disk) => [disk.name, diskText(disk)] as const),
+              ['Firmware', `${firmwareText(spec)}${spec.tpm ? ', TPM 2.0' : ''}`],
+              ...spec.disks.filter(isDrive).map((disk) => [disk.name, diskText(disk)] as const),
               ...(spec.nics ?? []).map(
                 (nic) =>
                   [

@@ -1,0 +1,27 @@
+// Follows a task that this page has begun, and reports its end.
+
+import type { TaskReply } from '../../../src/api/schema/operations/tasks.ts';
+import { ApiError, api, ownChanges, path } from './client.ts';
+
+const pollMs = 700;
+/** The host of the task, or that of the page, may be restarting. */
+const maxFailedPolls = 30;
+
+/** Resolves with the task's result, and rejects with its error. */
+export async function resultOf<Result>(begun: TaskReply): Promise<Result> {
+  let task = begun;
+  for (let failures = 0; task.state === 'queued' || task.state === 'running'; ) {
+    await new Promise((resolve) => setTimeout(resolve, pollMs));
+    try {
+      task = await api.get<TaskReply>(path`/v1/tasks/${begun.id}`);
+      failures = 0;
+    } catch {
+      if (++failures < maxFailedPolls) continue;
+      const message = `The outcome of this task is not known: ${begun.title}`;
+      throw new ApiError(0, { code: 'outcome-unknown', message, todo: 'Look under Tasks.' });
+    }
+  }
+  ownChanges.value++;
+  if (task.error !== null) throw new ApiError(500, task.error);
+  return task.result as Result;
+}

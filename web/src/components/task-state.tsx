@@ -1,0 +1,49 @@
+// A task's state or progress, and the button that cancels it.
+
+import type { TaskReply } from '../../../src/api/schema/operations/tasks.ts';
+import { api, path } from '../api/client.ts';
+import { Badge, type Tone } from './badge.tsx';
+import { Button } from './button.tsx';
+import { confirm } from './dialog.tsx';
+import { Progress } from './progress.tsx';
+
+const states: Readonly<Record<TaskReply['state'], readonly [string, Tone]>> = {
+  queued: ['Queued', 'neutral'],
+  running: ['Running', 'info'],
+  succeeded: ['Succeeded', 'good'],
+  failed: ['Failed', 'danger'],
+  cancelled: ['Cancelled', 'neutral'],
+};
+
+function askToCancel(task: TaskReply): void {
+  confirm({
+    title: 'Cancel this task?',
+    body: `${task.title}. It may run on while it cleans up.`,
+    action: 'Cancel the task',
+    run: () => api.post(path`/v1/tasks/${task.id}/cancel`, {}),
+  });
+}
+
+export function TaskState({ task }: { task: TaskReply }) {
+  const { percent, text } = task.progress;
+  if (task.state !== 'running')
+    return <Badge tone={states[task.state][1]}>{states[task.state][0]}</Badge>;
+  const note = [percent === null ? '' : `${percent}%`, text].filter(Boolean).join(' · ');
+  return (
+    <Progress
+      label={task.title}
+      fraction={percent === null ? null : percent / 100}
+      text={note || 'Running'}
+    />
+  );
+}
+
+export function CancelTask({ task }: { task: TaskReply }) {
+  return (
+    task.cancelRole !== null && (
+      <Button needs={task.cancelRole} onClick={() => askToCancel(task)}>
+        Cancel
+      </Button>
+    )
+  );
+}

@@ -1,0 +1,132 @@
+// The parts of the import form: the network cards, the files, and what is left out.
+
+import type { ConversionReply } from '../../../../src/api/schema/operations/conversion.ts';
+import { Badge } from '../../components/badge.tsx';
+import { Card } from '../../components/card.tsx';
+import { binder, CheckField, SelectField, TextField } from '../../components/fields.tsx';
+import { EmptyState } from '../../components/states.tsx';
+import { type Column, Table } from '../../components/table.tsx';
+import { type ChosenImage, ImageField } from '../../upload/image-field.tsx';
+import { knownBridges } from '../vms/settings-fields.tsx';
+import { isHardDisk, type NeededFile, openNeeded } from './import-plan.ts';
+
+export interface CardChoice {
+  readonly label: string;
+  readonly network: string;
+  /** A bridge, `user` or `none`; empty until it is chosen. */
+  readonly to: string;
+  /** Empty: that of the definition. */
+  readonly vlan: string;
+}
+
+const isBridge = (to: string) => !['', 'user', 'none'].includes(to);
+
+export const cardChoicesOf = ({ networks, vm }: ConversionReply): CardChoice[] =>
+  networks.map(({ label, network }, index) => {
+    const { bridge = '', user, vlan = '' } = vm.nics?.[index] ?? {};
+    return { label, network, to: user ? 'user' : bridge, vlan: `${vlan}` };
+  });
+
+/** `first` are the choices as the definition has them: a VLAN that was emptied is removed. */
+export function networkMapping(cards: readonly CardChoice[], first: readonly CardChoice[]) {
+  const entries = cards.flatMap(({ label, to, vlan }, index) => {
+    if (to === '') return [];
+    const isChanged = isBridge(to) && vlan !== first[index]?.vlan;
+    return [[label, isChanged ? `${to},vlan=${vlan || 'none'}` : to] as const];
+  });
+  return Object.fromEntries(entries);
+}
+
+export function CardMapping(props: { value: CardChoice; onChange: (value: CardChoice) => void }) {
+  const { label, network, to } = props.value;
+  const bind = binder(props.value, props.onChange);
+  const known = knownBridges();
+  const bridges = [...new Set([...known, to])].filter(isBridge);
+  const options = [
+    ...(to === '' ? [{ value: '', label: 'Choose…' }] : []),
+    ...bridges.map((name) => ({ value: name, label: `Bridge ${name}` })),
+    { value: 'user', label: 'User-mode network (NAT)' },
+    { value: 'none', label: 'Leave the card out' },
+  ];
+  const missing = isBridge(to) && !known.includes(to) ? ` No host has the bridge ${to}.` : '';
+  return (
+    <div class="grid vm-fields">
+      <SelectField
+        label={`Network of ${label}`}
+        hint={`It was on ${network}.${missing}`}
+        options={options}
+        {...bind('to')}
+      />
+      {isBridge(to) && (
+        <TextField label={`VLAN of ${label}`} type="number" min={1} max={4094} {...bind('vlan')} />
+      )}
+    </div>
+  );
+}
+
+export interface FileChoice {
+  readonly needed: NeededFile;
+  readonly image: ChosenImage;
+  readonly isLeftOut: boolean;
+}
+
+function kindOf(needed: NeededFile): string {
+  if (isHardDisk(needed)) return 'Disk';
+  return { efivars: 'UEFI variables', tpm: 'TPM state' }[needed.disk] ?? 'CD-ROM';
+}
+
+export function FileMapping(props: {
+  value: FileChoice;
+  onChange: (change: Partial<FileChoice>) => void;
+}) {
+  const { needed, image, isLeftOut } = props.value;
+  const { label, source, optional } = needed;
+  return (
+    <div class="finding import-file">
+      <fieldset class="stack vm-group" disabled={isLeftOut}>
+        <ImageField
+          label={`${kindOf(needed)} (${label})`}
+          hint={`${optional ? 'Optional. ' : ''}It was at ${source}`}
+          open={(file) => openNeeded(needed, file)}
+          value={isLeftOut ? null : image}
+          onChange={(chosen) => props.onChange({ image: chosen })}
+        />
+      </fieldset>
+      {(!optional || image !== null) && (
+        <CheckField
+          label={`Leave ${label} out`}
+          value={isLeftOut}
+          onChange={(value) => props.onChange({ isLeftOut: value })}
+        />
+      )}
+    </div>
+  );
+}
+
+type Omission = ConversionReply['omissions'][number];
+
+const omissionColumns: readonly Column<Omission>[] = [
+  {
+    header: 'Device or setting',
+    cell: ({ item, essential }) => (
+      <>
+        {item} {essential && <Badge tone="warning">The guest may need it</Badge>}
+      </>
+    ),
+  },
+  { header: 'Reason', cell: ({ reason }) => reason },
+];
+
+export function Omissions({ omissions }: Pick<ConversionReply, 'omissions'>) {
+  return (
+    <Card flush title="Left out or replaced">
+      <Table
+        label="Left out or replaced"
+        columns={omissionColumns}
+        rows={omissions}
+        rowKey={({ item, reason }) => `${item}: ${reason}`}
+        empty={<EmptyState title="Nothing is left out" />}
+      />
+    </Card>
+  );
+}

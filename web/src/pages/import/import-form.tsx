@@ -1,0 +1,198 @@
+// The choices for one definition. The host converts it again after each, so the list of omissions is always its own.
+
+import { useEffect, useMemo, useState } from 'preact/hooks';
+import { useLocation } from 'preact-iso';
+import type { ConversionReply } from '../../../../src/api/schema/operations/conversion.ts';
+import { type ApiError, api, asApiError, path } from '../../api/client.ts';
+import { Button } from '../../components/button.tsx';
+import { Card, Facts } from '../../components/card.tsx';
+import { optionsFrom, SelectField, TextField } from '../../components/fields.tsx';
+import { ErrorState } from '../../components/states.tsx';
+import { toast } from '../../components/toast.tsx';
+import { formatBytes } from '../../format.ts';
+import { usable } from '../../upload/image-field.tsx';
+import { importVm, type Uploaded } from '../../upload/import.ts';
+import { UploadProgress } from '../../upload/upload-progress.tsx';
+import { busNames } from '../vms/hardware/disk-values.ts';
+import { firmwareText, systemNames } from '../vms/hardware/machine-values.ts';
+import { defaultPlacement, PlacementFields } from '../vms/storage-fields.tsx';
+import {
+  CardMapping,
+  cardChoicesOf,
+  type FileChoice,
+  FileMapping,
+  networkMapping,
+  Omissions,
+} from './import-cards.tsx';
+import { type NeededFile, planImport } from './import-plan.ts';
+
+const formatNames = { libvirt: 'libvirt', proxmox: 'Proxmox VE', ovf: 'OVF' };
+const buses = optionsFrom({ '': 'Nearest to the old one', ...busNames });
+
+export const convert = (body: object) => api.post<ConversionReply>('/v1/conversions', body);
+
+/** Leaving one CD-ROM out can make room for another, so the list of files may grow. */
+function withFiles(known: readonly FileChoice[], files: readonly NeededFile[]) {
+  const added = files.filter(({ label }) => !known.some(({ needed }) => needed.label === label));
+  return [...known, ...added.map((needed) => ({ needed, image: null, isLeftOut: false }))];
+}
+
+const isOmitted = ({ needed, image, isLeftOut }: FileChoice) =>
+  isLeftOut || (needed.optional && image === null);
+
+function Converted({ conversion: { format, vm } }: { conversion: ConversionReply }) {
+  return (
+    <Facts
+      items={[
+        ['From', formatNames[format]],
+        ['vCPUs', vm.cpus],
+        ['Memory', formatBytes(vm.memoryBytes)],
+        ['Operating system', systemNames[vm.os ?? 'linux']],
+        ['Firmware', `${firmwareText(vm)}${vm.tpm ? ', TPM 2.0' : ''}`],
+      ]}
+    />
+  );
+}
+
+export function ImportForm(props: {
+  definition: string;
+  first: ConversionReply;
+  onBusy: (isBusy: boolean) => void;
+}) {
+  const { definition, first } = props;
+  const { route } = useLocation();
+  const [name, setName] = useState(first.vm.name);
+  const [diskBus, setDiskBus] = useState('');
+  const [placement, setPlacement] = useState(defaultPlacement);
+  const [cards, setCards] = useState(cardChoicesOf(first));
+  const [files, setFiles] = useState(withFiles([], first.files));
+  const [conversion, setConversion] = useState(first);
+  const [error, setError] = useState<ApiError | null>(null);
+  const [upload, setUpload] = useState<AbortController | null>(null);
+  const [uploaded, setUploaded] = useState<Uploaded | null>(null);
+  useEffect(() => () => upload?.abort(), [upload]);
+  useEffect(() => props.onBusy(upload !== null), [upload]);
+
+  const mappings = JSON.stringify({
+    networks: networkMapping(cards, cardChoicesOf(first)),
+    disks: Object.fromEntries(files.filter(isOmitted).map(({ needed }) => [needed.label, 'none'])),
+    ...(diskBus === '' ? {} : { diskBus }),
+  });
+  const converted = useMemo(() => convert({ definition, ...JSON.parse(mappings) }), [mappings]);
+  useEffect(() => {
+    let isLatest = true;
+    const show = (reply: ConversionReply) => {
+      setConversion(reply);
+      setFiles((known) => withFiles(known, reply.files));
+      setError(null);
+    };
+    converted.then(
+      (reply) => isLatest && show(reply),
+      (thrown: unknown) => isLatest && setError(asApiError(thrown)),
+    );
+    return () => {
+      isLatest = false;
+    };
+  }, [converted]);
+
+  const unmapped = cards.find(({ to }) => to === '');
+  const lacking = files.find((file) => !isOmitted(file) && usable(file.image) === null);
+  const obstacle = unmapped
+    ? `Choose the network of ${unmapped.label}.`
+    : lacking && `Choose the file of ${lacking.needed.label}, or leave it out.`;
+
+  async function submit(): Promise<void> {
+    const own = new AbortController();
+    setUpload(own);
+    setError(null);
+    try {
+      const chosen = (label: string) =>
+        usable(files.find(({ needed }) => needed.label === label)?.image);
+      const reply = await convert({ definition, name, ...JSON.parse(mappings) });
+      const { body, images } = planImport(reply, chosen, placement);
+      await importVm(body, images, setUploaded, own.signal);
+      toast(`Imported VM ${name}`, 'good', 'Start it once the old VM cannot start again.');
+      if (!own.signal.aborted) route(path`/vms/${name}`);
+    } catch (thrown) {
+      if (own.signal.aborted) toast('The import was cancelled.', 'info');
+      else setError(asApiError(thrown));
+    } finally {
+      setUpload(null);
+      setUploaded(null);
+    }
+  }
+
+  return (
+    <form
+      class="stack"
+      onSubmit={(event) => {
+        event.preventDefault();
+        if (upload === null && obstacle === undefined) void submit();
+      }}
+    >
+      <fieldset class="stack vm-group" disabled={upload !== null}>
+        <Card title="VM">
+          <div class="grid">
+            <div class="stack">
+              <TextField label="Name" required value={name} onChange={setName} />
+              <div class="grid vm-fields">
+                <SelectField
+                  label="Disk bus"
+                  options={buses}
+                  value={diskBus}
+                  onChange={setDiskBus}
+                />
+                <PlacementFields value={placement} onChange={setPlacement} />
+              </div>
+            </div>
+            <Converted conversion={conversion} />
+          </div>
+        </Card>
+        {cards.length > 0 && (
+          <Card title="Networks">
+            <div class="stack">
+              {cards.map((card, at) => (
+                <CardMapping
+                  key={card.label}
+                  value={card}
+                  onChange={(changed) => setCards(cards.with(at, changed))}
+                />
+              ))}
+            </div>
+          </Card>
+        )}
+        {files.length > 0 && (
+          <Card title="Files to upload">
+            <div class="stack">
+              {files.map((file, at) => (
+                <FileMapping
+                  key={file.needed.label}
+                  value={file}
+                  onChange={(change) =>
+                    setFiles((all) => all.map((one, i) => (i === at ? { ...one, ...change } : one)))
+                  }
+                />
+              ))}
+            </div>
+          </Card>
+        )}
+      </fieldset>
+      <Omissions omissions={conversion.omissions} />
+      {error && <ErrorState error={error} />}
+      {uploaded && <UploadProgress uploaded={uploaded} />}
+      <div class="row">
+        <Button
+          type="submit"
+          variant="primary"
+          needs="operator"
+          isBusy={upload !== null}
+          disabledReason={obstacle}
+        >
+          Import
+        </Button>
+        {upload && <Button onClick={() => upload.abort()}>Cancel</Button>}
+        <span class="muted">{obstacle ?? 'The new VM stays powered off.'}</span>
+      </div>
+    </form>
+  );
+}

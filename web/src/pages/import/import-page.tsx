@@ -1,0 +1,98 @@
+// Imports a VM from its definition in libvirt, Proxmox or OVF. The browser uploads the disks.
+
+import '../vms/vms.css';
+import { Lock } from 'lucide-preact';
+import { useRef, useState } from 'preact/hooks';
+import type { ConversionReply } from '../../../../src/api/schema/operations/conversion.ts';
+import { type ApiError, asApiError } from '../../api/client.ts';
+import { refusal } from '../../api/session.ts';
+import { Card } from '../../components/card.tsx';
+import { Field } from '../../components/fields.tsx';
+import { Page } from '../../components/page.tsx';
+import { EmptyState, ErrorState, Notice } from '../../components/states.tsx';
+import { convert, ImportForm } from './import-form.tsx';
+import { readDefinition } from './import-plan.ts';
+
+function CommandLineOnly() {
+  return (
+    <Notice title="What only the command line can do">
+      The browser uploads raw and qcow2 disks from this computer. Use{' '}
+      <code>holdfast vm import</code> for:
+      <ul class="import-limits">
+        <li>an OVA, and VMDK, VHDX or VDI disks (or convert the disks to qcow2 first)</li>
+        <li>disks with backing files, and block devices such as LVM or ZFS volumes</li>
+        <li>using files or Ceph images in place, without a copy</li>
+        <li>checking an OVF's manifest, and that the old VM no longer has its disks open</li>
+      </ul>
+    </Notice>
+  );
+}
+
+function Import() {
+  const [source, setSource] = useState<{ definition: string; first: ConversionReply } | null>(null);
+  const [error, setError] = useState<ApiError | null>(null);
+  const [isBusy, setBusy] = useState(false);
+  const latest = useRef<File | undefined>(undefined);
+
+  async function choose(file: File | undefined): Promise<void> {
+    latest.current = file;
+    setSource(null);
+    setError(null);
+    if (file === undefined) return;
+    try {
+      const definition = await readDefinition(file);
+      const first = await convert({ definition });
+      if (latest.current === file) setSource({ definition, first });
+    } catch (thrown) {
+      if (latest.current === file) setError(asApiError(thrown));
+    }
+  }
+
+  return (
+    <>
+      <Card>
+        <div class="grid">
+          <div class="stack">
+            <Field
+              label="Definition"
+              hint="libvirt's domain XML (virsh dumpxml), a Proxmox configuration (100.conf), or an OVF descriptor."
+            >
+              {(control) => (
+                <input
+                  {...control}
+                  type="file"
+                  disabled={isBusy}
+                  onChange={(event) => void choose(event.currentTarget.files?.[0])}
+                />
+              )}
+            </Field>
+            <p>
+              Shut the old VM down before you copy its disks, and turn off its autostart. Both VMs
+              will have the same MAC addresses.
+            </p>
+          </div>
+          <CommandLineOnly />
+        </div>
+      </Card>
+      {error && <ErrorState error={error} />}
+      {source && <ImportForm {...source} onBusy={setBusy} />}
+    </>
+  );
+}
+
+export function ImportPage() {
+  const reason = refusal('operator');
+  return (
+    <Page title="Import a VM" parent={{ label: 'VMs', href: '/vms' }}>
+      {reason === null ? (
+        <Import />
+      ) : (
+        <Card flush>
+          <EmptyState icon={Lock} title="You cannot import VMs">
+            {reason}
+          </EmptyState>
+        </Card>
+      )}
+    </Page>
+  );
+}

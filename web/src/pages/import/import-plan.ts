@@ -1,0 +1,64 @@
+// From a converted definition and the user's choices to the request that creates the VM.
+
+import type { ConversionReply } from '../../../../src/api/schema/operations/conversion.ts';
+import type { VmRequestBody } from '../../../../src/api/schema/vm-request.ts';
+import { formatBytes } from '../../format.ts';
+import { openEfivars, openTpmState } from '../../upload/firmware-state.ts';
+import { type Image, openImage, openIso, rawImage } from '../../upload/image.ts';
+
+export type NeededFile = ConversionReply['files'][number];
+
+const [mebibyte, blockBytes] = [2 ** 20, 4096];
+const maxDefinitionBytes = mebibyte;
+
+export const isHardDisk = ({ disk }: NeededFile): boolean => disk.startsWith('disk');
+
+export async function readDefinition(file: File): Promise<string> {
+  if (/\.ova$/i.test(file.name))
+    throw new Error('The browser cannot read an OVA. Use the command holdfast vm import.');
+  if (file.size > maxDefinitionBytes)
+    throw new Error(`${file.name} is no definition of a VM: it is larger than 1 MiB.`);
+  return file.text();
+}
+
+/** Rejects, with a sentence for the user, if the file cannot be what the definition needs. */
+export async function openNeeded(needed: NeededFile, file: File): Promise<Image> {
+  if (needed.disk === 'efivars') return openEfivars(file);
+  if (needed.disk === 'tpm') return openTpmState(file);
+  if (!isHardDisk(needed)) return openIso(file);
+  // A guest can write any header into its raw disk. A file that was converted says so in its name.
+  const isRaw = needed.format === 'raw' && !/\.(qcow2|vmdk|vhdx|vdi|gz)$/i.test(file.name);
+  const image = isRaw && file.size > 0 ? rawImage(file) : await openImage(file);
+  // A package's disk must not exceed its stated capacity. A volume may be rounded up, but one that is smaller was cut.
+  const stated = needed.sizeBytes ?? image.sizeBytes;
+  if ((needed.inPackage ? image.sizeBytes - stated : stated - image.sizeBytes) < mebibyte)
+    return image;
+  throw new Error(
+    `${file.name} holds a disk of ${formatBytes(image.sizeBytes)}, and the definition states ${formatBytes(stated)}. Check that it is complete and belongs to this VM.`,
+  );
+}
+
+/** `chosen` is by the labels of the definition, and the returned images by the names of the new disks. */
+export function planImport(
+  { vm, files }: ConversionReply,
+  chosen: (label: string) => Image | null,
+  { storage, policy }: { readonly storage: string; readonly policy: string },
+): { body: VmRequestBody; images: Map<string, Image> } {
+  const images = new Map<string, Image>();
+  for (const { disk, label } of files) {
+    const image = chosen(label);
+    if (image === null) throw new Error(`Choose the file of ${label}, or leave it out.`);
+    images.set(disk, image);
+  }
+  const disks = vm.disks.map((disk, index) => {
+    const bytes = images.get(`disk${index}`)?.sizeBytes ?? disk.sizeBytes ?? 0;
+    const sizeBytes = Math.ceil(Math.max(bytes, mebibyte) / blockBytes) * blockBytes;
+    return { ...disk, sizeBytes, ...(storage === '' ? {} : { storage }) };
+  });
+  const sizes = ['cdrom', 'cdrom2', 'efivars'].flatMap((name) => {
+    const image = images.get(name);
+    return image === undefined ? [] : [[name, { sizeBytes: image.sizeBytes }] as const];
+  });
+  const body = { ...vm, disks, ...Object.fromEntries(sizes), ...(policy === '' ? {} : { policy }) };
+  return { body, images };
+}

@@ -1,0 +1,40 @@
+// The cluster's timing profile, and the switch between the two.
+
+import type { HaChangeReply } from '../../../../src/api/schema/operations/ha.ts';
+import { api } from '../../api/client.ts';
+import { Button } from '../../components/button.tsx';
+import { confirm } from '../../components/dialog.tsx';
+import { toast } from '../../components/toast.tsx';
+
+const effects = {
+  fast: 'HA restarts the VMs of a dead host more than 2 s sooner. The price: a host that stalls or loses its storage link for about a second has its guests paused, and soon restarted elsewhere.',
+  default:
+    'Each host uses its configured timings. Failovers take longer, and short stalls do no harm.',
+};
+
+function askToSwitch(profile: keyof typeof effects): void {
+  confirm({
+    title: `Use the ${profile} timing profile?`,
+    body: `${effects[profile]} The switch interrupts no guest.`,
+    action: 'Switch',
+    isDestructive: false,
+    async run() {
+      const { pendingOn } = await api.put<HaChangeReply>('/v1/ha/timing', { profile });
+      const text = `The timing profile is ${profile}`;
+      if (pendingOn.length === 0) toast(text);
+      else toast(text, 'warning', `Not yet saved on ${pendingOn.join(', ')}.`);
+    },
+  });
+}
+
+export function Timing({ profile = 'default' }: { profile: string | undefined }) {
+  const other = profile === 'default' ? 'fast' : 'default';
+  return (
+    <div class="row">
+      {profile}
+      <Button needs="admin" onClick={() => askToSwitch(other)}>
+        Use {other}
+      </Button>
+    </div>
+  );
+}

@@ -1,0 +1,30 @@
+// Says what has become of a change of a VM.
+
+import type { TaskReply } from '../../../../src/api/schema/operations/tasks.ts';
+import type { VmReply } from '../../../../src/api/schema/vm.ts';
+import { resultOf } from '../../api/task.ts';
+import { toast, toastError } from '../../components/toast.tsx';
+
+const fieldNames: Readonly<Record<string, string>> = {
+  cpus: 'vCPUs',
+  memoryBytes: 'memory',
+  nics: 'network cards',
+  bootOrder: 'boot order',
+  os: 'operating system',
+  uuid: 'UUID',
+};
+
+/** The settings that the running guest does not have yet; empty if there are none. */
+export const pendingText = ({ pending }: VmReply): string =>
+  pending.map(({ field }) => fieldNames[field] ?? field).join(', ');
+
+export function reportChange(text: string, vm: VmReply): void {
+  if (vm.warning !== undefined) return toast(text, 'warning', vm.warning);
+  const pending = pendingText(vm);
+  toast(text, 'good', pending && `Changes to ${pending} wait for its next start.`);
+}
+
+/** Returns at once. The result or the error is shown when the task ends, on whichever page is open then. */
+export function reportTask<Result>(task: TaskReply, textOf: (result: Result) => string): void {
+  resultOf<Result>(task).then((result) => toast(textOf(result)), toastError);
+}

@@ -1,0 +1,208 @@
+// The dialogs that add, grow, move, change and remove a disk. Each closes once its task has begun.
+
+import { useState } from 'preact/hooks';
+import type { TaskReply } from '../../../../../src/api/schema/operations/tasks.ts';
+import type { VmReply } from '../../../../../src/api/schema/vm.ts';
+import { api, path } from '../../../api/client.ts';
+import { refusal } from '../../../api/session.ts';
+import { confirm, Dialog } from '../../../components/dialog.tsx';
+import {
+  binder,
+  CheckField,
+  optionsFrom,
+  SelectField,
+  TextField,
+} from '../../../components/fields.tsx';
+import { formatBytes } from '../../../format.ts';
+import { reportChange, reportTask } from '../change-report.ts';
+import { defaultPlacement, PlacementFields, PolicyField, useStorages } from '../storage-fields.tsx';
+import {
+  type Bus,
+  busNames,
+  type Disk,
+  diskBytes,
+  diskChange,
+  diskFormOf,
+  isIops,
+  limitKeys,
+  limitLabels,
+} from './disk-values.ts';
+
+export interface DiskDialogProps {
+  readonly vm: VmReply;
+  readonly disk: Disk;
+  readonly onClose: () => void;
+}
+
+const gibibyte = 2 ** 30;
+const sizeInput = { type: 'number', min: 0.001, step: 'any', required: true } as const;
+const urlOf = (vm: VmReply, disk: Disk) => path`/v1/vms/${vm.id}/disks/${disk.name}`;
+
+export function AddDiskDialog({ vm, onClose }: Omit<DiskDialogProps, 'disk'>) {
+  const [form, setForm] = useState({ sizeGiB: '', bus: 'virtio' as Bus, scratch: false });
+  const [placement, setPlacement] = useState(defaultPlacement);
+  const bind = binder(form, setForm);
+  async function add(): Promise<void> {
+    const { sizeGiB, bus, scratch } = form;
+    const where = Object.fromEntries(Object.entries(placement).filter(([, name]) => name !== ''));
+    const task = await api.post<TaskReply>(path`/v1/vms/${vm.id}/disks`, {
+      sizeBytes: diskBytes(Number(sizeGiB) * gibibyte),
+      bus,
+      ...(scratch ? { scratch } : where),
+    });
+    reportTask<{ disk: string; isAttached: boolean }>(task, ({ disk, isAttached }) => {
+      const later = isAttached || vm.power === 'off' ? '' : '. Its guest does not have it yet.';
+      return `Added ${disk} to ${vm.name}${later}`;
+    });
+  }
+  return (
+    <Dialog title={`Add a disk to ${vm.name}`} submitLabel="Add" onSubmit={add} onClose={onClose}>
+      <div class="grid vm-fields">
+        <TextField label="Size (GiB)" {...sizeInput} {...bind('sizeGiB')} />
+        <SelectField label="Bus" options={optionsFrom(busNames)} {...bind('bus')} />
+      </div>
+      <CheckField
+        label="Scratch disk"
+        hint="For swap and temporary data: not replicated, and empty at each start."
+        {...bind('scratch')}
+      />
+      {!form.scratch && (
+        <div class="grid vm-fields">
+          <PlacementFields value={placement} onChange={setPlacement} />
+        </div>
+      )}
+    </Dialog>
+  );
+}
+
+export function ResizeDiskDialog({ vm, disk, onClose }: DiskDialogProps) {
+  const [sizeGiB, setSizeGiB] = useState('');
+  const name = `${vm.name}/${disk.name}`;
+  async function resize(): Promise<void> {
+    const body = { sizeBytes: diskBytes(Number(sizeGiB) * gibibyte) };
+    const task = await api.post<TaskReply>(`${urlOf(vm, disk)}/resize`, body);
+    reportTask<{ sizeBytes: number; needsRestart: boolean }>(task, (result) => {
+      const later = result.needsRestart ? '. The guest sees that at its next start.' : '';
+      return `Resized ${name} to ${formatBytes(result.sizeBytes)}${later}`;
+    });
+  }
+  return (
+    <Dialog title={`Resize ${name}`} submitLabel="Resize" onSubmit={resize} onClose={onClose}>
+      <TextField
+        label="New size (GiB)"
+        hint={'sizeBytes' in disk && `It has ${formatBytes(disk.sizeBytes)} now.`}
+        {...sizeInput}
+        value={sizeGiB}
+        onChange={setSizeGiB}
+      />
+      <p class="muted">
+        A disk cannot shrink again. Afterwards, grow the partition and the file system in the guest.
+      </p>
+    </Dialog>
+  );
+}
+
+/** No storage can have this name. */
+const toFile = '(file)';
+
+export function MoveDiskDialog({ vm, disk, onClose }: DiskDialogProps) {
+  const [form, setForm] = useState({ storage: '', file: '', policy: '' });
+  const bind = binder(form, setForm);
+  const name = `${vm.name}/${disk.name}`;
+  const present = 'path' in disk ? null : 'storage' in disk ? disk.storage : 'builtin';
+  const notAdmin = refusal('admin') !== null;
+  const options = [
+    { value: '', label: 'Choose…' },
+    ...useStorages().map(({ name: value }) => ({
+      value,
+      label: value === present ? `${value} (it is there now)` : value,
+      disabled: value === present,
+    })),
+    {
+      value: toFile,
+      label: `A file on shared storage${notAdmin ? ' (needs the admin role)' : ''}`,
+      disabled: notAdmin,
+    },
+  ];
+  async function move(): Promise<void> {
+    const { storage, file, policy } = form;
+    const to = storage === toFile ? file : storage;
+    const body = { to, ...(storage === 'builtin' && policy !== '' ? { policy } : {}) };
+    const task = await api.post<TaskReply>(`${urlOf(vm, disk)}/move`, body);
+    reportTask(task, () => `Moved ${name} to ${to}`);
+  }
+  return (
+    <Dialog
+      title={`Move ${name}`}
+      submitLabel="Move"
+      disabledReason={form.storage === '' ? 'Choose where to move it.' : null}
+      onSubmit={move}
+      onClose={onClose}
+    >
+      <p>The guest keeps running while the disk is copied.</p>
+      <SelectField label="Target storage" options={options} {...bind('storage')} />
+      {form.storage === 'builtin' && <PolicyField {...bind('policy')} />}
+      {form.storage === toFile && (
+        <TextField
+          label="Path of the new file"
+          hint="A raw image, at the same path on every host. Holdfast does not replicate it."
+          required
+          pattern="/.+"
+          placeholder="/mnt/nfs/disk.raw"
+          {...bind('file')}
+        />
+      )}
+    </Dialog>
+  );
+}
+
+export function DiskSettingsDialog({ vm, disk, onClose }: DiskDialogProps) {
+  const [old] = useState(diskFormOf(disk));
+  const [form, setForm] = useState(old);
+  const bind = binder(form, setForm);
+  const name = `${vm.name}/${disk.name}`;
+  async function save(): Promise<void> {
+    const change = diskChange(old, form);
+    if (Object.keys(change).length === 0) return;
+    const body = { disks: { [disk.name]: change } };
+    reportChange(`Changed ${name}`, await api.patch<VmReply>(path`/v1/vms/${vm.id}`, body));
+  }
+  return (
+    <Dialog title={`Edit ${name}`} onSubmit={save} onClose={onClose}>
+      <p>I/O limits apply at once. Limit either the total, or reads and writes.</p>
+      <div class="grid vm-fields">
+        {limitKeys.map((key) => (
+          <TextField
+            key={key}
+            label={limitLabels[key]}
+            type="number"
+            placeholder="No limit"
+            {...(isIops(key) ? { min: 1 } : { min: 0.25, step: 'any' })}
+            {...bind(key)}
+          />
+        ))}
+      </div>
+      <div class="grid vm-fields">
+        <SelectField label="Bus" options={optionsFrom(busNames)} {...bind('bus')} />
+        <TextField label="Serial number" placeholder={disk.name} {...bind('serial')} />
+      </div>
+      <p class="muted">The bus and the serial number change at the next start or reboot.</p>
+    </Dialog>
+  );
+}
+
+export function askToRemoveDisk(vm: VmReply, disk: Disk): void {
+  const name = `${vm.name}/${disk.name}`;
+  const isKept = 'path' in disk || 'adopted' in disk;
+  const fate = isKept
+    ? 'The VM loses the disk. Its file or image is not deleted.'
+    : 'The disk and its data are destroyed. This cannot be undone.';
+  confirm({
+    title: `Remove ${name}?`,
+    body: vm.power === 'off' ? fate : `${fate} Unmount it in the guest first.`,
+    action: 'Remove',
+    ...(isKept ? {} : { typeToConfirm: disk.name }),
+    run: async () =>
+      reportTask(await api.delete<TaskReply>(urlOf(vm, disk)), () => `Removed ${name}`),
+  });
+}

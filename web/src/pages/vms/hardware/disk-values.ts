@@ -1,0 +1,81 @@
+// Between the API and the texts that show and change a disk.
+
+import type { VmReply } from '../../../../../src/api/schema/vm.ts';
+import type { VmChangeBody } from '../../../../../src/api/schema/vm-change.ts';
+import { formatBytes, plural } from '../../../format.ts';
+
+export type Disk = VmReply['spec']['disks'][number];
+export type Bus = NonNullable<Disk['bus']>;
+type LimitKey = keyof NonNullable<Disk['limits']>;
+type DiskChange = NonNullable<VmChangeBody['disks']>[string];
+
+const mebibyte = 2 ** 20;
+
+export const busNames: Readonly<Record<Bus, string>> = {
+  virtio: 'virtio',
+  scsi: 'SCSI',
+  sata: 'SATA',
+};
+
+/** What the object holds if it is no hard disk. */
+export const mediaOf = (disk: Disk) => ('media' in disk ? disk.media : undefined);
+
+/** A hard disk or a CD-ROM, and not the firmware's state. */
+export const isDrive = (disk: Disk): boolean => (mediaOf(disk) ?? 'cdrom') === 'cdrom';
+
+const isScratch = (disk: Disk): boolean => 'scratch' in disk && disk.scratch === true;
+
+/** Rounds up to whole MiB. */
+export const diskBytes = (bytes: number): number => Math.ceil(bytes / mebibyte) * mebibyte;
+
+export function storageText(disk: Disk): string {
+  if ('path' in disk) return `${disk.path} (${disk.format})`;
+  if ('storage' in disk) return `${disk.storage}/${disk.image}`;
+  if (isScratch(disk)) return 'Scratch: empty at each start';
+  return `Tolerates ${plural(disk.policy.failuresToTolerate, 'host failure')}`;
+}
+
+/** In the form, a bandwidth is in MiB/s. */
+export const limitLabels: Readonly<Record<LimitKey, string>> = {
+  iops: 'IOPS',
+  readIops: 'Read IOPS',
+  writeIops: 'Write IOPS',
+  bandwidth: 'Bandwidth (MiB/s)',
+  readBandwidth: 'Read (MiB/s)',
+  writeBandwidth: 'Write (MiB/s)',
+};
+export const limitKeys = Object.keys(limitLabels) as LimitKey[];
+export const isIops = (key: LimitKey): boolean => /iops/i.test(key);
+const unitOf = (key: LimitKey) => (isIops(key) ? 1 : mebibyte);
+
+export function limitsText({ limits = {} }: Disk): string {
+  const texts = limitKeys.flatMap((key) => {
+    const value = limits[key];
+    if (value === undefined) return [];
+    const amount = isIops(key) ? `${value.toLocaleString('en')} IOPS` : `${formatBytes(value)}/s`;
+    return [`${/^(read|write)/.exec(key)?.[0] ?? ''} ${amount}`.trim()];
+  });
+  return texts.join(', ');
+}
+
+export type DiskForm = Readonly<Record<LimitKey | 'serial', string> & { bus: Bus }>;
+
+export function diskFormOf({ bus = 'virtio', serial = '', limits = {} }: Disk): DiskForm {
+  const texts = limitKeys.map((key) => {
+    const value = limits[key];
+    return [key, value === undefined ? '' : `${value / unitOf(key)}`];
+  });
+  return { ...(Object.fromEntries(texts) as Record<LimitKey, string>), bus, serial };
+}
+
+/** Names only what the user has changed. An emptied field removes its setting. */
+export function diskChange(old: DiskForm, form: DiskForm): DiskChange {
+  const limits = limitKeys
+    .filter((key) => form[key] !== old[key])
+    .map((key) => [key, form[key] === '' ? null : Math.round(Number(form[key]) * unitOf(key))]);
+  return {
+    ...(form.bus === old.bus ? {} : { bus: form.bus }),
+    ...(form.serial === old.serial ? {} : { serial: form.serial || null }),
+    ...(limits.length === 0 ? {} : { limits: Object.fromEntries(limits) }),
+  };
+}

@@ -1,0 +1,126 @@
+// A VM's disks and CD-ROM drives, and the tasks that change them.
+
+import { ArrowRightLeft, Maximize2, Pencil, Plus, Trash2 } from 'lucide-preact';
+import type { ComponentType } from 'preact';
+import { useState } from 'preact/hooks';
+import type { TaskPageReply } from '../../../../../src/api/schema/operations/tasks.ts';
+import type { VmReply } from '../../../../../src/api/schema/vm.ts';
+import { api, path } from '../../../api/client.ts';
+import { useResource } from '../../../api/resource.ts';
+import { Badge } from '../../../components/badge.tsx';
+import { Button } from '../../../components/button.tsx';
+import { Card } from '../../../components/card.tsx';
+import { type Column, Table } from '../../../components/table.tsx';
+import { CancelTask, TaskState } from '../../../components/task-state.tsx';
+import { formatBytes } from '../../../format.ts';
+import {
+  AddDiskDialog,
+  askToRemoveDisk,
+  type DiskDialogProps,
+  DiskSettingsDialog,
+  MoveDiskDialog,
+  ResizeDiskDialog,
+} from './disk-dialogs.tsx';
+import { busNames, type Disk, isDrive, limitsText, mediaOf, storageText } from './disk-values.ts';
+
+type DiskDialog = ComponentType<DiskDialogProps>;
+
+export function DiskTasks({ vm }: { vm: VmReply }) {
+  const page = useResource<TaskPageReply>(path`/v1/tasks?active=true&vm=${vm.id}`, {
+    everyMs: 1500,
+  });
+  return (page.data?.tasks ?? [])
+    .filter(({ kind }) => kind.startsWith('disk.'))
+    .map((task) => (
+      <Card key={task.id} title={task.title} actions={<CancelTask task={task} />}>
+        <TaskState task={task} />
+      </Card>
+    ));
+}
+
+function Actions(props: { vm: VmReply; disk: Disk; open: (dialog: DiskDialog) => void }) {
+  const { vm, disk, open } = props;
+  if (mediaOf(disk) === 'cdrom') {
+    const ejected = !('ejected' in disk && disk.ejected);
+    const verb = ejected ? 'Eject' : 'Insert';
+    const toggle = () => api.post(path`/v1/vms/${vm.id}/cdrom`, { ejected, drive: disk.name });
+    return (
+      <Button needs="operator" label={`${verb} ${disk.name}`} onClick={toggle}>
+        {verb}
+      </Button>
+    );
+  }
+  const common = (verb: string) =>
+    ({ variant: 'quiet', needs: 'operator', label: `${verb} ${disk.name}` }) as const;
+  return (
+    <div class="row vm-row-actions">
+      <Button {...common('Edit')} icon={Pencil} onClick={() => open(DiskSettingsDialog)}>
+        Edit
+      </Button>
+      <Button {...common('Resize')} icon={Maximize2} onClick={() => open(ResizeDiskDialog)}>
+        Resize
+      </Button>
+      <Button
+        {...common('Move')}
+        icon={ArrowRightLeft}
+        disabledReason={vm.power === 'running' ? null : 'A disk moves only while its VM runs.'}
+        onClick={() => open(MoveDiskDialog)}
+      >
+        Move
+      </Button>
+      <Button {...common('Remove')} icon={Trash2} onClick={() => askToRemoveDisk(vm, disk)}>
+        Remove
+      </Button>
+    </div>
+  );
+}
+
+export function Disks({ vm }: { vm: VmReply }) {
+  const [isAdding, setAdding] = useState(false);
+  const [opened, setOpened] = useState<{ Dialog: DiskDialog; disk: Disk } | null>(null);
+  const columns: readonly Column<Disk>[] = [
+    {
+      header: 'Disk',
+      cell: (disk) => (
+        <>
+          <span class="nowrap">{disk.name}</span>{' '}
+          {vm.detached.includes(disk.name) && <Badge tone="warning">Detached</Badge>}
+          {'ejected' in disk && disk.ejected && <Badge>Ejected</Badge>}
+        </>
+      ),
+    },
+    {
+      header: 'Size',
+      cell: (disk) => (
+        <span class="nowrap">{'sizeBytes' in disk ? formatBytes(disk.sizeBytes) : '–'}</span>
+      ),
+    },
+    {
+      header: 'Bus',
+      secondary: true,
+      cell: (disk) => (mediaOf(disk) === 'cdrom' ? 'CD-ROM' : busNames[disk.bus ?? 'virtio']),
+    },
+    { header: 'Storage', secondary: true, cell: storageText },
+    { header: 'I/O limits', secondary: true, cell: (disk) => limitsText(disk) || '–' },
+    {
+      header: 'Actions',
+      align: 'end',
+      cell: (disk) => (
+        <Actions vm={vm} disk={disk} open={(Dialog) => setOpened({ Dialog, disk })} />
+      ),
+    },
+  ];
+  const add = (
+    <Button icon={Plus} needs="operator" onClick={() => setAdding(true)}>
+      Add disk
+    </Button>
+  );
+  const rows = vm.spec.disks.filter(isDrive);
+  return (
+    <Card flush title="Disks" actions={add}>
+      <Table label="Disks" columns={columns} rows={rows} rowKey={({ name }) => name} />
+      {isAdding && <AddDiskDialog vm={vm} onClose={() => setAdding(false)} />}
+      {opened && <opened.Dialog vm={vm} disk={opened.disk} onClose={() => setOpened(null)} />}
+    </Card>
+  );
+}

@@ -1,0 +1,68 @@
+// A VM's virtual hardware: its disks, its network cards and its machine.
+
+import { Pencil } from 'lucide-preact';
+import { useState } from 'preact/hooks';
+import type { VmReply } from '../../../../../src/api/schema/vm.ts';
+import { Button } from '../../../components/button.tsx';
+import { Card, Facts } from '../../../components/card.tsx';
+import { Notice } from '../../../components/states.tsx';
+import { formatBytes, plural } from '../../../format.ts';
+import { pendingText } from '../change-report.ts';
+import { EditDialog } from '../vm-dialogs.tsx';
+import { Disks, DiskTasks } from './disks.tsx';
+import { firmwareText, systemNames } from './machine-values.ts';
+import { NetworkCards } from './network-cards.tsx';
+
+function cpuText({ cpus, topology }: VmReply['spec']): string {
+  if (topology === undefined) return `${cpus}`;
+  const { sockets = 1, cores = 1, threads = 1 } = topology;
+  return `${cpus} (${plural(sockets, 'socket')} × ${plural(cores, 'core')} × ${plural(threads, 'thread')})`;
+}
+
+function Machine({ vm }: { vm: VmReply }) {
+  const [isEditing, setEditing] = useState(false);
+  const { spec } = vm;
+  const edit = (
+    <Button icon={Pencil} needs="operator" onClick={() => setEditing(true)}>
+      Edit machine
+    </Button>
+  );
+  return (
+    <Card title="Machine" actions={edit}>
+      <div class="grid">
+        <Facts
+          items={[
+            ['vCPUs', cpuText(spec)],
+            ['Memory', formatBytes(spec.memoryBytes)],
+            ['Operating system', systemNames[spec.os ?? 'linux']],
+            ['Firmware', firmwareText(spec)],
+            ['TPM', spec.tpm ? 'TPM 2.0' : 'None'],
+          ]}
+        />
+        <Facts
+          items={[
+            ['Balloon device', spec.balloon ? 'Yes' : 'No'],
+            ['Watchdog', spec.watchdog ? 'Yes' : 'No'],
+            spec.hardware !== undefined && ['CPU model', spec.hardware.cpuModel],
+            spec.bootOrder !== undefined && ['Boot order', spec.bootOrder.join(', ')],
+            spec.uuid !== undefined && ['UUID', <span class="mono">{spec.uuid}</span>],
+          ]}
+        />
+      </div>
+      {isEditing && <EditDialog vm={vm} showsMachine onClose={() => setEditing(false)} />}
+    </Card>
+  );
+}
+
+export function HardwareTab({ vm }: { vm: VmReply }) {
+  const pending = pendingText(vm);
+  return (
+    <>
+      {pending !== '' && <Notice>Changes to {pending} wait for the next start or reboot.</Notice>}
+      <DiskTasks vm={vm} />
+      <Disks vm={vm} />
+      <NetworkCards vm={vm} />
+      <Machine vm={vm} />
+    </>
+  );
+}

@@ -1,0 +1,94 @@
+// The folded parts of a VM's form: its firmware and devices, and its tags and description.
+
+import type { ComponentChildren } from 'preact';
+import {
+  binder,
+  CheckField,
+  optionsFrom,
+  SelectField,
+  TextAreaField,
+  TextField,
+} from '../../../components/fields.tsx';
+import { type Machine, systemNames } from './machine-values.ts';
+
+interface Props {
+  readonly value: Machine;
+  readonly onChange: (value: Machine) => void;
+}
+
+interface MachineProps extends Props {
+  readonly isOpen?: boolean;
+  /** The firmware and the TPM change only while the VM is off. */
+  readonly isRunning?: boolean;
+  readonly children?: ComponentChildren;
+}
+
+export function MachineFields({ value, onChange, isOpen, isRunning, children }: MachineProps) {
+  const bind = binder(value, onChange);
+  const count = { type: 'number', min: 1, placeholder: 'Automatic' } as const;
+  return (
+    <details class="vm-more" open={isOpen}>
+      <summary>Firmware and devices</summary>
+      <div class="stack">
+        <SelectField
+          label="Operating system"
+          hint={
+            value.os === 'windows' &&
+            'Windows 11 needs UEFI, secure boot and a TPM. Its installer needs SATA disks, or the virtio drivers in the second CD-ROM.'
+          }
+          options={optionsFrom(systemNames)}
+          {...bind('os')}
+        />
+        <fieldset class="stack vm-group" disabled={isRunning}>
+          <SelectField
+            label="Firmware"
+            hint={isRunning && 'Shut the VM down to change its firmware or TPM.'}
+            options={optionsFrom({ bios: 'BIOS', uefi: 'UEFI' })}
+            {...bind('firmware')}
+          />
+          {value.firmware === 'uefi' && (
+            <CheckField
+              label="Secure boot"
+              hint="Start only signed boot loaders."
+              {...bind('secureBoot')}
+            />
+          )}
+          <CheckField label="TPM 2.0" {...bind('tpm')} />
+        </fieldset>
+        <div class="grid vm-fields">
+          <TextField label="Sockets" {...count} {...bind('sockets')} />
+          <TextField label="Cores per socket" {...count} {...bind('cores')} />
+          <TextField label="Threads per core" {...count} {...bind('threads')} />
+        </div>
+        <CheckField
+          label="Balloon device"
+          hint="The guest reports its use of memory. No memory is taken from it."
+          {...bind('balloon')}
+        />
+        <CheckField
+          label="Watchdog"
+          hint="A guest that lets it expire counts as hung."
+          {...bind('watchdog')}
+        />
+        {children}
+      </div>
+    </details>
+  );
+}
+
+export function LabelFields({ value, onChange }: Props) {
+  const bind = binder(value, onChange);
+  return (
+    <details class="vm-more">
+      <summary>Tags and description</summary>
+      <div class="stack">
+        <TextField label="Tags" hint="Such as prod, team=web." {...bind('tags')} />
+        <TextAreaField
+          label="Description"
+          hint="Every user can read it."
+          {...bind('description')}
+        />
+      </div>
+    </details>
+  );
+}

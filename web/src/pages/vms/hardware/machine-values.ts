@@ -1,0 +1,93 @@
+// Between the API and the form of a VM's firmware, machine settings, tags and description.
+
+import type { VmReply } from '../../../../../src/api/schema/vm.ts';
+import type { VmChangeBody } from '../../../../../src/api/schema/vm-change.ts';
+
+type Spec = Partial<VmReply['spec']>;
+
+export interface Machine {
+  readonly os: NonNullable<Spec['os']>;
+  readonly firmware: 'bios' | 'uefi';
+  readonly secureBoot: boolean;
+  readonly tpm: boolean;
+  readonly sockets: string;
+  readonly cores: string;
+  readonly threads: string;
+  readonly balloon: boolean;
+  readonly watchdog: boolean;
+  readonly tags: string;
+  readonly description: string;
+}
+
+export const systemNames = { linux: 'Linux', windows: 'Windows', other: 'Other' } as const;
+
+export function machineOf(spec: Spec): Machine {
+  const { os = 'linux', firmware = 'bios', topology, tags = [], description = '' } = spec;
+  const { secureBoot = false, tpm = false, balloon = false, watchdog = false } = spec;
+  return {
+    ...{ os, firmware, secureBoot, tpm, balloon, watchdog, description },
+    sockets: `${topology?.sockets ?? ''}`,
+    cores: `${topology?.cores ?? ''}`,
+    threads: `${topology?.threads ?? ''}`,
+    tags: tags.join(', '),
+  };
+}
+
+function topologyOf({ sockets, cores, threads }: Machine) {
+  if (sockets + cores + threads === '') return null;
+  return {
+    sockets: Number(sockets || 1),
+    cores: Number(cores || 1),
+    threads: Number(threads || 1),
+  };
+}
+
+/** The number of vCPUs that the topology makes; null without one. */
+export function cpusOf(form: Machine): number | null {
+  const topology = topologyOf(form);
+  return topology && topology.sockets * topology.cores * topology.threads;
+}
+
+function valuesOf(form: Machine) {
+  const { os, firmware, tpm, balloon, watchdog, description } = form;
+  return {
+    ...{ os, firmware, tpm, balloon, watchdog, description },
+    secureBoot: form.secureBoot && firmware === 'uefi',
+    topology: topologyOf(form),
+    tags: [...new Set(form.tags.match(/[^\s,]+/g))],
+  };
+}
+
+/** Only what differs from `spec`: the API refuses even an unchanged firmware while the VM runs. */
+export function machineChanges(spec: Spec, form: Machine): Pick<VmChangeBody, keyof Values> {
+  const old = valuesOf(machineOf(spec));
+  const changed = Object.entries(valuesOf(form)).filter(
+    ([key, value]) => JSON.stringify(value) !== JSON.stringify(old[key as keyof Values]),
+  );
+  return Object.fromEntries(changed);
+}
+
+type Values = ReturnType<typeof valuesOf>;
+
+/** Leaves out the defaults, so that a cluster in the middle of an upgrade accepts a plain VM. */
+export function machineRequest(form: Machine) {
+  const { topology, ...rest } = machineChanges({}, form);
+  return { ...rest, ...(topology ? { topology } : {}) };
+}
+
+/** The UEFI variables hold the keys of secure boot, so it changes only with them. */
+export function replacesVariables(spec: Spec, form: Machine): boolean {
+  const hasVariables = spec.disks?.some(({ name }) => name === 'efivars') === true;
+  return hasVariables && machineChanges(spec, form).secureBoot !== undefined;
+}
+
+export function firmwareText({
+  firmware,
+  secureBoot,
+}: {
+  firmware?: string;
+  secureBoot?: boolean;
+}): string {
+  if (firmware !== 'uefi') return 'BIOS';
+  return secureBoot ? 'UEFI with secure boot' : 'UEFI';
+}

@@ -1,0 +1,129 @@
+// A VM's network cards. They are added and removed while the guest runs.
+
+import { Plus, Trash2 } from 'lucide-preact';
+import { useState } from 'preact/hooks';
+import type { VmReply } from '../../../../../src/api/schema/vm.ts';
+import { api, path } from '../../../api/client.ts';
+import { refusal } from '../../../api/session.ts';
+import { Button } from '../../../components/button.tsx';
+import { Card } from '../../../components/card.tsx';
+import { confirm, Dialog } from '../../../components/dialog.tsx';
+import { binder, optionsFrom, SelectField, TextField } from '../../../components/fields.tsx';
+import { EmptyState } from '../../../components/states.tsx';
+import { type Column, Table } from '../../../components/table.tsx';
+import { reportChange } from '../change-report.ts';
+import { attachment, userNetwork } from '../form-values.ts';
+import { knownBridges } from '../settings-fields.tsx';
+
+type Nic = NonNullable<VmReply['spec']['nics']>[number];
+
+function AddCardDialog({ vm, onClose }: { vm: VmReply; onClose: () => void }) {
+  const bridges = knownBridges();
+  const [form, setForm] = useState({
+    ...{ network: bridges[0] ?? userNetwork, vlan: '', mac: '' },
+    model: 'virtio' as Nic['model'],
+  });
+  const bind = binder(form, setForm);
+  const isUser = form.network === userNetwork;
+  async function add(): Promise<void> {
+    const mac = form.mac.trim();
+    const nic = { ...attachment(form), model: form.model, ...(mac === '' ? {} : { mac }) };
+    const changed = await api.patch<VmReply>(path`/v1/vms/${vm.id}`, { addNics: [nic] });
+    reportChange(`Added a network card to ${vm.name}`, changed);
+  }
+  return (
+    <Dialog
+      title={`Add a network card to ${vm.name}`}
+      submitLabel="Add"
+      disabledReason={isUser ? refusal('admin') : null}
+      onSubmit={add}
+      onClose={onClose}
+    >
+      <div class="grid vm-fields">
+        <SelectField
+          label="Network"
+          options={[
+            ...bridges.map((name) => ({ value: name, label: `Bridge ${name}` })),
+            { value: userNetwork, label: 'User-mode network (NAT)' },
+          ]}
+          {...bind('network')}
+        />
+        {!isUser && (
+          <TextField
+            label="VLAN"
+            type="number"
+            min={1}
+            max={4094}
+            placeholder="None"
+            {...bind('vlan')}
+          />
+        )}
+      </div>
+      <div class="grid vm-fields">
+        <SelectField
+          label="Model"
+          options={optionsFrom({ virtio: 'virtio', e1000e: 'e1000e' })}
+          {...bind('model')}
+        />
+        <TextField label="MAC address" placeholder="Automatic" {...bind('mac')} />
+      </div>
+    </Dialog>
+  );
+}
+
+function askToRemove(vm: VmReply, { name, mac }: Nic): void {
+  confirm({
+    title: `Remove ${vm.name}/${name}?`,
+    body: `The guest loses the card with the address ${mac}, and its connections.`,
+    action: 'Remove',
+    async run() {
+      const changed = await api.patch<VmReply>(path`/v1/vms/${vm.id}`, { nics: { [name]: null } });
+      reportChange(`Removed ${vm.name}/${name}`, changed);
+    },
+  });
+}
+
+export function NetworkCards({ vm }: { vm: VmReply }) {
+  const [isAdding, setAdding] = useState(false);
+  const columns: readonly Column<Nic>[] = [
+    { header: 'Card', cell: ({ name }) => name },
+    {
+      header: 'Network',
+      cell: ({ bridge = 'User-mode network', vlan }) => `${bridge}${vlan ? `, VLAN ${vlan}` : ''}`,
+    },
+    { header: 'Model', secondary: true, cell: ({ model }) => model },
+    { header: 'MAC address', secondary: true, cell: ({ mac }) => <span class="mono">{mac}</span> },
+    {
+      header: 'Actions',
+      align: 'end',
+      cell: (nic) => (
+        <Button
+          variant="quiet"
+          icon={Trash2}
+          needs="operator"
+          label={`Remove ${nic.name}`}
+          onClick={() => askToRemove(vm, nic)}
+        >
+          Remove
+        </Button>
+      ),
+    },
+  ];
+  const add = (
+    <Button icon={Plus} needs="operator" onClick={() => setAdding(true)}>
+      Add card
+    </Button>
+  );
+  return (
+    <Card flush title="Network cards" actions={add}>
+      <Table
+        label="Network cards"
+        columns={columns}
+        rows={vm.spec.nics ?? []}
+        rowKey={({ name }) => name}
+        empty={<EmptyState title="No network cards" />}
+      />
+      {isAdding && <AddCardDialog vm={vm} onClose={() => setAdding(false)} />}
+    </Card>
+  );
+}

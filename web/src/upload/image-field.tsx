@@ -1,0 +1,53 @@
+// A field for a file that is examined in the browser as soon as it is chosen.
+
+import { useRef } from 'preact/hooks';
+import { asApiError } from '../api/client.ts';
+import { Field } from '../components/fields.tsx';
+import { Notice, Sentence } from '../components/states.tsx';
+import { formatBytes } from '../format.ts';
+import type { Image } from './image.ts';
+
+/** An error if the file cannot be used; null without a file. */
+export type ChosenImage = Image | Error | null;
+
+export const usable = (chosen: ChosenImage | undefined): Image | null =>
+  chosen instanceof Error ? null : (chosen ?? null);
+
+interface Props {
+  readonly label: string;
+  /** Shown until there is an image. */
+  readonly hint: string;
+  readonly open: (file: File) => Promise<Image>;
+  readonly value: ChosenImage;
+  readonly onChange: (value: ChosenImage) => void;
+}
+
+export function ImageField({ label, hint, open, value, onChange }: Props) {
+  const image = usable(value);
+  const latest = useRef<File | undefined>(undefined);
+  async function choose(file: File | undefined): Promise<void> {
+    latest.current = file;
+    const chosen = file === undefined ? null : await open(file).catch(asApiError);
+    if (latest.current === file) onChange(chosen);
+  }
+  return (
+    <>
+      <Field label={label} hint={image ? `${image.format}, ${formatBytes(image.sizeBytes)}` : hint}>
+        {(control) => (
+          <input
+            {...control}
+            type="file"
+            onChange={(event) => void choose(event.currentTarget.files?.[0])}
+          />
+        )}
+      </Field>
+      {value instanceof Error && (
+        <div role="alert">
+          <Notice tone="danger">
+            <Sentence text={value.message} />
+          </Notice>
+        </div>
+      )}
+    </>
+  );
+}
