@@ -116,6 +116,35 @@ it('manages a VM through a migration, a failover and a partition', { timeout: 90
   await submit();
   await see('No VMs yet');
 
+  // Import a definition with its disk, and change the new VM's disks.
+  const definition = [`#${markup}`, 'name: old', 'memory: 32', 'tags: prod'];
+  const devices = ['scsi0: local:1/a.qcow2,size=8M', 'net0: virtio,bridge=vmbr0', 'usb0: host=1-1'];
+  writeFileSync(file('1.conf'), [...definition, ...devices].join('\n'));
+  await button('Import VM').click();
+  await page.getByLabel('Definition').setInputFiles(file('1.conf'));
+  await page.getByLabel('Network of net0').selectOption('br0');
+  await page.getByLabel('Disk (scsi0)').setInputFiles(file('web.qcow2'));
+  await see('qcow2, 8 MiB');
+  await page.getByRole('cell', { name: /usb0/ }).waitFor();
+  await inspect('import');
+  await button('Import').click();
+  await page.locator('.vm-description').getByText(markup).waitFor();
+  await open('Hardware');
+  await button('Add disk').click();
+  await page.getByLabel('Size (GiB)').fill('0.001');
+  await submit();
+  await button('Resize disk1').click();
+  await page.getByLabel('New size (GiB)').fill('0.002');
+  await submit();
+  await see('Resized old/disk1 to 3 MiB');
+  await inspect('hardware');
+  expect((await h1.client.vm('old')).spec).toMatchObject({
+    tags: ['prod'],
+    nics: [{ bridge: 'br0' }],
+    disks: [{ sizeBytes: content.length }, { sizeBytes: 3 * 2 ** 20 }],
+  });
+  await open('VMs');
+
   // Create a VM from a disk image.
   await button('Create VM').click();
   await page.getByLabel('Name', { exact: true }).fill('web');

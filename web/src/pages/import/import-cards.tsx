@@ -114,7 +114,10 @@ const omissionColumns: readonly Column<Omission>[] = [
       </>
     ),
   },
-  { header: 'Reason', cell: ({ reason }) => reason },
+  {
+    header: 'Reason',
+    cell: ({ reason }) => reason.replace(/^mapped to none/, 'not chosen for the import'),
+  },
 ];
 
 export function Omissions({ omissions }: Pick<ConversionReply, 'omissions'>) {

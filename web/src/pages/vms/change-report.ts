@@ -10,6 +10,7 @@ const fieldNames: Readonly<Record<string, string>> = {
   memoryBytes: 'memory',
   nics: 'network cards',
   bootOrder: 'boot order',
+  disks: 'disk settings',
   os: 'operating system',
   uuid: 'UUID',
 };

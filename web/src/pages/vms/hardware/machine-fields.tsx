@@ -9,7 +9,7 @@ import {
   TextAreaField,
   TextField,
 } from '../../../components/fields.tsx';
-import { type Machine, systemNames } from './machine-values.ts';
+import { cpusOf, type Machine, systemNames } from './machine-values.ts';
 
 interface Props {
   readonly value: Machine;
@@ -25,7 +25,11 @@ interface MachineProps extends Props {
 
 export function MachineFields({ value, onChange, isOpen, isRunning, children }: MachineProps) {
   const bind = binder(value, onChange);
-  const count = { type: 'number', min: 1, placeholder: 'Automatic' } as const;
+  const count = {
+    type: 'number',
+    min: 1,
+    placeholder: cpusOf(value) === null ? 'Automatic' : '1',
+  } as const;
   return (
     <details class="vm-more" open={isOpen}>
       <summary>Firmware and devices</summary>
