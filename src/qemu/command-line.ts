@@ -11,7 +11,7 @@ import { uuidOf } from '../model/vm/machine-settings.ts';
 import { type BootIndexes, bootIndexesOf } from './devices/boot-order.ts';
 import { cdromArguments } from './devices/cdrom.ts';
 import { type Accelerator, cpuOption } from './devices/cpu.ts';
-import { controllerArguments, controllersOf } from './devices/disk-buses.ts';
+import { controllerArguments, controllersOf, ioThreadId } from './devices/disk-buses.ts';
 import { diskArguments, diskPortCount, type ImageLayer } from './devices/disks.ts';
 import { firmwareArguments } from './devices/firmware.ts';
 import { cpuFlags, optionalDevices, rtcOption, smpOption } from './devices/machine-settings.ts';
@@ -150,6 +150,7 @@ export function commandLine(
     ...reportArguments(files),
     ...device('virtio-rng-pci', { addr: fixedAddresses.rng }),
     ...optionalDevices(launch.settings),
+    ...['-object', optionValue('iothread', { id: ioThreadId })],
     ...controllerArguments(controllersOf(launch)),
     ...diskArguments(launch, bootIndexes, files, kinds, inherited?.images),
     ...(hasSparePorts(launch) ? sparePorts(diskPortCount(launch)) : []),

@@ -9,6 +9,8 @@ import { fixedAddresses, slotId } from './pci.ts';
 /** The same on every bus. */
 export const deviceId = (disk: string): string => `virtio-${disk}`;
 const scsiControllerId = 'scsi';
+/** The thread that serves the guest's virtio disks. It is no part of the machine that the guest sees. */
+export const ioThreadId = 'disk-io';
 
 const sataPorts = 6;
 const numberOf = (disk: string): number => Number(disk.replace(/\D/g, ''));
@@ -28,6 +30,7 @@ export function diskDevice(
   source: 'served' | 'path' | 'rbd',
   physicalBlockBytes: number,
   { bus = 'virtio', serial = name }: DiskAttachment = {},
+  hasIoThread = true,
 ): readonly [driver: string, properties: Properties] {
   const common = {
     id: deviceId(name),
@@ -40,7 +43,10 @@ export function diskDevice(
     rerror: source === 'served' ? 'report' : 'stop',
     werror: 'stop',
   };
-  if (bus === 'virtio') return ['virtio-blk-pci', { ...common, bus: slotId(name) }];
+  if (bus === 'virtio') {
+    const thread = hasIoThread ? { iothread: ioThreadId } : {};
+    return ['virtio-blk-pci', { ...common, ...thread, bus: slotId(name) }];
+  }
   if (bus === 'scsi') {
     const place = { bus: `${scsiControllerId}.0`, 'scsi-id': numberOf(name), lun: 0 };
     return ['scsi-hd', { ...common, ...place }];

@@ -6,7 +6,7 @@ import type { ServedDisk } from '../../ports/guests.ts';
 import { deviceId, diskDevice } from '../devices/disk-buses.ts';
 import { emptyNodeName, lateNodeName, nbdNode, placeholderNode } from '../devices/disks.ts';
 import type { QmpClient } from './qmp.ts';
-import { blockNodes, deviceIds, nodeSizes } from './queries.ts';
+import { blockNodes, deviceIds, hasIoThread, nodeSizes } from './queries.ts';
 
 /** Rejects with `guest-failed` if QEMU refuses the disk; then nothing of it is left in QEMU. */
 export async function plugIn(
@@ -45,6 +45,6 @@ async function addDevice(
   attachment?: DiskAttachment,
 ): Promise<void> {
   if ((await deviceIds(qmp)).includes(deviceId(name))) return;
-  const [driver, properties] = diskDevice(name, 'served', physicalBlockBytes, attachment);
+  const [driver, properties] = diskDevice(name, 'served', physicalBlockBytes, attachment, await hasIoThread(qmp));
   await qmp.execute('device_add', { driver, ...properties });
 }

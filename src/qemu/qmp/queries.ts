@@ -24,3 +24,9 @@ export async function deviceIds(qmp: QmpClient): Promise<string[]> {
   const list = (await qmp.execute('qom-list', { path: '/machine/peripheral' })) as QmpObject[];
   return list.map((one) => textOf(one['name'], ''));
 }
+
+/** A guest that an older release has started has none, and neither has a process guest. */
+export async function hasIoThread(qmp: QmpClient): Promise<boolean> {
+  const threads = await qmp.execute('query-iothreads').catch(() => []);
+  return Array.isArray(threads) && threads.length > 0;
+}
