@@ -46,7 +46,7 @@ import { probeLog } from './probe-log.ts';
 import { remoteOptions } from './remote-access.ts';
 import { runDirInUse } from './run-dir.ts';
 import { serveUntilStopped } from './serve.ts';
-import { IoThreads } from './workers/io-threads.ts';
+import { defaultWorkerCount, IoThreads } from './workers/io-threads.ts';
 
 /** Opening the store usually takes milliseconds. */
 const slowOpenMs = 5000;
@@ -230,7 +230,7 @@ function openWorkers(
   log: Log,
   idleTimeoutMs: number,
 ): IoThreads | undefined {
-  const count = config.storage.workers ?? 0;
+  const count = config.storage.workers ?? defaultWorkerCount();
   if (count === 0 || config.kind === 'witness') return undefined;
   return new IoThreads({
     ...{ count, log, logLevel: config.log.level, idleTimeoutMs },
