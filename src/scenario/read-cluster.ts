@@ -60,6 +60,7 @@ const hostShape = {
   }),
   diskGiB: optional(amount(gibibyte, 0, maxHostDiskBytes), defaultHost.diskBytes),
   site: orNull(line),
+  workers: orNull(integer(0, limits.maxWorkers)),
   diskClass: orNull(oneOf(...deviceClasses)),
   devices: orNull(list(deviceEntry, 1, limits.maxDevices)),
 };
@@ -72,7 +73,7 @@ const hostEntry: Field<ScenarioHost> = (place) => {
   }
   const read = record(hostShape)(place);
   if (read === undefined) return undefined;
-  const { memory: memoryBytes, diskGiB: diskBytes, diskClass, devices, ...host } = read;
+  const { memory: memoryBytes, diskGiB: diskBytes, diskClass, devices, workers, ...host } = read;
   const names = (devices ?? []).map(({ name }) => name);
   const twice = names.find((name, index) => name === mainDeviceName || names.indexOf(name) < index);
   if (twice !== undefined) {
@@ -83,6 +84,7 @@ const hostEntry: Field<ScenarioHost> = (place) => {
     memoryBytes,
     diskBytes,
     ...(diskClass === null ? {} : { diskClass }),
+    ...(workers === null ? {} : { workers }),
     ...(devices === null ? {} : { devices }),
   };
 };

@@ -35,6 +35,8 @@ export function readSteps(
 }
 
 const network = oneOf('ha', 'storage', 'both');
+const thread: Field<'control' | number> = (place) =>
+  place.number() == null ? oneOf('control')(place) : integer(0, limits.maxWorkers - 1)(place);
 const healed = oneOf('ha', 'storage', 'all');
 
 type HostStepKind = 'crash' | 'boot' | 'stopDaemon' | 'startDaemon' | 'restartDaemon';
@@ -87,12 +89,7 @@ function stepField(
       { at, network: required(network) },
       (host, { at: atMs, network }): Step => ({ atMs, kind, host, network }),
     );
-  const freeze = (kind: 'freeze' | 'freezeHost') =>
-    form(
-      host,
-      { at, for: required(duration(1)) },
-      (host, { at: atMs, for: forMs }): Step => ({ atMs, kind, host, forMs }),
-    );
+  const lasting = { at, for: required(duration(1)) };
   const onGuest = (kind: 'killGuest' | 'hangGuest') =>
     form(vm, { at }, (vm, { at: atMs }): Step => ({ atMs, kind, vm }));
   const ofUser = (kind: 'powerOff' | 'powerOn' | 'removeVm' | 'createVm') =>
@@ -141,8 +138,8 @@ function stepField(
       host,
       via,
     })),
-    freeze: freeze('freeze'),
-    freezeHost: freeze('freezeHost'),
+    freeze: form(host, { ...lasting, thread: orNull(thread) }, (host, { at: atMs, for: forMs, thread }): Step => ({ atMs, kind: 'freeze', host, forMs, ...(thread === null ? {} : { thread }) })),
+    freezeHost: form(host, lasting, (host, { at: atMs, for: forMs }): Step => ({ atMs, kind: 'freezeHost', host, forMs })),
     killGuest: onGuest('killGuest'),
     hangGuest: onGuest('hangGuest'),
     powerOff: ofUser('powerOff'),

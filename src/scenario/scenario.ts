@@ -32,6 +32,8 @@ export interface ScenarioHost {
   /** Size of the main device. */
   readonly diskBytes: number;
   readonly site: string | null;
+  /** Threads for disk I/O. Absent: the control thread does it. */
+  readonly workers?: number;
   /** Class of the main device; absent: the default. */
   readonly diskClass?: DeviceClass;
   /** Devices beside the main one. */
@@ -146,7 +148,13 @@ export type StepKind =
   | { readonly kind: 'prepareRestart'; readonly host: string; readonly forMs: number }
   /** Removes the host from the cluster permanently; `via`: the host that is asked. */
   | { readonly kind: 'removeHost'; readonly host: string; readonly via: string | null }
-  | { readonly kind: 'freeze'; readonly host: string; readonly forMs: number }
+  | {
+      readonly kind: 'freeze';
+      readonly host: string;
+      readonly forMs: number;
+      /** The control thread or the I/O worker that stalls alone. Absent: the whole daemon does. */
+      readonly thread?: 'control' | number;
+    }
   /** Stalls the daemon, the guards and the guests. The guests resume first, before their guards can pause them. */
   | { readonly kind: 'freezeHost'; readonly host: string; readonly forMs: number }
   | { readonly kind: 'killGuest'; readonly vm: string }

@@ -36,7 +36,7 @@ export function stepText(step: StepKind | Step): string {
     case 'removeHost':
       return `an administrator removes ${step.host} from the cluster${at(step)}`;
     case 'freeze':
-      return `the daemon of ${step.host} stalls for ${step.forMs / 1000} s`;
+      return `${stalled(step.thread)} of ${step.host} stalls for ${step.forMs / 1000} s`;
     case 'freezeHost':
       return `${step.host} freezes for ${step.forMs / 1000} s, with its guests and their guards`;
     case 'killGuest':
@@ -111,4 +111,9 @@ export function preparedText(
     problem === null ? `${name} is prepared` : `${name} is not prepared: ${problem}`,
   );
   return texts.length === 0 ? 'there are no VMs' : texts.join('; ');
+}
+
+function stalled(thread: 'control' | number | undefined): string {
+  if (thread === undefined) return 'the daemon';
+  return thread === 'control' ? 'the control thread' : `I/O worker ${thread}`;
 }

@@ -92,6 +92,7 @@ function writeHost(host: ScenarioHost): Plain {
     memory: memoryBytes === defaultHost.memoryBytes ? undefined : formatSize(memoryBytes),
     diskGiB: diskBytes === defaultHost.diskBytes ? undefined : diskBytes / gibibyte,
     site: site ?? undefined,
+    workers: host.workers,
     diskClass: host.diskClass,
     devices: host.devices?.map(writeDevice),
   });
@@ -178,6 +179,7 @@ function writeStep(step: Step): Plain {
     case 'heal':
       return { at, heal: step.network === 'both' ? 'all' : step.network };
     case 'freeze':
+      return without({ at, freeze: step.host, for: timeText(step.forMs), thread: step.thread });
     case 'freezeHost':
       return { at, [step.kind]: step.host, for: timeText(step.forMs) };
     case 'prepareRestart':

@@ -48,6 +48,8 @@ export class Cluster {
     readonly sites?: readonly string[];
     /** The number of CPUs of each host, in their order. */
     readonly cpus?: readonly number[];
+    /** The number of I/O workers of each host, in their order. */
+    readonly workers?: readonly number[];
     /** Further devices of each host, beside its main one. */
     readonly devices?: readonly DeviceSize[];
     readonly timings?: Partial<Timings>;
@@ -64,6 +66,7 @@ export class Cluster {
         site: options.sites?.[index] ?? null,
         drift: 0,
         cpus: options.cpus?.[index] ?? 8,
+        ...(options.workers && { workers: options.workers[index] ?? 0 }),
         memoryBytes: 8 * GiB,
         diskBytes: 64 * GiB,
         devices: options.devices ?? [],

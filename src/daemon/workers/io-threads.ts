@@ -37,10 +37,13 @@ function readProgram(): string | URL {
   return `${module}(require('node:module').createRequire(${path}), ${path}, {});\n//# sourceURL=${file}`;
 }
 
+/** It outlasts a restart of the host within this process. */
+let program: string | URL | undefined;
+
 export class IoThreads implements WorkerThreads {
   readonly count: number;
   readonly #options: IoThreadsOptions;
-  readonly #program = readProgram();
+  readonly #program = (program ??= readProgram());
   readonly #running = new Map<number, Calls<ThreadProcedures>>();
 
   constructor(options: IoThreadsOptions) {

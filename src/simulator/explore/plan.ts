@@ -5,6 +5,7 @@
 //
 // A plan says what is attempted. `Budget` decides at run time what the cluster must survive.
 
+import { withWorkers } from './draw-workers.ts';
 import { timings, timingsProblem } from '../../model/limits.ts';
 import { defaultPolicy } from '../../model/policy.ts';
 import {
@@ -126,7 +127,8 @@ export function planOf(seed: number): Plan {
     turnMs: random.stream('turns').pick([0, 0, 2, 10, 40]),
     abandoned: drawAbandoned(random.stream('core'), cluster.hosts),
   };
-  const scenario = withPlannedRestarts(random.stream('planned restarts'), plan.scenario);
+  const restarted = withPlannedRestarts(random.stream('planned restarts'), plan.scenario);
+  const scenario = withWorkers(random.stream('workers'), restarted);
   const busy = withOperations(random.stream('operations'), { ...plan, scenario });
   const changing = withDiskChanges(
     random.stream('disk changes'),

@@ -90,6 +90,7 @@ function toMachine(world: World, machine: Machine, step: MachineStep): void {
     case 'restartDaemon':
       return machine.restartDaemon();
     case 'freeze':
+      if (step.thread !== undefined) return machine.stickThread(step.thread, step.forMs);
       machine.freezeDaemon();
       world.time.after(step.forMs, () => {
         if (machine.isFrozen) world.tell(`the daemon of ${machine.name} resumes`);

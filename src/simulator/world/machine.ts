@@ -375,11 +375,10 @@ export class Machine {
     this.#process?.freeze();
   }
 
-  /** Stops one I/O worker for a while; the others and the control thread go on. False: it does not run. */
-  stickWorker(index: number, forMs: number): boolean {
-    const thread = this.threads?.running.get(index);
-    if (thread !== undefined) this.#process?.stick(thread.process, forMs);
-    return thread !== undefined;
+  /** Stalls the control thread or one I/O worker, if that runs. The daemon's other threads go on. */
+  stickThread(thread: 'control' | number, forMs: number): void {
+    const process = thread === 'control' ? this.#process : this.threads?.running.get(thread)?.process;
+    process?.stick(forMs);
   }
 
   thawDaemon(): void {

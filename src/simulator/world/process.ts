@@ -43,6 +43,7 @@ export class Process implements Receiver, Clock {
   readonly #threads: Process[] = [];
   /** This thread does not run even while its process does. */
   #isStuck = false;
+  #isStopped = false;
   #held: (() => void)[] = [];
   #heldTimers: (() => void)[] = [];
   readonly #timers: Receiver = {
@@ -85,32 +86,43 @@ export class Process implements Receiver, Clock {
   newThread(): Process {
     const thread = new Process(this.#time, this.#clock, this.#turnMs, this.#phase);
     thread.onError = this.onError;
-    thread.#state = this.#state;
+    if (!this.isAlive) thread.kill();
+    else if (this.#isStopped) thread.freeze();
     this.#threads.push(thread);
     return thread;
   }
 
-  /** Stops one thread of this process for a while, as an endless loop or a blocking call would. */
-  stick(thread: Process, forMs: number): void {
-    if (thread.#isStuck) return;
-    thread.#isStuck = true;
-    thread.freeze();
+  /** Stops only this thread for a while, as an endless loop or a blocking call would. */
+  stick(forMs: number): void {
+    if (this.#isStuck) return;
+    this.#isStuck = true;
+    this.#update();
     this.#time.after(forMs, () => {
-      thread.#isStuck = false;
-      if (!this.isFrozen) thread.thaw();
+      this.#isStuck = false;
+      this.#update();
     });
   }
 
   freeze(): void {
-    for (const thread of this.#threads) thread.freeze();
-    if (this.#state === 'running') this.#state = 'frozen';
+    this.#setStopped(true);
   }
 
   /** Delivers what waited, in the order in which it came; but timers first, as on a real event loop. */
   thaw(): void {
-    if (this.#state !== 'frozen' || this.#isStuck) return;
-    for (const thread of this.#threads) thread.thaw();
-    this.#state = 'running';
+    this.#setStopped(false);
+  }
+
+  #setStopped(isStopped: boolean): void {
+    for (const thread of [this, ...this.#threads]) {
+      thread.#isStopped = isStopped;
+      thread.#update();
+    }
+  }
+
+  #update(): void {
+    if (this.#state === 'dead') return;
+    this.#state = this.#isStopped || this.#isStuck ? 'frozen' : 'running';
+    if (this.#state === 'frozen') return;
     const held = [...this.#heldTimers, ...this.#held];
     this.#heldTimers = [];
     this.#held = [];

@@ -51,7 +51,8 @@ export class FailingReplicas {
   }
 
   forget(component: ComponentId): void {
-    if (this.#refusals.delete(component)) this.onChange(component, null);
+    this.apply(component, null);
+    this.onChange(component, null);
   }
 
   /** Whether all attempts have failed for at least `forMs`. */

@@ -3,7 +3,6 @@
 
 import { HoldfastError } from '../../../model/errors.ts';
 import type { ObjectId, VmId } from '../../../model/ids.ts';
-import type { DiskRecord } from '../../../model/record.ts';
 import type { WorkerThreads } from '../../../ports/workers.ts';
 import type { Directory } from '../../directory/directory.ts';
 import { stopped } from '../../disk/disk-state.ts';
@@ -18,15 +17,14 @@ import type { NbdServer } from '../../export/nbd/server.ts';
 import type { LeaseHolder } from '../../lock/holder.ts';
 import { LeaseCell, leaseCellBytes } from '../lease-cell.ts';
 import type {
-  ChangeResult,
   ControlProcedures,
   DiskStatus,
   ExportStatus,
   Handle,
   HostsView,
-  Proposal,
   WorkerReport,
 } from '../procedures.ts';
+import { compareAndSwap } from './compare-and-swap.ts';
 import { RemoteDisk } from './remote-disk.ts';
 import type { Worker, WorkerPool } from './worker-pool.ts';
 
@@ -159,7 +157,7 @@ export class RemoteDisks implements DataPlane {
       changeRecord: async (handle, expected, proposal) => {
         const options = optionsOf(handle);
         if (options === undefined) throw stopped();
-        return compareAndSwap(options, expected, proposal);
+        return compareAndSwap(options.change, options.object, expected, proposal);
       },
       diskStatus: (handle, status) => this.#setStatus(handle, status),
       exportStatus: (handle, status) => this.#setExportStatus(handle, status),
@@ -240,33 +238,5 @@ export class RemoteDisks implements DataPlane {
         return closing;
       },
     };
-  }
-}
-
-/** A refusal by the register's `decide` means that nothing was written, so the worker may try again. */
-async function compareAndSwap(
-  { object, change }: Entry['options'],
-  expected: DiskRecord | null,
-  proposal: Proposal,
-): Promise<ChangeResult> {
-  const expectedText = JSON.stringify(expected);
-  const refusals = new Map<unknown, ChangeResult>();
-  const refuse = (result: ChangeResult) => {
-    const error = new HoldfastError('conflict', `The record of ${object} was not changed`);
-    refusals.set(error, result);
-    return error;
-  };
-  try {
-    const record = await change(object, (current) => {
-      if (JSON.stringify(current) !== expectedText)
-        throw refuse({ outcome: 'stale', record: current });
-      if ('refuse' in proposal) throw refuse({ outcome: 'refused' });
-      return proposal.next ?? current;
-    });
-    return { outcome: 'committed', record };
-  } catch (error) {
-    const result = refusals.get(error);
-    if (result === undefined) throw error;
-    return result;
   }
 }

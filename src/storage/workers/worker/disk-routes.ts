@@ -10,6 +10,7 @@ import type { JsonValue } from '../../../model/json.ts';
 import { noPayload } from '../../../peer/frame.ts';
 import type { Done, Peer } from '../../../peer/peer.ts';
 import type { Clock } from '../../../ports/clock.ts';
+import type { Log } from '../../../ports/log.ts';
 import type { FenceResponse } from '../../block/messages.ts';
 import { type Calls, errorFrom } from '../calls.ts';
 import type { ControlProcedures } from '../procedures.ts';
@@ -32,12 +33,16 @@ interface Addressed {
 }
 
 /** The path through the control thread. */
-export function relayThrough(control: Calls<ControlProcedures>): Path {
+export function relayThrough(control: Calls<ControlProcedures>, log: Log): Path {
   return {
     request(to, type, body, payload, timeoutMs, done) {
-      void control
+      control
         .call('relay', timeoutMs, to, type, body, payload)
-        .then(([error, answer, bytes]) => done(error && errorFrom(error), answer, bytes));
+        .then(([error, answer, bytes]) => done(error && errorFrom(error), answer, bytes))
+        // As on any other path, an exception in one callback must not end the daemon.
+        .catch((thrown: unknown) =>
+          log.error(`handling the reply of ${to} to "${type}" failed: ${String(thrown)}`),
+        );
     },
     send: (to, type, body, payload = noPayload) =>
       control.notify('relayOneWay', to, type, body, payload),

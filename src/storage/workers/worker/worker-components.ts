@@ -26,6 +26,7 @@ import { GrantedDevices } from './granted-devices.ts';
 export class WorkerComponents {
   readonly #control: Calls<ControlProcedures>;
   readonly #setup: WorkerSetup;
+  readonly #log: WorkerPorts['log'];
   readonly #devices: GrantedDevices;
   readonly #open: OpenComponents;
   readonly #scheduler: DeviceScheduler;
@@ -41,6 +42,7 @@ export class WorkerComponents {
     const scheduler = new DeviceScheduler(clock, timeoutMs, count);
     this.#control = control;
     this.#setup = setup;
+    this.#log = log;
     this.#devices = pool;
     this.#open = open;
     this.#scheduler = scheduler;
@@ -105,8 +107,7 @@ export class WorkerComponents {
         await borrowed?.release();
       },
       request: (request, ...relayed) => this.#serveRelayed(request, relayed),
-      oneWay: (from, type, body, payload) =>
-        this.#handlers.get(type)?.(from, body, payload, noReply),
+      oneWay: (...relayed) => this.#handle(relayed, noReply),
     };
   }
 
@@ -120,7 +121,7 @@ export class WorkerComponents {
     };
   }
 
-  #serveRelayed(request: Handle, [from, type, body, payload]: Relayed): Promise<RelayedResult> {
+  #serveRelayed(request: Handle, relayed: Relayed): Promise<RelayedResult> {
     return new Promise((resolve) => {
       const reply: Reply = {
         // Copied now, because the handler releases its buffer.
@@ -129,12 +130,17 @@ export class WorkerComponents {
         working: () => this.#control.notify('working', request),
         isAwaited: () => true,
       };
-      try {
-        (this.#handlers.get(type) as Handler)(from, body, payload, reply);
-      } catch (error) {
-        reply.fail(asHoldfastError(error, 'internal'));
-      }
+      this.#handle(relayed, reply);
     });
+  }
+
+  #handle([from, type, body, payload]: Relayed, reply: Reply): void {
+    try {
+      (this.#handlers.get(type) as Handler)(from, body, payload, reply);
+    } catch (error) {
+      this.#log.error(`${type} from ${from} failed: ${String(error)}`);
+      reply.fail(asHoldfastError(error, 'internal'));
+    }
   }
 
   async #borrow(loan: Handle, id: ComponentId): Promise<BorrowedComponent['component']> {

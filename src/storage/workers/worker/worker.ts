@@ -32,7 +32,7 @@ function assemble(
     workersOf: (host, object) => control.call('workersOf', host, object),
     serve: (peer) => components.serve(peer),
   });
-  const relay = relayThrough(control);
+  const relay = relayThrough(control, log);
   const disks: WorkerDisks = new WorkerDisks(ports, control, ({ object }) =>
     new DiskRoutes(object, lanes, relay, clock).peer(() => disks.hosts.connected),
   );
