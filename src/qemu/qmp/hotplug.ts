@@ -45,6 +45,12 @@ async function addDevice(
   attachment?: DiskAttachment,
 ): Promise<void> {
   if ((await deviceIds(qmp)).includes(deviceId(name))) return;
-  const [driver, properties] = diskDevice(name, 'served', physicalBlockBytes, attachment, await hasIoThread(qmp));
+  const [driver, properties] = diskDevice(
+    name,
+    'served',
+    physicalBlockBytes,
+    attachment,
+    await hasIoThread(qmp),
+  );
   await qmp.execute('device_add', { driver, ...properties });
 }

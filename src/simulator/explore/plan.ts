@@ -5,7 +5,6 @@
 //
 // A plan says what is attempted. `Budget` decides at run time what the cluster must survive.
 
-import { withWorkers } from './draw-workers.ts';
 import { timings, timingsProblem } from '../../model/limits.ts';
 import { defaultPolicy } from '../../model/policy.ts';
 import {
@@ -28,6 +27,7 @@ import { drawHostRemovals, drawRemovals } from './draw-removals.ts';
 import { withPlannedRestarts } from './draw-restarts.ts';
 import { drawExports } from './draw-services.ts';
 import { drawSlowDevices } from './draw-slow-devices.ts';
+import { withWorkers } from './draw-workers.ts';
 import {
   drawFaultPoints,
   drawFaultPointsAt,

@@ -377,7 +377,8 @@ export class Machine {
 
   /** Stalls the control thread or one I/O worker, if that runs. The daemon's other threads go on. */
   stickThread(thread: 'control' | number, forMs: number): void {
-    const process = thread === 'control' ? this.#process : this.threads?.running.get(thread)?.process;
+    const process =
+      thread === 'control' ? this.#process : this.threads?.running.get(thread)?.process;
     process?.stick(forMs);
   }
 

@@ -16,7 +16,7 @@ import { importDisk } from '../../jail/sockets.ts';
 import type { StartedMachine } from '../../machine-launch.ts';
 import { PathProbes } from '../../path-probes.ts';
 import type { QmpClient } from '../../qmp/qmp.ts';
-import { hasIoThread, blockNodes, deviceIds } from '../../qmp/queries.ts';
+import { blockNodes, deviceIds, hasIoThread } from '../../qmp/queries.ts';
 import { throttle } from '../../qmp/throttle.ts';
 import { guestFailed, type LaunchRecord, type RunFiles } from '../../run-files.ts';
 import { runTool } from '../../tool.ts';
@@ -175,7 +175,8 @@ export class LiveDisks implements DiskHotplug {
       await qmp().execute('blockdev-add', nbdNode(jail ? await importDisk(jail, served) : served));
     }
     const source = socket === null ? 'path' : 'served';
-    const [driver, properties] = diskDevice(name, source, physicalBlockBytes, disk, await hasIoThread(qmp()));
+    const hasThread = await hasIoThread(qmp());
+    const [driver, properties] = diskDevice(name, source, physicalBlockBytes, disk, hasThread);
     await qmp().execute('device_add', { driver, ...properties, ...(!isQemu && { bus: 'added' }) });
     if (limits !== undefined && isQemu) await throttle(qmp(), { [name]: limits });
   }
