@@ -113,6 +113,7 @@ export async function startHost(
     credentials?: TlsCredentials;
     idleTimeoutMs?: number;
     onJoin?: JoinHandler;
+    onWorkerConnection?: (worker: number, descriptor: number) => void;
     supportedLevel?: number;
   } = {},
 ): Promise<TestHost> {
@@ -127,6 +128,7 @@ export async function startHost(
     log: quietLog(logged),
     idleTimeoutMs: options.idleTimeoutMs ?? 60_000,
     ...(options.supportedLevel === undefined ? {} : { supportedLevel: options.supportedLevel }),
+    ...(options.onWorkerConnection && { onWorkerConnection: options.onWorkerConnection }),
     ...(options.onJoin ? { onJoin: options.onJoin } : {}),
   });
   const address = (await transport.listen()) ?? '';

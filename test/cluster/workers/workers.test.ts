@@ -15,7 +15,7 @@ async function running(workers: readonly number[], before?: (cluster: Cluster) =
   await cluster.runWeb({ disks: [{ sizeBytes: MiB }] });
   const disk = () => cluster.machine('host-3').manager.object('web/disk0');
   const stick = (host: number, forMs: number) =>
-    cluster.machines[host]?.virtual.stickThread(shardOf(disk().id, workers[host] ?? 1), forMs);
+    cluster.machines[host]?.virtual.stickThread(shardOf(disk().object, workers[host] ?? 1), forMs);
   const goesOn = () => {
     const before = cluster.writes('web');
     return cluster.until(() => cluster.writes('web') > before + 2, 10_000);
