@@ -70,7 +70,10 @@ export class IoThreads implements WorkerThreads {
         rooms.reduce((outer, room) => outer.child(room), log)[level](message, fields),
     });
     this.#running.set(index, calls);
-    thread.on('error', (error: Error) => this.abort(`I/O worker ${index} failed: ${error.stack}`));
+    thread.on('error', (error: Error) => {
+      this.#running.delete(index);
+      this.abort(`I/O worker ${index} failed: ${error.stack}`);
+    });
     thread.on('exit', () => {
       if (this.#running.has(index)) this.abort(`I/O worker ${index} has ended`);
     });

@@ -71,6 +71,19 @@ it('relays while workers cannot connect, and changes paths without an eviction',
   expect(cluster.points.filter(({ at }) => at === 'disk.inSyncChanged')).toEqual([]);
 });
 
+it('waits for a worker that starts slowly', async () => {
+  const cluster = new Cluster({ hosts: 3, workers: [1, 1, 1] });
+  await cluster.start();
+  await cluster.makeWeb({ disks: [{ sizeBytes: MiB }] });
+  const { manager, name } = cluster.machine('host-1');
+  const { virtual } = cluster.machine('host-2');
+  const started = manager.startVm('web', { on: name });
+  await cluster.until(() => virtual.threads?.running.size === 1, 1000, 1);
+  virtual.stickThread(0, 4000);
+  await cluster.wait(started);
+  expect(cluster.points.filter(({ at }) => at === 'disk.inSyncChanged')).toEqual([]);
+});
+
 it('a stuck worker costs its VM the lease, and in the end its daemon', async () => {
   const { cluster, stick, goesOn } = await running([2, 2, 2]);
   stick(0, 100_000);

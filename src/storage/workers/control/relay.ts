@@ -7,6 +7,7 @@ import type { Peer, Reply } from '../../../peer/peer.ts';
 import { failing } from '../../../peer/replies.ts';
 import { typedPeer } from '../../../peer/typed-peer.ts';
 import { releaseBuffer } from '../../../ports/buffers.ts';
+import type { Clock } from '../../../ports/clock.ts';
 import type { ComponentMessages } from '../../block/messages.ts';
 import { objectOf } from '../../block/orphans.ts';
 import { errorFrom, plainError } from '../calls.ts';
@@ -15,6 +16,7 @@ import type { Worker, WorkerPool } from './worker-pool.ts';
 
 interface RelayOptions {
   readonly peer: Peer;
+  readonly clock: Clock;
   readonly pool: WorkerPool;
   readonly count: number;
   readonly timeoutMs: number;
@@ -26,12 +28,21 @@ type Procedures = Pick<ControlProcedures, 'relay' | 'relayOneWay' | 'working' | 
 
 /** Starts to serve other hosts, and returns what the workers call. */
 export function startRelay(options: RelayOptions): Procedures {
-  const { peer, pool, count, timeoutMs, isStopping } = options;
+  const { peer, clock, pool, count, timeoutMs, isStopping } = options;
   const typed = typedPeer<ComponentMessages>(peer);
   const replies = new Map<Handle, Reply>();
   const stopping = () => new HoldfastError('unreachable', `the daemon of ${peer.self} is stopping`);
 
-  function forward(calls: Worker['calls'], relayed: Relayed, reply: Reply): void {
+  /** The start of a worker must not cost a replica. */
+  function keepAliveDuringStart(worker: Worker, reply: Reply): void {
+    if (!worker.isStarting) return;
+    reply.working();
+    clock.after(timeoutMs / 4, () => keepAliveDuringStart(worker, reply));
+  }
+
+  function forward(worker: Worker, relayed: Relayed, reply: Reply): void {
+    const { calls } = worker;
+    keepAliveDuringStart(worker, reply);
     const request = pool.newHandle();
     replies.set(request, reply);
     calls.call('request', request, ...relayed).then(([error, answer, bytes]) => {
@@ -45,10 +56,10 @@ export function startRelay(options: RelayOptions): Procedures {
     if (thread !== 'worker') continue;
     peer.on(type, (from, body, payload, reply) => {
       const { component } = body as unknown as { readonly component: ComponentId };
-      const calls = isStopping() ? undefined : pool.of(objectOf(component))?.calls;
-      if (calls === undefined) return reply.fail(stopping());
-      if (type === 'component.clear') calls.notify('oneWay', from, type, body, payload);
-      else forward(calls, [from, type, body, payload], reply);
+      const worker = isStopping() ? null : pool.of(objectOf(component));
+      if (worker === null) return reply.fail(stopping());
+      if (type === 'component.clear') worker.calls.notify('oneWay', from, type, body, payload);
+      else forward(worker, [from, type, body, payload], reply);
       releaseBuffer(payload);
     });
   }

@@ -15,8 +15,10 @@ import type {
 } from '../procedures.ts';
 import { shardOf } from '../shards.ts';
 
-/** A worker is stuck when it has not answered for a lease, but at least this long: a busy machine starts one slowly. */
+/** A worker is stuck when it has not answered for a lease, but at least this long. */
 const minStuckMs = 4000;
+/** A thread starts in a few dozen milliseconds, but on an overloaded machine in seconds. */
+const maxStartMs = 15_000;
 /** A worker that stays stuck keeps its share of all disks from this host, so the daemon makes way for a new one. */
 const abortAfterMs = 60_000;
 
@@ -26,6 +28,8 @@ export interface Worker {
   /** For how long the present poll is unanswered; null: none is. This counts the control thread's own intervals, so that
    * a stall of the whole daemon is not held against a worker. */
   silentMs: number | null;
+  /** It has not answered its first call yet, and is not overdue. */
+  isStarting: boolean;
   stop(): void;
 }
 
@@ -88,9 +92,14 @@ export class WorkerPool {
     const { threads, self, incarnation, timings } = this.#options;
     const thread = threads.start(index);
     const calls = new Calls<WorkerProcedures>(thread.channel);
-    const worker: Worker = { index, calls, silentMs: null, stop: () => thread.stop() };
+    const worker: Worker = { index, calls, silentMs: null, isStarting: true, stop: () => thread.stop() };
     calls.serve(this.#hooks.procedures(worker));
-    calls.notify('setUp', { self, count: threads.count, incarnation, timings: { ...timings } });
+    const setup = { self, count: threads.count, incarnation, timings: { ...timings } };
+    const overdue = this.#options.clock.after(maxStartMs, () => (worker.isStarting = false));
+    void calls.call('setUp', setup).then(() => {
+      overdue.cancel();
+      worker.isStarting = false;
+    });
     this.started.push(worker);
     this.#hooks.started(worker);
     if (this.#timer === null) this.#schedule();
@@ -102,6 +111,7 @@ export class WorkerPool {
     this.#timer = this.#options.clock.after(intervalMs, () => {
       this.#schedule();
       for (const worker of this.started) {
+        if (worker.isStarting) continue;
         if (worker.silentMs === null) this.#poll(worker);
         else this.#missed(worker, worker.silentMs, intervalMs);
       }
