@@ -1,10 +1,10 @@
-// Draws the hosts' I/O workers, in half of the seeds: any number on each host, none included, and stalls of single threads.
+// Draws the hosts' I/O workers, in 30% of the seeds: any number on each host, none included, and stalls of single threads.
 
 import type { Scenario, Step } from '../../scenario/scenario.ts';
 import type { SeededRandom } from '../world/random.ts';
 
 export function withWorkers(random: SeededRandom, scenario: Scenario): Scenario {
-  if (!random.chance(0.5)) return scenario;
+  if (!random.chance(0.3)) return scenario;
   const hosts = scenario.cluster.hosts.map((host) => {
     const workers = host.kind === 'witness' ? 0 : random.pick([0, 1, 1, 2, 2, 3, 4]);
     return workers === 0 ? host : { ...host, workers };
