@@ -57,7 +57,8 @@ it.each(['held', 'frozen', 'gone', 'complete'])('ends a mirror whose target is %
       `unix:${files.qmpSocket},server=on,wait=off`,
     ],
     ...['-blockdev', `file,node-name=disk0,filename=${source}`],
-    ...['-device', 'virtio-blk-pci,id=virtio-disk0,drive=disk0'],
+    ...['-object', 'iothread,id=io'],
+    ...['-device', 'virtio-blk-pci,id=virtio-disk0,drive=disk0,iothread=io'],
   ]);
   const events = { event() {}, closed() {} };
   const qmp = await soon(() =>
