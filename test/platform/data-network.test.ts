@@ -68,7 +68,10 @@ test('only current members connect, and only to the host that they mean', async 
 
 test('a host of another cluster is refused', async () => {
   const foreign = await credentialsOf(caller, await createAuthority('other'));
-  const { accepted, connect } = await twoHosts({ ...foreign, ca: (await credentialsOf(caller)).ca });
+  const { accepted, connect } = await twoHosts({
+    ...foreign,
+    ca: (await credentialsOf(caller)).ca,
+  });
   expect(await connect()).toBeNull();
   expect(accepted).toEqual([]);
 });

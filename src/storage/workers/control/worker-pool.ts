@@ -92,7 +92,13 @@ export class WorkerPool {
     const { threads, self, incarnation, timings } = this.#options;
     const thread = threads.start(index);
     const calls = new Calls<WorkerProcedures>(thread.channel);
-    const worker: Worker = { index, calls, silentMs: null, isStarting: true, stop: () => thread.stop() };
+    const worker: Worker = {
+      index,
+      calls,
+      silentMs: null,
+      isStarting: true,
+      stop: () => thread.stop(),
+    };
     calls.serve(this.#hooks.procedures(worker));
     const setup = { self, count: threads.count, incarnation, timings: { ...timings } };
     const overdue = this.#options.clock.after(maxStartMs, () => (worker.isStarting = false));
