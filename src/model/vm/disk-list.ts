@@ -36,6 +36,13 @@ export function withRemovedDisk(spec: VmSpec, name: string): VmSpec {
   const names = hardDisks(spec.disks).map((disk) => disk.name);
   if (!names.includes(name)) throw refuse(`its hard disks are ${names.join(', ')}`);
   if (names.length === 1) throw refuse('it is the only disk of the VM');
+  if (spec.boot === 'counter' && name === names[0]) {
+    const todo = `Change that first: \`holdfast vm set ${spec.name} --boot disk\`.`;
+    throw refuse(
+      `the VM boots the built-in guest \`counter\`, which would overwrite ${names[1]}`,
+      todo,
+    );
+  }
   if (spec.bootOrder?.some((device) => device === name) === true) {
     const todo = `Change that first: \`holdfast vm set ${spec.name} --boot-order DEVICES\`.`;
     throw refuse('the boot order names it', todo);

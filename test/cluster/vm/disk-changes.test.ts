@@ -52,6 +52,7 @@ it('keeps hot-plugged disks through a daemon restart and a migration, and delete
   await cluster.run(3000);
   expect(guest().diskNames).toEqual(['disk0', 'disk1', 'disk2']);
 
+  expect((await remove('disk0')).error?.message).toContain('would overwrite disk1');
   expect((await remove('disk1')).error).toBeNull();
   expect((await add(inStore)).result).toMatchObject({ disk: 'disk3' });
   for (const disk of ['disk2', 'disk3']) expect((await remove(disk)).error).toBeNull();
