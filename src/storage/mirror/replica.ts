@@ -79,6 +79,8 @@ export class Replica {
   /** A sync of the component has failed. Its host may not have been able to note that. */
   private hasFailedSync = false;
   private token = '';
+  /** How often all outstanding operations were sent again. */
+  private resends = 0;
   private incarnation: string | null = null;
   private readonly outstanding = new LinkedList<Operation>();
   private readonly window = new SendWindow<Operation>((operation) => this.send(operation));
@@ -405,11 +407,11 @@ export class Replica {
 
   /** Returns false if the replica is not ready. The operation is then sent when the component is reopened. */
   private send(operation: Operation): boolean {
-    // An operation that was held back may have been acknowledged for an earlier attempt, and its buffer reused.
+    // The buffer of an operation that has ended may have been reused.
     if (!this.isReady || !this.outstanding.has(operation)) return false;
     const { timings, clock } = this.options;
     const sentAtMs = clock.now();
-    const { token } = this;
+    const { token, resends } = this;
     const body = { component: this.component.id, token, ...operation.fields };
     this.peer.request(
       this.component.host,
@@ -427,6 +429,9 @@ export class Replica {
           if (token === this.token) this.onOperationError(operation, error, sentAtMs);
           return;
         }
+        // The reopen has overtaken this answer on another path. If the operation were completed now, its latest attempt
+        // could land after a later write to the same blocks, or after a flush.
+        if (resends !== this.resends) return;
         if (operation.type === 'component.flush' || operation.fua) this.confirm(sentAtMs);
         this.outstanding.remove(operation);
         if (operation.type === 'component.flush') {
@@ -511,6 +516,7 @@ export class Replica {
         if (mayHaveLost && !this.isClean) return this.loseWrites();
         this.lostSinceMs = null;
         this.window.clear();
+        this.resends += 1;
         for (const operation of this.outstanding.all()) this.window.send(operation);
         // Without this flush, each later open would report a loss, although nothing was lost.
         if (mayHaveLost) this.flushOnce(() => {});
