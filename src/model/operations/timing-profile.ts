@@ -15,7 +15,7 @@ export type FailoverTimings = Pick<
   'heartbeatIntervalMs' | 'leaseDurationMs' | 'safetyMarginMs' | 'suspectAfterMs' | 'failAfterMs'
 >;
 
-const fastTimings: FailoverTimings = {
+export const fastTimings: FailoverTimings = {
   heartbeatIntervalMs: 200,
   leaseDurationMs: 1600,
   safetyMarginMs: 400,

@@ -3,6 +3,7 @@
 // exited only once all its processes are gone.
 
 import { HoldfastError } from '../../model/errors.ts';
+import { fastTimings } from '../../model/operations/timing-profile.ts';
 import { type Clock, pause as sleep } from '../../ports/clock.ts';
 import type { Guest } from '../../ports/guests.ts';
 import type { Log } from '../../ports/log.ts';
@@ -13,9 +14,9 @@ import { GuardClient, type GuardStatus, type GuestExit } from './guard-client.ts
 
 /** A guard responds in microseconds; one that takes this long is stopped or starved. */
 const guardTimeoutMs = 10_000;
-/** How long `pause` waits for the guard before it stops the guest directly. Voters protect a lock for one second (the
- * safety margin) beyond its deadline, and the guest must have stopped by then, with or without its guard. */
-const guardLateMs = 500;
+/** How long `pause` waits for the guard before it stops the guest directly. Voters protect a lock for the safety
+ * margin beyond its deadline, and the guest must have stopped by then, with or without its guard and in any profile. */
+const guardLateMs = fastTimings.safetyMarginMs / 2;
 const retryMs = 250;
 
 export interface GuestProcessOptions {

@@ -1,0 +1,30 @@
+import { afterEach, expect, it, vi } from 'vitest';
+import { SilentLog } from '../../../test/support/silent-log.ts';
+import { VirtualClock } from '../../../test/support/virtual-clock.ts';
+import { fastTimings } from '../../model/operations/timing-profile.ts';
+import type { RunFiles } from '../run-files.ts';
+import { GuardClient } from './guard-client.ts';
+import { GuestProcess } from './process.ts';
+
+afterEach(() => void vi.restoreAllMocks());
+
+it('stops the guest of a silent guard within the safety margin of the fast profile', async () => {
+  const guard = {
+    // No process has this id, so no signal is sent.
+    status: async () => ({ state: 'running', pid: 2 ** 30 }),
+    pause: () => new Promise(() => {}),
+  };
+  vi.spyOn(GuardClient, 'connect').mockResolvedValue(guard as unknown as GuardClient);
+  const clock = new VirtualClock();
+  const log = new SilentLog();
+  const warn = vi.spyOn(log, 'warn');
+  const guest = new GuestProcess({
+    ...{ name: 'web', files: { qmpSocket: 'qmp' } as RunFiles, clock, log },
+    ...{ isReleased: () => false, isObserved: () => true },
+    on: { connected() {}, paused() {}, exited() {} },
+  });
+  await guest.connect();
+  void guest.pause();
+  await clock.run(fastTimings.safetyMarginMs - 100);
+  expect(warn).toHaveBeenCalledWith(expect.stringMatching(/directly/), { vm: 'web' });
+});
