@@ -28,7 +28,7 @@ const addEntry = (number: string, label: string): string =>
   `efibootmgr -q -c -b ${number} -d /dev/vda -L ${label} -l /EFI/systemd/systemd-bootx64.efi`;
 
 test('a UEFI guest keeps its boot variables and its sealed keys, and starts no unsigned boot loader', {
-  timeout: 20 * MINUTE_MS,
+  timeout: 30 * MINUTE_MS,
 }, async ({ signal, onTestFinished }) => {
   expect(existsSync(image), 'run `make debian-image` first').toBe(true);
   const lab = await bridgedLab(signal);
@@ -54,11 +54,15 @@ test('a UEFI guest keeps its boot variables and its sealed keys, and starts no u
   expect(await asRoot('lsblk -dno NAME -e 11')).toBe('vda\n');
   const firstBoot = await bootId();
 
-  // The next daemon adopts the guest, and both the firmware and the TPM reconnect.
+  // The next daemon adopts the guest, and both the firmware and the TPM reconnect. On a busy machine the restart
+  // outlasts the usual lease, and HA would start the VM on another host.
   const survivor = cluster.host((await show(any)).host);
+  await lab.holdfast(survivor, 'host', 'prepare-restart');
   await survivor.endDaemon();
   survivor.startDaemon((why) => lab.daemonExits.push(why));
   await expect.poll(() => show(survivor), patiently).toMatchObject({ power: 'running' });
+  expect((await show(survivor)).host).toBe(survivor.name);
+  expect(await bootId()).toBe(firstBoot);
   await asRoot(`${addEntry('0A01', 'before')}; ${seal(first, 'alpha')}`);
 
   const victim = cluster.hosts.find((host) => host !== survivor);

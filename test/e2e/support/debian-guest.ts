@@ -9,7 +9,7 @@ export const image = fileURLToPath(new URL('../../../build/debian/debian.qcow2',
 export const address = '192.0.2.50';
 export const MINUTE_MS = 60_000;
 /** An emulated boot takes half a minute on an idle machine, and many times that on a loaded one. */
-export const patiently = { timeout: 8 * MINUTE_MS, interval: 1000 };
+export const patiently = { timeout: 12 * MINUTE_MS, interval: 1000 };
 
 export function sshCommand(folder: string, hostKeyChecking: string, script: string): string[] {
   const options = {
