@@ -45,7 +45,7 @@ const timingMeanings: Readonly<Record<TimingName, string>> = {
   leaseDuration:
     "How long a host's locks are protected after its last heartbeat. Failover waits for this.",
   safetyMargin:
-    'A host pauses its guests this long before its lease expires. It covers clock drift and the time to pause.',
+    'A host pauses its guests this long before its lease expires. It covers clock drift and the time to pause, which is over 200 ms if a guard does not respond.',
   suspectAfter: 'Silence after which HA suspects a host and storage treats it as unreachable.',
   failAfter: 'Silence after which HA declares a host failed.',
   componentTimeout: 'A replica that does not answer for this long leaves the in-sync set.',
