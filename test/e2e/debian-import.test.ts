@@ -1,21 +1,27 @@
 // A VM that plain QEMU has run as libvirt defines it moves into a cluster with one command.
-// It boots the built-in guest twice, which is too slow for `make test`, so `make test-debian` runs it.
+// It needs the image of `make debian-image`.
 
-import { writeFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { expect, onTestFinished, test } from 'vitest';
+import { once } from 'node:events';
+import { existsSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { expect, test } from 'vitest';
 import { createClient } from '../../src/api/client/client.ts';
 import { run } from '../../src/lab/program.ts';
 import { bridgedLab } from './support/bridged-lab.ts';
-import { LoneGuest } from './support/lone-guest.ts';
+import {
+  address,
+  image,
+  MINUTE_MS,
+  patiently,
+  showConsolesOnFailure,
+} from './support/debian-guest.ts';
 
 const mac = '52:54:00:e9:80:37';
 const uuid = 'd0a2ebdc-d6a7-4493-9771-b3a15dc2b0e4';
-const address = '192.0.2.50';
 
 const domain = (disk: string): string => `<domain type='qemu'>
-  <name>old</name><uuid>${uuid}</uuid><memory unit='MiB'>96</memory>
-  <os><type arch='x86_64' machine='q35'>hvm</type><kernel>/boot/vmlinuz</kernel></os>
+  <name>old</name><uuid>${uuid}</uuid><memory unit='MiB'>512</memory>
+  <os><type arch='x86_64' machine='q35'>hvm</type><boot dev='hd'/></os>
   <devices>
     <disk type='file'><driver type='qcow2'/><source file='${disk}'/><target dev='vda' bus='virtio'/></disk>
     <interface type='network'><mac address='${mac}'/><source network='default'/><model type='virtio'/></interface>
@@ -26,54 +32,62 @@ const domain = (disk: string): string => `<domain type='qemu'>
 const dhcpServer = `const socket = require('node:dgram').createSocket('udp4');
   socket.on('message', (request) => {
     if (request.toString('hex', 28, 34) !== '${mac.replaceAll(':', '')}') return;
-    const options = [53, 1, request[242] === 1 ? 2 : 5, 1, 4, 255, 255, 255, 0, 51, 4, 0, 1, 0, 0, 255];
+    const type = [53, 1, request[242] === 1 ? 2 : 5];
+    const options = [...type, 54, 4, 192, 0, 2, 1, 1, 4, 255, 255, 255, 0, 51, 4, 0, 1, 0, 0, 255];
     const reply = Buffer.concat([request.subarray(0, 240), Buffer.from(options)]);
     reply[0] = 2;
     reply.set([${address.replaceAll('.', ',')}], 16);
     socket.send(reply, 68, '255.255.255.255');
   }).bind(67, () => socket.setBroadcast(true));`;
 
-test('a libvirt VM is refused while it runs, and then answers with its data at its old MAC address', async ({
-  signal,
-}) => {
+test('a libvirt VM is refused while it runs, and then answers with its data at its old MAC address', {
+  timeout: 20 * MINUTE_MS,
+}, async ({ signal, onTestFinished }) => {
+  expect(existsSync(image), 'run `make debian-image` first').toBe(true);
   const lab = await bridgedLab(signal, { hosts: 1 });
   const [host] = lab.cluster.hosts;
   const api = createClient([host.socket]);
-  const [base, top, xml] = ['base.raw', 'top.qcow2', 'old.xml'].map((name) =>
-    join(lab.folder, name),
-  );
-  await run(['qemu-img', 'create', '-f', 'raw', base, '8M']);
-  await run(['qemu-io', '-f', 'raw', '-c', 'write -P 7 7M 1M', base]);
-  await run(['qemu-img', 'create', '-f', 'qcow2', '-b', base, '-F', 'raw', top]);
+  const [top, xml] = ['top.qcow2', 'old.xml'].map((name) => join(lab.folder, name));
+  await run(['qemu-img', 'create', '-f', 'qcow2', '-b', image, '-F', 'qcow2', top]);
   writeFileSync(xml, domain(top));
   const importIt = () =>
-    lab.holdfast(host, 'vm', 'import', xml, '--map-network', 'default=br0', '--policy', 'single');
+    lab.holdfast(
+      host,
+      ...['vm', 'import', xml, '--allow-backing', dirname(image)],
+      ...['--map-network', 'default=br0', '--policy', 'single'],
+    );
+  const service = async (at: string) => {
+    const get = `fetch('http://${at}/', { signal: AbortSignal.timeout(10_000) })
+      .then((reply) => reply.text()).then(console.log)`;
+    return JSON.parse(await lab.onClient(process.execPath, '-e', get));
+  };
 
-  const old = await LoneGuest.boot({
-    folder: lab.folder,
-    disk: ['-blockdev', `driver=qcow2,file.driver=file,file.filename=${top},node-name=disk`],
-    machine: ['-uuid', uuid, '-nic', `user,restrict=on,model=virtio-net-pci,mac=${mac}`],
-  });
-  onTestFinished(() => old.kill());
-  await old.heartbeat.next(/^wrote 2$/);
+  const forwarded = '127.0.0.1:8080';
+  const old = lab.spawnOnClient(
+    ...['qemu-system-x86_64', '-M', 'q35', '-accel', 'tcg,tb-size=128', '-m', '512', '-uuid', uuid],
+    ...['-nodefaults', '-display', 'none', '-drive', `file=${top},format=qcow2,if=virtio`],
+    ...['-nic', `user,restrict=on,model=virtio-net-pci,mac=${mac},hostfwd=tcp:${forwarded}-:80`],
+  );
+  const oldEnded = once(old, 'close');
+  await expect.poll(async () => (await service(forwarded)).counter, patiently).toBeGreaterThan(5);
   await expect(importIt()).rejects.toThrow(`${top} is in use by another program`);
   expect(await api.vms()).toEqual([]);
-  await old.kill();
+  const before = await service(forwarded);
+  old.kill('SIGKILL');
+  await oldEnded;
 
   expect(await importIt()).toContain('Imported VM old');
   const copy = join(lab.folder, 'copy.raw');
   await lab.holdfast(host, 'disk', 'export', 'old/disk0', copy);
   expect(await run(['qemu-img', 'compare', top, copy])).toContain('identical');
 
-  // This guest's disk has no boot loader.
-  await api.setBoot('old', 'counter');
   await lab.onClient('ip', 'route', 'add', '255.255.255.255', 'dev', 'guests');
   lab.spawnOnClient(process.execPath, '-e', dhcpServer);
+  onTestFinished(showConsolesOnFailure(lab, (await api.vm('old')).id));
   await api.startVm('old');
-  const get = `const get = () => fetch('http://${address}/').then((reply) => reply.text())
-    .then(console.log, () => setTimeout(get, 300)); get()`;
-  const service = JSON.parse(await lab.onClient(process.execPath, '-e', get));
-  expect(service.intact).toBe(true);
-  expect(service.counterAtBoot).toBeGreaterThanOrEqual(old.heartbeat.lastWritten);
+  await expect.poll(() => service(address), patiently).toMatchObject({ intact: true });
+  const after = await service(address);
+  expect(after.boot).not.toBe(before.boot);
+  expect(after.counterAtBoot).toBeGreaterThanOrEqual(before.counter);
   expect(await lab.onClient('ip', 'neighbour', 'show', address)).toContain(mac);
 });
