@@ -32,7 +32,7 @@ export function addDiskChanges(disk: Command, open: OpenSession): void {
     .addHelpText(
       'after',
       note(
-        "A running guest gets a virtio or SCSI disk at once. For a SATA disk the VM must be off. With from= and a running VM, run the command on the VM's host.",
+        "A running guest gets a virtio disk at once, and a SCSI disk if it was started with one. Otherwise the VM must be off. With from= and a running VM, run the command on the VM's host.",
       ),
     )
     .addHelpText(

@@ -1,10 +1,10 @@
 import { afterEach, expect, it, vi } from 'vitest';
-import { SilentLog } from '../../../test/support/silent-log.ts';
-import { VirtualClock } from '../../../test/support/virtual-clock.ts';
-import { fastTimings } from '../../model/operations/timing-profile.ts';
-import type { RunFiles } from '../run-files.ts';
-import { GuardClient } from './guard-client.ts';
-import { GuestProcess } from './process.ts';
+import { fastTimings } from '../../src/model/operations/timing-profile.ts';
+import { GuardClient } from '../../src/qemu/guest/guard-client.ts';
+import { GuestProcess } from '../../src/qemu/guest/process.ts';
+import type { RunFiles } from '../../src/qemu/run-files.ts';
+import { SilentLog } from '../support/silent-log.ts';
+import { VirtualClock } from '../support/virtual-clock.ts';
 
 afterEach(() => void vi.restoreAllMocks());
 
