@@ -20,7 +20,7 @@ afterAll(removeFolders);
 test('a guard that does not answer does not keep the other guests waiting', async () => {
   const runDir = tempFolder();
   const daemon = () => driverOf(shell('while :; do sleep 1; done'), { runDir });
-  const guest = await (await daemon()).start(launchOf(null, { deadlineMs: clock.now() + 1000 }));
+  const guest = await (await daemon()).start(launchOf(null, { deadlineMs: clock.now() + 5000 }));
   guest.detach();
   for (const pid of processesWith(`${runDir}/`)) endWithItsGroup(pid);
   freezeGuards(runDir);

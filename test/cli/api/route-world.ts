@@ -30,6 +30,7 @@ const fixedHints: Hints = {
   ...{ mac: ['52:54:00:00:00:01'], hostAddress: ['127.0.0.1'], address: ['10.0.0.2/24'] },
   ...{ machineType: ['pc-q35-7.2'], 'If-Match': ['*', '"0-0"'], Prefer: ['respond-async'] },
   ...{ memoryBytes: [webVm.memoryBytes], disks: [webVm.disks], timeoutMs: [5000] },
+  ...{ uuid: ['4edf3eb0-1e40-479b-a275-567be3960df1'] },
 };
 
 const settingKinds = [
