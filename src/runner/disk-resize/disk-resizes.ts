@@ -167,7 +167,7 @@ export class DiskResizes {
     const seen = pendingResize(storage, vm);
     if (seen === null || this.#vms.isIncoming(vm)) return;
     if (!this.#vms.has(vm)) {
-      // Taking the lock would get in the way of a start, so it is not taken in vain.
+      // Taking the lock would get in the way of a start, so it is taken only if there is work to do.
       if (storage.vm(vm)?.accessible.accessible !== true) return;
       const { remainingMs, isProtected } = await storage.lockStatus(vm);
       if (remainingMs > 0 || isProtected) return;

@@ -94,7 +94,7 @@ export function orphanProblems(
   ];
 }
 
-/** What changes of disks have left unfinished. Call it only if no host is lost for good. */
+/** What changes of disks have left unfinished. Call it only if no host is permanently lost. */
 export function diskChangeProblems(world: World, ledger: Ledger): string[] {
   const strays = ledger
     .disks()

@@ -98,7 +98,7 @@ export function createSalvage({ self, directory, openDisk, ...options }: Options
   };
 }
 
-/** The index in `targets` of each source; -1 if the new VM does without it. Hard disks are numbered anew, in their order.
+/** The index in `targets` of each source; -1 if the new VM does without it. Hard disks are renumbered, in their order.
  * The other objects keep their names. */
 function placesIn(targets: readonly ObjectDisk[], sources: readonly ObjectDisk[]): number[] {
   const hard = targets.flatMap(({ media }, index) => (media === undefined ? [index] : []));

@@ -109,7 +109,7 @@ function withoutNulls(values: object): object {
   return Object.fromEntries(Object.entries(values).filter(([, value]) => value !== null));
 }
 
-/** The boot order for a copy of the VM that has only these disks, and numbers its disks and cards anew. */
+/** The boot order for a copy of the VM that has only these disks, and renumbers its disks and cards. */
 export function renumberedBootOrder(
   { bootOrder = [], nics = [] }: VmSpec,
   disks: readonly { readonly name: string }[],
