@@ -123,7 +123,8 @@ export class Resizer {
       if (!this.#holder.isRelayed(disk.name)) {
         return this.#images.grow(locked, disk, sizeBytes, announce);
       }
-      throw new HoldfastError('conflict', `${locked.name}/${disk.name} has just moved to Ceph`, {
+      const text = `Cannot resize ${locked.name}/${disk.name}: it was added on Ceph, or moved there, while the guest ran`;
+      throw new HoldfastError('conflict', text, {
         todo: 'Migrate or reboot the VM first, so that it opens the image itself.',
       });
     }
