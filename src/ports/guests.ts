@@ -12,6 +12,7 @@ import type { MachineSettings } from '../model/vm/machine-settings.ts';
 import type { Nic } from '../model/vm/nic.ts';
 import type { PathDisk } from '../model/vm/path-disk.ts';
 import type { BootDevice, CdromName } from '../model/vm/vm.ts';
+import type { GuestFreezer } from './capture/guest-freeze.ts';
 import type { DiskHotplug } from './disk-hotplug.ts';
 import type { DiskMirror, TargetFiles } from './disk-mirror.ts';
 import type { GuestDevices } from './guest-devices.ts';
@@ -174,6 +175,8 @@ export interface Guest {
   readonly diskSizes?: GuestDiskSizes;
   /** Absent: its disks cannot be moved. */
   readonly mirror?: DiskMirror;
+  /** Absent: it has no port for a guest agent. */
+  readonly freezer?: GuestFreezer | undefined;
   /** Absent: its limits and network cards change only at a start. */
   readonly devices?: GuestDevices | undefined;
   /** Absent: no disk can be added to it or removed. */

@@ -1,0 +1,32 @@
+// One backup of one VM, as `backup create` and schedules order it.
+
+import type { ConsistencyReport } from '../../model/capture/view.ts';
+import type { VmId } from '../../model/ids.ts';
+import type { StartedTask } from '../tasks/registry.ts';
+
+export type BackupOrder = {
+  readonly vm: VmId;
+  /** The repository's path. It must exist, and have this id. */
+  readonly directory: string;
+  readonly repositoryId: string;
+  readonly keyFile: string | null;
+  /** The name of the schedule that orders it. */
+  readonly schedule: string | null;
+  readonly user: string | null;
+};
+
+/** The result of the task. */
+export type CreatedBackup = ConsistencyReport & {
+  readonly id: string;
+  readonly vm: VmId;
+  readonly vmName: string;
+  readonly directory: string;
+  /** Only changed blocks were read. */
+  readonly incremental: boolean;
+  readonly sizeBytes: number;
+  readonly readBytes: number;
+  readonly storedBytes: number;
+};
+
+/** Backs up a VM that runs on this host or is off, as a task. It emits `backup.created` or `backup.failed`. */
+export type RunBackup = (order: BackupOrder) => StartedTask<CreatedBackup>;

@@ -1,0 +1,57 @@
+// A read-only view of a VM at one instant, which backups and clones read. See docs/internals/protocols/capture.md.
+
+import type { HoldfastError } from '../errors.ts';
+import type { VmId } from '../ids.ts';
+import type { VmSpec } from '../vm/vm.ts';
+
+/** `filesystem`: the guest agent had frozen the file systems. `crash`: as after a power cut. `offline`: the VM was off. */
+export const consistencies = ['filesystem', 'crash', 'offline'] as const;
+export type Consistency = (typeof consistencies)[number];
+
+export type ConsistencyReport = {
+  readonly consistency: Consistency;
+  /** Why it is only crash-consistent, such as "the guest agent does not answer"; null otherwise. */
+  readonly consistencyNote: string | null;
+};
+
+/** A read-only NBD export on a Unix socket of this host, for root. It may lack block status. */
+export type CapturedDisk = {
+  /** As in the definition: a hard disk, a CD-ROM, `efivars` or `tpm`. */
+  readonly name: string;
+  readonly sizeBytes: number;
+  readonly socket: string;
+  readonly exportName: string;
+  /** All that differs from the view that was kept as `since` has bit 0 set in this NBD metadata context. A consumer
+   * that no longer has that view reads everything. Null: the changes are not known. */
+  readonly changes: { readonly since: string; readonly context: string } | null;
+};
+
+export interface CaptureRequest {
+  /** Completes "VM web is being ...": `backed up`, `cloned`. */
+  readonly purpose: string;
+  /** Absent: the VM's present state. */
+  readonly snapshot?: string;
+  /** Tracks changes for this consumer, such as a repository's id. Letters, digits and hyphens. */
+  readonly trackFor?: string;
+}
+
+export interface VmCapture extends ConsistencyReport {
+  readonly vm: VmId;
+  /** The definition at that instant, without snapshot layers and checkpoints. */
+  readonly spec: VmSpec;
+  /** Milliseconds since 1970. */
+  readonly takenAt: number;
+  /** Each of `spec.disks`, except scratch disks, and optional disks that are not accessible. */
+  readonly disks: readonly CapturedDisk[];
+  /** Resolves if the view breaks before `close`: the guest or the lock is lost, or the scratch area is full. Reads then
+   * fail or hang, so a consumer races its work against this. */
+  readonly broken: Promise<HoldfastError>;
+  /** Rejects if the view has broken. What was read counts only if this resolves afterwards. */
+  verify(): Promise<void>;
+  /** Always to be called; never rejects. With `keepAs` (letters, digits and hyphens), the next view for the same
+   * `trackFor` has the changes since this one. Otherwise it has those since the view that was kept before. */
+  close(keepAs?: string): Promise<void>;
+}
+
+/** A view that can be read without a guest, such as that of a snapshot. */
+export type CaptureSource = (vm: VmId, request: CaptureRequest) => Promise<VmCapture>;

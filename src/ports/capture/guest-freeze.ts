@@ -1,0 +1,13 @@
+// Freezes a guest's file systems through its guest agent. See docs/internals/protocols/capture.md.
+
+/** Neither call rejects, and both settle in bounded time. The driver keeps trying to thaw a guest that may be frozen, also
+ * one that an earlier daemon has left. */
+export interface GuestFreezer {
+  /** From the request to freeze until the agent has confirmed the thaw. */
+  readonly mayBeFrozen: boolean;
+  /** Resolves with null when the guest is frozen, or with why it is not. `thaw` must follow in both cases. The guest is
+   * thawed after `maxMs` at the latest. */
+  freeze(maxMs: number): Promise<string | null>;
+  /** Resolves with whether the guest had stayed frozen until this call. */
+  thaw(): Promise<boolean>;
+}
