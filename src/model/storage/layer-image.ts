@@ -1,0 +1,75 @@
+// The content of a layer object: a qcow2 image on a device of fixed size
+// (https://www.qemu.org/docs/master/interop/qcow2.html). The empty image is a function of the disk's size alone. It names
+// no backing file, because each user of a layer is given the whole chain.
+//
+// Clusters have 32 subclusters of 4 KiB, so an aligned write of 4 KiB copies nothing from the layer below.
+
+const mebibyte = 1024 * 1024;
+const clusterBits = 17;
+const clusterBytes = 2 ** clusterBits;
+const l2EntryBytes = 16;
+const refcountOrder = 4;
+const refcountBytes = 2 ** refcountOrder / 8;
+const extendedL2Feature = 1n << 4n;
+const headerBytes = 112;
+const pieceBytes = 4096;
+
+/** The clusters of the empty image. One cluster of the refcount table covers 128 TiB, so the table never moves. */
+const place = { refcountTable: 1, refcountBlock: 2, l1Table: 3 };
+
+export interface ImagePiece {
+  readonly offset: number;
+  readonly bytes: Uint8Array;
+}
+
+const clustersFor = (bytes: number): number => Math.ceil(bytes / clusterBytes);
+const l2TableCount = (diskBytes: number): number =>
+  clustersFor(clustersFor(diskBytes) * l2EntryBytes);
+const emptyClusters = (diskBytes: number): number =>
+  place.l1Table + clustersFor(l2TableCount(diskBytes) * 8);
+
+/** The size of all L2 tables of a full layer. */
+export const layerTableBytes = (diskBytes: number): number =>
+  l2TableCount(diskBytes) * clusterBytes;
+
+/** The size of the object for a layer of this disk: the fully allocated image, and slack for the clusters that a crash
+ * leaks. A layer never frees a cluster, so it does not fragment. */
+export function layerObjectBytes(diskBytes: number): number {
+  const slackBytes = 16 * mebibyte + Math.min(diskBytes / 8, 256 * 1024 * mebibyte);
+  const clusters =
+    emptyClusters(diskBytes) + l2TableCount(diskBytes) + clustersFor(diskBytes + slackBytes);
+  const refcountBlocks = clustersFor(clusters * refcountBytes) + 1;
+  return Math.ceil(((clusters + refcountBlocks) * clusterBytes) / mebibyte) * mebibyte;
+}
+
+/** What to write into an object that reads as zeros, to make it an empty layer of this disk. */
+export function emptyLayerImage(diskBytes: number): readonly ImagePiece[] {
+  const header = piece(0, (view) => {
+    view.setUint32(0, 0x5146_49fb); // the magic
+    view.setUint32(4, 3); // the version
+    view.setUint32(20, clusterBits);
+    view.setBigUint64(24, BigInt(diskBytes));
+    view.setUint32(36, l2TableCount(diskBytes));
+    view.setBigUint64(40, BigInt(place.l1Table * clusterBytes));
+    view.setBigUint64(48, BigInt(place.refcountTable * clusterBytes));
+    view.setUint32(56, 1);
+    view.setBigUint64(72, extendedL2Feature);
+    view.setUint32(96, refcountOrder);
+    view.setUint32(100, headerBytes);
+  });
+  const table = piece(place.refcountTable, (view) =>
+    view.setBigUint64(0, BigInt(place.refcountBlock * clusterBytes)),
+  );
+  const block = piece(place.refcountBlock, (view) => {
+    for (let cluster = 0; cluster < emptyClusters(diskBytes); cluster += 1) {
+      view.setUint16(cluster * refcountBytes, 1);
+    }
+  });
+  return [header, table, block];
+}
+
+function piece(cluster: number, fill: (view: DataView) => void): ImagePiece {
+  const bytes = new Uint8Array(pieceBytes);
+  fill(new DataView(bytes.buffer));
+  return { offset: cluster * clusterBytes, bytes };
+}
