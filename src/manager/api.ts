@@ -154,6 +154,7 @@ export interface VmRequest
   readonly policy?: string | StoragePolicy;
   readonly boot?: string;
   readonly protected?: boolean;
+  readonly template?: boolean;
   readonly nics?: readonly NicRequest[];
   /** Adds a disk object for an ISO image of this size. */
   readonly cdrom?: { readonly sizeBytes: number };
@@ -174,7 +175,7 @@ type Removable = Omit<HaRules, 'priority'> &
 /** Absent fields stay as they are; null removes a setting. */
 export type VmChange = Partial<Settable> & {
   readonly [Key in keyof Removable]?: NonNullable<Removable[Key]> | null;
-} & Pick<VmRequest, 'skipRuleCheck'> &
+} & Pick<VmRequest, 'skipRuleCheck' | 'template'> &
   NicChanges &
   FirmwareChange &
   Omit<MachineRequest, 'uuid' | 'topology'> &

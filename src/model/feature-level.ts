@@ -8,13 +8,20 @@ import { rbdNeed } from './storage/storage.ts';
 import { version } from './version.ts';
 import { firmwareNeed } from './vm/firmware.ts';
 import { guestDevicesNeed } from './vm/machine-settings.ts';
+import { templateNeed } from './vm/template.ts';
 import { scratchNeed } from './vm/vm.ts';
 
 /** The highest level that this build supports. */
 export const supportedLevel = 2;
 
 /** The entries of a record's `needs` that this build understands. */
-export const knownNeeds: readonly string[] = [rbdNeed, guestDevicesNeed, firmwareNeed, scratchNeed];
+export const knownNeeds: readonly string[] = [
+  rbdNeed,
+  guestDevicesNeed,
+  firmwareNeed,
+  templateNeed,
+  scratchNeed,
+];
 
 export type Build = {
   readonly version: string;

@@ -60,6 +60,7 @@ export const VmChangeSchema = closed({
   addTags: optional(vmLabels.tags, 'Tags to add.'),
   removeTags: optional(vmLabels.tags, 'Tags to remove.'),
   description: optional(vmLabels.description, 'As at creation; empty text removes it.'),
+  template: optional(Flag, 'Marks a VM that is off as a template, or unmarks it.'),
   disks: optional(
     Type.Record(Type.String(), DiskChange),
     'Settings of disks, by name. Limits take effect at once, the others at the next start.',

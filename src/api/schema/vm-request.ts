@@ -241,6 +241,7 @@ export const VmRequestSchema = closed({
   ...hardwareChoice,
   ...machineSettings,
   ...vmLabels,
+  template: optional(Flag, 'A template is only cloned, and cannot be started.', '`false`'),
   ...firmwareChoice,
   efivars: efivarsKey,
   ...haRules,

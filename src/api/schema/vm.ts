@@ -98,6 +98,7 @@ export const VmSpecSchema = closed({
   ...firmwareReply,
   ...machineSettings,
   ...vmLabels,
+  template: optional(Type.Literal(true), 'The VM is a template, and cannot be started.'),
   version: optional(Type.Integer(), 'Counts the changes that HA must know of.'),
   idempotency: optional(
     closed({

@@ -137,6 +137,7 @@ export function addCreate(vm: Command, open: OpenSession): void {
     .option('--watchdog', 'add a watchdog device; a guest that lets it expire counts as hung')
     .option('--tags <tags>', 'tags, such as prod,team=web', tagsArgument)
     .addOption(machineOptions.description)
+    .option('--template', 'mark it as a template, which is only cloned and cannot be started')
     .addOption(firmwareOptions.firmware)
     .addOption(firmwareOptions.secureBoot)
     .addOption(firmwareOptions.tpm)
@@ -197,8 +198,9 @@ export function addCreate(vm: Command, open: OpenSession): void {
       const client = await session.client();
       const created = await createEach(client, plans, async (plan) => {
         const info = await createPlanned(session, client, plan);
+        const state = info.spec.template === true ? 'a template' : 'powered off';
         if (!session.json)
-          session.io.out(`Created VM ${info.name} (id ${info.id}). It is powered off.\n`);
+          session.io.out(`Created VM ${info.name} (id ${info.id}). It is ${state}.\n`);
         await warnIfOneHost(session, client, info);
         return info;
       });
@@ -265,6 +267,7 @@ interface CreateOptions extends RuleValues, FirmwareValues {
   readonly watchdog?: true | undefined;
   readonly tags?: readonly string[] | undefined;
   readonly description?: string | undefined;
+  readonly template?: true | undefined;
   readonly sshKey?: readonly string[] | undefined;
   readonly ip?: readonly IpConfig[] | undefined;
   readonly userData?: string | undefined;
@@ -307,6 +310,7 @@ async function sourceOf(name: string | undefined, options: CreateOptions): Promi
     ...defined({ cpus, nics: nic, cdrom, policy, boot, bootOrder, cpuModel, machineType }),
     ...defined({ hosts, priority, after, cloudInit: await cloudInitOf(options) }),
     ...defined({ cdrom2, os, topology, uuid, balloon, watchdog, tags, description }),
+    ...defined({ template: options.template }),
     ...ruleFields(options),
     ...firmwareFields(options),
     ...(unprotected ? { protected: false } : {}),

@@ -135,6 +135,7 @@ export const VmFileSchema = closed({
   ),
   ...machineSettings,
   ...vmLabels,
+  template: api.template,
   nics: api.nics,
   cloudInit: optional(
     CloudInit,

@@ -99,6 +99,7 @@ export function addSet(vm: Command, open: OpenSession): void {
     .option('--add-tags <tags>', 'add tags', tagsArgument)
     .option('--remove-tags <tags>', 'remove tags', tagsArgument)
     .addOption(machineOptions.description)
+    .option('--template <yes|no>', 'whether it is a template, which is only cloned', yesOrNo)
     .option('--protected <yes|no>', 'whether HA restarts it after a failure', yesOrNo)
     .addOption(ruleOptions.priority)
     .addOption(ruleOptions.after)

@@ -5,6 +5,7 @@ import { HoldfastError } from '../../model/errors.ts';
 import { diskSettingsOf } from '../../model/vm/disk-settings.ts';
 import { firmwareSettingsOf } from '../../model/vm/firmware.ts';
 import { labelsOf, machineSettingsOf } from '../../model/vm/machine-settings.ts';
+import { templateMarkOf } from '../../model/vm/template.ts';
 import { cdromName, rulesOf, type VmSpec } from '../../model/vm/vm.ts';
 import type { HostInfo, VmRequest } from '../api.ts';
 import { renumberedBootOrder } from '../vm/devices/machine.ts';
@@ -78,7 +79,7 @@ function literalRequest(
       image,
       ...diskSettingsOf(spec.disks.find((disk) => disk.name === former) ?? {}),
     })),
-    ...{ ...machineSettingsOf(spec), ...labelsOf(spec) },
+    ...{ ...machineSettingsOf(spec), ...labelsOf(spec), ...templateMarkOf(spec) },
     nics: nics.map(({ name: _name, ...nic }) => nic),
     ...(bootOrder.length === 0 ? {} : { bootOrder }),
     ...(hardware === undefined

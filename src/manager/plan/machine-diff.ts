@@ -55,7 +55,8 @@ function targets(differences: readonly Difference[]): object {
 /** Each value as a change takes it. */
 function machineValues(vm: VmSpec | VmRequest): Values {
   const defaults = { os: 'linux', uuid: null, topology: null, balloon: false, watchdog: false };
-  return { ...defaults, tags: [], description: '', ...machineSettingsOf(vm), ...labelsOf(vm) };
+  const labels = { tags: [], description: '', ...labelsOf(vm), template: vm.template === true };
+  return { ...defaults, ...machineSettingsOf(vm), ...labels };
 }
 
 function diskValues(disk: DiskSettings): Values {

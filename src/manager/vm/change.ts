@@ -8,9 +8,15 @@ import { limits } from '../../model/limits.ts';
 import { cpusOf, maxTags } from '../../model/vm/machine-settings.ts';
 import { cdromName, cdromOf, type VmSpec } from '../../model/vm/vm.ts';
 import type { Runner } from '../../runner/api.ts';
-import type { SpecEditor, StorageCatalog, VmView } from '../../storage/api/storage.ts';
+import type {
+  SpecEditor,
+  StorageCatalog,
+  StorageLocks,
+  VmView,
+} from '../../storage/api/storage.ts';
 import type { Emit } from '../../telemetry/event-log.ts';
 import type { Policies, VmChange } from '../api.ts';
+import { assertMayBeTemplate, endStaleLock } from '../clone/template-mark.ts';
 import {
   assertMayChangeFirmware,
   objectsForChange,
@@ -57,7 +63,7 @@ export interface VmChanges {
 }
 
 export function createVmChanges(options: {
-  readonly storage: StorageCatalog;
+  readonly storage: StorageCatalog & StorageLocks;
   readonly ha: Ha;
   readonly runner: Runner;
   readonly upgrade: Upgrade;
@@ -158,6 +164,7 @@ export function createVmChanges(options: {
     await storage.caughtUp(); // for the names and MAC addresses of other VMs
     assertValues(vm, wanted);
     if (touchesFirmware(wanted)) await assertMayChangeFirmware(options, vm);
+    if (wanted.template === true) assertMayBeTemplate(options, vm);
     return editor(vm, wanted);
   }
 
@@ -172,6 +179,7 @@ export function createVmChanges(options: {
       await assertFitsOtherRules(options, { ...edit(storage.vm(vm)?.spec ?? spec), vm });
     }
     const check = specCheck(vm, condition);
+    if (wanted.template === true) await endStaleLock(storage, vm);
     if (touchesFirmware(wanted)) {
       const common = await options.policies.resolve('policy', undefined);
       const objects = (current: VmSpec) => {

@@ -11,6 +11,7 @@ import { drainText } from '../../model/operations/drain.ts';
 import { formatSize } from '../../model/quantities.ts';
 import { imageProblem, isNotProbed, noAccessText } from '../../model/storage/problem.ts';
 import { unmetRequirement, unmetText } from '../../model/vm/capabilities.ts';
+import { assertNoTemplate } from '../../model/vm/template.ts';
 import { imagesOf, requirementsOf } from '../../model/vm/vm.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
@@ -52,6 +53,7 @@ export class VmPower {
   async start(nameOrId: string, on: HostId | undefined): Promise<VmInfo> {
     const { ha, views, inUse, admission } = this.#options;
     const view = views.find(nameOrId);
+    assertNoTemplate(view.spec);
     const at = views.running(view);
     if (at !== null && !(await inUse.isOffUnrecorded(view, at))) {
       const already = at.guest.state === 'running' ? 'already ' : '';

@@ -6,6 +6,7 @@ import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import { diskSettingsOf } from '../../model/vm/disk-settings.ts';
 import { efivarsName, firmwareSettingsOf, isFirmwareState } from '../../model/vm/firmware.ts';
 import { labelsOf, machineSettingsOf } from '../../model/vm/machine-settings.ts';
+import { templateMarkOf } from '../../model/vm/template.ts';
 import {
   cdromOf,
   hardDisks,
@@ -111,7 +112,7 @@ function requestLike(spec: VmSpec, survey: VmSurvey, { name, policy }: RecoveryR
   return {
     ...{ name, cpus, memoryBytes, boot, protected: spec.protected, allowDegraded: true },
     ...rulesOf(spec),
-    ...{ ...machine, ...labelsOf(spec) },
+    ...{ ...machine, ...labelsOf(spec), ...templateMarkOf(spec) },
     ...(cdrom2 === null
       ? {}
       : { cdrom2: { sizeBytes: cdrom2.sizeBytes }, policy: policy ?? cdrom2.policy }),

@@ -12,6 +12,7 @@ import { firmwareSettingsOf } from '../../model/vm/firmware.ts';
 import { cpusOf, labelsOf, machineSettingsOf } from '../../model/vm/machine-settings.ts';
 import { formatOf, isPlainPath } from '../../model/vm/path-disk.ts';
 import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
+import { templateMarkOf } from '../../model/vm/template.ts';
 import {
   canBoot,
   cdromNames,
@@ -73,6 +74,7 @@ export async function toSpec(request: VmRequest, policies: PolicyResolver): Prom
     ...rulesOf({ ...request, priority: request.priority ?? 'medium' }),
     ...machine,
     ...labelsOf(request),
+    ...templateMarkOf(request),
   };
 }
 

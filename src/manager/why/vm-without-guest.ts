@@ -208,6 +208,16 @@ function awaitingDependency(
 /** `holder`: the host whose lease has not expired. */
 function off(facts: VmFacts, holder: HostId | null): Verdict & { readonly wouldStartOn?: HostId } {
   const { view, ref, start, leaseLeftMs, survey } = facts;
+  if (view.spec.template === true) {
+    const main = finding('off', `VM ${view.name} is a template`, {
+      next: 'It cannot be started.',
+      actions: [
+        run('Make a VM from it', `vm clone ${ref} NAME`),
+        run('Unmark it', `vm set ${ref} --template no`),
+      ],
+    });
+    return { state: 'off', main };
+  }
   if (holder !== null) {
     const text = `VM ${view.name} is locked by ${holder}, which does not report a guest`;
     const main = finding('lock', text, {

@@ -3,6 +3,7 @@
 import { rbdNeed } from '../storage/storage.ts';
 import { firmwareNeed, isFirmwareState } from './firmware.ts';
 import { guestDevicesNeed } from './machine-settings.ts';
+import { templateNeed } from './template.ts';
 import { isRbdDisk, isScratch, scratchNeed, usesGuestDevices, type VmSpec } from './vm.ts';
 
 export function needsOf(spec: VmSpec): string[] {
@@ -10,6 +11,7 @@ export function needsOf(spec: VmSpec): string[] {
     ...(spec.disks.some(isRbdDisk) ? [rbdNeed] : []),
     ...(spec.disks.some(isFirmwareState) ? [firmwareNeed] : []),
     ...(spec.disks.some(isScratch) ? [scratchNeed] : []),
+    ...(spec.template === true ? [templateNeed] : []),
     ...(usesGuestDevices(spec) ? [guestDevicesNeed] : []),
   ];
 }

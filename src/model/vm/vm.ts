@@ -14,6 +14,7 @@ import { type MachineSettings, machineKeys, type VmLabels } from './machine-sett
 import { isBridged, maxNics, type Nic } from './nic.ts';
 import type { PathDisk } from './path-disk.ts';
 import type { RbdDisk } from './rbd-disk.ts';
+import type { TemplateMark } from './template.ts';
 
 /** `disk`: the firmware boots from the first disk. Anything else is the name of a boot image that the hosts'
  * configuration defines (kernel, initial RAM disk, command line). */
@@ -180,7 +181,7 @@ export function affinityScore(affinity: HostAffinity | undefined, host: string):
   return typeof rank === 'number' ? 1 + rank : 1;
 }
 
-export interface VmSpec extends HaRules, MachineSettings, VmLabels, FirmwareSettings {
+export interface VmSpec extends HaRules, MachineSettings, VmLabels, TemplateMark, FirmwareSettings {
   readonly name: string;
   readonly cpus: number;
   readonly memoryBytes: number;

@@ -5,6 +5,7 @@
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { Epoch, VmId } from '../../model/ids.ts';
 import { restartKey } from '../../model/restart.ts';
+import { assertNoTemplate } from '../../model/vm/template.ts';
 import { isScratch, rbdDisks, runnerService, type VmSpec } from '../../model/vm/vm.ts';
 import type { Guest } from '../../ports/guests.ts';
 import type { LockOptions, OpenDisks, VmView } from '../../storage/api/storage.ts';
@@ -100,6 +101,7 @@ export class Starter {
       // The guest runs with the definition at the moment the lock was taken.
       entry.spec = (storage.vm(vm) ?? view).activeSpec;
       vms.setEpoch(entry, epoch);
+      assertNoTemplate(entry.spec);
 
       if (entry.spec.disks.some(isScratch)) {
         const held = { vm, name: view.name, epoch, isOver: () => entry.isLost || vms.isClosed };

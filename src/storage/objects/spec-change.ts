@@ -13,6 +13,7 @@ import {
   withDiskSettings,
 } from '../../model/vm/disk-settings.ts';
 import { needsOf } from '../../model/vm/needs.ts';
+import { templateMustBeOff } from '../../model/vm/template.ts';
 import {
   runnerService,
   specOf,
@@ -84,10 +85,16 @@ function edited(record: NamespaceRecord, change: SpecEditor): NamespaceRecord {
   const before = specOf(record) as VmSpec;
   const wanted = change(before);
   if (JSON.stringify(wanted) === JSON.stringify(before)) return record;
+  if (wanted.template === true && before.template !== true) assertOff(record);
   const spec: VmSpec = { ...wanted, version: (before.version ?? 0) + 1 };
   const files = { ...record.files, 'vm.json': JSON.stringify(spec) };
   const noted = withNeeds(withAttachments(withStartedWith(record, before), before, spec), spec);
   return bootable(record, withProtection({ ...noted, name: spec.name, files }, spec));
+}
+
+function assertOff(record: NamespaceRecord): void {
+  const isProtected = protectionOf(record)?.protected === true;
+  if (isHeldToRun(record) || isProtected) throw templateMustBeOff(record.name);
 }
 
 /** A need stays when its feature is removed: the running guest may still have it. */

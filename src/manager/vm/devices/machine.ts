@@ -17,6 +17,7 @@ import {
   machineSettingsOf,
   uuidOf,
 } from '../../../model/vm/machine-settings.ts';
+import { templateMarkOf } from '../../../model/vm/template.ts';
 import {
   type BootDevice,
   type CdromName,
@@ -61,6 +62,7 @@ export function assertTopology({ cpus, topology }: Pick<VmSpec, 'cpus' | 'topolo
 export function assertMachineLevel(spec: VmSpec, upgrade: Pick<Upgrade, 'require'>): void {
   if (usesGuestDevices(spec)) upgrade.require(2, 'This setting of the virtual hardware');
   if ((spec.tags ?? spec.description) !== undefined) upgrade.require(2, 'A tag or a description');
+  if (spec.template === true) upgrade.require(2, 'A template');
 }
 
 /** The directory may lag, so this catches mistakes, such as a second import, and guarantees nothing. */
@@ -75,8 +77,8 @@ export function assertUuidFree(uuid: string, others: readonly VmView[], self?: V
 
 /** Returns the definition with its machine settings and labels in their stored form. Other keys keep their order. */
 export function withStoredSettings(spec: VmSpec): VmSpec {
-  const stored = { ...machineSettingsOf(spec), ...labelsOf(spec) };
-  const own: readonly string[] = [...machineKeys, 'tags', 'description'];
+  const stored = { ...machineSettingsOf(spec), ...labelsOf(spec), ...templateMarkOf(spec) };
+  const own: readonly string[] = [...machineKeys, 'tags', 'description', 'template'];
   const entries = Object.entries({ ...spec, ...stored });
   const kept = entries.filter(([key]) => !own.includes(key) || key in stored);
   return Object.fromEntries(kept) as Partial<VmSpec> as VmSpec;

@@ -1,0 +1,10 @@
+// The client call that clones a VM.
+
+import type { CloneRequestBody } from '../../schema/operations/clone.ts';
+import type { TaskReply } from '../../schema/operations/tasks.ts';
+import type { ApiClient } from '../client.ts';
+
+/** The task's result is a `CloneResult`. */
+export function cloneVm(client: ApiClient, vm: string, body: CloneRequestBody): Promise<TaskReply> {
+  return client.command('POST', `/v1/vms/${encodeURIComponent(vm)}/clone`, body);
+}

@@ -1,0 +1,30 @@
+// A template is a VM that is only cloned, and never started. It exists from feature level 2 on. The mark and the lock are
+// in one record: a VM is marked only while nobody holds its lock to run it, and a start reads the mark under the lock.
+
+import { HoldfastError } from '../errors.ts';
+
+/** The entry in a record's `needs`, which keeps a build that does not know the mark from starting the VM. */
+export const templateNeed = 'template';
+
+export interface TemplateMark {
+  readonly template?: true;
+}
+
+/** Returns the mark of `from` in the form in which it is stored. */
+export function templateMarkOf({ template }: { readonly template?: boolean }): TemplateMark {
+  return template === true ? { template } : {};
+}
+
+export function assertNoTemplate({ name, template }: TemplateMark & { name: string }): void {
+  if (template !== true) return;
+  throw new HoldfastError('conflict', `VM ${name} is a template, and cannot be started`, {
+    todo: `Clone it with \`holdfast vm clone ${name} NAME\`, or unmark it with \`holdfast vm set ${name} --template no\`.`,
+  });
+}
+
+export function templateMustBeOff(name: string): HoldfastError {
+  const text = `VM ${name} is not powered off, so it cannot become a template`;
+  return new HoldfastError('already-running', text, {
+    todo: `Stop it first: \`holdfast vm stop ${name}\`.`,
+  });
+}
