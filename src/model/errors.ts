@@ -136,6 +136,22 @@ export const errorCatalogue = {
     meaning: "A host cannot use a Ceph storage now, or cannot fence a VM's former client.",
     todo: 'Run `holdfast status` to see what the hosts find, and check Ceph with `ceph status`.',
   },
+  'repository-unusable': {
+    meaning: 'A backup repository is missing, is not the expected one, or returned an I/O error.',
+    todo: 'Check the path, and that the share is mounted on every host.',
+  },
+  'wrong-key': {
+    meaning: 'The key of a backup repository is missing, unreadable or wrong.',
+    todo: '',
+  },
+  'unknown-backup': {
+    meaning: 'The repository has no backup with this id.',
+    todo: 'Run `holdfast backup list --from DIR` to see the backups.',
+  },
+  'backup-damaged': {
+    meaning: 'A file or chunk of a backup is corrupt or missing.',
+    todo: 'Run `holdfast backup verify --from DIR` to see which backups are intact.',
+  },
   'guest-failed': {
     meaning: 'The guest could not be started.',
     todo: 'If QEMU was started, `holdfast vm logs VM --qemu` shows its messages.',

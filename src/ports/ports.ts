@@ -1,5 +1,6 @@
 // All the ports of a host: everything that the pure core needs from outside.
 
+import type { BackupRepositories } from './backup-repositories.ts';
 import type { Clock } from './clock.ts';
 import type { GuestConsoles } from './consoles.ts';
 import type { DevicePort } from './device.ts';
@@ -31,6 +32,8 @@ export interface HostPorts {
   readonly guests: GuestDriver;
   /** Absent if the host cannot use Ceph. */
   readonly ceph?: CephPort;
+  /** Absent if the host cannot use backup repositories. */
+  readonly repositories?: BackupRepositories;
   /** Absent if guests have no consoles. */
   readonly consoles?: GuestConsoles;
   /** Absent: the host keeps its events only in memory, and has them copied nowhere. */

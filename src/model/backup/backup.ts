@@ -1,0 +1,95 @@
+// A backup: a VM's definition and disks at one instant, in a repository. Each backup is complete by itself, and shares
+// unchanged data with others. docs/internals/backup-format.md describes the files.
+
+import type { JsonValue } from '../json.ts';
+
+/** The unit of deduplication, and the best granularity for a dirty bitmap. */
+export const chunkBytes = 64 * 1024;
+
+export const backupIdPattern = '^[0-9]{8}-[0-9]{6}-[0-9a-f]{8}$';
+
+/** `randomHex` has at least 8 digits. Ids sort by time, and one is never used twice, even after a failure. */
+export function newBackupId(wallTimeMs: number, randomHex: string): string {
+  const time = new Date(wallTimeMs).toISOString().slice(0, 19);
+  return `${time.replaceAll(/[-:]/g, '').replace('T', '-')}-${randomHex.slice(0, 8)}`;
+}
+
+/** Where a repository is. Both paths are absolute, on the host that uses them. */
+export type RepositoryAddress = {
+  readonly path: string;
+  /** Absent: the repository is not encrypted. */
+  readonly keyFile?: string;
+  /** The id that the repository must have; absent: any. */
+  readonly id?: string;
+};
+
+export type RepositoryInfo = { readonly id: string; readonly encrypted: boolean };
+
+/** `frozen`: the guest agent had frozen the file systems. `crash`: as after a power cut. `stopped`: no guest ran. */
+export const consistencies = ['frozen', 'crash', 'stopped'] as const;
+
+/** What the creator of a backup says about it. */
+export type BackupHeader = {
+  /** From `newBackupId`. */
+  readonly id: string;
+  readonly vm: string;
+  readonly vmName: string;
+  readonly cluster: string;
+  /** The instant that it shows, in milliseconds since 1970. */
+  readonly createdAt: number;
+  readonly consistency: (typeof consistencies)[number];
+  /** The VM's schedule has made it, and may prune it. */
+  readonly scheduled: boolean;
+};
+
+export type BackupDisk = { readonly name: string; readonly sizeBytes: number };
+
+export type Backup = BackupHeader & {
+  readonly disks: readonly BackupDisk[];
+  /** What was read from the disks. */
+  readonly readBytes: number;
+  /** What it added to the repository. */
+  readonly storedBytes: number;
+  /** A dirty bitmap spared the reading of at least one disk. */
+  readonly incremental: boolean;
+  /** The last `verify` or `restore` found damage. */
+  readonly damaged: boolean;
+};
+
+/** The definition is a `VmSpec`, but untrusted. */
+export type BackupDetail = { readonly backup: Backup; readonly definition: JsonValue };
+
+export type BackupList = {
+  readonly repository: RepositoryInfo;
+  /** Oldest first. */
+  readonly backups: readonly Backup[];
+  /** Backups whose manifest cannot be read. */
+  readonly unreadable: readonly { readonly id: string; readonly text: string }[];
+};
+
+export type BackupProblem = {
+  /** The file, relative to the repository. */
+  readonly file: string;
+  /** The first bad chunk in that file; null if the file holds no chunks. */
+  readonly chunk: string | null;
+  readonly text: string;
+  readonly backups: readonly string[];
+};
+
+export type VerifyResult = {
+  /** How many backups were checked in full. */
+  readonly backups: number;
+  readonly readBytes: number;
+  /** All backups that have a problem, also those that were not asked for. */
+  readonly damaged: readonly string[];
+  /** One per file; at most 100. */
+  readonly problems: readonly BackupProblem[];
+};
+
+/** How many backups of a VM to keep. The rules add up. Days, weeks and months are those of UTC that have a backup. */
+export type Retention = {
+  readonly last?: number;
+  readonly daily?: number;
+  readonly weekly?: number;
+  readonly monthly?: number;
+};

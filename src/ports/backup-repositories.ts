@@ -1,0 +1,77 @@
+// The port of backup repositories. Each call runs outside the daemon, and fails with `timeout` if it makes no progress
+// for long, so a hung share stalls nothing. Calls reject with `repository-unusable`, `wrong-key`, `unknown-backup`,
+// `backup-damaged`, `disk-full`, `disk-error` (an NBD export has failed) or `stopped` (cancelled).
+
+import type {
+  Backup,
+  BackupDetail,
+  BackupDisk,
+  BackupHeader,
+  BackupList,
+  RepositoryAddress,
+  RepositoryInfo,
+  VerifyResult,
+} from '../model/backup/backup.ts';
+import type { VmSpec } from '../model/vm/vm.ts';
+
+/** A disk behind an NBD export on a Unix socket of this host. */
+export interface NbdDisk extends BackupDisk {
+  readonly socketPath: string;
+  readonly exportName: string;
+}
+
+export interface SourceDisk extends NbdDisk {
+  /** The export has the context `qemu:dirty-bitmap:BITMAP`, which covers all writes since the backup `parent`. Clean
+   * blocks must be readable too: they are read if the parent is gone, or its copy of them is damaged or being retired.
+   * Absent: all allocated data is read, and still only changes are stored. */
+  readonly changes?: { readonly bitmap: string; readonly parent: string };
+}
+
+export interface BackupSource {
+  readonly header: BackupHeader;
+  /** Without the layers of snapshots and other objects that belong to this VM only. */
+  readonly definition: VmSpec;
+  /** By their names in the definition, with `efivars`, `tpm` and CD-ROMs. A scratch disk is left out. */
+  readonly disks: readonly SourceDisk[];
+}
+
+/** `doneBytes` includes what was skipped. */
+export type OnProgress = (progress: {
+  readonly doneBytes: number;
+  readonly totalBytes: number;
+}) => void;
+
+export interface RepositoryJob<Result> {
+  /** When it settles, the job no longer uses any export. */
+  readonly done: Promise<Result>;
+  /** `done` rejects with `stopped` within seconds, unless it is too late. */
+  cancel(): void;
+}
+
+export interface BackupRepositories {
+  /** With `create`, a directory that is empty or missing (but not its parent) becomes a repository, encrypted if the
+   * address has a key file. No other call creates anything. */
+  open(at: RepositoryAddress, options: { readonly create: boolean }): Promise<RepositoryInfo>;
+  /** The backup is listed only once it is complete and durable. */
+  write(at: RepositoryAddress, source: BackupSource, onProgress: OnProgress): RepositoryJob<Backup>;
+  list(at: RepositoryAddress): Promise<BackupList>;
+  read(at: RepositoryAddress, backup: string): Promise<BackupDetail>;
+  /** Reads and checks all their data, and marks what is damaged, so that no later backup reuses it. */
+  verify(
+    at: RepositoryAddress,
+    backups: readonly string[],
+    onProgress: OnProgress,
+  ): RepositoryJob<VerifyResult>;
+  /** Removes these backups and what crashed ones have left, and frees the data that no other backup uses. */
+  prune(
+    at: RepositoryAddress,
+    backups: readonly string[],
+  ): RepositoryJob<{ readonly freedBytes: number }>;
+  /** Writes disks of the backup, by name, to exports that read as zeros, and flushes them. Each chunk is checked first. */
+  restore(
+    at: RepositoryAddress,
+    backup: string,
+    targets: readonly NbdDisk[],
+    onProgress: OnProgress,
+  ): RepositoryJob<null>;
+}
