@@ -38,6 +38,7 @@ import type {
   StorageRecovery,
   StorageRecoveryRequest,
 } from './ceph/api.ts';
+import type { DeviceLayout } from './clone/layout.ts';
 import type { Consoles } from './console/consoles.ts';
 import type { DiskService, DiskServiceRequest } from './disk/export.ts';
 import type { FirmwareChange, FirmwareRequest } from './firmware/request.ts';
@@ -165,6 +166,8 @@ export interface VmRequest
   readonly skipRuleCheck?: boolean;
   /** If a VM was created with this key, the result is that VM. */
   readonly idempotency?: Idempotency;
+  /** For a copy of another VM. */
+  readonly layout?: DeviceLayout;
 }
 
 type Settable = Pick<VmSpec, 'name' | 'cpus' | 'memoryBytes' | 'boot' | 'protected' | 'priority'>;

@@ -8,6 +8,7 @@ import type { Runner } from '../../runner/api.ts';
 import type { Creation, StorageCatalog } from '../../storage/api/storage.ts';
 import type { Emit } from '../../telemetry/event-log.ts';
 import type { Policies, VmRequest } from '../api.ts';
+import { withDiskLayout, withDiskPlaces } from '../clone/layout.ts';
 import type { Upgrade } from '../settings/upgrade.ts';
 import { assertCloudInit } from './cloud-init.ts';
 import { assertMachineLevel, assertUuidFree } from './devices/machine.ts';
@@ -60,8 +61,10 @@ export function createVmCreation(options: {
 
   /** Adds what exists from feature level 1 on. `vm` is set if the VM has network cards or images. */
   function withDevices(base: VmSpec, request: VmRequest, vm: VmId | undefined): VmSpec {
-    const { nics: addNics = [], cloudInit, bootOrder } = request;
-    const nics = vm === undefined ? [] : changedNics(vm, [], { addNics }, macOwners(storage.vms()));
+    const { nics: addNics = [], cloudInit, bootOrder, layout } = request;
+    const named = layout?.nics.map((name, index) => [name, addNics[index] ?? null] as const);
+    const cards = named === undefined ? { addNics } : { nics: Object.fromEntries(named) };
+    const nics = vm === undefined ? [] : changedNics(vm, [], cards, macOwners(storage.vms()));
     if (cloudInit !== undefined) assertCloudInit(cloudInit, nics);
     const devices = {
       ...(nics.length === 0 ? {} : { nics }),
@@ -70,7 +73,7 @@ export function createVmCreation(options: {
     };
     const hosts = ha.hosts();
     const spec = withSpareNicPorts(
-      withNewHardware({ ...base, ...devices }, request, hosts),
+      withDiskPlaces(withNewHardware({ ...base, ...devices }, request, hosts), layout),
       upgrade.level,
     );
     assertBootOrder(spec);
@@ -89,7 +92,7 @@ export function createVmCreation(options: {
       const isUsed = key === 'nics' ? hasNics : request[key as keyof VmRequest] !== undefined;
       if (isUsed) upgrade.require(1, feature);
     }
-    let base = normalised(await toSpec(request, policies));
+    let base = withDiskLayout(normalised(await toSpec(request, policies)), request.layout);
     const hasImages = rbdDisks(base.disks).length > 0;
     if (hasImages) upgrade.require(2, 'A disk on Ceph');
     if (base.disks.some(isFirmwareState)) upgrade.require(2, 'UEFI firmware or a TPM');
