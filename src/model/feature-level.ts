@@ -4,6 +4,7 @@
 import { crc32 } from './crc32.ts';
 import { HoldfastError } from './errors.ts';
 import type { ObjectRecord } from './record.ts';
+import { snapshotsNeed } from './snapshots/snapshot.ts';
 import { rbdNeed } from './storage/storage.ts';
 import { version } from './version.ts';
 import { firmwareNeed } from './vm/firmware.ts';
@@ -21,6 +22,7 @@ export const knownNeeds: readonly string[] = [
   firmwareNeed,
   templateNeed,
   scratchNeed,
+  snapshotsNeed,
 ];
 
 export type Build = {

@@ -14,6 +14,7 @@ import type { PathDisk } from '../model/vm/path-disk.ts';
 import type { BootDevice, CdromName } from '../model/vm/vm.ts';
 import type { GuestFreezer } from './capture/guest-freeze.ts';
 import type { DiskHotplug } from './disk-hotplug.ts';
+import type { GuestLayers, LayerFormat } from './disk-layers.ts';
 import type { DiskMirror, TargetFiles } from './disk-mirror.ts';
 import type { GuestDevices } from './guest-devices.ts';
 import type {
@@ -52,6 +53,9 @@ export interface GuestLaunch {
   readonly boot: string;
   /** In the order in which the guest sees them. */
   readonly disks: readonly GuestDisk[];
+  /** By the name of a disk of the store that has any, its qcow2 layers from the bottom up. They are not in `disks`, and
+   * not in `Guest.disks`. The guest writes to the last one. */
+  readonly layers?: Readonly<Record<string, readonly ServedDisk[]>>;
   /** Names of disks that the guest is started without, and may get while it runs. */
   readonly absentDisks: readonly string[];
   /** Names of all the VM's disks in the order of its definition, absent ones included, the CD-ROM not. Absent: `disks`,
@@ -177,6 +181,8 @@ export interface Guest {
   readonly mirror?: DiskMirror;
   /** Absent: it has no port for a guest agent. */
   readonly freezer?: GuestFreezer | undefined;
+  /** Absent: it can have no snapshots. */
+  readonly layers?: GuestLayers | undefined;
   /** Absent: its limits and network cards change only at a start. */
   readonly devices?: GuestDevices | undefined;
   /** Absent: no disk can be added to it or removed. */
@@ -193,6 +199,8 @@ export interface GuestDriver {
   readonly accelerator: string;
   /** Absent: no disk can be moved to a path. */
   readonly targetFiles?: TargetFiles;
+  /** Absent: its guests can have no snapshots. */
+  readonly layerFormat?: LayerFormat;
   /** Returns why no guest can use what is at this path on this machine now, or null if no reason is known. Never waits
    * long, even if the storage does not answer. */
   pathProblem(path: string): Promise<string | null>;

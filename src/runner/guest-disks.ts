@@ -1,6 +1,7 @@
 // Opens a VM's disks for its guest, hot-plugs those that it lacks, and kills the guest if one of them loses acknowledged writes.
 
 import type { HoldfastError } from '../model/errors.ts';
+import { deviceDisks } from '../model/snapshots/chain.ts';
 import { diskMovesKey, movedAt, readMoveState } from '../model/storage/disk-move.ts';
 import type { RbdDisk } from '../model/vm/rbd-disk.ts';
 import {
@@ -101,7 +102,8 @@ export class GuestDisks {
     const view = this.#context.storage.vm(vm);
     const attached = guest?.disks ?? null;
     if (view === null || attached === null) return [...(view?.detached ?? [])];
-    return view.spec.disks.map((disk) => disk.name).filter((name) => !attached.includes(name));
+    const names = deviceDisks(view.spec.disks).map((disk) => disk.name);
+    return names.filter((name) => !attached.includes(name));
   }
 
   /** Plugs one of the VM's disks in, and returns whether the guest has it. Rejects like `Guest.attachDisk`. */

@@ -12,7 +12,16 @@ import { failures } from './policy.ts';
 export interface DiskEntry {
   readonly vm: string;
   readonly disk: string;
-  readonly kind: 'disk' | 'cdrom' | 'efivars' | 'tpm' | 'path' | 'rbd';
+  readonly kind:
+    | 'disk'
+    | 'cdrom'
+    | 'efivars'
+    | 'tpm'
+    | 'layer'
+    | 'saved'
+    | 'memory'
+    | 'path'
+    | 'rbd';
   readonly sizeBytes: number | null;
   readonly policy: ObjectReply['policy'] | null;
   readonly required: boolean;

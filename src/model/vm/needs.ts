@@ -1,5 +1,6 @@
 // The features that a host must know to run a VM, as its record lists them in `needs`.
 
+import { snapshotsNeed } from '../snapshots/snapshot.ts';
 import { rbdNeed } from '../storage/storage.ts';
 import { firmwareNeed, isFirmwareState } from './firmware.ts';
 import { guestDevicesNeed } from './machine-settings.ts';
@@ -13,5 +14,6 @@ export function needsOf(spec: VmSpec): string[] {
     ...(spec.disks.some(isScratch) ? [scratchNeed] : []),
     ...(spec.template === true ? [templateNeed] : []),
     ...(usesGuestDevices(spec) ? [guestDevicesNeed] : []),
+    ...(spec.snapshots === undefined ? [] : [snapshotsNeed]),
   ];
 }

@@ -4,6 +4,7 @@ import type { ObjectId } from '../ids.ts';
 import { limits } from '../limits.ts';
 import type { StoragePolicy } from '../policy.ts';
 import type { NamespaceRecord } from '../record.ts';
+import type { Snapshot, SnapshotMedia, SnapshotPart } from '../snapshots/snapshot.ts';
 import type { ImagesByStorage } from '../storage/problem.ts';
 import type { Requirements } from './capabilities.ts';
 import type { CloudInit } from './cloud-init.ts';
@@ -21,15 +22,15 @@ import type { TemplateMark } from './template.ts';
 export type Boot = string;
 
 /** A disk object of the store. */
-export interface ObjectDisk extends DiskSettings {
+export interface ObjectDisk extends DiskSettings, SnapshotPart {
   readonly name: string;
   readonly sizeBytes: number;
   readonly policy: StoragePolicy;
   /** False: the VM is accessible, and can be started, without this disk. */
   readonly required?: boolean;
   /** The object holds an ISO image, which the guest sees read-only in a CD-ROM drive, or the state of the firmware
-   * or the TPM. */
-  readonly media?: 'cdrom' | FirmwareMedia;
+   * or the TPM, or a part of a snapshot. */
+  readonly media?: 'cdrom' | FirmwareMedia | SnapshotMedia;
   /** It has one replica, is not required, and is replaced by an empty one at each start. From feature level 2 on. */
   readonly scratch?: true;
   /** The drive is empty. The image stays in the store. */
@@ -199,6 +200,8 @@ export interface VmSpec extends HaRules, MachineSettings, VmLabels, TemplateMark
   readonly version?: number;
   /** From feature level 2 on, if the VM was created with an idempotency key. */
   readonly idempotency?: Idempotency;
+  /** The oldest first; absent if there is none. From feature level 2 on. */
+  readonly snapshots?: readonly VmSnapshot[];
 }
 
 /** Digests of a client's idempotency key, and of the request that it came with. */
@@ -218,7 +221,9 @@ export const startFields = [
   'tpm',
 ] as const;
 
-/** The guest's hard disks: neither images in a drive, nor the state of the firmware or the TPM. */
+export type VmSnapshot = Snapshot<Pick<VmSpec, (typeof startFields)[number]>>;
+
+/** The guest's hard disks: no images in a drive, no state of the firmware or the TPM, and no parts of snapshots. */
 export function hardDisks(disks: readonly DiskSpec[]): DiskSpec[] {
   return disks.filter((disk) => !('media' in disk));
 }

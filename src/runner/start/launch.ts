@@ -1,5 +1,7 @@
 // Turns a VM's specification and its open disks into what the guest driver starts.
 
+import { HoldfastError } from '../../model/errors.ts';
+import { deviceDisks, layersOf } from '../../model/snapshots/chain.ts';
 import { attachmentsByDisk, limitsByDisk } from '../../model/vm/disk-settings.ts';
 import { uefiBuildOf } from '../../model/vm/firmware.ts';
 import { machineSettingsOf } from '../../model/vm/machine-settings.ts';
@@ -18,12 +20,13 @@ export function launchOf(
   const uefi = uefiBuildOf(spec);
   return {
     ...{ name, cpus, memoryBytes, boot },
-    disks: spec.disks.flatMap((disk): readonly GuestDisk[] => {
+    disks: deviceDisks(spec.disks).flatMap((disk): readonly GuestDisk[] => {
       if (isRbdDisk(disk)) {
         return [{ name: disk.name, image: disk.image, ceph: storages.access(disk.storage) }];
       }
       return isPathDisk(disk) ? [disk] : opened.disks.filter((one) => one.name === disk.name);
     }),
+    ...servedLayers(spec, opened),
     absentDisks: opened.missing.map((one) => one.name),
     diskOrder: hardDisks(spec.disks).map((disk) => disk.name),
     ...(cdrom === null ? {} : { cdrom: { disk: cdrom.name, ejected: cdrom.ejected === true } }),
@@ -35,6 +38,18 @@ export function launchOf(
     ...(bootOrder === undefined ? {} : { bootOrder }),
     ...settingsOf(spec),
   };
+}
+
+function servedLayers(spec: VmSpec, opened: Pick<OpenDisks, 'disks'>): Pick<GuestLaunch, 'layers'> {
+  const served = ({ name }: { readonly name: string }) => {
+    const found = opened.disks.find((one) => one.name === name);
+    if (found === undefined) throw new HoldfastError('inaccessible', `layer ${name} is not open`);
+    return { name, socket: found.socket };
+  };
+  const chains = hardDisks(spec.disks)
+    .map(({ name }) => [name, layersOf(spec, name).map(served)] as const)
+    .filter(([, layers]) => layers.length > 0);
+  return chains.length === 0 ? {} : { layers: Object.fromEntries(chains) };
 }
 
 /** Leaves out what is empty. */

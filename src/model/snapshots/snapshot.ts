@@ -1,0 +1,57 @@
+// A VM's snapshots, which form a line. Its definition lists them, and their storage is among its disk objects. See
+// docs/internals/protocols/snapshots.md.
+
+import type { DiskAttachment } from '../vm/disk-settings.ts';
+
+/** The entry in a record's `needs`. */
+export const snapshotsNeed = 'snapshots';
+
+export const maxSnapshots = 8;
+
+/** Only a `ready` snapshot may be read or reverted to. Whoever holds the VM's lock ends the other states: it removes a
+ * snapshot whose creation was interrupted, and completes a revert or a removal. */
+export const snapshotStates = ['creating', 'ready', 'reverting', 'removing'] as const;
+export type SnapshotState = (typeof snapshotStates)[number];
+
+export interface Snapshot<Settings> {
+  /** Greater than that of any earlier snapshot of the VM, also of a removed one. */
+  readonly id: number;
+  readonly name: string;
+  readonly state: SnapshotState;
+  /** Wall-clock time. */
+  readonly createdAtMs: number;
+  readonly description?: string;
+  /** `frozen`: the guest agent had frozen the file systems. `running`: as after a power cut. */
+  readonly guest: 'off' | 'running' | 'frozen';
+  /** The hardware that the VM had. */
+  readonly settings: Settings;
+  /** Of the disks that did not have the default one. */
+  readonly attachments?: Readonly<Record<string, DiskAttachment>>;
+  /** The guest's memory is in the snapshot's object with the media `memory`. */
+  readonly hasMemory?: true;
+}
+
+/** Disk objects that the guest does not see as disks. `layer`: a qcow2 overlay with what was written to a disk since a
+ * snapshot. `saved`: a snapshot's copy of `efivars` or `tpm`. `memory`: a checkpoint of the guest's memory. */
+export const snapshotMedia = ['layer', 'saved', 'memory'] as const;
+export type SnapshotMedia = (typeof snapshotMedia)[number];
+
+/** The fields of a disk object with one of `snapshotMedia`. */
+export interface SnapshotPart {
+  /** The id of the snapshot that it is deleted with. */
+  readonly snapshot?: number;
+  /** The disk that it is a layer or a copy of. */
+  readonly of?: string;
+  /** The layer has left its chain, because the one below has all its data. It is served until the guest has closed it. */
+  readonly merged?: true;
+}
+
+/** The name of a snapshot's object: `of` is a disk, `efivars`, `tpm` or `memory`. */
+export function partName(of: string, snapshot: number): string {
+  return `${of}-s${snapshot}`;
+}
+
+/** The name that a snapshot has in each of the VM's RBD images. */
+export function rbdSnapshotName(vm: string, snapshot: number): string {
+  return `holdfast-${vm}-s${snapshot}`;
+}

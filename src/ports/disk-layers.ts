@@ -1,0 +1,77 @@
+// The hypervisor's part of snapshots. See docs/internals/protocols/snapshots.md.
+
+/** A disk object at the NBD socket of this host. Its export has the same name. */
+export interface ServedObject {
+  readonly name: string;
+  readonly socket: string;
+}
+
+export interface MergeProgress {
+  readonly copiedBytes: number;
+  readonly totalBytes: number;
+  /** What is below the layer has caught up. If the layer is the top one, both get each write of the guest. */
+  readonly isReady: boolean;
+}
+
+/** `hold`: from `prepare` or `hold` until `release`. `merge`: from `startMerge` until `settleMerge`. */
+export type LayerWork =
+  | { readonly kind: 'hold' }
+  | { readonly kind: 'merge'; readonly disk: string; readonly layer: string };
+
+/** The layers of a running guest. It does one `LayerWork` at a time, which outlives the daemon. No call lifts a pause by
+ * the guard, and no `Guest.resume` starts processors that are held. */
+export interface GuestLayers {
+  /** Known without asking the guest's process, also if an earlier daemon began it. */
+  readonly unsettled: LayerWork | null;
+  /** By disk, the names of the layers that the guest reads through now, from the bottom up. A disk without layers may be
+   * left out. */
+  chains(): Promise<Readonly<Record<string, readonly string[]>>>;
+  /** Gives an adopted guest the sockets that a new daemon has created for the layers in the VM's record. The guest need
+   * not have all of them. */
+  reconnect(layers: readonly ServedObject[]): Promise<void>;
+
+  /** Opens an empty layer for each of these disks (there may be none), without using it yet. `release` must follow, also
+   * if this rejects. */
+  prepare(layers: Readonly<Record<string, ServedObject>>): Promise<void>;
+  /** Stops the guest's processors. When this resolves no request is in flight, and every disk is flushed, including RBD
+   * images, `efivars` and `tpm`. Nothing is written to them until `release`. */
+  hold(): Promise<void>;
+  /** During the hold: puts all prepared layers on top of their disks, or none. What is below them is not written again,
+   * except by a merge. */
+  switchOver(): Promise<void>;
+  /** Lets the processors run, and closes the prepared layers that are on no disk. May be repeated. */
+  release(): Promise<void>;
+
+  /** Begins to copy the layer's data into the element below it. The layer stays in the chain, and keeps getting the
+   * guest's writes, until `settleMerge`. That must follow, also if this rejects. */
+  startMerge(disk: string, layer: string): Promise<void>;
+  /** Rejects with `guest-failed` if the merge has failed. */
+  mergeProgress(): Promise<MergeProgress>;
+  /** When this resolves, the disk has the same flushed content without the layer as with it, and that stays so until
+   * `settleMerge`. For the top layer this stops the guest's processors. */
+  holdMerge(): Promise<void>;
+  /** `merged` (only after `holdMerge`): takes the layer out of the chain and closes it. `kept`: cancels the merge. Then
+   * it lets the processors run. May be repeated. Rejects with `conflict` if the guest cannot get that chain; it must
+   * then be killed. The layer is served until this has resolved. */
+  settleMerge(outcome: 'merged' | 'kept'): Promise<void>;
+}
+
+export interface OfflineMerge {
+  /** The raw base first. The last one is merged into the one before it, and nothing else is written. */
+  readonly chain: readonly ServedObject[];
+  /** The size of the disk. */
+  readonly sizeBytes: number;
+  readonly onProgress: (copiedBytes: number, totalBytes: number) => void;
+  /** Polled at least twice a second. Once it is true, the merge ends and rejects. */
+  readonly isCancelled: () => boolean;
+}
+
+/** Layers apart from any guest. */
+export interface LayerFormat {
+  /** The size of the object that holds a layer of a disk of this size, even if all of it is written. */
+  objectBytes(diskBytes: number): number;
+  /** Written at offset 0 of an object that reads as zeros, this makes it an empty layer. A multiple of 4 KiB. */
+  emptyHeader(diskBytes: number): Uint8Array;
+  /** For a VM that is off. Resolves when the result is flushed, and settles only when it no longer uses the sockets. */
+  merge(request: OfflineMerge): Promise<void>;
+}
