@@ -175,6 +175,9 @@ export interface Guest {
   machineState?(): Promise<MachineState>;
   /** Begins to send the guest to another host, while it runs. */
   migrate?(request: OutgoingRequest): Promise<OutgoingMigration>;
+  /** Like `migrate`, into an empty object of `checkpointBytes`. It always converges: a guest that changes its memory too
+   * fast is stopped early. The object describes the guest's machine too, and is complete after `finish`. */
+  saveMemory?(to: ServedDisk): Promise<OutgoingMigration>;
   /** Absent: it sees a new size only at its next start. */
   readonly diskSizes?: GuestDiskSizes;
   /** Absent: its disks cannot be moved. */
@@ -213,6 +216,9 @@ export interface GuestDriver {
   start(launch: GuestLaunch): Promise<Guest>;
   /** Like `start`, for a guest that waits for its state from another host. The launch has the source's epoch. */
   startIncoming?(launch: GuestLaunch, request: IncomingRequest): Promise<Guest>;
+  /** Like `startIncoming`, for a guest that loads what `saveMemory` has written. It gets the machine that was saved, and
+   * those of the launch's disks that it had. It writes to none of them until it is activated. */
+  startFromCheckpoint?(launch: GuestLaunch, from: ServedDisk): Promise<Guest>;
   /** Returns the guests that an earlier daemon left under their guards. Those that were never activated or begun are
    * killed instead, and an outgoing migration is ended as by `abort`. */
   recover(): Promise<Guest[]>;

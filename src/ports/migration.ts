@@ -35,10 +35,17 @@ export interface OutgoingMigration {
   abort(): Promise<void>;
 }
 
+export interface LoadProgress {
+  readonly loadedBytes: number;
+  readonly totalBytes: number;
+}
+
 /** The target's side. Until `activate` the guest's processors have never run here, and it sends nothing on its network
  * cards. The guard's deadline then only limits how long the process may receive. */
 export interface IncomingMigration {
   readonly endpoint: StreamEndpoint;
+  /** Only for a guest that loads a checkpoint. */
+  progress?(): LoadProgress;
   /** Resolves when the whole state has arrived and is loaded. Rejects with `guest-failed`. */
   received(): Promise<void>;
   /** Makes it the VM's guest under this epoch. It replaces the guard's deadline, even by an earlier one, and records the

@@ -8,15 +8,16 @@ import { availableParallelism, totalmem } from 'node:os';
 import { resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { asHoldfastError, HoldfastError } from '../model/errors.ts';
-import { epoch, type VmId, vmId } from '../model/ids.ts';
+import { epoch, type HostId, type VmId, vmId } from '../model/ids.ts';
 import { roundSize } from '../model/quantities.ts';
 import type { HostCapabilities } from '../model/vm/capabilities.ts';
 import { type PathDisk, unusableText } from '../model/vm/path-disk.ts';
 import { bootId } from '../platform/linux/boot-id.ts';
 import { type Clock, pause } from '../ports/clock.ts';
-import type { Guest, GuestDriver, GuestLaunch } from '../ports/guests.ts';
+import type { Guest, GuestDriver, GuestLaunch, ServedDisk } from '../ports/guests.ts';
 import type { Log } from '../ports/log.ts';
-import type { IncomingRequest } from '../ports/migration.ts';
+import type { IncomingRequest, MachineState } from '../ports/migration.ts';
+import { CheckpointReader } from './checkpoint/checkpoint-object.ts';
 import type { BootImage } from './command-line.ts';
 import { firmwareGuardOptions } from './devices/firmware.ts';
 import { nicRefusal } from './devices/nic-problems.ts';
@@ -73,6 +74,7 @@ export interface GuestDriverOptions {
 export type QemuDriverOptions = GuestDriverOptions & QemuMachineOptions;
 
 const guardTimeoutMs = 10_000;
+const checkpointTimeoutMs = 20_000;
 const endAgainMs = 1000;
 /** Time limits when the daemon starts: for a guard to answer, and for a guest that must go to end. All other guests
  * wait for this, because their leases are not renewed before it is over. */
@@ -175,13 +177,29 @@ class QemuDriver implements GuestDriver {
     return null;
   }
 
-  async startIncoming(launch: GuestLaunch, request: IncomingRequest): Promise<Guest> {
+  startIncoming(launch: GuestLaunch, { source, machine }: IncomingRequest): Promise<Guest> {
+    return this.#receive(launch, source, machine);
+  }
+
+  async startFromCheckpoint(launch: GuestLaunch, from: ServedDisk): Promise<Guest> {
+    const reader = await CheckpointReader.open(from, this.#clock, checkpointTimeoutMs);
+    return this.#receive(launch, reader, reader.machine).catch((error: unknown) => {
+      reader.close();
+      throw error;
+    });
+  }
+
+  async #receive(
+    launch: GuestLaunch,
+    source: HostId | CheckpointReader,
+    state: MachineState,
+  ): Promise<Guest> {
     const { host } = this.#options;
     const here = { host, accelerator: this.accelerator };
-    const machine = readMachineState(request.machine, launch.name, here);
+    const machine = readMachineState(state, launch.name, here);
     const guest = await this.start(incomingLaunch(launch, machine, host));
     try {
-      await guest.receive(request.source, machine);
+      await guest.receive(source, machine);
     } catch (error) {
       await this.#undo(guest);
       throw asHoldfastError(error, 'guest-failed');

@@ -24,6 +24,7 @@ import type {
 } from '../../ports/migration.ts';
 import { GuestAgent } from '../agent/guest-agent.ts';
 import { HeartbeatReader } from '../agent/heartbeat.ts';
+import type { CheckpointReader } from '../checkpoint/checkpoint-object.ts';
 import { LiveDisks } from '../devices/live/live-disks.ts';
 import { LiveDevices } from '../devices/live-devices.ts';
 import type { GuestMachine } from '../guest-machine.ts';
@@ -219,11 +220,11 @@ export class QemuGuest implements Guest {
     );
   }
 
-  /** For a guest that was started to receive a migration: admits the source's stream. */
-  async receive(source: HostId, machine: RunningMachine): Promise<void> {
-    await this.#migration.receive(source, machine);
+  /** For a guest that was started to receive a migration: admits the source's stream, or loads the checkpoint. */
+  async receive(source: HostId | CheckpointReader, machine: RunningMachine): Promise<void> {
     // Otherwise the guest would find its port disconnected when it arrives.
     this.#heartbeat.start();
+    await this.#migration.receive(source, machine);
   }
 
   machineState(): Promise<MachineState> {
@@ -232,6 +233,10 @@ export class QemuGuest implements Guest {
 
   migrate(request: OutgoingRequest): Promise<OutgoingMigration> {
     return this.#migration.send(request);
+  }
+
+  saveMemory(to: ServedDisk): Promise<OutgoingMigration> {
+    return this.#migration.save(to);
   }
 
   async usage(): Promise<GuestUsage | null> {

@@ -2,10 +2,13 @@
 // time. The phase is in the launch record before QEMU is told, so that a later daemon knows that the guest's processors
 // may have stopped. They are started only while the guard lets the guest run, so never without a lease.
 
+import type { Duplex } from 'node:stream';
 import { isDeepStrictEqual } from 'node:util';
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import type { Epoch, HostId } from '../../model/ids.ts';
+import type { MigrationLimits } from '../../model/operations/migration.ts';
 import { type Clock, pause } from '../../ports/clock.ts';
+import type { ServedDisk } from '../../ports/guests.ts';
 import type { Log } from '../../ports/log.ts';
 import type {
   IncomingMigration,
@@ -13,6 +16,8 @@ import type {
   OutgoingMigration,
   OutgoingRequest,
 } from '../../ports/migration.ts';
+import { type CheckpointReader, CheckpointWriter } from '../checkpoint/checkpoint-object.ts';
+import { NbdClient } from '../checkpoint/nbd-client.ts';
 import { drivesOf } from '../devices/cdrom.ts';
 import type { LaunchChange } from '../guest/launch-file.ts';
 import type { GuestMachine } from '../guest-machine.ts';
@@ -128,18 +133,42 @@ export class GuestMigration {
     return toMachineState(this.#described);
   }
 
-  async send(request: OutgoingRequest): Promise<OutgoingMigration> {
+  send(request: OutgoingRequest): Promise<OutgoingMigration> {
+    return this.#send(() => this.#streams().open(request.target, request.endpoint), request);
+  }
+
+  /** Sends the guest into a checkpoint object. Once the stream is as long as the guest's memory, the processors are
+   * stopped, so it ends before it is twice as long. */
+  async save(to: ServedDisk): Promise<OutgoingMigration> {
+    const machine = await this.machineState();
+    let stopAtBytes = this.#options.record()?.memoryBytes ?? 0;
+    const writer = new CheckpointWriter(await NbdClient.open(to), machine, (streamBytes) => {
+      const qmp = this.#connectedQmp();
+      if (streamBytes < stopAtBytes || writer.destroyed || qmp === null) return;
+      stopAtBytes = Number.POSITIVE_INFINITY;
+      qmp.execute('stop').catch(() => undefined); // if it fails, the object becomes full
+    });
+    const sent = await this.#send(async () => writer, { autoConverge: false }).catch(
+      (error: unknown) => {
+        writer.destroy();
+        throw error;
+      },
+    );
+    return { ...sent, finish: () => Promise.all([sent.finish(), writer.saved]).then(() => {}) };
+  }
+
+  async #send(open: () => Promise<Duplex>, limits: MigrationLimits): Promise<OutgoingMigration> {
     const { vm, files, record, save, qmp, betweenChanges } = this.#options;
     if (this.isActive) throw new HoldfastError('conflict', `VM ${vm} is being migrated already`);
     const status = this.#newStatus();
     const abort = (): Promise<void> => this.#abort(status);
     try {
       await betweenChanges(() => this.#assertUnchanged());
-      const stream = await this.#streams().open(request.target, request.endpoint);
+      const stream = await open();
       const transfer = new OutgoingTransfer(status, stream);
       this.#transfer = transfer;
       await save({ migration: 'stopped' });
-      await transfer.begin(qmp(), { socket: files.sendSocket, jail: record()?.jail }, request);
+      await transfer.begin(qmp(), { socket: files.sendSocket, jail: record()?.jail }, limits);
     } catch (error) {
       await abort();
       throw asHoldfastError(error, 'guest-failed');
@@ -159,21 +188,27 @@ export class GuestMigration {
   }
 
   /** For a guest that was started to receive this machine. Rejects if it turns out to be a different one. */
-  async receive(source: HostId, machine: RunningMachine): Promise<void> {
+  async receive(source: HostId | CheckpointReader, machine: RunningMachine): Promise<void> {
     const { vm, host, files, qmp } = this.#options;
     const { facts } = await this.#describe();
     const wanted = machine.facts?.hostProcessor;
     if (wanted !== facts?.hostProcessor) {
-      const why = `its CPU model is host, and the processors of ${source} and ${host} differ`;
+      const former = typeof source === 'string' ? source : 'its former host';
+      const why = `its CPU model is host, and the processors of ${former} and ${host} differ`;
       throw cannotReceive(vm, host, why);
     }
     // Disk images stay untouched until the processors start: the source may still take the guest back.
     await setCapabilities(qmp(), { events: true, 'late-block-activate': true });
     const status = this.#newStatus();
-    const transfer = new IncomingTransfer(this.#streams(), source, files.receiveSocket);
+    const transfer = new IncomingTransfer((onStream) => {
+      if (typeof source === 'string') return this.#streams().expect(source, onStream);
+      onStream(source.stream().on('error', ({ message }) => status.fail(message)));
+      return { endpoint: null, cancel() {} };
+    }, files.receiveSocket);
     this.#transfer = transfer;
     this.#incoming = {
       endpoint: transfer.endpoint,
+      ...(typeof source !== 'string' && { progress: () => source.progress() }),
       received: () => status.until('completed'),
       activate: (epoch, deadlineMs) => this.#activate(status, machine, epoch, deadlineMs),
     };

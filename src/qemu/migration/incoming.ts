@@ -1,18 +1,17 @@
 // The target's side of a migration: relays the one admitted stream to the Unix socket at which QEMU waits.
 
 import { connect, type Socket } from 'node:net';
-import type { Duplex } from 'node:stream';
-import type { HostId } from '../../model/ids.ts';
+import type { Readable } from 'node:stream';
 import type { StreamEndpoint } from '../../ports/migration.ts';
-import type { ExpectedStream, MigrationStreams } from './streams.ts';
+import type { ExpectedStream } from './streams.ts';
 
 export class IncomingTransfer {
   readonly #expected: ExpectedStream;
-  #stream: Duplex | null = null;
+  #stream: Readable | null = null;
   #local: Socket | null = null;
 
-  constructor(streams: MigrationStreams, source: HostId, socket: string) {
-    this.#expected = streams.expect(source, (stream) => this.#relay(stream, socket));
+  constructor(expect: (onStream: (stream: Readable) => void) => ExpectedStream, socket: string) {
+    this.#expected = expect((stream) => this.#relay(stream, socket));
   }
 
   get endpoint(): StreamEndpoint {
@@ -26,7 +25,7 @@ export class IncomingTransfer {
   }
 
   /** QEMU decides whether the stream was complete: if it ends early, QEMU exits. */
-  #relay(stream: Duplex, socket: string): void {
+  #relay(stream: Readable, socket: string): void {
     const local = connect(socket);
     this.#stream = stream;
     this.#local = local;

@@ -198,6 +198,7 @@ export class Machine {
     this.#clock = new MachineClock(world.time, drift);
     this.#hypervisor = new Hypervisor(this, {
       time: world.time,
+      streams: this.streams,
       surroundings: (launch) => this.#guestSurroundings(launch),
       machine: (name) => world.machine(name),
       isLinked: (target) => world.areLinked('storage', this.name, target),

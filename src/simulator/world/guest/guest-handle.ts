@@ -25,6 +25,7 @@ import type { VirtualGuest } from './guest.ts';
 interface Streams {
   readonly receiver?: IncomingMigration;
   send(guest: VirtualGuest, request: OutgoingRequest): OutgoingMigration;
+  save(to: ServedDisk): OutgoingMigration;
 }
 
 export class GuestHandle implements Guest {
@@ -39,7 +40,7 @@ export class GuestHandle implements Guest {
     this.#guest = guest;
     this.#daemon = daemon;
     this.foundDeadlineMs = guest.deadlineMs;
-    this.wasMigrating = !guest.isIncoming && guest.isSwitching;
+    this.wasMigrating = !guest.isIncoming && (guest.isSwitching || guest.isSaving);
   }
 
   get vm() {
@@ -146,6 +147,10 @@ export class GuestHandle implements Guest {
 
   async migrate(request: OutgoingRequest): Promise<OutgoingMigration> {
     return this.#daemon.isAlive ? this.#streams.send(this.#guest, request) : new Promise(() => {});
+  }
+
+  async saveMemory(to: ServedDisk): Promise<OutgoingMigration> {
+    return this.#daemon.isAlive ? this.#streams.save(to) : new Promise(() => {});
   }
 
   handle(onEvent: (event: GuestEvent) => void): void {

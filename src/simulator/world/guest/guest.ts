@@ -51,6 +51,8 @@ export class VirtualGuest implements DiskWriter {
   readonly hasMigratedIn: boolean;
   /** Its processors have never run here. It is no instance of the VM, and no observer is told of it. */
   #isIncoming: boolean;
+  /** Its memory is being written to a checkpoint. */
+  isSaving = false;
   /** How fast it changes its memory; a test may raise that. */
   dirtyBytesPerSecond = 256 * 1024;
   readonly #with: GuestSurroundings;

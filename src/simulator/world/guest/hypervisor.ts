@@ -4,16 +4,19 @@
 import { HoldfastError } from '../../../model/errors.ts';
 import type { HostId, VmId } from '../../../model/ids.ts';
 import type { HostCapabilities } from '../../../model/vm/capabilities.ts';
-import type { Guest, GuestDriver, GuestLaunch } from '../../../ports/guests.ts';
+import type { Guest, GuestDriver, GuestLaunch, ServedDisk } from '../../../ports/guests.ts';
 import type { IncomingRequest, OutgoingRequest } from '../../../ports/migration.ts';
 import type { Process } from '../process.ts';
+import type { LocalStreams } from '../streams.ts';
 import type { VirtualTime } from '../time.ts';
+import { CheckpointSaver, loadMs, readCheckpoint } from './checkpoint.ts';
 import { type GuestSurroundings, VirtualGuest } from './guest.ts';
 import { GuestHandle } from './guest-handle.ts';
 import { StreamReceiver, StreamSender } from './migration.ts';
 
 /** The part of `Machine` that the driver reads. Tests change it at any time. */
 interface GuestHost {
+  readonly name: HostId;
   readonly guests: Map<VmId, VirtualGuest>;
   readonly incoming: Map<VirtualGuest, StreamReceiver | null>;
   readonly cpus: number;
@@ -30,6 +33,7 @@ interface GuestHost {
 
 interface HypervisorWorld {
   readonly time: VirtualTime;
+  readonly streams: LocalStreams;
   surroundings(launch: GuestLaunch): GuestSurroundings;
   machine(name: string): GuestHost;
   isLinked(target: HostId): boolean;
@@ -61,7 +65,12 @@ export class Hypervisor {
         this.killIncoming();
         for (const guest of [...host.guests.values()]) if (guest.isHeld) guest.kill();
         const handles = [...host.guests.values()].map((guest) => this.#handle(guest, daemon));
-        for (const guest of host.guests.values()) guest.continueProcessors();
+        for (const guest of host.guests.values()) {
+          // Its checkpoint may be committed, so it continues only at its next `resume`.
+          if (guest.isSaving) guest.pause();
+          guest.isSaving = false;
+          guest.continueProcessors();
+        }
         return handles;
       },
       bootProblem: async () => host.bootProblem,
@@ -72,11 +81,23 @@ export class Hypervisor {
       },
       start: (launch) => this.#start(launch, null, daemon),
       startIncoming: (launch, request) => this.#start(launch, request, daemon),
+      startFromCheckpoint: (launch, from) => this.#load(launch, from, daemon),
     };
   }
 
   killIncoming(): void {
     for (const guest of this.#host.incoming.keys()) guest.kill();
+  }
+
+  async #load(launch: GuestLaunch, from: ServedDisk, daemon: Process): Promise<Guest> {
+    const { time, streams } = this.#world;
+    const saved = await readCheckpoint({ time, streams, daemon }, from);
+    const disks = launch.disks.filter(({ name }) => saved.disks.includes(name));
+    const request = { source: this.#host.name, machine: saved.hardware };
+    const handle = await this.#start({ ...launch, disks }, request, daemon);
+    const receiver = [...this.#host.incoming].find(([{ vm }]) => vm === launch.vm)?.[1];
+    time.after(loadMs(launch.memoryBytes), () => receiver?.load(saved.memory), daemon);
+    return handle;
   }
 
   #start(launch: GuestLaunch, request: IncomingRequest | null, daemon: Process): Promise<Guest> {
@@ -152,7 +173,9 @@ export class Hypervisor {
       );
     };
     const receiver = this.#host.incoming.get(guest) ?? undefined;
-    return new GuestHandle(guest, daemon, receiver === undefined ? { send } : { send, receiver });
+    const { time, streams } = world;
+    const save = (to: ServedDisk) => new CheckpointSaver({ time, streams, daemon }, guest, to);
+    return new GuestHandle(guest, daemon, { send, save, ...(receiver && { receiver }) });
   }
 }
 

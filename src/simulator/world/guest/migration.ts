@@ -24,7 +24,7 @@ const giveUpMs = 5000;
 const never = <T>() => new Promise<T>(() => {});
 
 /** A result that reaches a daemon only while it runs. */
-class Signal {
+export class Signal {
   readonly promise: Promise<void>;
   settle: (error?: HoldfastError) => void = () => {};
 
