@@ -83,9 +83,19 @@ export interface OpenImage {
   grow(sizeBytes: number): Promise<void>;
   /** The parts of the range that may hold data, in ascending order. The rest reads as zeros. */
   allocated(offset: number, length: number): Promise<{ offset: number; length: number }[]>;
+  /** Takes an RBD snapshot. It has the writes that any client had flushed before the call, and none that a client begins
+   * after it. It takes up to a second, for a new osdmap. */
+  createSnapshot(name: string): Promise<void>;
+  /** Gives the image the content of its snapshot, object by object. It may be repeated. Nobody else may use the image. */
+  rollBack(snapshot: string): Promise<void>;
   /** Flushes first. */
   close(): Promise<void>;
 }
+
+/** With `snapshot`, it rejects with `unknown-object` if the image has no such RBD snapshot. */
+export type OpenImageOptions =
+  | { readonly readOnly: boolean; readonly snapshot?: undefined }
+  | { readonly readOnly: true; readonly snapshot: string };
 
 export interface StorageCheck {
   readonly fsid: string;
@@ -111,7 +121,9 @@ export interface ImageProvider extends DiskProvider {
   setMetadata(image: string, values: Readonly<Record<string, string | null>>): Promise<void>;
   /** The names of all images of the pool. */
   list(): Promise<string[]>;
-  open(image: string, options: { readonly readOnly: boolean }): Promise<OpenImage>;
+  open(image: string, options: OpenImageOptions): Promise<OpenImage>;
+  /** Resolves if there is no such image or snapshot. Rejects with `conflict` if it is protected. */
+  removeSnapshot(image: string, name: string): Promise<void>;
   /** Tries what Holdfast will do with the key, and leaves nothing behind. Rejects if it cannot connect or has no pool. */
   check(): Promise<StorageCheck>;
   usage(): Promise<PoolUsage>;

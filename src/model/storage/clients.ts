@@ -17,6 +17,8 @@ export type CephClient = {
   /** Absent: its process may be alive, and may write. `killed`: its process is gone, but its last writes may still be on
    * their way. `idle`: it has no write in flight, and never sends another. */
   readonly state?: 'killed' | 'idle';
+  /** A daemon creates or restores a snapshot through it. It never has a `state`: the end of a guest says nothing of it. */
+  readonly use?: 'snapshot';
 };
 
 export function readClients(value: JsonValue | undefined): readonly CephClient[] {

@@ -22,19 +22,26 @@ export interface Calls {
   clients(image: string): Promise<string[]>;
   getMetadata(image: string, prefix: string): Promise<Record<string, string>>;
   setMetadata(image: string, values: Readonly<Record<string, string | null>>): Promise<void>;
+  removeSnapshot(image: string, name: string): Promise<void>;
   list(): Promise<string[]>;
   usage(): Promise<PoolUsage>;
   check(): Promise<StorageCheck>;
   probe(timeoutMs: number): Promise<StorageProblem | null>;
   fence(request: FenceRequest): Promise<void>;
   /** The rest is for a worker that serves one open image. */
-  open(image: string, readOnly: boolean): Promise<{ sizeBytes: number; client: string }>;
+  open(
+    image: string,
+    readOnly: boolean,
+    snapshot: string | null,
+  ): Promise<{ sizeBytes: number; client: string }>;
   read(offset: number, length: number): Promise<Uint8Array>;
   write(offset: number, data: Uint8Array): Promise<void>;
   zero(offset: number, length: number): Promise<void>;
   flush(): Promise<void>;
   grow(sizeBytes: number): Promise<void>;
   allocated(offset: number, length: number): Promise<Extent[]>;
+  createSnapshot(name: string): Promise<void>;
+  rollBack(snapshot: string): Promise<void>;
   close(): Promise<void>;
 }
 

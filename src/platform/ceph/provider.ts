@@ -10,6 +10,7 @@ import type {
   ImageDescription,
   ImageProvider,
   OpenImage,
+  OpenImageOptions,
   PoolUsage,
   ProbeResult,
   StorageCheck,
@@ -30,6 +31,8 @@ const defaultTimeoutMs = 20_000;
  * an image takes a request for each of its objects. */
 const ioTimeouts = 6;
 const removalTimeouts = 90;
+/** A rollback copies data. One that is cut short begins again, so it must be able to end however large the image is. */
+const rollBackTimeouts = 4320;
 /** The worker's own answer has the better reason, so it gets this much longer. */
 const probeGraceMs = 500;
 
@@ -134,6 +137,10 @@ class RbdProvider implements ImageProvider {
     return this.#worker.call('setMetadata', [image, values], this.#timeoutMs);
   }
 
+  removeSnapshot(image: string, name: string): Promise<void> {
+    return this.#worker.call('removeSnapshot', [image, name], this.#timeoutMs);
+  }
+
   list(): Promise<string[]> {
     return this.#worker.call('list', [], this.#timeoutMs);
   }
@@ -146,7 +153,7 @@ class RbdProvider implements ImageProvider {
     return this.#worker.call('usage', [], this.#timeoutMs);
   }
 
-  async open(image: string, { readOnly }: { readonly readOnly: boolean }): Promise<OpenImage> {
+  async open(image: string, { readOnly, snapshot }: OpenImageOptions): Promise<OpenImage> {
     const timeoutMs = ioTimeouts * this.#timeoutMs;
     const worker = this.#newWorker(timeoutMs, false);
     if (this.#isClosed) worker.close();
@@ -156,7 +163,7 @@ class RbdProvider implements ImageProvider {
       this.#imageWorkers.delete(worker);
     };
     const opened = await worker
-      .call('open', [image, readOnly], this.#timeoutMs)
+      .call('open', [image, readOnly, snapshot ?? null], this.#timeoutMs)
       .catch((error: unknown) => {
         end();
         throw error;
@@ -170,6 +177,8 @@ class RbdProvider implements ImageProvider {
       flush: () => worker.call('flush', [], timeoutMs),
       grow: (sizeBytes) => worker.call('grow', [sizeBytes], timeoutMs),
       allocated: (offset, length) => worker.call('allocated', [offset, length], timeoutMs),
+      createSnapshot: (name) => worker.call('createSnapshot', [name], this.#timeoutMs),
+      rollBack: (name) => worker.call('rollBack', [name], rollBackTimeouts * this.#timeoutMs),
       close: () => (closed ??= worker.call('close', [], timeoutMs).finally(end)),
     };
   }

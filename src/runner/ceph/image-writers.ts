@@ -135,18 +135,25 @@ export class ImageWriters {
    * at the epoch. */
   async list(
     locked: LockedVm,
-    opened: readonly (Image & { readonly address: string })[],
+    opened: readonly (Image & Pick<CephClient, 'address' | 'use'>)[],
     fenced: readonly CephClient[] = [],
   ): Promise<void> {
     await this.assertOwner(locked, opened);
     const { vm, epoch } = locked;
     const host = this.#context.self;
-    const own = opened.map(({ storage, image, address }) => {
-      return { storage, image, address, host, epoch };
+    const own = opened.map(({ storage, image, address, use }) => {
+      return { storage, image, address, host, epoch, ...(use && { use }) };
     });
     const isReplaced = (client: CephClient) =>
       [...fenced, ...own].some((one) => isSameEntry(one, client));
     return this.#edit(vm, (clients) => [...clients.filter((it) => !isReplaced(it)), ...own], epoch);
+  }
+
+  /** Drops clients of this host that have closed their images with all requests answered. Never rejects. */
+  async closed(vm: VmId, addresses: readonly string[]): Promise<void> {
+    const isClosed = ({ host, address }: CephClient) =>
+      host === this.#context.self && addresses.includes(address);
+    await this.#tryEdit(vm, (clients) => clients.filter((it) => !isClosed(it)));
   }
 
   /** Notes that these clients of this host have ended, which spares or shortens their fence. Never rejects: without
@@ -157,7 +164,7 @@ export class ImageWriters {
     state: 'killed' | 'idle',
   ): Promise<void> {
     const isEnded = (client: CephClient) =>
-      client.host === this.#context.self && client.state === undefined && which(client);
+      client.host === this.#context.self && isLiveWriter(client) && which(client);
     await this.#tryEdit(vm, (clients) =>
       clients.map((it) => (isEnded(it) ? { ...it, state } : it)),
     );
@@ -172,7 +179,7 @@ export class ImageWriters {
     const { self, storages, log } = this.#context;
     const isOwn = (client: CephClient) => client.host === self && own.includes(client.address);
     const isLeft = (client: CephClient) =>
-      client.epoch < epoch && client.state === undefined && !own.includes(client.address);
+      client.epoch < epoch && isLiveWriter(client) && !own.includes(client.address);
     const left = this.listed(vm).filter(isLeft);
     const noted = this.#tryEdit(
       vm,
@@ -237,6 +244,10 @@ type Edit = (clients: readonly CephClient[]) => readonly CephClient[];
 
 /** The idle clients of this many migrations stay listed, because their watches may not have expired yet. */
 const keptMigrations = 2;
+
+function isLiveWriter({ state, use }: CephClient): boolean {
+  return state === undefined && use === undefined;
+}
 
 function isSameEntry(a: CephClient, b: CephClient): boolean {
   return a.address === b.address && a.host === b.host && a.epoch === b.epoch;

@@ -1,4 +1,4 @@
-// Reads and writes one open image, for import and export.
+// Reads and writes one open image, for import, export and snapshots.
 
 import { HoldfastError } from '../../../model/errors.ts';
 import type { Extent } from '../calls.ts';
@@ -20,8 +20,13 @@ export class ImageIo {
     this.sizeBytes = sizeBytes;
   }
 
-  static async open(connection: Connection, name: string, readOnly: boolean): Promise<ImageIo> {
-    const image = await openImage(connection, name, readOnly);
+  static async open(
+    connection: Connection,
+    name: string,
+    readOnly: boolean,
+    snapshot: string | null,
+  ): Promise<ImageIo> {
+    const image = await openImage(connection, name, readOnly, snapshot);
     return new ImageIo(image, name, await sizeOf(image));
   }
 
@@ -54,6 +59,14 @@ export class ImageIo {
       throw new HoldfastError('bad-request', `image ${this.#name} cannot shrink`);
     }
     await this.#call('resize', 'resize', sizeBytes);
+  }
+
+  createSnapshot(name: string): Promise<void> {
+    return this.#call('createSnapshot', `create snapshot ${name} of`, name);
+  }
+
+  rollBack(snapshot: string): Promise<void> {
+    return this.#call('rollBack', `restore snapshot ${snapshot} of`, snapshot);
   }
 
   /** In units of whole objects. */
@@ -91,7 +104,15 @@ export class ImageIo {
   }
 
   async #call(
-    name: 'read' | 'write' | 'zero' | 'flush' | 'extents' | 'resize',
+    name:
+      | 'read'
+      | 'write'
+      | 'zero'
+      | 'flush'
+      | 'extents'
+      | 'resize'
+      | 'createSnapshot'
+      | 'rollBack',
     verb: string,
     ...args: unknown[]
   ): Promise<void> {

@@ -4,7 +4,7 @@
 import { HoldfastError } from '../../../model/errors.ts';
 import type { ImageDescription } from '../../../ports/disk-provider.ts';
 import { type Connection, plainAddress } from './connection.ts';
-import { errno, must } from './errors.ts';
+import { errno, hasErrno, must } from './errors.ts';
 import { type Handle, libraries, stringAt, stringsIn } from './library.ts';
 
 /** sizeof(rbd_image_watcher_t): the address, an id and a cookie. */
@@ -18,10 +18,12 @@ export async function openImage(
   { io }: Connection,
   name: string,
   readOnly: boolean,
+  snapshot: string | null = null,
 ): Promise<Handle> {
   const { rbd } = libraries();
   const image: [Handle | null] = [null];
-  must(await (readOnly ? rbd.openReadOnly : rbd.open)(io, name, image, null), `open image ${name}`);
+  const action = `open image ${name}${snapshot === null ? '' : `@${snapshot}`}`;
+  must(await (readOnly ? rbd.openReadOnly : rbd.open)(io, name, image, snapshot), action);
   return image[0] as Handle;
 }
 
@@ -59,6 +61,24 @@ export async function createImage(
 export async function removeImage({ io }: Connection, name: string): Promise<void> {
   const result = await libraries().rbd.remove(io, name);
   if (result !== -errno.ENOENT) must(result, `remove image ${name}`);
+}
+
+export async function removeSnapshot(
+  connection: Connection,
+  name: string,
+  snapshot: string,
+): Promise<void> {
+  try {
+    await withImage(connection, name, 'write', async (image) => {
+      const result = await libraries().rbd.removeSnapshot(image, snapshot);
+      if (result === -errno.EBUSY) {
+        throw new HoldfastError('conflict', `snapshot ${name}@${snapshot} is protected`);
+      }
+      must(result, `remove snapshot ${name}@${snapshot}`);
+    });
+  } catch (error) {
+    if (!hasErrno(error, errno.ENOENT)) throw error;
+  }
 }
 
 export async function sizeOf(image: Handle): Promise<number> {

@@ -93,14 +93,19 @@ function loadRbd() {
     ),
     remove: blocking('int rbd_remove(void *io, const char *name)'),
     list: blocking('int rbd_list(void *io, void *names, _Inout_ size_t *bytes)'),
-    open: blocking('int rbd_open(void *io, const char *name, _Out_ void **image, void *)'),
+    open: blocking(
+      'int rbd_open(void *io, const char *name, _Out_ void **image, const char *snapshot)',
+    ),
     openReadOnly: blocking(
-      'int rbd_open_read_only(void *io, const char *name, _Out_ void **image, void *)',
+      'int rbd_open_read_only(void *io, const char *name, _Out_ void **image, const char *snapshot)',
     ),
     close: blocking('int rbd_close(void *image)'),
     id: direct('int rbd_get_id(void *image, void *id, size_t bytes)'),
     size: blocking('int rbd_get_size(void *image, _Out_ uint64_t *bytes)'),
     resize: blocking('int rbd_resize(void *image, uint64_t bytes)'),
+    createSnapshot: blocking('int rbd_snap_create(void *image, const char *name)'),
+    removeSnapshot: blocking('int rbd_snap_remove(void *image, const char *name)'),
+    rollBack: blocking('int rbd_snap_rollback(void *image, const char *name)'),
     watchers: blocking('int rbd_watchers_list(void *image, void *watchers, _Inout_ size_t *count)'),
     freeWatchers: direct('void rbd_watchers_list_cleanup(void *watchers, size_t count)'),
     metadata: blocking(

@@ -15,6 +15,7 @@ import {
   listImages,
   metadataOf,
   removeImage,
+  removeSnapshot,
   setMetadata,
   sizeOf,
   watchersOf,
@@ -66,6 +67,8 @@ export class Service {
       getMetadata: (name, prefix) => reading(failover, name, (image) => metadataOf(image, prefix)),
       setMetadata: (name, values) =>
         run(other, ({ connection }) => setMetadata(connection, name, values)),
+      removeSnapshot: (name, snapshot) =>
+        run(removal, ({ connection }) => removeSnapshot(connection, name, snapshot)),
       list: () => run(other, ({ connection }) => listImages(connection)),
       usage: () => run(other, ({ connection }) => usageOf(connection)),
       check: () =>
@@ -76,9 +79,9 @@ export class Service {
       // The time that the request took to arrive does not count against Ceph.
       probe: (timeoutMs) => this.#connector.probe(monotonicMs() + timeoutMs),
       fence: (request) => run(failover, ({ fencer }) => fencer.fence(request)),
-      open: async (name, readOnly) => {
+      open: async (name, readOnly, snapshot) => {
         const connection = await this.#connector.separate(deadlineMs);
-        this.#image = await ImageIo.open(connection, name, readOnly);
+        this.#image = await ImageIo.open(connection, name, readOnly, snapshot);
         return { sizeBytes: this.#image.sizeBytes, client: connection.address };
       },
       read: (offset, length) => io((image) => image.read(offset, length)),
@@ -87,6 +90,8 @@ export class Service {
       flush: () => io((image) => image.flush()),
       grow: (sizeBytes) => io((image) => image.grow(sizeBytes)),
       allocated: (offset, length) => io((image) => image.allocated(offset, length)),
+      createSnapshot: (name) => io((image) => image.createSnapshot(name)),
+      rollBack: (name) => io((image) => image.rollBack(name)),
       close: () => io((image) => image.close()),
     };
   }

@@ -1,4 +1,4 @@
-// A simulated RBD image as the OSDs store it: data, metadata, watchers and the owner of the exclusive lock.
+// A simulated RBD image as the OSDs store it: data, snapshots, metadata, watchers and the owner of the exclusive lock.
 
 import type { Epoch, VmId } from '../../../model/ids.ts';
 import { Pages } from '../disk/pages.ts';
@@ -28,12 +28,14 @@ export interface Watch {
 
 /** Smaller than RBD's 4 MiB, so that small disks span several placement groups too. */
 const objectBytes = 2 ** 19;
+export const pageBytes = 4096;
 const watchTimeoutMs = 30_000;
 
 export class Image {
   readonly name: string;
   sizeBytes: number;
   readonly data = new Pages();
+  readonly snapshots = new Map<string, Pages>();
   readonly metadata = new Map<string, string>();
   /** The clients that have opened it for writing and have not closed it. */
   readonly watches = new Map<CephClient, Watch>();
@@ -59,10 +61,19 @@ export class Image {
     );
   }
 
-  read(offset: number, length: number): Uint8Array {
+  read(offset: number, length: number, from = this.data): Uint8Array {
     const bytes = new Uint8Array(length);
-    this.data.read(offset, bytes);
+    from.read(offset, bytes);
     return bytes;
+  }
+
+  /** Rolls back the objects of one placement group. */
+  rollBack(snapshot: Pages, group: number): void {
+    const pages = new Set([...this.data.indices(), ...snapshot.indices()]);
+    const { sizeBytes } = this.data;
+    const isInGroup = (page: number) => this.groups(page * pageBytes, 1).includes(group);
+    this.data.share(snapshot, [...pages].filter(isInGroup));
+    this.data.sizeBytes = Math.max(sizeBytes, snapshot.sizeBytes);
   }
 
   watchers(nowMs: number): CephClient[] {

@@ -9,13 +9,15 @@ import type {
   ImageDescription,
   ImageProvider,
   OpenImage,
+  OpenImageOptions,
   PoolUsage,
   ProbeResult,
   StorageCheck,
 } from '../../../ports/disk-provider.ts';
+import type { Pages } from '../disk/pages.ts';
 import type { Process } from '../process.ts';
 import { cephDefinition, type VirtualCeph } from './ceph.ts';
-import { type CephClient, headerGroupOf, type Image } from './image.ts';
+import { type CephClient, headerGroupOf, type Image, pageBytes } from './image.ts';
 import type { RadosRequest } from './rados.ts';
 import { ImageSession } from './session.ts';
 
@@ -24,7 +26,6 @@ const callTimeoutMs = 5000;
 const commitMs = { least: 50, most: 600 };
 /** The placement group of the pool's list of images. */
 const directoryGroup = 0;
-const pageBytes = 4096;
 /** As on real Ceph, a long fence fails if a client has an entry that ends within this time. */
 const dayMs = 24 * 3_600_000;
 
@@ -60,6 +61,8 @@ export class VirtualProvider implements ImageProvider {
       if (image === undefined) return;
       if (ceph.watchers(image).length > 0)
         throw new HoldfastError('conflict', `image ${name} is in use`);
+      if (image.snapshots.size > 0)
+        throw new HoldfastError('conflict', `image ${name} has snapshots`);
       ceph.images.delete(name);
       for (const one of ceph.observers) one.imageRemoved?.(image);
     });
@@ -99,6 +102,11 @@ export class VirtualProvider implements ImageProvider {
         else metadata.set(key, value);
       }
     });
+  }
+
+  removeSnapshot(name: string, snapshot: string): Promise<void> {
+    const remove = () => void this.#ceph.images.get(name)?.snapshots.delete(snapshot);
+    return this.#request('removeSnapshot', 'change', [headerGroupOf(name)], remove);
   }
 
   list(): Promise<string[]> {
@@ -167,7 +175,7 @@ export class VirtualProvider implements ImageProvider {
     });
   }
 
-  async open(name: string, { readOnly }: { readonly readOnly: boolean }): Promise<OpenImage> {
+  async open(name: string, { readOnly, snapshot }: OpenImageOptions): Promise<OpenImage> {
     const { host, process } = this.#client;
     const session = new ImageSession(this.#ceph, this.#ceph.newClient(host, process, null), name);
     const opening = this.#call<void>('open', 'read', (finish) =>
@@ -177,14 +185,15 @@ export class VirtualProvider implements ImageProvider {
     );
     opening.catch(() => session.close());
     await opening;
-    return this.#opened(session, readOnly);
+    const shown = snapshot === undefined ? undefined : snapshotOf(session.image, snapshot);
+    return this.#opened(session, readOnly, shown);
   }
 
   async close(): Promise<void> {
     this.#isClosed = true;
   }
 
-  #opened(session: ImageSession, isReadOnly: boolean): OpenImage {
+  #opened(session: ImageSession, isReadOnly: boolean, shown?: Pages): OpenImage {
     const { image } = session;
     const fenced = refuse('storage-refused', `the client of image ${image.name} is blocklisted`);
     // A client that only resizes the image may do so beside the guest.
@@ -210,7 +219,12 @@ export class VirtualProvider implements ImageProvider {
       read: (offset, length) =>
         this.#timed('read', 'read', (finish) => {
           use();
-          session.read(offset, length, (data) => finish(data === null ? fenced : () => data));
+          session.read(
+            offset,
+            length,
+            (data) => finish(data === null ? fenced : () => data),
+            shown,
+          );
         }),
       write: (offset, data) => write(offset, data.length, data),
       zero: (offset, length) => write(offset, length, null),
@@ -222,9 +236,21 @@ export class VirtualProvider implements ImageProvider {
       allocated: (offset, length) =>
         this.#timed('allocated', 'read', (finish) =>
           session.read(offset, 1, (data) =>
-            finish(data === null ? fenced : () => allocatedIn(image, offset, length)),
+            finish(data === null ? fenced : () => allocatedIn(shown ?? image.data, offset, length)),
           ),
         ),
+      createSnapshot: (name) =>
+        this.#timed('createSnapshot', 'write', (finish) => {
+          if (image.snapshots.has(name)) return finish(refuse('name-in-use', `${name} exists`));
+          session.createSnapshot(name, (isFenced) => finish(isFenced ? fenced : () => {}));
+        }),
+      rollBack: async (name) => {
+        const snapshot = snapshotOf(image, name);
+        await this.#timed<void>('rollBack', 'write', (finish) => {
+          use();
+          session.rollBack(snapshot, (isFenced) => finish(isFenced ? fenced : () => {}));
+        });
+      },
       close: () =>
         this.#timed('close', 'change', (finish) => session.close(() => finish(() => {}))),
     };
@@ -300,6 +326,12 @@ export class VirtualProvider implements ImageProvider {
   }
 }
 
+function snapshotOf({ name, snapshots }: Image, snapshot: string): Pages {
+  const found = snapshots.get(snapshot);
+  if (found !== undefined) return found;
+  throw new HoldfastError('unknown-object', `image ${name} has no snapshot ${snapshot}`);
+}
+
 function refuse(code: HoldfastError['code'], message: string): () => never {
   return () => {
     throw new HoldfastError(code, message);
@@ -318,7 +350,7 @@ function attempt<T>(serve: () => T): () => T {
 }
 
 function allocatedIn(
-  { data }: Image,
+  data: Pages,
   offset: number,
   length: number,
 ): { offset: number; length: number }[] {

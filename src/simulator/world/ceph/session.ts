@@ -3,6 +3,7 @@
 // owner that is silent keeps it until its watch has timed out, and is then blocklisted.
 
 import { HoldfastError } from '../../../model/errors.ts';
+import type { Pages } from '../disk/pages.ts';
 import type { VirtualCeph } from './ceph.ts';
 import { type CephClient, headerGroupOf, type Image, type Watch } from './image.ts';
 import type { RadosRequest } from './rados.ts';
@@ -54,12 +55,17 @@ export class ImageSession {
     for (const one of this.#ceph.observers) one.imageUsed?.(this.image, this.client, sinceMs);
   }
 
-  /** `done` gets null if the client is fenced. */
-  read(offset: number, length: number, done: (data: Uint8Array | null) => void): void {
+  /** `done` gets null if the client is fenced. `from` is a snapshot. */
+  read(
+    offset: number,
+    length: number,
+    done: (data: Uint8Array | null) => void,
+    from?: Pages,
+  ): void {
     const { image } = this;
     let data: Uint8Array | null = null;
     const read = () => {
-      data = image.read(offset, length);
+      data = image.read(offset, length, from);
     };
     this.#request({ groups: image.groups(offset, length), kind: 'read' }, read, () => done(data));
   }
@@ -95,6 +101,26 @@ export class ImageSession {
       image.sizeBytes = sizeBytes;
     };
     this.#request({ groups: [image.headerGroup], kind: 'write' }, set, done);
+  }
+
+  createSnapshot(name: string, done: (isFenced: boolean) => void): void {
+    const { image } = this;
+    const create = () => void image.snapshots.set(name, image.data.copy());
+    this.#request({ groups: [image.headerGroup], kind: 'write' }, create, done);
+  }
+
+  /** One request for each placement group, so that a failure leaves a mixture. */
+  rollBack(snapshot: Pages, done: (isFenced: boolean) => void): void {
+    const { image } = this;
+    const next = ([group, ...rest]: readonly number[], isFenced: boolean): void => {
+      if (isFenced || group === undefined) return done(isFenced);
+      const restore = () => {
+        image.rollBack(snapshot, group);
+        for (const one of this.#ceph.observers) one.imageWritten?.(image, this.client);
+      };
+      this.#request({ groups: [group], kind: 'write' }, restore, (now) => next(rest, now));
+    };
+    this.#lock((isFenced) => next(image.groups(), isFenced));
   }
 
   /** Gives up the watch and the lock, which a process that is killed does not. */
