@@ -59,17 +59,20 @@ export async function otherOwner(
 }
 
 /** Removes the image of a VM that is being removed. One that was adopted, or has another owner by now, loses only the
- * VM's metadata. */
+ * VM's metadata. `snapshots` are the VM's own RBD snapshots; any other keeps the image from being removed. */
 export async function releaseImage(
   provider: ImageProvider,
   { image, adopted }: { readonly image: string; readonly adopted?: true },
   vm: VmId,
+  snapshots: readonly string[] = [],
 ): Promise<void> {
   const metadata = await provider.getMetadata(image, metadataPrefix).catch((error: unknown) => {
     if (isError(error, 'unknown-object')) return {};
     throw error;
   });
-  if (adopted !== true && !isOwnedByOther(metadata, vm)) return provider.remove(image);
+  const isOurs = !isOwnedByOther(metadata, vm);
+  for (const name of isOurs ? snapshots : []) await provider.removeSnapshot(image, name);
+  if (adopted !== true && isOurs) return provider.remove(image);
   const changes = releaseOf(metadata, vm);
   if (Object.keys(changes).length > 0) await provider.setMetadata(image, changes);
 }

@@ -3,6 +3,7 @@
 
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import type { NamespaceRecord } from '../../model/record.ts';
+import { rbdSnapshotName } from '../../model/snapshots/snapshot.ts';
 import { cephClientsKey, readClients } from '../../model/storage/clients.ts';
 import { ownerLabel } from '../../model/storage/image-metadata.ts';
 import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
@@ -70,8 +71,10 @@ export function createVmImages(
       // An adopted image may get another user, and a client's watch would keep any image from being removed.
       const clients = readClients(record.metadata[runnerService]?.[cephClientsKey]);
       await fence.fence(clients.filter((client) => !isKept(client)));
+      const { vm } = record;
+      const snapshots = specOf(record).snapshots?.map(({ id }) => rbdSnapshotName(vm, id));
       for (const disk of imagesOf(record)) {
-        if (!isKept(disk)) await releaseImage(storages.provider(disk.storage), disk, record.vm);
+        if (!isKept(disk)) await releaseImage(storages.provider(disk.storage), disk, vm, snapshots);
       }
     },
 

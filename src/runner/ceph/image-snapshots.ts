@@ -1,0 +1,214 @@
+// The RBD images' part in a VM's snapshots. A request that times out may take effect at any later time: a late creation
+// would leave an orphan, and a late rollback would destroy a guest's writes. So both are sent by clients of their own,
+// which the VM's record lists first, and which are fenced unless all their requests were answered. A removal needs none,
+// because no name is used twice. See docs/internals/protocols/ceph.md.
+
+import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import type { VmId } from '../../model/ids.ts';
+import { rbdSnapshotName } from '../../model/snapshots/snapshot.ts';
+import type { CephClient } from '../../model/storage/clients.ts';
+import { problemText } from '../../model/storage/problem.ts';
+import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
+import { imagesOf, rbdDisks, type VmSnapshot } from '../../model/vm/vm.ts';
+import type { Timer } from '../../ports/clock.ts';
+import type { OpenImage } from '../../ports/disk-provider.ts';
+import type { RunnerContext } from '../context.ts';
+import type { SnapshotParticipant, SnapshotVm } from '../snapshots/participant.ts';
+import { ImageFence } from './image-fence.ts';
+import type { ImageWriters } from './image-writers.ts';
+
+const watchMs = 1000;
+/** The guest is held meanwhile. A healthy Ceph takes up to a second. */
+const captureTimeoutMs = 5000;
+
+/** The clients of one operation. */
+interface Session {
+  readonly images: { readonly disk: RbdDisk; readonly image: OpenImage }[];
+  /** Rejects when the lock is lost. */
+  readonly lost: Promise<never>;
+  timer: Timer | null;
+}
+
+export class ImageSnapshots implements SnapshotParticipant {
+  readonly #context: RunnerContext;
+  readonly #writers: ImageWriters;
+  readonly #sessions = new Map<VmId, Session>();
+
+  constructor(context: RunnerContext, writers: ImageWriters) {
+    this.#context = context;
+    this.#writers = writers;
+  }
+
+  /** Connecting takes long, so it is done before the guest is held. */
+  async prepare(held: SnapshotVm): Promise<void> {
+    const disks = this.#disks(held);
+    if (disks.length === 0) return;
+    this.#assertUsable(held, disks);
+    await this.#fence(held, held.running === null ? 'all' : 'snapshot');
+    await this.#open(held, disks);
+  }
+
+  async capture(held: SnapshotVm, { id }: VmSnapshot): Promise<void> {
+    if (this.#disks(held).length === 0) return;
+    const session = this.#sessions.get(held.vm);
+    if (session === undefined) throw lockLost(held);
+    const name = rbdSnapshotName(held.vm, id);
+    const created = session.images.map(({ disk, image }) =>
+      image.createSnapshot(name).catch(failed('take a snapshot of', held, disk)),
+    );
+    let timer: Timer | undefined;
+    const late = new Promise<never>((_resolve, reject) => {
+      const text = `Ceph has not taken the snapshot of VM ${held.name} within ${captureTimeoutMs / 1000} s`;
+      timer = this.#context.clock.after(captureTimeoutMs, () => reject(unavailable(text)));
+    });
+    await Promise.race([Promise.all(created), late, session.lost]).finally(() => timer?.cancel());
+  }
+
+  async complete(held: SnapshotVm): Promise<void> {
+    await this.#finish(held);
+  }
+
+  async revert(held: SnapshotVm, { id }: VmSnapshot): Promise<void> {
+    const disks = this.#disks(held);
+    if (disks.length === 0) return;
+    await this.#fence(held, 'all');
+    const { images, lost } = await this.#open(held, disks);
+    const totalBytes = disks.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+    let doneBytes = 0;
+    const restored = images.map(async ({ disk, image }) => {
+      await image.rollBack(rbdSnapshotName(held.vm, id)).catch(failed('revert', held, disk));
+      doneBytes += disk.sizeBytes;
+      held.report(doneBytes, totalBytes);
+    });
+    try {
+      await Promise.race([Promise.all(restored), lost]);
+    } catch (error) {
+      this.#abandon(held.vm);
+      throw error;
+    }
+    await this.#finish(held);
+  }
+
+  async remove(held: SnapshotVm, { id }: VmSnapshot): Promise<void> {
+    const disks = this.#disks(held);
+    if (disks.length === 0) return;
+    await this.#fence(held, held.running === null ? 'all' : 'snapshot');
+    for (const disk of disks) {
+      await this.#context.storages
+        .provider(disk.storage)
+        .removeSnapshot(disk.image, rbdSnapshotName(held.vm, id))
+        .catch(failed('remove the snapshot of', held, disk));
+    }
+  }
+
+  #disks({ vm }: SnapshotVm): RbdDisk[] {
+    return rbdDisks(this.#context.storage.vm(vm)?.spec.disks ?? []);
+  }
+
+  /** Holding a guest drains its I/O, which would wait for Ceph. */
+  #assertUsable({ name }: SnapshotVm, disks: readonly RbdDisk[]): void {
+    const found = this.#context.storages.problemOf(imagesOf(disks));
+    if (found === null) return;
+    const text = `Storage ${found.storage} of VM ${name} cannot be used now`;
+    throw unavailable(`${text}: ${problemText(found.problem)}`);
+  }
+
+  /** `all` includes the guest that has just been killed under this very lock, whose last writes may be on their way. */
+  async #fence(held: SnapshotVm, which: 'all' | 'snapshot'): Promise<void> {
+    const { storages, clock } = this.#context;
+    this.#abandon(held.vm);
+    // A host that has stalled here may have lost the lock, and must not hit the clients of its successor.
+    const isFormer = ({ epoch, use }: CephClient) =>
+      epoch <= held.epoch && (which === 'all' || use === 'snapshot');
+    const former = this.#writers.listed(held.vm).filter(isFormer);
+    if (former.length === 0) return;
+    await new ImageFence(storages, clock).fence(former).catch((error: unknown) => {
+      const text = `VM ${held.name}: a former Ceph client cannot be fenced`;
+      throw unavailable(`${text}: ${asHoldfastError(error).message}`);
+    });
+    await this.#writers.list(held, [], former);
+  }
+
+  async #open(held: SnapshotVm, disks: readonly RbdDisk[]): Promise<Session> {
+    const { storages } = this.#context;
+    const opened = await Promise.allSettled(
+      disks.map(async (disk) => {
+        const opening = storages.provider(disk.storage).open(disk.image, { readOnly: false });
+        return { disk, image: await opening.catch(failed('open', held, disk)) };
+      }),
+    );
+    const images = opened.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []));
+    const session = this.#watched(held, images);
+    try {
+      for (const one of opened) if (one.status === 'rejected') throw one.reason;
+      await this.#writers.list(
+        held,
+        images.map(({ disk, image }) => ({ ...disk, address: image.client, use: 'snapshot' })),
+      );
+    } catch (error) {
+      this.#abandon(held.vm);
+      throw error;
+    }
+    return session;
+  }
+
+  /** The next step may never come on this host. */
+  #watched(held: SnapshotVm, images: Session['images']): Session {
+    let lose = (): void => {};
+    const lost = new Promise<never>((_resolve, reject) => {
+      lose = () => reject(lockLost(held));
+    });
+    lost.catch(() => undefined);
+    const session: Session = { images, lost, timer: null };
+    const watch = (): void => {
+      session.timer = this.#context.clock.after(watchMs, () => {
+        if (!held.isOver()) return watch();
+        if (this.#sessions.get(held.vm) === session) this.#abandon(held.vm);
+        lose();
+      });
+    };
+    watch();
+    this.#sessions.set(held.vm, session);
+    return session;
+  }
+
+  #take(vm: VmId): OpenImage[] {
+    const session = this.#sessions.get(vm);
+    this.#sessions.delete(vm);
+    session?.timer?.cancel();
+    return session?.images.map(({ image }) => image) ?? [];
+  }
+
+  /** The clients stay in the record, and are fenced by whoever goes on. */
+  #abandon(vm: VmId): void {
+    for (const image of this.#take(vm)) image.close().catch(() => undefined);
+  }
+
+  /** A client that cannot be closed stays in the record, because it may hold the image's exclusive lock. */
+  async #finish({ vm }: SnapshotVm): Promise<void> {
+    const closing = this.#take(vm).map((image) =>
+      image.close().then(
+        () => [image.client],
+        () => [],
+      ),
+    );
+    if (closing.length > 0) await this.#writers.closed(vm, (await Promise.all(closing)).flat());
+  }
+}
+
+function failed(verb: string, { name }: SnapshotVm, disk: RbdDisk): (error: unknown) => never {
+  return (error) => {
+    const { code, message } = asHoldfastError(error);
+    const text = `Cannot ${verb} ${name}/${disk.name}: ${message}`;
+    const isRefused = ['conflict', 'disk-full', 'unknown-object'].includes(code);
+    throw isRefused ? new HoldfastError(code, text, { todo: '' }) : unavailable(text);
+  };
+}
+
+function unavailable(text: string): HoldfastError {
+  return new HoldfastError('storage-unavailable', text);
+}
+
+function lockLost({ name }: SnapshotVm): HoldfastError {
+  return new HoldfastError('fenced', `This host no longer holds the lock of VM ${name}`);
+}
