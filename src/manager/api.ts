@@ -52,6 +52,7 @@ import type { DiskBalancing } from './operations/disk-balancing.ts';
 import type { HaControl } from './operations/ha-control.ts';
 import type { VmPlanOf } from './plan/vm-plan.ts';
 import type { Upgrade } from './settings/upgrade.ts';
+import type { VmSnapshots } from './snapshots/snapshots.ts';
 import type { Tasks } from './tasks/tasks.ts';
 import type { VmCondition } from './vm/condition.ts';
 import type { CdromChange, DiskSettingsChanges } from './vm/devices/machine.ts';
@@ -332,6 +333,7 @@ export interface Manager extends VmRecoverer {
   readonly why: Explainer;
   readonly stats: VmStats;
   readonly history: History;
+  readonly snapshots: VmSnapshots;
   readonly tasks: Tasks;
   status(): ClusterStatus;
   hosts(): HostInfo[];

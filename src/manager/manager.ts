@@ -39,6 +39,7 @@ import { createDiskBalancing } from './operations/disk-balancing.ts';
 import { createHaControl } from './operations/ha-control.ts';
 import { planVms } from './plan/planner.ts';
 import type { Upgrade } from './settings/upgrade.ts';
+import { createSnapshots } from './snapshots/snapshots.ts';
 import { createStatus } from './status.ts';
 import { Tasks } from './tasks/tasks.ts';
 import { createVmChanges } from './vm/change.ts';
@@ -234,6 +235,7 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
     ...createDiskChanges({ ...options, views, inUse, tasks }),
     moveDisk: createDiskMoving({ ...options, views, tasks, vmHosts }),
     resizeDisk: createDiskResizing({ ...options, views, inUse, tasks }),
+    snapshots: createSnapshots({ ...options, views, inUse, tasks }),
     setDiskPolicy: createPolicySetting({ ...options, views, object }),
     ...createVmMetadata(storage, find),
     async setRequired(nameOrId, disk, required, condition) {

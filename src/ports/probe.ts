@@ -21,6 +21,14 @@ export interface Probe {
  * `unknown`: it may have happened, or may still happen. */
 export type ChangeEnd = 'changed' | 'refused' | 'failed' | 'unknown';
 
+/** The steps of each operation on a snapshot, in their order. Each point lies just after its step. */
+export const snapshotSteps = {
+  create: ['begun', 'layerAdded', 'held', 'switched', 'captured'],
+  revert: ['revertBegun', 'laterDropped', 'layerEmptied'],
+  remove: ['merging', 'mergeReady', 'merged', 'layerDropped'],
+} as const;
+export type SnapshotStep = (typeof snapshotSteps)[keyof typeof snapshotSteps][number];
+
 /** The steps of a live migration, in the order in which a successful one reaches them, and the host that does. */
 export const migrationSteps = {
   /** The order is accepted; the target has not been asked. */
@@ -195,6 +203,8 @@ export type Point =
       readonly from: HostId;
       readonly to: HostId;
     }
+  // --- snapshots ---
+  | { readonly at: `snapshot.${SnapshotStep}`; readonly vm: VmId; readonly snapshot: number }
   // --- HA ---
   /** This host is the master of this term; it has not announced that yet. */
   | { readonly at: 'ha.elected'; readonly term: Term }

@@ -11,6 +11,7 @@ import type { Fencing } from './fencing.ts';
 import type { GuestDisks } from './guest-disks.ts';
 import type { GuestEvents } from './guest-events.ts';
 import type { LocalVm, LocalVms } from './local-vms.ts';
+import type { Snapshots } from './snapshots/snapshots.ts';
 import { closeRelays, type Teardown } from './teardown.ts';
 
 interface Parts {
@@ -20,6 +21,7 @@ interface Parts {
   readonly disks: GuestDisks;
   readonly diskMoves: DiskMoves;
   readonly diskResizes: { start(): void };
+  readonly snapshots: Pick<Snapshots, 'start' | 'chains'>;
   readonly guestEvents: GuestEvents;
   readonly onPoweredOn: PowerListener;
 }
@@ -38,6 +40,7 @@ export class Adopter {
     this.#parts.vms.notify();
     this.#parts.diskMoves.garbage.start();
     this.#parts.diskResizes.start();
+    this.#parts.snapshots.start();
   }
 
   #adopt(guest: Guest): void {
@@ -91,7 +94,8 @@ export class Adopter {
     // The commit of a removal may still be on its way, and the disk must not be plugged in again then.
     if (entry.guest?.hotplug?.changed.length)
       await this.#context.storage.spareDisks.abandon(entry.vm);
-    const open = () => this.#parts.disks.open(entry, this.#parts.disks.absent(entry));
+    const openAll = () => this.#parts.disks.open(entry, this.#parts.disks.absent(entry));
+    const open = () => this.#parts.snapshots.chains.reopen(entry, openAll);
     const mirror = entry.guest?.mirror;
     const disks = await (mirror?.last ? this.#parts.diskMoves.reopen(entry, mirror, open) : open());
     try {

@@ -6,10 +6,11 @@ import type { DiskIo } from '../model/operations/disk-io.ts';
 import type { DrainReason } from '../model/operations/drain.ts';
 import type { Migration, MigrationOrder } from '../model/operations/migration.ts';
 import type { RestartReason } from '../model/restart.ts';
+import type { SnapshotRequest } from '../model/snapshots/edits.ts';
 import type { MoveDestination } from '../model/storage/disk-move.ts';
 import type { DiskResized, SizeChange } from '../model/storage/disk-resize.ts';
 import type { Offer } from '../model/vm/capabilities.ts';
-import type { Boot, DiskSpec, GuestState, ObjectDisk, VmSpec } from '../model/vm/vm.ts';
+import type { Boot, DiskSpec, GuestState, ObjectDisk, VmSnapshot, VmSpec } from '../model/vm/vm.ts';
 import type { MirrorProgress } from '../ports/disk-mirror.ts';
 import type { DiskProvider } from '../ports/disk-provider.ts';
 import type { ServedDisk } from '../ports/guests.ts';
@@ -96,6 +97,20 @@ export interface DiskChanger {
   remove(vm: VmId, disk: string): Promise<void>;
 }
 
+type ReportBytes = (doneBytes: number, totalBytes: number) => void;
+
+/** For a VM that runs on this host, or is off. */
+export interface Snapshotter {
+  /** What a failure leaves of the snapshot is removed in the background. */
+  create(vm: VmId, request: SnapshotRequest, report: ReportBytes): Promise<VmSnapshot>;
+  /** A running guest is killed, and the VM started again. */
+  revert(vm: VmId, name: string, removeLater: boolean, report: ReportBytes): Promise<void>;
+  /** Resolves when the snapshot is gone. Once it is `removing`, the work goes on even if this rejects. */
+  remove(vm: VmId, name: string, report: ReportBytes): Promise<void>;
+  /** Interrupts a merge, which begins again some seconds later. For other work that needs the VM's guest. */
+  yield(vm: VmId): Promise<void>;
+}
+
 export interface StartOptions {
   /** Start the VM only if its record still says that it is protected. */
   readonly byHa: boolean;
@@ -144,8 +159,9 @@ export interface VmRunner {
 /** What users can do to a guest that runs on this host, besides powering it off. */
 export interface GuestControl {
   /** Shuts the guest down and starts the VM again here, with its present definition. The VM stays protected throughout:
-   * if this host fails or cannot start it, HA starts it elsewhere. */
-  reboot(vm: VmId): Promise<void>;
+   * if this host fails or cannot start it, HA starts it elsewhere. With `beforeKill` the guest is killed instead, once the
+   * start is known to fit and that call has resolved. */
+  reboot(vm: VmId, beforeKill?: () => Promise<void>): Promise<void>;
   reset(vm: VmId): Promise<void>;
   /** Brings the guest's CD-ROM drive in line with the VM's definition. */
   syncCdrom(vm: VmId): Promise<void>;
@@ -187,6 +203,7 @@ export interface Runner extends VmRunner, GuestControl {
     resize(vm: VmId, disk: string, change: SizeChange): Promise<DiskResized>;
   };
   readonly diskChanges: DiskChanger;
+  readonly snapshots: Snapshotter;
   /** The providers of the disks that are in none of the `storages`. */
   readonly providers: { readonly store: DiskProvider; readonly paths: DiskProvider };
   /** Whoever writes to a VM's RBD images goes through this, as its guest does. */

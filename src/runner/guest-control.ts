@@ -65,13 +65,14 @@ export function createGuestControl(
   }
 
   return {
-    async reboot(vm) {
+    async reboot(vm, beforeKill) {
       await starter.pending(vm);
       await assertCanRestart(runningHere(vm).entry);
+      await beforeKill?.();
       const { entry } = runningHere(vm);
       const wasProtected = isProtected(vm);
       emit('vm.rebooting', `VM ${entry.name} is rebooting`, entry);
-      if (!(await powerOff.shutDownForReboot(entry))) {
+      if (!(await powerOff.shutDownForReboot(entry, beforeKill !== undefined))) {
         throw new HoldfastError('conflict', `VM ${entry.name} was stopped during its reboot`);
       }
       // As a start by HA, it is refused if another host has recorded a power-off while the lock was free.

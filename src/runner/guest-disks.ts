@@ -1,7 +1,7 @@
 // Opens a VM's disks for its guest, hot-plugs those that it lacks, and kills the guest if one of them loses acknowledged writes.
 
 import type { HoldfastError } from '../model/errors.ts';
-import { deviceDisks } from '../model/snapshots/chain.ts';
+import { deviceDisks, isSnapshotPart } from '../model/snapshots/chain.ts';
 import { diskMovesKey, movedAt, readMoveState } from '../model/storage/disk-move.ts';
 import type { RbdDisk } from '../model/vm/rbd-disk.ts';
 import {
@@ -111,6 +111,7 @@ export class GuestDisks {
     const { guest, disks } = entry;
     const disk = this.#recorded(entry).find((one) => one.name === name);
     if (guest === null || disks === null || disk === undefined || mustWait()) return false;
+    if (isSnapshotPart(disk)) return 'socket' in (await disks.openLate(name));
     const { hotplug } = guest;
     if (hotplug?.changed.includes(name) === true) {
       const presence = await hotplug.presence(name);

@@ -57,10 +57,10 @@ export class PowerOff {
 
   /** Shuts the guest down and releases the lock; the VM stays protected. Resolves with false if a user has powered the
    * VM off meanwhile. */
-  async shutDownForReboot(entry: LocalVm): Promise<boolean> {
+  async shutDownForReboot(entry: LocalVm, atOnce = false): Promise<boolean> {
     this.#reboots.add(entry);
     try {
-      await this.#track(entry, this.#shutDownAndRelease(entry));
+      await this.#track(entry, this.#shutDownAndRelease(entry, atOnce));
       return this.#reboots.has(entry);
     } finally {
       this.#reboots.delete(entry);
@@ -112,10 +112,13 @@ export class PowerOff {
     await this.#finish(entry, !atOnce && (await this.#powerDown(entry)) === 'timedOut');
   }
 
-  async #shutDownAndRelease(entry: LocalVm): Promise<void> {
+  async #shutDownAndRelease(entry: LocalVm, atOnce: boolean): Promise<void> {
     entry.life.become('stopping', 'reboot requested');
     // Both at once: the guest's exit must not be missed, and marking the reboot takes less time than any shutdown.
-    const [, how] = await Promise.all([this.#markReboot(entry, true), this.#powerDown(entry)]);
+    const [, how] = await Promise.all([
+      this.#markReboot(entry, true),
+      atOnce ? 'killed' : this.#powerDown(entry),
+    ]);
     if (!this.#reboots.has(entry)) return this.#finish(entry, how === 'timedOut');
     if (how === 'timedOut') {
       const text = `VM ${entry.name} was killed for its reboot: it did not shut down`;

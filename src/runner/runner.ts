@@ -14,11 +14,13 @@
 //   disk-move/           moves a disk of a running guest to other storage
 //   disk-resize/         grows a disk
 //   disk-changes/        adds and removes disks, and renews scratch disks
+//   snapshots/           creates snapshots, reverts to them, and merges their layers
 //   prepare-restart      passes a longer lease to the guards before the daemon is restarted
 
 import { Adopter } from './adopt.ts';
 import type { PowerListener, Runner } from './api.ts';
 import { createOffer } from './capabilities.ts';
+import { ImageSnapshots } from './ceph/image-snapshots.ts';
 import { ImageWriters } from './ceph/image-writers.ts';
 import type { RunnerContext } from './context.ts';
 import { DiskChanges } from './disk-changes/disk-changes.ts';
@@ -39,6 +41,8 @@ import { PowerOffRecorder } from './power-off-recorder.ts';
 import { prepareRestart } from './prepare-restart.ts';
 import { createPathProvider } from './providers/path-provider.ts';
 import { createStoreProvider } from './providers/store-provider.ts';
+import { firmwareParticipant } from './snapshots/firmware-state.ts';
+import { Snapshots } from './snapshots/snapshots.ts';
 import { Admission } from './start/admission.ts';
 import { Standbys } from './start/standbys.ts';
 import { Starter } from './start/start.ts';
@@ -73,18 +77,24 @@ export function createRunner(context: RunnerContext): Runner {
     onPoweredOn: poweredOn.emit,
   };
   const standbys = new Standbys(context, vms, admission);
-  const starter = new Starter(context, { ...shared, admission, standbys });
+  const snapshots: Snapshots = new Snapshots(context, {
+    ...shared,
+    participants: [firmwareParticipant(), new ImageSnapshots(context, writers)],
+    restart: (vm, beforeKill) => control.reboot(vm, beforeKill),
+  });
+  const starter = new Starter(context, { ...shared, snapshots, admission, standbys });
   const diskMoves = new DiskMoves(context, shared);
   const diskResizes = new DiskResizes(context, vms, writers);
-  const adopter = new Adopter(context, { ...shared, diskMoves, diskResizes });
+  const adopter = new Adopter(context, { ...shared, snapshots, diskMoves, diskResizes });
   const powerOff = new PowerOff(context, { vms, teardown, recorder });
+  const control = createGuestControl(context, { vms, admission, starter, powerOff });
   const outgoing = new OutgoingMigrations(context, vms, fencing);
   const incoming = new IncomingMigrations(context, { ...shared, admission, standbys });
   storage.onLease(fencing);
   context.storages.onChange(() => vms.notify());
 
   return {
-    ...createGuestControl(context, { vms, admission, starter, powerOff }),
+    ...control,
     storages: context.storages,
     providers: { store: createStoreProvider(storage), paths },
     imageWriters: writers,
@@ -120,6 +130,7 @@ export function createRunner(context: RunnerContext): Runner {
     migrations: outgoing,
     diskMoves,
     diskResizes,
+    snapshots,
     changeFirmware: (vm, change) => changeFirmware(context, diskSets, vm, change),
     diskChanges: new DiskChanges(context, shared),
     checkIncoming(refusal) {

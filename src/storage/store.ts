@@ -126,6 +126,7 @@ function locksApi(parts: StoreParts): StorageLocks {
     withhold: (vm, forMs) => holder.withhold(vm, forMs),
     leaseDeadline: (vm) => holder.deadline(vm),
     onLease: (events) => holder.onLease(events),
+    onYield: (release) => locks.onYield(release),
   };
 }
 

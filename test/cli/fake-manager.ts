@@ -33,6 +33,7 @@ import { loneHistory } from './fake-history.ts';
 import { fakeMaintenance, fakeShutdown } from './fake-maintenance.ts';
 import { FakeMigrations, loneTasks } from './fake-migrations.ts';
 import { fakeMonitoring, loneWebhooks } from './fake-monitoring.ts';
+import { fakeSnapshots } from './fake-snapshots.ts';
 import { loneStorages } from './fake-storages.ts';
 import { fakeWhy } from './fake-why.ts';
 
@@ -348,6 +349,8 @@ export class FakeManager implements Manager {
     const added = { disk: `disk${spec.disks.length}`, isAttached: power === 'running' };
     return this.tasks.get(this.tasks.start(about, async () => added).id);
   }
+
+  readonly snapshots = fakeSnapshots(this, (...call) => this.#act(...call));
 
   async removeDisk(
     nameOrId: string,

@@ -1,8 +1,9 @@
 // `disk set-policy`.
 
 import { policyText, type StoragePolicy } from '../../model/policy.ts';
+import { layersOf } from '../../model/snapshots/chain.ts';
 import { isFirmwareState } from '../../model/vm/firmware.ts';
-import { hardDisks } from '../../model/vm/vm.ts';
+import { hardDisks, objectDisks } from '../../model/vm/vm.ts';
 import type { StorageDisks, VmView } from '../../storage/api/storage.ts';
 import type { EventLog } from '../../telemetry/event-log.ts';
 import type { Manager, Policies } from '../api.ts';
@@ -30,7 +31,9 @@ export function createPolicySetting(options: {
     const { disks } = view.spec;
     if (!hardDisks(disks).some(({ name }) => name === disk)) return [];
     const tolerated = (name: string) => object(`${view.name}/${name}`).policy.failuresToTolerate;
-    const names = disks.filter(isFirmwareState).map(({ name }) => name);
+    const names = objectDisks(disks)
+      .filter((one) => isFirmwareState(one) || one.media === 'saved')
+      .map(({ name }) => name);
     return names.filter((name) => tolerated(name) < policy.failuresToTolerate);
   }
 
@@ -43,6 +46,8 @@ export function createPolicySetting(options: {
     if (weaker.length > 0) storage.checkDiskPolicy(view.vm, disk, policy);
     for (const name of weaker) await set(view, name, { ...policy, stripes: 1 });
     await set(view, disk, policy);
+    const { thick: _, ...thin } = policy;
+    for (const { name } of layersOf(view.spec, disk)) await set(view, name, thin);
     return object(`${view.name}/${disk}`);
   };
 }

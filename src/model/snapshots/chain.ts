@@ -103,3 +103,10 @@ export function assertNotReverting({ name, snapshots = [] }: VmSpec): void {
   const why = `VM ${name} is being reverted to snapshot ${target.name}`;
   throw new HoldfastError('conflict', why, { todo: 'Try again when that is complete.' });
 }
+
+/** For a change that a chain would not survive. */
+export function assertNoSnapshots({ name, snapshots }: Partial<VmSpec>): void {
+  if (snapshots === undefined) return;
+  const todo = `Remove them first; \`holdfast snapshot list ${name}\` shows them.`;
+  throw new HoldfastError('conflict', `VM ${name}: it has snapshots`, { todo });
+}

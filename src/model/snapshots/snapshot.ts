@@ -7,6 +7,10 @@ import type { DiskAttachment } from '../vm/disk-settings.ts';
 export const snapshotsNeed = 'snapshots';
 
 export const maxSnapshots = 8;
+export const maxDescriptionLength = 200;
+
+/** A key in the metadata of the runner's service. It is true while a snapshot is not `ready`, so that hosts notice. */
+export const snapshotWorkKey = 'snapshotWork';
 
 /** Only a `ready` snapshot may be read or reverted to. Whoever holds the VM's lock ends the other states: it removes a
  * snapshot whose creation was interrupted, and completes a revert or a removal. */

@@ -2,6 +2,7 @@
 
 import { HoldfastError } from '../errors.ts';
 import { limits } from '../limits.ts';
+import { assertNoSnapshots } from '../snapshots/chain.ts';
 import { withDiskPlace, withoutPlace } from './hardware.ts';
 import { type DiskSpec, hardDisks, type VmSpec } from './vm.ts';
 
@@ -19,6 +20,7 @@ export function freeDiskNames(used: readonly string[]): string[] {
 }
 
 export function withAddedDisk(spec: VmSpec, disk: DiskSpec): VmSpec {
+  assertNoSnapshots(spec);
   const { name } = disk;
   if (spec.disks.some((one) => one.name === name)) {
     throw new HoldfastError('conflict', `it has a ${name} already`);
@@ -35,6 +37,7 @@ export function withRemovedDisk(spec: VmSpec, name: string): VmSpec {
   const refuse = (why: string, todo = '') => new HoldfastError('bad-request', why, { todo });
   const names = hardDisks(spec.disks).map((disk) => disk.name);
   if (!names.includes(name)) throw refuse(`its hard disks are ${names.join(', ')}`);
+  assertNoSnapshots(spec);
   if (names.length === 1) throw refuse('it is the only disk of the VM');
   if (spec.boot === 'counter' && name === names[0]) {
     const todo = `Change that first: \`holdfast vm set ${spec.name} --boot disk\`.`;

@@ -4,6 +4,7 @@
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
+import { assertNoSnapshots } from '../../model/snapshots/chain.ts';
 import { locationOf } from '../../model/storage/disk-move.ts';
 import { freeDiskNames, withAddedDisk, withRemovedDisk } from '../../model/vm/disk-list.ts';
 import { imageNameOf } from '../../model/vm/rbd-disk.ts';
@@ -55,6 +56,7 @@ export class DiskChanges implements DiskChanger {
   add(vm: VmId, wanted: DiskSpec, fill?: FillDisk): Promise<AddedDisk> {
     return this.#holding(vm, 'Cannot add a disk to VM ', async (held) => {
       const { self, storage, emit } = this.#context;
+      assertNoSnapshots(this.#view(vm).spec);
       const disk = await this.#named(held, wanted);
       const voters = storage.objects(vm).find(({ kind }) => kind === 'namespace')?.voters ?? [];
       const preferred = isScratch(disk) ? [self] : voters;

@@ -3,7 +3,8 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
-import type { ObjectDisk, VmSpec } from '../../model/vm/vm.ts';
+import { assertNotReverting } from '../../model/snapshots/chain.ts';
+import { withObject } from '../../model/snapshots/edits.ts';
 import type { FirmwareEdit } from '../api.ts';
 import type { RunnerContext } from '../context.ts';
 import type { DiskSets } from './disk-set.ts';
@@ -18,6 +19,7 @@ export async function changeFirmware(
   try {
     const view = storage.vm(vm);
     if (view === null) throw new HoldfastError('unknown-vm', `VM ${vm} was removed`);
+    assertNotReverting(view.spec);
     const isOver = (): boolean => storage.vm(vm)?.lock.epoch !== epoch;
     const held = { vm, name: view.name, epoch, isOver };
     const preferred = storage.objects(vm).find(({ kind }) => kind === 'namespace')?.voters ?? [];
@@ -37,8 +39,4 @@ export async function changeFirmware(
       log.warn(`the lock of a VM will be released later: ${String(error)}`, { vm });
     });
   }
-}
-
-function withObject(spec: VmSpec, object: ObjectDisk): VmSpec {
-  return { ...spec, disks: [...spec.disks.filter(({ name }) => name !== object.name), object] };
 }

@@ -142,6 +142,7 @@ export class DiskMoves implements DiskMover {
     if (isObjectDisk(source) && (source.media === 'cdrom' || source.required === false)) {
       throw refuse('bad-request', 'a CD-ROM or an optional disk stays in the built-in store');
     }
+    if (view.spec.snapshots !== undefined) throw refuse('conflict', 'the VM has snapshots');
     if ('storage' in to) storages.access(to.storage); // throws if there is none
     const { disks, guest, life, migratingTo } = entry;
     const { mirror } = guest;

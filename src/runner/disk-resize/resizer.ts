@@ -12,7 +12,13 @@ import {
   readPendingResize,
   type SizeChange,
 } from '../../model/storage/disk-resize.ts';
-import { type DiskSpec, isPathDisk, isRbdDisk, runnerService } from '../../model/vm/vm.ts';
+import {
+  type DiskSpec,
+  isPathDisk,
+  isRbdDisk,
+  isScratch,
+  runnerService,
+} from '../../model/vm/vm.ts';
 import type { Guest } from '../../ports/guests.ts';
 import type { GrowableDisk, SettledSize } from '../../storage/api/disk-sizes.ts';
 import type { LockedVm } from '../ceph/image-writers.ts';
@@ -58,6 +64,11 @@ export class Resizer {
     if (earlier !== null) await this.settle(earlier);
     const disk = this.#disk(name);
     if (disk === undefined) throw this.#refused(name, 'there is no such disk');
+    if (storage.vm(locked.vm)?.spec.snapshots !== undefined && !isScratch(disk)) {
+      const text = `Cannot resize ${locked.name}/${name}: the VM has snapshots`;
+      const todo = `Remove them first; \`holdfast snapshot list ${locked.name}\` shows them.`;
+      throw new HoldfastError('conflict', text, { todo });
+    }
     const fromBytes = (await this.#sizeOf(disk)).sizeBytes;
     const sizeBytes = this.#wanted(name, fromBytes, change);
     const result = { disk: name, fromBytes, sizeBytes, needsRestart: false };

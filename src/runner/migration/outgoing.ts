@@ -122,6 +122,13 @@ export class OutgoingMigrations implements Migrations {
       const state = life.is('running') ? waiting : life.state;
       throw new HoldfastError('conflict', `VM ${name} is ${state} on ${self}`);
     }
+    // Only then are the guest's chains known to be those of the record.
+    const isAgreed = (view.spec.snapshots ?? []).every(
+      ({ state }) => state === 'ready' || (state === 'removing' && !entry.isMovingDisk),
+    );
+    if (!isAgreed || guest.layers?.unsettled) {
+      throw new HoldfastError('conflict', `A snapshot of VM ${name} is being created or removed`);
+    }
     if (entry.isMovingDisk || guest.mirror?.last?.isSettled === false) {
       throw new HoldfastError('conflict', `A disk of VM ${name} is being moved, added or removed`);
     }

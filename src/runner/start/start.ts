@@ -19,6 +19,7 @@ import type { Fencing } from '../fencing.ts';
 import type { GuestDisks } from '../guest-disks.ts';
 import type { GuestEvents } from '../guest-events.ts';
 import type { LocalVm, LocalVms } from '../local-vms.ts';
+import type { Snapshots } from '../snapshots/snapshots.ts';
 import { closeDisks, type Teardown } from '../teardown.ts';
 import type { Admission } from './admission.ts';
 import { StartCancellation } from './cancellation.ts';
@@ -37,6 +38,7 @@ interface Parts {
   readonly fencing: Fencing;
   readonly disks: GuestDisks;
   readonly diskSets: DiskSets;
+  readonly snapshots: Pick<Snapshots, 'completeRevert'>;
   readonly guestEvents: GuestEvents;
   readonly onPoweredOn: PowerListener;
 }
@@ -103,8 +105,12 @@ export class Starter {
       vms.setEpoch(entry, epoch);
       assertNoTemplate(entry.spec);
 
+      const held = { vm, name: view.name, epoch, isOver: () => entry.isLost || vms.isClosed };
+      if (entry.spec.snapshots?.some(({ state }) => state === 'reverting') === true) {
+        await standby?.discard();
+        await this.#parts.snapshots.completeRevert(held);
+      }
       if (entry.spec.disks.some(isScratch)) {
-        const held = { vm, name: view.name, epoch, isOver: () => entry.isLost || vms.isClosed };
         await renewScratchDisks(this.#context, this.#parts.diskSets, held);
       }
 

@@ -27,6 +27,8 @@ export interface SpareDisks {
   /** Edits the VM's list of disks, under the lock of this epoch. The target of this id, if there is one, becomes the disk
    * of its name. Each disk that is thereby replaced or dropped becomes garbage. The record notes the id as `changed`. */
   changeDisks(vm: VmId, epoch: Epoch, id: string, edit: SpecEditor): Promise<void>;
+  /** Like `changeSpec`, under the lock of this epoch. */
+  editSpec(vm: VmId, epoch: Epoch, edit: SpecEditor): Promise<void>;
   /** Makes every target garbage, so that no commit can take effect later. Afterwards this host's directory has every
    * commit that did. */
   abandon(vm: VmId): Promise<MoveState>;

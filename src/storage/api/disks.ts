@@ -8,6 +8,15 @@ import type { DiskActivity } from '../../ports/guests.ts';
 import type { SpareDisks } from './disk-moves.ts';
 import type { DiskSizes, GrowableDisk } from './disk-sizes.ts';
 
+/** Offsets and lengths are multiples of 4 KiB. A call waits for as long as the object is inaccessible. */
+export interface ObjectIo {
+  read(offset: number, length: number): Promise<Uint8Array>;
+  write(offset: number, bytes: Uint8Array): Promise<void>;
+  /** Releases the range's space. */
+  zero(offset: number, length: number): Promise<void>;
+  flush(): Promise<void>;
+}
+
 export interface OpenDisks {
   /** Sockets in the order of the VM's disks. */
   readonly disks: readonly { readonly name: string; readonly socket: string }[];
@@ -21,6 +30,8 @@ export interface OpenDisks {
   openSpare(target: SpareDisk, onWritesLost: () => void): Promise<OpenDisks['disks'][number]>;
   /** Makes the acknowledged writes of one open disk durable. Never resolves if that fails. */
   flushDisk(name: string): Promise<void>;
+  /** Throws if the disk is not open. */
+  objectIo(name: string): ObjectIo;
   /** Closes a disk that the guest no longer has, if it is open. */
   closeDisk(name: string): Promise<void>;
   /** Null: the disk is not open. */

@@ -1,7 +1,7 @@
 // The registry of the disks that this host has open as their writer: those that it exports over NBD, and those that it
 // has opened for offline repair.
 
-import { isError } from '../../model/errors.ts';
+import { HoldfastError, isError } from '../../model/errors.ts';
 import type { Epoch, ObjectId, VmId } from '../../model/ids.ts';
 import type { DiskRecord, NamespaceRecord } from '../../model/record.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
@@ -12,6 +12,7 @@ import type { OpenDisk } from '../disk/open-disk.ts';
 import type { ObjectResync } from '../objects/resync-progress.ts';
 import type { ParkedExport } from './data-plane.ts';
 import { DiskOpener, type DiskOpenerOptions, type OpenRequest } from './disk-opener.ts';
+import { objectIoOf } from './object-io.ts';
 import { VmExports } from './vm-exports.ts';
 
 export interface ServedDisks {
@@ -73,6 +74,11 @@ export function createServedDisks(options: DiskOpenerOptions): ServedDisks {
       openSpare: (target, onWritesLost) => vm.openSpare(target, onWritesLost),
       flushDisk: (name) => vm.flushDisk(name),
       closeDisk: (name) => vm.closeDisk(name),
+      objectIo(name) {
+        const found = vm.exports.find((one) => one.name === name);
+        if (found === undefined) throw new HoldfastError('not-running', `${name} was closed`);
+        return objectIoOf(found.disk);
+      },
       growable(name) {
         const found = vm.exports.find((one) => one.name === name);
         if (found === undefined) return null;

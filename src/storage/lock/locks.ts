@@ -69,7 +69,7 @@ export class Locks {
   /** From each voter's last answer about a lock. Heartbeats have this too, but may be older than a rival's change. */
   readonly #commitMs = new Map<HostId, number>();
   readonly #timeouts: VoterTimeouts;
-  #yieldHere: (vm: VmId) => Promise<void> = async () => {};
+  readonly #yielders: ((vm: VmId) => Promise<void>)[] = [];
 
   constructor(options: LocksOptions) {
     this.#options = options;
@@ -263,9 +263,13 @@ export class Locks {
     this.#reconciler.reconfirm(vm, epoch);
   }
 
-  /** Sets how this host releases a lock that it holds for repair; `yielded` resolves when the lock is free. */
+  /** Adds a way in which this host releases a lock that it holds for repair; `yielded` resolves when the lock is free. */
   onYield(yielded: (vm: VmId) => Promise<void>): void {
-    this.#yieldHere = yielded;
+    this.#yielders.push(yielded);
+  }
+
+  async #yieldHere(vm: VmId): Promise<void> {
+    await Promise.all(this.#yielders.map((yielded) => yielded(vm)));
   }
 
   /** Marks a lock that this host uses without a guest, so that it is not released as stale. */

@@ -5,9 +5,11 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { NamespaceRecord } from '../../model/record.ts';
+import { assertNoSnapshots } from '../../model/snapshots/chain.ts';
 import { isFirmwareState } from '../../model/vm/firmware.ts';
 import {
   canBoot,
+  cdromNames,
   type DetachedDisks,
   detachedKey,
   diskName,
@@ -58,6 +60,7 @@ export function withRequired(
   }
   const { optional = [], ...rest } = record;
   if (optional.includes(object) !== required) return record;
+  if (!required && !cdromNames.some((drive) => drive === disk)) assertNoSnapshots(specOf(record));
   const others = optional.filter((one) => one !== object);
   const now = required ? others : [...others, object];
   const disks = (specOf(record).disks ?? []).map((one) => {

@@ -67,6 +67,8 @@ export function createSpareDisks(parts: {
     commit: (vm, epoch, id) => locks.changeLocked(vm, epoch, (current) => committed(current, id)),
     changeDisks: (vm, epoch, id, edit) =>
       locks.changeLocked(vm, epoch, (current) => withChangedDisks(current, id, edit)),
+    editSpec: (vm, epoch, edit) =>
+      locks.changeLocked(vm, epoch, (current) => changedSpec(current, edit)),
     abandon: async (vm) => stateOf(await records.changeNamespace(vm, abandoned)),
     async removeObject(vm, { object, disk }) {
       if (object === undefined || directory.isDeleted(object.id)) return;

@@ -7,6 +7,7 @@ import type { Epoch } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import { haService, protectionKey, protectionOf, restartFacts } from '../../model/protection.ts';
 import type { NamespaceRecord } from '../../model/record.ts';
+import { snapshotWorkKey } from '../../model/snapshots/snapshot.ts';
 import {
   attachmentOf,
   type DiskAttachment,
@@ -89,7 +90,14 @@ function edited(record: NamespaceRecord, change: SpecEditor): NamespaceRecord {
   const spec: VmSpec = { ...wanted, version: (before.version ?? 0) + 1 };
   const files = { ...record.files, 'vm.json': JSON.stringify(spec) };
   const noted = withNeeds(withAttachments(withStartedWith(record, before), before, spec), spec);
-  return bootable(record, withProtection({ ...noted, name: spec.name, files }, spec));
+  const next = withSnapshotWork({ ...noted, name: spec.name, files }, spec);
+  return bootable(record, withProtection(next, spec));
+}
+
+function withSnapshotWork(record: NamespaceRecord, { snapshots = [] }: VmSpec): NamespaceRecord {
+  const hasWork = snapshots.some(({ state }) => state !== 'ready');
+  if (hasWork === (record.metadata[runnerService]?.[snapshotWorkKey] === true)) return record;
+  return withValue(record, runnerService, snapshotWorkKey, hasWork);
 }
 
 function assertOff(record: NamespaceRecord): void {
@@ -140,7 +148,7 @@ function withValue(
   record: NamespaceRecord,
   service: string,
   key: string,
-  value: object,
+  value: object | boolean,
 ): NamespaceRecord {
   const entries = { ...record.metadata[service], [key]: value as JsonValue };
   return { ...record, metadata: { ...record.metadata, [service]: entries } };

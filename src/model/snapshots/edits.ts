@@ -1,0 +1,140 @@
+// The changes of a VM's definition that begin and end snapshots. Each may be applied twice. See
+// docs/internals/protocols/snapshots.md.
+
+import { HoldfastError } from '../errors.ts';
+import { attachmentsByDisk } from '../vm/disk-settings.ts';
+import {
+  isObjectDisk,
+  isPathDisk,
+  type ObjectDisk,
+  startFields,
+  type VmSnapshot,
+  type VmSpec,
+} from '../vm/vm.ts';
+import { assertNotReverting, coveredDisks, readySnapshot, withHardwareOf } from './chain.ts';
+import { maxSnapshots, type SnapshotState } from './snapshot.ts';
+
+export type SnapshotRequest = {
+  /** Absent: one is made up. */
+  readonly name?: string;
+  readonly description?: string;
+  readonly memory?: boolean;
+};
+
+/** `active`: the definition that the guest runs with. */
+export function newSnapshot(
+  active: VmSpec,
+  { name, description, memory }: SnapshotRequest,
+  facts: Pick<VmSnapshot, 'id' | 'createdAtMs' | 'guest'>,
+): VmSnapshot {
+  const present = startFields.filter((field) => active[field] !== undefined);
+  const settings = Object.fromEntries(present.map((field) => [field, active[field]]));
+  const attachments = attachmentsByDisk(coveredDisks(active));
+  return {
+    ...facts,
+    name: name ?? unusedName(active),
+    state: 'creating',
+    ...(description ? { description } : {}),
+    settings: settings as VmSnapshot['settings'],
+    ...(Object.keys(attachments).length === 0 ? {} : { attachments }),
+    ...(memory === true ? { hasMemory: true } : {}),
+  };
+}
+
+/** `snap1`, `snap2` and so on. */
+function unusedName({ snapshots = [] }: VmSpec): string {
+  const numbers = snapshots.map(({ name }) => Number(/^snap(\d{1,9})$/.exec(name)?.[1] ?? 0));
+  const isUsed = (number: number) => snapshots.some(({ name }) => name === `snap${number}`);
+  let number = 1 + Math.max(0, ...numbers);
+  while (isUsed(number)) number += 1;
+  return `snap${number}`;
+}
+
+/** Throws if the VM cannot get a snapshot of this name. */
+export function assertMaySnapshot(spec: VmSpec, name: string | undefined): void {
+  const { name: vm, snapshots = [] } = spec;
+  assertNotReverting(spec);
+  for (const disk of coveredDisks(spec)) {
+    if (isPathDisk(disk)) {
+      const text = `VM ${vm} can have no snapshots: ${disk.name} is at a path`;
+      const todo = `Move it first: \`holdfast disk move ${vm}/${disk.name} --to STORAGE\`.`;
+      throw new HoldfastError('bad-request', text, { todo });
+    }
+    if (isObjectDisk(disk) && disk.required === false) {
+      const text = `VM ${vm} can have no snapshots: ${disk.name} is optional`;
+      const todo = `Make it required first: \`holdfast disk set ${vm}/${disk.name} --required yes\`.`;
+      throw new HoldfastError('bad-request', text, { todo });
+    }
+  }
+  if (snapshots.some((one) => one.name === name)) {
+    throw new HoldfastError('name-in-use', `VM ${vm} has a snapshot ${name} already`, { todo: '' });
+  }
+  if (snapshots.length >= maxSnapshots) {
+    const text = `VM ${vm} has ${maxSnapshots} snapshots, which is the most that a VM can have`;
+    const todo = `Remove one first: \`holdfast snapshot remove ${vm} ${snapshots[0]?.name}\`.`;
+    throw new HoldfastError('conflict', text, { todo });
+  }
+}
+
+export function withNewSnapshot(spec: VmSpec, snapshot: VmSnapshot): VmSpec {
+  const { snapshots = [] } = spec;
+  if (snapshots.some(({ id }) => id === snapshot.id)) return spec;
+  assertMaySnapshot(spec, snapshot.name);
+  return { ...spec, snapshots: [...snapshots, snapshot] };
+}
+
+/** Changes nothing unless the snapshot is in the state `from`. */
+export function withState(
+  spec: VmSpec,
+  id: number,
+  from: SnapshotState,
+  change: Pick<VmSnapshot, 'state'> & Partial<VmSnapshot>,
+): VmSpec {
+  if (spec.snapshots === undefined) return spec;
+  const snapshots = spec.snapshots.map((one) =>
+    one.id === id && one.state === from ? { ...one, ...change } : one,
+  );
+  return { ...spec, snapshots };
+}
+
+/** Throws if the VM cannot be reverted to the snapshot. */
+export function assertMayRevert(spec: VmSpec, name: string, removeLater: boolean): VmSnapshot {
+  assertNotReverting(spec);
+  const target = readySnapshot(spec, name);
+  const later = (spec.snapshots ?? []).filter(
+    ({ id, state }) => id > target.id && state === 'ready',
+  );
+  if (later.length === 0 || removeLater) return target;
+  const names = later.map((one) => one.name).join(', ');
+  const text = `Reverting VM ${spec.name} to ${name} would remove its later ${later.length === 1 ? 'snapshot' : 'snapshots'} ${names}`;
+  throw new HoldfastError('conflict', text, { todo: 'To accept that, add `--remove-later`.' });
+}
+
+/** The commit point of a revert. The hardware changes now, and the disks before the next start. */
+export function withRevertBegun(spec: VmSpec, name: string, removeLater: boolean): VmSpec {
+  if (spec.snapshots?.some((one) => one.name === name && one.state === 'reverting')) return spec;
+  const target = assertMayRevert(spec, name, removeLater);
+  const snapshots = (spec.snapshots ?? []).map((one): VmSnapshot => {
+    if (one.id < target.id) return one;
+    return { ...one, state: one === target ? 'reverting' : 'removing' };
+  });
+  return { ...withHardwareOf(spec, target), snapshots };
+}
+
+export function withMerged(spec: VmSpec, layer: string): VmSpec {
+  const disks = spec.disks.map((disk) =>
+    disk.name === layer && isObjectDisk(disk) ? { ...disk, merged: true as const } : disk,
+  );
+  return { ...spec, disks };
+}
+
+/** In the place of an object of the same name. */
+export function withObject(spec: VmSpec, object: ObjectDisk): VmSpec {
+  return { ...spec, disks: [...spec.disks.filter(({ name }) => name !== object.name), object] };
+}
+
+export function withoutSnapshot(whole: VmSpec, id: number): VmSpec {
+  const { snapshots = [], ...spec } = whole;
+  const left = snapshots.filter((one) => one.id !== id);
+  return left.length === 0 ? spec : { ...whole, snapshots: left };
+}

@@ -1,0 +1,89 @@
+// Brings a running guest's chains and the VM's record together again, after a failure or a restart of the daemon.
+
+import { asHoldfastError, isError } from '../../model/errors.ts';
+import { layersOf } from '../../model/snapshots/chain.ts';
+import { objectDisks } from '../../model/vm/vm.ts';
+import { pause } from '../../ports/clock.ts';
+import type { GuestLayers } from '../../ports/disk-layers.ts';
+import type { OpenDisks } from '../../storage/api/storage.ts';
+import type { RunnerContext } from '../context.ts';
+import type { LocalVm, LocalVms } from '../local-vms.ts';
+import type { Teardown } from '../teardown.ts';
+
+const pollMs = 200;
+/** A guest whose hold or merge cannot be ended for so long is killed. */
+const settleTimeoutMs = 60_000;
+
+export class GuestChains {
+  readonly #context: RunnerContext;
+  readonly #vms: LocalVms;
+  readonly #teardown: Teardown;
+
+  constructor(context: RunnerContext, vms: LocalVms, teardown: Teardown) {
+    this.#context = context;
+    this.#vms = vms;
+    this.#teardown = teardown;
+  }
+
+  /** Opens the disks of an adopted guest with `open`, as the record names them once no commit can be on its way. */
+  async reopen(entry: LocalVm, open: () => Promise<OpenDisks>): Promise<OpenDisks> {
+    const { storage } = this.#context;
+    const layers = entry.guest?.layers;
+    if (layers === undefined) return open();
+    if (layers.wasChanged) await storage.spareDisks.abandon(entry.vm);
+    const disks = await open();
+    const all = objectDisks(storage.vm(entry.vm)?.spec.disks ?? []);
+    const isLayer = (name: string) => all.some((it) => it.name === name && it.media === 'layer');
+    const served = disks.disks.filter(({ name }) => isLayer(name));
+    try {
+      if (served.length > 0) await layers.reconnect(served);
+    } catch (error) {
+      await disks.close();
+      throw error;
+    }
+    // Not awaited: QEMU answers only once a paused guest has been resumed.
+    if (layers.unsettled !== null) void this.settle(entry, layers, true);
+    return disks;
+  }
+
+  /** Ends the guest's hold or merge as the record says. Unless `isRecordKnown`, a commit may be on its way, and the
+   * processors stay stopped until its outcome is known. Never rejects. False: the guest is gone, or left to the next
+   * daemon. */
+  async settle(entry: LocalVm, layers: GuestLayers, isRecordKnown: boolean): Promise<boolean> {
+    const { storage, clock } = this.#context;
+    const isThere = () =>
+      !this.#vms.isClosed && !entry.isLost && (entry.guest?.state ?? 'exited') !== 'exited';
+    for (let isKnown = isRecordKnown; !isKnown && isThere(); ) {
+      isKnown = (await storage.spareDisks.abandon(entry.vm).catch(() => null)) !== null;
+      if (!isKnown) await pause(clock, pollMs);
+    }
+    let sinceMs = clock.now();
+    while (isThere()) {
+      const work = layers.unsettled;
+      const spec = storage.vm(entry.vm)?.spec;
+      if (work === null) return true;
+      try {
+        if (work.kind === 'hold') await layers.release();
+        else if (spec !== undefined) {
+          const isKept = layersOf(spec, work.disk).some(({ name }) => name === work.layer);
+          await layers.settleMerge(isKept ? 'kept' : 'merged');
+        }
+        if (layers.unsettled === null) return true;
+      } catch (error) {
+        if (entry.guest?.state === 'paused') sinceMs = clock.now();
+        if (isError(error, 'conflict') || clock.now() - sinceMs > settleTimeoutMs) {
+          this.kill(entry, `its layers cannot be put in order: ${asHoldfastError(error).message}`);
+          return false;
+        }
+      }
+      await pause(clock, pollMs);
+    }
+    return false;
+  }
+
+  kill(entry: LocalVm, why: string): void {
+    if (this.#vms.isStopping(entry) || entry.isLost) return;
+    this.#context.emit('vm.exited', `VM ${entry.name} was killed: ${why}`, entry);
+    this.#teardown.crashed(entry);
+  }
+}

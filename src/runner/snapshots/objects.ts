@@ -1,0 +1,177 @@
+// The disk objects of a VM, as the work on its snapshots reads, writes, adds and drops them under the VM's lock.
+
+import { HoldfastError } from '../../model/errors.ts';
+import { withObject } from '../../model/snapshots/edits.ts';
+import type { ObjectDisk, VmSpec } from '../../model/vm/vm.ts';
+import type { ServedObject } from '../../ports/disk-layers.ts';
+import type { SpecEditor } from '../../storage/api/catalog.ts';
+import type { ObjectIo } from '../../storage/api/disks.ts';
+import type { OpenDisks } from '../../storage/api/storage.ts';
+import type { RunnerContext } from '../context.ts';
+import type { DiskSets, HeldVm } from '../disk-changes/disk-set.ts';
+
+const pollMs = 200;
+const chunkBytes = 2 ** 20;
+const wipeBytes = 2 ** 30;
+
+export class VmObjects {
+  readonly #context: RunnerContext;
+  readonly #diskSets: DiskSets;
+  readonly #held: HeldVm;
+  readonly #ofGuest: OpenDisks | null;
+  /** For a VM without a guest: only the objects that are needed get opened. */
+  #own: Promise<OpenDisks> | null = null;
+  #areWritesLost = false;
+
+  constructor(context: RunnerContext, diskSets: DiskSets, held: HeldVm, ofGuest: OpenDisks | null) {
+    this.#context = context;
+    this.#diskSets = diskSets;
+    this.#held = held;
+    this.#ofGuest = ofGuest;
+  }
+
+  get spec(): VmSpec {
+    const view = this.#context.storage.vm(this.#held.vm);
+    if (view === null) throw new HoldfastError('unknown-vm', `VM ${this.#held.name} was removed`);
+    return view.spec;
+  }
+
+  /** Null: the work may go on. */
+  get obstacle(): HoldfastError | null {
+    if (this.#areWritesLost) return new HoldfastError('disk-error', 'a host lost unflushed data');
+    if (!this.#held.isOver()) return null;
+    return new HoldfastError('not-running', 'its guest or daemon stopped, or it lost its lock');
+  }
+
+  assertWanted(): void {
+    if (this.obstacle !== null) throw this.obstacle;
+  }
+
+  /** For I/O, which waits for as long as an object is inaccessible. */
+  async unlessOver<Result>(work: Promise<Result>): Promise<Result> {
+    const { clock } = this.#context;
+    const { promise, reject } = rejectable();
+    const poll = (): void => {
+      if (this.obstacle !== null) reject(this.obstacle);
+      else timer = clock.after(pollMs, poll);
+    };
+    let timer = clock.after(pollMs, poll);
+    try {
+      return await Promise.race([work, promise]);
+    } finally {
+      timer.cancel();
+    }
+  }
+
+  /** Changes the definition, but not its list of disks. */
+  edit(edit: SpecEditor): Promise<void> {
+    return this.#context.storage.spareDisks.editSpec(this.#held.vm, this.#held.epoch, edit);
+  }
+
+  /** The object stays open until it is dropped or the work ends; a running guest keeps it. */
+  async open(name: string): Promise<ServedObject> {
+    const opened = await this.unlessOver((await this.#disks()).openLate(name));
+    if ('reason' in opened) throw new HoldfastError('inaccessible', `${name}: ${opened.reason}`);
+    return { name, socket: opened.socket };
+  }
+
+  /** For small objects. */
+  async readAll({ name, sizeBytes }: ObjectDisk): Promise<Uint8Array> {
+    const io = await this.#io(name);
+    const bytes = new Uint8Array(sizeBytes);
+    const read = async (at: number) =>
+      bytes.set(await io.read(at, Math.min(chunkBytes, sizeBytes - at)), at);
+    await this.unlessOver(Promise.all(offsets(sizeBytes, chunkBytes).map(read)));
+    return bytes;
+  }
+
+  /** Afterwards the object has these bytes at its start, durably, and reads as zeros behind them. */
+  async overwrite({ name, sizeBytes }: ObjectDisk, bytes: Uint8Array): Promise<void> {
+    const io = await this.#io(name);
+    for (const at of offsets(sizeBytes, wipeBytes)) {
+      await this.unlessOver(io.zero(at, Math.min(wipeBytes, sizeBytes - at)));
+    }
+    await this.#write(io, bytes);
+  }
+
+  /** Creates a thin object that begins with `content`, on the hosts of the disk `near`. It replaces one of its name. */
+  async add(object: ObjectDisk, near: string, content?: Uint8Array): Promise<void> {
+    const { storage } = this.#context;
+    const base = storage
+      .objects(this.#held.vm)
+      .find((it) => it.kind === 'disk' && it.name === near);
+    const hosts = [...(base?.components.map(({ host }) => host) ?? []), ...(base?.voters ?? [])];
+    await this.#diskSets.change(this.#held, {
+      create: object,
+      edit: (spec) => withObject(spec, object),
+      placement: { preferred: [...new Set(hosts)], mayOvercommit: true },
+      prepare: async (target) => {
+        if (content === undefined) return;
+        const disks = await this.#disks();
+        try {
+          await disks.openSpare(target, this.#onWritesLost);
+          await this.#write(disks.objectIo(object.name), content);
+        } finally {
+          await disks.closeDisk(object.name);
+        }
+      },
+    });
+  }
+
+  /** Deletes objects that no guest has open. */
+  async drop(objects: readonly Pick<ObjectDisk, 'name'>[]): Promise<void> {
+    if (objects.length === 0) return;
+    const names = objects.map(({ name }) => name);
+    // It comes first, because the record may drop them although the change reports an error.
+    const disks = this.#ofGuest ?? (await this.#own);
+    for (const name of names) await disks?.closeDisk(name);
+    await this.#diskSets.change(this.#held, {
+      edit: (spec) => ({ ...spec, disks: spec.disks.filter(({ name }) => !names.includes(name)) }),
+    });
+    await this.#diskSets.collect(this.#held);
+  }
+
+  /** Closes what was opened for a VM without a guest. */
+  async close(): Promise<void> {
+    await (await this.#own?.catch(() => null))?.close();
+  }
+
+  readonly #onWritesLost = (): void => {
+    this.#areWritesLost = true;
+  };
+
+  async #write(io: ObjectIo, bytes: Uint8Array): Promise<void> {
+    for (const at of offsets(bytes.length, chunkBytes)) {
+      const chunk = bytes.slice(at, at + chunkBytes);
+      if (chunk.some((byte) => byte !== 0)) await this.unlessOver(io.write(at, chunk));
+    }
+    await this.unlessOver(io.flush());
+  }
+
+  async #io(name: string): Promise<ObjectIo> {
+    await this.open(name);
+    return (await this.#disks()).objectIo(name);
+  }
+
+  async #disks(): Promise<OpenDisks> {
+    if (this.#ofGuest !== null) return this.#ofGuest;
+    const { vm, epoch } = this.#held;
+    this.#own ??= this.#context.storage.openDisks(vm, {
+      ...{ epoch, guestRuns: false, onWritesLost: this.#onWritesLost },
+      without: this.spec.disks.map(({ name }) => name),
+    });
+    return this.#own;
+  }
+}
+
+function offsets(totalBytes: number, stepBytes: number): number[] {
+  return Array.from({ length: Math.ceil(totalBytes / stepBytes) }, (_, index) => index * stepBytes);
+}
+
+function rejectable(): { promise: Promise<never>; reject: (error: HoldfastError) => void } {
+  let reject: (error: HoldfastError) => void = () => {};
+  const promise = new Promise<never>((_resolve, onError) => {
+    reject = onError;
+  });
+  return { promise, reject };
+}

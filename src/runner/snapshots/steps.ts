@@ -1,0 +1,236 @@
+// The steps that create, revert to and remove snapshots, for the holder of the VM's lock. The safety argument is in
+// docs/internals/protocols/snapshots.md.
+
+import { HoldfastError, isError } from '../../model/errors.ts';
+import { chainOf, coveredDisks, partsOf } from '../../model/snapshots/chain.ts';
+import {
+  withMerged,
+  withNewSnapshot,
+  withoutSnapshot,
+  withState,
+} from '../../model/snapshots/edits.ts';
+import { partName } from '../../model/snapshots/snapshot.ts';
+import { type ObjectDisk, objectDisks, type VmSnapshot } from '../../model/vm/vm.ts';
+import { pause } from '../../ports/clock.ts';
+import type { GuestLayers, LayerFormat, ServedObject } from '../../ports/disk-layers.ts';
+import type { SnapshotStep } from '../../ports/probe.ts';
+import { whileFrozen } from '../capture/freeze.ts';
+import type { RunnerContext } from '../context.ts';
+import type { LocalVm } from '../local-vms.ts';
+import type { GuestChains } from './guest-chains.ts';
+import type { SnapshotParticipant, SnapshotVm } from './participant.ts';
+
+const pollMs = 100;
+
+export class SnapshotSteps {
+  readonly #context: RunnerContext;
+  readonly #chains: GuestChains;
+  readonly #participants: readonly SnapshotParticipant[];
+
+  constructor(
+    context: RunnerContext,
+    chains: GuestChains,
+    participants: readonly SnapshotParticipant[],
+  ) {
+    this.#context = context;
+    this.#chains = chains;
+    this.#participants = participants;
+  }
+
+  /** If this rejects, `abandonCreations` tells whether the snapshot has become ready all the same. */
+  async create(held: SnapshotVm, snapshot: VmSnapshot): Promise<void> {
+    const { objects, running } = held;
+    const { id } = snapshot;
+    const format = this.#format();
+    await objects.edit((spec) => withNewSnapshot(spec, snapshot));
+    this.#reached(held, 'begun', id);
+    const layers: Record<string, ServedObject> = {};
+    for (const disk of objectDisks(coveredDisks(objects.spec))) {
+      const layer = layerOf(disk, id, format);
+      await objects.add(layer, disk.name, format.emptyHeader(disk.sizeBytes));
+      this.#reached(held, 'layerAdded', id);
+      if (running !== null) layers[disk.name] = await objects.open(layer.name);
+    }
+    for (const one of this.#participants) await one.prepare?.(held, snapshot);
+    objects.assertWanted();
+    let isFrozen = false;
+    if (running === null) await this.#capture(held, snapshot);
+    else isFrozen = await this.#switchGuest(held, running.entry, snapshot, layers);
+    this.#reached(held, 'captured', id);
+    for (const one of this.#participants) await one.complete?.(held, snapshot);
+    const guest = isFrozen ? 'frozen' : snapshot.guest;
+    await objects.edit((spec) => withState(spec, id, 'creating', { state: 'ready', guest }));
+  }
+
+  /** Gives up the snapshots that are `creating`. Afterwards the guest's chains are those of the record. */
+  async abandonCreations(held: SnapshotVm): Promise<void> {
+    const { objects, running } = held;
+    await this.#context.storage.spareDisks.abandon(held.vm);
+    const layers = running?.entry.guest?.layers;
+    if (running !== null && layers && !(await this.#chains.settle(running.entry, layers, true))) {
+      throw new HoldfastError('not-running', 'its guest or daemon stopped');
+    }
+    for (const { id, state } of objects.spec.snapshots ?? []) {
+      if (state !== 'creating') continue;
+      if (layers !== undefined) {
+        const used = Object.values(await layers.chains()).flat();
+        // Nothing was ever written to a layer that the guest has not switched to.
+        await objects.drop(partsOf(objects.spec, id).filter(({ name }) => !used.includes(name)));
+      }
+      await objects.edit((spec) => withState(spec, id, 'creating', { state: 'removing' }));
+    }
+  }
+
+  /** For a snapshot that is `reverting`, and a VM without a guest. It creates no layer, so it works with hosts down. */
+  async completeRevert(held: SnapshotVm, snapshot: VmSnapshot): Promise<void> {
+    const { objects } = held;
+    const { id, name } = snapshot;
+    await objects.drop(objectDisks(objects.spec.disks).filter((it) => (it.snapshot ?? 0) > id));
+    this.#reached(held, 'laterDropped', id);
+    for (const layer of partsOf(objects.spec, id).filter(({ media }) => media === 'layer')) {
+      const header = this.#format().emptyHeader(baseOf(held, layer).sizeBytes);
+      await objects.overwrite(layer, header);
+      this.#reached(held, 'layerEmptied', id);
+    }
+    for (const one of this.#participants) await one.revert?.(held, snapshot);
+    await objects.edit((spec) => withState(spec, id, 'reverting', { state: 'ready' }));
+    const text = `Reverted VM ${held.name} to snapshot ${name}`;
+    this.#context.emit('snapshot.reverted', text, held, { snapshot: name });
+  }
+
+  /** For a snapshot that is `removing`. */
+  async completeRemoval(held: SnapshotVm, snapshot: VmSnapshot): Promise<void> {
+    const { objects } = held;
+    const { id, name } = snapshot;
+    for (const layer of partsOf(objects.spec, id).filter(({ media }) => media === 'layer')) {
+      if (layer.merged !== true) await this.#merge(held, layer, id);
+      await objects.drop([layer]);
+      this.#reached(held, 'layerDropped', id);
+    }
+    for (const one of this.#participants) await one.remove?.(held, snapshot);
+    await objects.drop(partsOf(objects.spec, id));
+    await objects.edit((spec) => withoutSnapshot(spec, id));
+    const text = `Removed snapshot ${name} of VM ${held.name}`;
+    this.#context.emit('snapshot.removed', text, held, { snapshot: name });
+  }
+
+  /** Resolves with whether the guest's file systems were frozen. */
+  async #switchGuest(
+    held: SnapshotVm,
+    entry: LocalVm,
+    snapshot: VmSnapshot,
+    served: Readonly<Record<string, ServedObject>>,
+  ): Promise<boolean> {
+    const layers = layersOfGuest(entry);
+    const release = () => this.#chains.settle(entry, layers, true);
+    const instant = async (): Promise<void> => {
+      try {
+        await held.objects.unlessOver(layers.hold());
+        this.#reached(held, 'held', snapshot.id);
+        await layers.switchOver();
+        this.#reached(held, 'switched', snapshot.id);
+        await this.#capture(held, snapshot);
+        // A guest that has ended during the hold may have lost what the participants have read.
+        held.objects.assertWanted();
+      } finally {
+        await release();
+      }
+    };
+    try {
+      await layers.prepare(served);
+      // A guest that resumed from memory with frozen file systems would have nobody to thaw them.
+      const guest = snapshot.hasMemory === true ? {} : (entry.guest ?? {});
+      return (await whileFrozen(guest, instant)).consistency === 'filesystem';
+    } finally {
+      await release();
+    }
+  }
+
+  /** The hold lasts until all have ended, also if one fails. */
+  async #capture(held: SnapshotVm, snapshot: VmSnapshot): Promise<void> {
+    const all = this.#participants.map(async (one) => one.capture?.(held, snapshot));
+    for (const one of await Promise.allSettled(all))
+      if (one.status === 'rejected') throw one.reason;
+  }
+
+  /** Resolves when the record says that the layer is merged, and no guest has it open. */
+  async #merge(held: SnapshotVm, layer: ObjectDisk, id: number): Promise<void> {
+    const { objects, running } = held;
+    const base = baseOf(held, layer);
+    const commit = async (): Promise<void> => {
+      this.#reached(held, 'mergeReady', id);
+      objects.assertWanted();
+      await objects.edit((spec) => withMerged(spec, layer.name));
+      this.#reached(held, 'merged', id);
+    };
+    if (running === null) {
+      const chain: ServedObject[] = [];
+      for (const name of chainOf(objects.spec, base.name, id + 1)) {
+        chain.push(await objects.open(name));
+      }
+      this.#reached(held, 'merging', id);
+      await this.#format().merge({
+        ...{ chain, sizeBytes: base.sizeBytes, onProgress: held.report },
+        isCancelled: () => objects.obstacle !== null,
+      });
+      return commit();
+    }
+    const layers = layersOfGuest(running.entry);
+    let isRecordKnown = true;
+    let isSettled = false;
+    try {
+      await layers.startMerge(base.name, layer.name);
+      this.#reached(held, 'merging', id);
+      await this.#untilCopied(held, layers);
+      await objects.unlessOver(layers.holdMerge());
+      isRecordKnown = false;
+      await commit();
+      isRecordKnown = true;
+    } finally {
+      isSettled = await this.#chains.settle(running.entry, layers, isRecordKnown);
+    }
+    if (!isSettled) throw new HoldfastError('not-running', 'its guest or daemon stopped');
+  }
+
+  async #untilCopied({ objects, report }: SnapshotVm, layers: GuestLayers): Promise<void> {
+    for (let isReady = false; !isReady; ) {
+      await pause(this.#context.clock, pollMs);
+      objects.assertWanted();
+      const progress = await layers.mergeProgress().catch((error: unknown) => {
+        if (isError(error, 'timeout')) return null; // QEMU is busy
+        throw error;
+      });
+      if (progress !== null) report(progress.copiedBytes, progress.totalBytes);
+      isReady = progress?.isReady === true;
+    }
+  }
+
+  #format(): LayerFormat {
+    const { self, guests } = this.#context;
+    if (guests.layerFormat !== undefined) return guests.layerFormat;
+    const text = `the guests of ${self} do not support snapshots`;
+    throw new HoldfastError('conflict', text, { todo: '' });
+  }
+
+  #reached({ vm }: SnapshotVm, step: SnapshotStep, snapshot: number): void {
+    this.#context.probe.reached({ at: `snapshot.${step}`, vm, snapshot });
+  }
+}
+
+function layerOf(disk: ObjectDisk, snapshot: number, format: LayerFormat): ObjectDisk {
+  const { thick: _, ...policy } = disk.policy;
+  const name = partName(disk.name, snapshot);
+  const sizeBytes = format.objectBytes(disk.sizeBytes);
+  return { name, sizeBytes, policy, media: 'layer', of: disk.name, snapshot };
+}
+
+function baseOf({ objects }: SnapshotVm, { name, of }: ObjectDisk): ObjectDisk {
+  const base = objectDisks(objects.spec.disks).find((disk) => disk.name === of);
+  if (base === undefined) throw new HoldfastError('internal', `layer ${name} has no disk`);
+  return base;
+}
+
+function layersOfGuest({ guest }: LocalVm): GuestLayers {
+  if (guest?.layers === undefined) throw new HoldfastError('not-running', 'its guest stopped');
+  return guest.layers;
+}
