@@ -36,6 +36,7 @@ export const eventTypes = {
   'ha.armed': 'HA was armed again, by `ha arm` or because the disarm expired.',
   'ha.timingChanged': 'A host has switched to another timing profile.',
   'vm.created': 'A VM was created.',
+  'vm.cloned': 'A clone of a VM is complete.',
   'vm.changed': "A VM's settings were changed.",
   'vm.recovered': 'A VM was rebuilt from the metadata of its RBD images.',
   'vm.removed': 'A VM was removed.',

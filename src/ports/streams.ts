@@ -35,4 +35,6 @@ export interface Listener {
 export interface Streams {
   /** Serves a name (a path of a Unix socket, mode 0600); replaces a stale socket of that name. */
   listen(path: string, onStream: (stream: Stream) => void): Promise<Listener>;
+  /** Connects to a Unix socket of this machine. Rejects with `disk-error`. Absent: this side only serves. */
+  connect?(path: string): Promise<Stream>;
 }

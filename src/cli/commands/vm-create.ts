@@ -317,11 +317,11 @@ async function sourceOf(name: string | undefined, options: CreateOptions): Promi
   };
 }
 
-async function cloudInitOf({
+export async function cloudInitOf({
   sshKey,
   ip,
   userData,
-}: CreateOptions): Promise<CloudInitBody | undefined> {
+}: Pick<CreateOptions, 'sshKey' | 'ip' | 'userData'>): Promise<CloudInitBody | undefined> {
   if ((sshKey ?? ip ?? userData) === undefined) return undefined;
   return defined({
     sshKeys: sshKey && [...new Set((await Promise.all(sshKey.map(readSshKeys))).flat())],

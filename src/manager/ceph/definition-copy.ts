@@ -3,6 +3,7 @@
 import { knownNeeds } from '../../model/feature-level.ts';
 import { limits } from '../../model/limits.ts';
 import { labelRule, vmNameRule } from '../../model/names.ts';
+import { deviceDisks } from '../../model/snapshots/chain.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
 
 const format = 1;
@@ -18,8 +19,9 @@ export interface DefinitionCopy {
   readonly spec: VmSpec;
 }
 
-export function formatCopy(copy: DefinitionCopy): string {
-  return JSON.stringify({ format, ...copy });
+/** The objects of snapshots are left out: they are no disks that a recovered VM would lack. */
+export function formatCopy({ spec, ...copy }: DefinitionCopy): string {
+  return JSON.stringify({ format, ...copy, spec: { ...spec, disks: deviceDisks(spec.disks) } });
 }
 
 /** Returns why the text cannot be used, or a copy whose `spec` has a valid name and a list of objects as disks. The rest

@@ -62,6 +62,9 @@ function literalRequest(
   const firmware = firmwareSettingsOf(spec);
   if (firmware.firmware) notes.push('its UEFI variables are reset');
   if (firmware.tpm) notes.push('it gets a new TPM, without the former keys');
+  if (spec.snapshots?.some(({ state }) => state === 'reverting') === true) {
+    notes.push('a revert was in progress: complete it with `rbd snap rollback` before a start');
+  }
   // The built-in guest would overwrite the disk that is the first now.
   const boot = 'image' in (disks[0] ?? {}) ? spec.boot : 'disk';
   const bootOrder = renumberedBootOrder(spec, kept).filter(

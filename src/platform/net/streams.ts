@@ -40,6 +40,14 @@ export function createStreams(): Streams {
         },
       };
     },
+    connect: (path) =>
+      new Promise((resolve, reject) => {
+        const socket = createConnection(path, () => resolve(makeStream(socket)));
+        socket.once('error', (cause) => {
+          const text = `Cannot connect to ${path}: ${cause.message}`;
+          reject(new HoldfastError('disk-error', text, { cause }));
+        });
+      }),
   };
 }
 

@@ -101,8 +101,10 @@ export class ImageSnapshots implements SnapshotParticipant {
     }
   }
 
-  #disks({ vm }: SnapshotVm): RbdDisk[] {
-    return rbdDisks(this.#context.storage.vm(vm)?.spec.disks ?? []);
+  #disks(held: SnapshotVm): RbdDisk[] {
+    const view = this.#context.storage.vm(held.vm);
+    if (view === null) throw lockLost(held);
+    return rbdDisks(view.spec.disks);
   }
 
   /** Holding a guest drains its I/O, which would wait for Ceph. */

@@ -1,5 +1,6 @@
 // Local streams of one machine: the daemon listens on them, and guests connect to them.
 
+import { HoldfastError } from '../../model/errors.ts';
 import type { Stream, StreamEvents, Streams } from '../../ports/streams.ts';
 import type { Process } from './process.ts';
 import type { Receiver, VirtualTime } from './time.ts';
@@ -47,6 +48,30 @@ export class LocalStreams {
             if (this.#listeners.get(path) === server) this.#listeners.delete(path);
           },
         };
+      },
+      connect: async (path) => this.#connectDaemon(path, process),
+    };
+  }
+
+  #connectDaemon(path: string, process: Process): Stream {
+    let handler: StreamEvents | null = null;
+    const client = this.connect(path, process, {
+      data: (bytes) => handler?.data(bytes),
+      closed: () => handler?.closed(),
+    });
+    if (client === null) throw new HoldfastError('disk-error', `Nobody listens on ${path}`);
+    return {
+      write(chunks) {
+        for (const chunk of chunks) client.send(chunk);
+        return true;
+      },
+      unsentBytes: 0,
+      pause: () => {},
+      resume: () => {},
+      end: client.close,
+      destroy: client.close,
+      handle: (given) => {
+        handler = given;
       },
     };
   }

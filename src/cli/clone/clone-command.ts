@@ -1,0 +1,70 @@
+// `holdfast vm clone`: a full copy of a VM, template or snapshot.
+
+import { type Command, Option } from '@commander-js/extra-typings';
+import { ApiError } from '../../api/client/client.ts';
+import { cloneVm } from '../../api/client/operations/clone.ts';
+import type { CloneResult } from '../../api/schema/operations/clone.ts';
+import { each, ipArgument } from '../commands/device-arguments.ts';
+import { cloudInitOf } from '../commands/vm-create.ts';
+import type { OpenSession } from '../shell/command.ts';
+import { examples, note } from '../shell/help.ts';
+import { vmName } from '../shell/names.ts';
+import { defined } from '../shell/settings.ts';
+import { waitForTask } from '../tasks/wait-for-task.ts';
+import { tagsArgument } from '../values/machine-options.ts';
+
+export function addClone(vm: Command, open: OpenSession): void {
+  vm.command('clone')
+    .description('Create a full copy of a VM, template or snapshot')
+    .argument('<vm>', 'name or id of the source, which may be running')
+    .argument('<new-name>', 'name of the clone', vmName)
+    .option('--snapshot <snapshot>', 'clone the source as it was at this snapshot')
+    .option('--storage <storage>', "builtin or a storage, for its disks (default: the source's)")
+    .option('--policy <name>', "storage policy of its disks (default: the source's)")
+    .option(
+      '--ip <address>',
+      'address set by cloud-init, as for `vm create`; once per network card, in order (default: DHCP)',
+      each(ipArgument),
+    )
+    .option(
+      '--ssh-key <file>',
+      "public SSH keys instead of the source's (repeatable)",
+      each(String),
+    )
+    .option('--user-data <file>', "user data for cloud-init instead of the source's")
+    .option('--keep-tpm', "copy the TPM's state, for a guest whose disks are sealed to it")
+    .option('--tags <tags>', "tags instead of the source's, such as test,team=web", tagsArgument)
+    .option('--description <text>', "notes instead of the source's")
+    .option('--template', 'mark the clone as a template')
+    .addOption(new Option('--start', 'start the clone when it is complete').conflicts('template'))
+    .option('--no-wait', 'return when the task has begun')
+    .addHelpText(
+      'after',
+      note(
+        'The clone gets new MAC addresses, a new UUID and a new cloud-init identity, and does not depend on its source. Ctrl-C ends only the wait; `holdfast task cancel` ends the task.',
+      ),
+    )
+    .addHelpText(
+      'after',
+      examples(
+        'holdfast vm clone debian web1 --ip 192.0.2.51/24,gateway=192.0.2.1 --start',
+        'holdfast vm clone db db-test --snapshot before-upgrade --policy single',
+        'holdfast vm clone web web-template --template',
+      ),
+    )
+    .action(async (source, name, { wait, sshKey, ip, userData, ...plain }, command) => {
+      const session = open(command);
+      const cloudInit = await cloudInitOf({ sshKey, ip, userData });
+      const client = await session.client();
+      const begun = await cloneVm(client, source, { name, ...defined({ ...plain, cloudInit }) });
+      if (!wait) return session.print(begun, () => `Cloning ${source}: task ${begun.id}.\n`);
+      const { error, result } = await waitForTask(session, client, begun);
+      if (error !== null) throw new ApiError(error);
+      const { vm: id, host, notes } = result as CloneResult;
+      const off = plain.template === true ? 'a template' : 'powered off';
+      const state = host === null ? off : `running on ${host}`;
+      const text = `Cloned ${source} as VM ${name} (id ${id}). It is ${state}.\n`;
+      session.print({ id, name, host, notes }, () => text);
+      if (!session.json) for (const one of notes) session.io.err(`note: ${one}.\n`);
+    });
+}

@@ -1,0 +1,76 @@
+// Copies one NBD export to another that reads as zeros. Zeros are not written. The source is asked for its holes only
+// after a piece of zeros, because the built-in store answers that question by reading the data.
+
+import { HoldfastError } from '../../../model/errors.ts';
+import type { Streams } from '../../../ports/streams.ts';
+import type { CopyExport, ExportAddress } from '../../api/export-copy.ts';
+import { zeroRuns } from '../../block/zero-runs.ts';
+import { NbdClient } from './client.ts';
+
+const pieceBytes = 2 ** 20;
+/** Pieces in flight. This bounds the memory. */
+const depth = 4;
+const maxStatusBytes = 2 ** 30;
+
+export function createExportCopier(streams: Streams): CopyExport {
+  return async ({ from, to, onProgress, until }) => {
+    const clients: NbdClient[] = [];
+    let isOver = false;
+    const end = (): void => {
+      isOver = true;
+      for (const client of clients) client.close();
+    };
+    async function connect({ socket, exportName }: ExportAddress): Promise<NbdClient> {
+      const stream = await streams.connect?.(socket);
+      if (stream === undefined) throw new HoldfastError('internal', 'This host has no NBD client');
+      const client = new NbdClient(stream, exportName);
+      clients.push(client);
+      if (isOver) client.close();
+      await client.handshake();
+      return client;
+    }
+    until.then(end, end);
+    try {
+      await copy(await connect(from), await connect(to), onProgress);
+    } finally {
+      end();
+    }
+  };
+}
+
+async function copy(
+  source: NbdClient,
+  target: NbdClient,
+  onProgress: (doneBytes: number) => void,
+): Promise<void> {
+  const { sizeBytes } = source;
+  if (sizeBytes > target.sizeBytes) {
+    const text = `A disk of ${sizeBytes} bytes does not fit into one of ${target.sizeBytes}`;
+    throw new HoldfastError('conflict', text, { todo: 'Run the command again.' });
+  }
+  /** Resolves with whether the piece is all zeros. */
+  async function copyPiece(offset: number, length: number): Promise<boolean> {
+    const bytes = await source.read(offset, length);
+    const data = zeroRuns(bytes, offset).filter(({ isZero }) => !isZero);
+    await Promise.all(
+      data.map(({ at, length }) => target.write(offset + at, bytes.subarray(at, at + length))),
+    );
+    return data.length === 0;
+  }
+  const inFlight: Promise<boolean>[] = [];
+  let mayBeHole = true;
+  for (let offset = 0; offset < sizeBytes; onProgress(offset)) {
+    const left = sizeBytes - offset;
+    const zeros = mayBeHole ? await source.zeroBytes(offset, Math.min(left, maxStatusBytes)) : 0;
+    // Whole pieces only, so that requests stay aligned.
+    const skipped = zeros === left ? left : zeros - (zeros % pieceBytes);
+    offset += skipped;
+    if (skipped > 0) continue;
+    const piece = copyPiece(offset, Math.min(left, pieceBytes));
+    piece.catch(() => undefined); // awaited below, unless an earlier one fails
+    inFlight.push(piece);
+    offset += Math.min(left, pieceBytes);
+    mayBeHole = inFlight.length === depth && (await inFlight.shift()) === true;
+  }
+  await Promise.all(inFlight);
+}
