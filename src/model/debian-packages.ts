@@ -3,6 +3,7 @@
 const debianPackages: Readonly<Record<string, string>> = {
   'qemu-system-x86_64': 'qemu-system-x86',
   'qemu-img': 'qemu-utils',
+  'qemu-storage-daemon': 'qemu-system-common',
   xorriso: 'xorriso',
   OVMF: 'ovmf',
   swtpm: 'swtpm',

@@ -1,5 +1,7 @@
 // The hypervisor's part of snapshots. See docs/internals/protocols/snapshots.md.
 
+import type { HoldfastError } from '../model/errors.ts';
+
 /** A disk object at the NBD socket of this host. Its export has the same name. */
 export interface ServedObject {
   readonly name: string;
@@ -68,6 +70,25 @@ export interface OfflineMerge {
   readonly isCancelled: () => boolean;
 }
 
+export interface ChainExportRequest {
+  /** The raw base first; it may be the only one. Only the last one is written, and it must then be a layer. */
+  readonly chain: readonly ServedObject[];
+  readonly readOnly: boolean;
+  /** Where to listen. The empty name is served too. */
+  readonly socket: string;
+  readonly exportName: string;
+}
+
+/** A chain as one NBD export. It never connects to its objects again: once one is closed, requests fail. */
+export interface ChainExport {
+  /** Resolves when it no longer serves, also after `close`. */
+  readonly ended: Promise<HoldfastError>;
+  /** Disconnects the clients, and makes all that they have written durable. Rejects if it ends before that. */
+  flush(): Promise<void>;
+  /** Resolves when it no longer uses the objects. Never rejects. */
+  close(): Promise<void>;
+}
+
 /** Layers apart from any guest. */
 export interface LayerFormat {
   /** The size of the object that holds a layer of a disk of this size, even if all of it is written. */
@@ -76,4 +97,6 @@ export interface LayerFormat {
   emptyHeader(diskBytes: number): Uint8Array;
   /** For a VM that is off. Resolves when the result is flushed, and settles only when it no longer uses the sockets. */
   merge(request: OfflineMerge): Promise<void>;
+  /** Nobody else may write to the chain meanwhile. Absent: chains can only be read by guests. */
+  serve?(request: ChainExportRequest): Promise<ChainExport>;
 }

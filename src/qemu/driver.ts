@@ -14,6 +14,7 @@ import type { HostCapabilities } from '../model/vm/capabilities.ts';
 import { type PathDisk, unusableText } from '../model/vm/path-disk.ts';
 import { bootId } from '../platform/linux/boot-id.ts';
 import { type Clock, pause } from '../ports/clock.ts';
+import type { LayerFormat } from '../ports/disk-layers.ts';
 import type { Guest, GuestDriver, GuestLaunch, ServedDisk } from '../ports/guests.ts';
 import type { Log } from '../ports/log.ts';
 import type { IncomingRequest, MachineState } from '../ports/migration.ts';
@@ -29,7 +30,7 @@ import { startTimeoutMs } from './guest/watchdog.ts';
 import type { GuestCommand, GuestMachine } from './guest-machine.ts';
 import { refusedOpen } from './jail/jailed-command.ts';
 import { hasNoListener } from './line-socket.ts';
-import type { MachineLaunch } from './machine-launch.ts';
+import { type MachineLaunch, servedObjects } from './machine-launch.ts';
 import { incomingLaunch, readMachineState, startedMachine } from './migration/machine-state.ts';
 import type { MigrationStreams } from './migration/streams.ts';
 import { targetFiles } from './mirror/target-files.ts';
@@ -111,6 +112,7 @@ function refusalOf({ name }: PathDisk, said: string): string | null {
 
 class QemuDriver implements GuestDriver {
   readonly targetFiles = targetFiles;
+  readonly layerFormat?: LayerFormat;
   readonly #options: GuestDriverOptions;
   readonly #machine: GuestMachine;
   readonly #clock: Clock;
@@ -128,6 +130,7 @@ class QemuDriver implements GuestDriver {
     this.#clock = options.clock;
     this.#log = options.log;
     this.#paths = new PathProbes(options.clock);
+    if (machine.layerFormat !== undefined) this.layerFormat = machine.layerFormat;
   }
 
   get accelerator(): string {
@@ -255,10 +258,16 @@ class QemuDriver implements GuestDriver {
       throw refuse('its name or ID contains invalid characters');
     const { guardSocket, qmpSocket, heartbeatSocket, agentSocket } = files;
     const sockets = [guardSocket, qmpSocket, heartbeatSocket, agentSocket];
-    const served = launch.disks.flatMap((disk) => ('socket' in disk ? [disk.socket] : []));
+    const served = servedObjects(launch).map(({ socket }) => socket);
     for (const path of [...sockets, ...served]) {
       const problem = socketPathProblem(path);
       if (problem !== null) throw refuse(problem);
+    }
+    for (const name of Object.keys(launch.layers ?? {})) {
+      if (this.layerFormat === undefined) throw refuse('a process-guest cannot have snapshots');
+      // Attached later, the disk would come without its layers.
+      const hasBase = launch.disks.some((disk) => disk.name === name && 'socket' in disk);
+      if (!hasBase) throw refuse(`${name} has snapshots, and is not accessible`);
     }
     const known = this.#guests.get(launch.vm);
     if (this.#starting.has(launch.vm) || (known !== undefined && known.state !== 'exited')) {

@@ -1,6 +1,7 @@
 // The program that runs a guest, as the driver sees it. Like QEMU, it speaks QMP and has a heartbeat port.
 
 import type { HostCapabilities } from '../model/vm/capabilities.ts';
+import type { LayerFormat } from '../ports/disk-layers.ts';
 import type { GuestLaunch } from '../ports/guests.ts';
 import type { BootImage } from './command-line.ts';
 import type { MachineLaunch, StartedMachine } from './machine-launch.ts';
@@ -24,6 +25,8 @@ export interface GuestMachine {
   readonly program: string;
   /** Whether the machine has a port for the QEMU guest agent. */
   readonly hasAgentPort: boolean;
+  /** Absent: its guests can have no layers. */
+  readonly layerFormat?: LayerFormat;
   /** Absent: the machine offers no bridges, machine types or CPU models. */
   capabilities?(): HostCapabilities;
   /** Asks a running machine for what a migration's target must reproduce. */

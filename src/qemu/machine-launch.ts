@@ -1,6 +1,6 @@
 // A launch as the driver's machines see it: the host's request, and what a migration adds to it.
 
-import type { GuestLaunch } from '../ports/guests.ts';
+import type { GuestLaunch, ServedDisk } from '../ports/guests.ts';
 
 /** How many controllers of each kind a guest has. They stay when its disks are removed. */
 export interface DiskControllers {
@@ -37,6 +37,11 @@ export interface MachineLaunch extends GuestLaunch {
     readonly ramBytes: number | undefined;
     readonly hasSparePorts: boolean;
   };
+}
+
+/** The disks and the layers that the guest reaches over NBD. */
+export function servedObjects({ disks, layers = {} }: GuestLaunch): ServedDisk[] {
+  return [...disks.filter((disk) => 'socket' in disk), ...Object.values(layers).flat()];
 }
 
 export function hasSparePorts({ incoming, hardware, nics = [] }: MachineLaunch): boolean {

@@ -5,6 +5,7 @@ import { join, resolve } from 'node:path';
 import { HoldfastError } from '../model/errors.ts';
 import type { HostCapabilities } from '../model/vm/capabilities.ts';
 import type { Clock } from '../ports/clock.ts';
+import type { LayerFormat } from '../ports/disk-layers.ts';
 import type { GuestLaunch } from '../ports/guests.ts';
 import type { Log } from '../ports/log.ts';
 import { failureCacheMs, probeAccelerator } from './accelerator.ts';
@@ -16,8 +17,10 @@ import { checkNics } from './devices/nic-problems.ts';
 import { writeSeed } from './devices/seed.ts';
 import { seedFiles } from './devices/seed-files.ts';
 import type { GuestCommand, GuestMachine } from './guest-machine.ts';
-import { jailedCommand } from './jail/jailed-command.ts';
+import { jailedCommand, toolJailOptions } from './jail/jailed-command.ts';
 import { Jailer, type JailSettings } from './jail/jailer.ts';
+import { createLayerFormat } from './layers/layer-format.ts';
+import { storageDaemonProgram } from './layers/storage-daemon.ts';
 import type { MachineLaunch } from './machine-launch.ts';
 import { queryFacts } from './migration/machine-state.ts';
 import type { PathKind } from './path-kind.ts';
@@ -47,6 +50,7 @@ export class QemuMachine implements GuestMachine {
   readonly program: string;
   readonly hasAgentPort = true;
   readonly facts = queryFacts;
+  readonly layerFormat: LayerFormat;
   readonly #options: QemuMachineOptions;
   readonly #bridges: BridgeWatch;
   readonly #jailer: Jailer;
@@ -62,6 +66,12 @@ export class QemuMachine implements GuestMachine {
     this.#jailer = new Jailer(options.guardPath, options.jail ?? {}, options.log);
     this.program = options.qemuPath ?? 'qemu-system-x86_64';
     this.#accelerator = options.accelerator ?? 'tcg';
+    const { runDir, guardPath, clock, log, jail = {} } = options;
+    this.layerFormat = createLayerFormat({
+      ...{ runDir, guardPath, clock, log },
+      jailOptions: async () =>
+        (await this.#jailer.isUsed()) ? toolJailOptions(storageDaemonProgram, jail) : [],
+    });
   }
 
   /** The run directory must exist. */

@@ -145,6 +145,18 @@ export interface LaunchRecord {
     readonly source: string;
     readonly isSettled: boolean;
   };
+  /** There has been `layerWork` since the start. */
+  readonly hasChangedLayers?: true;
+  /** The work on layers that has not been settled. `prepared` has the new layer of each disk. */
+  readonly layerWork?:
+    | { readonly kind: 'hold'; readonly prepared: Readonly<Record<string, string>> }
+    | {
+        readonly kind: 'merge';
+        readonly disk: string;
+        readonly layer: string;
+        readonly isTop: boolean;
+      }
+    | undefined;
   /** Where in guest.log this start begins. */
   readonly logOffset: number;
 }

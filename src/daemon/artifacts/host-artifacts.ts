@@ -58,6 +58,7 @@ export async function openHostArtifacts(
       pathProblem: (path) => driver.pathProblem(path),
       pathHead: (path) => driver.pathHead(path),
       ...(driver.targetFiles && { targetFiles: driver.targetFiles }),
+      ...(driver.layerFormat && { layerFormat: driver.layerFormat }),
       bootProblem: (boot) => driver.bootProblem(boot),
       recover: () => driver.recover(),
       capabilities: () => driver.capabilities(),

@@ -12,15 +12,10 @@ const refcountOrder = 4;
 const refcountBytes = 2 ** refcountOrder / 8;
 const extendedL2Feature = 1n << 4n;
 const headerBytes = 112;
-const pieceBytes = 4096;
+const blockBytes = 4096;
 
 /** The clusters of the empty image. One cluster of the refcount table covers 128 TiB, so the table never moves. */
 const place = { refcountTable: 1, refcountBlock: 2, l1Table: 3 };
-
-export interface ImagePiece {
-  readonly offset: number;
-  readonly bytes: Uint8Array;
-}
 
 const clustersFor = (bytes: number): number => Math.ceil(bytes / clusterBytes);
 const l2TableCount = (diskBytes: number): number =>
@@ -42,34 +37,25 @@ export function layerObjectBytes(diskBytes: number): number {
   return Math.ceil(((clusters + refcountBlocks) * clusterBytes) / mebibyte) * mebibyte;
 }
 
-/** What to write into an object that reads as zeros, to make it an empty layer of this disk. */
-export function emptyLayerImage(diskBytes: number): readonly ImagePiece[] {
-  const header = piece(0, (view) => {
-    view.setUint32(0, 0x5146_49fb); // the magic
-    view.setUint32(4, 3); // the version
-    view.setUint32(20, clusterBits);
-    view.setBigUint64(24, BigInt(diskBytes));
-    view.setUint32(36, l2TableCount(diskBytes));
-    view.setBigUint64(40, BigInt(place.l1Table * clusterBytes));
-    view.setBigUint64(48, BigInt(place.refcountTable * clusterBytes));
-    view.setUint32(56, 1);
-    view.setBigUint64(72, extendedL2Feature);
-    view.setUint32(96, refcountOrder);
-    view.setUint32(100, headerBytes);
-  });
-  const table = piece(place.refcountTable, (view) =>
-    view.setBigUint64(0, BigInt(place.refcountBlock * clusterBytes)),
-  );
-  const block = piece(place.refcountBlock, (view) => {
-    for (let cluster = 0; cluster < emptyClusters(diskBytes); cluster += 1) {
-      view.setUint16(cluster * refcountBytes, 1);
-    }
-  });
-  return [header, table, block];
-}
-
-function piece(cluster: number, fill: (view: DataView) => void): ImagePiece {
-  const bytes = new Uint8Array(pieceBytes);
-  fill(new DataView(bytes.buffer));
-  return { offset: cluster * clusterBytes, bytes };
+/** Written at offset 0 of an object that reads as zeros, this makes it an empty layer of this disk. */
+export function emptyLayerImage(diskBytes: number): Uint8Array {
+  const image = new Uint8Array(place.refcountBlock * clusterBytes + blockBytes);
+  const view = new DataView(image.buffer);
+  view.setUint32(0, 0x5146_49fb); // the magic
+  view.setUint32(4, 3); // the version
+  view.setUint32(20, clusterBits);
+  view.setBigUint64(24, BigInt(diskBytes));
+  view.setUint32(36, l2TableCount(diskBytes));
+  view.setBigUint64(40, BigInt(place.l1Table * clusterBytes));
+  view.setBigUint64(48, BigInt(place.refcountTable * clusterBytes));
+  view.setUint32(56, 1);
+  view.setBigUint64(72, extendedL2Feature);
+  view.setUint32(96, refcountOrder);
+  view.setUint32(100, headerBytes);
+  const refcounts = place.refcountBlock * clusterBytes;
+  view.setBigUint64(place.refcountTable * clusterBytes, BigInt(refcounts));
+  for (let cluster = 0; cluster < emptyClusters(diskBytes); cluster += 1) {
+    view.setUint16(refcounts + cluster * refcountBytes, 1);
+  }
+  return image;
 }

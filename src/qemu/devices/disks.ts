@@ -16,6 +16,7 @@ import { diskNames } from '../../model/vm/disk-list.ts';
 import { diskPortAddress } from '../../model/vm/hardware.ts';
 import type { PathDisk } from '../../model/vm/path-disk.ts';
 import type { GuestDisk, ServedDisk } from '../../ports/guests.ts';
+import { chainNodes } from '../layers/nodes.ts';
 import type { MachineLaunch } from '../machine-launch.ts';
 import type { PathKind } from '../path-kind.ts';
 import type { RunFiles } from '../run-files.ts';
@@ -91,16 +92,16 @@ function nodeArguments(
   disk: GuestDisk | undefined,
   { cephFolder }: RunFiles,
   kinds: ReadonlyMap<string, PathKind>,
+  layers: readonly ServedDisk[],
   image?: ImageLayer,
 ): string[] {
   if (disk === undefined) {
     const empty = { driver: 'null-co', 'node-name': emptyNodeName(name), size: 0 };
     return [...blockdev(empty), ...blockdev(placeholderNode(name, emptyNodeName(name)))];
   }
+  if ('socket' in disk) return chainNodes([disk, ...layers].map(nbdNode)).flatMap(blockdev);
   if ('image' in disk) return rbdArguments(disk, cephFolder);
-  return blockdev(
-    'path' in disk ? pathNode(disk, kinds.get(disk.path) ?? 'file', image) : nbdNode(disk),
-  );
+  return blockdev(pathNode(disk, kinds.get(disk.path) ?? 'file', image));
 }
 
 /** Whether the disk is absent, and has only a root port. */
@@ -143,20 +144,16 @@ export function diskArguments(
       disk === undefined || 'socket' in disk ? 'served' : 'path' in disk ? 'path' : 'rbd';
     const attachment = launch.attachments?.[name];
     const [driver, common] = diskDevice(name, source, physicalBlockBytes, attachment);
-    const properties = { ...common, bootindex: bootIndexes.get(name) };
+    const layers = launch.layers?.[name] ?? [];
+    const drive = layers.at(-1)?.name ?? name;
+    const properties = { ...common, drive, bootindex: bootIndexes.get(name) };
+    const nodes = nodeArguments(name, disk, files, kinds, layers, images?.get(name));
     if (attachment?.bus !== undefined) {
       // Its root port stays empty: the ports behind it keep their buses.
       const port = place.rootPort === true ? rootPort(name, place.address) : [];
       if (disk === undefined) return port;
-      return [
-        ...port,
-        ...nodeArguments(name, disk, files, kinds, images?.get(name)),
-        ...device(driver, properties),
-      ];
+      return [...port, ...nodes, ...device(driver, properties)];
     }
-    return [
-      ...nodeArguments(name, disk, files, kinds, images?.get(name)),
-      ...pciDevice(name, place, [driver, properties]),
-    ];
+    return [...nodes, ...pciDevice(name, place, [driver, properties])];
   });
 }

@@ -17,7 +17,8 @@
  * - The guest dies with the guard (PR_SET_PDEATHSIG), even while it is stopped.
  *
  * jail.h confines the guest, and linker.h passes sockets to and from a jailed guest. efivars.h initialises
- * the UEFI variables, and tpm.h runs the TPM. All of these run in children of the guard.
+ * the UEFI variables, and tpm.h runs the TPM. All of these run in children of the guard. tool.h lends the jail to
+ * programs that read a VM's disks.
  *
  * The protocol is described in docs/internals/protocols/guard.md, the reasons in docs/internals/decisions/0002.
  */
@@ -56,6 +57,7 @@
 #include "efivars.h"
 #include "tpm-state.h"
 #include "tpm.h"
+#include "tool.h"
 
 #define MAX_CLIENTS 16
 #define IN_BYTES 256
@@ -814,6 +816,8 @@ int main(int count, char **values)
 		return pass_file(values[2], values[3], values[4]);
 	if (count == 5 && strcmp(values[1], "--pass-tap") == 0)
 		return pass_tap(values[2], values[3], values[4]);
+	if (count > 1 && strcmp(values[1], "--tool") == 0)
+		run_tool(values + 2);
 	char **arguments = read_arguments(count, values);
 	own_arguments = values[0];
 	own_argument_bytes = (size_t)(strchr(values[count - 1], '\0') - values[0]);

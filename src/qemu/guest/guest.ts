@@ -28,6 +28,7 @@ import type { CheckpointReader } from '../checkpoint/checkpoint-object.ts';
 import { LiveDisks } from '../devices/live/live-disks.ts';
 import { LiveDevices } from '../devices/live-devices.ts';
 import type { GuestMachine } from '../guest-machine.ts';
+import { LiveLayers } from '../layers/live-layers.ts';
 import { GuestMigration } from '../migration/guest-migration.ts';
 import type { RunningMachine } from '../migration/machine-state.ts';
 import type { MigrationStreams } from '../migration/streams.ts';
@@ -94,6 +95,7 @@ export class QemuGuest implements Guest {
   readonly diskSizes: GuestDiskSizes;
   readonly mirror: BlockMirror;
   readonly hotplug: LiveDisks;
+  readonly layers: LiveLayers | undefined;
   readonly #firstEpoch: Epoch;
   readonly #context: GuestContext;
   readonly #launch: LaunchFile;
@@ -145,6 +147,7 @@ export class QemuGuest implements Guest {
     });
     this.diskSizes = createDiskSizes(() => this.#requireQmp(), clock);
     this.hotplug = this.#createHotplug(context);
+    this.layers = context.machine.layerFormat && this.#createLayers(context);
     this.#up.promise.catch(() => {});
   }
 
@@ -537,7 +540,7 @@ export class QemuGuest implements Guest {
         },
         ioError: (node, detail) => {
           const disk =
-            this.disks?.find((it) => node === it || node.startsWith(`${it}-m`)) ?? 'unknown';
+            this.disks?.find((it) => node === it || node.startsWith(`${it}-`)) ?? 'unknown';
           this.#events.emit({ type: 'ioError', disk, detail });
         },
         migration: (status) => this.#migration.report(status),
@@ -581,6 +584,16 @@ export class QemuGuest implements Guest {
       save: (change) => (this.#isReleased ? Promise.resolve() : this.#saveOrThrow(change)),
       betweenChanges: (task) => this.#devices.betweenChanges(task),
       attachAbsent: (disk) => this.attachDisk(disk),
+    });
+  }
+
+  #createLayers({ clock }: GuestContext): LiveLayers {
+    return new LiveLayers({
+      ...{ vm: this.name, clock },
+      qmp: () => this.#requireQmp(),
+      isMigrating: () => this.#migration.isActive,
+      record: () => this.#launch.record,
+      save: (change) => (this.#isReleased ? Promise.resolve() : this.#saveOrThrow(change)),
     });
   }
 

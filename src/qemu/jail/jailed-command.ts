@@ -15,7 +15,7 @@ import type { ImageFile, ImageLayer } from '../devices/disks.ts';
 import { cephFileNames, rbdDisksOf } from '../devices/rbd.ts';
 import { tapsOf } from '../devices/taps.ts';
 import type { GuestCommand } from '../guest-machine.ts';
-import type { MachineLaunch } from '../machine-launch.ts';
+import { type MachineLaunch, servedObjects } from '../machine-launch.ts';
 import type { PathKind } from '../path-kind.ts';
 import type { RunFiles } from '../run-files.ts';
 import { imageChain } from './image-chain.ts';
@@ -99,8 +99,8 @@ function grantSockets(
   files: RunFiles,
   { diskSocket }: JailSettings,
 ): void {
-  for (const disk of launch.disks) {
-    if ('socket' in disk) grants.add('--import', `${linkName(disk.name)}=${disk.socket}`);
+  for (const { name, socket } of servedObjects(launch)) {
+    grants.add('--import', `${linkName(name)}=${socket}`);
   }
   // Any hard disk may be added later, or move into the store.
   const isServed = (name: string) => launch.disks.some((it) => it.name === name && 'socket' in it);
@@ -201,8 +201,22 @@ export async function jailedCommand(
       : { seedImage: grants.bootFile('seed.iso', files.seedImage) }),
   };
   const boot = image === null ? null : bootImageInJail(grants, image);
-  const argv = commandLine({ ...launch, disks }, seen, accelerator, boot, kinds, { images, taps });
+  const layers = Object.entries(launch.layers ?? {}).map(([disk, chain]) => [
+    disk,
+    chain.map((layer) => diskInJail(files.jail, layer)),
+  ]);
+  const inJail = { ...launch, disks, layers: Object.fromEntries(layers) };
+  const argv = commandLine(inJail, seen, accelerator, boot, kinds, { images, taps });
   return { jailOptions: grants.options, argv: [...argv, ...grants.fdSets], diskFiles };
+}
+
+/** The guard's options for a program that gets nothing of the host but the sockets that it inherits. */
+export function toolJailOptions(program: string, settings: JailSettings): string[] {
+  const grants = new Grants();
+  grants.add('--jail', String(settings.firstUid ?? defaultFirstUid));
+  grants.add('--share', ...programPaths, ...installationOf(program));
+  grants.add('--device', '/dev/null', '/dev/urandom');
+  return grants.options;
 }
 
 /** Why the guard could not open a file of this disk, or null. `said` is the end of the guest's log. */

@@ -21,6 +21,7 @@ import { NbdClient } from '../checkpoint/nbd-client.ts';
 import { drivesOf } from '../devices/cdrom.ts';
 import type { LaunchChange } from '../guest/launch-file.ts';
 import type { GuestMachine } from '../guest-machine.ts';
+import { layerNames } from '../layers/nodes.ts';
 import type { QmpClient } from '../qmp/qmp.ts';
 import { guestFailed, type LaunchRecord, type RunFiles } from '../run-files.ts';
 import { IncomingTransfer } from './incoming.ts';
@@ -294,6 +295,7 @@ export class GuestMigration {
     return {
       ...{ format: 1, started, cdrom: record.cdrom, cdrom2: record.cdrom2 },
       disks: await attachedDisks(qmp(), record),
+      layers: await this.#layers(),
       facts: await machine.facts?.(qmp(), started),
       hasSentHeartbeat: record.heard === true,
       hasAgentStopped: record.mute === true,
@@ -310,9 +312,20 @@ export class GuestMigration {
       hasSameNics &&
       isDeepStrictEqual(drivesOf(before), drivesOf(now))
     ) {
-      if (isDeepStrictEqual(before.disks, await attachedDisks(qmp(), now))) return;
+      const hasSameDisks = isDeepStrictEqual(before.disks, await attachedDisks(qmp(), now));
+      if (hasSameDisks && isDeepStrictEqual(before.layers, await this.#layers())) return;
     }
     throw new HoldfastError('conflict', `The devices of VM ${vm} changed as its migration began`);
+  }
+
+  /** Undefined if it has none. Throws while they change. */
+  async #layers(): Promise<RunningMachine['layers']> {
+    const { vm, machine, record, qmp } = this.#options;
+    if (record()?.layerWork !== undefined) {
+      throw new HoldfastError('conflict', `The snapshots of VM ${vm} are being changed`);
+    }
+    const layers = machine.layerFormat === undefined ? {} : await layerNames(qmp());
+    return Object.keys(layers).length === 0 ? undefined : layers;
   }
 
   #newStatus(): MigrationStatus {

@@ -2,6 +2,7 @@
 // only into a machine with the same devices at the same addresses, and with RAM of exactly the same size.
 
 import { createHash } from 'node:crypto';
+import { isDeepStrictEqual } from 'node:util';
 import { HoldfastError } from '../../model/errors.ts';
 import type { Hardware } from '../../model/vm/hardware.ts';
 import type { GuestLaunch } from '../../ports/guests.ts';
@@ -30,6 +31,8 @@ export interface RunningMachine {
   readonly started: StartedMachine;
   /** The disks that it has now, in the order in which it got them. */
   readonly disks: readonly string[];
+  /** The names of the layers of each disk that has any, from the bottom up. */
+  readonly layers?: Readonly<Record<string, readonly string[]>> | undefined;
   readonly cdrom?: GuestLaunch['cdrom'];
   readonly cdrom2?: GuestLaunch['cdrom'];
   /** Absent for a process guest. */
@@ -144,8 +147,13 @@ export function incomingLaunch(
     if (disk !== undefined) return disk;
     throw cannotReceive(name, host, `its disk ${wanted} is not available there`);
   });
+  const { layers = {} } = launch;
+  const names = Object.entries(layers).map(([disk, chain]) => [disk, chain.map((it) => it.name)]);
+  if (!isDeepStrictEqual(Object.fromEntries(names), machine.layers ?? {})) {
+    throw cannotReceive(name, host, 'its snapshots have just changed');
+  }
   const same: GuestLaunch = {
-    ...{ ...started, vm, name, epoch, deadlineMs, disks },
+    ...{ ...started, vm, name, epoch, deadlineMs, disks, layers },
     ...(machine.cdrom && { cdrom: machine.cdrom }),
     ...(machine.cdrom2 && { cdrom2: machine.cdrom2 }),
     ...(launch.diskLimits && { diskLimits: launch.diskLimits }),

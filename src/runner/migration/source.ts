@@ -4,6 +4,7 @@
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { MigrationDetails } from '../../model/operations/history.ts';
 import type { Migration, MigrationOrder } from '../../model/operations/migration.ts';
+import { layersOf } from '../../model/snapshots/chain.ts';
 import { efivarsName } from '../../model/vm/firmware.ts';
 import { type DiskSpec, isObjectDisk, objectDisks, type VmSpec } from '../../model/vm/vm.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
@@ -151,9 +152,10 @@ export class MigrationSource {
     const spec = { ...defined, disks: defined.disks.filter(isKept) };
     const machine = await this.#abort.unless(guest.machineState());
     const open = disks.disks.map(({ name }) => name);
+    const layers = spec.disks.flatMap((disk) => layersOf(spec, disk.name)).map(({ name }) => name);
     const attached = objectDisks(spec.disks)
       .map(({ name }) => name)
-      .filter((name) => (guest.disks ?? open).includes(name));
+      .filter((name) => (guest.disks ?? open).includes(name) || layers.includes(name));
     const closed = attached.find((name) => !open.includes(name));
     if (closed !== undefined) throw new HoldfastError('inaccessible', `${closed} is inaccessible`);
     const request = {

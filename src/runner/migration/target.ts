@@ -165,6 +165,7 @@ export class MigrationTarget {
     if (guest === null || incoming === null) {
       throw new HoldfastError('conflict', `${self} cannot receive guests`);
     }
+    if (launch.layers !== undefined) await parked.holdReads();
     // From here on, a host that takes the VM over fences the guests of both hosts.
     if (before !== null) {
       this.#clients = await writers.listOpened({ vm, name: view.name, epoch }, before, []);

@@ -16,6 +16,9 @@ export interface HandoverTicket {
 /** NBD exports that know only the size of their disks, and hold all requests. */
 export interface ParkedDisks {
   readonly disks: OpenDisks['disks'];
+  /** Layers read as empty ones until this resolves, so that a guest's process can start. It must be called before the
+   * guest runs, which makes the process read them again. */
+  holdReads(): Promise<void>;
   /** Opens all disks at once behind their exports. Resolves after one attempt each; those that fail are retried, while
    * their requests wait. Rejects with `fenced`, and then the exports are closed. */
   open(options: Pick<OpenDisksOptions, 'epoch' | 'onWritesLost'>): Promise<OpenDisks>;

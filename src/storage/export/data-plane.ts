@@ -1,6 +1,7 @@
 // Where open disks and their NBD exports run: in worker threads (`../workers/`), or on the thread of the caller.
 
 import type { ObjectId, VmId } from '../../model/ids.ts';
+import { emptyLayerImage } from '../../model/storage/layer-image.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Streams } from '../../ports/streams.ts';
@@ -24,12 +25,16 @@ export interface ParkedExport {
   readonly server: NbdServer;
   /** Passes the requests that have waited, and all later ones, to the disk. */
   attach(disk: OpenDisk): void;
+  /** For a layer, which reads as an empty one until then. */
+  holdReads(): Promise<void>;
 }
 
 export interface ParkedShape {
   readonly object: ObjectId;
   readonly sizeBytes: number;
   readonly canUnmap: boolean;
+  /** Set for a layer: the size of its disk. */
+  readonly layerOfBytes?: number;
 }
 
 export interface DataPlane {
@@ -54,10 +59,16 @@ export function exportsHere({ clock, log, streams }: ExportPorts): Omit<DataPlan
     isFlash ? new SelfFlushingDevice(disk, clock) : disk;
   return {
     serve: (disk, options) => serveNbd({ ...options, ...common, device: deviceOf(disk, options) }),
-    async park({ sizeBytes, canUnmap }, options) {
-      const device = new ParkedDevice(sizeBytes, canUnmap, options.isFlash);
+    async park({ sizeBytes, canUnmap, layerOfBytes }, options) {
+      const blank = options.isFlash ? new Uint8Array(0) : null;
+      const preview = layerOfBytes === undefined ? blank : emptyLayerImage(layerOfBytes);
+      const device = new ParkedDevice(sizeBytes, canUnmap, preview);
       const server = await serveNbd({ ...options, ...common, device });
-      return { server, attach: (disk) => device.attach(deviceOf(disk, options)) };
+      return {
+        server,
+        attach: (disk) => device.attach(deviceOf(disk, options)),
+        holdReads: async () => device.endPreview(),
+      };
     },
   };
 }

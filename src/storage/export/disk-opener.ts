@@ -7,7 +7,7 @@ import type { ObjectId, VmId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
 import { components, type NamespaceRecord } from '../../model/record.ts';
 import { efivarsName } from '../../model/vm/firmware.ts';
-import { diskName } from '../../model/vm/vm.ts';
+import { diskName, type ObjectDisk, objectDisks, specOf } from '../../model/vm/vm.ts';
 import type { Peer } from '../../peer/peer.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
@@ -134,10 +134,12 @@ export class DiskOpener {
     if (disk === null) throw new HoldfastError('inaccessible', `it has no record of ${name}`);
     const access = objectAccessibility(disk, isReachable);
     if (!access.accessible) throw new HoldfastError('inaccessible', access.text);
+    const base = baseOfLayer(record, name);
     const shape = {
       object: disk.id,
       sizeBytes: disk.sizeBytes,
       canUnmap: disk.blueprint.thick !== true,
+      ...(base && { layerOfBytes: base.sizeBytes }),
     };
     return dataPlane.park(shape, exportOf(name, socketPath(record.vm, name), false));
   }
@@ -195,6 +197,13 @@ export class DiskOpener {
     if (replicas.every(({ host }) => heartbeats.isReachable(host))) return;
     ownLink.confirm(clock.now(), () => {});
   }
+}
+
+/** The disk of which this object is a layer, if it is one. */
+export function baseOfLayer(record: NamespaceRecord, name: string): ObjectDisk | undefined {
+  const disks = objectDisks(specOf(record).disks ?? []);
+  const layer = disks.find((one) => one.name === name && one.media === 'layer');
+  return layer && disks.find((one) => one.name === layer.of);
 }
 
 function exportOf(name: string, path: string, readOnly: boolean): ExportOptions {

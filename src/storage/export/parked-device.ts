@@ -6,14 +6,15 @@ import type { BlockDevice } from '../block/block-device.ts';
 export class ParkedDevice implements BlockDevice {
   private readonly parkedBytes: number;
   private readonly couldUnmap: boolean;
-  private readonly readsZeros: boolean;
+  private preview: Uint8Array | null;
   private disk: BlockDevice | null = null;
   private held: ((disk: BlockDevice) => void)[] = [];
 
-  /** `readsZeros`: until then, reads are answered with zeros. QEMU does not start before it has read a flash device,
-   * and the migration replaces what it has read. */
-  constructor(sizeBytes: number, canUnmap: boolean, readsZeros = false) {
-    this.readsZeros = readsZeros;
+  /** With `preview`, reads are answered at once, as if the disk had these bytes and then zeros. QEMU does not start
+   * before it has read a flash device, which the migration replaces, and the headers of layers, which it reads again
+   * before it runs the guest. */
+  constructor(sizeBytes: number, canUnmap: boolean, preview: Uint8Array | null = null) {
+    this.preview = preview;
     this.parkedBytes = sizeBytes;
     this.couldUnmap = canUnmap;
   }
@@ -26,6 +27,11 @@ export class ParkedDevice implements BlockDevice {
     return this.disk?.canUnmap ?? this.couldUnmap;
   }
 
+  /** From now on reads wait too. */
+  endPreview(): void {
+    this.preview = null;
+  }
+
   attach(disk: BlockDevice): void {
     // Requests that arrive while the held ones are passed on queue behind them.
     for (const request of this.held) request(disk);
@@ -34,9 +40,11 @@ export class ParkedDevice implements BlockDevice {
   }
 
   read(...request: Parameters<BlockDevice['read']>): void {
-    const [, length, done] = request;
-    if (this.isBlank()) done(null, new Uint8Array(length));
-    else this.pass((disk) => disk.read(...request));
+    const [offset, length, done] = request;
+    if (!this.isBlank()) return this.pass((disk) => disk.read(...request));
+    const bytes = new Uint8Array(length);
+    bytes.set(this.preview?.subarray(offset, offset + length) ?? []);
+    done(null, bytes);
   }
 
   emptyBytes(...request: Parameters<BlockDevice['emptyBytes']>): void {
@@ -64,7 +72,7 @@ export class ParkedDevice implements BlockDevice {
   }
 
   private isBlank(): boolean {
-    return this.readsZeros && this.disk === null && this.held.length === 0;
+    return this.preview !== null && this.disk === null && this.held.length === 0;
   }
 
   private pass(request: (disk: BlockDevice) => void): void {

@@ -11,7 +11,12 @@ import type { ComponentMessages } from '../block/messages.ts';
 import type { OpenDisk } from '../disk/open-disk.ts';
 import type { ObjectResync } from '../objects/resync-progress.ts';
 import type { ParkedExport } from './data-plane.ts';
-import { DiskOpener, type DiskOpenerOptions, type OpenRequest } from './disk-opener.ts';
+import {
+  baseOfLayer,
+  DiskOpener,
+  type DiskOpenerOptions,
+  type OpenRequest,
+} from './disk-opener.ts';
 import { objectIoOf } from './object-io.ts';
 import { VmExports } from './vm-exports.ts';
 
@@ -113,6 +118,9 @@ export function createServedDisks(options: DiskOpenerOptions): ServedDisks {
     }
     return {
       disks: [...parked].map(([name, { server }]) => ({ name, socket: server.path })),
+      async holdReads() {
+        for (const [name, one] of parked) if (baseOfLayer(record, name)) await one.holdReads();
+      },
       open(wanted) {
         closers.delete(close);
         // The source has flushed all that this guest wrote, so a replica that lost unflushed writes does not concern it.

@@ -158,6 +158,7 @@ export interface DiskProcedures {
   forgetFailure(component: ComponentId): void;
   serve(server: Handle, disk: Handle, options: ExportOptions): Promise<void>;
   park(server: Handle, shape: ParkedShape, options: ExportOptions): Promise<void>;
+  holdReads(server: Handle): Promise<void>;
   attach(server: Handle, disk: Handle): void;
   dropClients(server: Handle): void;
   closeExport(server: Handle): Promise<void>;

@@ -1,7 +1,7 @@
 // The empty layer and the size of its object, checked against qemu-img.
 
 import { execFileSync } from 'node:child_process';
-import { closeSync, ftruncateSync, openSync, writeSync } from 'node:fs';
+import { truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { emptyLayerImage, layerObjectBytes } from '../../../src/model/storage/layer-image.ts';
@@ -14,12 +14,8 @@ const qemuImg = (...args: string[]) =>
 
 test.each([2 ** 20, 2 ** 30 + 512, 62 * 2 ** 40])('an empty layer of %d bytes', (diskBytes) => {
   const path = join(tempFolder(), 'layer');
-  const file = openSync(path, 'w');
-  ftruncateSync(file, 2 ** 21);
-  for (const { offset, bytes } of emptyLayerImage(diskBytes)) {
-    writeSync(file, bytes, 0, bytes.length, offset);
-  }
-  closeSync(file);
+  writeFileSync(path, emptyLayerImage(diskBytes));
+  truncateSync(path, 2 ** 21);
 
   const check = qemuImg('check', path);
   expect(check['check-errors']).toBe(0);

@@ -133,6 +133,7 @@ export class RemoteDisks implements DataPlane {
     await worker.calls.call('park', server, shape, options);
     return {
       server: this.#server(worker, server, options.path),
+      holdReads: () => worker.calls.call('holdReads', server),
       attach: (disk) => worker.calls.notify('attach', server, (disk as RemoteDisk).handle),
     };
   }

@@ -107,6 +107,7 @@ export class WorkerDisks {
         this.#servers.set(handle, parked.server);
         this.#parked.set(handle, parked);
       },
+      holdReads: async (server) => this.#parked.get(server)?.holdReads(),
       dropClients: (handle) => this.#servers.get(handle)?.disconnect(),
       attach: (server, handle) => {
         const disk = this.#disks.get(handle);

@@ -1,0 +1,96 @@
+// QEMU's block-commit job, which merges a layer into the node below it. It is finalised by hand, so the layer stays in
+// its chain until `end`. The job for the top layer is a mirror: it has to be completed before it is `pending`.
+
+import { HoldfastError, isError } from '../../model/errors.ts';
+import { type Clock, pause } from '../../ports/clock.ts';
+import type { MergeProgress } from '../../ports/disk-layers.ts';
+import { type QmpClient, type QmpObject, textOf } from '../qmp/qmp.ts';
+import { guestFailed } from '../run-files.ts';
+
+const id = 'layer-merge';
+const pollMs = 5;
+/** For the commands that flush a disk, and for the job to reach its next state. */
+export const stepTimeoutMs = 20_000;
+/** A guest that keeps writing may never let the job catch up. This much is copied while its processors are stopped. */
+const lastBytes = 8 * 1024 * 1024;
+
+export class CommitJob {
+  readonly #qmp: () => QmpClient;
+  readonly #clock: Clock;
+
+  constructor(qmp: () => QmpClient, clock: Clock) {
+    this.#qmp = qmp;
+    this.#clock = clock;
+  }
+
+  async start(nodes: { root: string; layer: string; below: string }): Promise<void> {
+    const { root, layer, below } = nodes;
+    const job = { 'job-id': id, 'auto-finalize': false, 'auto-dismiss': false };
+    // QEMU insists on writing a name into the header of the layer above. By default that is a path of this host.
+    const header = layer === root ? {} : { 'backing-file': below };
+    const commit = { device: root, 'top-node': layer, 'base-node': below, ...header };
+    await this.#qmp().execute('block-commit', { ...job, ...commit }, stepTimeoutMs);
+  }
+
+  /** `isTop`: the guest writes to the layer. */
+  async progress(isTop: boolean): Promise<MergeProgress> {
+    const job = await this.#healthy();
+    const copiedBytes = Number(job['current-progress']);
+    const totalBytes = Number(job['total-progress']);
+    const isClose = isTop && copiedBytes > 0 && totalBytes - copiedBytes <= lastBytes;
+    const isReady = isClose || job['status'] === 'ready' || job['status'] === 'pending';
+    return { copiedBytes, totalBytes, isReady };
+  }
+
+  /** Resolves when nothing is left to copy. A mirror has then flushed its target, too. */
+  async complete(): Promise<void> {
+    let isCompleted = false;
+    await this.#until(async () => {
+      const { status } = await this.#healthy();
+      if (status === 'ready' && !isCompleted) {
+        await this.#qmp().execute('job-complete', { id });
+        isCompleted = true;
+      }
+      return status === 'pending';
+    });
+  }
+
+  /** Resolves when there is no job. Only a job that is `pending` can take the layer out. */
+  async end(outcome: 'merged' | 'kept'): Promise<void> {
+    await this.#until(async () => {
+      const status = (await this.#find())?.['status'];
+      if (status === undefined) return true;
+      const ending = outcome === 'merged' && status === 'pending' ? 'job-finalize' : 'job-cancel';
+      const command = status === 'concluded' ? 'job-dismiss' : ending;
+      await this.#qmp().execute(command, { id }, stepTimeoutMs).catch(ifRefused);
+      return false;
+    });
+  }
+
+  async #find(): Promise<QmpObject | undefined> {
+    const jobs = (await this.#qmp().execute('query-jobs')) as readonly QmpObject[];
+    return jobs.find((job) => job['id'] === id);
+  }
+
+  async #healthy(): Promise<QmpObject> {
+    const job = await this.#find();
+    const isHealthy = job?.['error'] === undefined && job?.['status'] !== 'concluded';
+    if (job !== undefined && isHealthy) return job;
+    throw guestFailed(`the merge has failed: ${textOf(job?.['error'], 'QEMU has ended it')}`);
+  }
+
+  async #until(isDone: () => Promise<boolean>): Promise<void> {
+    const giveUpAtMs = this.#clock.now() + stepTimeoutMs;
+    while (!(await isDone())) {
+      if (this.#clock.now() > giveUpAtMs) {
+        throw new HoldfastError('timeout', 'the merge does not end');
+      }
+      await pause(this.#clock, pollMs);
+    }
+  }
+}
+
+/** Ignores that QEMU has refused a command. */
+export function ifRefused(error: unknown): void {
+  if (!isError(error, 'guest-failed')) throw error;
+}

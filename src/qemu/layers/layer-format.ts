@@ -1,0 +1,87 @@
+// Layers apart from any guest: merging those of a VM that is off, and serving a chain as one disk.
+
+import { HoldfastError } from '../../model/errors.ts';
+import { emptyLayerImage, layerObjectBytes } from '../../model/storage/layer-image.ts';
+import { pause } from '../../ports/clock.ts';
+import type {
+  ChainExport,
+  ChainExportRequest,
+  LayerFormat,
+  OfflineMerge,
+} from '../../ports/disk-layers.ts';
+import type { QmpObject } from '../qmp/qmp.ts';
+import { CommitJob } from './commit-job.ts';
+import { flushLayer } from './nodes.ts';
+import {
+  exportIds,
+  removeStale,
+  StorageDaemon,
+  type StorageDaemonOptions,
+} from './storage-daemon.ts';
+
+const pollMs = 50;
+/** A flush waits while the disk is not accessible. Whoever closes the export ends that. */
+const flushTimeoutMs = 24 * 60 * 60_000;
+
+export function createLayerFormat(options: StorageDaemonOptions): LayerFormat {
+  return {
+    objectBytes: layerObjectBytes,
+    emptyHeader: emptyLayerImage,
+    merge: (request) => merge(options, request),
+    serve: (request) => serve(options, request),
+  };
+}
+
+async function merge(options: StorageDaemonOptions, request: OfflineMerge): Promise<void> {
+  const { clock } = options;
+  const { chain, onProgress, isCancelled } = request;
+  const [layer = '', below = ''] = chain.map(({ name }) => name).reverse();
+  const tool = await StorageDaemon.start(options, { chain, isWritable: true });
+  const job = new CommitJob(() => tool.qmp(), clock);
+  let isOver = false;
+  const copy = async (): Promise<void> => {
+    await job.start({ root: layer, layer, below });
+    for (let isReady = false; !isReady; await pause(clock, pollMs)) {
+      const progress = await job.progress(false);
+      onProgress(progress.copiedBytes, progress.totalBytes);
+      isReady = progress.isReady;
+    }
+    await job.complete();
+  };
+  const cancellation = async (): Promise<void> => {
+    while (!isOver && !isCancelled()) await pause(clock, pollMs);
+    throw new HoldfastError('stopped', 'The merge was cancelled');
+  };
+  try {
+    await Promise.race([copy(), cancellation()]);
+  } finally {
+    isOver = true;
+    await tool.stop();
+  }
+}
+
+async function serve(
+  options: StorageDaemonOptions,
+  { chain, readOnly, socket, exportName }: ChainExportRequest,
+): Promise<ChainExport> {
+  const request = { chain, isWritable: !readOnly, serve: { socket, exportName } };
+  const tool = await StorageDaemon.start(options, request);
+  let closing: Promise<void> | null = null;
+  return {
+    ended: tool.exited,
+    async flush() {
+      if (readOnly) return;
+      for (const id of exportIds)
+        await tool.qmp().execute('block-export-del', { id, mode: 'hard' });
+      while (((await tool.qmp().execute('query-block-exports')) as QmpObject[]).length > 0) {
+        await pause(options.clock, pollMs);
+      }
+      const [top = '', backing] = chain.map(({ name }) => name).reverse();
+      if (backing !== undefined) await flushLayer(tool.qmp(), top, backing, flushTimeoutMs);
+    },
+    close() {
+      closing ??= tool.stop(!readOnly).then(() => removeStale(socket).catch(() => undefined));
+      return closing;
+    },
+  };
+}

@@ -1,0 +1,191 @@
+// The layers of a running guest: putting new ones on its disks, and merging them down. The launch record names the work
+// before QEMU is told, for a later daemon. Which layers the guest has is always asked of QEMU.
+
+import { HoldfastError } from '../../model/errors.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type {
+  GuestLayers,
+  LayerWork,
+  MergeProgress,
+  ServedObject,
+} from '../../ports/disk-layers.ts';
+import { nbdNode } from '../devices/disks.ts';
+import type { LaunchChange } from '../guest/launch-file.ts';
+import { importDisk } from '../jail/sockets.ts';
+import type { QmpClient, QmpObject } from '../qmp/qmp.ts';
+import { blockNodes } from '../qmp/queries.ts';
+import { guestFailed, type LaunchRecord } from '../run-files.ts';
+import { CommitJob, ifRefused, stepTimeoutMs } from './commit-job.ts';
+import { flushLayer, type GuestChain, guestChains, layerNames, layerNode } from './nodes.ts';
+
+interface LiveLayersOptions {
+  readonly vm: string;
+  readonly clock: Clock;
+  /** Throws if the guest is not running or its monitor is not connected. */
+  qmp(): QmpClient;
+  isMigrating(): boolean;
+  record(): LaunchRecord | null;
+  save(change: LaunchChange): Promise<void>;
+}
+
+type Work = NonNullable<LaunchRecord['layerWork']>;
+
+export class LiveLayers implements GuestLayers {
+  readonly #options: LiveLayersOptions;
+  readonly #job: CommitJob;
+
+  constructor(options: LiveLayersOptions) {
+    this.#options = options;
+    this.#job = new CommitJob(options.qmp, options.clock);
+  }
+
+  get unsettled(): LayerWork | null {
+    const work = this.#work;
+    if (work === undefined) return null;
+    return work.kind === 'hold'
+      ? { kind: 'hold' }
+      : { kind: 'merge', disk: work.disk, layer: work.layer };
+  }
+
+  get wasChanged(): boolean {
+    return this.#options.record()?.hasChangedLayers === true;
+  }
+
+  get #work(): Work | undefined {
+    return this.#options.record()?.layerWork;
+  }
+
+  async chains(): Promise<Readonly<Record<string, readonly string[]>>> {
+    return layerNames(this.#options.qmp());
+  }
+
+  async reconnect(layers: readonly ServedObject[]): Promise<void> {
+    for (const layer of layers) await this.#seen(layer);
+  }
+
+  async prepare(layers: Readonly<Record<string, ServedObject>>): Promise<void> {
+    const { qmp } = this.#options;
+    const names = Object.entries(layers).map(([disk, { name }]) => [disk, name]);
+    await this.#begin({ kind: 'hold', prepared: Object.fromEntries(names) });
+    for (const [disk, layer] of Object.entries(layers)) {
+      await this.#idleChain(disk);
+      const node = layerNode(layer.name, nbdNode(await this.#seen(layer)), null);
+      await qmp().execute('blockdev-add', node, stepTimeoutMs);
+    }
+  }
+
+  async hold(): Promise<void> {
+    if (this.#work?.kind !== 'hold') await this.#begin({ kind: 'hold', prepared: {} });
+    await this.#options.qmp().execute('stop', {}, stepTimeoutMs);
+  }
+
+  async switchOver(): Promise<void> {
+    const work = this.#work;
+    if (work?.kind !== 'hold') throw guestFailed('no layers are prepared');
+    const actions: QmpObject[] = [];
+    for (const [disk, overlay] of Object.entries(work.prepared)) {
+      const { root: node } = await this.#idleChain(disk);
+      if (node !== overlay) actions.push({ type: 'blockdev-snapshot', data: { node, overlay } });
+    }
+    await this.#options.qmp().execute('transaction', { actions }, stepTimeoutMs);
+  }
+
+  async release(): Promise<void> {
+    const work = this.#work;
+    if (work?.kind !== 'hold') return;
+    await this.#run();
+    const chains = await this.chains();
+    for (const [disk, layer] of Object.entries(work.prepared)) {
+      if (chains[disk]?.includes(layer) !== true) await this.#close(layer);
+    }
+    await this.#options.save({ layerWork: undefined });
+  }
+
+  async startMerge(disk: string, layer: string): Promise<void> {
+    const { root, base, layers } = await this.#idleChain(disk);
+    const index = layers.indexOf(layer);
+    if (index < 0) throw guestFailed(`${disk} has no layer ${layer}`);
+    await this.#begin({ kind: 'merge', disk, layer, isTop: layer === root });
+    await this.#job.start({ root, layer, below: layers[index - 1] ?? base });
+  }
+
+  async mergeProgress(): Promise<MergeProgress> {
+    return this.#job.progress(this.#merge().isTop);
+  }
+
+  async holdMerge(): Promise<void> {
+    const { qmp } = this.#options;
+    const { disk, layer, isTop } = this.#merge();
+    if (isTop) await qmp().execute('stop', {}, stepTimeoutMs);
+    await this.#job.complete();
+    if (isTop) return;
+    const { base, layers } = await this.#chain(disk);
+    const [below = base, backing] = [base, ...layers.slice(0, layers.indexOf(layer))].reverse();
+    if (backing !== undefined) return flushLayer(qmp(), below, backing, stepTimeoutMs);
+    // The store answers a flush only when it has succeeded.
+    const flush = { 'command-line': `qemu-io ${below} flush` };
+    const said = await qmp().execute('human-monitor-command', flush, stepTimeoutMs);
+    if (said !== '') throw guestFailed(`QEMU cannot flush ${disk}: ${String(said).trim()}`);
+  }
+
+  async settleMerge(outcome: 'merged' | 'kept'): Promise<void> {
+    const work = this.#work;
+    if (work?.kind !== 'merge') return;
+    const { disk, layer, isTop } = work;
+    await this.#job.end(outcome);
+    if ((await this.#chain(disk)).layers.includes(layer) !== (outcome === 'kept')) {
+      const what = outcome === 'kept' ? 'has dropped' : 'still uses';
+      throw new HoldfastError('conflict', `QEMU ${what} the layer ${layer}`);
+    }
+    if (isTop) await this.#run();
+    if (outcome === 'merged') await this.#close(layer);
+    await this.#options.save({ layerWork: undefined });
+  }
+
+  async #begin(layerWork: Work): Promise<void> {
+    const { vm, record, save, isMigrating } = this.#options;
+    if (record() === null) throw guestFailed('its launch record is lost; reboot it first');
+    if (isMigrating()) throw new HoldfastError('conflict', `VM ${vm} is being migrated`);
+    if (this.#work !== undefined) {
+      throw new HoldfastError('conflict', `The snapshots of VM ${vm} are being changed`);
+    }
+    await save({ layerWork, hasChangedLayers: true });
+  }
+
+  #merge(): Extract<Work, { kind: 'merge' }> {
+    const work = this.#work;
+    if (work?.kind !== 'merge') throw guestFailed('no layer is being merged');
+    return work;
+  }
+
+  async #chain(disk: string): Promise<GuestChain> {
+    const chain = (await guestChains(this.#options.qmp())).get(disk);
+    if (chain === undefined) throw guestFailed(`the guest does not have ${disk}`);
+    return chain;
+  }
+
+  /** A filter on top of the chain, such as that of a backup, would end up between two layers. */
+  async #idleChain(disk: string): Promise<GuestChain> {
+    const chain = await this.#chain(disk);
+    if (chain.root === (chain.layers.at(-1) ?? chain.base)) return chain;
+    throw new HoldfastError('conflict', `${this.#options.vm}/${disk} is being copied`);
+  }
+
+  /** Leaves a guest alone that has stopped for another reason, such as a panic. */
+  async #run(): Promise<void> {
+    const qmp = this.#options.qmp();
+    const { status } = (await qmp.execute('query-status', {}, stepTimeoutMs)) as QmpObject;
+    if (status === 'paused') await qmp.execute('cont');
+  }
+
+  async #close(layer: string): Promise<void> {
+    const qmp = this.#options.qmp();
+    if (!(await blockNodes(qmp)).has(layer)) return;
+    await qmp.execute('blockdev-del', { 'node-name': layer }, stepTimeoutMs).catch(ifRefused);
+  }
+
+  async #seen(layer: ServedObject): Promise<ServedObject> {
+    const jail = this.#options.record()?.jail;
+    return jail === undefined ? layer : importDisk(jail, layer);
+  }
+}

@@ -1,0 +1,183 @@
+// Opens a chain of layers without a guest, in a qemu-storage-daemon. It dies with the daemon, and is jailed like a guest
+// (src/qemu/guard/tool.h): a layer's header could name a file of the host.
+
+import { type ChildProcess, spawn } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { lstat, rm } from 'node:fs/promises';
+import { connect } from 'node:net';
+import { join } from 'node:path';
+import { installHint } from '../../model/debian-packages.ts';
+import { HoldfastError, isError } from '../../model/errors.ts';
+import { type Clock, pause } from '../../ports/clock.ts';
+import type { ServedObject } from '../../ports/disk-layers.ts';
+import type { Log } from '../../ports/log.ts';
+import { QmpClient } from '../qmp/qmp.ts';
+import { settlesWithin } from '../run-files.ts';
+import { chainNodes } from './nodes.ts';
+
+export const storageDaemonProgram = 'qemu-storage-daemon';
+
+export interface StorageDaemonOptions {
+  readonly runDir: string;
+  readonly guardPath: string;
+  readonly clock: Clock;
+  readonly log: Log;
+  /** The guard's options that confine a program; none if this host does not jail its guests. */
+  jailOptions(): Promise<readonly string[]>;
+}
+
+interface ChainRequest {
+  /** The raw base first. */
+  readonly chain: readonly ServedObject[];
+  readonly isWritable: boolean;
+  /** Serves the chain over NBD, under this name and the empty one. */
+  readonly serve?: { readonly socket: string; readonly exportName: string };
+}
+
+const startTimeoutMs = 30_000;
+const connectAgainMs = 10;
+const quitMs = 2000;
+const firstDescriptor = 3;
+export const exportIds = ['named', 'unnamed'] as const;
+
+export class StorageDaemon {
+  /** Resolves when the process has exited, with what it has said. */
+  readonly exited: Promise<HoldfastError>;
+  readonly #options: StorageDaemonOptions;
+  readonly #child: ChildProcess;
+  #qmp: QmpClient | null = null;
+  #exit: HoldfastError | null = null;
+
+  private constructor(options: StorageDaemonOptions, args: readonly string[]) {
+    this.#options = options;
+    // In a session of its own, because Ctrl-C on a daemon in a terminal must not reach it first.
+    const child = spawn(options.guardPath, args, {
+      stdio: ['ignore', 'ignore', 'pipe'],
+      detached: true,
+    });
+    this.#child = child;
+    let said = '';
+    child.stderr?.setEncoding('utf8').on('data', (text: string) => {
+      said = (said + text).slice(-2000);
+    });
+    this.exited = new Promise((resolve) => {
+      const ended = (otherwise: string): void => {
+        this.#exit ??= failure(said, otherwise);
+        resolve(this.#exit);
+      };
+      child.on('error', (error) => ended(error.message));
+      child.once('close', (code, signal) => ended(`it has exited (${signal ?? code})`));
+    });
+  }
+
+  /** Leaves no process and no socket behind if it rejects. */
+  static async start(options: StorageDaemonOptions, request: ChainRequest): Promise<StorageDaemon> {
+    const { serve } = request;
+    const monitor = join(options.runDir, `.tool-${randomBytes(4).toString('hex')}`);
+    const jail = await options.jailOptions();
+    if (serve !== undefined) await removeStale(serve.socket);
+    const tool = new StorageDaemon(options, ['--tool', ...jail, ...commandOf(request, monitor)]);
+    try {
+      await tool.#connect(monitor);
+      return tool;
+    } catch (error) {
+      await tool.stop();
+      if (serve !== undefined) await removeStale(serve.socket).catch(() => undefined);
+      throw error;
+    } finally {
+      await rm(monitor, { force: true });
+    }
+  }
+
+  /** Throws if the process has exited. */
+  qmp(): QmpClient {
+    if (this.#exit === null && this.#qmp !== null) return this.#qmp;
+    throw this.#exit ?? new HoldfastError('internal', `${storageDaemonProgram} is not connected`);
+  }
+
+  /** Resolves when the process has exited. `isGently`: it gets a moment to write what it has cached. */
+  async stop(isGently = false): Promise<void> {
+    if (isGently) {
+      this.#child.kill('SIGTERM');
+      await settlesWithin(this.exited, this.#options.clock, quitMs);
+    }
+    this.#child.kill('SIGKILL');
+    await this.exited;
+    this.#qmp?.close();
+  }
+
+  /** The monitor answers when all nodes are open and the exports are served. */
+  async #connect(path: string): Promise<void> {
+    const { clock, log } = this.#options;
+    const giveUpAtMs = clock.now() + startTimeoutMs;
+    const events = { event() {}, closed() {} };
+    while (this.#qmp === null) {
+      try {
+        this.#qmp = await QmpClient.connect(
+          path,
+          { clock, log, timeoutMs: startTimeoutMs },
+          events,
+        );
+      } catch (error) {
+        await pause(clock, connectAgainMs);
+        if (this.#exit !== null) throw this.#exit;
+        if (!isError(error, 'timeout') && clock.now() < giveUpAtMs) continue;
+        throw new HoldfastError('timeout', `${storageDaemonProgram} cannot open the disk in time`);
+      }
+    }
+  }
+}
+
+function commandOf({ chain, isWritable, serve }: ChainRequest, monitor: string): string[] {
+  const descriptor = (index: number) => ({ type: 'fd', str: String(firstDescriptor + index) });
+  const objects = chain.map(({ name }, index) => {
+    return { driver: 'nbd', 'node-name': name, server: descriptor(index), discard: 'unmap' };
+  });
+  const option = (name: string, value: object): string[] => [name, JSON.stringify(value)];
+  const served = { type: 'nbd', 'node-name': chain.at(-1)?.name, writable: isWritable };
+  const exports = (name: string): string[] => [
+    ...option('--nbd-server', { addr: descriptor(chain.length + 1) }),
+    ...option('--export', { ...served, id: exportIds[0], name }),
+    ...option('--export', { ...served, id: exportIds[1], name: '' }),
+  ];
+  return [
+    ...chain.flatMap(({ socket }) => ['--connect', socket]),
+    ...['--listen', monitor],
+    ...(serve === undefined ? [] : ['--listen', serve.socket]),
+    ...['--', storageDaemonProgram],
+    ...chainNodes(objects, isWritable).flatMap((node) => option('--blockdev', node)),
+    ...(serve === undefined ? [] : exports(serve.exportName)),
+    ...['--chardev', `socket,id=qmp,fd=${descriptor(chain.length).str},server=on,wait=off`],
+    ...['--monitor', 'chardev=qmp'],
+  ];
+}
+
+function failure(said: string, otherwise: string): HoldfastError {
+  // QEMU repeats the whole option in front of its reason.
+  const line = (said.trim().split('\n').at(-1) ?? '').replace(
+    /^(jail|qemu-[\w-]+): (--.*\}: )?/,
+    '',
+  );
+  const isMissing = line.startsWith(`cannot start ${storageDaemonProgram}`);
+  const todo = isMissing ? installHint([storageDaemonProgram]) : '';
+  const text = `${storageDaemonProgram} failed: ${line || otherwise}`;
+  return new HoldfastError('disk-error', text, { todo });
+}
+
+/** Removes the socket of a process that has ended. Never removes a file, or a socket that answers. */
+export async function removeStale(path: string): Promise<void> {
+  const stats = await lstat(path).catch(() => null);
+  if (stats === null) return;
+  if (!stats.isSocket()) throw new HoldfastError('conflict', `${path} exists and is not a socket`);
+  const isStale = await new Promise<boolean>((resolve) => {
+    const socket = connect(path, () => {
+      socket.destroy();
+      resolve(false);
+    });
+    socket.on('error', ({ code }: NodeJS.ErrnoException) =>
+      resolve(code === 'ECONNREFUSED' || code === 'ENOENT'),
+    );
+  });
+  if (!isStale) throw new HoldfastError('conflict', `${path} is served by another process`);
+  await rm(path, { force: true });
+}
