@@ -10,6 +10,7 @@ export const backupIdPattern = '^[0-9]{8}-[0-9]{6}-[0-9a-f]{8}$';
 
 /** `randomHex` has at least 8 digits. Ids sort by time, and one is never used twice, even after a failure. */
 export function newBackupId(wallTimeMs: number, randomHex: string): string {
+  // oxlint-disable-next-line no-restricted-globals -- it formats the given time, and reads no clock
   const time = new Date(wallTimeMs).toISOString().slice(0, 19);
   return `${time.replaceAll(/[-:]/g, '').replace('T', '-')}-${randomHex.slice(0, 8)}`;
 }

@@ -23,7 +23,11 @@ export class NbdClient {
   readonly #pending = new Map<number, Pending>();
   #cookie = 0;
   /** What is being received, and who gets it. */
-  #expected = { into: Buffer.alloc(0), filled: 0, done: (_: Buffer): void => {} };
+  #expected: { into: Buffer; filled: number; done: (data: Buffer) => void } = {
+    into: Buffer.alloc(0),
+    filled: 0,
+    done: () => {},
+  };
 
   private constructor({ name, socket }: ServedDisk) {
     this.#name = name;
