@@ -5,6 +5,7 @@ import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createHost, type Host } from '../host/create-host.ts';
 import { HoldfastError } from '../model/errors.ts';
+import { createBackupRepositories } from '../platform/backup/repositories.ts';
 import { Ceph } from '../platform/ceph/provider.ts';
 import { createClock } from '../platform/clock.ts';
 import { openDeviceFolder, openLocalDisk } from '../platform/disk/disk.ts';
@@ -173,6 +174,7 @@ async function runOnce(configFile: string): Promise<'stopped' | 'again'> {
       ceph,
       consoles: createGuestConsoles({ runDir: config.runDir, clock, log }),
       history: historyFiles(paths.history),
+      repositories: createBackupRepositories(),
       webhookSender: createWebhookSender(),
       probe: probeLog(log.child('points')),
       restart,

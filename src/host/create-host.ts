@@ -304,7 +304,12 @@ class RunningHost implements Omit<Host, 'addEvent'> {
     });
     this.manager = createManager({
       webhooks: this.#webhooks,
-      ...{ exportDisks, ceph: ports.ceph, log: log.child('manager') },
+      ...{
+        exportDisks,
+        ceph: ports.ceph,
+        repositories: ports.repositories,
+        log: log.child('manager'),
+      },
       hasRbdDriver: () => ports.guests.capabilities().hasRbdDriver === true,
       featureLevel: () => this.#upgrade.level,
       ...{ maintenance: this.#downtime.maintenance, shutdown: this.#downtime.shutdown },

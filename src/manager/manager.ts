@@ -11,6 +11,7 @@ import { isDisarmed } from '../model/operations/settings.ts';
 import { readRestartReason, restartKey } from '../model/restart.ts';
 import { rbdDisks, runnerService } from '../model/vm/vm.ts';
 import type { Peer } from '../peer/peer.ts';
+import type { BackupRepositories } from '../ports/backup-repositories.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { GuestConsoles } from '../ports/consoles.ts';
 import type { CephPort } from '../ports/disk-provider.ts';
@@ -79,6 +80,8 @@ interface ManagerOptions {
   readonly diskServices: DiskServices;
   readonly exportDisks: ExportDisks;
   readonly ceph: CephPort | undefined;
+  /** Absent if the host has no file system. */
+  readonly repositories?: BackupRepositories | undefined;
   readonly hasRbdDriver: () => boolean;
   readonly log: Log;
   /** This host's peer on the HA network. */

@@ -1,6 +1,7 @@
 // A backup: a VM's definition and disks at one instant, in a repository. Each backup is complete by itself, and shares
 // unchanged data with others. docs/internals/backup-format.md describes the files.
 
+import type { Consistency } from '../capture/view.ts';
 import type { JsonValue } from '../json.ts';
 
 /** The unit of deduplication, and the best granularity for a dirty bitmap. */
@@ -26,9 +27,6 @@ export type RepositoryAddress = {
 
 export type RepositoryInfo = { readonly id: string; readonly encrypted: boolean };
 
-/** `frozen`: the guest agent had frozen the file systems. `crash`: as after a power cut. `stopped`: no guest ran. */
-export const consistencies = ['frozen', 'crash', 'stopped'] as const;
-
 /** What the creator of a backup says about it. */
 export type BackupHeader = {
   /** From `newBackupId`. */
@@ -38,7 +36,7 @@ export type BackupHeader = {
   readonly cluster: string;
   /** The instant that it shows, in milliseconds since 1970. */
   readonly createdAt: number;
-  readonly consistency: (typeof consistencies)[number];
+  readonly consistency: Consistency;
   /** The VM's schedule has made it, and may prune it. */
   readonly scheduled: boolean;
 };

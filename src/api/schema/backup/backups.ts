@@ -1,7 +1,8 @@
 // Schemas of backups and of the requests about a repository.
 
 import { type Static, Type } from 'typebox';
-import { backupIdPattern, consistencies } from '../../../model/backup/backup.ts';
+import { backupIdPattern } from '../../../model/backup/backup.ts';
+import { consistencies } from '../../../model/capture/view.ts';
 import { limits } from '../../../model/limits.ts';
 import {
   between,
@@ -58,7 +59,7 @@ export const BackupSchema = closed({
   createdAt: number('The instant that it shows, in milliseconds since 1970.'),
   consistency: field(
     Type.Enum([...consistencies]),
-    '`frozen`: the guest agent had frozen the file systems. `crash`: as after a power cut. `stopped`: no guest ran.',
+    '`filesystem`: the guest agent had frozen the file systems. `crash`: as after a power cut. `offline`: the VM was off.',
   ),
   scheduled: boolean("The VM's schedule has made it, and may prune it."),
   disks: field(

@@ -1,0 +1,41 @@
+// The messages between the daemon and a backup worker, which carries out one call at a time.
+
+import type {
+  Backup,
+  BackupDetail,
+  BackupList,
+  RepositoryAddress,
+  RepositoryInfo,
+  VerifyResult,
+} from '../../model/backup/backup.ts';
+import type { ErrorCode } from '../../model/errors.ts';
+import type { BackupSource, NbdDisk, OnProgress } from '../../ports/backup-repositories.ts';
+
+export interface Calls {
+  open: { args: { readonly create: boolean }; result: RepositoryInfo };
+  write: { args: BackupSource; result: Backup };
+  list: { args: null; result: BackupList };
+  read: { args: string; result: BackupDetail };
+  verify: { args: readonly string[]; result: VerifyResult };
+  prune: { args: readonly string[]; result: { readonly freedBytes: number } };
+  restore: {
+    args: { readonly backup: string; readonly targets: readonly NbdDisk[] };
+    result: null;
+  };
+}
+
+export type Request = {
+  [Name in keyof Calls]: {
+    readonly name: Name;
+    readonly at: RepositoryAddress;
+    readonly args: Calls[Name]['args'];
+  };
+}[keyof Calls];
+
+export type Progress = Parameters<OnProgress>[0];
+
+/** Progress is also the sign of life. */
+export type Reply =
+  | { readonly progress: Progress }
+  | { readonly value: unknown }
+  | { readonly code: ErrorCode; readonly message: string; readonly todo: string };

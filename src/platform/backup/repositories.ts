@@ -1,0 +1,136 @@
+// The port of backup repositories on Node. Each call has a child process to itself, because a call into a hung share
+// never returns. One that shows no sign of life is killed, which the repository survives at any point.
+
+import { type ChildProcess, fork } from 'node:child_process';
+import { fileURLToPath } from 'node:url';
+import type { RepositoryAddress } from '../../model/backup/backup.ts';
+import { HoldfastError } from '../../model/errors.ts';
+import type {
+  BackupRepositories,
+  OnProgress,
+  RepositoryJob,
+} from '../../ports/backup-repositories.ts';
+import type { Calls, Reply } from './calls.ts';
+
+const defaultTimes = {
+  /** Without a sign of life, in a call that reads little, and in one that moves data. */
+  shortStallMs: 30_000,
+  longStallMs: 120_000,
+  /** For a cancelled call to clean up. */
+  cancelMs: 5000,
+  /** For which a worker waits for another call. */
+  idleMs: 5000,
+};
+
+/** It includes workers that were killed but cannot exit. */
+const maxWorkers = 32;
+
+class Workers {
+  readonly #times: typeof defaultTimes;
+  #idle: { readonly child: ChildProcess; readonly timer: NodeJS.Timeout } | null = null;
+  #count = 0;
+
+  constructor(times: typeof defaultTimes) {
+    this.#times = times;
+  }
+
+  run<Name extends keyof Calls>(
+    name: Name,
+    at: RepositoryAddress,
+    args: Calls[Name]['args'],
+    onProgress?: OnProgress,
+  ): RepositoryJob<Calls[Name]['result']> {
+    const { shortStallMs, longStallMs, cancelMs } = this.#times;
+    const stallMs = onProgress === undefined ? shortStallMs : longStallMs;
+    let cancel = (): void => {};
+    const done = new Promise<Calls[Name]['result']>((resolve, reject) => {
+      const child = this.#take();
+      let cancelTimer: NodeJS.Timeout | undefined;
+      const end = (): void => {
+        clearTimeout(stallTimer);
+        clearTimeout(cancelTimer);
+        cancel = () => {};
+        child.off('message', onReply).off('close', onClose).off('error', onError);
+      };
+      const kill = (error: HoldfastError): void => {
+        end();
+        child.kill('SIGKILL');
+        reject(error);
+      };
+      const stallTimer = setTimeout(() => {
+        const text = `The work on the repository ${at.path} has made no progress for ${stallMs / 1000} s`;
+        kill(new HoldfastError('timeout', text, { todo: 'Check that the share responds.' }));
+      }, stallMs);
+      const onError = ({ message }: { message: string }): void =>
+        kill(
+          new HoldfastError('repository-unusable', `The backup worker ${message}`, { todo: '' }),
+        );
+      const onClose = (code: number | null, signal: string | null): void =>
+        onError({ message: `has exited (${signal ?? code})` });
+      const onReply = (reply: Reply): void => {
+        stallTimer.refresh();
+        if ('progress' in reply) return onProgress?.(reply.progress);
+        if ('code' in reply) return kill(new HoldfastError(reply.code, reply.message, reply));
+        end();
+        this.#keep(child);
+        resolve(reply.value as Calls[Name]['result']);
+      };
+      cancel = () => {
+        if (child.connected) child.send('cancel');
+        const stopped = new HoldfastError('stopped', 'The operation was cancelled');
+        cancelTimer ??= setTimeout(() => kill(stopped), cancelMs);
+      };
+      child.on('message', onReply).on('close', onClose).on('error', onError);
+      if (child.connected) child.send({ name, at, args });
+    });
+    return { done, cancel: () => cancel() };
+  }
+
+  #take(): ChildProcess {
+    const idle = this.#idle;
+    this.#idle = null;
+    clearTimeout(idle?.timer);
+    if (idle?.child.connected === true) return idle.child;
+    if (this.#count >= maxWorkers) {
+      const text = `This host has ${maxWorkers} operations on backup repositories in progress or hung`;
+      throw new HoldfastError('rate-limited', text);
+    }
+    const ending = import.meta.url.endsWith('.ts') ? '.ts' : '.js';
+    const path = fileURLToPath(new URL(`./worker/backup-worker${ending}`, import.meta.url));
+    const child = fork(path, {
+      execArgv: ['--max-semi-space-size=2'],
+      stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
+    });
+    if (child.pid !== undefined) this.#count += 1;
+    child.on('exit', () => (this.#count -= 1)).on('error', () => undefined);
+    // While a call is pending, its timer keeps this process alive.
+    child.unref();
+    child.channel?.unref();
+    return child;
+  }
+
+  #keep(child: ChildProcess): void {
+    if (this.#idle !== null) return void child.kill('SIGKILL');
+    const expire = (): void => {
+      this.#idle = null;
+      child.kill('SIGKILL');
+    };
+    this.#idle = { child, timer: setTimeout(expire, this.#times.idleMs).unref() };
+  }
+}
+
+export function createBackupRepositories(
+  times: Partial<typeof defaultTimes> = {},
+): BackupRepositories {
+  const workers = new Workers({ ...defaultTimes, ...times });
+  return {
+    open: (at, options) => workers.run('open', at, options).done,
+    write: (at, source, onProgress) => workers.run('write', at, source, onProgress),
+    list: (at) => workers.run('list', at, null).done,
+    read: (at, backup) => workers.run('read', at, backup).done,
+    verify: (at, backups, onProgress) => workers.run('verify', at, backups, onProgress),
+    prune: (at, backups) => workers.run('prune', at, backups, () => undefined),
+    restore: (at, backup, targets, onProgress) =>
+      workers.run('restore', at, { backup, targets }, onProgress),
+  };
+}

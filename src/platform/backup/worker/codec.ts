@@ -1,0 +1,120 @@
+// Turns data into blobs and back: compression, and in an encrypted repository AES-256-GCM and keyed ids. Each file has a
+// key of its own, derived from its name, so no key sees enough random nonces for two to collide.
+
+import {
+  createCipheriv,
+  createDecipheriv,
+  createHash,
+  createHmac,
+  randomBytes,
+  scryptSync,
+} from 'node:crypto';
+import { compress, decompress } from './zstd.ts';
+
+const [raw, zstd] = [0, 1];
+const [nonceBytes, tagBytes, digestBytes] = [12, 16, 32];
+const sealBytes = digestBytes + 4;
+/** The most by which a blob, sealed or not, exceeds its data. */
+export const maxOverheadBytes = sealBytes + nonceBytes + 1 + tagBytes;
+
+const hmac = (key: Buffer, text: string): Buffer => createHmac('sha256', key).update(text).digest();
+
+export interface Keys {
+  /** Stored in the repository, to tell a wrong key from damage. */
+  readonly check: string;
+  readonly chunkIds: Buffer;
+  readonly seals: Buffer;
+  readonly files: Buffer;
+}
+
+export function deriveKeys(secret: Buffer, salt: string): Keys {
+  const cost = { N: 2 ** 15, r: 8, p: 1, maxmem: 2 ** 26 };
+  const master = scryptSync(secret, Buffer.from(salt, 'hex'), 32, cost);
+  return {
+    check: hmac(master, 'check').toString('hex'),
+    chunkIds: hmac(master, 'chunk ids'),
+    seals: hmac(master, 'seals'),
+    files: hmac(master, 'files'),
+  };
+}
+
+export class Codec {
+  readonly #keys: Keys | null;
+  #scratch = Buffer.alloc(0);
+  #fileKey: { readonly file: string; readonly key: Buffer } | null = null;
+
+  constructor(keys: Keys | null) {
+    this.#keys = keys;
+  }
+
+  chunkId(data: Buffer): string {
+    return digester(this.#keys?.chunkIds).update(data).digest('hex');
+  }
+
+  /** The blob is valid until the next call. */
+  encode(file: string, data: Buffer): Buffer {
+    if (this.#scratch.length <= data.length) this.#scratch = Buffer.allocUnsafe(data.length + 1);
+    const body = this.#scratch.subarray(1, 1 + data.length);
+    const length = compress(data, body);
+    this.#scratch[0] = length === null ? raw : zstd;
+    const plain = this.#scratch.subarray(0, 1 + (length ?? data.copy(body)));
+    if (this.#keys === null) return plain;
+    const nonce = randomBytes(nonceBytes);
+    const cipher = createCipheriv('aes-256-gcm', this.#keyOf(this.#keys, file), nonce);
+    return Buffer.concat([nonce, cipher.update(plain), cipher.final(), cipher.getAuthTag()]);
+  }
+
+  /** Whether the blob is well-formed, and fills `target` exactly. */
+  decode(file: string, blob: Buffer, target: Buffer): boolean {
+    const plain = this.#keys === null ? blob : decrypted(this.#keyOf(this.#keys, file), blob);
+    if (plain === null) return false;
+    const body = plain.subarray(1);
+    if (plain[0] === zstd) return decompress(body, target);
+    return plain[0] === raw && body.length === target.length && body.copy(target) >= 0;
+  }
+
+  /** A blob of metadata with a digest, which ties it to the `place` where it belongs. */
+  seal(place: string, data: Buffer): Buffer {
+    const sealed = Buffer.concat([Buffer.alloc(sealBytes), this.encode(place, data)]);
+    sealed.writeUInt32BE(data.length, digestBytes);
+    this.#digest(place, sealed).copy(sealed);
+    return sealed;
+  }
+
+  /** Null if it is damaged, or belongs elsewhere. */
+  unseal(place: string, sealed: Buffer, maxBytes: number): Buffer | null {
+    if (sealed.length < sealBytes) return null;
+    if (!this.#digest(place, sealed).equals(sealed.subarray(0, digestBytes))) return null;
+    const length = sealed.readUInt32BE(digestBytes);
+    if (length > maxBytes) return null;
+    const data = Buffer.allocUnsafe(length);
+    return this.decode(place, sealed.subarray(sealBytes), data) ? data : null;
+  }
+
+  #digest(place: string, sealed: Buffer): Buffer {
+    const digest = digester(this.#keys?.seals).update(`${place}\0`);
+    return digest.update(sealed.subarray(digestBytes)).digest();
+  }
+
+  #keyOf(keys: Keys, file: string): Buffer {
+    if (this.#fileKey?.file !== file) this.#fileKey = { file, key: hmac(keys.files, file) };
+    return this.#fileKey.key;
+  }
+}
+
+function digester(key: Buffer | undefined) {
+  return key === undefined ? createHash('sha256') : createHmac('sha256', key);
+}
+
+function decrypted(key: Buffer, blob: Buffer): Buffer | null {
+  if (blob.length <= nonceBytes + tagBytes) return null;
+  const decipher = createDecipheriv('aes-256-gcm', key, blob.subarray(0, nonceBytes));
+  decipher.setAuthTag(blob.subarray(-tagBytes));
+  const plain = decipher.update(blob.subarray(nonceBytes, -tagBytes));
+  try {
+    decipher.final();
+    return plain;
+  } catch {
+    return null;
+  }
+}

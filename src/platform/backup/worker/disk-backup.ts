@@ -1,0 +1,207 @@
+// Backs up one disk, segment by segment. A chunk is not read if the dirty bitmap or the allocation says what it holds,
+// and not stored if an earlier backup has it at the same place, or it was seen recently. So no index of the repository is
+// needed, and memory does not depend on the size of the disk.
+
+import { chunkBytes } from '../../../model/backup/backup.ts';
+import type { SourceDisk } from '../../../ports/backup-repositories.ts';
+import {
+  chunksIn,
+  type Entries,
+  type Entry,
+  MapReader,
+  MapWriter,
+  segmentBytes,
+} from './disk-map.ts';
+import { unlessDamaged } from './files.ts';
+import type { Job } from './job.ts';
+import type { StoredBackup } from './manifest.ts';
+import { NbdClient } from './nbd-client.ts';
+import type { Packs } from './packs.ts';
+import type { Repository } from './repository.ts';
+import { chunksPerRun, RunWindow, runsOf } from './runs.ts';
+
+const zeros = Buffer.alloc(chunkBytes);
+const allocation = 'base:allocation';
+const [zeroFlag, dirtyFlag] = [2, 1];
+/** For fewer chunks, reading them is cheaper than asking whether they are allocated. */
+const minChunksToAsk = 4 * chunksPerRun;
+const recentChunks = 8192;
+
+export interface Bases {
+  /** Backups of the same VM. */
+  readonly own: readonly StoredBackup[];
+  readonly others: readonly StoredBackup[];
+}
+
+export interface Totals {
+  readonly totalBytes: number;
+  doneBytes: number;
+  readBytes: number;
+  changedBytes: number;
+  mapBytes: number;
+}
+
+/** Finds chunks that repeat or have moved a little. */
+export class RecentChunks {
+  #young = new Map<string, Entry>();
+  #old = new Map<string, Entry>();
+
+  get(id: string): Entry | undefined {
+    return this.#young.get(id) ?? this.#old.get(id);
+  }
+
+  add(entry: Entry): void {
+    this.#young.set(entry.id, entry);
+    if (this.#young.size >= recentChunks) [this.#old, this.#young] = [this.#young, new Map()];
+  }
+}
+
+interface Context {
+  readonly repository: Repository;
+  readonly packs: Packs;
+  readonly job: Job;
+  readonly totals: Totals;
+  readonly bases: Bases;
+  readonly recent: RecentChunks;
+}
+
+/** A segment in progress. */
+interface Work {
+  readonly start: number;
+  readonly entries: (Entry | null)[];
+  /** What each base has there; null: its map is damaged. */
+  readonly former: readonly (Entries | null)[];
+}
+
+export class DiskBackup {
+  readonly #context: Context;
+  readonly #disk: SourceDisk;
+  /** The parent is the first, if there is one. */
+  readonly #maps: MapReader[];
+  readonly #hasParent: boolean;
+  readonly #window = new RunWindow();
+
+  constructor(context: Context, disk: SourceDisk) {
+    const { own, others } = context.bases;
+    const parent = own.find(({ id }) => id === disk.changes?.parent);
+    const bases = parent === undefined ? [...own, ...others] : [parent];
+    this.#context = context;
+    this.#disk = disk;
+    this.#maps = bases.flatMap((base) => MapReader.of(base, disk.name) ?? []);
+    this.#hasParent = parent !== undefined && this.#maps[0]?.disk.sizeBytes === disk.sizeBytes;
+  }
+
+  async write(backup: string, index: number): Promise<{ frames: number; usedBitmap: boolean }> {
+    const { repository, job, totals } = this.#context;
+    const disk = this.#disk;
+    const map = new MapWriter(repository, backup, index);
+    // A request for block status covers all contexts of its connection, and allocation is the slow one.
+    const data = new NbdClient(disk, job.signal);
+    const bitmap = this.#hasParent ? new NbdClient(disk, job.signal) : null;
+    try {
+      await data.connect(allocation);
+      await bitmap?.connect(`qemu:dirty-bitmap:${disk.changes?.bitmap}`);
+      const usedBitmap = bitmap?.hasContext === true;
+      for (let segment = 0; segment * segmentBytes < disk.sizeBytes; segment++) {
+        await job.step();
+        await this.#queueSegment(segment, map, data, usedBitmap ? bitmap : null);
+      }
+      await this.#window.drain();
+      map.sync();
+      totals.mapBytes += map.sizeBytes;
+      return { frames: map.frames, usedBitmap };
+    } finally {
+      data.close();
+      bitmap?.close();
+      map.close();
+      for (const base of this.#maps) base.close();
+    }
+  }
+
+  async #queueSegment(
+    index: number,
+    map: MapWriter,
+    data: NbdClient,
+    bitmap: NbdClient | null,
+  ): Promise<void> {
+    const { packs, job, totals } = this.#context;
+    const start = index * segmentBytes;
+    const end = Math.min(start + segmentBytes, this.#disk.sizeBytes);
+    const count = chunksIn(this.#disk.sizeBytes, index);
+    const former = this.#maps.map((base) => unlessDamaged(() => base.entriesOf(index)));
+    const work: Work = { start, former, entries: filled<Entry | null>(count, null) };
+    let wanted = filled(count, true);
+    const [parent] = former;
+    if (bitmap !== null && parent) {
+      const dirty = await chunksWith(bitmap, start, end, (flags) => (flags & dirtyFlag) !== 0);
+      wanted = dirty.map((isDirty, chunk) => {
+        const entry = parent[chunk] ?? null;
+        if (isDirty || (entry !== null && !packs.acquire(entry))) return true;
+        work.entries[chunk] = entry;
+        return false;
+      });
+    }
+    if (data.hasContext && wanted.filter(Boolean).length >= Math.min(count, minChunksToAsk)) {
+      const hasData = await chunksWith(data, start, end, (flags) => (flags & zeroFlag) === 0);
+      wanted = wanted.map((isWanted, chunk) => isWanted && hasData[chunk] === true);
+    }
+    const doneBefore = totals.doneBytes;
+    totals.doneBytes += end - start;
+    for (const { first, chunks } of runsOf(wanted)) {
+      const offset = start + first * chunkBytes;
+      const buffer = await this.#window.take(Math.min(chunks * chunkBytes, end - offset));
+      this.#window.add(data.read(offset, buffer), async () => {
+        this.#storeRun(work, first, buffer);
+        job.progress(doneBefore + offset - start + buffer.length, totals.totalBytes);
+        await packs.rotate();
+        await job.step();
+      });
+    }
+    await this.#window.take(0);
+    this.#window.add(Promise.resolve(), () => {
+      for (const entry of work.entries) if (entry !== null) packs.count(entry);
+      map.add({ index, entries: work.entries });
+      job.progress(doneBefore + end - start, totals.totalBytes);
+    });
+  }
+
+  #storeRun({ entries, former }: Work, first: number, run: Buffer): void {
+    const { repository, packs, recent, totals } = this.#context;
+    totals.readBytes += run.length;
+    for (let at = 0, chunk = first; at < run.length; at += chunkBytes, chunk++) {
+      const data = run.subarray(at, at + chunkBytes);
+      if (zeros.compare(data, 0, data.length, 0, data.length) === 0) continue;
+      const id = repository.codec.chunkId(data);
+      const equal = [...former.map((base) => base?.[chunk]), recent.get(id)].filter(
+        (entry): entry is Entry => entry?.id === id,
+      );
+      const entry = equal.find((one) => packs.acquire(one)) ?? packs.store(id, data);
+      if (equal.length === 0) totals.changedBytes += entry.length;
+      entries[chunk] = entry;
+      recent.add(entry);
+    }
+  }
+}
+
+function filled<Value>(length: number, value: Value): Value[] {
+  return Array.from({ length }, () => value);
+}
+
+/** For each chunk, whether the flags of any part of it match. */
+async function chunksWith(
+  client: NbdClient,
+  start: number,
+  end: number,
+  matches: (flags: number) => boolean,
+): Promise<boolean[]> {
+  const found = filled(Math.ceil((end - start) / chunkBytes), false);
+  for (let at = 0; start + at < end; ) {
+    for (const { length, flags } of await client.blockStatus(start + at, end - start - at)) {
+      const last = Math.ceil((at + length) / chunkBytes);
+      if (matches(flags)) found.fill(true, Math.floor(at / chunkBytes), last);
+      at += length;
+      if (start + at >= end) break;
+    }
+  }
+  return found;
+}

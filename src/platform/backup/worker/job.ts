@@ -1,0 +1,8 @@
+// What a long operation gets from the worker that runs it.
+
+export interface Job {
+  readonly signal: AbortSignal;
+  /** Called between steps. It shows that the job is alive, and rejects with `stopped` once the job is cancelled. */
+  step(): Promise<void>;
+  progress(doneBytes: number, totalBytes: number): void;
+}

@@ -1,0 +1,162 @@
+// Reads and writes the two small files of a backup: its manifest, and the list of the packs that it uses.
+
+import { type Backup, type BackupList, backupIdPattern } from '../../../model/backup/backup.ts';
+import { consistencies } from '../../../model/capture/view.ts';
+import { HoldfastError, isError } from '../../../model/errors.ts';
+import type { JsonValue } from '../../../model/json.ts';
+import { limits } from '../../../model/limits.ts';
+import { Damage, exists, readWhole, writeDurably } from './files.ts';
+import type { Job } from './job.ts';
+import type { Repository } from './repository.ts';
+
+export const backupName = new RegExp(backupIdPattern);
+export const packName = /^[0-9a-f]{24}$/;
+const maxBytes = { manifest: 4 * 2 ** 20, packs: 2 ** 27 };
+const maxDisks = 256;
+
+export interface StoredDisk {
+  readonly name: string;
+  readonly sizeBytes: number;
+  /** The number of frames in its map. */
+  readonly frames: number;
+}
+
+export interface Manifest extends Omit<Backup, 'damaged' | 'disks'> {
+  readonly disks: readonly StoredDisk[];
+  /** The size of the chunks that were new. */
+  readonly changedBytes: number;
+  readonly definition: JsonValue;
+}
+
+export interface PackUse {
+  readonly id: string;
+  readonly sizeBytes: number;
+  usedBytes: number;
+}
+
+const isCount = (value: unknown): boolean => Number.isSafeInteger(value) && (value as number) >= 0;
+const isText = (value: unknown): boolean =>
+  typeof value === 'string' && /^[^\p{C}]{1,128}$/u.test(value);
+
+function isManifest(one: Manifest): boolean {
+  const isDisk = (disk: StoredDisk | null): boolean =>
+    disk !== null &&
+    isText(disk.name) &&
+    [disk.sizeBytes, disk.frames].every(isCount) &&
+    disk.sizeBytes <= limits.maxDiskBytes;
+  return (
+    [one.vm, one.vmName, one.cluster].every(isText) &&
+    [one.createdAt, one.readBytes, one.storedBytes, one.changedBytes].every(isCount) &&
+    one.createdAt < Date.UTC(10_000, 0) &&
+    consistencies.includes(one.consistency) &&
+    [one.scheduled, one.incremental].every((flag) => typeof flag === 'boolean') &&
+    Array.isArray(one.disks) &&
+    one.disks.length <= maxDisks &&
+    one.disks.every(isDisk) &&
+    one.definition !== undefined
+  );
+}
+
+const isPackList = (list: readonly (PackUse | null)[]): boolean =>
+  Array.isArray(list) &&
+  list.every(
+    (pack) =>
+      typeof pack?.id === 'string' &&
+      packName.test(pack.id) &&
+      [pack.sizeBytes, pack.usedBytes].every(isCount),
+  );
+
+function readJson<Value>(
+  { root, codec }: Repository,
+  [directory, id, name]: readonly ['backups' | 'removed', string, keyof typeof maxBytes],
+  isValid: (value: Value) => boolean,
+): Value {
+  const file = `${directory}/${id}/${name}`;
+  const data = codec.unseal(`${id}/${name}`, readWhole(root, file, maxBytes[name]), maxBytes[name]);
+  let value: Value | null = null;
+  try {
+    if (data !== null) value = JSON.parse(data.toString());
+  } catch {
+    // Reported below.
+  }
+  if (value === null || !isValid(value)) throw new Damage(file, 'is corrupt');
+  return value;
+}
+
+/** Returns the size of the file. */
+export function writeJson(
+  repository: Repository,
+  id: string,
+  name: keyof typeof maxBytes,
+  value: Manifest | readonly PackUse[],
+): number {
+  const sealed = repository.codec.seal(`${id}/${name}`, Buffer.from(JSON.stringify(value)));
+  writeDurably(repository.path('incoming', id, name), sealed);
+  return sealed.length;
+}
+
+export function readPackList(
+  repository: Repository,
+  id: string,
+  directory: 'backups' | 'removed' = 'backups',
+): PackUse[] {
+  return readJson<PackUse[]>(repository, [directory, id, 'packs'], isPackList);
+}
+
+export function assertBackupExists(repository: Repository, id: string): void {
+  if (backupName.test(id) && exists(repository.path('backups', id))) return;
+  repository.assertPresent();
+  throw new HoldfastError('unknown-backup', `There is no backup ${id} in ${repository.root}`);
+}
+
+/** A finished backup. The constructor throws `unknown-backup` or `Damage`. */
+export class StoredBackup {
+  readonly repository: Repository;
+  readonly id: string;
+  readonly manifest: Manifest;
+
+  constructor(repository: Repository, id: string) {
+    this.repository = repository;
+    this.id = id;
+    assertBackupExists(repository, id);
+    try {
+      this.manifest = readJson(repository, ['backups', id, 'manifest'], isManifest);
+    } catch (error) {
+      assertBackupExists(repository, id);
+      throw error;
+    }
+  }
+
+  summary(): Backup {
+    return summaryOf(
+      { ...this.manifest, id: this.id },
+      exists(this.repository.path('backups', this.id, 'damaged')),
+    );
+  }
+}
+
+export function summaryOf(manifest: Manifest, damaged: boolean): Backup {
+  const { id, vm, vmName, cluster, createdAt, consistency, scheduled } = manifest;
+  const { readBytes, storedBytes, incremental } = manifest;
+  const disks = manifest.disks.map(({ name, sizeBytes }) => ({ name, sizeBytes }));
+  return {
+    ...{ id, vm, vmName, cluster, createdAt, consistency, scheduled },
+    ...{ disks, readBytes, storedBytes, incremental, damaged },
+  };
+}
+
+export async function listBackups(repository: Repository, job: Job): Promise<BackupList> {
+  const backups: Backup[] = [];
+  const unreadable: { id: string; text: string }[] = [];
+  for (const id of repository.names('backups', backupName)) {
+    await job.step();
+    try {
+      backups.push(new StoredBackup(repository, id).summary());
+    } catch (error) {
+      if (error instanceof Damage) unreadable.push({ id, text: error.message });
+      else if (!isError(error, 'unknown-backup')) throw error;
+    }
+  }
+  backups.sort((a, b) => a.createdAt - b.createdAt);
+  return { repository: repository.info, backups, unreadable };
+}

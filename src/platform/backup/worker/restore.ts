@@ -1,0 +1,74 @@
+// Writes the disks of a backup to NBD exports. No byte is written before its chunk has been checked.
+
+import { chunkBytes } from '../../../model/backup/backup.ts';
+import { HoldfastError } from '../../../model/errors.ts';
+import type { NbdDisk } from '../../../ports/backup-repositories.ts';
+import { ChunkReader, markDamage } from './chunk-reader.ts';
+import { type Entry, MapReader, segmentBytes } from './disk-map.ts';
+import { Damage } from './files.ts';
+import type { Job } from './job.ts';
+import { assertBackupExists, StoredBackup } from './manifest.ts';
+import { NbdClient } from './nbd-client.ts';
+import type { Repository } from './repository.ts';
+import { RunWindow, runsOf } from './runs.ts';
+
+export async function restore(
+  repository: Repository,
+  id: string,
+  targets: readonly NbdDisk[],
+  job: Job,
+): Promise<null> {
+  const backup = new StoredBackup(repository, id);
+  const chunks = new ChunkReader(repository);
+  const totalBytes = targets.reduce((sum, target) => sum + target.sizeBytes, 0);
+  let doneBytes = 0;
+  for (const target of targets) {
+    const map = MapReader.of(backup, target.name);
+    if (map === null) throw new HoldfastError('backup-damaged', `${id} has no ${target.name}`);
+    const client = new NbdClient({ ...target, sizeBytes: map.disk.sizeBytes }, job.signal);
+    try {
+      await client.connect(null);
+      await copy(map, chunks, client, (offset) => {
+        job.progress(doneBytes + offset, totalBytes);
+        return job.step();
+      });
+      doneBytes += target.sizeBytes;
+    } catch (error) {
+      if (!(error instanceof Damage)) throw error;
+      assertBackupExists(repository, id);
+      markDamage(repository, id, error);
+      const text = `${target.name} of backup ${id} is damaged. ${error.message}`;
+      throw new HoldfastError('backup-damaged', text);
+    } finally {
+      client.close();
+      map.close();
+      chunks.close();
+    }
+  }
+  return null;
+}
+
+async function copy(
+  map: MapReader,
+  chunks: ChunkReader,
+  client: NbdClient,
+  reached: (offset: number) => Promise<void>,
+): Promise<void> {
+  const window = new RunWindow();
+  for (let segment = map.next(); segment !== null; segment = map.next()) {
+    const { index, entries } = segment;
+    for (const run of runsOf(entries.map((entry) => entry !== null))) {
+      const offset = index * segmentBytes + run.first * chunkBytes;
+      const buffer = await window.take(
+        Math.min(run.chunks * chunkBytes, map.disk.sizeBytes - offset),
+      );
+      for (let chunk = 0; chunk < run.chunks; chunk++) {
+        const part = buffer.subarray(chunk * chunkBytes, (chunk + 1) * chunkBytes);
+        chunks.read(entries[run.first + chunk] as Entry, part);
+      }
+      window.add(client.write(offset, buffer), () => reached(offset));
+    }
+  }
+  await window.drain();
+  await client.flush();
+}
