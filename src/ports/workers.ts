@@ -26,7 +26,7 @@ export interface StartedWorker {
 export interface WorkerThreads {
   /** At least 1, and constant while the daemon runs. */
   readonly count: number;
-  /** Starts a thread that calls `runWorker`. If it throws, the daemon ends. */
+  /** Starts a thread that calls `runWorker`, with several attempts if need be. If that throws, the daemon ends. */
   start(index: number): StartedWorker;
   /** Zeroed memory that is shared, not copied, when it is posted. */
   sharedMemory(bytes: number): ArrayBufferLike;

@@ -28,7 +28,7 @@ async function twoHosts(callersCredentials?: TlsCredentials) {
   const accepted: DataConnection[] = [];
   to.onConnection((connection) => accepted.push(connection));
   const { address } = await startHost(callee, {
-    onWorkerConnection: (worker, fd) => (worker === 3 ? to.accept(worker, fd) : closeSync(fd)),
+    onWorkerConnection: (worker, fd) => (worker === 3 ? void to.accept(worker, fd) : closeSync(fd)),
   });
   for (const host of [caller, callee, 'host-3']) members.set(host, { address, installation: 1 });
   const connect = (worker = 3, host = callee) =>

@@ -15,47 +15,53 @@ import {
   channelOn,
   type MainProcedures,
   type ThreadData,
+  type ThreadPorts,
   type ThreadProcedures,
 } from './thread-calls.ts';
 
-const { index, count, loggedLevels, idleTimeoutMs, port } = workerData as ThreadData;
+const { index, count, loggedLevels, idleTimeoutMs } = workerData as ThreadData;
 const parent = parentPort as MessagePort;
-const main = new Calls<MainProcedures>(channelOn(parent));
-const clock = createClock();
+parent.once('message', run);
+parent.postMessage('loaded');
 
-function logOf(rooms: readonly string[]): Log {
-  const at = (level: LogLevel): Log['info'] =>
-    loggedLevels.includes(level)
-      ? (message, fields) => main.notify('log', level, rooms, message, fields)
-      : () => {};
-  return {
-    ...{ debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') },
-    child: (room) => logOf([...rooms, room]),
-  };
+function run({ core, platform }: ThreadPorts): void {
+  const main = new Calls<MainProcedures>(channelOn(platform));
+  const clock = createClock();
+
+  function logOf(rooms: readonly string[]): Log {
+    const at = (level: LogLevel): Log['info'] =>
+      loggedLevels.includes(level)
+        ? (message, fields) => main.notify('log', level, rooms, message, fields)
+        : () => {};
+    return {
+      ...{ debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') },
+      child: (room) => logOf([...rooms, room]),
+    };
+  }
+
+  const network = new TlsDataNetwork({
+    ...{ clock, idleTimeoutMs, log: logOf(['transport']) },
+    credentials: () => main.call('credentials'),
+    peer: (host) => main.call('peer', host),
+  });
+  main.serve<ThreadProcedures>({
+    accept: (descriptor) => network.accept(index, descriptor),
+    // The thread then ends by itself, when no call on a device is left. To terminate it would abandon these.
+    stop() {
+      network.stop();
+      clock.stop();
+      core.close();
+      platform.unref();
+    },
+  });
+  shareThreadPool(count);
+  runWorker({
+    ...{ clock, network, log: logOf([]), probe: noProbe },
+    channel: channelOn(core),
+    streams: createStreams(),
+    openDevice(shared) {
+      const disk = openSharedDevice(shared);
+      return { disk, close: () => disk.close() };
+    },
+  });
 }
-
-const network = new TlsDataNetwork({
-  ...{ clock, idleTimeoutMs, log: logOf(['transport']) },
-  credentials: () => main.call('credentials'),
-  peer: (host) => main.call('peer', host),
-});
-main.serve<ThreadProcedures>({
-  accept: (descriptor) => network.accept(index, descriptor),
-  // The thread then ends by itself, when no call on a device is left. To terminate it would abandon these.
-  stop() {
-    network.stop();
-    clock.stop();
-    port.close();
-    parent.unref();
-  },
-});
-shareThreadPool(count);
-runWorker({
-  ...{ clock, network, log: logOf([]), probe: noProbe },
-  channel: channelOn(port),
-  streams: createStreams(),
-  openDevice(shared) {
-    const disk = openSharedDevice(shared);
-    return { disk, close: () => disk.close() };
-  },
-});

@@ -3,8 +3,9 @@
 import { closeSync, readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { fileURLToPath } from 'node:url';
-import { MessageChannel, Worker } from 'node:worker_threads';
+import { MessageChannel, Worker, type WorkerOptions } from 'node:worker_threads';
 import { endProcess, type LogLevel, logLevels } from '../../platform/log.ts';
+import { maxConnections } from '../../platform/net/tls-transport.ts';
 import type { Log } from '../../ports/log.ts';
 import type { StartedWorker, WorkerThreads } from '../../ports/workers.ts';
 import { Calls } from '../../storage/workers/calls.ts';
@@ -12,6 +13,7 @@ import {
   channelOn,
   type MainProcedures,
   type ThreadData,
+  type ThreadPorts,
   type ThreadProcedures,
 } from './thread-calls.ts';
 
@@ -20,7 +22,13 @@ export interface IoThreadsOptions extends Omit<MainProcedures, 'log'> {
   readonly log: Log;
   readonly logLevel: LogLevel;
   readonly idleTimeoutMs: number;
+  /** Replaced in tests. */
+  readonly createThread?: typeof newThread;
 }
+
+const retryMs = 250;
+
+const newThread = (program: string | URL, options: WorkerOptions) => new Worker(program, options);
 
 /** Half of the CPUs, but at most 8. It is a power of two, so that a worker's objects belong to few workers of a host
  * with another number, and few connections are needed. */
@@ -45,6 +53,8 @@ export class IoThreads implements WorkerThreads {
   readonly #options: IoThreadsOptions;
   readonly #program = (program ??= readProgram());
   readonly #running = new Map<number, Calls<ThreadProcedures>>();
+  /** Accepted connections that are with the workers, where the listener no longer counts them. */
+  #connections = 0;
 
   constructor(options: IoThreadsOptions) {
     this.count = options.count;
@@ -52,33 +62,18 @@ export class IoThreads implements WorkerThreads {
   }
 
   start(index: number): StartedWorker {
-    const { count, log, logLevel, idleTimeoutMs, credentials, peer } = this.#options;
-    const loggedLevels = logLevels.slice(logLevels.indexOf(logLevel));
-    const { port1, port2: port } = new MessageChannel();
-    const thread = new Worker(this.#program, {
-      name: `io-${index}`,
-      eval: typeof this.#program === 'string',
-      workerData: { index, count, loggedLevels, idleTimeoutMs, port } satisfies ThreadData,
-      transferList: [port],
-      // It closes descriptors that this thread has opened.
-      trackUnmanagedFds: false,
-    });
-    const calls = new Calls<ThreadProcedures>(channelOn(thread));
+    const { log, credentials, peer } = this.#options;
+    const [core, platform] = [new MessageChannel(), new MessageChannel()];
+    const calls = new Calls<ThreadProcedures>(channelOn(platform.port1));
     calls.serve<MainProcedures>({
       ...{ credentials, peer },
       log: (level, rooms, message, fields) =>
         rooms.reduce((outer, room) => outer.child(room), log)[level](message, fields),
     });
     this.#running.set(index, calls);
-    thread.on('error', (error: Error) => {
-      this.#running.delete(index);
-      this.abort(`I/O worker ${index} failed: ${error.stack}`);
-    });
-    thread.on('exit', () => {
-      if (this.#running.has(index)) this.abort(`I/O worker ${index} has ended`);
-    });
+    this.#launch(index, { core: core.port2, platform: platform.port2 }, 1);
     return {
-      channel: channelOn(port1),
+      channel: channelOn(core.port1),
       stop: () => {
         this.#running.delete(index);
         calls.notify('stop');
@@ -86,11 +81,56 @@ export class IoThreads implements WorkerThreads {
     };
   }
 
+  /** Starts a thread, and another if that fails before it has its ports: the process may be short of threads, descriptors
+   * or memory for a moment. Such a thread has touched no disk. The watchdog limits how long this goes on. */
+  #launch(index: number, ports: ThreadPorts, attempt: number): void {
+    const { count, log, logLevel, idleTimeoutMs, createThread = newThread } = this.#options;
+    const loggedLevels = logLevels.slice(logLevels.indexOf(logLevel));
+    const retry = (reason: string) => {
+      log[attempt === 1 ? 'error' : 'debug'](
+        `cannot start I/O worker ${index}; retrying: ${reason}`,
+      );
+      setTimeout(() => {
+        if (this.#running.has(index)) return this.#launch(index, ports, attempt + 1);
+        ports.core.close();
+        ports.platform.close();
+      }, retryMs);
+    };
+    let thread: Worker;
+    try {
+      thread = createThread(this.#program, {
+        name: `io-${index}`,
+        eval: typeof this.#program === 'string',
+        workerData: { index, count, loggedLevels, idleTimeoutMs } satisfies ThreadData,
+        // It closes descriptors that this thread has opened.
+        trackUnmanagedFds: false,
+      });
+    } catch (error) {
+      return retry(String(error));
+    }
+    let state: 'loading' | 'running' | 'ended' = 'loading';
+    const ended = (reason: string, isFatal: boolean) => {
+      const before = state;
+      state = 'ended';
+      if (before === 'loading') retry(reason);
+      else if (before === 'running' && isFatal) this.abort(`I/O worker ${index} ${reason}`);
+    };
+    thread.once('message', () => {
+      if (state !== 'loading') return;
+      state = 'running';
+      thread.postMessage(ports, [ports.core, ports.platform]);
+    });
+    thread.on('error', (error: Error) => ended(`failed: ${error.stack}`, true));
+    thread.on('exit', () => ended('has ended', this.#running.has(index)));
+  }
+
   /** Passes a connection from the listener to its worker. Nobody who is not authenticated can start a worker. */
   accept(index: number, descriptor: number): void {
     const calls = this.#running.get(index);
-    if (calls === undefined) closeSync(descriptor);
-    else calls.notify('accept', descriptor);
+    if (calls === undefined || this.#connections >= maxConnections) return closeSync(descriptor);
+    this.#connections += 1;
+    const ended = () => (this.#connections -= 1);
+    calls.call('accept', descriptor).then(ended, ended);
   }
 
   sharedMemory(bytes: number): ArrayBufferLike {

@@ -1,6 +1,6 @@
 // What a worker thread and the daemon's main thread ask of each other below the ports, and the channel between them.
 
-import type { MessagePort, Worker } from 'node:worker_threads';
+import type { MessagePort } from 'node:worker_threads';
 import type { HostId } from '../../model/ids.ts';
 import type { LogLevel } from '../../platform/log.ts';
 import type { DataPeer } from '../../platform/net/data/data-network.ts';
@@ -13,8 +13,14 @@ export interface ThreadData {
   readonly count: number;
   readonly loggedLevels: readonly LogLevel[];
   readonly idleTimeoutMs: number;
-  /** For the calls of the core. */
-  readonly port: MessagePort;
+}
+
+/** A thread gets its ports when it has loaded its program. Until then messages wait in them, and another thread can take
+ * its place. */
+export interface ThreadPorts {
+  readonly core: MessagePort;
+  /** For the procedures below. */
+  readonly platform: MessagePort;
 }
 
 export interface MainProcedures {
@@ -24,11 +30,12 @@ export interface MainProcedures {
 }
 
 export interface ThreadProcedures {
-  accept(descriptor: number): void;
+  /** Resolves when the connection has ended. */
+  accept(descriptor: number): Promise<void>;
   stop(): void;
 }
 
-export function channelOn(port: MessagePort | Worker): Channel {
+export function channelOn(port: MessagePort): Channel {
   return {
     post: (message, moved) => port.postMessage(message, moved),
     onMessage: (receive) => void port.on('message', receive),

@@ -81,7 +81,8 @@ const superseded = Buffer.from('holdfast superseded');
 const formerInstallation = 'it is a former installation of that host; stop its daemon';
 const tooOld = 'its build is older than the feature level of the cluster allows; upgrade it';
 const defaultIdleTimeoutMs = 2000;
-const maxConnections = 1024;
+/** The most accepted connections of a listener. Those that it has passed to I/O workers are limited to as many again. */
+export const maxConnections = 1024;
 /** Minimum interval between warnings about refused connections, which anybody can cause. */
 const refusalLogIntervalMs = 1000;
 

@@ -61,8 +61,9 @@ export class Calls<Remote extends Procedures<Remote>> {
     return new Promise((resolve, reject) => {
       this.#lastId += 1;
       const id = this.#lastId;
-      this.#pending.set(id, { resolve, reject });
+      // Posting throws if an argument cannot be copied, and then no answer would remove the entry.
       this.#post(args, (copies) => ({ id, name, args: copies }));
+      this.#pending.set(id, { resolve, reject });
     });
   }
 

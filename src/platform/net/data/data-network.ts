@@ -74,13 +74,14 @@ export class TlsDataNetwork implements DataNetwork {
     );
   }
 
-  /** Takes a connection from the listener, which has read its first byte. */
-  accept(worker: number, descriptor: number): void {
+  /** Takes a connection from the listener, which has read its first byte. Resolves when the connection has ended. */
+  accept(worker: number, descriptor: number): Promise<void> {
     const socket = this.#track(new Socket({ fd: descriptor, readable: true, writable: true }));
     this.#handshake(socket, worker).catch((error: Error) => {
       this.#options.log.debug(`refused a connection to an I/O worker: ${error.message}`);
       socket.destroy();
     });
+    return new Promise((resolve) => socket.once('close', () => resolve()));
   }
 
   stop(): void {

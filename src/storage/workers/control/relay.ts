@@ -45,11 +45,17 @@ export function startRelay(options: RelayOptions): Procedures {
     keepAliveDuringStart(worker, reply);
     const request = pool.newHandle();
     replies.set(request, reply);
-    calls.call('request', request, ...relayed).then(([error, answer, bytes]) => {
-      replies.delete(request);
-      if (error === null) reply.ok(answer, bytes);
-      else reply.fail(errorFrom(error));
-    }, failing(reply));
+    calls.call('request', request, ...relayed).then(
+      ([error, answer, bytes]) => {
+        replies.delete(request);
+        if (error === null) reply.ok(answer, bytes);
+        else reply.fail(errorFrom(error));
+      },
+      (error: unknown) => {
+        replies.delete(request);
+        failing(reply)(error);
+      },
+    );
   }
 
   for (const [type, thread] of Object.entries(servedBy)) {
