@@ -15,6 +15,7 @@ import { DeviceLimiters } from '../linux/call-limiter.ts';
 import { dropCached } from '../linux/fadvise.ts';
 import { punchHole } from '../linux/fallocate.ts';
 import { isHole, nextData } from '../linux/seek-data.ts';
+import { atEndOfTurn } from '../turn.ts';
 import { CallBatcher } from './batcher.ts';
 
 type Done = (error: DiskError | null) => void;
@@ -243,7 +244,10 @@ class NodeDiskFile implements DiskFile {
     const ended = this.#asked('syncing', done);
     if (ended === null) return;
     this.#waiting.push(ended);
-    if (!this.#syncing) this.#syncNext();
+    if (this.#syncing) return;
+    // The writes of a batch complete in one turn. If the first began its sync at once, the others would need a second.
+    this.#syncing = true;
+    atEndOfTurn(() => this.#syncNext());
   }
 
   #syncNext(): void {

@@ -6,13 +6,14 @@ import { costOf, depthBounds, FairQueue } from './fair-queue.ts';
 function serialDevice(msPerCost: number) {
   const clock = new VirtualClock();
   const queue = new FairQueue(clock, 250);
-  const device = { msPerCost, running: 0, freeAtMs: 0 };
+  const device = { msPerCost, running: 0, freeAtMs: 0, started: [] as object[] };
   /** Keeps this many requests of a new component in flight, and counts their cost when they complete. */
   function load(inFlight: number, cost = 1) {
     const component = { doneCost: 0 };
     const submit = () =>
       queue.add(component, cost, (ended) => {
         device.running += 1;
+        device.started.push(component);
         device.freeAtMs = Math.max(device.freeAtMs, clock.now()) + cost * device.msPerCost;
         clock.after(device.freeAtMs - clock.now(), () => {
           device.running -= 1;
@@ -75,4 +76,22 @@ it('starts any number of requests that end at once', () => {
   isHolding = false;
   for (const ended of held) ended();
   expect(queue.activeComponents).toBe(0);
+});
+
+it.each([
+  { msPerCost: 0.05, longestRun: 16 },
+  { msPerCost: 2, longestRun: 1 },
+])('starts $longestRun of a component in a row at $msPerCost ms each', async (expected) => {
+  const { clock, device, load } = serialDevice(expected.msPerCost);
+  for (let count = 0; count < 32; count += 1) load(64);
+  await clock.run(1000 * expected.msPerCost);
+  device.started.length = 0;
+  await clock.run(1000 * expected.msPerCost);
+  let [run, longestRun] = [0, 0];
+  for (const [index, component] of device.started.entries()) {
+    run = component === device.started[index - 1] ? run + 1 : 1;
+    longestRun = Math.max(longestRun, run);
+  }
+  expect(longestRun).toBe(expected.longestRun);
+  expect(new Set(device.started).size).toBe(32);
 });

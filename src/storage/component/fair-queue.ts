@@ -18,6 +18,11 @@ const fewFlows = 8;
 /** A spinning disk transfers this much in about the time of a seek. */
 const bytesPerCost = 256 * 1024;
 const maxCost = 24;
+/** The cost that a component may start in one turn while the device is fast. Its small requests then reach its file
+ * together, and share a thread and a sync. On a slower device others would wait too long, and the quantum is 1. */
+const fastQuantum = 16;
+/** A device is fast if it completed the last request within this fraction of the target. */
+const fastPart = 1 / 16;
 
 /** The cost of a request that transfers this many bytes; 1 for a small one. */
 export function costOf(bytes: number): number {
@@ -36,7 +41,7 @@ interface Waiting extends ListNode {
 interface Flow extends ListNode {
   readonly waiting: LinkedList<Waiting>;
   runningCost: number;
-  /** Turns that the flow has saved for its first request. */
+  /** The cost that the flow may start before it needs another turn. */
   credit: number;
 }
 
@@ -50,6 +55,7 @@ export class FairQueue {
   private readonly clock: Clock;
   private readonly targetMs: number;
   private depth: number = depthBounds.max;
+  private quantum = 1;
   private runningCost = 0;
   private runningFlows = 0;
   private readonly flows = new WeakMap<object, Flow>();
@@ -83,7 +89,11 @@ export class FairQueue {
 
   private lineUp(flow: Flow): void {
     if (flow.waiting.first === null || this.turns.has(flow)) return;
-    if (flow.runningCost < this.depth * maxShare) this.turns.add(flow);
+    if (this.isWithinShare(flow)) this.turns.add(flow);
+  }
+
+  private isWithinShare(flow: Flow): boolean {
+    return flow.runningCost < this.depth * maxShare;
   }
 
   /** A loop, because requests may end at once: thousands of them in a row would need too much stack. */
@@ -105,25 +115,35 @@ export class FairQueue {
     return flow;
   }
 
+  /** A turn that has begun is completed, even beyond the depth. */
   private takeTurn(flow: Flow): void {
-    const request = flow.waiting.first as Waiting;
-    const { cost } = request;
+    flow.credit += this.quantum;
+    for (let request = flow.waiting.first; request !== null; request = flow.waiting.first) {
+      if (flow.credit < request.cost) break;
+      flow.credit -= request.cost;
+      this.start(flow, request);
+      if (!this.isWithinShare(flow)) break;
+    }
+    if (flow.waiting.first === null || !this.isWithinShare(flow)) flow.credit = 0;
     this.turns.remove(flow);
-    flow.credit += 1;
-    if (flow.credit < cost) return this.turns.add(flow);
-    flow.credit = 0;
+    this.lineUp(flow);
+  }
+
+  private start(flow: Flow, request: Waiting): void {
+    const { cost } = request;
     flow.waiting.remove(request);
     if (flow.runningCost === 0) this.runningFlows += 1;
     flow.runningCost += cost;
     this.runningCost += cost;
-    this.lineUp(flow);
     const startedAtMs = this.clock.now();
     request.start(() => this.ended(flow, cost, startedAtMs));
   }
 
   private ended(flow: Flow, cost: number, startedAtMs: number): void {
     this.movedAtMs = this.clock.now();
-    const change = cost * (this.movedAtMs - startedAtMs > this.targetMs ? -1 : depthStep);
+    const tookMs = this.movedAtMs - startedAtMs;
+    this.quantum = tookMs <= this.targetMs * fastPart ? fastQuantum : 1;
+    const change = cost * (tookMs > this.targetMs ? -1 : depthStep);
     this.depth = Math.max(depthBounds.min, Math.min(depthBounds.max, this.depth + change));
     flow.runningCost -= cost;
     this.runningCost -= cost;
