@@ -13,6 +13,7 @@ const loaders = new Map<string, () => Promise<CommandGroup>>([
   ['ha', async () => (await import('./operations/ha.ts')).haCommands],
   ['apply', async () => (await import('./apply/apply-command.ts')).applyCommand],
   ['disk', async () => (await import('./commands/disk.ts')).diskCommands],
+  ['snapshot', async () => (await import('./snapshots/snapshot-commands.ts')).snapshotCommands],
   ['backup', async () => (await import('./backup/backup-commands.ts')).backupCommands],
   ['object', async () => (await import('./commands/object.ts')).objectCommands],
   ['policy', async () => (await import('./commands/policy.ts')).policyCommands],

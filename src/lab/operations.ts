@@ -6,6 +6,11 @@ import { resizeDisk } from '../api/client/operations/disk-resize.ts';
 import { armHa, disarmHa, setTimingProfile } from '../api/client/operations/ha.ts';
 import { cancelMigration, migrateVm } from '../api/client/operations/migration.ts';
 import {
+  createSnapshot,
+  removeSnapshot,
+  revertSnapshot,
+} from '../api/client/operations/snapshots.ts';
+import {
   diskRequestOf,
   maintenanceRequestOf,
   migrationRequestOf,
@@ -76,6 +81,21 @@ export function applyOperation(step: Step & OperationStep, world: World): void {
       return ask(`the user of ${step.vm}`, async () => {
         await resizeDisk(client, step, { addBytes: step.addBytes });
         return 'the resize has begun';
+      });
+    case 'createSnapshot':
+      return ask(`the user of ${step.vm}`, async () => {
+        await createSnapshot(client, step.vm, { name: step.snapshot });
+        return 'the snapshot has begun';
+      });
+    case 'revertSnapshot':
+      return ask(`the user of ${step.vm}`, async () => {
+        await revertSnapshot(client, step.vm, step.snapshot, true);
+        return 'the revert has begun';
+      });
+    case 'removeSnapshot':
+      return ask(`the user of ${step.vm}`, async () => {
+        await removeSnapshot(client, step.vm, step.snapshot);
+        return 'the removal has begun';
       });
     case 'setLoad': {
       const vm = cluster.scenario.vms.find(({ name }) => name === step.vm) as ScenarioVm;

@@ -219,6 +219,12 @@ function drawStep(draw: Draw, hosts: readonly ScenarioHost[], vms: readonly Scen
           { kind: 'addDisk', vm, sizeBytes: 2 ** 21, storage: 'scratch', via },
           { kind: 'removeDisk', vm, disk: draw(diskName), via },
           { kind: 'resizeDisk', vm, disk: draw(diskName), addBytes: 2 ** 20, via },
+          {
+            kind: draw(fc.constantFrom('createSnapshot', 'revertSnapshot', 'removeSnapshot')),
+            vm,
+            snapshot: 's1',
+            via,
+          },
           { kind: 'protect', vm, on: draw(fc.boolean()), via },
           { kind: 'setLoad', vm, cpu: 0.35, memory: draw(fc.constantFrom(null, 1)) },
           { kind: 'failStart', vm, on: [to], forMs: null },

@@ -21,6 +21,7 @@ import { diskSettings, machineSettings, vmLabels } from './hardware/machine.ts';
 import { ObjectViewSchema } from './object.ts';
 import { firmwareReply } from './operations/firmware.ts';
 import { MigrationSchema } from './operations/migration.ts';
+import { SnapshotSchema } from './operations/snapshots.ts';
 import { DiskFormat, haRules, Priority, StoragePolicySchema } from './vm-request.ts';
 
 const ProtectionStatus = Type.Union([
@@ -102,6 +103,7 @@ export const VmSpecSchema = closed({
   ...machineSettings,
   ...vmLabels,
   template: optional(Type.Literal(true), 'The VM is a template, and cannot be started.'),
+  snapshots: optional(Type.Array(SnapshotSchema), 'Its snapshots, the oldest first.'),
   version: optional(Type.Integer(), 'Counts the changes that HA must know of.'),
   idempotency: optional(
     closed({

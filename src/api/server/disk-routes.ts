@@ -23,6 +23,7 @@ import type { ObjectReply } from '../schema/storage.ts';
 import { tokenOf } from './access/callers.ts';
 import type { App } from './app.ts';
 import { addDiskChangeRoutes } from './operations/disk-change-routes.ts';
+import { addSnapshotRoutes } from './operations/snapshot-routes.ts';
 import { namingTask } from './tasks/task-replies.ts';
 
 const heartbeatMs = 5000;
@@ -35,6 +36,7 @@ export interface DiskRoutes {
 export function addDiskRoutes(app: App, manager: Manager): DiskRoutes {
   const open = new Set<Claim>();
   addDiskChangeRoutes(app, manager);
+  addSnapshotRoutes(app, manager);
 
   app.post(
     '/v1/vms/:vm/disks/:disk/policy',

@@ -17,6 +17,8 @@ export async function clusterNames(
   kind: NameKind,
   options: ContextOptions,
   env: Io['env'],
+  /** The VM that the line names. */
+  vm?: string,
 ): Promise<string[]> {
   const { sockets } = await findContext(options, env).catch(() => ({ sockets: [] }));
   const deadline = performance.now() + searchTimeoutMs;
@@ -25,6 +27,7 @@ export async function clusterNames(
       const names = await namesOf(
         kind,
         createClient([socket], { questionTimeoutMs: hostTimeoutMs }),
+        vm,
       );
       // The shell inserts them into the line unquoted.
       return names.filter((name) => /^[\w./-]+$/.test(name));
@@ -35,13 +38,17 @@ export async function clusterNames(
   return [];
 }
 
-async function namesOf(kind: NameKind, client: ApiClient): Promise<string[]> {
+async function namesOf(kind: NameKind, client: ApiClient, vm?: string): Promise<string[]> {
   if (kind === 'host') return (await client.hosts()).map(({ name }) => name);
   if (kind === 'policy') return (await client.policies()).map(({ name }) => name);
   if (kind === 'user') return (await accessCalls(client).users()).map(({ name }) => name);
   if (kind === 'storage') return (await listStorages(client)).map(({ name }) => name);
   if (kind === 'task') return (await listTasks(client, { limit: '50' })).tasks.map(({ id }) => id);
   if (kind === 'webhook') return (await listWebhooks(client)).map(({ name }) => name);
+  if (kind === 'snapshot') {
+    const snapshots = vm === undefined ? [] : ((await client.vm(vm)).spec.snapshots ?? []);
+    return snapshots.map(({ name }) => name);
+  }
   const vms = await client.vms();
   if (kind === 'vm') return vms.map(({ name }) => name);
   return vms.flatMap(({ name, spec }) => {

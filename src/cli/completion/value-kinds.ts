@@ -11,6 +11,7 @@ export type NameKind =
   | 'object'
   | 'policy'
   | 'storage'
+  | 'snapshot'
   | 'task'
   | 'webhook'
   | 'user';
@@ -31,6 +32,7 @@ const argumentKinds: Readonly<Record<string, NameKind>> = {
   hosts: 'host',
   disk: 'disk',
   object: 'object',
+  snapshot: 'snapshot',
   task: 'task',
   user: 'user',
   policy: 'policy',
@@ -49,7 +51,8 @@ export function argumentKind(command: CommandUnknownOpts, argument: Argument): V
   const placeholder = argument.name();
   if (pathPlaceholder.test(placeholder)) return 'file';
   const group = groupOf(command);
-  const isNew = ['create', 'add'].includes(command.name()) && group !== 'disk';
+  const isNew =
+    ['create', 'add'].includes(command.name()) && !['disk', 'snapshot', 'backup'].includes(group);
   if (group === 'lab' || isNew) return null; // not in this cluster, or not yet
   const names = placeholder === 'name' ? groupKinds[group] : argumentKinds[placeholder];
   return names === undefined ? null : { names };

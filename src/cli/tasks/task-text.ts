@@ -6,7 +6,8 @@ import type { Io } from '../shell/io.ts';
 import { columns, pairs } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';
 
-const timeText = (ms: number): string => new Date(ms).toISOString().slice(0, 19).replace('T', ' ');
+export const timeText = (ms: number): string =>
+  new Date(ms).toISOString().slice(0, 19).replace('T', ' ');
 
 function stateText(io: Io, { state }: TaskReply): string {
   return state === 'failed' ? io.style('red', state) : state;

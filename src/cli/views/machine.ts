@@ -41,7 +41,9 @@ export function machineStartSettings(spec: Spec): Row[] {
     ['topology', topology && topologyText(topology)],
     ['balloon', balloon ? 'yes' : 'no'],
     ['watchdog', watchdog ? 'yes' : 'no'],
-    ...spec.disks.map((disk): Row => [disk.name, diskSettingsText({ ...disk, limits: {} })]),
+    ...spec.disks
+      .filter((disk) => !('snapshot' in disk))
+      .map((disk): Row => [disk.name, diskSettingsText({ ...disk, limits: {} })]),
   ];
 }
 

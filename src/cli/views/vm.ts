@@ -5,6 +5,7 @@ import { roundSize } from '../../model/quantities.ts';
 import { type HostAffinity, separateLabels } from '../../model/vm/vm.ts';
 import type { Io } from '../shell/io.ts';
 import { columns, pairs } from '../shell/tables.ts';
+import { snapshotRows } from '../snapshots/snapshot-text.ts';
 import { labelRows } from './machine.ts';
 import { phaseText } from './migration.ts';
 import { failures } from './policy.ts';
@@ -81,6 +82,7 @@ export function vmText(io: Io, vm: VmDetailReply, memoryUse: string | null = nul
     ...(memoryUse === null ? [] : [['Memory used', memoryUse] as const]),
     ['Boot', spec.boot],
     ...deviceRows(vm),
+    ...snapshotRows(spec),
     ...pendingLines(vm).map(
       (line, i) => [i === 0 ? 'Pending' : '', io.style('yellow', line)] as const,
     ),

@@ -76,7 +76,7 @@ export class Snapshots implements Snapshotter {
   }
 
   async create(vm: VmId, request: SnapshotRequest, report: Report): Promise<VmSnapshot> {
-    const { storage, clock, emit, requireLevel } = this.#context;
+    const { storage, clock, log, emit, requireLevel } = this.#context;
     requireLevel(2, 'A snapshot');
     assertMaySnapshot(this.#view(vm).spec, request.name);
     const create = async (held: SnapshotVm): Promise<VmSnapshot> => {
@@ -99,10 +99,12 @@ export class Snapshots implements Snapshotter {
     try {
       const made = await this.#holds.foreground(vm, report, create);
       const text = `Created snapshot ${made.name} of VM ${about.name}`;
+      log.info(text, { vm });
       emit('snapshot.created', text, about, { snapshot: made.name });
       return made;
     } catch (error) {
       const failure = explained(error, `Cannot snapshot VM ${about.name}`);
+      log.info(failure.message, { vm });
       emit('snapshot.failed', failure.message, about);
       if (this.#unsettled(vm).length > 0) void this.#carryOn(vm).catch(() => undefined);
       throw failure;

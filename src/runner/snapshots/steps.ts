@@ -95,6 +95,7 @@ export class SnapshotSteps {
     for (const one of this.#participants) await one.revert?.(held, snapshot);
     await objects.edit((spec) => withState(spec, id, 'reverting', { state: 'ready' }));
     const text = `Reverted VM ${held.name} to snapshot ${name}`;
+    this.#context.log.info(text, { vm: held.vm });
     this.#context.emit('snapshot.reverted', text, held, { snapshot: name });
   }
 
@@ -111,6 +112,7 @@ export class SnapshotSteps {
     await objects.drop(partsOf(objects.spec, id));
     await objects.edit((spec) => withoutSnapshot(spec, id));
     const text = `Removed snapshot ${name} of VM ${held.name}`;
+    this.#context.log.info(text, { vm: held.vm });
     this.#context.emit('snapshot.removed', text, held, { snapshot: name });
   }
 

@@ -14,6 +14,7 @@ import {
   orNull,
   percent,
   required,
+  vmName,
 } from '../fields.ts';
 import { diskName, type HostNames, type VmNames } from '../names.ts';
 import { addedDiskStorages, type OperationStep } from './step-kinds.ts';
@@ -34,6 +35,10 @@ export function operationForms(
   const via = orNull(host);
   const flag = optional(boolean, false);
   const share = orNull(percent(0, 100));
+  const ofSnapshot = <Kind extends `${'create' | 'revert' | 'remove'}Snapshot`>(kind: Kind) =>
+    form(vm, { at, snapshot: required(vmName), via }, (vm, { at: atMs, snapshot, via }) => ({
+      ...{ atMs, kind, vm, snapshot, via },
+    }));
   return {
     migrate: form(
       vm,
@@ -119,6 +124,9 @@ export function operationForms(
         via,
       }),
     ),
+    createSnapshot: ofSnapshot('createSnapshot'),
+    revertSnapshot: ofSnapshot('revertSnapshot'),
+    removeSnapshot: ofSnapshot('removeSnapshot'),
     shutdown: form(host, { at }, (host, { at: atMs }) => ({ atMs, kind: 'shutdown', host })),
     shutdownCluster: form(host, { at }, (via, { at: atMs }) => ({
       atMs,

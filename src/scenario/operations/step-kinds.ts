@@ -42,6 +42,10 @@ type OperationRequest = { readonly via: string | null } & (
       readonly storage: (typeof addedDiskStorages)[number];
     }
   | { readonly kind: 'removeDisk'; readonly vm: string; readonly disk: string }
+  | { readonly kind: 'createSnapshot'; readonly vm: string; readonly snapshot: string }
+  /** The later snapshots are removed. */
+  | { readonly kind: 'revertSnapshot'; readonly vm: string; readonly snapshot: string }
+  | { readonly kind: 'removeSnapshot'; readonly vm: string; readonly snapshot: string }
   | { readonly kind: 'protect'; readonly vm: string; readonly on: boolean }
 );
 
@@ -76,6 +80,9 @@ const operationKinds: Readonly<Record<OperationStep['kind'], true>> = {
   resizeDisk: true,
   addDisk: true,
   removeDisk: true,
+  createSnapshot: true,
+  revertSnapshot: true,
+  removeSnapshot: true,
   shutdown: true,
   shutdownCluster: true,
   setLoad: true,
@@ -123,6 +130,9 @@ export const requestKinds = [
   'resizeDisk',
   'addDisk',
   'removeDisk',
+  'createSnapshot',
+  'revertSnapshot',
+  'removeSnapshot',
   'shutdownCluster',
   'powerOn',
   'powerOff',

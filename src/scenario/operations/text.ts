@@ -33,6 +33,12 @@ export function operationText(step: OperationStep): string {
       return `a user removes ${step.vm}/${step.disk}${at}`;
     case 'resizeDisk':
       return `a user grows ${step.vm}/${step.disk} by ${formatSize(step.addBytes)}${at}`;
+    case 'createSnapshot':
+      return `a user takes snapshot ${step.snapshot} of ${step.vm}${at}`;
+    case 'revertSnapshot':
+      return `a user reverts ${step.vm} to snapshot ${step.snapshot}${at}`;
+    case 'removeSnapshot':
+      return `a user removes snapshot ${step.snapshot} of ${step.vm}${at}`;
     case 'shutdown':
       return `the operating system of ${step.host} shuts down`;
     case 'shutdownCluster':

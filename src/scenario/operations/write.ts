@@ -32,6 +32,10 @@ export function operationKeys(step: OperationStep): Keys {
       return { removeDisk: step.vm, disk: step.disk, via };
     case 'resizeDisk':
       return { resizeDisk: step.vm, disk: step.disk, by: formatSize(step.addBytes), via };
+    case 'createSnapshot':
+    case 'revertSnapshot':
+    case 'removeSnapshot':
+      return { [step.kind]: step.vm, snapshot: step.snapshot, via };
     case 'shutdown':
       return { shutdown: step.host };
     case 'shutdownCluster':

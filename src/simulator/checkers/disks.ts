@@ -3,6 +3,7 @@
 
 import type { ComponentId, Epoch, HostId, ObjectId, VmId } from '../../model/ids.ts';
 import { type Component, compareFences, type DiskRecord } from '../../model/record.ts';
+import { specOf } from '../../model/vm/vm.ts';
 import type { Point } from '../../ports/probe.ts';
 import { blockBytes, type Stamp } from '../world/guest/disk-truth.ts';
 import type { Ledger } from './ledger.ts';
@@ -15,6 +16,7 @@ interface Writer {
   readonly vm: VmId;
   readonly name: string;
   readonly epoch: Epoch;
+  topLayer?(disk: number): string | undefined;
 }
 
 export class Disks {
@@ -59,7 +61,7 @@ export class Disks {
     const record = this.#ledger.diskOf(component);
     if (record === null) return true;
     const number = this.#numbers.get(record.vm) ?? stamp.vm;
-    if (number !== stamp.vm || record.name !== `disk${stamp.disk}`) return false;
+    if (number !== stamp.vm || record.name.split('-')[0] !== `disk${stamp.disk}`) return false;
     return record.blueprint.mirrors.every(({ stripes }) =>
       stripes.every(
         (one, stripe) => one.id !== component || offsetIn(record, stripe, stamp.block) === offset,
@@ -81,6 +83,9 @@ export class Disks {
       (one) => one.id !== component,
     );
     if (others.some((one) => this.#copies.holds(one, stamp))) return;
+    // A merge copies the writes of any epoch.
+    const namespace = this.#ledger.namespace(record.vm);
+    if (namespace && specOf(namespace).snapshots?.some(({ state }) => state === 'removing')) return;
     this.#report(
       'no-stale-write',
       `${record.vm} ${record.name} block ${stamp.block}: write ${stamp.serial} of epoch ${stamp.epoch} reached the in-sync replica on ${host} after a guest of epoch ${readEpoch} had read`,
@@ -92,7 +97,11 @@ export class Disks {
     this.#numbers.set(guest.vm, stamp.vm);
     const namespace = this.#ledger.namespace(guest.vm);
     const records = namespace?.disks.flatMap((object) => this.#ledger.disk(object) ?? []) ?? [];
-    const record = records.find(({ name }) => name === `disk${stamp.disk}`) ?? null;
+    const layer = guest.topLayer?.(stamp.disk);
+    const record = records.find(({ name }) => name === (layer ?? `disk${stamp.disk}`)) ?? null;
+    // A stalled guest may learn of its write only after a later holder of the lock has merged the layer.
+    if (layer !== undefined && record === null && guest.epoch < (namespace?.lock.epoch ?? 0))
+      return;
     const what = () =>
       `${guest.name} disk${stamp.disk} block ${stamp.block}: write ${stamp.serial} (epoch ${guest.epoch}) was acknowledged`;
     if (record === null) {
@@ -192,14 +201,21 @@ export class Disks {
   }
 }
 
+/** Where the object has a block of its disk: a layer begins with its header. */
+function blockIn(object: string, block: number): number {
+  return object.includes('-') ? block + 1 : block;
+}
+
 /** The stripe that has the block: chunks of a disk go to the stripes in turn. */
-function stripeOf({ blueprint }: DiskRecord, block: number): number {
+function stripeOf({ blueprint, name }: DiskRecord, ofDisk: number): number {
+  const block = blockIn(name, ofDisk);
   const stripes = blueprint.mirrors[0]?.stripes.length ?? 1;
   return Math.floor((block * blockBytes) / blueprint.stripeBytes) % stripes;
 }
 
 /** Offset of the block in the stripe's components; null: another stripe has the block. */
-function offsetIn({ blueprint }: DiskRecord, stripe: number, block: number): number | null {
+function offsetIn({ blueprint, name }: DiskRecord, stripe: number, ofDisk: number): number | null {
+  const block = blockIn(name, ofDisk);
   const count = blueprint.mirrors[0]?.stripes.length ?? 1;
   const chunk = Math.floor((block * blockBytes) / blueprint.stripeBytes);
   if (chunk % count !== stripe) return null;

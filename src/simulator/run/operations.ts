@@ -49,6 +49,21 @@ export function applyOperation(world: World, step: OperationStep): Request {
         await manager.resizeDisk(step.vm, step.disk, { addBytes: step.addBytes }, null);
         return 'the resize has begun';
       });
+    case 'createSnapshot':
+      return ask(world, `the user of ${step.vm}`, step.via, async ({ snapshots }) => {
+        await snapshots.create(step.vm, { name: step.snapshot }, null);
+        return 'the snapshot has begun';
+      });
+    case 'revertSnapshot':
+      return ask(world, `the user of ${step.vm}`, step.via, async ({ snapshots }) => {
+        await snapshots.revert(step.vm, step.snapshot, true, null);
+        return 'the revert has begun';
+      });
+    case 'removeSnapshot':
+      return ask(world, `the user of ${step.vm}`, step.via, async ({ snapshots }) => {
+        await snapshots.remove(step.vm, step.snapshot, null);
+        return 'the removal has begun';
+      });
     case 'setLoad': {
       const load = world.load(step.vm);
       if (step.cpu !== null) load.setCpuShare(step.cpu, world.time.now());

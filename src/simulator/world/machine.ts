@@ -51,6 +51,7 @@ export interface Surroundings {
   readonly haNetwork: VirtualNetwork;
   readonly ceph: VirtualCeph;
   machine(name: string): Machine;
+  usedBlocks(disk: number): number[];
   areLinked(choice: 'storage', a: HostId, b: HostId): boolean;
   /** All hosts that have ever joined. */
   readonly members: readonly Member[];
@@ -201,6 +202,7 @@ export class Machine {
       streams: this.streams,
       surroundings: (launch) => this.#guestSurroundings(launch),
       machine: (name) => world.machine(name),
+      usedBlocks: (disk) => world.usedBlocks(disk),
       isLinked: (target) => world.areLinked('storage', this.name, target),
     });
   }

@@ -24,6 +24,7 @@ import type { VirtualGuest } from './guest/guest.ts';
 import { GuestLoad } from './guest/load.ts';
 import type { DisksOfVm, DiskWriter, Workload } from './guest/program.ts';
 import { numberOf } from './guest/program.ts';
+import { followSnapshots } from './layers/snapshot-truth.ts';
 import { Machine, type MachineSize, type Surroundings } from './machine.ts';
 import { VirtualNetwork } from './network.ts';
 import type { Process } from './process.ts';
@@ -192,11 +193,17 @@ export class World implements Surroundings {
     return truth;
   }
 
+  /** The blocks that any VM has used of its disk of this number. */
+  usedBlocks(disk: number): number[] {
+    return [...new Set([...this.#truths.values()].flatMap((truth) => truth.usedBlocks(disk)))];
+  }
+
   /** A new disk reads as zeros, whatever its name has held. `Removals` checks that the former one was not wanted. */
   #renewDisks(ballot: Ballot, record: NamespaceRecord): void {
     const known = this.#records.get(record.vm);
     if (known !== undefined && compareBallots(ballot, known.ballot) <= 0) return;
     this.#records.set(record.vm, { ballot, record });
+    if (known !== undefined) followSnapshots(known.record, record, () => this.#truth(record.vm));
     for (const { name, after } of known === undefined ? [] : diskRenewals(known.record, record)) {
       const key = specOf(record).disks?.some(isPathDisk) === true ? record.name : record.vm;
       const sizeBytes = after !== undefined && 'sizeBytes' in after ? after.sizeBytes : blockBytes;

@@ -22,7 +22,7 @@ const hosts = ['host-1', 'host-2', 'host-3', 'host-4'];
 const webhook = { name: 'hook', url: 'http://hook.invalid/', events: ['vm.created'] };
 const fixedHints: Hints = {
   ...{ host: hosts, hosts, on: hosts, to: hosts, vm: ['web', 'db'], vms: ['web'], after: ['db'] },
-  ...{ disk: ['disk0'], user: ['bob'], policy: ['gold'], storage: ['ceph'] },
+  ...{ disk: ['disk0'], snapshot: ['snap1'], user: ['bob'], policy: ['gold'], storage: ['ceph'] },
   ...{ webhook: ['hook'], url: [webhook.url], events: webhook.events, type: webhook.events },
   ...{ password: [password], currentPassword: [password], name: ['one', 'two', 'three', 'four'] },
   ...{ conf: [cephDefinition.conf], pool: [cephDefinition.pool], key: [cephDefinition.key] },

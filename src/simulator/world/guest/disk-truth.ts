@@ -81,6 +81,9 @@ export class DiskTruth {
   #round = 0;
   readonly #blocks = new Map<string, Block>();
   readonly #renewals = new Map<number, Renewal>();
+  /** By the id of a snapshot, the oldest first. */
+  readonly #snapshots = new Map<number, { readonly epoch: number; blocks: Map<string, Block> }>();
+  #revertedAtEpoch = 0;
 
   constructor(vm: number) {
     this.vm = vm;
@@ -103,6 +106,37 @@ export class DiskTruth {
 
   renewal(disk: number): Renewal | undefined {
     return this.#renewals.get(disk);
+  }
+
+  /** Writers of earlier epochs have used other content than the disk has now. */
+  replacedAtEpoch(disk: number): number {
+    return Math.max(this.#revertedAtEpoch, this.#renewals.get(disk)?.epoch ?? 0);
+  }
+
+  /** The blocks of the disk that were ever read or written. */
+  usedBlocks(disk: number): number[] {
+    const keys = [...this.#blocks.keys()].filter((key) => key.startsWith(`${disk}/`));
+    return keys.map((key) => Number(key.slice(key.indexOf('/') + 1)));
+  }
+
+  /** If the VM is off, the snapshot has what its next boot could read. */
+  snapshotBegun(id: number, epoch: number): void {
+    this.#snapshots.set(id, { epoch, blocks: copyOf(this.#blocks, false) });
+  }
+
+  /** The instant of a running guest's snapshot: it has every acknowledged write. */
+  snapshotTaken(epoch: number): void {
+    const newest = [...this.#snapshots.values()].at(-1);
+    if (newest?.epoch === epoch) newest.blocks = copyOf(this.#blocks, true);
+  }
+
+  reverted(id: number, disks: readonly number[], epoch: number): void {
+    const isCovered = (key: string) => disks.some((disk) => key.startsWith(`${disk}/`));
+    for (const key of this.#blocks.keys()) if (isCovered(key)) this.#blocks.delete(key);
+    for (const [key, block] of copyOf(this.#snapshots.get(id)?.blocks ?? new Map(), false)) {
+      if (isCovered(key)) this.#blocks.set(key, block);
+    }
+    this.#revertedAtEpoch = epoch;
   }
 
   beganRound(boot: number, round: number): void {
@@ -208,4 +242,12 @@ export class DiskTruth {
     }
     return entry;
   }
+}
+
+function copyOf(blocks: ReadonlyMap<string, Block>, flushes: boolean): Map<string, Block> {
+  const copy = (version: Version): Version => ({
+    ...version,
+    isFlushed: version.isFlushed || (flushes && version.isAcknowledged),
+  });
+  return new Map([...blocks].map(([key, { versions }]) => [key, { versions: versions.map(copy) }]));
 }

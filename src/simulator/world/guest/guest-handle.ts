@@ -3,6 +3,7 @@
 
 import { HoldfastError } from '../../../model/errors.ts';
 import type { DiskHotplug } from '../../../ports/disk-hotplug.ts';
+import type { GuestLayers } from '../../../ports/disk-layers.ts';
 import type { DiskMirror } from '../../../ports/disk-mirror.ts';
 import type {
   DiskActivity,
@@ -131,6 +132,10 @@ export class GuestHandle implements Guest {
   get mirror(): DiskMirror {
     const sizeOf = (disk: string) => this.#guest.diskSizes.sizeOf(disk);
     return this.#guest.mirror.seenBy(this.#daemon, () => this.state === 'running', sizeOf);
+  }
+
+  get layers(): GuestLayers {
+    return this.#guest.layers.seenBy(this.#daemon);
   }
 
   get hotplug(): DiskHotplug {

@@ -14,6 +14,7 @@ import type {
 import type { GuestUsage } from '../../../ports/migration.ts';
 import type { VirtualCeph } from '../ceph/ceph.ts';
 import { GuestImage } from '../ceph/guest-image.ts';
+import { VirtualLayers } from '../layers/guest-layers.ts';
 import { type MachineClock, Process } from '../process.ts';
 import type { Receiver } from '../time.ts';
 import { VirtualDiskSizes } from './disk-sizes.ts';
@@ -80,6 +81,7 @@ export class VirtualGuest implements DiskWriter {
   wasHeard = false;
   readonly mirror: VirtualMirror;
   readonly hotplug: VirtualHotplug;
+  readonly layers: VirtualLayers;
   readonly diskSizes: VirtualDiskSizes;
   /** The objects of its firmware and TPM. They are attached like disks, but the workload does not use them. */
   readonly firmwareObjects: readonly string[];
@@ -112,6 +114,10 @@ export class VirtualGuest implements DiskWriter {
       );
     }
     this.#program = this.#newProgram();
+    this.layers = new VirtualLayers(surroundings, this.#process, this.#program, this, (layer) =>
+      surroundings.misread(this, `${layer} has no valid header`),
+    );
+    this.layers.open(launch.layers);
     this.diskSizes = new VirtualDiskSizes(surroundings, this.#program);
     this.mirror = new VirtualMirror(surroundings, this.#process, this.#program, (name) => {
       this.#images.get(name)?.session.close();
@@ -172,7 +178,7 @@ export class VirtualGuest implements DiskWriter {
 
   /** Its processors are stopped for the last step of a migration, whatever its guard allows. */
   get isSwitching(): boolean {
-    return this.#program.isStopped && !this.mirror.isActive;
+    return this.#program.isStopped && !this.mirror.isActive && !this.layers.isActive;
   }
 
   /** Two guests can exchange their memory only if this is equal. */
@@ -194,7 +200,7 @@ export class VirtualGuest implements DiskWriter {
 
   /** As QEMU does, it obeys even if its memory has been sent. */
   continueProcessors(): void {
-    if (!this.mirror.isActive) this.#program.continue();
+    if (!this.mirror.isActive && !this.layers.isActive) this.#program.continue();
   }
 
   memory(): GuestMemory {
@@ -223,6 +229,10 @@ export class VirtualGuest implements DiskWriter {
   bypassesStore(number: number): boolean {
     const isDirect = this.#disks.some((one) => one.number === number && !('socket' in one.disk));
     return this.mirror.isRelayed(number) ?? (isDirect || this.hotplug.isRelayed(`disk${number}`));
+  }
+
+  topLayer(number: number): string | undefined {
+    return this.layers.names[`disk${number}`]?.at(-1);
   }
 
   /** Whether it has the image open with a Ceph client of its own. */
@@ -357,6 +367,7 @@ export class VirtualGuest implements DiskWriter {
     if (this.#state === 'exited') return;
     this.#program.end();
     this.mirror.end();
+    this.layers.end();
     this.#process.kill();
     this.#last = last;
     this.#enter('exited');

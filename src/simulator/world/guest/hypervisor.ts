@@ -6,6 +6,7 @@ import type { HostId, VmId } from '../../../model/ids.ts';
 import type { HostCapabilities } from '../../../model/vm/capabilities.ts';
 import type { Guest, GuestDriver, GuestLaunch, ServedDisk } from '../../../ports/guests.ts';
 import type { IncomingRequest, OutgoingRequest } from '../../../ports/migration.ts';
+import { virtualLayerFormat } from '../layers/format.ts';
 import type { Process } from '../process.ts';
 import type { LocalStreams } from '../streams.ts';
 import type { VirtualTime } from '../time.ts';
@@ -37,6 +38,7 @@ interface HypervisorWorld {
   surroundings(launch: GuestLaunch): GuestSurroundings;
   machine(name: string): GuestHost;
   isLinked(target: HostId): boolean;
+  usedBlocks(disk: number): number[];
 }
 
 /** From the order to start a guest until its process runs. */
@@ -58,6 +60,7 @@ export class Hypervisor {
       new Promise<void>((resolve) => void this.#world.time.after(ms, resolve, daemon));
     return {
       accelerator: 'none',
+      layerFormat: virtualLayerFormat(this.#world, daemon),
       capabilities: () => host.capabilities,
       capacity: () => ({ cpus: host.cpus, memoryBytes: host.memoryBytes }),
       recover: async () => {

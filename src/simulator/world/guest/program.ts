@@ -38,6 +38,8 @@ export interface DiskWriter {
   readonly epoch: Epoch;
   /** Whether the disk of this number lies at a path or on Ceph, and is not an object. */
   bypassesStore(number: number): boolean;
+  /** The layer that gets its writes to that disk; undefined if the disk has none. */
+  topLayer?(number: number): string | undefined;
 }
 
 export type DisksOfVm = Pick<GuestLaunch, 'vm' | 'name' | 'disks'>;
@@ -106,6 +108,7 @@ export class Program {
   /** Set while the processors are stopped, or are to stop after this round. */
   #onStopped: (() => void) | null = null;
   #nextRound: Timer | null = null;
+  readonly #afterRound: (() => void)[] = [];
   /** The disks that it was asked to release, by number. */
   readonly #releases = new Map<number, () => void>();
 
@@ -231,7 +234,7 @@ export class Program {
 
   /** A stalled guest may get late replies from a disk that a later holder of the lock has replaced. */
   #isReplaced(number: number): boolean {
-    return this.#writer.epoch < (this.#with.truth.renewal(number)?.epoch ?? 0);
+    return this.#writer.epoch < this.#with.truth.replacedAtEpoch(number);
   }
 
   /** Copies the blocks that the workload uses, and flushes the target. Calls back with an error number, or 0. */
@@ -244,6 +247,17 @@ export class Program {
     this.#clients[disk]?.read(offset, blockBytes, (data, error) =>
       error === 0 ? target.write(offset, data.slice(), false, next) : done(error),
     );
+  }
+
+  /** The former client stays open. */
+  useClient(number: number, client: DiskClient): void {
+    this.#clients[this.#numbers.indexOf(number)] = client;
+  }
+
+  /** Calls back when no request that is in flight now still is. */
+  afterRound(then: () => void): void {
+    if (this.#isBusy) this.#afterRound.push(then);
+    else then();
   }
 
   replaceDisk(number: number, client: DiskClient): void {
@@ -320,6 +334,7 @@ export class Program {
   #idle(): void {
     if (!this.#events.isHung()) this.#events.heartbeat(`round ${this.#round}`);
     this.#isBusy = false;
+    for (const then of this.#afterRound.splice(0)) then();
     if (this.#onStopped !== null) return this.#onStopped();
     const { time, workload } = this.#with;
     this.#nextRound = time.after(workload.intervalMs, () => this.#work(), this.#process);
@@ -327,6 +342,7 @@ export class Program {
 
   #giveUp(): void {
     this.#isBusy = false;
+    for (const then of this.#afterRound.splice(0)) then();
     this.#events.gaveUp();
     this.#onStopped?.();
   }

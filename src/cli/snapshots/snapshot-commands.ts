@@ -1,0 +1,151 @@
+// `holdfast snapshot`: points in time to which a VM can return.
+
+import { Command } from '@commander-js/extra-typings';
+import { type ApiClient, ApiError } from '../../api/client/client.ts';
+import {
+  createSnapshot,
+  listSnapshots,
+  removeSnapshot,
+  revertSnapshot,
+} from '../../api/client/operations/snapshots.ts';
+import type { TaskReply } from '../../api/schema/operations/tasks.ts';
+import { maxSnapshots } from '../../model/snapshots/snapshot.ts';
+import type { OpenSession } from '../shell/command.ts';
+import { confirm, isInteractive } from '../shell/confirm.ts';
+import { Interrupted } from '../shell/failure.ts';
+import { examples, note } from '../shell/help.ts';
+import type { Session } from '../shell/session.ts';
+import { defined } from '../shell/settings.ts';
+import { showView, watchOption } from '../shell/watch.ts';
+import { waitForTask } from '../tasks/wait-for-task.ts';
+import { revertQuestion, snapshotTable } from './snapshot-text.ts';
+
+export function snapshotCommands(open: OpenSession): Command {
+  const group = new Command('snapshot')
+    .description('Take snapshots of VMs, and revert to them')
+    .addHelpText('after', examples('holdfast snapshot create db before-upgrade'));
+  addCreateAndList(group, open);
+  addRevertAndRemove(group, open);
+  return group;
+}
+
+function addCreateAndList(group: Command, open: OpenSession): void {
+  group
+    .command('create')
+    .description('Take a snapshot of all disks of a VM, also while it runs')
+    .argument('<vm>', 'name or id of the VM')
+    .argument('[name]', 'name of the snapshot (default: snap1, snap2 and so on)')
+    .option('--description <text>', 'a note that `snapshot list` shows')
+    .addHelpText(
+      'after',
+      note(
+        `A VM has at most ${maxSnapshots} snapshots. They are on the same storage as its disks, so they are no backup.`,
+      ),
+    )
+    .addHelpText(
+      'after',
+      examples(
+        'holdfast snapshot create db',
+        'holdfast snapshot create db before-upgrade --description "PostgreSQL 15"',
+      ),
+    )
+    .action(async (vm, name, options, command) => {
+      const session = open(command);
+      const client = await session.client();
+      const begun = await createSnapshot(client, vm, defined({ name, ...options }));
+      const snapshot = await resultOf(session, client, begun);
+      session.print({ vm, snapshot }, () => `Created snapshot ${snapshot} of VM ${vm}.\n`);
+    });
+  group
+    .command('list')
+    .description('List the snapshots of a VM, oldest first')
+    .argument('<vm>', 'name or id of the VM')
+    .addOption(watchOption())
+    .addHelpText('after', examples('holdfast snapshot list db'))
+    .action(async (vm, { watch }, command) => {
+      const session = open(command);
+      await showView(session, {
+        watch,
+        load: (client) => listSnapshots(client, vm),
+        text: (snapshots) => snapshotTable(session.io, vm, snapshots),
+      });
+    });
+}
+
+function addRevertAndRemove(group: Command, open: OpenSession): void {
+  group
+    .command('revert')
+    .description('Revert a VM to a snapshot, and discard what it has written since')
+    .argument('<vm>', 'name or id of the VM')
+    .argument('[snapshot]', 'name of the snapshot (default: the newest)')
+    .option('--remove-later', 'remove the snapshots that were taken after it')
+    .option('-y, --yes', 'do not ask for confirmation at a terminal')
+    .addHelpText(
+      'after',
+      note(
+        'The VM also gets the hardware that it had then. A running guest is killed, and the VM is started again. The snapshot stays.',
+      ),
+    )
+    .addHelpText('after', examples('holdfast snapshot revert db before-upgrade'))
+    .action(async (vm, wanted, { removeLater = false, yes }, command) => {
+      const session = open(command);
+      const client = await session.client();
+      const snapshot = wanted ?? (await newestOf(client, vm));
+      if (yes !== true && isInteractive(session.io)) {
+        const question = revertQuestion(await client.vm(vm), snapshot, removeLater);
+        if (question !== null && !(await confirm(session.io, question))) {
+          throw new Interrupted('The revert was not confirmed.', `VM ${vm} is unchanged.`);
+        }
+      }
+      await resultOf(session, client, await revertSnapshot(client, vm, snapshot, removeLater));
+      session.print({ vm, snapshot }, () => `Reverted VM ${vm} to snapshot ${snapshot}.\n`);
+    });
+  group
+    .command('remove')
+    .description('Remove a snapshot; the VM keeps its present data')
+    .argument('<vm>', 'name or id of the VM')
+    .argument('[snapshot]', 'name of the snapshot (default: the only one)')
+    .option('--no-wait', 'return while its layers are being merged')
+    .addHelpText(
+      'after',
+      note('Ctrl-C ends only the wait. The merge goes on, also after a restart or a failover.'),
+    )
+    .addHelpText('after', examples('holdfast snapshot remove db before-upgrade'))
+    .action(async (vm, wanted, { wait }, command) => {
+      const session = open(command);
+      const client = await session.client();
+      const snapshot = wanted ?? (await onlyOf(client, vm));
+      const begun = await removeSnapshot(client, vm, snapshot);
+      if (wait || begun.error !== null) await resultOf(session, client, begun);
+      session.print({ vm, snapshot, task: begun.id }, () =>
+        wait
+          ? `Removed snapshot ${snapshot} of VM ${vm}.\n`
+          : `Removing snapshot ${snapshot} of VM ${vm}. To follow it: \`holdfast task wait ${begun.id}\`.\n`,
+      );
+    });
+}
+
+async function resultOf(session: Session, client: ApiClient, begun: TaskReply): Promise<string> {
+  const { error, result } = await waitForTask(session, client, begun);
+  if (error !== null) throw new ApiError(error);
+  return (result as { readonly snapshot: string }).snapshot;
+}
+
+async function newestOf(client: ApiClient, vm: string): Promise<string> {
+  const newest = (await listSnapshots(client, vm)).findLast(({ state }) => state === 'ready');
+  if (newest === undefined) throw noSnapshots(vm);
+  return newest.name;
+}
+
+async function onlyOf(client: ApiClient, vm: string): Promise<string> {
+  const [first, ...others] = (await listSnapshots(client, vm)).map(({ name }) => name);
+  if (first === undefined) throw noSnapshots(vm);
+  if (others.length === 0) return first;
+  const message = `VM ${vm} has several snapshots: ${[first, ...others].join(', ')}`;
+  const todo = `Name one: \`holdfast snapshot remove ${vm} ${first}\`.`;
+  throw new ApiError({ code: 'bad-request', message, todo });
+}
+
+function noSnapshots(vm: string): ApiError {
+  return new ApiError({ code: 'unknown-object', message: `VM ${vm} has no snapshots`, todo: '' });
+}

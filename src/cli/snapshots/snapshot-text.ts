@@ -1,0 +1,48 @@
+// Snapshots as text.
+
+import type { SnapshotReply } from '../../api/schema/operations/snapshots.ts';
+import type { VmReply } from '../../api/schema/vm.ts';
+import type { Io } from '../shell/io.ts';
+import { columns } from '../shell/tables.ts';
+import { inline } from '../shell/terminal.ts';
+import { timeText } from '../tasks/task-text.ts';
+
+export function snapshotTable(io: Io, vm: string, snapshots: readonly SnapshotReply[]): string {
+  if (snapshots.length === 0) {
+    return `VM ${vm} has no snapshots. Take one with \`holdfast snapshot create ${vm}\`.\n`;
+  }
+  return columns(
+    io,
+    ['NAME', 'CREATED', 'STATE', 'GUEST', 'DESCRIPTION'],
+    snapshots.map(({ name, createdAtMs, state, guest, hasMemory, description }) => [
+      name,
+      timeText(createdAtMs),
+      state === 'ready' ? state : io.style('yellow', state),
+      hasMemory === true ? 'with memory' : guest,
+      inline(description ?? '-'),
+    ]),
+  );
+}
+
+/** For `vm show`. */
+export function snapshotRows({ snapshots = [] }: VmReply['spec']): [string, string][] {
+  const names = snapshots.map(({ name, state }) =>
+    state === 'ready' ? name : `${name} (${state})`,
+  );
+  return names.length === 0 ? [] : [['Snapshots', names.join(', ')]];
+}
+
+/** Null if the revert will be refused anyway. */
+export function revertQuestion(vm: VmReply, name: string, removeLater: boolean): string | null {
+  const { snapshots = [] } = vm.spec;
+  const target = snapshots.find((one) => one.name === name && one.state === 'ready');
+  if (target === undefined) return null;
+  const later = snapshots.filter(({ id, state }) => id > target.id && state === 'ready');
+  if (later.length > 0 && !removeLater) return null;
+  const effects = [
+    `discards what it has written since ${timeText(target.createdAtMs)}`,
+    ...(later.length === 0 ? [] : [`removes ${later.map((one) => one.name).join(', ')}`]),
+    ...(vm.power === 'off' ? [] : ['restarts it']),
+  ];
+  return `Revert VM ${vm.name} to ${name}? That ${effects.join(', and ')}.`;
+}

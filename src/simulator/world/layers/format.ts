@@ -1,0 +1,52 @@
+// Simulated layers apart from any guest. A merge is done by a process that ends with the daemon.
+
+import { HoldfastError } from '../../../model/errors.ts';
+import type { LayerFormat, OfflineMerge } from '../../../ports/disk-layers.ts';
+import { blockBytes } from '../guest/disk-truth.ts';
+import { NbdClient } from '../guest/nbd-client.ts';
+import { numberOf } from '../guest/program.ts';
+import type { Process } from '../process.ts';
+import type { LocalStreams } from '../streams.ts';
+import type { VirtualTime } from '../time.ts';
+import { Chain, layerHeader } from './chain.ts';
+
+interface Surroundings {
+  readonly time: VirtualTime;
+  readonly streams: LocalStreams;
+  /** The blocks that anybody has used of a disk of this number. */
+  usedBlocks(disk: number): number[];
+}
+
+const pollMs = 100;
+
+export function virtualLayerFormat(surroundings: Surroundings, daemon: Process): LayerFormat {
+  return {
+    objectBytes: (diskBytes) => diskBytes + blockBytes,
+    emptyHeader: layerHeader,
+    merge: (request) => merge(surroundings, daemon, request),
+  };
+}
+
+async function merge(
+  surroundings: Surroundings,
+  daemon: Process,
+  { chain: objects, sizeBytes, onProgress, isCancelled }: OfflineMerge,
+): Promise<void> {
+  const { time, streams } = surroundings;
+  const links = objects.map(({ name, socket }) => ({
+    name,
+    client: new NbdClient(time, streams, socket, daemon),
+  }));
+  const chain = new Chain(links, () => {});
+  const blocks = surroundings
+    .usedBlocks(numberOf(links[0]?.name ?? ''))
+    .filter((block) => block * blockBytes < sizeBytes);
+  const job: { error: number | null } = { error: null };
+  chain.copyDown(links.at(-1)?.name ?? '', blocks, (error) => (job.error = error));
+  do await new Promise<void>((resolve) => time.after(pollMs, resolve, daemon));
+  while (job.error === null && !isCancelled());
+  chain.close();
+  if (job.error === null) throw new HoldfastError('stopped', 'the merge was cancelled');
+  if (job.error !== 0) throw new HoldfastError('disk-error', 'the merge has failed');
+  onProgress(sizeBytes, sizeBytes);
+}

@@ -1,0 +1,24 @@
+// Tells the oracle of a VM's disks what its committed records say about snapshots.
+
+import type { NamespaceRecord } from '../../../model/record.ts';
+import { coveredDisks } from '../../../model/snapshots/chain.ts';
+import { specOf } from '../../../model/vm/vm.ts';
+import type { DiskTruth } from '../guest/disk-truth.ts';
+import { numberOf } from '../guest/program.ts';
+
+export function followSnapshots(
+  before: NamespaceRecord,
+  after: NamespaceRecord,
+  truth: () => DiskTruth,
+): void {
+  if (before.files['vm.json'] === after.files['vm.json']) return;
+  const { snapshots: were = [] } = specOf(before);
+  const { snapshots = [], disks = [] } = specOf(after);
+  for (const { id, state } of snapshots) {
+    const former = were.find((one) => one.id === id)?.state;
+    if (former === undefined) truth().snapshotBegun(id, after.lock.epoch);
+    if (former !== 'reverting' || state === 'reverting') continue;
+    const covered = coveredDisks({ disks }).map(({ name }) => numberOf(name));
+    truth().reverted(id, covered, after.lock.epoch);
+  }
+}

@@ -1,0 +1,93 @@
+// Snapshots of a VM in the built-in store, without faults during the requests.
+
+import { expect, it } from 'vitest';
+import { uefiBuilds } from '../../../src/model/vm/firmware.ts';
+import { offer } from '../vm/support.ts';
+import { MiB, webWithSnapshots } from './web-with-snapshots.ts';
+
+it('keeps a chain through a migration and a failover, reverts with a host down, and merges it away', async () => {
+  const web = await webWithSnapshots(true);
+  const { cluster, other } = web;
+  for (const name of ['a', 'b', 'c']) {
+    await web.create(name);
+    await web.writes();
+  }
+  await web.remove('b');
+  expect([web.listed(), cluster.boots('web')]).toEqual([['a ready', 'c ready'], 1]);
+
+  const to = cluster.machine('host-2');
+  const [migration] = await cluster.wait(other().migrations.start('web', { to: to.name }));
+  await cluster.wait(other().migrations.wait(migration!.id));
+  await web.writes();
+  expect(cluster.running('web')).toEqual(['host-2']);
+  to.crash();
+  await cluster.until(() => cluster.running('web').length === 1, 20_000);
+  await web.writes();
+
+  await cluster.wait(other().changeVm('web', { memoryBytes: 128 * MiB }));
+  await expect(cluster.wait(web.snapshots().revert('web', 'a', false, null))).rejects.toThrow(
+    'would remove its later snapshot c',
+  );
+  await web.revert('a');
+  await web.writes();
+  expect([other().vm('web').spec.memoryBytes, cluster.boots('web')]).toEqual([96 * MiB, 3]);
+  await to.boot();
+  await cluster.until(() => web.listed().join() === 'a ready', 10_000);
+  await web.remove('a');
+  await web.writes();
+  await cluster.until(() => web.components() === 4, 20_000);
+  expect([web.listed(), web.objects()]).toEqual([[], ['disk0', 'disk1']]);
+});
+
+it('reverts the firmware and the TPM of a VM that is off, and a start interrupts a merge', async () => {
+  const web = await webWithSnapshots(true, { firmware: 'uefi' }, (cluster) => {
+    for (const { name } of cluster.machines)
+      offer(cluster, name, { firmwares: uefiBuilds, hasTpm: true });
+  });
+  const { cluster, owner } = web;
+  await web.stop();
+  await web.create('a');
+  await cluster.wait(owner.manager.changeVm('web', { tpm: true }));
+  await web.start();
+  await web.create('b');
+  await web.stop();
+  expect(web.objects().slice(6)).toEqual(['efivars', 'efivars+', 'efivars+', 'tpm', 'tpm+']);
+  await web.revert('a');
+  await cluster.until(() => web.listed().join() === 'a ready', 10_000);
+  expect(owner.manager.vm('web').spec.tpm).toBeUndefined();
+  expect(web.objects().slice(4)).toEqual(['efivars', 'efivars+']);
+
+  const removal = web.snapshots().remove('web', 'a', null);
+  await cluster.until(() => cluster.points.some(({ at }) => at === 'snapshot.merging'), 5000, 1);
+  await cluster.wait(web.other().startVm('web', { on: cluster.machine('host-2').name }));
+  expect(web.listed()).toEqual(['a removing']);
+  expect(await web.outcome(removal)).toBeNull();
+  await web.writes();
+  expect(web.objects()).toEqual(['disk0', 'disk1', 'efivars']);
+});
+
+it('refuses a ninth snapshot, and what a chain would not survive', async () => {
+  const web = await webWithSnapshots(true, { disks: [{ sizeBytes: MiB }] });
+  const { cluster, owner, outcome } = web;
+  const { manager } = owner;
+  for (let count = 0; count < 8; count += 1) await outcome(web.snapshots().create('web', {}, null));
+  expect(web.listed().at(-1)).toBe('snap8 ready');
+  const create = (name: string) => cluster.wait(web.snapshots().create('web', { name }, null));
+  await expect(create('snap1')).rejects.toThrow('has a snapshot snap1 already');
+  await expect(create('more')).rejects.toThrow('the most that a VM can have');
+  expect(await outcome(manager.addDisk('web', { sizeBytes: MiB }, null))).toContain(
+    'has snapshots',
+  );
+  expect(await outcome(manager.resizeDisk('web', 'disk0', { addBytes: MiB }, null))).toContain(
+    'has snapshots',
+  );
+  await expect(
+    cluster.wait(manager.moveDisk('web', 'disk0', { to: '/shared/a.raw' }, null)),
+  ).rejects.toThrow('has snapshots');
+  await expect(cluster.wait(manager.setRequired('web', 'disk0', false))).rejects.toThrow(
+    'has snapshots',
+  );
+  await web.stop();
+  await cluster.wait(manager.removeVm('web'));
+  await cluster.until(() => web.components() === 0, 20_000);
+});
