@@ -37,8 +37,8 @@ export type BackupHeader = {
   /** The instant that it shows, in milliseconds since 1970. */
   readonly createdAt: number;
   readonly consistency: Consistency;
-  /** The VM's schedule has made it, and may prune it. */
-  readonly scheduled: boolean;
+  /** The name of the VM's schedule that has made it, and may prune it. */
+  readonly schedule: string | null;
 };
 
 export type BackupDisk = { readonly name: string; readonly sizeBytes: number };

@@ -27,7 +27,7 @@ export function sourceOf(disks: readonly SourceDisk[], vm = 'web'): BackupSource
   const id = newBackupId(createdAt, randomBytes(4).toString('hex'));
   const names = { vm: `id-of-${vm}`, vmName: vm, cluster: 'test' };
   return {
-    header: { id, ...names, createdAt, consistency: 'crash', scheduled: false },
+    header: { id, ...names, createdAt, consistency: 'crash', schedule: null },
     definition: { name: vm } as unknown as VmSpec,
     disks,
   };

@@ -15,6 +15,7 @@ import {
   number,
   optional,
   text,
+  textOrNull,
   VmName,
   VmNameOrId,
 } from '../common.ts';
@@ -61,7 +62,7 @@ export const BackupSchema = closed({
     Type.Enum([...consistencies]),
     '`filesystem`: the guest agent had frozen the file systems. `crash`: as after a power cut. `offline`: the VM was off.',
   ),
-  scheduled: boolean("The VM's schedule has made it, and may prune it."),
+  schedule: textOrNull('The schedule that has made it, and may prune it.'),
   disks: field(
     Type.Array(closed({ name: text('Name of the disk.'), sizeBytes: integer('Its size.') })),
     'The disks, with the UEFI variables and the TPM state.',

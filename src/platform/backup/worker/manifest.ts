@@ -49,7 +49,8 @@ function isManifest(one: Manifest): boolean {
     [one.createdAt, one.readBytes, one.storedBytes, one.changedBytes].every(isCount) &&
     one.createdAt < Date.UTC(10_000, 0) &&
     consistencies.includes(one.consistency) &&
-    [one.scheduled, one.incremental].every((flag) => typeof flag === 'boolean') &&
+    (one.schedule === null || isText(one.schedule)) &&
+    typeof one.incremental === 'boolean' &&
     Array.isArray(one.disks) &&
     one.disks.length <= maxDisks &&
     one.disks.every(isDisk) &&
@@ -136,11 +137,11 @@ export class StoredBackup {
 }
 
 export function summaryOf(manifest: Manifest, damaged: boolean): Backup {
-  const { id, vm, vmName, cluster, createdAt, consistency, scheduled } = manifest;
+  const { id, vm, vmName, cluster, createdAt, consistency, schedule } = manifest;
   const { readBytes, storedBytes, incremental } = manifest;
   const disks = manifest.disks.map(({ name, sizeBytes }) => ({ name, sizeBytes }));
   return {
-    ...{ id, vm, vmName, cluster, createdAt, consistency, scheduled },
+    ...{ id, vm, vmName, cluster, createdAt, consistency, schedule },
     ...{ disks, readBytes, storedBytes, incremental, damaged },
   };
 }
