@@ -1,0 +1,31 @@
+import { expect, test } from 'vitest';
+import type { Retention } from './backup.ts';
+import { expiredBackups } from './retention.ts';
+
+/** A time that ends in `!` is that of a damaged backup. */
+function kept(times: readonly string[], keep: Retention): string[] {
+  const backups = times.map((time) => {
+    const createdAt = Date.parse(`2027-${time.replace('!', '')}:00Z`);
+    return { time, createdAt, damaged: time.endsWith('!') };
+  });
+  const expired = expiredBackups(backups, keep);
+  return backups.filter((one) => !expired.includes(one)).map(({ time }) => time);
+}
+
+// 1 February 2027 is a Monday.
+const times = ['01-05T02', '01-30T02', '01-31T23', '02-01T00', '02-03T02', '02-03T14'];
+
+test.each<[Retention, string[]]>([
+  [{ last: 2 }, ['02-03T02', '02-03T14']],
+  [{ daily: 2 }, ['02-01T00', '02-03T14']],
+  [{ weekly: 3 }, ['01-05T02', '01-31T23', '02-03T14']],
+  [{ last: 2, monthly: 12 }, ['01-31T23', '02-03T02', '02-03T14']],
+  [{}, times],
+])('%j keeps the newest backup of each period that has one', (keep, expected) => {
+  expect(kept(times, keep)).toEqual(expected);
+});
+
+test('a damaged backup does not displace an intact one', () => {
+  const all = ['01-01T02', '01-02T02', '01-03T02!', '01-04T02!'];
+  expect(kept(all, { last: 1 })).toEqual(['01-02T02', '01-04T02!']);
+});
