@@ -64,6 +64,8 @@ const retryMs = 10;
 const monitorTimeoutMs = 2000;
 /** QEMU may refuse to start the processors, for example because it cannot read a disk image any more. */
 const refusalTimeoutMs = 10_000;
+/** A QEMU that hangs before it has begun would keep its VM in `starting` for ever. */
+const beginTimeoutMs = 30_000;
 
 export class GuestMigration {
   readonly #options: GuestMigrationOptions;
@@ -117,10 +119,17 @@ export class GuestMigration {
 
   /** Starts the processors of a guest that waits for nothing else. From here on it is like one that was stopped. */
   async begin(): Promise<void> {
-    const { record, save } = this.#options;
+    const { vm, clock, record, save } = this.#options;
     if (this.#status !== null || record()?.migration !== 'incoming') return;
     await save({ migration: 'stopped' });
-    await this.resumed();
+    await new Promise<void>((resolve, reject) => {
+      const timer = clock.after(beginTimeoutMs, () =>
+        reject(new HoldfastError('guest-failed', `VM ${vm}: QEMU does not respond`)),
+      );
+      void this.resumed()
+        .then(resolve, reject)
+        .finally(() => timer.cancel());
+    });
   }
 
   async machineState(): Promise<MachineState> {
