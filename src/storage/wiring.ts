@@ -226,7 +226,7 @@ function addConsensus(parts: Local) {
     commitLatency: () => commitLatency(journal),
   });
   const isReachable = storeReachability(heartbeats);
-  return { ...parts, holder, heartbeats, registers, records, locks, isReachable };
+  return { ...parts, holder, heartbeats, registers, records, locks, isReachable, inForce };
 }
 
 function wireSlowDevices(parts: Local, heartbeats: () => Heartbeats): SlowDevices {
@@ -242,11 +242,11 @@ function wireSlowDevices(parts: Local, heartbeats: () => Heartbeats): SlowDevice
 /** The writer side: the disks that this host exports to its guests. */
 function addDisks(parts: WithConsensus) {
   const { options, peer, clock, log, probe, timings, emit } = parts;
-  const { directory, records, holder, heartbeats, isReachable } = parts;
+  const { directory, records, holder, heartbeats, isReachable, inForce } = parts;
   const deviceBackoff = new DeviceBackoff(clock);
   const failingReplicas = new FailingReplicas(clock);
   const members = parts.memberHosts;
-  const link = new LinkMonitor({ peer, clock, timings, heartbeats, members, emit });
+  const link = new LinkMonitor({ peer, clock, timings, inForce, heartbeats, members, emit });
   directory.onChange((record) => failingReplicas.onRecord(record));
   const presence = hostPresence(heartbeats, clock, timings);
   const { workers: threads, streams, isRemoved } = options;

@@ -66,9 +66,9 @@ export class LinkMonitor {
   }
 
   #poll(): void {
-    const { clock, timings } = this.#options;
+    const { clock, inForce } = this.#options;
     const nowMs = clock.now();
-    this.#timer = clock.after(timings.heartbeatIntervalMs, () => this.#poll());
+    this.#timer = clock.after(inForce().heartbeatIntervalMs, () => this.#poll());
     this.#outages.poll(nowMs);
     this.paths.poll(nowMs);
     if (!this.paths.isOwnLinkFaulty()) return;

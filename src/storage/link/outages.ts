@@ -3,7 +3,7 @@
 // whole network was down, no host did.
 
 import type { HostId } from '../../model/ids.ts';
-import type { Timings } from '../../model/limits.ts';
+import type { FailoverTimings } from '../../model/operations/timing-profile.ts';
 import { majority } from '../../model/record.ts';
 import { noPayload } from '../../peer/frame.ts';
 import type { Peer } from '../../peer/peer.ts';
@@ -15,7 +15,7 @@ import type { LinkMessages } from './messages.ts';
 export interface OutagesOptions {
   readonly peer: Peer;
   readonly clock: Clock;
-  readonly timings: Timings;
+  readonly inForce: () => FailoverTimings;
   readonly heartbeats: Pick<Heartbeats, 'lastFrom' | 'reachableSince'>;
   readonly members: () => readonly HostId[];
 }
@@ -40,7 +40,8 @@ export class Outages {
 
   /** Call it once per heartbeat interval. */
   poll(nowMs: number): void {
-    const { timings, heartbeats, members } = this.#options;
+    const { inForce, heartbeats, members } = this.#options;
+    const timings = inForce();
     // A stalled daemon hears nobody, whatever the state of its link.
     if (nowMs - this.#polledAtMs > timings.suspectAfterMs) this.#contactAtMs = null;
     this.#polledAtMs = nowMs;
@@ -65,7 +66,7 @@ export class Outages {
   }
 
   #askOthers(beganAtMs: number): void {
-    const { clock, timings, members } = this.#options;
+    const { clock, inForce, members } = this.#options;
     const peer = this.#peer;
     let isCounted = false;
     for (const host of members()) {
@@ -75,7 +76,7 @@ export class Outages {
         'link.steady',
         null,
         noPayload,
-        timings.suspectAfterMs,
+        inForce().suspectAfterMs,
         (error, steady) => {
           if (error !== null || isCounted || steady.forMs < clock.now() - beganAtMs) return;
           isCounted = true;

@@ -16,10 +16,15 @@ async function clusterWithWeb(request: Partial<VmRequest> = {}): Promise<Cluster
   return cluster;
 }
 
-async function flap(cluster: Cluster, times: number, groups: string[][]): Promise<void> {
+async function flap(
+  cluster: Cluster,
+  times: number,
+  groups: string[][],
+  downMs = 4000,
+): Promise<void> {
   for (let flaps = 0; flaps < times; flaps += 1) {
     cluster.world.partition('storage', groups);
-    await cluster.run(4000);
+    await cluster.run(downMs);
     cluster.world.heal('storage');
     await cluster.run(3000);
   }
@@ -54,6 +59,18 @@ async function expectWritesOn(cluster: Cluster, hosts: readonly string[]): Promi
 }
 
 describe('a flapping link', () => {
+  it.each([
+    { profile: 'default', cause: undefined },
+    { profile: 'fast', cause: 'flapping' },
+  ] as const)('counts outages of 2 s only if they pause guests: $profile', async (expected) => {
+    const cluster = new Cluster({ hosts: 3 });
+    await cluster.start();
+    await cluster.wait(cluster.machine('host-1').manager.ha.setTimingProfile(expected.profile));
+    await cluster.run(3000);
+    await flap(cluster, 3, firstHost, 2000);
+    expect(quarantines(cluster)[0]?.cause).toBe(expected.cause);
+  });
+
   it('quarantines its host at the third outage, until it has been quiet for ten minutes', async () => {
     const cluster = await clusterWithWeb();
     await flap(cluster, 2, firstHost);
