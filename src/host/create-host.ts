@@ -4,6 +4,7 @@
 import { createHa } from '../ha/ha.ts';
 import type { Manager } from '../manager/api.ts';
 import { createDiskExporter } from '../manager/ceph/image-exports.ts';
+import { withChains } from '../manager/disk/chain-export.ts';
 import { createDiskServices } from '../manager/disk/export.ts';
 import { ClusterHistory } from '../manager/history/history.ts';
 import { PlannedDowntime } from '../manager/maintenance/planned-downtime.ts';
@@ -285,10 +286,12 @@ class RunningHost implements Omit<Host, 'addEvent'> {
       log: log.child('policies'),
     });
     const disksLog = log.child('disks');
-    const exportDisks = createDiskExporter({
+    const exportFlat = createDiskExporter({
       ...{ storage: store, runner: this.#runner, socketPath: options.socketPath },
       serveImage: (wanted) => serveImage({ ...wanted, streams: ports.streams, log: disksLog }),
     });
+    const layerFormat = () => ports.guests.layerFormat;
+    const exportDisks = withChains(exportFlat, { storage: store, layerFormat });
     this.#diskServices = createDiskServices({ storage: store, exportDisks, self, log: disksLog });
     this.#downtime = new PlannedDowntime({
       ...{ self, clock, timings, emit, settings: this.settings, upgrade: this.#upgrade },

@@ -30,6 +30,7 @@ import { createDiskMoving } from './disk/move.ts';
 import { createObjectViews } from './disk/objects.ts';
 import { createPolicySetting } from './disk/policy.ts';
 import { createDiskResizing } from './disk/resize.ts';
+import { serveSnapshot } from './disk/snapshot-export.ts';
 import { withForwarding } from './forward/forwarding.ts';
 import { createHostRemoval } from './host/removal.ts';
 import { createMigrations } from './migration/migrations.ts';
@@ -141,6 +142,10 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
   async function serveDisk(nameOrId: string, request: DiskServiceRequest): Promise<DiskService> {
     await storage.caughtUp(); // a host that has just started may not know that the VM was powered on
     const view = find(nameOrId);
+    const { snapshot } = request;
+    if (snapshot !== undefined) {
+      return serveSnapshot({ ...options, self, views, inUse }, view, { ...request, snapshot });
+    }
     const isImage = rbdDisks(view.spec.disks).some(({ name }) => name === request.disk);
     if (!isImage) assertObjectDisk(view, request.disk);
     const at = running(view);

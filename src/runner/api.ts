@@ -1,6 +1,7 @@
 // The runner as the layers above see it. The runner starts and stops the VMs of one host. It knows nothing of HA: HA
 // calls it and subscribes to its events.
 
+import type { SnapshotViewRequest, VmCapture } from '../model/capture/view.ts';
 import type { Epoch, HostId, VmId } from '../model/ids.ts';
 import type { DiskIo } from '../model/operations/disk-io.ts';
 import type { DrainReason } from '../model/operations/drain.ts';
@@ -107,6 +108,11 @@ export interface Snapshotter {
   revert(vm: VmId, name: string, removeLater: boolean, report: ReportBytes): Promise<void>;
   /** Resolves when the snapshot is gone. Once it is `removing`, the work goes on even if this rejects. */
   remove(vm: VmId, name: string, report: ReportBytes): Promise<void>;
+  /** The `CaptureSource` for snapshots. A VM may have several such views. Until the last is closed, the VM does not
+   * migrate, and its disks and snapshots cannot be changed; if it is off, it cannot start. */
+  read(vm: VmId, request: SnapshotViewRequest): Promise<VmCapture>;
+  /** Whether this host has a view of one of the VM's snapshots. */
+  isRead(vm: VmId): boolean;
   /** Interrupts a merge, which begins again some seconds later. For other work that needs the VM's guest. */
   yield(vm: VmId): Promise<void>;
 }

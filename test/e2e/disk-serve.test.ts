@@ -199,4 +199,34 @@ describe('holdfast disk serve', () => {
     await isFree();
     await serve('host-2');
   });
+
+  it('shows the whole chain of a disk with snapshots, and each snapshot while the VM runs', async () => {
+    await isFree();
+    const io = (uri: string, ...commands: string[]) =>
+      done('qemu-io', '-fraw', ...commands.map((one) => (one === '-r' ? one : `-c${one}`)), uri);
+    for (const [index, name] of ['old', 'new'].entries()) {
+      const { uri, end } = await serve();
+      await io(uri, 'write -z 0 1M', `write -P${index + 1} ${80 + index}M 2M`);
+      expect(await end('SIGINT')).toBe(0);
+      await cluster.ask('host-1', 'snapshot', 'create', 'db', name);
+    }
+    const { id } = await cluster.api('host-1').vm('db');
+    const before = cluster.reports('host-1', id).wrote;
+    await cluster.ask('host-1', 'vm', 'start', 'db', '--on', 'host-1');
+    const old = await serve('host-1', '--snapshot', 'old');
+    await until('the guest writes', () => cluster.reports('host-1', id).wrote > before);
+    expect((await tools.run('nbdinfo', '--is', 'read-only', old.uri)).status).toBe(0);
+    await io(old.uri, '-r', 'read -P0 0 1M', 'read -P1 80M 2M', 'read -P0 82M 1M');
+    const file = join(cluster.folder, 'new.img');
+    await cluster.ask('host-1', 'disk', 'export', 'db/disk0', file, '--snapshot', 'new');
+    await io(file, 'read -P0 0 1M', 'read -P1 80M 1M', 'read -P2 81M 2M');
+
+    expect(old.process.exitCode).toBeNull();
+    await cluster.ask('host-1', 'vm', 'stop', 'db', '--force');
+    expect(await old.exited).not.toBe(0);
+    expect(old.text.err).toContain('can no longer be read');
+    await cluster.ask('host-3', 'disk', 'export', 'db/disk0', file, '--force');
+    await io(file, 'read -P1 80M 1M', 'read -P2 81M 2M');
+    expect(readFileSync(file).subarray(0, MiB).some(Boolean)).toBe(true);
+  });
 });

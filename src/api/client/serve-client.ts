@@ -33,7 +33,9 @@ export async function followService(
   });
   try {
     const response = await post(socketPath, path, body, signal);
-    const finish = () => askToFinish(socketPath, path, (error) => response.destroy(error));
+    // Only the snapshots of a disk can be served several times at once.
+    const query = body.snapshot === undefined ? '' : `?socket=${encodeURIComponent(body.socket)}`;
+    const finish = () => askToFinish(socketPath, path + query, (error) => response.destroy(error));
     if (signal.aborted) finish();
     signal.addEventListener('abort', finish, { once: true });
     const silence = setTimeout(() => {

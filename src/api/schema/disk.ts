@@ -30,8 +30,21 @@ export const ServeRequestSchema = closed({
     'Unix socket to create on the answering host.',
   ),
   readOnly: optional(Flag, 'Refuse writes.', '`false`'),
+  snapshot: optional(
+    Type.String({ minLength: 1, maxLength: 64, description: 'the name of a snapshot' }),
+    'Serve the disk as this snapshot has it, read-only. The VM may run on the answering host.',
+    'the present content',
+  ),
 });
 export type ServeRequestBody = DeepReadonly<Static<typeof ServeRequestSchema>>;
+
+export const ServeEndQuerySchema = closed({
+  socket: optional(
+    Type.String({ minLength: 1, maxLength: 107, description: 'the path of a socket' }),
+    'Which export to end, if snapshots of the disk are served at several sockets.',
+    'the oldest',
+  ),
+});
 
 export const DiskPolicyRequestSchema = closed({
   policy: field(Policy, 'The new storage policy: its name, or its settings.'),

@@ -10,6 +10,7 @@ import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import {
   DiskParamsSchema,
   DiskPolicyRequestSchema,
+  ServeEndQuerySchema,
   type ServeEndReply,
   type ServeReply,
   ServeReplySchema,
@@ -104,7 +105,8 @@ export function addDiskRoutes(app: App, manager: Manager): DiskRoutes {
     '/v1/vms/:vm/disks/:disk/serve',
     {
       schema: {
-        summary: 'Serve a disk of a powered-off VM over NBD, while this connection is open.',
+        summary:
+          'Serve a disk of a powered-off VM or of a snapshot over NBD, while this connection is open.',
         details:
           'The reply is lines of JSON; empty lines are keep-alives. The first line says where the disk is served. If the host ends the export, the last line is `{ended: ERROR}`.',
         params: DiskParamsSchema,
@@ -121,9 +123,9 @@ export function addDiskRoutes(app: App, manager: Manager): DiskRoutes {
           `socket: expected an absolute path, found "${socket}"`,
         );
       }
-      const claim = new Claim(request.url, reply.raw, () => open.delete(claim));
+      const claim = new Claim({ vm, disk, socket }, reply.raw, () => open.delete(claim));
       const onEnded = (reason: HoldfastError): void => void claim.end(reason);
-      const service = await manager.serveDisk(vm, { disk, socket, readOnly, onEnded });
+      const service = await manager.serveDisk(vm, { ...request.body, disk, readOnly, onEnded });
       reply.hijack();
       open.add(claim);
       await claim.begin(service);
@@ -135,10 +137,14 @@ export function addDiskRoutes(app: App, manager: Manager): DiskRoutes {
       schema: {
         summary: 'Stop serving a disk, once all writes to it are durable.',
         params: DiskParamsSchema,
+        querystring: ServeEndQuerySchema,
       },
     },
-    async ({ url, params: { vm, disk } }) => {
-      const claim = [...open].find((one) => one.url === url);
+    async ({ query: { socket }, params: { vm, disk } }) => {
+      const claim = [...open].find(
+        ({ asked }) =>
+          asked.vm === vm && asked.disk === disk && asked.socket === (socket ?? asked.socket),
+      );
       if (claim === undefined)
         throw new HoldfastError('unknown-object', `${vm}/${disk} is not served by this host`, {
           todo: '',
@@ -157,8 +163,8 @@ export function addDiskRoutes(app: App, manager: Manager): DiskRoutes {
 
 /** One client's hold on a served disk. */
 class Claim {
-  /** The URL of the `serve` request. */
-  readonly url: string;
+  /** What the `serve` request has named. */
+  readonly asked: Pick<ServeReply, 'vm' | 'disk' | 'socket'>;
   readonly #response: ServerResponse;
   readonly #onEnd: () => void;
   #service: DiskService | null = null;
@@ -166,8 +172,8 @@ class Claim {
   #isGone = false;
   #isOver = false;
 
-  constructor(url: string, response: ServerResponse, onEnd: () => void) {
-    this.url = url;
+  constructor(asked: Claim['asked'], response: ServerResponse, onEnd: () => void) {
+    this.asked = asked;
     this.#response = response;
     this.#onEnd = onEnd;
     response.on('error', () => undefined);

@@ -57,7 +57,7 @@ export function diskCommands(open: OpenSession): Command {
     });
   disk
     .command('export')
-    .description('Copy a disk of a powered-off VM into an image file')
+    .description('Copy a disk of a powered-off VM, or of a snapshot, into an image file')
     .argument('<disk>', 'VM/DISK, such as web/disk0')
     .argument('<file>', 'the image to write')
     .addOption(
@@ -66,13 +66,21 @@ export function diskCommands(open: OpenSession): Command {
       ),
     )
     .option('--force', 'replace the file if it exists')
-    .addHelpText('after', examples('holdfast disk export web/disk0 web.qcow2'))
+    .option('--snapshot <snapshot>', 'copy the disk as this snapshot has it; the VM may run')
+    .addHelpText(
+      'after',
+      examples(
+        'holdfast disk export web/disk0 web.qcow2',
+        'holdfast disk export web/disk0 web.qcow2 --snapshot before-upgrade',
+      ),
+    )
     .action(async (name, target, options, command) => {
       const session = open(command);
       const place = parseDiskName(name);
       const file = resolve(target);
       const format = options.format ?? formatOfName(file) ?? 'raw';
-      const request = { ...place, file, format, overwrite: options.force === true };
+      const { snapshot } = options;
+      const request = { ...place, snapshot, file, format, overwrite: options.force === true };
       const client = await session.hostClient('disk export');
       const stop = interruption('The export', `${file} was not written.`);
       const sizeBytes = await exportDisk(session, client, request, stop.signal).finally(
@@ -83,24 +91,31 @@ export function diskCommands(open: OpenSession): Command {
     });
   disk
     .command('serve')
-    .description('Serve a disk of a powered-off VM over NBD, until Ctrl-C')
+    .description('Serve a disk of a powered-off VM, or of a snapshot, over NBD, until Ctrl-C')
     .argument('<disk>', 'VM/DISK, such as web/disk0')
     .requiredOption(
       '--socket <path>',
       'Unix socket to create; clients use nbd+unix:///?socket=PATH',
     )
     .option('--read-only', 'refuse writes')
+    .option(
+      '--snapshot <snapshot>',
+      'serve the disk as this snapshot has it, read-only; the VM may run',
+    )
     .addHelpText(
       'after',
       note(
-        'The VM cannot start meanwhile. --context and the global --socket must come before `disk`, because this command has its own --socket.',
+        'The VM cannot start or migrate meanwhile. If it runs, use the command on its host. --context and the global --socket must come before `disk`, because this command has its own --socket.',
       ),
     )
     .addHelpText(
       'after',
-      examples('holdfast disk serve web/disk0 --socket /tmp/web.sock --read-only'),
+      examples(
+        'holdfast disk serve web/disk0 --socket /tmp/web.sock --read-only',
+        'holdfast disk serve web/disk0 --socket /tmp/web.sock --snapshot nightly',
+      ),
     )
-    .action(async (name, { socket, readOnly = false }, command) => {
+    .action(async (name, { socket, readOnly = false, snapshot }, command) => {
       const place = parseDiskName(name);
       // The parent command's options, because this one has a `--socket` of its own.
       const session = open(command.parent as Command);
@@ -111,16 +126,21 @@ export function diskCommands(open: OpenSession): Command {
       session.io.closed.addEventListener('abort', interrupted, { once: true });
       try {
         const client = await session.hostClient('disk serve');
-        const body = { socket: resolve(socket), readOnly };
+        const body = {
+          socket: resolve(socket),
+          readOnly,
+          ...(snapshot === undefined ? {} : { snapshot }),
+        };
         const ended = await client.serveDisk(place, body, {
           signal: stop.signal,
           onServing: (reply) => {
             const url = `nbd+unix:///${reply.disk}?socket=${reply.socket}`;
             const mode = reply.readOnly ? ', read-only' : '';
+            const of = snapshot === undefined ? '' : ` of snapshot ${snapshot}`;
             if (session.json) session.io.out(recordText(session.format, reply));
             else
               session.io.out(
-                `Serving ${reply.vm}/${reply.disk} at ${url}${mode}. Press Ctrl-C to stop.\n`,
+                `Serving ${reply.vm}/${reply.disk}${of} at ${url}${mode}. Press Ctrl-C to stop.\n`,
               );
           },
         });

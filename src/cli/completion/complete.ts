@@ -37,7 +37,7 @@ async function candidates(line: ScannedLine, current: string, env: Io['env']): P
     if (kind === null) return [];
     if ('choices' in kind) return plain(kind.choices.map((choice) => prefix + choice));
     const head = kind.isList ? current.slice(prefix.length).replace(/[^,]*$/, '') : '';
-    const vm = tokens.find((token) => token.kind === 'operand')?.words[0];
+    const vm = tokens.find((token) => token.kind === 'operand')?.words[0]?.split('/')[0];
     const names = await clusterNames(kind.names, contextOf(line), env, vm);
     const unused = names.filter((name) => ![...used, ...head.split(',')].includes(name));
     return plain(unused.map((name) => prefix + head + name));

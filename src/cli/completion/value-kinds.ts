@@ -68,6 +68,7 @@ export function optionKind({ argChoices, flags, long }: Option): ValueKind {
   if (placeholder === 'vms') return { names: 'vm', isList: true };
   if (placeholder === 'user') return { names: 'user' };
   if (placeholder === 'storage') return { names: 'storage' };
+  if (long === '--snapshot') return { names: 'snapshot' };
   if (long === '--vm') return { names: 'vm' };
   return long === '--policy' ? { names: 'policy' } : null;
 }

@@ -1,4 +1,4 @@
-// Copies a disk of a VM that is off into an image file. The file appears under its name only when it is complete.
+// Copies a disk of a VM that is off, or of a snapshot, into an image file. The file appears under its name only when it is complete.
 
 import { link, lstat, mkdtemp, open, rename, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -12,6 +12,7 @@ import { convert, type ImageFormat, nbdImage, type Outcome } from './qemu-img.ts
 export interface ExportRequest {
   readonly vm: string;
   readonly disk: string;
+  readonly snapshot?: string | undefined;
   /** Absolute. */
   readonly file: string;
   readonly format: ImageFormat;
@@ -76,7 +77,7 @@ async function copyOut(
   request: ExportRequest & { readonly socket: string; readonly target: string },
   signal: AbortSignal,
 ): Promise<number> {
-  const { vm, disk, file, format, socket, target } = request;
+  const { vm, disk, snapshot, file, format, socket, target } = request;
   const over = new AbortController();
   const stop = (): void => over.abort();
   signal.addEventListener('abort', stop, { once: true });
@@ -84,7 +85,7 @@ async function copyOut(
   let sizeBytes = 0;
   const ended = await client.serveDisk(
     { vm, disk },
-    { socket, readOnly: true },
+    { socket, readOnly: true, ...(snapshot === undefined ? {} : { snapshot }) },
     {
       signal: over.signal,
       onServing(reply) {
@@ -102,7 +103,11 @@ async function copyOut(
   // If the lock was lost, somebody may have written to the disk during the copy.
   if (ended?.code === 'already-running') {
     const message = ended.message.replace('is served', 'is exported');
-    throw new ApiError({ ...ended, message, todo: `Stop it first: \`holdfast vm stop ${vm}\`.` });
+    throw new ApiError({
+      ...ended,
+      message,
+      todo: `Stop it first: \`holdfast vm stop ${vm}\`. Or export a snapshot, with --snapshot.`,
+    });
   }
   if (ended !== null) throw new ApiError(ended);
   if (status === 0) return sizeBytes;

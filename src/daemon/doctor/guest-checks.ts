@@ -18,6 +18,7 @@ const qemu = 'qemu-system-x86_64';
 
 const helpers = [
   { program: 'qemu-img', purpose: 'importing and exporting images' },
+  { program: 'qemu-storage-daemon', purpose: 'reading and removing snapshots' },
   { program: 'xorriso', purpose: 'cloud-init' },
 ];
 

@@ -18,7 +18,7 @@ import type {
 export type ExportedDisks = Pick<OpenDisks, 'disks' | 'missing' | 'io' | 'close'>;
 
 interface ExportOptions extends OpenDisksOptions {
-  /** A request to Ceph has failed, now or during `close`. That disk answers no more requests. */
+  /** A request to Ceph or to a chain of layers has failed, now or during `close`. That disk answers no more requests. */
   readonly onImageError: (error: HoldfastError) => void;
 }
 

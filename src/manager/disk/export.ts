@@ -5,6 +5,7 @@
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
+import { deviceDisks } from '../../model/snapshots/chain.ts';
 import { isPathDisk } from '../../model/vm/vm.ts';
 import type { Log } from '../../ports/log.ts';
 import type { StorageLocks, StorageMetadata, VmView } from '../../storage/api/storage.ts';
@@ -19,6 +20,8 @@ export interface DiskServiceRequest {
   /** Where to listen, on the machine of the host that is asked. */
   readonly socket: string;
   readonly readOnly: boolean;
+  /** Serves the disk as this snapshot has it, read-only. The VM may run on the host that is asked. */
+  readonly snapshot?: string;
   /** Called when the export has ended by itself: the lock or writes were lost, or the daemon is stopping. It is closed
    * already. */
   readonly onEnded: (reason: HoldfastError) => void;
@@ -61,6 +64,15 @@ interface Export {
   /** Resolves when there is a `reason`. */
   readonly ended: Promise<void>;
   readonly signalEnded: () => void;
+}
+
+/** Says who exports a disk, for as long as the lock has this epoch. */
+export async function recordExport(
+  storage: StorageMetadata,
+  vm: VmId,
+  entry: { epoch: Epoch; host: HostId; disk: string; socket: string },
+): Promise<void> {
+  await storage.setMetadata(vm, serveService, key, entry, { heldAtEpoch: entry.epoch });
 }
 
 export function createDiskServices(options: {
@@ -122,7 +134,7 @@ export function createDiskServices(options: {
   async function serve(view: VmView, request: DiskServiceRequest): Promise<DiskService> {
     const { disk, socket, readOnly } = request;
     const { vm, name } = view;
-    const disks = view.spec.disks.flatMap((one) => (isPathDisk(one) ? [] : [one]));
+    const disks = deviceDisks(view.spec.disks).flatMap((one) => (isPathDisk(one) ? [] : [one]));
     const spec = disks.find((one) => one.name === disk);
     if (spec === undefined) {
       const names = disks.map((one) => one.name).join(', ');
@@ -145,15 +157,7 @@ export function createDiskServices(options: {
     exports.set(vm, one);
     try {
       // The lock guards the disk; this entry only explains it. So it must not wait for the disk to be opened.
-      await storage.setMetadata(
-        vm,
-        serveService,
-        key,
-        { epoch, host: self, disk, socket },
-        {
-          heldAtEpoch: epoch,
-        },
-      );
+      await recordExport(storage, vm, { epoch, host: self, disk, socket });
       one.disks = await options.exportDisks(vm, {
         epoch,
         guestRuns: false,

@@ -3,6 +3,7 @@
 // its hosts come back, and the new VM is an ordinary import, which leaves nothing if it fails.
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import { hasLayers } from '../../model/snapshots/chain.ts';
 import { diskSettingsOf } from '../../model/vm/disk-settings.ts';
 import { efivarsName, firmwareSettingsOf, isFirmwareState } from '../../model/vm/firmware.ts';
 import { labelsOf, machineSettingsOf } from '../../model/vm/machine-settings.ts';
@@ -47,6 +48,10 @@ export function createVmRecoverer(options: {
       return `The disks of VM ${name} are on Ceph; remove the VM once its lost hosts are removed, and run \`holdfast vm recover --from ${image.storage}\``;
     }
     if (!hasDisks) return `VM ${name} has only disks on shared storage`;
+    // A disk's own object has only the content of the oldest snapshot.
+    if (hasLayers(view.spec)) {
+      return `VM ${name} has snapshots, and its disks cannot be recovered from their layers; bring one of its hosts back, or restore a backup`;
+    }
     if (outdatedHosts.length > 0) {
       return `Some data of VM ${name} is only on hosts whose release cannot recover disks; upgrade ${outdatedHosts.join(', ')}`;
     }

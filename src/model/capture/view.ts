@@ -35,6 +35,12 @@ export interface CaptureRequest {
   readonly trackFor?: string;
 }
 
+export interface SnapshotViewRequest extends CaptureRequest {
+  readonly snapshot: string;
+  /** The view has only this disk, at a socket that the caller chooses. */
+  readonly only?: { readonly disk: string; readonly socket: string };
+}
+
 export interface VmCapture extends ConsistencyReport {
   readonly vm: VmId;
   /** The definition at that instant, without snapshot layers and checkpoints. */

@@ -16,6 +16,8 @@ type Report = SnapshotVm['report'];
 
 interface Job {
   readonly isBackground: boolean;
+  /** Why other work is refused meanwhile. */
+  readonly busy: string;
   isYielding: boolean;
   ended: Promise<unknown>;
 }
@@ -42,12 +44,17 @@ export class SnapshotHolds {
   }
 
   /** For a user's request. The VM must run on this host, or be off. */
-  async foreground<Result>(vm: VmId, report: Report, work: Work<Result>): Promise<Result> {
+  async foreground<Result>(
+    vm: VmId,
+    report: Report,
+    work: Work<Result>,
+    busy = busyText,
+  ): Promise<Result> {
     await this.yield(vm);
     const entry = this.#vms.get(vm);
-    const why = this.#jobs.has(vm) ? busyText : entry && this.#obstacle(entry);
+    const why = this.#jobs.get(vm)?.busy ?? (entry && this.#obstacle(entry));
     if (why) throw new HoldfastError('conflict', why, { todo: 'Try again when that has ended.' });
-    return this.#run(vm, newJob(false), report, work);
+    return this.#run(vm, newJob(false, busy), report, work);
   }
 
   /** Resolves with false if the work has not begun, or was interrupted. Rejects if it has failed by itself. */
@@ -167,6 +174,6 @@ export class SnapshotHolds {
 
 const busyText = 'other work on its disks is in progress';
 
-function newJob(isBackground: boolean): Job {
-  return { isBackground, isYielding: false, ended: Promise.resolve() };
+function newJob(isBackground: boolean, busy = busyText): Job {
+  return { isBackground, busy, isYielding: false, ended: Promise.resolve() };
 }

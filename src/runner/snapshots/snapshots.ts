@@ -1,9 +1,10 @@
 // The snapshots of the VMs that run on this host or are off. A request commits its intent to the VM's record, and whoever
 // holds the lock next carries it out. See docs/internals/protocols/snapshots.md.
 
-import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import type { SnapshotViewRequest, VmCapture } from '../../model/capture/view.ts';
+import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
-import { assertNotReverting, snapshotNamed } from '../../model/snapshots/chain.ts';
+import { assertNotReverting, readySnapshot, snapshotNamed } from '../../model/snapshots/chain.ts';
 import {
   assertMayRevert,
   assertMaySnapshot,
@@ -25,6 +26,7 @@ import type { Teardown } from '../teardown.ts';
 import { GuestChains } from './guest-chains.ts';
 import { SnapshotHolds } from './holds.ts';
 import type { SnapshotParticipant, SnapshotVm } from './participant.ts';
+import { SnapshotReaders } from './readers.ts';
 import { SnapshotSteps } from './steps.ts';
 
 const sweepIntervalMs = 3000;
@@ -49,6 +51,7 @@ export class Snapshots implements Snapshotter {
   readonly #parts: Parts;
   readonly #holds: SnapshotHolds;
   readonly #steps: SnapshotSteps;
+  readonly #readers: SnapshotReaders;
   readonly #watched = new Set<VmId>();
   /** Who follows the background work on each VM. */
   readonly #followers = new Set<{ readonly vm: VmId; readonly report: Report }>();
@@ -61,6 +64,7 @@ export class Snapshots implements Snapshotter {
     this.chains = new GuestChains(context, parts.vms, parts.teardown);
     this.#holds = new SnapshotHolds(context, parts.vms, parts.diskSets);
     this.#steps = new SnapshotSteps(context, this.chains, parts.participants);
+    this.#readers = new SnapshotReaders(context, this.#holds, this.#steps);
   }
 
   /** Call it once the guests of an earlier daemon are adopted. */
@@ -163,6 +167,19 @@ export class Snapshots implements Snapshotter {
     } finally {
       this.#followers.delete(follower);
     }
+  }
+
+  async read(vm: VmId, request: SnapshotViewRequest): Promise<VmCapture> {
+    const { spec } = this.#view(vm);
+    readySnapshot(spec, request.snapshot);
+    return this.#readers.open(vm, request).catch((error: unknown) => {
+      if (isError(error, 'unknown-object')) throw error;
+      throw explained(error, `Cannot read snapshot ${request.snapshot} of VM ${spec.name}`);
+    });
+  }
+
+  isRead(vm: VmId): boolean {
+    return this.#readers.has(vm);
   }
 
   yield(vm: VmId): Promise<void> {

@@ -1,0 +1,155 @@
+// The open views of snapshots. Those of one VM share a hold, which keeps merges, reverts and migrations away until the
+// last view is closed. When the hold is lost, all of them break.
+
+import type { SnapshotViewRequest, VmCapture } from '../../model/capture/view.ts';
+import { HoldfastError } from '../../model/errors.ts';
+import type { VmId } from '../../model/ids.ts';
+import type { RunnerContext } from '../context.ts';
+import type { SnapshotHolds } from './holds.ts';
+import type { SnapshotVm } from './participant.ts';
+import type { SnapshotSteps } from './steps.ts';
+import { SnapshotView } from './view.ts';
+
+const pollMs = 200;
+
+/** A promise that somebody else resolves. */
+class Signal<Value> {
+  resolve: (value: Value) => void = () => {};
+  readonly promise = new Promise<Value>((resolve) => {
+    this.resolve = resolve;
+  });
+}
+
+interface SharedHold {
+  readonly held: Promise<SnapshotVm>;
+  /** The function that breaks each view. */
+  readonly views: Set<(reason: HoldfastError) => void>;
+  readonly release: () => void;
+  /** Resolves when the hold is released, or was not granted. */
+  readonly ended: Promise<unknown>;
+  /** Views are opened one at a time, because they share objects. */
+  opening: Promise<unknown>;
+  /** It takes no more views. */
+  isEnding: boolean;
+}
+
+export class SnapshotReaders {
+  readonly #context: RunnerContext;
+  readonly #holds: SnapshotHolds;
+  readonly #steps: SnapshotSteps;
+  readonly #shared = new Map<VmId, SharedHold>();
+  /** The VMs that are held without a guest. */
+  readonly #off = new Set<VmId>();
+  #sockets = 0;
+
+  constructor(context: RunnerContext, holds: SnapshotHolds, steps: SnapshotSteps) {
+    this.#context = context;
+    this.#holds = holds;
+    this.#steps = steps;
+    // Reads wait in the disks until the lease is valid again, so nothing has to be paused.
+    context.storage.onLease({
+      lapsed: (vm, onPaused) => void (this.#off.has(vm) && onPaused()),
+      ...{ extended() {}, regained() {}, lost() {} },
+    });
+  }
+
+  has(vm: VmId): boolean {
+    return this.#shared.has(vm);
+  }
+
+  async open(vm: VmId, request: SnapshotViewRequest): Promise<VmCapture> {
+    while (this.#shared.get(vm)?.isEnding === true) await this.#shared.get(vm)?.ended;
+    const shared = this.#shared.get(vm) ?? this.#hold(vm);
+    const broken = new Signal<HoldfastError>();
+    let view: SnapshotView | null = null;
+    let reason: HoldfastError | null = null;
+    let closing: Promise<void> | null = null;
+    const fail = (error: HoldfastError): void => {
+      if (closing !== null) return;
+      reason = error;
+      broken.resolve(error);
+      void close();
+    };
+    const opened = shared.opening.then(async () => {
+      const newSocket = () => this.#context.socketPath(vm, `v${(this.#sockets++).toString(36)}`);
+      const calls = { newSocket, onError: fail };
+      view = new SnapshotView(this.#context, await shared.held, request, calls);
+      return view.open();
+    });
+    const settled = opened.catch(() => undefined);
+    const close = (): Promise<void> => {
+      closing ??= settled.then(() => view?.close()).then(() => this.#leave(shared, fail));
+      return closing;
+    };
+    const verify = async (): Promise<void> => {
+      const failure = reason ?? lossOf(await shared.held);
+      if (failure !== null) throw failure;
+    };
+    shared.views.add(fail);
+    shared.opening = settled;
+    try {
+      const content = await opened;
+      await verify();
+      return { ...content, broken: broken.promise, verify, close };
+    } catch (error) {
+      await close();
+      throw error;
+    }
+  }
+
+  async #leave(shared: SharedHold, view: (reason: HoldfastError) => void): Promise<void> {
+    shared.views.delete(view);
+    if (shared.views.size > 0) return;
+    shared.isEnding = true;
+    shared.release();
+    await shared.ended;
+  }
+
+  #hold(vm: VmId): SharedHold {
+    const { clock } = this.#context;
+    const granted = new Signal<SnapshotVm>();
+    const released = new Signal<void>();
+    const keep = async (held: SnapshotVm): Promise<void> => {
+      if (held.running === null) this.#off.add(vm);
+      // This also ends a merge that an earlier daemon has left running in the guest.
+      await this.#steps.abandonCreations(held);
+      granted.resolve(held);
+      const poll = (): void => {
+        const loss = lossOf(held);
+        if (loss === null) timer = clock.after(pollMs, poll);
+        else {
+          shared.isEnding = true;
+          for (const fail of shared.views) fail(loss);
+        }
+      };
+      let timer = clock.after(pollMs, poll);
+      await released.promise;
+      timer.cancel();
+    };
+    const busy = 'one of its snapshots is being read';
+    const work = this.#holds.foreground(vm, () => {}, keep, busy);
+    const shared: SharedHold = {
+      held: Promise.race([granted.promise, work.then(() => granted.promise)]),
+      views: new Set(),
+      release: () => released.resolve(),
+      ended: work
+        .catch(() => undefined)
+        .then(() => {
+          this.#off.delete(vm);
+          this.#shared.delete(vm);
+        }),
+      opening: Promise.resolve(),
+      isEnding: false,
+    };
+    this.#shared.set(vm, shared);
+    return shared;
+  }
+}
+
+function lossOf({ name, objects, running }: SnapshotVm): HoldfastError | null {
+  const isReopened = running !== null && running.entry.disks !== running.disks;
+  const { code = 'not-running', message = 'its guest restarted' } = objects.obstacle ?? {};
+  if (objects.obstacle === null && !isReopened) return null;
+  const text = `The snapshot of VM ${name} can no longer be read: ${message}`;
+  return new HoldfastError(code, text, { todo: 'Run the command again.' });
+}
