@@ -73,6 +73,7 @@ const newVm = { name: 'web', memoryBytes: 2 ** 30, disks: [{ sizeBytes: 20 * 2 *
 const exampleInputs: Readonly<Record<string, object>> = {
   'POST /v1/vms': newVm,
   'POST /v1/imports': newVm,
+  'POST /v1/vms/:vm/backups': { repository: '/mnt/backup' },
   'POST /v1/vms/:vm/disks': { sizeBytes: 100 * 2 ** 30 },
   'POST /v1/vms/:vm/disk-imports': { sizeBytes: 100 * 2 ** 30 },
   'PUT /v1/imports/:vm/disks/:disk': { offset: '0' },

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { createHost, type Host } from '../host/create-host.ts';
 import { HoldfastError } from '../model/errors.ts';
 import { createBackupRepositories } from '../platform/backup/repositories.ts';
+import { createScratchFiles } from '../platform/capture/scratch-files.ts';
 import { Ceph } from '../platform/ceph/provider.ts';
 import { createClock } from '../platform/clock.ts';
 import { openDeviceFolder, openLocalDisk } from '../platform/disk/disk.ts';
@@ -173,6 +174,7 @@ async function runOnce(configFile: string): Promise<'stopped' | 'again'> {
       guests,
       ceph,
       consoles: createGuestConsoles({ runDir: config.runDir, clock, log }),
+      scratchFiles: createScratchFiles(config.dataDir),
       history: historyFiles(paths.history),
       repositories: createBackupRepositories(),
       webhookSender: createWebhookSender(),

@@ -32,6 +32,7 @@ import { createVmImages } from '../runner/ceph/vm-images.ts';
 import { createRunner } from '../runner/runner.ts';
 import type { FullnessThresholds } from '../storage/devices/fullness.ts';
 import { serveImage } from '../storage/export/image-export.ts';
+import { createLocalNbd } from '../storage/export/local-nbd.ts';
 import { createStore, type Store } from '../storage/store.ts';
 import { createEventLog, type EventLog } from '../telemetry/event-log.ts';
 import { type CaKeyShare, CaKeySharing, type CaKeyStore } from './ca-key-sharing.ts';
@@ -263,6 +264,8 @@ class RunningHost implements Omit<Host, 'addEvent'> {
       storages: base.storages,
       socketPath: options.socketPath,
       serveImage: (wanted) => serveImage({ ...wanted, streams: ports.streams, log }),
+      nbd: createLocalNbd(ports.streams, log.child('nbd')),
+      scratchFiles: ports.scratchFiles,
       peer: networks.storage,
       requireLevel: (level, feature) => this.#upgrade.require(level, feature),
       log: log.child('runner'),
@@ -318,6 +321,7 @@ class RunningHost implements Omit<Host, 'addEvent'> {
       ...{ maintenance: this.#downtime.maintenance, shutdown: this.#downtime.shutdown },
       ...{ events, clock, timings },
       history: this.#history,
+      random: random.stream('manager'),
       cluster: options.cluster,
       accelerator: () => ports.guests.accelerator,
       storage: store,

@@ -30,6 +30,7 @@ import type {
   SurvivingDisk,
   VmPlacement,
 } from '../storage/api/storage.ts';
+import type { BackupRequest } from './backup/order.ts';
 import type { Capacity } from './capacity/capacity.ts';
 import type {
   RequestCheck,
@@ -395,6 +396,8 @@ export interface Manager extends VmRecoverer {
   readMetadata(service: string, key: string, vms?: readonly string[]): Promise<MetadataReply>;
   /** Applies each change independently of the others. The outcomes are in the order of the requests. */
   setMetadata(changes: readonly MetadataRequest[]): Promise<MetadataOutcome[]>;
+  /** Resolves with the task, on the host that runs the VM. Its result is a `CreatedBackup`. */
+  createBackup(vm: string, request: BackupRequest, user: string | null): Promise<Task>;
   removeVm(nameOrId: string, condition?: VmCondition): Promise<void>;
   /** Serves a disk of a VM from this host. Rejects with `already-running` or `lock-held` if the VM is not powered
    * off. */

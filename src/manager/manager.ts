@@ -16,11 +16,14 @@ import type { Clock } from '../ports/clock.ts';
 import type { GuestConsoles } from '../ports/consoles.ts';
 import type { CephPort } from '../ports/disk-provider.ts';
 import type { Log } from '../ports/log.ts';
+import type { Random } from '../ports/random.ts';
 import type { Runner } from '../runner/api.ts';
 import type { Storage, VmView } from '../storage/api/storage.ts';
 import type { Emit, EventLog } from '../telemetry/event-log.ts';
 import type { Manager, Policies, VmDetail, VmInfo } from './api.ts';
+import { Backups } from './backup/create/backups.ts';
 import { createCapacity } from './capacity/capacity.ts';
+import { createCaptures } from './capture/captures.ts';
 import { createCeph } from './ceph/ceph.ts';
 import type { ExportDisks } from './ceph/image-exports.ts';
 import { createConsoles } from './console/consoles.ts';
@@ -93,6 +96,7 @@ interface ManagerOptions {
   readonly settings: ClusterSettings;
   readonly guestConsoles: GuestConsoles | null;
   readonly clock: Clock;
+  readonly random: Random;
   readonly timings: Timings;
   /** Since when this host listens to the others. */
   readonly upSinceMs: () => number;
@@ -130,6 +134,8 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
     ...{ ...options, self, emit, creation, hosts: status.hosts, storages: options.runner.storages },
     start: (vm) => power.start(vm, undefined),
   });
+  const captures = createCaptures({ ...options, self, views, inUse });
+  const backups = new Backups({ ...options, self, views, captures, tasks, emit });
   servePowerRequests(options);
   const vmHosts = () => status.hosts().flatMap(({ name }) => (options.isWitness(name) ? [] : name));
 
@@ -212,6 +218,7 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
       stats.stop();
       capacity.stop();
       imports.stop();
+      backups.stop();
       ceph.stop();
       tasks.stop();
     },
@@ -244,6 +251,7 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
     moveDisk: createDiskMoving({ ...options, views, tasks, vmHosts }),
     resizeDisk: createDiskResizing({ ...options, views, inUse, tasks }),
     snapshots: createSnapshots({ ...options, views, inUse, tasks }),
+    createBackup: (...request) => backups.create(...request),
     setDiskPolicy: createPolicySetting({ ...options, views, object }),
     ...createVmMetadata(storage, find),
     async setRequired(nameOrId, disk, required, condition) {

@@ -117,6 +117,8 @@ export const eventTypes = {
   'storage.repaired': 'Bad blocks of a replica were rewritten from another replica.',
   'storage.unreadable': 'No replica has a good copy of a block.',
   'storage.voterReplaced': 'A voter of an object was replaced by another host.',
+  'backup.created': 'A backup of a VM is complete.',
+  'backup.failed': 'A backup of a VM has failed or was cancelled. Earlier backups are intact.',
   'snapshot.created': 'A snapshot of a VM was created.',
   'snapshot.failed': 'A snapshot could not be created. What was made of it is removed.',
   'snapshot.reverted': "A VM's disks and hardware were reverted to a snapshot.",

@@ -52,8 +52,14 @@ export interface BackupRepositories {
   /** With `create`, a directory that is empty or missing (but not its parent) becomes a repository, encrypted if the
    * address has a key file. No other call creates anything. */
   open(at: RepositoryAddress, options: { readonly create: boolean }): Promise<RepositoryInfo>;
-  /** The backup is listed only once it is complete and durable. */
-  write(at: RepositoryAddress, source: BackupSource, onProgress: OnProgress): RepositoryJob<Backup>;
+  /** The backup is listed only once it is complete and durable. `confirm` is called when all is read, and prevents that
+   * by rejecting. */
+  write(
+    at: RepositoryAddress,
+    source: BackupSource,
+    onProgress: OnProgress,
+    confirm?: () => Promise<void>,
+  ): RepositoryJob<Backup>;
   list(at: RepositoryAddress): Promise<BackupList>;
   read(at: RepositoryAddress, backup: string): Promise<BackupDetail>;
   /** Reads and checks all their data, and marks what is damaged, so that no later backup reuses it. */

@@ -12,6 +12,7 @@ import type { MachineSettings } from '../model/vm/machine-settings.ts';
 import type { Nic } from '../model/vm/nic.ts';
 import type { PathDisk } from '../model/vm/path-disk.ts';
 import type { BootDevice, CdromName } from '../model/vm/vm.ts';
+import type { CopyBeforeWrite } from './capture/copy-before-write.ts';
 import type { GuestFreezer } from './capture/guest-freeze.ts';
 import type { DiskHotplug } from './disk-hotplug.ts';
 import type { GuestLayers, LayerFormat } from './disk-layers.ts';
@@ -184,6 +185,8 @@ export interface Guest {
   readonly mirror?: DiskMirror;
   /** Absent: it has no port for a guest agent. */
   readonly freezer?: GuestFreezer | undefined;
+  /** Absent: it cannot be backed up or cloned while it runs. */
+  readonly copyBeforeWrite?: CopyBeforeWrite | undefined;
   /** Absent: it can have no snapshots. */
   readonly layers?: GuestLayers | undefined;
   /** Absent: its limits and network cards change only at a start. */

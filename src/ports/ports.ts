@@ -1,6 +1,7 @@
 // All the ports of a host: everything that the pure core needs from outside.
 
 import type { BackupRepositories } from './backup-repositories.ts';
+import type { ScratchFiles } from './capture/scratch-files.ts';
 import type { Clock } from './clock.ts';
 import type { GuestConsoles } from './consoles.ts';
 import type { DevicePort } from './device.ts';
@@ -34,6 +35,8 @@ export interface HostPorts {
   readonly ceph?: CephPort;
   /** Absent if the host cannot use backup repositories. */
   readonly repositories?: BackupRepositories;
+  /** Absent if the host cannot read a VM while it runs. */
+  readonly scratchFiles?: ScratchFiles;
   /** Absent if guests have no consoles. */
   readonly consoles?: GuestConsoles;
   /** Absent: the host keeps its events only in memory, and has them copied nowhere. */

@@ -157,6 +157,16 @@ export interface LaunchRecord {
         readonly isTop: boolean;
       }
     | undefined;
+  /** From the first step of a view until its last: the node that each disk's device has without a filter. */
+  readonly viewRoots?: Readonly<Record<string, string>> | undefined;
+  /** The views since which changes are tracked, oldest first, and the nodes that have a bitmap for each. */
+  readonly keptViews?: readonly {
+    readonly consumer: string;
+    readonly name: string;
+    readonly nodes: readonly string[];
+  }[];
+  /** The guest agent was asked to freeze the file systems, and has not confirmed their thaw. */
+  readonly mayBeFrozen?: boolean;
   /** Where in guest.log this start begins. */
   readonly logOffset: number;
 }

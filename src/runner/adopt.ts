@@ -22,6 +22,7 @@ interface Parts {
   readonly diskMoves: DiskMoves;
   readonly diskResizes: { start(): void };
   readonly snapshots: Pick<Snapshots, 'start' | 'chains'>;
+  readonly views: { adopt(entry: LocalVm): void };
   readonly guestEvents: GuestEvents;
   readonly onPoweredOn: PowerListener;
 }
@@ -58,6 +59,7 @@ export class Adopter {
     if (entry.isLost) return; // its VM was removed
     // The guest's `exited` event says how it exited. Recording that waits for the directory.
     if (guest.state === 'exited') return;
+    this.#parts.views.adopt(entry);
     entry.onLeaseValid = () => this.#queueReopen(entry);
     if (guest.hasSentHeartbeat) entry.heartbeat.expect();
     if (guest.hasAgentStopped) entry.heartbeat.agentStopped();

@@ -1,7 +1,7 @@
 // The runner as the layers above see it. The runner starts and stops the VMs of one host. It knows nothing of HA: HA
 // calls it and subscribes to its events.
 
-import type { SnapshotViewRequest, VmCapture } from '../model/capture/view.ts';
+import type { CaptureSource, SnapshotViewRequest, VmCapture } from '../model/capture/view.ts';
 import type { Epoch, HostId, VmId } from '../model/ids.ts';
 import type { DiskIo } from '../model/operations/disk-io.ts';
 import type { DrainReason } from '../model/operations/drain.ts';
@@ -210,6 +210,8 @@ export interface Runner extends VmRunner, GuestControl {
   };
   readonly diskChanges: DiskChanger;
   readonly snapshots: Snapshotter;
+  /** Of the present state of a VM that runs on this host, or is off. */
+  readonly views: { readonly open: CaptureSource };
   /** The providers of the disks that are in none of the `storages`. */
   readonly providers: { readonly store: DiskProvider; readonly paths: DiskProvider };
   /** Whoever writes to a VM's RBD images goes through this, as its guest does. */

@@ -5,11 +5,13 @@ import type { HostKind } from '../model/host.ts';
 import type { HostId, VmId } from '../model/ids.ts';
 import type { Timings } from '../model/limits.ts';
 import type { Peer } from '../peer/peer.ts';
+import type { ScratchFiles } from '../ports/capture/scratch-files.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { OpenImage } from '../ports/disk-provider.ts';
 import type { GuestDriver } from '../ports/guests.ts';
 import type { Log } from '../ports/log.ts';
 import type { Probe } from '../ports/probe.ts';
+import type { LocalNbd } from '../storage/api/local-nbd.ts';
 import type { StorageMoves } from '../storage/api/moves.ts';
 import type {
   StorageCatalog,
@@ -46,6 +48,8 @@ export interface RunnerContext {
     readonly readOnly: boolean;
     readonly onError: (error: HoldfastError) => void;
   }) => Promise<{ close(): Promise<void> }>;
+  readonly nbd: LocalNbd;
+  readonly scratchFiles: ScratchFiles | undefined;
   /** Connects to the other hosts over the storage network. */
   readonly peer: Peer;
   /** Throws if the cluster's feature level is lower. */

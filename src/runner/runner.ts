@@ -15,11 +15,13 @@
 //   disk-resize/         grows a disk
 //   disk-changes/        adds and removes disks, and renews scratch disks
 //   snapshots/           creates snapshots, reverts to them, and merges their layers
+//   capture/             point-in-time views, for backups and clones
 //   prepare-restart      passes a longer lease to the guards before the daemon is restarted
 
 import { Adopter } from './adopt.ts';
 import type { PowerListener, Runner } from './api.ts';
 import { createOffer } from './capabilities.ts';
+import { Views } from './capture/views.ts';
 import { ImageSnapshots } from './ceph/image-snapshots.ts';
 import { ImageWriters } from './ceph/image-writers.ts';
 import type { RunnerContext } from './context.ts';
@@ -85,7 +87,8 @@ export function createRunner(context: RunnerContext): Runner {
   const starter = new Starter(context, { ...shared, snapshots, admission, standbys });
   const diskMoves = new DiskMoves(context, shared);
   const diskResizes = new DiskResizes(context, vms, writers);
-  const adopter = new Adopter(context, { ...shared, snapshots, diskMoves, diskResizes });
+  const views = new Views(context, { vms, writers, snapshots });
+  const adopter = new Adopter(context, { ...shared, views, snapshots, diskMoves, diskResizes });
   const powerOff = new PowerOff(context, { vms, teardown, recorder });
   const control = createGuestControl(context, { vms, admission, starter, powerOff });
   const outgoing = new OutgoingMigrations(context, vms, fencing);
@@ -131,6 +134,7 @@ export function createRunner(context: RunnerContext): Runner {
     diskMoves,
     diskResizes,
     snapshots,
+    views,
     changeFirmware: (vm, change) => changeFirmware(context, diskSets, vm, change),
     diskChanges: new DiskChanges(context, shared),
     checkIncoming(refusal) {

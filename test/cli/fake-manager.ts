@@ -28,6 +28,7 @@ import type { Warning } from '../../src/model/warnings.ts';
 import type { Log } from '../../src/ports/log.ts';
 import type { DiskBalance } from '../../src/storage/api/storage.ts';
 import { memorySettings } from '../support/memory-settings.ts';
+import { fakeCreateBackup } from './fake-backups.ts';
 import { fakeCapacity } from './fake-capacity.ts';
 import { loneHistory } from './fake-history.ts';
 import { fakeMaintenance, fakeShutdown } from './fake-maintenance.ts';
@@ -350,6 +351,7 @@ export class FakeManager implements Manager {
     return this.tasks.get(this.tasks.start(about, async () => added).id);
   }
 
+  readonly createBackup = fakeCreateBackup(this, (...call) => this.#act(...call));
   readonly snapshots = fakeSnapshots(this, (...call) => this.#act(...call));
 
   async removeDisk(

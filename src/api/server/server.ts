@@ -8,6 +8,7 @@ import type { Manager } from '../../manager/api.ts';
 import type { Log } from '../../ports/log.ts';
 import { addRemoteAccess, type RemoteOptions } from './access/remote-access.ts';
 import { type App, createApp } from './app.ts';
+import { addBackupCreateRoute } from './backup/create-route.ts';
 import { addClusterRoutes, addHostRoutes, type HostCommands } from './cluster-routes.ts';
 import { addConsoleRoutes } from './console-routes.ts';
 import { addDiskRoutes } from './disk-routes.ts';
@@ -101,6 +102,7 @@ export function addRoutes(
   addPlanRoutes(app, manager);
   addConversionRoute(app);
   addRecoverRoutes(app, manager);
+  addBackupCreateRoute(app, manager);
   addMigrationRoutes(app, manager);
   addTaskRoutes(app, manager);
   const imports = addImportRoutes(app, manager);

@@ -4,6 +4,12 @@ import type { ConsistencyReport } from '../../model/capture/view.ts';
 import type { VmId } from '../../model/ids.ts';
 import type { StartedTask } from '../tasks/registry.ts';
 
+export interface BackupRequest {
+  /** A directory that is new or empty becomes a repository. */
+  readonly repository: string;
+  readonly keyFile?: string;
+}
+
 export type BackupOrder = {
   readonly vm: VmId;
   /** The repository's path. It must exist, and have this id. */

@@ -8,7 +8,12 @@ import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import { deviceDisks } from '../../model/snapshots/chain.ts';
 import { isPathDisk } from '../../model/vm/vm.ts';
 import type { Log } from '../../ports/log.ts';
-import type { StorageLocks, StorageMetadata, VmView } from '../../storage/api/storage.ts';
+import type {
+  StorageCatalog,
+  StorageLocks,
+  StorageMetadata,
+  VmView,
+} from '../../storage/api/storage.ts';
 import type { ExportDisks, ExportedDisks } from '../ceph/image-exports.ts';
 
 /** The metadata service that names the host which exports a disk. */
@@ -73,6 +78,17 @@ export async function recordExport(
   entry: { epoch: Epoch; host: HostId; disk: string; socket: string },
 ): Promise<void> {
   await storage.setMetadata(vm, serveService, key, entry, { heldAtEpoch: entry.epoch });
+}
+
+/** The same for a backup or a clone, which holds the lock on this host. `purpose` completes "it is being ...". */
+export async function noteReader(
+  storage: StorageMetadata & Pick<StorageCatalog, 'vm'>,
+  vm: VmId,
+  purpose: string,
+): Promise<void> {
+  const { epoch, use } = storage.vm(vm)?.lock ?? {};
+  if (epoch === undefined || use !== 'serve') return;
+  await storage.setMetadata(vm, serveService, key, { epoch, purpose }, { heldAtEpoch: epoch });
 }
 
 export function createDiskServices(options: {
@@ -210,8 +226,11 @@ export function createDiskServices(options: {
     servedBy(view) {
       if (view.lock.holder === null) return null;
       const value = storage.getMetadata(serveService, key, [view.vm]).values[0]?.value;
-      const known = value as { epoch: Epoch; disk: string; socket: string } | undefined;
+      const known = value as
+        | { epoch: Epoch; disk: string; socket: string; purpose?: string }
+        | undefined;
       if (known === undefined || known.epoch !== view.lock.epoch) return null;
+      if (known.purpose !== undefined) return `it is being ${known.purpose} on ${view.lock.holder}`;
       return `its ${known.disk} is served by \`holdfast disk serve\` on ${view.lock.holder} at ${known.socket}`;
     },
     async stop() {

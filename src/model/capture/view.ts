@@ -59,5 +59,4 @@ export interface VmCapture extends ConsistencyReport {
   close(keepAs?: string): Promise<void>;
 }
 
-/** A view that can be read without a guest, such as that of a snapshot. */
 export type CaptureSource = (vm: VmId, request: CaptureRequest) => Promise<VmCapture>;

@@ -37,5 +37,7 @@ export type Progress = Parameters<OnProgress>[0];
 /** Progress is also the sign of life. */
 export type Reply =
   | { readonly progress: Progress }
+  /** The worker waits for `confirmed` or `cancel`. */
+  | { readonly wantsConfirmation: true }
   | { readonly value: unknown }
   | { readonly code: ErrorCode; readonly message: string; readonly todo: string };

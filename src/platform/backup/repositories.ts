@@ -4,7 +4,7 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import type { RepositoryAddress } from '../../model/backup/backup.ts';
-import { HoldfastError } from '../../model/errors.ts';
+import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type {
   BackupRepositories,
   OnProgress,
@@ -39,6 +39,7 @@ class Workers {
     at: RepositoryAddress,
     args: Calls[Name]['args'],
     onProgress?: OnProgress,
+    confirm = async (): Promise<void> => {},
   ): RepositoryJob<Calls[Name]['result']> {
     const { shortStallMs, longStallMs, cancelMs } = this.#times;
     const stallMs = onProgress === undefined ? shortStallMs : longStallMs;
@@ -46,6 +47,7 @@ class Workers {
     const done = new Promise<Calls[Name]['result']>((resolve, reject) => {
       const child = this.#take();
       let cancelTimer: NodeJS.Timeout | undefined;
+      let refusal: HoldfastError | undefined;
       const end = (): void => {
         clearTimeout(stallTimer);
         clearTimeout(cancelTimer);
@@ -55,7 +57,7 @@ class Workers {
       const kill = (error: HoldfastError): void => {
         end();
         child.kill('SIGKILL');
-        reject(error);
+        reject(refusal ?? error);
       };
       const stallTimer = setTimeout(() => {
         const text = `The work on the repository ${at.path} has made no progress for ${stallMs / 1000} s`;
@@ -67,9 +69,15 @@ class Workers {
         );
       const onClose = (code: number | null, signal: string | null): void =>
         onError({ message: `has exited (${signal ?? code})` });
+      const onConfirmed = (): void => void (child.connected && child.send('confirmed'));
+      const onRefused = (error: unknown): void => {
+        refusal = asHoldfastError(error);
+        cancel();
+      };
       const onReply = (reply: Reply): void => {
         stallTimer.refresh();
         if ('progress' in reply) return onProgress?.(reply.progress);
+        if ('wantsConfirmation' in reply) return void confirm().then(onConfirmed, onRefused);
         if ('code' in reply) return kill(new HoldfastError(reply.code, reply.message, reply));
         end();
         this.#keep(child);
@@ -125,7 +133,7 @@ export function createBackupRepositories(
   const workers = new Workers({ ...defaultTimes, ...times });
   return {
     open: (at, options) => workers.run('open', at, options).done,
-    write: (at, source, onProgress) => workers.run('write', at, source, onProgress),
+    write: (at, ...rest) => workers.run('write', at, ...rest),
     list: (at) => workers.run('list', at, null).done,
     read: (at, backup) => workers.run('read', at, backup).done,
     verify: (at, backups, onProgress) => workers.run('verify', at, backups, onProgress),

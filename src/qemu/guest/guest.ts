@@ -24,6 +24,7 @@ import type {
 } from '../../ports/migration.ts';
 import { GuestAgent } from '../agent/guest-agent.ts';
 import { HeartbeatReader } from '../agent/heartbeat.ts';
+import { LiveFilters } from '../capture/live-filters.ts';
 import type { CheckpointReader } from '../checkpoint/checkpoint-object.ts';
 import { LiveDisks } from '../devices/live/live-disks.ts';
 import { LiveDevices } from '../devices/live-devices.ts';
@@ -96,6 +97,7 @@ export class QemuGuest implements Guest {
   readonly mirror: BlockMirror;
   readonly hotplug: LiveDisks;
   readonly layers: LiveLayers | undefined;
+  readonly copyBeforeWrite: LiveFilters | undefined;
   readonly #firstEpoch: Epoch;
   readonly #context: GuestContext;
   readonly #launch: LaunchFile;
@@ -147,7 +149,8 @@ export class QemuGuest implements Guest {
     });
     this.diskSizes = createDiskSizes(() => this.#requireQmp(), clock);
     this.hotplug = this.#createHotplug(context);
-    this.layers = context.machine.layerFormat && this.#createLayers(context);
+    this.layers = context.machine.layerFormat && new LiveLayers(this.#blockAccess());
+    this.copyBeforeWrite = this.layers && new LiveFilters(this.#blockAccess());
     this.#up.promise.catch(() => {});
   }
 
@@ -587,14 +590,15 @@ export class QemuGuest implements Guest {
     });
   }
 
-  #createLayers({ clock }: GuestContext): LiveLayers {
-    return new LiveLayers({
-      ...{ vm: this.name, clock },
+  #blockAccess() {
+    return {
+      ...{ vm: this.name, clock: this.#context.clock },
       qmp: () => this.#requireQmp(),
       isMigrating: () => this.#migration.isActive,
       record: () => this.#launch.record,
-      save: (change) => (this.#isReleased ? Promise.resolve() : this.#saveOrThrow(change)),
-    });
+      save: (change: LaunchChange) =>
+        this.#isReleased ? Promise.resolve() : this.#saveOrThrow(change),
+    };
   }
 
   #createDevices({ host, files, guardPath, clock, log, machine }: GuestContext): LiveDevices {

@@ -182,6 +182,11 @@ export class Snapshots implements Snapshotter {
     return this.#readers.has(vm);
   }
 
+  /** For other work that needs the VM as a snapshot does. `busy` tells why nothing else can be done meanwhile. */
+  hold(vm: VmId, busy: string, work: (held: SnapshotVm) => Promise<void>): Promise<void> {
+    return this.#holds.foreground(vm, unreported, work, busy);
+  }
+
   yield(vm: VmId): Promise<void> {
     return this.#holds.yield(vm);
   }

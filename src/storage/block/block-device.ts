@@ -8,7 +8,25 @@ export interface ZeroOptions {
   readonly fua: boolean;
 }
 
+export interface Extent {
+  readonly length: number;
+  readonly isZero: boolean;
+  /** Only in a dirty bitmap. */
+  readonly isDirty?: boolean;
+}
+
 export interface BlockDevice {
+  /** A dirty bitmap, and the name of its metadata context. The extents cover a beginning of the range. */
+  readonly dirtyBitmap?: {
+    readonly context: string;
+    extents(offset: number, length: number): readonly Extent[];
+  };
+  /** Calls back with one extent at the start of the range. Absent: the server reads the data to find its zeros. */
+  allocation?(
+    offset: number,
+    length: number,
+    done: (error: HoldfastError | null, extents: readonly Extent[]) => void,
+  ): void;
   readonly sizeBytes: number;
   /** Whether space can be deallocated; false for a thick-provisioned disk. */
   readonly canUnmap: boolean;

@@ -131,6 +131,7 @@ export const declaredRoles: Readonly<Record<Requirement, readonly string[]>> = {
     'DELETE /v1/users/:user',
     'PUT /v1/users/:user/password',
     'PUT /v1/users/:user/role',
+    'POST /v1/vms/:vm/backups',
     'POST /v1/vms/:vm/disks/:disk/serve',
     'DELETE /v1/vms/:vm/disks/:disk/serve',
     'POST /v1/vms/:vm/recover',

@@ -13,6 +13,7 @@ const cleanUpMs = 5000;
 const niceness = 5;
 
 let running: AbortController | null = null;
+let onConfirmed = (): void => {};
 
 function send(reply: Reply): void {
   if (process.connected) process.send?.(reply);
@@ -26,6 +27,13 @@ function newJob(signal: AbortSignal): Job {
     progress(doneBytes, totalBytes) {
       progress = { doneBytes, totalBytes };
     },
+    confirm: () =>
+      new Promise((resolve, reject) => {
+        signal.throwIfAborted();
+        signal.addEventListener('abort', () => reject(signal.reason as Error));
+        onConfirmed = resolve;
+        send({ wantsConfirmation: true });
+      }),
     async step() {
       if (performance.now() - reportedAtMs >= reportEveryMs) {
         reportedAtMs = performance.now();
@@ -54,9 +62,11 @@ async function answer(request: Request): Promise<void> {
   if (!process.connected) die();
 }
 
-process.on('message', (message: Request | 'cancel') =>
-  message === 'cancel' ? cancel() : void answer(message),
-);
+process.on('message', (message: Request | 'cancel' | 'confirmed') => {
+  if (message === 'cancel') cancel();
+  else if (message === 'confirmed') onConfirmed();
+  else void answer(message);
+});
 process.on('disconnect', () => {
   cancel();
   setTimeout(die, running === null ? 0 : cleanUpMs);

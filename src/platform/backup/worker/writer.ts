@@ -52,6 +52,7 @@ export async function writeBackup(
   try {
     const manifest = await writeFiles(repository, source, packs, touching(incoming, job));
     syncDirectory(incoming);
+    await job.confirm();
     await job.step();
     mayBePublished = true;
     const published = repository.path('backups', id);

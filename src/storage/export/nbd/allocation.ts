@@ -4,15 +4,10 @@
 
 import type { HoldfastError } from '../../../model/errors.ts';
 import { releaseBuffer } from '../../../ports/buffers.ts';
-import type { BlockDevice } from '../../block/block-device.ts';
+import type { BlockDevice, Extent } from '../../block/block-device.ts';
 import { HoleSkipper } from '../../block/hole-skipper.ts';
 import { grainBytes, zeroRuns } from '../../block/zero-runs.ts';
 import { commandFlag } from './wire.ts';
-
-export interface Extent {
-  readonly length: number;
-  readonly isZero: boolean;
-}
 
 /** The most bytes that are read for one request. The client continues where the answer ends. */
 export const statusScanBytes = 8 * 1024 * 1024;
@@ -27,6 +22,7 @@ export function readExtents(
   request: { readonly offset: number; readonly length: number; readonly flags: number },
   done: (error: HoldfastError | null, extents: readonly Extent[]) => void,
 ): void {
+  if (device.allocation) return device.allocation(request.offset, request.length, done);
   const end = request.offset + request.length;
   const wantsOne = (request.flags & commandFlag.reqOne) !== 0;
   const holes = new HoleSkipper((offset, length, found) =>

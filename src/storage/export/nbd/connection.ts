@@ -11,8 +11,8 @@ import type { IoCounters } from '../../../model/operations/disk-io.ts';
 import { releaseBuffer } from '../../../ports/buffers.ts';
 import type { Log } from '../../../ports/log.ts';
 import type { Stream } from '../../../ports/streams.ts';
-import type { BlockDevice } from '../../block/block-device.ts';
-import { type Extent, readExtents, statusScanBytes } from './allocation.ts';
+import type { BlockDevice, Extent } from '../../block/block-device.ts';
+import { readExtents, statusScanBytes } from './allocation.ts';
 import { NbdProtocol, type NbdRequest } from './protocol.ts';
 import { Replies } from './replies.ts';
 import { command, commandFlag, type NbdExport, nbdError } from './wire.ts';
@@ -269,6 +269,7 @@ export class Connection {
         return;
       }
       case command.blockStatus:
+        if (this.#protocol.wantsChanges) return this.#answerChanges(request);
         readExtents(this.#device, request, (error, extents) =>
           this.#finish(request, error, null, extents),
         );
@@ -276,6 +277,12 @@ export class Connection {
       default:
         this.#device.flush(finish);
     }
+  }
+
+  #answerChanges(request: NbdRequest): void {
+    const extents = this.#device.dirtyBitmap?.extents(request.offset, request.length) ?? [];
+    const wantsOne = (request.flags & commandFlag.reqOne) !== 0;
+    this.#finish(request, null, null, wantsOne ? extents.slice(0, 1) : extents);
   }
 
   #count(request: NbdRequest): void {

@@ -20,6 +20,8 @@ export interface Agreement {
   structured: boolean;
   /** The export name that was given when metadata contexts were chosen; null if none were. */
   allocationOf: string | null;
+  /** The chosen context is the dirty bitmap. */
+  wantsChanges?: boolean;
   /** The client does not want the 124 zeroes after NBD_OPT_EXPORT_NAME. */
   noZeroes: boolean;
 }
@@ -155,8 +157,10 @@ function answerMetaContext(
   const isSet = code === option.setMetaContext;
   const isMeant = (query: string) => query === baseAllocation.name || (!isSet && query === 'base:');
   const parts: Uint8Array[] = [];
-  if (queries.some(isMeant) || (!isSet && queries.length === 0)) {
-    const context = textEncoder.encode(baseAllocation.name);
+  const changes = queries.find((query) => query === disk.changesContext);
+  if (isSet) agreement.wantsChanges = changes !== undefined;
+  if (changes !== undefined || queries.some(isMeant) || (!isSet && queries.length === 0)) {
+    const context = textEncoder.encode(changes ?? baseAllocation.name);
     const id = isSet ? baseAllocation.id : 0; // of a list it means nothing
     const chosen = new Bytes(4 + context.length).u32(id).raw(context).bytes;
     parts.push(reply(code, optionReply.metaContext, chosen));

@@ -113,6 +113,11 @@ export class NbdProtocol {
     return this.#hasEntered;
   }
 
+  /** Block status is that of the dirty bitmap. */
+  get wantsChanges(): boolean {
+    return this.#agreement.wantsChanges === true;
+  }
+
   /** Number of bytes that were pushed and not parsed yet. */
   get backlogBytes(): number {
     return this.#intake.available;

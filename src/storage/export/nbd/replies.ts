@@ -3,8 +3,8 @@
 // read is passed on uncopied between the headers. (NBD protocol document, doc/proto.md, "Simple reply message",
 // "Structured reply chunk message".)
 
+import type { Extent } from '../../block/block-device.ts';
 import { grainBytes, zeroRuns } from '../../block/zero-runs.ts';
-import type { Extent } from './allocation.ts';
 import type { NbdRequest } from './protocol.ts';
 import {
   baseAllocation,
@@ -12,6 +12,7 @@ import {
   chunkType,
   command,
   commandFlag,
+  dirtyFlag,
   lengths,
   magic,
 } from './wire.ts';
@@ -64,10 +65,11 @@ export class Replies {
     this.#chunk(request, chunkType.blockStatus, chunkFlagDone, 4 + 8 * extents.length);
     this.#reserve(4);
     this.#u32(baseAllocation.id);
-    for (const { length, isZero } of extents) {
+    for (const { length, isZero, isDirty } of extents) {
       this.#reserve(8);
       this.#u32(length);
-      this.#u32(isZero ? baseAllocation.hole | baseAllocation.zero : 0);
+      if (isDirty === true) this.#u32(dirtyFlag);
+      else this.#u32(isZero ? baseAllocation.hole | baseAllocation.zero : 0);
     }
   }
 

@@ -59,6 +59,7 @@ export async function serveNbd(options: NbdServerOptions): Promise<NbdServer> {
     },
     readOnly: options.readOnly ?? false,
     canUnmap: device.canUnmap,
+    changesContext: device.dirtyBitmap?.context,
   };
   const connections = new Set<Connection>();
   const io = { reads: 0, readBytes: 0, writes: 0, writtenBytes: 0 };

@@ -80,13 +80,16 @@ export const chunkType = {
   error: 0x8001,
 } as const;
 
-/** The only metadata context here, and what its blocks may be. */
+/** The metadata context of every export, and what its blocks may be. A connection has one context, with this id. */
 export const baseAllocation = {
   name: 'base:allocation',
   id: 1,
   hole: 1 << 0,
   zero: 1 << 1,
 } as const;
+
+/** The flag of a changed block in a dirty bitmap's context. */
+export const dirtyFlag = 1;
 
 export const chunkFlagDone = 1;
 
@@ -124,4 +127,6 @@ export interface NbdExport {
   readonly readOnly: boolean;
   /** Whether the disk can give space back. */
   readonly canUnmap: boolean;
+  /** The metadata context of its dirty bitmap. */
+  readonly changesContext?: string | undefined;
 }

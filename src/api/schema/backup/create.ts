@@ -1,0 +1,23 @@
+// Schemas of the request to back up a VM, and of its task's result.
+
+import type { Static } from 'typebox';
+import { closed, type DeepReadonly, integer, text, textOrNull } from '../common.ts';
+import { BackupSchema, repositoryKeys } from './backups.ts';
+
+export const BackupRequestSchema = closed(repositoryKeys);
+
+const { id, vm, vmName, consistency, incremental, readBytes, storedBytes } =
+  BackupSchema.properties;
+
+export const CreatedBackupSchema = closed({
+  ...{ id, vm, vmName },
+  directory: text('The directory of the repository.'),
+  consistency,
+  consistencyNote: textOrNull('Why it is only crash-consistent.'),
+  incremental,
+  sizeBytes: integer('The size of all disks.'),
+  ...{ readBytes, storedBytes },
+});
+
+export type BackupRequestBody = DeepReadonly<Static<typeof BackupRequestSchema>>;
+export type CreatedBackupReply = DeepReadonly<Static<typeof CreatedBackupSchema>>;

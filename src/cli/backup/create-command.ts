@@ -1,0 +1,55 @@
+// `holdfast backup create`.
+
+import type { Command } from '@commander-js/extra-typings';
+import { createBackup } from '../../api/client/backup/create.ts';
+import { ApiError } from '../../api/client/client.ts';
+import type { CreatedBackupReply } from '../../api/schema/backup/create.ts';
+import { roundSize } from '../../model/quantities.ts';
+import type { OpenSession } from '../shell/command.ts';
+import { examples, note } from '../shell/help.ts';
+import { inline } from '../shell/terminal.ts';
+import { waitForTask } from '../tasks/wait-for-task.ts';
+import { keyFileOption, repositoryOf } from './repository-options.ts';
+
+export function addCreateCommand(group: Command, open: OpenSession): void {
+  group
+    .command('create')
+    .description('Back up a VM, also while it runs')
+    .argument('<vm>', 'name or id of the VM')
+    .requiredOption('--to <dir>', 'the repository: a directory that all hosts have mounted')
+    .addOption(keyFileOption())
+    .addHelpText(
+      'after',
+      note(
+        'A directory that is new or empty becomes a repository, encrypted if --key-file is given. Each backup is complete by itself, and stores only data that the repository does not have.',
+      ),
+    )
+    .addHelpText(
+      'after',
+      examples(
+        'holdfast backup create web --to /mnt/backup',
+        'holdfast backup create db --to /mnt/vault --key-file /etc/holdfast/backup.key',
+      ),
+    )
+    .action(async (vm, { to, keyFile }, command) => {
+      const session = open(command);
+      const at = repositoryOf(to, keyFile, await session.isRemote());
+      const client = await session.client();
+      const begun = await createBackup(client, vm, at);
+      const { error, result } = await waitForTask(session, client, begun);
+      if (error !== null) throw new ApiError(error);
+      session.print(result as CreatedBackupReply, createdText);
+    });
+}
+
+function createdText(made: CreatedBackupReply): string {
+  const { id, vmName, directory, consistency, consistencyNote } = made;
+  const read = `${roundSize(made.readBytes)} of ${roundSize(made.sizeBytes)}`;
+  const lines = [
+    `Created backup ${id} of VM ${vmName} in ${directory}.`,
+    `Read ${read}${made.incremental ? ' (only changes)' : ''}, and stored ${roundSize(made.storedBytes)}.`,
+    ...(consistency === 'filesystem' ? ['The guest agent had frozen the file systems.'] : []),
+    ...(consistency === 'crash' ? [`It is crash-consistent: ${consistencyNote}.`] : []),
+  ];
+  return lines.map((line) => `${inline(line)}\n`).join('');
+}

@@ -1,0 +1,134 @@
+// One backup, on the host that can read its VM: open a point-in-time view, and have the repository's worker read it.
+
+import { type Backup, newBackupId } from '../../../model/backup/backup.ts';
+import type { CapturedDisk, VmCapture } from '../../../model/capture/view.ts';
+import { asHoldfastError, HoldfastError, isError } from '../../../model/errors.ts';
+import type { HostId } from '../../../model/ids.ts';
+import { roundSize } from '../../../model/quantities.ts';
+import type {
+  BackupRepositories,
+  OnProgress,
+  RepositoryJob,
+  SourceDisk,
+} from '../../../ports/backup-repositories.ts';
+import { type Clock, pause } from '../../../ports/clock.ts';
+import type { Random } from '../../../ports/random.ts';
+import type { Captures } from '../../capture/api.ts';
+import type { TaskControl } from '../../tasks/registry.ts';
+import type { VmViews } from '../../vm/views.ts';
+import type { BackupOrder, CreatedBackup } from '../order.ts';
+
+const retryMs = 500;
+/** For other work on the VM's disks to end. Nobody is there to repeat a scheduled backup. */
+const maxWaitMs = { requested: 10 * 60_000, scheduled: 60 * 60_000 };
+
+export interface BackupParts {
+  readonly self: HostId;
+  readonly cluster: string;
+  readonly clock: Clock;
+  readonly random: Pick<Random, 'id'>;
+  readonly views: Pick<VmViews, 'find'>;
+  readonly captures: Captures;
+  readonly repositories?: BackupRepositories | undefined;
+}
+
+export function requireRepositories({ self, repositories }: BackupParts): BackupRepositories {
+  if (repositories !== undefined) return repositories;
+  throw new HoldfastError('bad-request', `${self} cannot use backup repositories`, { todo: '' });
+}
+
+export class BackupJob {
+  readonly #parts: BackupParts;
+  readonly #order: BackupOrder;
+  #reason: HoldfastError | null = null;
+  #writing: RepositoryJob<Backup> | null = null;
+
+  constructor(parts: BackupParts, order: BackupOrder) {
+    this.#parts = parts;
+    this.#order = order;
+  }
+
+  abort(reason: HoldfastError): void {
+    this.#reason ??= reason;
+    this.#writing?.cancel();
+  }
+
+  async run(task: TaskControl): Promise<CreatedBackup> {
+    const { vm, directory } = this.#order;
+    await this.#checkRepository();
+    const capture = await this.#open(task);
+    const backup = await this.#write(capture, task).catch(async (error: unknown) => {
+      await capture.close();
+      throw this.#reason ?? error;
+    });
+    await capture.close(backup.id);
+    const { id, vmName, incremental, readBytes, storedBytes, consistency } = backup;
+    const sizeBytes = backup.disks.reduce((sum, disk) => sum + disk.sizeBytes, 0);
+    return {
+      ...{ id, vm, vmName, directory, consistency, consistencyNote: capture.consistencyNote },
+      ...{ incremental, sizeBytes, readBytes, storedBytes },
+    };
+  }
+
+  get #address() {
+    const { directory: path, repositoryId: id, keyFile } = this.#order;
+    return { path, id, ...(keyFile === null ? {} : { keyFile }) };
+  }
+
+  /** Before the guest is frozen. */
+  async #checkRepository(): Promise<void> {
+    try {
+      await requireRepositories(this.#parts).open(this.#address, { create: false });
+    } catch (cause) {
+      const { self } = this.#parts;
+      const { code, message, todo } = asHoldfastError(cause);
+      const mount = `The host that runs the VM writes the backup. Check that ${self} has mounted the share.`;
+      const hint = code === 'repository-unusable' ? mount : todo;
+      throw new HoldfastError(code, `On ${self}: ${message}`, { todo: hint, cause });
+    }
+  }
+
+  async #open(task: TaskControl): Promise<VmCapture> {
+    const { self, clock, views, captures } = this.#parts;
+    const { vm, repositoryId: trackFor, schedule } = this.#order;
+    const giveUpAtMs = clock.now() + maxWaitMs[schedule === null ? 'requested' : 'scheduled'];
+    for (; ; await pause(clock, retryMs)) {
+      if (this.#reason !== null) throw this.#reason;
+      try {
+        return await captures.open(views.find(vm), { purpose: 'backed up', trackFor });
+      } catch (error) {
+        const isBusy = isError(error, 'conflict') || isError(error, 'lock-held');
+        if (!isBusy || clock.now() > giveUpAtMs) throw error;
+        if (captures.hostOf(views.find(vm)) !== self) throw error;
+        task.progress(`Waiting: ${asHoldfastError(error).message}`);
+      }
+    }
+  }
+
+  async #write(capture: VmCapture, task: TaskControl): Promise<Backup> {
+    const { cluster, random } = this.#parts;
+    const { vm, spec: definition, takenAt: createdAt, consistency } = capture;
+    if (this.#reason !== null) throw this.#reason;
+    const header = {
+      ...{ id: newBackupId(createdAt, random.id()), vm, vmName: definition.name, cluster },
+      ...{ createdAt, consistency, schedule: this.#order.schedule },
+    };
+    const source = { header, definition, disks: capture.disks.map(sourceOf) };
+    const onProgress: OnProgress = ({ doneBytes, totalBytes }) => {
+      if (totalBytes === 0) return;
+      const text = `Backing up: ${roundSize(doneBytes)} of ${roundSize(totalBytes)}`;
+      task.progress(text, (100 * doneBytes) / totalBytes);
+    };
+    const repositories = requireRepositories(this.#parts);
+    this.#writing = repositories.write(this.#address, source, onProgress, () => capture.verify());
+    void capture.broken.then((reason) => this.abort(reason));
+    return this.#writing.done;
+  }
+}
+
+function sourceOf({ name, sizeBytes, socket, exportName, changes }: CapturedDisk): SourceDisk {
+  const disk = { name, sizeBytes, socketPath: socket, exportName };
+  if (changes === null) return disk;
+  const bitmap = changes.context.replace('qemu:dirty-bitmap:', '');
+  return { ...disk, changes: { bitmap, parent: changes.since } };
+}

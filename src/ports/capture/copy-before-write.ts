@@ -1,0 +1,30 @@
+// The hypervisor's part of a view of a running guest. See docs/internals/protocols/capture.md.
+
+import type { ServedObject } from '../disk-layers.ts';
+
+/** Old data is copied, and changes are tracked, in aligned pieces of this size. */
+export const clusterBytes = 64 * 1024;
+
+/** The guest's process is only ever an NBD client here, and carries on whatever its servers do. */
+export interface CopyBeforeWrite {
+  /** From `prepare` until `remove` has resolved, also if an earlier daemon began it. */
+  readonly isUnsettled: boolean;
+  /** Connects to a target for each of these disks. `remove` must follow, also if this rejects. */
+  prepare(targets: Readonly<Record<string, ServedObject>>): Promise<void>;
+  /** While the guest is held. From now on each cluster is written to its disk's target before the guest first changes it.
+   * After one failure nothing more is copied, and nobody is told. */
+  insert(): Promise<void>;
+  /** Writes zeros to an export of the disk's size, wherever the disk has changed: since `insert`, or since the view that was
+   * kept for `consumer`. Rejects with `guest-failed` if that is not known. */
+  sendChanges(
+    disk: string,
+    consumer: string | null,
+    to: ServedObject & { readonly sizeBytes: number },
+  ): Promise<void>;
+  /** The name of the view that was last kept for the consumer. */
+  keptFor(consumer: string): string | null;
+  /** Keeps tracking the changes since `insert`, for as long as the guest's process lives. */
+  keep(consumer: string, name: string): Promise<void>;
+  /** While the guest is held. May be repeated. */
+  remove(): Promise<void>;
+}

@@ -1,0 +1,105 @@
+// Keeps the disks of a running guest as they were at one instant, and finds out what has changed on them.
+
+import type { ConsistencyReport } from '../../model/capture/view.ts';
+import { HoldfastError, isError } from '../../model/errors.ts';
+import type { CopyBeforeWrite } from '../../ports/capture/copy-before-write.ts';
+import type { ServedObject } from '../../ports/disk-layers.ts';
+import type { Guest } from '../../ports/guests.ts';
+import type { DiskReader } from '../../storage/api/local-nbd.ts';
+import { ClusterSet } from './cluster-set.ts';
+import { whileFrozen } from './freeze.ts';
+import { PreservedDisk, sink } from './preserved-disk.ts';
+import type { ViewScope } from './readers.ts';
+
+/** Runs the work while the guest's processors are stopped and its disks are flushed. */
+export type WhileHeld = (work: () => Promise<void>) => Promise<void>;
+
+export class GuestInstant {
+  readonly #scope: ViewScope;
+  readonly #guest: Guest;
+  readonly #filter: CopyBeforeWrite;
+  readonly #disks = new Map<string, PreservedDisk>();
+
+  constructor(scope: ViewScope, guest: Guest, filter: CopyBeforeWrite) {
+    this.#scope = scope;
+    this.#guest = guest;
+    this.#filter = filter;
+  }
+
+  /** `disks` are those that the guest can write. `atInstant` runs while it is held. */
+  async take(
+    disks: readonly string[],
+    whileHeld: WhileHeld,
+    atInstant: () => Promise<void>,
+  ): Promise<ConsistencyReport> {
+    const targets: Record<string, ServedObject> = {};
+    for (const disk of disks) targets[disk] = await this.#serveTarget(disk);
+    await this.#filter.prepare(targets);
+    const instant = async () => void (await Promise.all([this.#filter.insert(), atInstant()]));
+    const { value: _, ...report } = await whileFrozen(this.#guest, () => whileHeld(instant));
+    return report;
+  }
+
+  readerOf(disk: string, live: DiskReader): DiskReader {
+    return this.#disks.get(disk)?.over(live) ?? live;
+  }
+
+  /** The changes since the view that was kept for the consumer, and some after the instant; null if they are unknown. */
+  async changesOf(disk: string, consumer: string) {
+    const since = this.#filter.keptFor(consumer);
+    if (since === null || !this.#disks.has(disk)) return null;
+    try {
+      return { since, clusters: await this.#changes(disk, consumer) };
+    } catch (error) {
+      if (isError(error, 'guest-failed')) return null; // the disk has moved, or has a new layer
+      throw error;
+    }
+  }
+
+  /** The guest's process stops copying after a failure, and does not say so. */
+  async assertPreserved(): Promise<void> {
+    for (const [disk, { copied }] of this.#disks) {
+      if (copied.includes(await this.#changes(disk, null))) continue;
+      const text = `the guest has overwritten data on ${disk} that could not be preserved`;
+      throw new HoldfastError('disk-error', text, { todo: 'Try again.' });
+    }
+  }
+
+  keep(consumer: string, name: string): Promise<void> {
+    return this.#filter.keep(consumer, name);
+  }
+
+  async #serveTarget(disk: string): Promise<ServedObject> {
+    const scope = this.#scope;
+    const { self, clock, nbd, scratchFiles } = scope.context;
+    const sizeBytes = await this.#guest.diskSizes?.sizeOf(disk);
+    if (sizeBytes === undefined || scratchFiles === undefined) {
+      throw new HoldfastError('bad-request', `${self} cannot read a VM while it runs`);
+    }
+    const onFailure = ({ code, message }: HoldfastError): void => {
+      const text = `the scratch area of ${self} cannot keep what the guest overwrites: ${message}`;
+      const todo = `Free some space on ${self}, or try again when the guest writes less.`;
+      scope.fail(new HoldfastError(code, text, { todo }));
+    };
+    const file = scope.own(await scratchFiles.create());
+    const preserved = new PreservedDisk({ sizeBytes, file, clock, onFailure });
+    this.#disks.set(disk, preserved);
+    const [name, socket] = [`${disk}-old`, scope.newSocket()];
+    scope.own(await nbd.serve({ socket, exportName: name }, preserved.target));
+    return { name, socket };
+  }
+
+  async #changes(disk: string, consumer: string | null): Promise<ClusterSet> {
+    const { sizeBytes } = (this.#disks.get(disk) as PreservedDisk).target;
+    const clusters = new ClusterSet(sizeBytes);
+    const [name, socket] = [`${disk}-changes`, this.#scope.newSocket()];
+    const device = sink(sizeBytes, async (offset, length) => clusters.add(offset, length));
+    const server = await this.#scope.context.nbd.serve({ socket, exportName: name }, device);
+    try {
+      await this.#filter.sendChanges(disk, consumer, { name, socket, sizeBytes });
+      return clusters;
+    } finally {
+      await server.close();
+    }
+  }
+}

@@ -1,0 +1,187 @@
+// One view, from the opening of its disks until its exports are closed. See docs/internals/protocols/capture.md.
+
+import type {
+  CapturedDisk,
+  CaptureRequest,
+  ConsistencyReport,
+  VmCapture,
+} from '../../model/capture/view.ts';
+import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
+import { chainOf, withoutSnapshots } from '../../model/snapshots/chain.ts';
+import { isFirmwareState } from '../../model/vm/firmware.ts';
+import {
+  type DiskSpec,
+  hardDisks,
+  isRbdDisk,
+  isScratch,
+  objectDisks,
+  type VmSpec,
+} from '../../model/vm/vm.ts';
+import type { ServedObject } from '../../ports/disk-layers.ts';
+import type { DiskReader } from '../../storage/api/local-nbd.ts';
+import type { RunnerContext } from '../context.ts';
+import type { SnapshotVm } from '../snapshots/participant.ts';
+import { GuestInstant, type WhileHeld } from './guest-instant.ts';
+import { inMemory, openChain, openImage, type ViewScope } from './readers.ts';
+
+const changesContext = 'qemu:dirty-bitmap:changes';
+
+export class OpenView implements ViewScope {
+  readonly context: RunnerContext;
+  readonly held: SnapshotVm;
+  readonly broken: Promise<HoldfastError>;
+  readonly #request: CaptureRequest;
+  readonly #resources: { close(): unknown }[] = [];
+  #onBroken: (error: HoldfastError) => void = () => {};
+  #failure: HoldfastError | null = null;
+  #instant: GuestInstant | null = null;
+  #verified: Promise<unknown> = Promise.resolve();
+  #sockets = 0;
+  #isClosed = false;
+
+  constructor(context: RunnerContext, held: SnapshotVm, request: CaptureRequest) {
+    this.context = context;
+    this.held = held;
+    this.#request = request;
+    this.broken = new Promise((resolve) => {
+      this.#onBroken = resolve;
+    });
+  }
+
+  newSocket(): string {
+    return this.context.socketPath(this.held.vm, `v${this.#sockets++}`);
+  }
+
+  own<Resource extends { close(): unknown }>(resource: Resource): Resource {
+    this.#resources.push(resource);
+    if (this.#isClosed) void this.close();
+    return resource;
+  }
+
+  fail({ code, message, todo }: HoldfastError): void {
+    if (this.#isClosed || this.#failure !== null) return;
+    this.#failure = new HoldfastError(code, `VM ${this.held.name}: ${message}`, { todo });
+    this.#onBroken(this.#failure);
+  }
+
+  async open(whileHeld: WhileHeld): Promise<Omit<VmCapture, 'close'>> {
+    const { objects, running, vm } = this.held;
+    const spec = withoutSnapshots(objects.spec);
+    const chains = await this.#openObjects(spec);
+    const wanted = spec.disks.filter((disk) => isRbdDisk(disk) || chains.has(disk.name));
+    const firmware = new Map<string, DiskReader>();
+    let report = reportWithoutGuest(objects.spec);
+    let takenAt = this.context.clock.wallTime();
+    const guest = running?.entry.guest;
+    if (guest?.copyBeforeWrite !== undefined) {
+      const names = hardDisks(wanted).map((disk) => disk.name);
+      const written = names.filter((disk) => guest.disks?.includes(disk) !== false);
+      this.#instant = new GuestInstant(this, guest, guest.copyBeforeWrite);
+      report = await this.#instant.take(written, whileHeld, async () => {
+        takenAt = this.context.clock.wallTime();
+        for (const state of objectDisks(wanted).filter(isFirmwareState)) {
+          firmware.set(state.name, inMemory(await objects.readAll(state)));
+        }
+      });
+    }
+    // Only now: whoever reads a layer caches its tables, which the guest has flushed at the instant.
+    const disks: CapturedDisk[] = [];
+    for (const disk of wanted) {
+      const opening = isRbdDisk(disk)
+        ? openImage(this, disk)
+        : (firmware.get(disk.name) ?? openChain(this, chains.get(disk.name) ?? []));
+      disks.push(await this.#serve(disk, await objects.unlessOver(Promise.resolve(opening))));
+    }
+    const verify = () => this.#verify();
+    return { vm, spec, takenAt, disks, ...report, broken: this.broken, verify };
+  }
+
+  /** Never rejects: without the bitmap, the next consumer reads everything. */
+  async keep(name: string): Promise<void> {
+    const { trackFor } = this.#request;
+    if (trackFor === undefined || this.#failure !== null) return;
+    await this.#instant?.keep(trackFor, name).catch((error: unknown) => {
+      this.context.log.warn(`${this.held.name}: its changes are not tracked: ${String(error)}`);
+    });
+  }
+
+  /** Never rejects. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    for (const resource of this.#resources.splice(0).reverse()) {
+      await (async () => resource.close())().catch((error: unknown) => {
+        this.context.log.debug(`${this.held.name}: closing a view: ${String(error)}`);
+      });
+    }
+    await this.#verified;
+  }
+
+  /** By the name of each disk of the store that is part of the view. */
+  async #openObjects(spec: VmSpec) {
+    const { objects } = this.held;
+    const chains = new Map<string, ServedObject[]>();
+    for (const disk of objectDisks(spec.disks).filter((one): boolean => !isScratch(one))) {
+      try {
+        const chain: ServedObject[] = [];
+        for (const name of chainOf(objects.spec, disk.name)) {
+          chain.push(await objects.open(name));
+        }
+        chains.set(disk.name, chain);
+      } catch (error) {
+        if (disk.required !== false || !isError(error, 'inaccessible')) throw error;
+      }
+    }
+    return chains;
+  }
+
+  async #serve({ name }: DiskSpec, live: DiskReader): Promise<CapturedDisk> {
+    const { trackFor } = this.#request;
+    const reader = this.#instant?.readerOf(name, live) ?? live;
+    const known = trackFor === undefined ? null : await this.#instant?.changesOf(name, trackFor);
+    const { sizeBytes } = reader;
+    const address = { socket: this.newSocket(), exportName: name };
+    const failed = (error: unknown): never => {
+      const { code, message } = asHoldfastError(error, 'disk-error');
+      const own = new HoldfastError(code, `${name} cannot be read: ${message}`, { todo: '' });
+      this.fail(this.held.objects.obstacle ?? own);
+      throw error;
+    };
+    const server = await this.context.nbd.serve(address, {
+      sizeBytes,
+      read: (offset, length) => reader.read(offset, length).catch(failed),
+      zeroBytes: (offset, length) => reader.zeroBytes(offset, length).catch(failed),
+      ...(known && {
+        changes: { context: changesContext, runAt: (...range) => known.clusters.runAt(...range) },
+      }),
+    });
+    this.own(server);
+    const changes = known ? { since: known.since, context: changesContext } : null;
+    return { name, sizeBytes, ...address, changes };
+  }
+
+  /** One at a time. */
+  #verify(): Promise<void> {
+    const { objects } = this.held;
+    const verified = this.#verified.then(async () => {
+      try {
+        if (this.#failure === null && !this.#isClosed) {
+          await objects.unlessOver(this.#instant?.assertPreserved() ?? Promise.resolve());
+          objects.assertWanted();
+        }
+      } catch (error) {
+        this.fail(objects.obstacle ?? asHoldfastError(error));
+      }
+      if (this.#failure !== null) throw this.#failure;
+      if (this.#isClosed) throw new HoldfastError('stopped', 'The view was closed');
+    });
+    this.#verified = verified.catch(() => undefined);
+    return verified;
+  }
+}
+
+/** The file systems of a suspended VM are still mounted. */
+function reportWithoutGuest({ disks }: VmSpec): ConsistencyReport {
+  return disks.some((disk) => 'checkpoint' in disk)
+    ? { consistency: 'crash', consistencyNote: 'the VM is suspended' }
+    : { consistency: 'offline', consistencyNote: null };
+}

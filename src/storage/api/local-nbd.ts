@@ -1,0 +1,27 @@
+// NBD between the daemon and programs on its host, for data that is not one of the store's disks.
+
+import type { ExportAddress } from './export-copy.ts';
+
+export interface DiskReader {
+  readonly sizeBytes: number;
+  read(offset: number, length: number): Promise<Uint8Array>;
+  /** How many bytes from `offset` on are known to be zeros. */
+  zeroBytes(offset: number, length: number): Promise<number>;
+}
+
+export interface PlainDevice extends DiskReader {
+  /** Absent: it is read-only. `bytes` is null for zeros, and is only valid until this settles. Flushes do nothing. */
+  write?(offset: number, length: number, bytes: Uint8Array | null): Promise<void>;
+  /** A dirty bitmap, as a metadata context. A client that selects it gets no other context. */
+  readonly changes?: {
+    readonly context: string;
+    /** The run that begins at `offset`. It may be longer than `length`. */
+    runAt(offset: number, length: number): { readonly length: number; readonly isSet: boolean };
+  };
+}
+
+export interface LocalNbd {
+  /** The reader does not reconnect. */
+  connect(address: ExportAddress): Promise<DiskReader & { close(): void }>;
+  serve(address: ExportAddress, device: PlainDevice): Promise<{ close(): Promise<void> }>;
+}

@@ -1,0 +1,97 @@
+// Serves plain devices over NBD, and connects to exports on this host.
+
+import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import type { Log } from '../../ports/log.ts';
+import type { Streams } from '../../ports/streams.ts';
+import type { LocalNbd, PlainDevice } from '../api/local-nbd.ts';
+import type { BlockDevice, Extent } from '../block/block-device.ts';
+import { NbdClient } from './nbd/client.ts';
+import { serveNbd } from './nbd/server.ts';
+
+/** The store finds the end of its data by reading it. So only the start of each stretch is probed, and a stretch that
+ * begins with data is reported as data. */
+const probeBytes = 64 * 1024;
+const stretchBytes = 4 * 2 ** 20;
+const maxExtents = 1024;
+
+export function createLocalNbd(streams: Streams, log: Log): LocalNbd {
+  return {
+    async connect({ socket, exportName }) {
+      const stream = await streams.connect?.(socket);
+      if (stream === undefined) throw new HoldfastError('internal', 'This host has no NBD client');
+      const client = new NbdClient(stream, exportName);
+      await client.handshake().catch((error: unknown) => {
+        client.close();
+        throw error;
+      });
+      return client;
+    },
+    serve({ socket: path, exportName }, device) {
+      const readOnly = device.write === undefined;
+      return serveNbd({ streams, log, path, exportName, readOnly, device: adapted(device) });
+    },
+  };
+}
+
+function adapted(device: PlainDevice): BlockDevice {
+  const failure = (error: unknown) => asHoldfastError(error, 'disk-error');
+  const write = async (offset: number, length: number, bytes: Uint8Array | null) =>
+    device.write?.(offset, length, bytes);
+  const { changes } = device;
+  return {
+    sizeBytes: device.sizeBytes,
+    canUnmap: false,
+    read(offset, length, done) {
+      device.read(offset, length).then(
+        (bytes) => done(null, bytes),
+        (error: unknown) => done(failure(error), new Uint8Array(0)),
+      );
+    },
+    emptyBytes: (_offset, _length, done) => done(0),
+    allocation(offset, length, done) {
+      firstExtent(device, offset, length).then(
+        (extent) => done(null, [extent]),
+        (error: unknown) => done(failure(error), []),
+      );
+    },
+    write(offset, bytes, _fua, done) {
+      write(offset, bytes.length, bytes).then(
+        () => done(null),
+        (error: unknown) => done(failure(error)),
+      );
+    },
+    zero(offset, length, _options, done) {
+      write(offset, length, null).then(
+        () => done(null),
+        (error: unknown) => done(failure(error)),
+      );
+    },
+    settled: (then) => then(),
+    flush: (done) => done(null),
+    ...(changes && {
+      dirtyBitmap: {
+        context: changes.context,
+        extents: (...range) => changesIn(changes, ...range),
+      },
+    }),
+  };
+}
+
+async function firstExtent(device: PlainDevice, offset: number, length: number): Promise<Extent> {
+  const probed = Math.min(length, probeBytes);
+  if ((await device.zeroBytes(offset, probed)) < probed) {
+    return { length: Math.min(length, stretchBytes), isZero: false };
+  }
+  return { length: Math.max(probed, await device.zeroBytes(offset, length)), isZero: true };
+}
+
+function changesIn(changes: NonNullable<PlainDevice['changes']>, offset: number, length: number) {
+  const extents: Extent[] = [];
+  for (let done = 0; done < length && extents.length < maxExtents; ) {
+    const run = changes.runAt(offset + done, length - done);
+    const part = Math.min(run.length, length - done);
+    extents.push({ length: part, isZero: false, isDirty: run.isSet });
+    done += part;
+  }
+  return extents;
+}
