@@ -73,6 +73,10 @@ const newVm = { name: 'web', memoryBytes: 2 ** 30, disks: [{ sizeBytes: 20 * 2 *
 const exampleInputs: Readonly<Record<string, object>> = {
   'POST /v1/vms': newVm,
   'POST /v1/imports': newVm,
+  'GET /v1/backups': { repository: '/mnt/backup' },
+  'POST /v1/backups/verify': { repository: '/mnt/backup', vm: 'web' },
+  'POST /v1/backups/prune': { repository: '/mnt/backup', keep: { daily: 7 } },
+  'POST /v1/backups/:backup/restore': { repository: '/mnt/backup', name: 'web2' },
   'POST /v1/vms/:vm/backups': { repository: '/mnt/backup' },
   'POST /v1/vms/:vm/disks': { sizeBytes: 100 * 2 ** 30 },
   'POST /v1/vms/:vm/disk-imports': { sizeBytes: 100 * 2 ** 30 },
@@ -130,6 +134,7 @@ const exampleInputs: Readonly<Record<string, object>> = {
 };
 
 const exampleParams: Readonly<Record<string, string>> = {
+  ':backup': '20270131-020000-5f3a9c1e',
   ':storage': 'fast',
   ':vm': 'web',
   ':disk': 'disk0',

@@ -31,6 +31,7 @@ import type {
   VmPlacement,
 } from '../storage/api/storage.ts';
 import type { BackupRequest } from './backup/order.ts';
+import type { RepositoryAdmin } from './backup/repository/requests.ts';
 import type { Capacity } from './capacity/capacity.ts';
 import type {
   RequestCheck,
@@ -335,6 +336,7 @@ export interface Manager extends VmRecoverer {
   readonly stats: VmStats;
   readonly history: History;
   readonly snapshots: VmSnapshots;
+  readonly repository: RepositoryAdmin;
   readonly tasks: Tasks;
   status(): ClusterStatus;
   hosts(): HostInfo[];

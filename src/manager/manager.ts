@@ -22,6 +22,7 @@ import type { Storage, VmView } from '../storage/api/storage.ts';
 import type { Emit, EventLog } from '../telemetry/event-log.ts';
 import type { Manager, Policies, VmDetail, VmInfo } from './api.ts';
 import { Backups } from './backup/create/backups.ts';
+import { RepositoryTasks } from './backup/repository/admin.ts';
 import { createCapacity } from './capacity/capacity.ts';
 import { createCaptures } from './capture/captures.ts';
 import { createCeph } from './ceph/ceph.ts';
@@ -136,6 +137,7 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
   });
   const captures = createCaptures({ ...options, self, views, inUse });
   const backups = new Backups({ ...options, self, views, captures, tasks, emit });
+  const repository = new RepositoryTasks({ ...options, self, creation, imports, tasks, emit });
   servePowerRequests(options);
   const vmHosts = () => status.hosts().flatMap(({ name }) => (options.isWitness(name) ? [] : name));
 
@@ -210,6 +212,7 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
     shutdown: options.shutdown,
     history: options.history,
     tasks,
+    repository,
     webhooks: options.webhooks,
     monitoring: new HostMonitoring({ ...options, self, views, capacity, status: status.status }),
     migrations: createMigrations({ moves: ha.moves, views, upgrade: options.upgrade }),
@@ -219,6 +222,7 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
       capacity.stop();
       imports.stop();
       backups.stop();
+      repository.stop();
       ceph.stop();
       tasks.stop();
     },

@@ -34,6 +34,7 @@ import { loneHistory } from './fake-history.ts';
 import { fakeMaintenance, fakeShutdown } from './fake-maintenance.ts';
 import { FakeMigrations, loneTasks } from './fake-migrations.ts';
 import { fakeMonitoring, loneWebhooks } from './fake-monitoring.ts';
+import { fakeRepository } from './fake-repository.ts';
 import { fakeSnapshots } from './fake-snapshots.ts';
 import { loneStorages } from './fake-storages.ts';
 import { fakeWhy } from './fake-why.ts';
@@ -352,6 +353,7 @@ export class FakeManager implements Manager {
   }
 
   readonly createBackup = fakeCreateBackup(this, (...call) => this.#act(...call));
+  readonly repository = fakeRepository;
   readonly snapshots = fakeSnapshots(this, (...call) => this.#act(...call));
 
   async removeDisk(

@@ -9,6 +9,7 @@ import type { Log } from '../../ports/log.ts';
 import { addRemoteAccess, type RemoteOptions } from './access/remote-access.ts';
 import { type App, createApp } from './app.ts';
 import { addBackupCreateRoute } from './backup/create-route.ts';
+import { addRepositoryRoutes } from './backup/repository-routes.ts';
 import { addClusterRoutes, addHostRoutes, type HostCommands } from './cluster-routes.ts';
 import { addConsoleRoutes } from './console-routes.ts';
 import { addDiskRoutes } from './disk-routes.ts';
@@ -104,6 +105,7 @@ export function addRoutes(
   addRecoverRoutes(app, manager);
   addBackupCreateRoute(app, manager);
   addMigrationRoutes(app, manager);
+  addRepositoryRoutes(app, manager);
   addTaskRoutes(app, manager);
   const imports = addImportRoutes(app, manager);
   const consoles = addConsoleRoutes(app, manager);

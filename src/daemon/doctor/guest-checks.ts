@@ -20,6 +20,7 @@ const helpers = [
   { program: 'qemu-img', purpose: 'importing and exporting images' },
   { program: 'qemu-storage-daemon', purpose: 'reading and removing snapshots' },
   { program: 'xorriso', purpose: 'cloud-init' },
+  { program: 'libzstd.so.1', purpose: 'backups' },
 ];
 
 /** Takes the daemon's verdict if it has one, and otherwise runs the daemon's test. */

@@ -31,6 +31,7 @@ const fixedHints: Hints = {
   ...{ machineType: ['pc-q35-7.2'], 'If-Match': ['*', '"0-0"'], Prefer: ['respond-async'] },
   ...{ memoryBytes: [webVm.memoryBytes], disks: [webVm.disks], timeoutMs: [5000] },
   ...{ uuid: ['4edf3eb0-1e40-479b-a275-567be3960df1'] },
+  ...{ backup: ['20270131-020000-5f3a9c1e'], backups: ['20270131-020000-5f3a9c1e'] },
   ...{ repository: ['/shared/backup'], keyFile: ['/shared/backup.key'] },
 };
 

@@ -99,6 +99,10 @@ export const declaredRoles: Readonly<Record<Requirement, readonly string[]>> = {
     'GET /v1/vms/:vm/vnc/websocket',
   ],
   admin: [
+    'GET /v1/backups',
+    'POST /v1/backups/:backup/restore',
+    'POST /v1/backups/prune',
+    'POST /v1/backups/verify',
     'PATCH /v1/cluster/admission',
     'PUT /v1/cluster/balance/auto',
     'POST /v1/cluster/balance/disks',

@@ -5,6 +5,7 @@ import type { Route } from './route-list.ts';
 
 /** Where the path has no verb, or has it in the middle. */
 const irregular: Readonly<Record<string, string>> = {
+  'GET /v1/backups': 'listBackups',
   'GET /v1/openapi.json': 'getOpenApi',
   'GET /v1/tasks': 'listTasks',
   'GET /v1/vms/:vm/why': 'explainVm',

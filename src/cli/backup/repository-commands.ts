@@ -1,0 +1,204 @@
+// `holdfast backup list`, `verify`, `prune` and `restore`. They need nothing but the repository.
+
+import { type Command, InvalidArgumentError, Option } from '@commander-js/extra-typings';
+import {
+  listBackups,
+  pruneBackups,
+  restoreBackup,
+  verifyBackups,
+} from '../../api/client/backup/repository.ts';
+import { type ApiClient, ApiError } from '../../api/client/client.ts';
+import type {
+  PruneTaskResult,
+  RestoreTaskResult,
+  VerifyTaskResult,
+} from '../../api/schema/backup/results.ts';
+import type { TaskReply } from '../../api/schema/operations/tasks.ts';
+import { backupIdPattern } from '../../model/backup/backup.ts';
+import { wholeNumber } from '../shell/arguments.ts';
+import type { OpenSession } from '../shell/command.ts';
+import { confirm, isInteractive } from '../shell/confirm.ts';
+import { Interrupted, UsageError } from '../shell/failure.ts';
+import { examples, note } from '../shell/help.ts';
+import { vmName } from '../shell/names.ts';
+import type { Session } from '../shell/session.ts';
+import { defined } from '../shell/settings.ts';
+import { inline } from '../shell/terminal.ts';
+import { waitForTask } from '../tasks/wait-for-task.ts';
+import { keyFileOption, repositoryOf } from './repository-options.ts';
+import { backupTable, counted, pruneText, verifyText } from './repository-text.ts';
+
+const fromOption = () =>
+  new Option('--from <dir>', 'the repository: a directory on the host').makeOptionMandatory();
+
+function backupId(text: string): string {
+  if (new RegExp(backupIdPattern).test(text)) return text;
+  throw new InvalidArgumentError(
+    'Expected the id of a backup, such as 20270131-020000-5f3a9c1e. `holdfast backup list` shows them.',
+  );
+}
+
+const backupIds = (text: string, before: string[] = []): string[] => [...before, backupId(text)];
+
+async function resultOf(session: Session, client: ApiClient, begun: TaskReply): Promise<unknown> {
+  const { error, result } = await waitForTask(session, client, begun);
+  if (error !== null) throw new ApiError(error);
+  return result;
+}
+
+export function addRepositoryCommands(group: Command, open: OpenSession): void {
+  addList(group, open);
+  addRestore(group, open);
+  addVerify(group, open);
+  addPrune(group, open);
+}
+
+function addList(group: Command, open: OpenSession): void {
+  group
+    .command('list')
+    .description('List the backups in a repository, oldest first')
+    .argument('[vm]', 'only those of this VM, by the name or id that it had')
+    .addOption(fromOption())
+    .addOption(keyFileOption())
+    .addHelpText('after', examples('holdfast backup list --from /mnt/backup'))
+    .action(async (vm, { from, keyFile }, command) => {
+      const session = open(command);
+      const query = {
+        ...repositoryOf(from, keyFile, await session.isRemote()),
+        ...defined({ vm }),
+      };
+      const list = await listBackups(await session.client(), query);
+      session.print(list.backups, () => backupTable(session.io, list));
+      for (const { text } of list.unreadable) session.io.err(`warning: ${inline(text)}.\n`);
+    });
+}
+
+function addRestore(group: Command, open: OpenSession): void {
+  group
+    .command('restore')
+    .description('Create a VM from a backup')
+    .argument('<backup>', 'id of the backup', backupId)
+    .addOption(fromOption())
+    .addOption(keyFileOption())
+    .option('--as <name>', 'name of the new VM (default: the name that it had)', vmName)
+    .option('--storage <storage>', 'builtin or a storage, for its disks (default: where they were)')
+    .option('--policy <name>', 'storage policy of its disks (default: what they had)')
+    .option('--bridge <bridge>', 'connect its bridged network cards to this bridge')
+    .addOption(
+      new Option(
+        '--identity <identity>',
+        'its MAC addresses and UUID (default: keep, unless another VM has them)',
+      ).choices(['keep', 'new'] as const),
+    )
+    .option('--allow-degraded', 'create it even if too few hosts are up for its policy')
+    .option('--no-wait', 'return when the task has begun')
+    .addHelpText(
+      'after',
+      note(
+        'The VM is new and powered off: a restore replaces nothing, and leaves nothing if it fails. Ctrl-C ends only the wait; `holdfast task cancel` ends the task.',
+      ),
+    )
+    .addHelpText(
+      'after',
+      examples(
+        'holdfast backup restore 20270131-020000-5f3a9c1e --from /mnt/backup',
+        'holdfast backup restore 20270131-020000-5f3a9c1e --from /mnt/backup --as web2 --storage ceph',
+      ),
+    )
+    .action(async (backup, { from, keyFile, as: name, wait, ...plain }, command) => {
+      const session = open(command);
+      const at = repositoryOf(from, keyFile, await session.isRemote());
+      const client = await session.client();
+      const begun = await restoreBackup(client, backup, { ...at, ...defined({ name, ...plain }) });
+      if (!wait) return session.print(begun, () => `Restoring ${backup}: task ${begun.id}.\n`);
+      const { vm: id, ...vm } = (await resultOf(session, client, begun)) as RestoreTaskResult;
+      const text = `Restored backup ${backup} as VM ${vm.name} (id ${id}). It is powered off.\n`;
+      session.print({ id, ...vm }, () => text);
+      if (!session.json) for (const one of vm.notes) session.io.err(`note: ${inline(one)}.\n`);
+    });
+}
+
+function addVerify(group: Command, open: OpenSession): void {
+  group
+    .command('verify')
+    .description('Read and check the data of backups')
+    .argument('[backups...]', 'ids of the backups (default: all)', backupIds)
+    .addOption(fromOption())
+    .addOption(keyFileOption())
+    .option('--vm <vm>', 'only the backups of this VM')
+    .addHelpText(
+      'after',
+      note('It fails if it finds damage. Later backups store the damaged data again.'),
+    )
+    .addHelpText('after', examples('holdfast backup verify --from /mnt/backup'))
+    .action(async (ids = [], { from, keyFile, vm }, command) => {
+      const session = open(command);
+      const at = repositoryOf(from, keyFile, await session.isRemote());
+      const client = await session.client();
+      const which = defined({ vm, backups: ids.length === 0 ? undefined : ids });
+      const begun = await verifyBackups(client, { ...at, ...which });
+      const result = (await resultOf(session, client, begun)) as VerifyTaskResult;
+      session.print(result, verifyText);
+      if (result.damagedCount === 0) return;
+      throw new ApiError({
+        code: 'backup-damaged',
+        message: `Found damage in ${counted(result.damagedCount)}`,
+        todo: 'Back up their VMs again. The new backups will not use the damaged data.',
+      });
+    });
+}
+
+function addPrune(group: Command, open: OpenSession): void {
+  const count = wholeNumber(1, 10_000);
+  group
+    .command('prune')
+    .description('Remove backups, and free the data that no other backup uses')
+    .argument('[backups...]', 'ids of the backups to remove, instead of --keep options', backupIds)
+    .addOption(fromOption())
+    .addOption(keyFileOption())
+    .option('--vm <vm>', 'apply the --keep options only to this VM')
+    .option('--keep-last <count>', 'keep this many of the newest backups of each VM', count)
+    .option('--keep-daily <count>', 'keep the newest backup of this many days', count)
+    .option('--keep-weekly <count>', 'keep the newest backup of this many weeks', count)
+    .option('--keep-monthly <count>', 'keep the newest backup of this many months', count)
+    .option('--dry-run', 'only show what would be removed')
+    .option('-y, --yes', 'do not ask for confirmation at a terminal')
+    .addHelpText(
+      'after',
+      note(
+        'A backup stays if any --keep option keeps it. Days, weeks and months are those of UTC that have a backup. Without ids and --keep options, only what interrupted backups have left is removed.',
+      ),
+    )
+    .addHelpText(
+      'after',
+      examples(
+        'holdfast backup prune --from /mnt/backup --keep-daily 7 --keep-monthly 6',
+        'holdfast backup prune 20270131-020000-5f3a9c1e --from /mnt/backup',
+      ),
+    )
+    .action(async (ids = [], { from, keyFile, vm, dryRun = false, yes, ...rules }, command) => {
+      const session = open(command);
+      const { keepLast: last, keepDaily: daily, keepWeekly: weekly, keepMonthly: monthly } = rules;
+      const keep = defined({ last, daily, weekly, monthly });
+      const hasRules = Object.keys(keep).length > 0;
+      if (ids.length > 0 && (hasRules || vm !== undefined)) {
+        throw new UsageError('The ids of backups exclude --vm and the --keep options.');
+      }
+      if (vm !== undefined && !hasRules) throw new UsageError('--vm needs a --keep option.');
+      const at = repositoryOf(from, keyFile, await session.isRemote());
+      const which = hasRules ? defined({ vm, keep }) : ids.length > 0 && { backups: ids };
+      const client = await session.client();
+      const prune = async (isDry: boolean): Promise<PruneTaskResult> => {
+        const begun = await pruneBackups(client, { ...at, ...which, dryRun: isDry });
+        return (await resultOf(session, client, begun)) as PruneTaskResult;
+      };
+      if (!dryRun && yes !== true && isInteractive(session.io)) {
+        const { removed, kept } = await prune(true);
+        const question = `Remove ${counted(removed)} from ${at.repository}, and keep ${kept}?`;
+        if (removed > 0 && !(await confirm(session.io, question))) {
+          throw new Interrupted('The prune was not confirmed.', 'Nothing was removed.');
+        }
+      }
+      session.print(await prune(dryRun), pruneText);
+    });
+}

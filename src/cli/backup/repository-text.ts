@@ -1,0 +1,53 @@
+// Backups, and the results of `backup verify` and `backup prune`, as text.
+
+import type { BackupListReply, BackupReply } from '../../api/schema/backup/backups.ts';
+import type { PruneTaskResult, VerifyTaskResult } from '../../api/schema/backup/results.ts';
+import { roundSize } from '../../model/quantities.ts';
+import type { Io } from '../shell/io.ts';
+import { columns } from '../shell/tables.ts';
+import { inline } from '../shell/terminal.ts';
+import { timeText } from '../tasks/task-text.ts';
+
+export const counted = (count: number): string => (count === 1 ? '1 backup' : `${count} backups`);
+
+const lines = (texts: readonly string[]): string =>
+  texts.map((text) => `${inline(text)}\n`).join('');
+
+export function backupTable(io: Io, { backups, unreadable }: BackupListReply): string {
+  if (backups.length + unreadable.length === 0) return 'There are no backups.\n';
+  const row = (backup: BackupReply): string[] => [
+    backup.id,
+    backup.vmName,
+    timeText(backup.createdAt),
+    roundSize(backup.disks.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)),
+    roundSize(backup.storedBytes),
+    backup.consistency,
+    backup.schedule ?? '-',
+    backup.damaged ? io.style('red', 'damaged') : 'ok',
+  ];
+  const head = ['ID', 'VM', 'CREATED', 'SIZE', 'ADDED', 'CONSISTENCY', 'SCHEDULE', 'STATE'];
+  const unknown = head.slice(2).map(() => '-');
+  return columns(io, head, [
+    ...backups.map(row),
+    ...unreadable.map(({ id }) => [id, ...unknown, io.style('red', 'unreadable')]),
+  ]);
+}
+
+export function verifyText(result: VerifyTaskResult): string {
+  const { backups, readBytes, damagedCount, damaged, problems } = result;
+  const checked = `Checked ${counted(backups)} (${roundSize(readBytes)} read)`;
+  if (damagedCount === 0) return `${checked}, and found no damage.\n`;
+  return lines([
+    ...problems.map(({ text }) => `${text}.`),
+    `${checked}. These are damaged:`,
+    ...damaged.map((id) => `  ${id}`),
+  ]);
+}
+
+export function pruneText({ dryRun, removed, kept, freedBytes, backups }: PruneTaskResult): string {
+  const summary = dryRun
+    ? `Would remove ${counted(removed)}, and keep ${kept}.`
+    : `Removed ${counted(removed)}, kept ${kept}, and freed ${roundSize(freedBytes)}.`;
+  const more = removed > backups.length ? [`and ${removed - backups.length} more`] : [];
+  return lines([...backups, ...more, summary]);
+}

@@ -1,0 +1,197 @@
+// `backup list`, `verify`, `prune` and `restore`. A request is checked against the repository, and then becomes a task.
+
+import type { Ha } from '../../../ha/api.ts';
+import type { BackupList, RepositoryAddress, VerifyResult } from '../../../model/backup/backup.ts';
+import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
+import type { HostId } from '../../../model/ids.ts';
+import type { Task } from '../../../model/operations/task.ts';
+import { roundSize } from '../../../model/quantities.ts';
+import type {
+  BackupRepositories,
+  OnProgress,
+  RepositoryJob,
+} from '../../../ports/backup-repositories.ts';
+import type { Runner } from '../../../runner/api.ts';
+import type { StorageCatalog } from '../../../storage/api/storage.ts';
+import type { Emit } from '../../../telemetry/event-log.ts';
+import type { VmCopy } from '../../clone/vm-copy.ts';
+import type { Upgrade } from '../../settings/upgrade.ts';
+import type { TaskControl, TaskSpec } from '../../tasks/registry.ts';
+import type { Tasks } from '../../tasks/tasks.ts';
+import type { VmCreation } from '../../vm/create.ts';
+import type { VmImports } from '../../vm/import.ts';
+import type {
+  BackupSelection,
+  PruneRequest,
+  RepositoryAdmin,
+  RepositoryRequest,
+  RequestCheck,
+  RestoreRequest,
+} from './requests.ts';
+import { RestoreJob } from './restore-job.ts';
+import { planRestore } from './restore-plan.ts';
+import { assertPruneRequest, backupsOf, selected, toPrune } from './selection.ts';
+
+interface Options {
+  readonly self: HostId;
+  readonly repositories?: BackupRepositories | undefined;
+  readonly storage: Pick<StorageCatalog, 'caughtUp' | 'vms' | 'vmsNamed'>;
+  readonly ha: Pick<Ha, 'hosts'>;
+  readonly runner: Pick<Runner, 'storages'>;
+  readonly creation: VmCreation;
+  readonly imports: VmImports;
+  readonly tasks: Tasks;
+  readonly upgrade: Pick<Upgrade, 'require'>;
+  readonly emit: Emit;
+}
+
+/** The result of a task must be small. */
+const maxListedIds = 1000;
+
+const counted = (count: number): string => (count === 1 ? '1 backup' : `${count} backups`);
+
+export class RepositoryTasks implements RepositoryAdmin {
+  readonly #options: Options;
+  readonly #jobs = new Set<RepositoryJob<unknown>>();
+
+  constructor(options: Options) {
+    this.#options = options;
+  }
+
+  async list(request: BackupSelection): Promise<BackupList> {
+    const list = await this.#repositories.list(addressOf(request));
+    return { ...list, backups: backupsOf(list, request.vm) };
+  }
+
+  async verify(request: BackupSelection, user: string | null): Promise<Task> {
+    const list = await this.#repositories.list(addressOf(request));
+    const at = { ...addressOf(request), id: list.repository.id };
+    const ids = selected(list, request);
+    const title = `Verify ${counted(ids.length)} in ${at.path}`;
+    return this.#start(
+      { kind: 'backup.verify', title, user },
+      (task) => this.#repositories.verify(at, ids, reportTo(task)),
+      (result) => this.#verified(at, result),
+    );
+  }
+
+  async prune(request: PruneRequest, user: string | null): Promise<Task> {
+    assertPruneRequest(request);
+    const { dryRun = false } = request;
+    const list = await this.#repositories.list(addressOf(request));
+    const at = { ...addressOf(request), id: list.repository.id };
+    const ids = toPrune(list, request);
+    const title = `${dryRun ? 'Plan to remove' : 'Remove'} ${counted(ids.length)} from ${at.path}`;
+    const nothing = { done: Promise.resolve({ freedBytes: 0 }), cancel() {} };
+    return this.#start(
+      { kind: 'backup.prune', title, user },
+      () => (dryRun ? nothing : this.#repositories.prune(at, ids)),
+      ({ freedBytes }) => {
+        const removed = ids.length;
+        if (!dryRun && removed > 0) {
+          const text = `Removed ${counted(removed)} from ${at.path}`;
+          this.#options.emit('backup.pruned', text, undefined, { removed, freedBytes });
+        }
+        const kept = list.backups.length + list.unreadable.length - removed;
+        return { dryRun, removed, kept, freedBytes, backups: ids.slice(0, maxListedIds) };
+      },
+    );
+  }
+
+  async restore(
+    id: string,
+    request: RestoreRequest,
+    check: RequestCheck,
+    user: string | null,
+  ): Promise<Task> {
+    const { storage, ha, runner, creation, imports, tasks, emit } = this.#options;
+    const repositories = this.#repositories;
+    const at = addressOf(request);
+    const detail = await repositories.read(at, id);
+    await storage.caughtUp();
+    const hasStorage = (name: string): boolean => !runner.storages.isUndefined(name);
+    const destination = { vms: storage.vms(), hosts: ha.hosts(), hasStorage };
+    const copy = planRestore(detail, request, destination, check);
+    await this.#assertCreatable(copy);
+    const { name } = copy.request;
+    const job = new RestoreJob({ repositories, imports, create: creation.create }, copy);
+    const about = { title: `Restore backup ${id} as VM ${name}`, vm: { vm: null, name }, user };
+    const spec = { kind: 'backup.restore', ...about, cancel: () => job.cancel() };
+    const started = tasks.start(spec, async (task) => {
+      const vm = await job.run(at, detail.backup, reportTo(task));
+      task.setVm({ vm, name });
+      const text = `VM ${name} was restored from backup ${id} in ${at.path}`;
+      emit('backup.restored', text, { vm, name }, { backup: id });
+      return { vm, name, backup: id, notes: copy.notes };
+    });
+    return tasks.get(started.id);
+  }
+
+  /** Restores end with their imports. */
+  stop(): void {
+    for (const job of this.#jobs) job.cancel();
+  }
+
+  get #repositories(): BackupRepositories {
+    const { self, repositories, upgrade } = this.#options;
+    upgrade.require(2, 'A backup repository');
+    if (repositories !== undefined) return repositories;
+    throw new HoldfastError('repository-unusable', `${self} has no file system`, { todo: '' });
+  }
+
+  async #assertCreatable({ request, layout }: VmCopy): Promise<void> {
+    const { storage, creation } = this.#options;
+    if (storage.vmsNamed(request.name).length > 0) {
+      throw new HoldfastError('name-in-use', `There is a VM named ${request.name} already`, {
+        todo: 'A restore replaces nothing. Give another name with --as, or remove that VM first.',
+      });
+    }
+    await creation.check({ ...request, layout }).catch((cause: unknown) => {
+      const { code, message } = asHoldfastError(cause);
+      if (!message.includes('no bridge')) throw cause;
+      const todo = 'Create the bridge on the hosts, or give another with --bridge.';
+      throw new HoldfastError(code, message, { cause, todo });
+    });
+  }
+
+  #verified({ path }: RepositoryAddress, result: VerifyResult): object {
+    const { damaged, problems } = result;
+    if (damaged.length > 0) {
+      const text = `Found damage in ${counted(damaged.length)} in ${path}: ${problems[0]?.text}`;
+      this.#options.emit('backup.damaged', text, undefined, { damaged: damaged.length });
+    }
+    return {
+      ...{ backups: result.backups, readBytes: result.readBytes, damagedCount: damaged.length },
+      damaged: damaged.slice(0, maxListedIds),
+      problems: problems.map(({ file, chunk, text }) => ({ file, chunk, text })),
+    };
+  }
+
+  #start<Result>(
+    spec: TaskSpec,
+    begin: (task: TaskControl) => RepositoryJob<Result>,
+    conclude: (result: Result) => object,
+  ): Promise<Task> {
+    const { tasks } = this.#options;
+    let cancel = (): void => {};
+    const { id } = tasks.start({ ...spec, cancel: () => cancel() }, async (task) => {
+      const job = begin(task);
+      cancel = () => job.cancel();
+      this.#jobs.add(job);
+      return conclude(await job.done.finally(() => this.#jobs.delete(job)));
+    });
+    return tasks.get(id);
+  }
+}
+
+function addressOf({ repository: path, keyFile }: RepositoryRequest): RepositoryAddress {
+  return keyFile === undefined ? { path } : { path, keyFile };
+}
+
+function reportTo(task: TaskControl): OnProgress {
+  return ({ doneBytes, totalBytes }) => {
+    if (totalBytes === 0) return;
+    const text = `${roundSize(doneBytes)} of ${roundSize(totalBytes)}`;
+    task.progress(text, (100 * doneBytes) / totalBytes);
+  };
+}

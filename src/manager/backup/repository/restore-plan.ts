@@ -1,0 +1,101 @@
+// The definition of a restored VM: that of the backup, without what this cluster cannot offer.
+
+import type { HaHostView } from '../../../ha/api.ts';
+import type { BackupDetail } from '../../../model/backup/backup.ts';
+import { HoldfastError } from '../../../model/errors.ts';
+import { builtInStorage } from '../../../model/storage/storage.ts';
+import { uuidOf } from '../../../model/vm/machine-settings.ts';
+import type { VmSpec } from '../../../model/vm/vm.ts';
+import type { VmView } from '../../../storage/api/storage.ts';
+import type { VmRequest } from '../../api.ts';
+import { planCopy, type VmCopy } from '../../clone/vm-copy.ts';
+import { macOwners } from '../../vm/nics.ts';
+import { refused } from '../../vm/refused.ts';
+import type { RequestCheck, RestoreRequest } from './requests.ts';
+
+export interface Destination {
+  readonly vms: readonly VmView[];
+  readonly hosts: readonly Pick<HaHostView, 'host' | 'offer'>[];
+  readonly hasStorage: (name: string) => boolean;
+}
+
+export function planRestore(
+  { backup, definition }: BackupDetail,
+  wanted: RestoreRequest,
+  { vms, hosts, hasStorage }: Destination,
+  check: RequestCheck,
+): VmCopy {
+  const { name = backup.vmName, storage, policy, bridge, allowDegraded } = wanted;
+  if (policy !== undefined && (storage ?? builtInStorage) !== builtInStorage) {
+    throw refused('policy', `only ${builtInStorage} has policies`);
+  }
+  const source = { vm: backup.vm, spec: definition as unknown as VmSpec, disks: backup.disks };
+  function plan(identity: 'keep' | 'new'): VmCopy {
+    const copy = planCopy(source, { name, identity, storage, policy, hasStorage });
+    const problem = check(copy.request);
+    if (problem === null) return copy;
+    const text = `The definition in backup ${backup.id} is invalid: ${problem}`;
+    throw new HoldfastError('bad-request', text, { todo: 'A newer release may have written it.' });
+  }
+  let copy = plan(wanted.identity ?? 'keep');
+  const notes: string[] = [];
+  const twin = wanted.identity === undefined ? twinOf(copy.request, vms) : null;
+  if (twin !== null) {
+    copy = plan('new');
+    notes.push(`It has new MAC addresses and a new UUID, because ${twin} has the old identity`);
+  }
+  let request = withOfferedHardware(withKnownHosts(copy.request, hosts, notes), hosts, notes);
+  if (twin !== null || wanted.identity === 'new') request = withoutGroups(request, notes);
+  const nics = request.nics?.map((nic) => (nic.bridge && bridge ? { ...nic, bridge } : nic)) ?? [];
+  return {
+    ...copy,
+    request: { ...request, nics, ...(allowDegraded === true && { allowDegraded }) },
+    notes: [...notes, ...copy.notes],
+  };
+}
+
+/** Who has the UUID or a MAC address of the request. */
+function twinOf({ uuid, nics = [] }: VmRequest, vms: readonly VmView[]): string | null {
+  const owner = vms.find(({ vm, spec }) => (spec.uuid ?? uuidOf(vm)) === uuid);
+  if (owner !== undefined) return `VM ${owner.name}`;
+  const owners = macOwners(vms);
+  return nics.flatMap(({ mac = '' }) => owners.get(mac) ?? [])[0] ?? null;
+}
+
+function withKnownHosts(
+  request: VmRequest,
+  hosts: Destination['hosts'],
+  notes: string[],
+): VmRequest {
+  const { affinity, ...rest } = request;
+  const unknown = affinity?.hosts.find((name) => !hosts.some(({ host }) => host === name));
+  if (unknown === undefined) return request;
+  notes.push(`It has no host affinity, because there is no host ${unknown}`);
+  return rest;
+}
+
+function withOfferedHardware(
+  { machineType, cpuModel, ...rest }: VmRequest,
+  hosts: Destination['hosts'],
+  notes: string[],
+): VmRequest {
+  const offers = hosts.flatMap(({ offer }) => offer ?? []);
+  function isOffered(what: string, value: string, key: 'machineTypes' | 'cpuModels'): boolean {
+    if (offers.some((offer) => offer[key].some((one) => one === value))) return true;
+    notes.push(`It has the default ${what}, because no host offers ${value}`);
+    return false;
+  }
+  return {
+    ...rest,
+    ...(machineType && isOffered('machine type', machineType, 'machineTypes') && { machineType }),
+    ...(cpuModel && isOffered('CPU model', cpuModel, 'cpuModels') && { cpuModel }),
+  };
+}
+
+/** A second instance must not take a host that the original needs. */
+function withoutGroups(request: VmRequest, notes: string[]): VmRequest {
+  const { separate, separateRequired: _, together, ...rest } = request;
+  if ((separate ?? together) === undefined) return request;
+  notes.push("It is not in the original's anti-affinity and `together` groups");
+  return rest;
+}

@@ -1,0 +1,47 @@
+// Which backups of a repository a request means.
+
+import type { Backup, BackupList } from '../../../model/backup/backup.ts';
+import { expiredBackups } from '../../../model/backup/retention.ts';
+import { HoldfastError } from '../../../model/errors.ts';
+import { refused } from '../../vm/refused.ts';
+import type { BackupSelection, PruneRequest } from './requests.ts';
+
+export function backupsOf({ backups }: BackupList, vm: string | undefined): readonly Backup[] {
+  return backups.filter((one) => vm === undefined || one.vm === vm || one.vmName === vm);
+}
+
+/** Without `vm`, it includes the backups that cannot be read. */
+export function selected(list: BackupList, { repository, vm, backups }: BackupSelection): string[] {
+  const all = [...backupsOf(list, vm), ...(vm === undefined ? list.unreadable : [])];
+  const ids = new Set(all.map(({ id }) => id));
+  const owner = vm === undefined ? '' : ` of VM ${vm}`;
+  const unknown = backups?.find((id) => !ids.has(id));
+  if (unknown !== undefined || (vm !== undefined && ids.size === 0)) {
+    const what = unknown === undefined ? 'backup' : `backup ${unknown}`;
+    throw new HoldfastError('unknown-backup', `There is no ${what}${owner} in ${repository}`);
+  }
+  return [...new Set(backups ?? ids)];
+}
+
+export function assertPruneRequest({ vm, keep, backups }: PruneRequest): void {
+  if (backups !== undefined && (keep ?? vm) !== undefined) {
+    throw refused('backups', 'it excludes keep and vm');
+  }
+  if (keep === undefined ? vm !== undefined : Object.keys(keep).length === 0) {
+    throw refused('keep', 'expected at least one of last, daily, weekly and monthly');
+  }
+}
+
+/** The retention applies to each VM by its id, so a new VM with an old name displaces nothing. */
+export function toPrune(list: BackupList, request: PruneRequest): string[] {
+  const { vm, keep, backups } = request;
+  const ids = selected(list, request);
+  if (keep === undefined) return backups === undefined ? [] : ids;
+  const byVm = new Map<string, Backup[]>();
+  for (const backup of backupsOf(list, vm)) {
+    const own = byVm.get(backup.vm) ?? [];
+    byVm.set(backup.vm, own);
+    own.push(backup);
+  }
+  return [...byVm.values()].flatMap((own) => expiredBackups(own, keep)).map(({ id }) => id);
+}
