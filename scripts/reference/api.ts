@@ -78,6 +78,7 @@ const exampleInputs: Readonly<Record<string, object>> = {
   'POST /v1/backups/prune': { repository: '/mnt/backup', keep: { daily: 7 } },
   'POST /v1/backups/:backup/restore': { repository: '/mnt/backup', name: 'web2' },
   'POST /v1/vms/:vm/backups': { repository: '/mnt/backup' },
+  'POST /v1/vms/:vm/clone': { name: 'web2', start: true },
   'POST /v1/vms/:vm/disks': { sizeBytes: 100 * 2 ** 30 },
   'POST /v1/vms/:vm/disk-imports': { sizeBytes: 100 * 2 ** 30 },
   'PUT /v1/imports/:vm/disks/:disk': { offset: '0' },

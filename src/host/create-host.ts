@@ -33,6 +33,7 @@ import { createRunner } from '../runner/runner.ts';
 import type { FullnessThresholds } from '../storage/devices/fullness.ts';
 import { serveImage } from '../storage/export/image-export.ts';
 import { createLocalNbd } from '../storage/export/local-nbd.ts';
+import { createExportCopier } from '../storage/export/nbd/sparse-copy.ts';
 import { createStore, type Store } from '../storage/store.ts';
 import { createEventLog, type EventLog } from '../telemetry/event-log.ts';
 import { type CaKeyShare, CaKeySharing, type CaKeyStore } from './ca-key-sharing.ts';
@@ -316,6 +317,7 @@ class RunningHost implements Omit<Host, 'addEvent'> {
         repositories: ports.repositories,
         log: log.child('manager'),
       },
+      copyExport: createExportCopier(ports.streams),
       hasRbdDriver: () => ports.guests.capabilities().hasRbdDriver === true,
       featureLevel: () => this.#upgrade.level,
       ...{ maintenance: this.#downtime.maintenance, shutdown: this.#downtime.shutdown },

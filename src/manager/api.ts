@@ -41,6 +41,7 @@ import type {
   StorageRecoveryRequest,
 } from './ceph/api.ts';
 import type { DeviceLayout } from './clone/layout.ts';
+import type { CloneRequest } from './clone/request.ts';
 import type { Consoles } from './console/consoles.ts';
 import type { DiskService, DiskServiceRequest } from './disk/export.ts';
 import type { FirmwareChange, FirmwareRequest } from './firmware/request.ts';
@@ -330,6 +331,8 @@ export interface Manager extends VmRecoverer {
   moveDisk(vm: string, disk: string, request: DiskMoveRequest, user: string | null): Promise<Task>;
   /** Begins to grow a disk. The task's result is a `DiskResized`. */
   resizeDisk(vm: string, disk: string, change: SizeChange, user: string | null): Promise<Task>;
+  /** Begins a full copy of a VM, template or snapshot. The task's result is a `CloneResult`. */
+  cloneVm(source: string, request: CloneRequest, user: string | null): Promise<Task>;
   readonly monitoring: Monitoring;
   readonly webhooks: Pick<Webhooks, 'list' | 'create' | 'remove' | 'test'>;
   readonly why: Explainer;

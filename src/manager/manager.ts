@@ -18,6 +18,7 @@ import type { CephPort } from '../ports/disk-provider.ts';
 import type { Log } from '../ports/log.ts';
 import type { Random } from '../ports/random.ts';
 import type { Runner } from '../runner/api.ts';
+import type { CopyExport } from '../storage/api/export-copy.ts';
 import type { Storage, VmView } from '../storage/api/storage.ts';
 import type { Emit, EventLog } from '../telemetry/event-log.ts';
 import type { Manager, Policies, VmDetail, VmInfo } from './api.ts';
@@ -27,6 +28,7 @@ import { createCapacity } from './capacity/capacity.ts';
 import { createCaptures } from './capture/captures.ts';
 import { createCeph } from './ceph/ceph.ts';
 import type { ExportDisks } from './ceph/image-exports.ts';
+import { Cloning } from './clone/cloning.ts';
 import { createConsoles } from './console/consoles.ts';
 import { createDiskChanges } from './disk/changes.ts';
 import type { DiskService, DiskServiceRequest, DiskServices } from './disk/export.ts';
@@ -84,6 +86,7 @@ interface ManagerOptions {
   readonly featureLevel: () => number;
   readonly diskServices: DiskServices;
   readonly exportDisks: ExportDisks;
+  readonly copyExport: CopyExport;
   readonly ceph: CephPort | undefined;
   /** Absent if the host has no file system. */
   readonly repositories?: BackupRepositories | undefined;
@@ -138,6 +141,10 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
   const captures = createCaptures({ ...options, self, views, inUse });
   const backups = new Backups({ ...options, self, views, captures, tasks, emit });
   const repository = new RepositoryTasks({ ...options, self, creation, imports, tasks, emit });
+  const cloning = new Cloning({
+    ...{ ...options, self, views, captures, imports, creation, create, tasks, emit },
+    start: (vm) => power.start(vm, undefined),
+  });
   servePowerRequests(options);
   const vmHosts = () => status.hosts().flatMap(({ name }) => (options.isWitness(name) ? [] : name));
 
@@ -220,6 +227,7 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
       consoles.stop();
       stats.stop();
       capacity.stop();
+      cloning.stop();
       imports.stop();
       backups.stop();
       repository.stop();
@@ -256,6 +264,7 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
     resizeDisk: createDiskResizing({ ...options, views, inUse, tasks }),
     snapshots: createSnapshots({ ...options, views, inUse, tasks }),
     createBackup: (...request) => backups.create(...request),
+    cloneVm: (...request) => cloning.clone(...request),
     setDiskPolicy: createPolicySetting({ ...options, views, object }),
     ...createVmMetadata(storage, find),
     async setRequired(nameOrId, disk, required, condition) {

@@ -30,6 +30,7 @@ import type { DiskBalance } from '../../src/storage/api/storage.ts';
 import { memorySettings } from '../support/memory-settings.ts';
 import { fakeCreateBackup } from './fake-backups.ts';
 import { fakeCapacity } from './fake-capacity.ts';
+import { fakeCloning } from './fake-clone.ts';
 import { loneHistory } from './fake-history.ts';
 import { fakeMaintenance, fakeShutdown } from './fake-maintenance.ts';
 import { FakeMigrations, loneTasks } from './fake-migrations.ts';
@@ -354,6 +355,7 @@ export class FakeManager implements Manager {
 
   readonly createBackup = fakeCreateBackup(this, (...call) => this.#act(...call));
   readonly repository = fakeRepository;
+  readonly cloneVm = fakeCloning(this, (...call) => this.#act(...call));
   readonly snapshots = fakeSnapshots(this, (...call) => this.#act(...call));
 
   async removeDisk(

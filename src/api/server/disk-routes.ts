@@ -23,6 +23,7 @@ import { TaskSchema } from '../schema/operations/tasks.ts';
 import type { ObjectReply } from '../schema/storage.ts';
 import { tokenOf } from './access/callers.ts';
 import type { App } from './app.ts';
+import { addCloneRoute } from './operations/clone-route.ts';
 import { addDiskChangeRoutes } from './operations/disk-change-routes.ts';
 import { addSnapshotRoutes } from './operations/snapshot-routes.ts';
 import { namingTask } from './tasks/task-replies.ts';
@@ -38,6 +39,7 @@ export function addDiskRoutes(app: App, manager: Manager): DiskRoutes {
   const open = new Set<Claim>();
   addDiskChangeRoutes(app, manager);
   addSnapshotRoutes(app, manager);
+  addCloneRoute(app, manager);
 
   app.post(
     '/v1/vms/:vm/disks/:disk/policy',

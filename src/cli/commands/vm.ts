@@ -6,6 +6,7 @@ import type { VmStatsReply } from '../../api/schema/browser/stats.ts';
 import type { VmReply } from '../../api/schema/vm.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { cdromNames } from '../../model/vm/vm.ts';
+import { addClone } from '../clone/clone-command.ts';
 import { addTimeline } from '../history/timeline-command.ts';
 import { addVmStats } from '../monitoring/stats-command.ts';
 import { addMigrate } from '../operations/migrate-command.ts';
@@ -33,6 +34,7 @@ export function vmCommands(open: OpenSession): Command {
     .addHelpText('after', examples('holdfast vm list'));
   addCreate(vm, open);
   addImport(vm, open);
+  addClone(vm, open);
 
   addPowerCommands(vm, open);
   addRestarts(vm, open);

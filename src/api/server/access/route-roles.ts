@@ -74,6 +74,7 @@ export const declaredRoles: Readonly<Record<Requirement, readonly string[]>> = {
     'DELETE /v1/vms/:vm',
     'POST /v1/vms/:vm/boot',
     'POST /v1/vms/:vm/cdrom',
+    'POST /v1/vms/:vm/clone',
     'GET /v1/vms/:vm/console',
     'POST /v1/vms/:vm/console/input',
     'GET /v1/vms/:vm/console/websocket',
