@@ -228,6 +228,27 @@ groups:
             Guests may wait for their disks, and failovers wait. `holdfast storage show {{ $labels.storage }}` gives
             the cause; repair it with the help of `ceph health detail`.
 
+      - alert: HoldfastBackupFailed
+        expr: max by (job, vm, schedule) (holdfast_backup_schedule_failed) == 1
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: Backup schedule {{ $labels.schedule }} of VM {{ $labels.vm }} has failed
+          runbook: >-
+            `holdfast backup schedule list {{ $labels.vm }}` gives the error. Remove the cause, then run `holdfast
+            backup schedule run {{ $labels.vm }} {{ $labels.schedule }}`.
+
+      - alert: HoldfastBackupMissed
+        expr: max by (job, vm, schedule) (holdfast_backup_schedule_missed) == 1
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: Backup schedule {{ $labels.schedule }} of VM {{ $labels.vm }} is more than an hour late
+          runbook: >-
+            It runs as soon as it can. `holdfast events --vm {{ $labels.vm }}` shows what it waits for.
+
       - alert: HoldfastWebhookLosingEvents
         expr: sum by (job, webhook) (increase(holdfast_webhook_events_total{outcome!="delivered"}[30m])) > 0
         labels:

@@ -78,6 +78,11 @@ const exampleInputs: Readonly<Record<string, object>> = {
   'POST /v1/backups/prune': { repository: '/mnt/backup', keep: { daily: 7 } },
   'POST /v1/backups/:backup/restore': { repository: '/mnt/backup', name: 'web2' },
   'POST /v1/vms/:vm/backups': { repository: '/mnt/backup' },
+  'PUT /v1/vms/:vm/backup-schedules/:schedule': {
+    calendar: '02:30',
+    repository: '/mnt/backup',
+    keep: { daily: 7 },
+  },
   'POST /v1/vms/:vm/clone': { name: 'web2', start: true },
   'POST /v1/vms/:vm/disks': { sizeBytes: 100 * 2 ** 30 },
   'POST /v1/vms/:vm/disk-imports': { sizeBytes: 100 * 2 ** 30 },
@@ -142,6 +147,7 @@ const exampleParams: Readonly<Record<string, string>> = {
   ':host': 'h3',
   ':policy': 'gold',
   ':webhook': 'chat',
+  ':schedule': 'nightly',
   ':user': 'alice',
   ':object': 'web%2Fdisk0',
 };

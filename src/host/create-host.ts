@@ -3,6 +3,7 @@
 
 import { createHa } from '../ha/ha.ts';
 import type { Manager } from '../manager/api.ts';
+import type { ScheduleBackend } from '../manager/backup/schedules/context.ts';
 import { createDiskExporter } from '../manager/ceph/image-exports.ts';
 import { withChains } from '../manager/disk/chain-export.ts';
 import { createDiskServices } from '../manager/disk/export.ts';
@@ -97,9 +98,10 @@ export interface Host {
   stop(): Promise<void>;
 }
 
-/** Parts that can be replaced, to compare other HA strategies. A daemon passes none. */
+/** Parts that can be replaced, to compare other HA strategies or to do without real backups. A daemon passes none. */
 export interface HostParts {
   readonly createHa?: typeof createHa;
+  readonly scheduleBackend?: ScheduleBackend;
 }
 
 /** Creates and starts a host. Rejects if the store belongs to another host or cannot be read, and if this build is below
@@ -311,6 +313,7 @@ class RunningHost implements Omit<Host, 'addEvent'> {
     });
     this.manager = createManager({
       webhooks: this.#webhooks,
+      scheduleBackend: parts.scheduleBackend,
       ...{
         exportDisks,
         ceph: ports.ceph,

@@ -32,6 +32,7 @@ import type {
 } from '../storage/api/storage.ts';
 import type { BackupRequest } from './backup/order.ts';
 import type { RepositoryAdmin } from './backup/repository/requests.ts';
+import type { BackupSchedules } from './backup/schedules/api.ts';
 import type { Capacity } from './capacity/capacity.ts';
 import type {
   RequestCheck,
@@ -339,6 +340,7 @@ export interface Manager extends VmRecoverer {
   readonly stats: VmStats;
   readonly history: History;
   readonly snapshots: VmSnapshots;
+  readonly backupSchedules: BackupSchedules;
   readonly repository: RepositoryAdmin;
   readonly tasks: Tasks;
   status(): ClusterStatus;

@@ -34,9 +34,11 @@ it('asks HA once for the list of all VMs, and not for each of them', () => {
     peer: { self: host, on() {} } as unknown as Peer,
     storagePeer: { on() {} },
     storage: {
+      watchMetadata() {},
+      getMetadata: () => ({ values: [], lastKnown: [], objectReads: 0 }),
       vms: () => vms as unknown as VmView[],
       redundancy: () => ({ state: 'redundant', tolerates: 1, text: null }),
-    } as Pick<Storage, 'vms' | 'redundancy'>,
+    } as Pick<Storage, 'watchMetadata' | 'getMetadata' | 'vms' | 'redundancy'>,
     ha: ha as unknown as Ha,
     runner: { onUnrecorded() {}, onChange() {}, migrations: { onChange() {} }, providers: {} },
     events: { onEvent() {} },

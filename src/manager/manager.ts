@@ -24,6 +24,8 @@ import type { Emit, EventLog } from '../telemetry/event-log.ts';
 import type { Manager, Policies, VmDetail, VmInfo } from './api.ts';
 import { Backups } from './backup/create/backups.ts';
 import { RepositoryTasks } from './backup/repository/admin.ts';
+import type { ScheduleBackend } from './backup/schedules/context.ts';
+import { Schedules } from './backup/schedules/schedules.ts';
 import { createCapacity } from './capacity/capacity.ts';
 import { createCaptures } from './capture/captures.ts';
 import { createCeph } from './ceph/ceph.ts';
@@ -91,6 +93,7 @@ interface ManagerOptions {
   /** Absent if the host has no file system. */
   readonly repositories?: BackupRepositories | undefined;
   readonly hasRbdDriver: () => boolean;
+  readonly scheduleBackend?: ScheduleBackend | undefined;
   readonly log: Log;
   /** This host's peer on the HA network. */
   readonly peer: Peer;
@@ -144,6 +147,10 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
   const cloning = new Cloning({
     ...{ ...options, self, views, captures, imports, creation, create, tasks, emit },
     start: (vm) => power.start(vm, undefined),
+  });
+  const backupSchedules = new Schedules({
+    ...{ ...options, self, views, tasks, emit, runBackup: backups.run },
+    ...options.scheduleBackend,
   });
   servePowerRequests(options);
   const vmHosts = () => status.hosts().flatMap(({ name }) => (options.isWitness(name) ? [] : name));
@@ -220,6 +227,7 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
     history: options.history,
     tasks,
     repository,
+    backupSchedules,
     webhooks: options.webhooks,
     monitoring: new HostMonitoring({ ...options, self, views, capacity, status: status.status }),
     migrations: createMigrations({ moves: ha.moves, views, upgrade: options.upgrade }),
@@ -229,6 +237,7 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
       capacity.stop();
       cloning.stop();
       imports.stop();
+      backupSchedules.stop();
       backups.stop();
       repository.stop();
       ceph.stop();

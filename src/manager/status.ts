@@ -6,8 +6,9 @@ import type { ClusterSettings } from '../model/operations/settings.ts';
 import { timingProfileOf } from '../model/operations/timing-profile.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { Runner } from '../runner/api.ts';
-import type { StorageHostView, StorageInventory } from '../storage/api/storage.ts';
+import type { Storage, StorageHostView } from '../storage/api/storage.ts';
 import type { ClusterStatus, HostInfo, Manager, VmInfo } from './api.ts';
+import { scheduleInfos } from './backup/schedules/schedules.ts';
 import { hostAccess, stateOf } from './ceph/storage-views.ts';
 import { byName } from './name-order.ts';
 import type { Upgrade } from './settings/upgrade.ts';
@@ -19,7 +20,7 @@ export function createStatus(options: {
   readonly self: HostId;
   readonly cluster: string;
   readonly accelerator: () => string;
-  readonly storage: Pick<StorageInventory, 'hosts'>;
+  readonly storage: Storage;
   readonly ha: Ha;
   readonly runner: Pick<Runner, 'hasLeft'>;
   readonly upgrade: Upgrade;
@@ -101,6 +102,7 @@ export function createStatus(options: {
           status,
           vms,
           violations: ha.moves.violations(),
+          schedules: scheduleInfos(options),
           caKeyHolders: options.caKeyHolders?.() ?? null,
         }),
       ],

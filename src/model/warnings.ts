@@ -26,6 +26,8 @@ export const warningCodes = [
   'vm-degraded',
   'vm-not-redundant',
   'vm-breaks-rule',
+  'backup-failed',
+  'backup-missed',
   'ca-key',
   'reserve-broken',
 ] as const;

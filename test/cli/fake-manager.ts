@@ -36,6 +36,7 @@ import { fakeMaintenance, fakeShutdown } from './fake-maintenance.ts';
 import { FakeMigrations, loneTasks } from './fake-migrations.ts';
 import { fakeMonitoring, loneWebhooks } from './fake-monitoring.ts';
 import { fakeRepository } from './fake-repository.ts';
+import { fakeSchedules } from './fake-schedules.ts';
 import { fakeSnapshots } from './fake-snapshots.ts';
 import { loneStorages } from './fake-storages.ts';
 import { fakeWhy } from './fake-why.ts';
@@ -356,6 +357,7 @@ export class FakeManager implements Manager {
   readonly createBackup = fakeCreateBackup(this, (...call) => this.#act(...call));
   readonly repository = fakeRepository;
   readonly cloneVm = fakeCloning(this, (...call) => this.#act(...call));
+  readonly backupSchedules = fakeSchedules(this);
   readonly snapshots = fakeSnapshots(this, (...call) => this.#act(...call));
 
   async removeDisk(

@@ -310,3 +310,24 @@ tests:
         eval_time: 15m
         exp_samples:
           - { labels: '{alertname="HoldfastStorageUnavailable",storage="fast"}', value: 1 }
+
+  - name: a backup that fails on one host and is then missed on another
+    interval: 1m
+    input_series:
+      - {
+          series: 'holdfast_backup_schedule_failed{job="holdfast",instance="h1",vm="web",schedule="nightly"}',
+          values: "0 1x8 stale",
+        }
+      - {
+          series: 'holdfast_backup_schedule_missed{job="holdfast",instance="h2",vm="web",schedule="nightly"}',
+          values: "_x10 1x10",
+        }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 5m
+        exp_samples:
+          - { labels: '{alertname="HoldfastBackupFailed",vm="web",schedule="nightly"}', value: 1 }
+      - expr: *firing
+        eval_time: 15m
+        exp_samples:
+          - { labels: '{alertname="HoldfastBackupMissed",vm="web",schedule="nightly"}', value: 1 }

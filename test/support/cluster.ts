@@ -19,7 +19,7 @@ import type { PoolShape } from '../../src/simulator/world/ceph/rados.ts';
 import type { DeviceSize } from '../../src/simulator/world/disk/devices.ts';
 import type { VirtualGuest } from '../../src/simulator/world/guest/guest.ts';
 import type { Machine as VirtualMachine } from '../../src/simulator/world/machine.ts';
-import { World } from '../../src/simulator/world/world.ts';
+import { World, type WorldOptions } from '../../src/simulator/world/world.ts';
 
 const MiB = 2 ** 20;
 const GiB = 2 ** 30;
@@ -53,6 +53,7 @@ export class Cluster {
     /** Further devices of each host, beside its main one. */
     readonly devices?: readonly DeviceSize[];
     readonly timings?: Partial<Timings>;
+    readonly parts?: WorldOptions['parts'];
     /** Guests can open images on `world.ceph`, which has this shape; `true`: 3 OSDs, `size` 3 and `min_size` 2. */
     readonly ceph?: true | PoolShape;
     /** The cluster was created by the first release, and its hosts run that until a test gives them another build. */
@@ -78,6 +79,7 @@ export class Cluster {
         : { ceph: options.ceph === true ? scenarioCeph : options.ceph }),
       timings: { ...timings, ...options.timings },
       workload: this.workload,
+      ...(options.parts && { parts: options.parts }),
       settle: settlePromises(),
       crc32,
       log: (line) => this.log.push(line),

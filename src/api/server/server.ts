@@ -10,6 +10,7 @@ import { addRemoteAccess, type RemoteOptions } from './access/remote-access.ts';
 import { type App, createApp } from './app.ts';
 import { addBackupCreateRoute } from './backup/create-route.ts';
 import { addRepositoryRoutes } from './backup/repository-routes.ts';
+import { addScheduleRoutes } from './backup/schedule-routes.ts';
 import { addClusterRoutes, addHostRoutes, type HostCommands } from './cluster-routes.ts';
 import { addConsoleRoutes } from './console-routes.ts';
 import { addDiskRoutes } from './disk-routes.ts';
@@ -116,6 +117,7 @@ export function addRoutes(
   addHistoryRoutes(app, manager, streams);
   addNamedStorageRoutes(app, manager);
   addWebhookRoutes(app, manager);
+  addScheduleRoutes(app, manager);
   addMonitoringRoutes(app, manager);
   addOpenApiRoute(app);
   return {

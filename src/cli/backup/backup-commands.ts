@@ -5,6 +5,7 @@ import type { OpenSession } from '../shell/command.ts';
 import { examples } from '../shell/help.ts';
 import { addCreateCommand } from './create-command.ts';
 import { addRepositoryCommands } from './repository-commands.ts';
+import { addScheduleCommands } from './schedule-commands.ts';
 
 export function backupCommands(open: OpenSession): Command {
   const group = new Command('backup')
@@ -12,5 +13,6 @@ export function backupCommands(open: OpenSession): Command {
     .addHelpText('after', examples('holdfast backup create web --to /mnt/backup'));
   addCreateCommand(group, open);
   addRepositoryCommands(group, open);
+  addScheduleCommands(group, open);
   return group;
 }

@@ -2,7 +2,7 @@
 
 import type { Moves } from '../../ha/moves/api.ts';
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
-import type { HostId } from '../../model/ids.ts';
+import type { HostId, VmId } from '../../model/ids.ts';
 import {
   hasTaskEnded,
   type MissingHost,
@@ -102,6 +102,11 @@ export class Tasks {
 
   get host(): HostId {
     return this.#options.self;
+  }
+
+  /** One of this host's own tasks that is working on the VM. */
+  activeOn(vm: VmId): Task | null {
+    return this.#own.list().find((task) => task.vm === vm && !hasTaskEnded(task)) ?? null;
   }
 
   /** Of this host's own tasks. */

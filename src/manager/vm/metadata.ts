@@ -1,6 +1,7 @@
 // VM metadata as users see it: VMs are named, each change has its own result, and the keys of Holdfast's own services
 // cannot be changed by mistake.
 
+import { scheduleService } from '../../model/backup/schedule.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
@@ -16,7 +17,7 @@ import type {
 import type { Manager, MetadataOutcome, MetadataReply, MetadataRequest } from '../api.ts';
 import { serveService } from '../disk/export.ts';
 
-const ownServices: readonly string[] = [haService, runnerService, serveService];
+const ownServices: readonly string[] = [haService, runnerService, serveService, scheduleService];
 
 export function createVmMetadata(
   storage: StorageCatalog & StorageMetadata,

@@ -23,11 +23,15 @@ function mostExposedFirst(a: VmInfo, b: VmInfo): number {
   return a.redundancy.tolerates - b.redundancy.tolerates || (a.name < b.name ? -1 : 1);
 }
 
-export function firstFew(code: WarningCode, all: readonly Warning[]): Warning[] {
+export function firstFew(
+  code: WarningCode,
+  all: readonly Warning[],
+  list = 'holdfast vm list',
+): Warning[] {
   const warnings = all.filter((warning) => warning.code === code);
   if (warnings.length <= maxVmsPerCode + 1) return warnings;
   const text = `The same holds for ${warnings.length - maxVmsPerCode} more VMs`;
-  const rest = { code, text, fix: '`holdfast vm list` shows all of them.' };
+  const rest = { code, text, fix: `\`${list}\` shows all of them.` };
   return [...warnings.slice(0, maxVmsPerCode), rest];
 }
 

@@ -5,6 +5,8 @@ import type { RuleViolation } from '../../ha/moves/api.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { Warning } from '../../model/warnings.ts';
 import type { ClusterStatus, VmInfo } from '../api.ts';
+import type { ScheduleInfo } from '../backup/schedules/api.ts';
+import { backupWarnings } from './backups.ts';
 import { caKeyWarnings } from './ca-key.ts';
 import { hostWarnings } from './hosts.ts';
 import { downtimeWarnings } from './maintenance.ts';
@@ -16,6 +18,7 @@ export interface ClusterFacts {
   readonly status: Omit<ClusterStatus, 'warnings'>;
   readonly vms: readonly VmInfo[];
   readonly violations: readonly RuleViolation[];
+  readonly schedules: readonly ScheduleInfo[];
   /** A `cluster shutdown` is in force. */
   readonly isShutDown: boolean;
   /** Null: the cluster has no CA. */
@@ -29,6 +32,7 @@ const sources: readonly ((facts: ClusterFacts) => Warning[])[] = [
   ({ status }) => storageWarnings(status.hosts),
   ({ status, vms }) => vmWarnings(vms, status.waiting),
   ({ violations }) => ruleWarnings(violations),
+  ({ schedules }) => backupWarnings(schedules),
   ({ status, caKeyHolders }) => caKeyWarnings(caKeyHolders, status.hosts.length),
 ];
 

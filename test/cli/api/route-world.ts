@@ -32,6 +32,7 @@ const fixedHints: Hints = {
   ...{ memoryBytes: [webVm.memoryBytes], disks: [webVm.disks], timeoutMs: [5000] },
   ...{ uuid: ['4edf3eb0-1e40-479b-a275-567be3960df1'] },
   ...{ backup: ['20270131-020000-5f3a9c1e'], backups: ['20270131-020000-5f3a9c1e'] },
+  ...{ schedule: ['nightly'], calendar: ['daily'] },
   ...{ repository: ['/shared/backup'], keyFile: ['/shared/backup.key'] },
 };
 

@@ -30,6 +30,9 @@ async function scrape(manager = new FakeManager()): Promise<string> {
   await manager.webhooks.create({ name: 'chat', url: 'http://127.0.0.1/', events: ['*'] });
   const key = `AQ${'A'.repeat(36)}==`;
   await manager.storages.add({ name: 'fast', conf: 'mon_host = a', pool: 'vms', user: 'u', key });
+  await manager.createVm({ name: 'web', memoryBytes: 2 ** 30, disks: [] });
+  const settings = { calendar: 'daily', repository: '/mnt/backup' };
+  await manager.backupSchedules.set('web', 'nightly', settings);
   const snapshot = await manager.monitoring.snapshot();
   const storages = [{ name: 'fast', state: 'ok' }] as const;
   manager.monitoring.snapshot = async () => ({
@@ -54,6 +57,7 @@ it('serves metrics that follow the conventions of Prometheus', async () => {
       'holdfast_host_reachable{host="host-2",network="ha"} 0',
       'holdfast_vms{state="running"} 1',
       'holdfast_vms{state="paused"} 0',
+      'holdfast_backup_schedule_failed{vm="web",vm_id="id-web",schedule="nightly"} 0',
       'holdfast_vm_cpu_seconds_total{vm="web",vm_id="v1"} 1.5',
       'holdfast_vm_disk_written_bytes_total{vm="web",vm_id="v1",disk="disk0"} 8192',
       'holdfast_recovery_duration_seconds_bucket{le="5"} 0',

@@ -9,6 +9,7 @@ export const declaredRoles: Readonly<Record<Requirement, readonly string[]>> = {
   anyone: ['POST /v1/browser-session', 'POST /v1/session', 'GET /healthz', 'GET /readyz'],
   viewer: [
     'GET /metrics',
+    'GET /v1/backup-schedules',
     'GET /v1/cluster',
     'GET /v1/cluster/admission',
     'GET /v1/cluster/balance',
@@ -137,6 +138,9 @@ export const declaredRoles: Readonly<Record<Requirement, readonly string[]>> = {
     'PUT /v1/users/:user/password',
     'PUT /v1/users/:user/role',
     'POST /v1/vms/:vm/backups',
+    'PUT /v1/vms/:vm/backup-schedules/:schedule',
+    'DELETE /v1/vms/:vm/backup-schedules/:schedule',
+    'POST /v1/vms/:vm/backup-schedules/:schedule/run',
     'POST /v1/vms/:vm/disks/:disk/serve',
     'DELETE /v1/vms/:vm/disks/:disk/serve',
     'POST /v1/vms/:vm/recover',

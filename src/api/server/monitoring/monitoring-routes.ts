@@ -32,6 +32,7 @@ export function addMonitoringRoutes(app: App, manager: Manager): void {
         ...snapshot,
         storages,
         webhooks: manager.webhooks.list(),
+        schedules: manager.backupSchedules.own(),
       });
       return reply.type(prometheusContentType).send(text);
     },

@@ -2,6 +2,7 @@
 // so that queries and alerts never meet a missing series. docs/operating/monitoring.md lists them.
 
 import type { HostInfo, Snapshot } from '../../../manager/api.ts';
+import type { ScheduleInfo } from '../../../manager/backup/schedules/api.ts';
 import type { StorageInfo } from '../../../manager/ceph/api.ts';
 import type { Counts, GuestMeasurement } from '../../../manager/monitoring/api.ts';
 import type { WebhookInfo } from '../../../manager/monitoring/webhooks.ts';
@@ -13,6 +14,8 @@ import type { DeviceView } from '../../../storage/api/storage.ts';
 
 export interface State extends Snapshot {
   readonly webhooks: readonly WebhookInfo[];
+  /** Only those for which this host is on duty. */
+  readonly schedules: readonly ScheduleInfo[];
   /** Only those on Ceph. */
   readonly storages: readonly StorageInfo[];
 }
@@ -79,6 +82,9 @@ const perDisk = per<DiskIo>(['vm', 'vm_id', 'disk'], ({ guests }) =>
 );
 const perStorage = per<StorageInfo>(['storage'], ({ storages }) =>
   storages.map((it) => [[it.name], it]),
+);
+const perSchedule = per<ScheduleInfo>(['vm', 'vm_id', 'schedule'], ({ schedules }) =>
+  schedules.map((it) => [[it.vmName, it.vm, it.name], it]),
 );
 const perWebhook = per<WebhookInfo>(['webhook'], ({ webhooks }) =>
   webhooks.map((it) => [[it.name], it]),
@@ -269,6 +275,24 @@ const storageMetrics: readonly StateMetric[] = [
   ),
 ];
 
+const backupMetrics: readonly StateMetric[] = [
+  perSchedule(
+    'backup_schedule_failed',
+    "Whether the schedule's last run has failed.",
+    ({ last }) => last !== null && last.error !== null,
+  ),
+  perSchedule(
+    'backup_schedule_missed',
+    'Whether a run of the schedule has been due for more than an hour.',
+    (it) => it.state === 'missed',
+  ),
+  perSchedule(
+    'backup_schedule_last_success_timestamp_seconds',
+    "When the schedule's last good backup began, in Unix seconds.",
+    ({ lastSuccessAt }) => (lastSuccessAt === null ? null : lastSuccessAt / 1000),
+  ),
+];
+
 const webhookMetrics: readonly StateMetric[] = [
   perWebhook('webhook_queued_events', 'Events that wait for delivery.', (it) => it.queued),
   {
@@ -308,6 +332,7 @@ export const stateMetrics: readonly StateMetric[] = [
   ...vmMetrics,
   ...guestMetrics,
   ...storageMetrics,
+  ...backupMetrics,
   ...webhookMetrics,
   ...processMetrics,
 ];

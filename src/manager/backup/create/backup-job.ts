@@ -32,7 +32,13 @@ export interface BackupParts {
   readonly repositories?: BackupRepositories | undefined;
 }
 
-export function requireRepositories({ self, repositories }: BackupParts): BackupRepositories {
+export function requireRepositories<Port>({
+  self,
+  repositories,
+}: {
+  readonly self: HostId;
+  readonly repositories?: Port | undefined;
+}): Port {
   if (repositories !== undefined) return repositories;
   throw new HoldfastError('bad-request', `${self} cannot use backup repositories`, { todo: '' });
 }

@@ -1,0 +1,141 @@
+// `holdfast backup schedule set|list|run|remove`.
+
+import type { Command } from '@commander-js/extra-typings';
+import {
+  listSchedules,
+  removeSchedule,
+  runSchedule,
+  setSchedule,
+} from '../../api/client/backup/schedules.ts';
+import { type ApiClient, ApiError } from '../../api/client/client.ts';
+import type { Retention } from '../../model/backup/backup.ts';
+import { plainName, wholeNumber } from '../shell/arguments.ts';
+import type { OpenSession } from '../shell/command.ts';
+import { UsageError } from '../shell/failure.ts';
+import { examples, note } from '../shell/help.ts';
+import { defined } from '../shell/settings.ts';
+import { showView, watchOption } from '../shell/watch.ts';
+import { keyFileOption, repositoryOf } from './repository-options.ts';
+import { scheduleSetText, scheduleTable } from './schedule-text.ts';
+
+export function addScheduleCommands(backup: Command, open: OpenSession): void {
+  const group = backup
+    .command('schedule')
+    .description('Back up VMs by a calendar, and prune their old backups')
+    .addHelpText('after', examples('holdfast backup schedule list'));
+  addSet(group, open);
+  addOthers(group, open);
+}
+
+function addSet(group: Command, open: OpenSession): void {
+  const count = wholeNumber(0, 10_000);
+  group
+    .command('set')
+    .description('Create a backup schedule of a VM, or change it')
+    .argument('<vm>', 'name or id of the VM')
+    .argument('[schedule]', 'name of the schedule', plainName, 'default')
+    .option(
+      '--calendar <event>',
+      "when: daily, 02:30, 'Sat 22:00', '*:0/15', '21:00 Europe/Berlin'",
+    )
+    .option('--to <dir>', 'the repository: a directory that all hosts mount')
+    .addOption(keyFileOption())
+    .option('--no-key-file', 'the new repository of the schedule is not encrypted')
+    .option('--keep-last <count>', 'keep this many of its newest backups', count)
+    .option('--keep-daily <count>', 'keep its newest backup of this many days', count)
+    .option('--keep-weekly <count>', 'keep its newest backup of this many weeks', count)
+    .option('--keep-monthly <count>', 'keep its newest backup of this many months', count)
+    .addHelpText(
+      'after',
+      note(
+        'The calendar is a subset of OnCalendar in systemd, in UTC unless it names a zone. Without a --keep option, all backups stay. An existing schedule keeps what you leave out; a count of 0 removes that rule.',
+      ),
+    )
+    .addHelpText(
+      'after',
+      examples(
+        'holdfast backup schedule set web --calendar 02:30 --to /mnt/backup --keep-daily 7 --keep-monthly 6',
+        "holdfast backup schedule set web offsite --calendar 'Sat 22:00 Europe/Berlin' --to /mnt/offsite",
+      ),
+    )
+    .action(async (vm, name, options, command) => {
+      const session = open(command);
+      const client = await session.client();
+      const old = (await listSchedules(client, vm)).find((one) => one.name === name);
+      const { calendar = old?.calendar, to = old?.repository, keyFile = old?.keyFile } = options;
+      if (calendar === undefined || to === undefined) {
+        throw new UsageError(`VM ${vm} has no schedule ${name} yet, so give --calendar and --to.`);
+      }
+      const { keepLast, keepDaily, keepWeekly, keepMonthly } = options;
+      const given = { last: keepLast, daily: keepDaily, weekly: keepWeekly, monthly: keepMonthly };
+      const schedule = await setSchedule(client, vm, name, {
+        calendar,
+        ...repositoryOf(to, keyFile === false ? undefined : keyFile, await session.isRemote()),
+        ...withoutZeros({ ...old?.keep, ...defined(given) }),
+      });
+      session.print(schedule, scheduleSetText);
+    });
+}
+
+function withoutZeros(rules: Retention): { keep?: Retention } {
+  const left = Object.entries(rules).filter(([, count]) => count > 0);
+  return left.length === 0 ? {} : { keep: Object.fromEntries(left) };
+}
+
+function addOthers(group: Command, open: OpenSession): void {
+  group
+    .command('list')
+    .description('List backup schedules, with their last and next runs')
+    .argument('[vm]', 'only those of this VM')
+    .addOption(watchOption())
+    .addHelpText('after', examples('holdfast backup schedule list'))
+    .action(async (vm, { watch }, command) => {
+      const session = open(command);
+      await showView(session, {
+        watch,
+        load: (client) => listSchedules(client, vm),
+        text: (schedules) => scheduleTable(session.io, schedules),
+      });
+    });
+  group
+    .command('run')
+    .description('Make a run of a backup schedule due now')
+    .argument('<vm>', 'name or id of the VM')
+    .argument('[schedule]', 'name of the schedule (default: the only one)', plainName)
+    .addHelpText('after', examples('holdfast backup schedule run web'))
+    .action(async (vm, wanted, _options, command) => {
+      const session = open(command);
+      const client = await session.client();
+      const name = wanted ?? (await onlyOf(client, vm));
+      session.print(
+        await runSchedule(client, vm, name),
+        () =>
+          `Schedule ${name} of VM ${vm} is due now. To follow it: \`holdfast backup schedule list ${vm} --watch\`.\n`,
+      );
+    });
+  group
+    .command('remove')
+    .description('Remove a backup schedule; its backups stay')
+    .argument('<vm>', 'name or id of the VM')
+    .argument('[schedule]', 'name of the schedule (default: the only one)', plainName)
+    .addHelpText('after', examples('holdfast backup schedule remove web offsite'))
+    .action(async (vm, wanted, _options, command) => {
+      const session = open(command);
+      const client = await session.client();
+      const name = wanted ?? (await onlyOf(client, vm));
+      session.print(
+        await removeSchedule(client, vm, name),
+        () => `Removed schedule ${name} of VM ${vm}. Its backups stay.\n`,
+      );
+    });
+}
+
+async function onlyOf(client: ApiClient, vm: string): Promise<string> {
+  const names = (await listSchedules(client, vm)).map(({ name }) => name);
+  if (names.length > 1) {
+    throw new UsageError(`VM ${vm} has several schedules, so name one: ${names.join(', ')}.`);
+  }
+  if (names[0] !== undefined) return names[0];
+  const message = `VM ${vm} has no backup schedule`;
+  throw new ApiError({ code: 'unknown-object', message, todo: '' });
+}

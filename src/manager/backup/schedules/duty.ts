@@ -1,0 +1,47 @@
+// Which host looks after a VM's schedules, and whether it can back the VM up now. Hosts may disagree: it is the claim in
+// the record that makes a run happen once.
+
+import type { HostId } from '../../../model/ids.ts';
+import type { VmView } from '../../../storage/api/storage.ts';
+import type { ScheduleContext } from './context.ts';
+
+/** Returns a test for many VMs. The host on duty is the holder of the lock if that is in reach. Otherwise it is the first
+ * host that is in service, and of those one with the VM's data. */
+export function onDutyHere(context: ScheduleContext): (view: VmView) => boolean {
+  const { self, storage, ha, runner, isWitness } = context;
+  if (runner.hasLeft) return () => false;
+  const usable = storage
+    .hosts()
+    .filter(({ host, reachable, store }) => reachable && store !== 'failed' && !isWitness(host))
+    .map(({ host }) => host)
+    .sort();
+  const draining = ha.hosts().flatMap(({ host, drain }) => (drain === undefined ? [] : host));
+  const inService = usable.filter((host) => !draining.includes(host));
+  const candidates = inService.length > 0 ? inService : usable;
+  const hostFor = ({ lock, dataHosts }: VmView): HostId | undefined =>
+    usable.find((host) => host === lock.holder) ??
+    candidates.find((host) => dataHosts.includes(host)) ??
+    candidates[0];
+  return (view) => hostFor(view) === self;
+}
+
+/** Completes "... because"; null if there is no obstacle. */
+export function obstacleOf(context: ScheduleContext, view: VmView): string | null {
+  const { self, ha, views, tasks } = context;
+  const { vm, accessible, lifecycle } = view;
+  if (lifecycle !== 'ready') return 'the VM is being created or removed';
+  if (!accessible.accessible) return accessible.text;
+  if (ha.moves.active().some((it) => it.vm === vm)) return 'the VM is migrating';
+  const task = tasks.activeOn(vm);
+  if (task !== null) return `task ${task.id} is running: ${task.title}`;
+  const at = views.running(view);
+  if (at !== null) {
+    const { host, guest } = at;
+    return host === self && guest.state === 'running'
+      ? null
+      : `the VM is ${guest.state} on ${host}`;
+  }
+  // The lock of a backup would delay the failover.
+  if (ha.protectionStatus(vm).status === 'protected') return 'HA has not restarted the VM';
+  return views.servedBy(view) ?? (view.lock.holder === self ? 'its lock is in use' : null);
+}

@@ -1,0 +1,184 @@
+// Starts the backups that are due, and reports those that are missed or were interrupted. Each host has one scheduler,
+// which has no timer while the cluster has no schedule. See docs/internals/protocols/backup-schedules.md.
+
+import {
+  claimed,
+  finished,
+  isSameRun,
+  planFrom,
+  type Schedule,
+  type ScheduledRun,
+  scheduleService,
+  unreportedMiss,
+  wasPlannedByFastClock,
+} from '../../../model/backup/schedule.ts';
+import { utcText } from '../../../model/calendar/local-time.ts';
+import { asHoldfastError } from '../../../model/errors.ts';
+import type { VmId } from '../../../model/ids.ts';
+import { sameJson } from '../../../model/json.ts';
+import type { Timer } from '../../../ports/clock.ts';
+import type { VmView } from '../../../storage/api/storage.ts';
+import type { ScheduleContext } from './context.ts';
+import { obstacleOf, onDutyHere } from './duty.ts';
+import { changeSchedule, readSchedules, type VmSchedule } from './records.ts';
+import { carryOut } from './run.ts';
+
+/** The wall clock may step, so it is polled. */
+const pollIntervalMs = 5000;
+/** A change of the schedules is acted upon this soon. */
+const wakeAfterMs = 250;
+/** A host that has just started does not know yet where the VMs run. */
+const settleMs = 10_000;
+/** How long a host is on duty for a VM before it gives up the run of another host. */
+const interruptedAfterMs = 60_000;
+const backupsAtOnce = 2;
+
+export class Scheduler {
+  readonly #context: ScheduleContext;
+  /** VMs of which this host is changing the schedules or making a backup. */
+  readonly #busy = new Set<VmId>();
+  /** Claims that may have been committed although they failed, by VM and schedule. Their backups have not begun. */
+  readonly #unconfirmed = new Map<string, ScheduledRun>();
+  /** Since when this host has been on duty beside the run of another, by VM and run. */
+  #foreignSinceMs = new Map<string, number>();
+  #backups = 0;
+  #timer: Timer | null = null;
+  #isWaking = false;
+  #isStopped = false;
+
+  constructor(context: ScheduleContext) {
+    this.#context = context;
+    context.storage.watchMetadata(scheduleService, () => this.#wake());
+    if (readSchedules(context).length > 0) this.#wake();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#timer?.cancel();
+  }
+
+  #wake(): void {
+    if (this.#isWaking || this.#isStopped) return;
+    this.#isWaking = true;
+    this.#timer?.cancel();
+    this.#timer = this.#context.clock.after(wakeAfterMs, () => this.#poll());
+  }
+
+  #poll(): void {
+    const { clock, upSinceMs, featureLevel } = this.#context;
+    this.#isWaking = false;
+    const all = readSchedules(this.#context);
+    if (all.length === 0) return;
+    this.#timer = clock.after(pollIntervalMs, () => this.#poll());
+    if (featureLevel() >= 2 && clock.now() - upSinceMs() >= settleMs) this.#visit(all);
+  }
+
+  #visit(all: readonly VmSchedule[]): void {
+    const { storage, clock, log } = this.#context;
+    const now = clock.wallTime();
+    const pending = all
+      .filter(
+        ({ schedule: it }) => it.nextAt <= now || it.running || wasPlannedByFastClock(it, now),
+      )
+      .sort((a, b) => a.schedule.nextAt - b.schedule.nextAt);
+    const foreignBefore = this.#foreignSinceMs;
+    this.#foreignSinceMs = new Map();
+    if (pending.length === 0) return;
+    const isOnDuty = onDutyHere(this.#context);
+    for (const { vm, schedule } of pending) {
+      const view = storage.vm(vm);
+      if (view === null || !isOnDuty(view)) continue;
+      this.#step(view, schedule, foreignBefore).catch((error: unknown) => {
+        const { message } = asHoldfastError(error);
+        log.debug(`backup schedule ${schedule.name} of VM ${view.name} waits: ${message}`);
+      });
+    }
+  }
+
+  async #step(view: VmView, schedule: Schedule, foreign: Map<string, number>): Promise<void> {
+    const { clock, self } = this.#context;
+    const now = clock.wallTime();
+    const { running } = schedule;
+    if (wasPlannedByFastClock(schedule, now)) {
+      await this.#replace(view, schedule, { ...schedule, ...planFrom(schedule, now) });
+      return;
+    }
+    const obstacle = this.#obstacle(view, schedule);
+    const missed = unreportedMiss(schedule, now);
+    if (missed !== null) return this.#reportMiss(view, schedule, missed, obstacle);
+    if (running === null) return obstacle === null ? this.#claimAndRun(view, schedule) : undefined;
+    if (running.host !== self) {
+      const key = `${view.vm} ${running.host} ${running.startedAt}`;
+      const sinceMs = foreign.get(key) ?? clock.now();
+      this.#foreignSinceMs.set(key, sinceMs);
+      if (clock.now() - sinceMs < interruptedAfterMs) return;
+    } else if (this.#busy.has(view.vm)) {
+      return;
+    } else if (isSameRun(this.#unconfirmed.get(keyOf(view, schedule)) ?? null, running)) {
+      return this.#occupy(view, () => this.#run(view, schedule, running));
+    }
+    return this.#reportInterruption(view, schedule, running);
+  }
+
+  #obstacle(view: VmView, { running }: Schedule): string | null {
+    if (running !== null) return `its previous run on ${running.host} has not ended`;
+    if (this.#busy.has(view.vm)) return 'another schedule of the VM is running';
+    if (this.#backups >= backupsAtOnce) return `${this.#context.self} is busy with other backups`;
+    return obstacleOf(this.#context, view);
+  }
+
+  /** Resolves with false if the schedule has changed meanwhile. */
+  #replace({ vm }: VmView, seen: Schedule, next: Schedule): Promise<boolean> {
+    return changeSchedule(this.#context, vm, seen.name, (it) => (sameJson(it, seen) ? next : it));
+  }
+
+  async #occupy({ vm }: VmView, work: () => Promise<void>): Promise<void> {
+    this.#busy.add(vm);
+    this.#backups += 1;
+    try {
+      await work();
+    } finally {
+      this.#busy.delete(vm);
+      this.#backups -= 1;
+    }
+  }
+
+  #claimAndRun(view: VmView, schedule: Schedule): Promise<void> {
+    const { self, storage, clock } = this.#context;
+    return this.#occupy(view, async () => {
+      const { holder } = view.lock;
+      const isForeign = holder !== null && holder !== self;
+      if (isForeign && (await storage.lockStatus(view.vm)).remainingMs > 0) return;
+      const claim = { host: self, startedAt: Math.max(clock.wallTime(), schedule.nextAt) };
+      this.#unconfirmed.set(keyOf(view, schedule), claim);
+      if (await this.#replace(view, schedule, claimed(schedule, claim))) {
+        await this.#run(view, schedule, claim);
+      }
+    });
+  }
+
+  async #run(view: VmView, schedule: Schedule, claim: ScheduledRun): Promise<void> {
+    this.#unconfirmed.delete(keyOf(view, schedule));
+    if (this.#isStopped) return;
+    await carryOut(this.#context, { view, schedule, claim, isStopped: () => this.#isStopped });
+    this.#wake();
+  }
+
+  async #reportMiss(view: VmView, schedule: Schedule, dueAt: number, obstacle: string | null) {
+    const { clock, emit } = this.#context;
+    if (!(await this.#replace(view, schedule, { ...schedule, missedAt: clock.wallTime() }))) return;
+    const missed = `Schedule ${schedule.name} of VM ${view.name} missed its backup of ${utcText(dueAt)}`;
+    const text = obstacle === null ? `${missed}, and catches up now` : `${missed}: ${obstacle}`;
+    emit('backup.missed', text, view, { schedule: schedule.name, dueAt });
+  }
+
+  async #reportInterruption(view: VmView, schedule: Schedule, run: ScheduledRun): Promise<void> {
+    const error = `It was interrupted on ${run.host}`;
+    const result = { ...run, backup: null, error };
+    if (!(await this.#replace(view, schedule, finished(schedule, result)))) return;
+    const text = `The backup of VM ${view.name} by schedule ${schedule.name} was interrupted on ${run.host}`;
+    this.#context.emit('backup.failed', text, view, { schedule: schedule.name });
+  }
+}
+
+const keyOf = ({ vm }: VmView, { name }: Schedule): string => `${vm} ${name}`;

@@ -1,0 +1,160 @@
+// `backup schedule set|list|run|remove`. Any host that reaches the VM's record can change its schedules.
+
+import {
+  planFrom,
+  type Schedule,
+  type ScheduleSettings,
+  scheduleLimits,
+  stateOf,
+} from '../../../model/backup/schedule.ts';
+import { parseCalendar } from '../../../model/calendar/calendar.ts';
+import { HoldfastError } from '../../../model/errors.ts';
+import { labelRule } from '../../../model/names.ts';
+import type { VmView } from '../../../storage/api/storage.ts';
+import { assertAccessible } from '../../vm/in-use.ts';
+import { refused } from '../../vm/refused.ts';
+import { requireRepositories } from '../create/backup-job.ts';
+import type { BackupSchedules, ScheduleInfo } from './api.ts';
+import type { ScheduleContext } from './context.ts';
+import { onDutyHere } from './duty.ts';
+import { changeSchedule, readSchedules } from './records.ts';
+import { Scheduler } from './scheduler.ts';
+
+/** So that the results of all runs still fit into one metadata value. */
+const maxPathBytes = 2048;
+
+export function scheduleInfos(
+  context: Pick<ScheduleContext, 'storage' | 'clock'>,
+  isWanted: (view: VmView) => boolean = () => true,
+): ScheduleInfo[] {
+  return readSchedules(context).flatMap(({ vm, schedule }) => {
+    const view = context.storage.vm(vm);
+    return view !== null && isWanted(view) ? infoOf(view, schedule, context.clock.wallTime()) : [];
+  });
+}
+
+function infoOf({ vm, name }: VmView, schedule: Schedule, now: number): ScheduleInfo {
+  const { plannedAt: _, missedAt: __, ...shown } = schedule;
+  return { vm, vmName: name, ...shown, state: stateOf(schedule, now) };
+}
+
+export class Schedules implements BackupSchedules {
+  readonly #context: ScheduleContext;
+  readonly #scheduler: Scheduler;
+
+  constructor(context: ScheduleContext) {
+    this.#context = context;
+    this.#scheduler = new Scheduler(context);
+  }
+
+  stop(): void {
+    this.#scheduler.stop();
+  }
+
+  async list(nameOrId?: string): Promise<readonly ScheduleInfo[]> {
+    await this.#context.storage.caughtUp();
+    if (nameOrId !== undefined) {
+      const view = this.#context.views.find(nameOrId);
+      return this.#of(view).map((it) => this.#info(view, it));
+    }
+    const all = scheduleInfos(this.#context);
+    return all.sort((a, b) => Number(a.vmName > b.vmName) - Number(a.vmName < b.vmName));
+  }
+
+  own(): readonly ScheduleInfo[] {
+    return scheduleInfos(this.#context, onDutyHere(this.#context));
+  }
+
+  async set(nameOrId: string, name: string, settings: ScheduleSettings): Promise<ScheduleInfo> {
+    const { clock, emit } = this.#context;
+    assertValid(name, settings);
+    const view = await this.#find(nameOrId);
+    assertAccessible(view);
+    assertRoom(view, name, this.#of(view));
+    const { repository: path, keyFile, calendar } = settings;
+    // If the share of an existing schedule is not mounted, its mount point must not become a repository.
+    const create = !this.#of(view).some(({ repository }) => repository === path);
+    const at = { path, ...(keyFile === undefined ? {} : { keyFile }) };
+    const { id: repositoryId } = await requireRepositories(this.#context).open(at, { create });
+    const info = await this.#change(view, name, (current, all) => {
+      assertRoom(view, name, all);
+      const { running = null, last = null, lastSuccessAt = null } = current ?? {};
+      const { nextAt, plannedAt, missedAt } =
+        current?.calendar === calendar ? current : planFrom(settings, clock.wallTime());
+      const progress = { nextAt, plannedAt, missedAt, running, last, lastSuccessAt };
+      return { name, ...settings, repositoryId, ...progress };
+    });
+    const text = `Schedule ${name} backs up VM ${view.name} to ${path}: ${calendar}`;
+    emit('backup.scheduleSet', text, view, { schedule: name });
+    return info;
+  }
+
+  async run(nameOrId: string, name: string): Promise<ScheduleInfo> {
+    const view = await this.#find(nameOrId);
+    const now = this.#context.clock.wallTime();
+    return this.#change(view, name, (current) => {
+      if (current === null) throw unknownSchedule(view, name);
+      return current.nextAt <= now ? current : { ...current, nextAt: now, plannedAt: now };
+    });
+  }
+
+  async remove(nameOrId: string, name: string): Promise<ScheduleInfo> {
+    const view = await this.#find(nameOrId);
+    const removed = this.#of(view).find((it) => it.name === name);
+    if (removed === undefined) throw unknownSchedule(view, name);
+    await changeSchedule(this.#context, view.vm, name, () => null);
+    const text = `Schedule ${name} of VM ${view.name} was removed`;
+    this.#context.emit('backup.scheduleRemoved', text, view, { schedule: name });
+    return this.#info(view, removed);
+  }
+
+  async #find(nameOrId: string): Promise<VmView> {
+    const { upgrade, storage, views } = this.#context;
+    upgrade.require(2, 'A backup schedule');
+    await storage.caughtUp();
+    return views.find(nameOrId);
+  }
+
+  async #change(
+    view: VmView,
+    name: string,
+    edit: (current: Schedule | null, all: readonly Schedule[]) => Schedule,
+  ): Promise<ScheduleInfo> {
+    let result!: Schedule;
+    await changeSchedule(this.#context, view.vm, name, (...now) => (result = edit(...now)));
+    return this.#info(view, result);
+  }
+
+  #of({ vm }: VmView): Schedule[] {
+    return readSchedules(this.#context, [vm]).map(({ schedule }) => schedule);
+  }
+
+  #info(view: VmView, schedule: Schedule): ScheduleInfo {
+    return infoOf(view, schedule, this.#context.clock.wallTime());
+  }
+}
+
+function assertValid(name: string, { calendar, repository, keyFile, keep }: ScheduleSettings) {
+  if (!labelRule.allows(name)) throw refused('name', `expected ${labelRule.syntax}`);
+  parseCalendar(calendar);
+  if (keep !== undefined && Object.keys(keep).length === 0) {
+    throw refused('keep', 'it has no rule; leave it out to keep all backups');
+  }
+  if (new TextEncoder().encode(JSON.stringify([repository, keyFile])).length > maxPathBytes) {
+    throw refused('repository', `with the key file, the paths exceed ${maxPathBytes} bytes`);
+  }
+}
+
+function assertRoom(view: VmView, name: string, all: readonly Schedule[]): void {
+  const { maxPerVm } = scheduleLimits;
+  if (all.filter((it) => it.name !== name).length < maxPerVm) return;
+  const text = `VM ${view.name} has ${maxPerVm} backup schedules, which is the limit`;
+  const todo = `Change or remove one: \`holdfast backup schedule list ${view.name}\`.`;
+  throw new HoldfastError('no-capacity', text, { todo });
+}
+
+function unknownSchedule(view: VmView, name: string): HoldfastError {
+  const todo = `Run \`holdfast backup schedule list ${view.name}\` to see its schedules.`;
+  const text = `VM ${view.name} has no backup schedule ${name}`;
+  return new HoldfastError('unknown-object', text, { todo });
+}

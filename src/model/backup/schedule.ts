@@ -1,0 +1,109 @@
+// A VM's backup schedules as its record keeps them, and the steps of a run. Each step is a compare-and-swap of the whole
+// list. See docs/internals/protocols/backup-schedules.md. Times are milliseconds since 1970.
+
+import { nextOccurrence, parseCalendar } from '../calendar/calendar.ts';
+import type { HostId } from '../ids.ts';
+import type { Retention } from './backup.ts';
+
+/** Not `backup`, which users' own metadata may well have taken. */
+export const scheduleService = 'holdfast-backup';
+export const schedulesKey = 'schedules';
+
+export const scheduleLimits = {
+  maxPerVm: 4,
+  /** A run that has not begun this long after its time is missed. */
+  missedAfterMs: 3_600_000,
+  /** As in cron, a clock that steps back further than this was wrong. */
+  clockCorrectionMs: 3 * 3_600_000,
+  maxMessageLength: 300,
+} as const;
+
+export type ScheduleSettings = {
+  readonly calendar: string;
+  readonly repository: string;
+  readonly keyFile?: string;
+  /** Absent: nothing is pruned. */
+  readonly keep?: Retention;
+};
+
+/** Host and time identify the run. */
+export type ScheduledRun = { readonly host: HostId; readonly startedAt: number };
+
+export type RunResult = ScheduledRun & {
+  /** Null: it has failed. */
+  readonly backup: string | null;
+  /** Why the backup has failed, or else the pruning. */
+  readonly error: string | null;
+};
+
+export type Schedule = ScheduleSettings & {
+  readonly name: string;
+  readonly repositoryId: string;
+  /** It stays in the past until that run is claimed. */
+  readonly nextAt: number;
+  /** When `nextAt` was chosen. */
+  readonly plannedAt: number;
+  /** When a missed run was last reported; null if none was since the last claim. */
+  readonly missedAt: number | null;
+  readonly running: ScheduledRun | null;
+  readonly last: RunResult | null;
+  readonly lastSuccessAt: number | null;
+};
+
+export const scheduleStates = ['new', 'ok', 'running', 'failed', 'missed'] as const;
+export type ScheduleState = (typeof scheduleStates)[number];
+
+export const isOverdue = ({ nextAt }: Schedule, now: number): boolean =>
+  now - nextAt > scheduleLimits.missedAfterMs;
+
+export const hasFailed = ({ last }: Schedule): boolean => last !== null && last.error !== null;
+
+export function stateOf(schedule: Schedule, now: number): ScheduleState {
+  if (isOverdue(schedule, now)) return 'missed';
+  if (schedule.running !== null) return 'running';
+  if (schedule.last === null) return 'new';
+  return hasFailed(schedule) ? 'failed' : 'ok';
+}
+
+export function nextAfter({ calendar }: ScheduleSettings, time: number): number {
+  return nextOccurrence(parseCalendar(calendar), time);
+}
+
+export function planFrom(
+  settings: ScheduleSettings,
+  now: number,
+): Pick<Schedule, 'nextAt' | 'plannedAt' | 'missedAt'> {
+  return { nextAt: nextAfter(settings, now), plannedAt: now, missedAt: null };
+}
+
+export const wasPlannedByFastClock = ({ plannedAt }: Schedule, now: number): boolean =>
+  plannedAt - now > scheduleLimits.clockCorrectionMs;
+
+/** One run stands for all that are due. */
+export function claimed(schedule: Schedule, run: ScheduledRun): Schedule {
+  return { ...schedule, ...planFrom(schedule, run.startedAt), running: run };
+}
+
+/** The time of the first missed run that has not been reported; null if there is none. */
+export function unreportedMiss(schedule: Schedule, now: number): number | null {
+  const { missedAfterMs } = scheduleLimits;
+  const { nextAt, missedAt } = schedule;
+  if (!isOverdue(schedule, now)) return null;
+  const dueAt = missedAt === null ? nextAt : nextAfter(schedule, missedAt - missedAfterMs);
+  return now - dueAt > missedAfterMs ? dueAt : null;
+}
+
+export const isSameRun = (a: ScheduledRun | null, b: ScheduledRun): boolean =>
+  a?.host === b.host && a.startedAt === b.startedAt;
+
+/** A result also replaces an earlier one of the same run, which another host may have taken for interrupted. */
+export function finished(schedule: Schedule, result: RunResult): Schedule {
+  const isRunning = isSameRun(schedule.running, result);
+  if (!isRunning && !isSameRun(schedule.last, result)) return schedule;
+  return {
+    ...schedule,
+    running: isRunning ? null : schedule.running,
+    last: { ...result, error: result.error?.slice(0, scheduleLimits.maxMessageLength) ?? null },
+    lastSuccessAt: result.backup === null ? schedule.lastSuccessAt : result.startedAt,
+  };
+}
