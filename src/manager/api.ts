@@ -378,8 +378,14 @@ export interface Manager extends VmRecoverer {
   resetVm(nameOrId: string): Promise<VmInfo>;
   setCdromEjected(nameOrId: string, change: CdromChange, condition?: VmCondition): Promise<VmInfo>;
   /** Resolves when the guest's process runs. `on`: the host to start it on. */
-  startVm(nameOrId: string, options: { readonly on?: HostId }): Promise<VmInfo>;
-  /** Asks the guest to shut down; kills it after a grace period, or at once with `force`. */
+  startVm(
+    nameOrId: string,
+    options: { readonly on?: HostId; readonly onlyIfSuspended?: boolean },
+  ): Promise<VmInfo>;
+  /** Returns the task that saves the guest's memory and powers the VM off. A start resumes it. */
+  suspendVm(nameOrId: string, user: string | null): Promise<Task>;
+  /** Asks the guest to shut down; kills it after a grace period, or at once with `force`, which also discards
+   * the memory of a suspended VM. */
   stopVm(nameOrId: string, options: { readonly force: boolean }): Promise<VmInfo>;
   /** Gives an existing disk another policy, by name or by content. Resolves when the change is agreed on. The work that
    * it takes is done in the background, while the guest runs. */

@@ -31,6 +31,7 @@ import { createCaptures } from './capture/captures.ts';
 import { createCeph } from './ceph/ceph.ts';
 import type { ExportDisks } from './ceph/image-exports.ts';
 import { Cloning } from './clone/cloning.ts';
+import { createSuspension } from './checkpoints/suspension.ts';
 import { createConsoles } from './console/consoles.ts';
 import { createDiskChanges } from './disk/changes.ts';
 import type { DiskService, DiskServiceRequest, DiskServices } from './disk/export.ts';
@@ -265,8 +266,7 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
     ...createLiveChanges({ views, changes, control }),
     rebootVm: (nameOrId) => after(nameOrId, (view) => control(view, 'reboot')),
     resetVm: (nameOrId) => after(nameOrId, (view) => control(view, 'reset')),
-    startVm: (nameOrId, { on }) => power.start(nameOrId, on),
-    stopVm: (nameOrId, { force }) => power.stop(nameOrId, force),
+    ...createSuspension({ ...options, views, power, tasks }),
     serveDisk,
     ...createDiskChanges({ ...options, views, inUse, tasks }),
     moveDisk: createDiskMoving({ ...options, views, tasks, vmHosts }),

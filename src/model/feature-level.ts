@@ -4,6 +4,7 @@
 import { crc32 } from './crc32.ts';
 import { HoldfastError } from './errors.ts';
 import type { ObjectRecord } from './record.ts';
+import { checkpointsNeed } from './snapshots/checkpoint.ts';
 import { snapshotsNeed } from './snapshots/snapshot.ts';
 import { rbdNeed } from './storage/storage.ts';
 import { version } from './version.ts';
@@ -23,6 +24,7 @@ export const knownNeeds: readonly string[] = [
   templateNeed,
   scratchNeed,
   snapshotsNeed,
+  checkpointsNeed,
 ];
 
 export type Build = {

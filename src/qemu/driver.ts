@@ -31,7 +31,12 @@ import type { GuestCommand, GuestMachine } from './guest-machine.ts';
 import { refusedOpen } from './jail/jailed-command.ts';
 import { hasNoListener } from './line-socket.ts';
 import { type MachineLaunch, servedObjects } from './machine-launch.ts';
-import { incomingLaunch, readMachineState, startedMachine } from './migration/machine-state.ts';
+import {
+  incomingLaunch,
+  layerNamesOf,
+  readMachineState,
+  startedMachine,
+} from './migration/machine-state.ts';
 import type { MigrationStreams } from './migration/streams.ts';
 import { targetFiles } from './mirror/target-files.ts';
 import { pathHead } from './path-head.ts';
@@ -200,7 +205,10 @@ class QemuDriver implements GuestDriver {
     const { host } = this.#options;
     const here = { host, accelerator: this.accelerator };
     const machine = readMachineState(state, launch.name, here);
-    const guest = await this.start(incomingLaunch(launch, machine, host));
+    // Snapshots are taken and merged between a save and its resume. The guest cannot tell.
+    const same =
+      typeof source === 'string' ? machine : { ...machine, layers: layerNamesOf(launch) };
+    const guest = await this.start(incomingLaunch(launch, same, host));
     try {
       await guest.receive(source, machine);
     } catch (error) {

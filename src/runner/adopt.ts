@@ -4,6 +4,7 @@
 import { asHoldfastError, isError } from '../model/errors.ts';
 import type { Guest } from '../ports/guests.ts';
 import type { PowerListener } from './api.ts';
+import type { Suspensions } from './checkpoints/suspensions.ts';
 import type { RunnerContext } from './context.ts';
 import { gatherScratchDisks } from './disk-changes/scratch.ts';
 import type { DiskMoves } from './disk-move/disk-moves.ts';
@@ -23,6 +24,7 @@ interface Parts {
   readonly diskResizes: { start(): void };
   readonly snapshots: Pick<Snapshots, 'start' | 'chains'>;
   readonly views: { adopt(entry: LocalVm): void };
+  readonly suspensions: Pick<Suspensions, 'settleAdopted'>;
   readonly guestEvents: GuestEvents;
   readonly onPoweredOn: PowerListener;
 }
@@ -92,6 +94,7 @@ export class Adopter {
     // Only a resume starts processors that a migration has stopped, and only a paused guest is resumed.
     if (entry.isYielded && entry.guest?.state === 'running') await entry.guest.pause();
     if (entry.isYielded) await this.#context.storage.revokeTicket(entry.vm, entry.epoch);
+    if (entry.guest?.wasMigrating && (await this.#parts.suspensions.settleAdopted(entry))) return;
     entry.isYielded = false;
     // The commit of a removal may still be on its way, and the disk must not be plugged in again then.
     if (entry.guest?.hotplug?.changed.length)

@@ -117,6 +117,20 @@ export interface Snapshotter {
   yield(vm: VmId): Promise<void>;
 }
 
+export interface Suspension {
+  /** Resolves when the VM is suspended. After any error but `outcome-unknown` it is not. */
+  readonly run: (report: ReportBytes) => Promise<void>;
+  /** Makes `run` reject. Throws `conflict` if it is too late. */
+  readonly cancel: () => void;
+}
+
+export interface Suspender {
+  /** Admits the suspend of a guest of this host, or throws. It must then be run. Any start resumes the VM. */
+  begin(vm: VmId): Suspension;
+  /** Makes the next start of a suspended VM a boot. Rejects as `lock` does. */
+  discard(vm: VmId): Promise<void>;
+}
+
 export interface StartOptions {
   /** Start the VM only if its record still says that it is protected. */
   readonly byHa: boolean;
@@ -209,6 +223,7 @@ export interface Runner extends VmRunner, GuestControl {
     resize(vm: VmId, disk: string, change: SizeChange): Promise<DiskResized>;
   };
   readonly diskChanges: DiskChanger;
+  readonly suspensions: Suspender;
   readonly snapshots: Snapshotter;
   /** Of the present state of a VM that runs on this host, or is off. */
   readonly views: { readonly open: CaptureSource };

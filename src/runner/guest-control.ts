@@ -33,6 +33,9 @@ export function createGuestControl(
       const state = entry.life.is('running') ? 'waiting for its disks' : entry.life.state;
       throw new HoldfastError('conflict', `VM ${entry.name} is ${state} on ${self}`);
     }
+    if (entry.isSavingMemory) {
+      throw new HoldfastError('conflict', `The memory of VM ${entry.name} is being saved`);
+    }
     if (entry.migratingTo !== null) {
       const todo = `Wait for the migration, or end it: \`holdfast vm migrate ${entry.name} --cancel\`.`;
       const text = `VM ${entry.name} is migrating to ${entry.migratingTo}`;

@@ -40,7 +40,10 @@ export class GuestEvents {
               guest.state === 'exited' ||
               this.#parts.vms.isStopping(entry),
             mustWait: () =>
-              !entry.life.is('running') || entry.disks === null || entry.migratingTo !== null,
+              !entry.life.is('running') ||
+              entry.disks === null ||
+              entry.migratingTo !== null ||
+              entry.isSavingMemory,
             track: (change) => changeHardware(entry, change),
           });
     guest.handle((event) => {

@@ -41,6 +41,8 @@ export interface LocalVm extends GuestWatch {
   /** A disk is being moved, added or removed. */
   isMovingDisk: boolean;
   isResizingDisk: boolean;
+  /** Its memory is being written to a checkpoint, so its processors may be stopped for long. */
+  isSavingMemory: boolean;
   /** The RBD images that this daemon serves to the guest, by the id of the move that has made each. */
   readonly relays: Map<string, { readonly disk: string; close(): Promise<void> }>;
   /** The guest is paused for a hand-over, and must not be resumed before its ticket is revoked. */
@@ -121,7 +123,7 @@ export class LocalVms {
     };
     const watch = watchGuest({
       ...{ clock, emit, changed, timings, vm: named },
-      isRunning: () => life.is('running'),
+      isRunning: () => life.is('running') && !entry.isSavingMemory,
       activity: () => this.#activity(entry),
     });
     const entry: LocalVm = {
@@ -141,6 +143,7 @@ export class LocalVms {
       migratingTo: null,
       isMovingDisk: false,
       isResizingDisk: false,
+      isSavingMemory: false,
       relays: new Map(),
       isYielded: false,
       yieldTimer: null,
@@ -300,6 +303,7 @@ export class LocalVms {
   async #activity(entry: LocalVm): Promise<DiskActivity | null> {
     const { guest, disks, life } = entry;
     const spec = this.spec(entry);
+    if (entry.isSavingMemory) return null;
     if (guest === null || disks === null || spec === null || !life.is('running')) return null;
     return activityOf(guest, disks, spec.disks, this.#context);
   }

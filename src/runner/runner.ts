@@ -16,6 +16,7 @@
 //   disk-changes/        adds and removes disks, and renews scratch disks
 //   snapshots/           creates snapshots, reverts to them, and merges their layers
 //   capture/             point-in-time views, for backups and clones
+//   checkpoints/         saves a guest's memory, and resumes from it
 //   prepare-restart      passes a longer lease to the guards before the daemon is restarted
 
 import { Adopter } from './adopt.ts';
@@ -24,6 +25,8 @@ import { createOffer } from './capabilities.ts';
 import { Views } from './capture/views.ts';
 import { ImageSnapshots } from './ceph/image-snapshots.ts';
 import { ImageWriters } from './ceph/image-writers.ts';
+import { memoryParticipant } from './checkpoints/snapshot-memory.ts';
+import { Suspensions } from './checkpoints/suspensions.ts';
 import type { RunnerContext } from './context.ts';
 import { DiskChanges } from './disk-changes/disk-changes.ts';
 import { DiskSets } from './disk-changes/disk-set.ts';
@@ -81,14 +84,26 @@ export function createRunner(context: RunnerContext): Runner {
   const standbys = new Standbys(context, vms, admission);
   const snapshots: Snapshots = new Snapshots(context, {
     ...shared,
-    participants: [firmwareParticipant(), new ImageSnapshots(context, writers)],
+    participants: [
+      firmwareParticipant(),
+      new ImageSnapshots(context, writers),
+      memoryParticipant(context),
+    ],
     restart: (vm, beforeKill) => control.reboot(vm, beforeKill),
   });
   const starter = new Starter(context, { ...shared, snapshots, admission, standbys });
   const diskMoves = new DiskMoves(context, shared);
   const diskResizes = new DiskResizes(context, vms, writers);
   const views = new Views(context, { vms, writers, snapshots });
-  const adopter = new Adopter(context, { ...shared, views, snapshots, diskMoves, diskResizes });
+  const suspensions = new Suspensions(context, { vms, diskSets, recorder });
+  const adopter = new Adopter(context, {
+    ...shared,
+    views,
+    suspensions,
+    snapshots,
+    diskMoves,
+    diskResizes,
+  });
   const powerOff = new PowerOff(context, { vms, teardown, recorder });
   const control = createGuestControl(context, { vms, admission, starter, powerOff });
   const outgoing = new OutgoingMigrations(context, vms, fencing);
@@ -104,7 +119,9 @@ export function createRunner(context: RunnerContext): Runner {
     start: (vm, options) => starter.start(vm, options),
     standbys,
     async stopVm(vm, { force }) {
-      await (outgoing.interrupt(vm, 'the VM is being stopped') ?? incoming.pending(vm));
+      await (outgoing.interrupt(vm, 'the VM is being stopped') ??
+        suspensions.interrupt(vm, 'it is being stopped') ??
+        incoming.pending(vm));
       const entry = vms.get(vm);
       // Wait for a start in progress. If it is HA's and fails, the user still wants the VM to stay off. Do not wait for
       // a start that has lost its lock: it may hang forever.
@@ -112,7 +129,9 @@ export function createRunner(context: RunnerContext): Runner {
       await powerOff.stop(vm, force);
     },
     async shutDownProtected(vm, graceMs) {
-      await (outgoing.interrupt(vm, `${self} is shutting down`) ?? incoming.pending(vm));
+      await (outgoing.interrupt(vm, `${self} is shutting down`) ??
+        suspensions.interrupt(vm, `${self} is shutting down`) ??
+        incoming.pending(vm));
       await starter.pending(vm);
       await powerOff.shutDownProtected(vm, graceMs);
     },
@@ -133,6 +152,7 @@ export function createRunner(context: RunnerContext): Runner {
     migrations: outgoing,
     diskMoves,
     diskResizes,
+    suspensions,
     snapshots,
     views,
     changeFirmware: (vm, change) => changeFirmware(context, diskSets, vm, change),
@@ -155,7 +175,11 @@ export function createRunner(context: RunnerContext): Runner {
     async prepareRestart(forMs) {
       // A stream does not outlive the daemon, and a guest that arrived later would have only the usual lease.
       const why = `the daemon of ${self} is about to be restarted`;
-      await Promise.all([outgoing.interruptAll(why), incoming.refuse(why, forMs)]);
+      await Promise.all([
+        outgoing.interruptAll(why),
+        suspensions.interruptAll(why),
+        incoming.refuse(why, forMs),
+      ]);
       return prepareRestart(context, vms, forMs);
     },
     leave: () => fencing.leave(),
@@ -164,7 +188,11 @@ export function createRunner(context: RunnerContext): Runner {
     },
     async detach() {
       const why = `the daemon of ${self} is stopping`;
-      await Promise.all([outgoing.stop(), incoming.refuse(why, Number.POSITIVE_INFINITY)]);
+      await Promise.all([
+        outgoing.stop(),
+        suspensions.interruptAll(why),
+        incoming.refuse(why, Number.POSITIVE_INFINITY),
+      ]);
       vms.close();
       await Promise.all([starter.drain(), standbys.discardAll()]);
       for (const entry of vms.all()) entry.guest?.detach();

@@ -287,6 +287,13 @@ export class FakeManager implements Manager {
     return { ...this.#find(nameOrId), power: 'running', host: hostId('host-2') };
   }
 
+  async suspendVm(nameOrId: string, user: string | null): ReturnType<Manager['suspendVm']> {
+    await this.#act('suspendVm', nameOrId);
+    const { id: vm, name } = this.#find(nameOrId);
+    const about = { kind: 'vm.suspend', title: `Suspend VM ${name}`, vm: { vm, name }, user };
+    return this.tasks.get(this.tasks.start(about, async () => ({ power: 'off', host: null })).id);
+  }
+
   async stopVm(nameOrId: string, options: { readonly force: boolean }): Promise<VmInfo> {
     await this.#act('stopVm', nameOrId, options);
     return this.#find(nameOrId);

@@ -63,6 +63,14 @@ const DiskSpec = Type.Union([
     snapshot: optional(Type.Integer(), 'The id of the snapshot that the object is deleted with.'),
     of: optional(Type.String(), 'The disk that the object is a layer or a copy of.'),
     merged: optional(Type.Literal(true), 'The layer is merged, and about to be deleted.'),
+    checkpoint: optional(
+      closed({
+        savedAtMs: number('Milliseconds since 1970.'),
+        values: field(Type.Unknown(), 'The hardware that the guest had, as in `spec`.'),
+        attachments: field(Type.Unknown(), 'The bus and serial number of each of its disks.'),
+      }),
+      'The VM is suspended, and this object has its memory.',
+    ),
     ejected: optional(Type.Boolean(), 'The CD-ROM drive is empty.'),
     ...diskSettings,
   }),
@@ -145,6 +153,13 @@ export const VmInfoSchema = closed({
       }),
     ),
     'Changes that take effect at the next start.',
+  ),
+  suspended: optional(
+    closed({
+      savedAt: number('When its memory was saved, in milliseconds since 1970.'),
+      snapshot: textOrNull('The snapshot with memory to which it was reverted.'),
+    }),
+    'Present if its next start continues from saved memory. `power` is `off` meanwhile.',
   ),
   migration: optional(MigrationSchema, 'Its queued or running migration.'),
 });

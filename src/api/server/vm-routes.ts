@@ -20,6 +20,7 @@ import {
 } from '../schema/vm-request.ts';
 import type { App } from './app.ts';
 import { conditionOf, tagged, withIdempotency } from './conventions/vm-conditions.ts';
+import { addSuspendRoutes } from './operations/suspend-routes.ts';
 import { replyAfterTask } from './tasks/task-replies.ts';
 
 const params = VmParamsSchema;
@@ -27,6 +28,7 @@ const params = VmParamsSchema;
 export function addVmRoutes(app: App, manager: Manager): void {
   addInventoryRoutes(app, manager);
   addPowerRoutes(app, manager);
+  addSuspendRoutes(app, manager);
   addSettingsRoutes(app, manager);
 }
 
@@ -107,7 +109,7 @@ function addPowerRoutes(app: App, manager: Manager): void {
     '/v1/vms/:vm/start',
     {
       schema: {
-        summary: 'Start a VM.',
+        summary: 'Start a VM, or resume a suspended one.',
         params,
         body: StartRequestSchema,
         supports: ['task', 'respond-async'],
@@ -124,6 +126,7 @@ function addPowerRoutes(app: App, manager: Manager): void {
     {
       schema: {
         summary: 'Shut a VM down.',
+        details: 'With `force`, the saved memory of a suspended VM is discarded.',
         params,
         body: StopRequestSchema,
         supports: ['task', 'respond-async'],

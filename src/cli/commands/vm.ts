@@ -12,6 +12,7 @@ import { addVmStats } from '../monitoring/stats-command.ts';
 import { addMigrate } from '../operations/migrate-command.ts';
 import { addVmWhy } from '../operations/why.ts';
 import { addPowerCommands, pathsOf } from '../power/power-commands.ts';
+import { addSuspendCommands } from '../power/suspend-commands.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { confirm, isInteractive } from '../shell/confirm.ts';
 import { Interrupted } from '../shell/failure.ts';
@@ -37,6 +38,7 @@ export function vmCommands(open: OpenSession): Command {
   addClone(vm, open);
 
   addPowerCommands(vm, open);
+  addSuspendCommands(vm, open);
   addRestarts(vm, open);
   addMigrate(vm, open);
 

@@ -44,7 +44,10 @@ export function addPowerCommands(vm: Command, open: OpenSession): void {
   vm.command('stop')
     .description('Shut VMs down; HA does not restart them')
     .argument('<name...>', 'names or ids of the VMs, which stop at the same time')
-    .option('--force', 'kill the guest at once, like a power cut')
+    .option(
+      '--force',
+      'kill the guest at once, like a power cut; discard the memory of a suspended VM',
+    )
     .addHelpText(
       'after',
       note(
@@ -81,21 +84,24 @@ export const pathsOf = ({ disks }: VmReply['spec']): string[] =>
 interface PowerAction {
   readonly doing: string;
   readonly concurrency: number;
+  /** `act` reports its own progress. */
+  readonly showsProgress?: boolean;
   readonly check?: (name: string) => Promise<void>;
   readonly act: (name: string) => Promise<VmReply>;
   readonly text: (vm: VmReply) => string;
 }
 
 /** The result is the VM if one was named, and otherwise the list of those for which the action succeeded. */
-async function forEachVm(
+export async function forEachVm(
   session: Session,
   names: readonly string[],
-  { doing, concurrency, check, act, text }: PowerAction,
+  { doing, concurrency, showsProgress, check, act, text }: PowerAction,
 ): Promise<void> {
   const [only] = names;
   if (only !== undefined && names.length === 1) {
     await check?.(only);
-    return session.print(await session.during(`${doing} ${only}`, act(only)), text);
+    const done = showsProgress ? act(only) : session.during(`${doing} ${only}`, act(only));
+    return session.print(await done, text);
   }
   const { io, json, format } = session;
   const distinct = [...new Set(names)];

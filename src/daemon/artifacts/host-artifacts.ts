@@ -72,6 +72,12 @@ export async function openHostArtifacts(
         if (driver.startIncoming !== undefined) return driver.startIncoming(launch, request);
         throw new HoldfastError('conflict', `${config.name} cannot receive migrating guests`);
       },
+      async startFromCheckpoint(launch, from) {
+        await ready();
+        if (driver.startFromCheckpoint !== undefined)
+          return driver.startFromCheckpoint(launch, from);
+        throw new HoldfastError('conflict', `${config.name} cannot resume guests`);
+      },
     }),
   };
 }

@@ -5,6 +5,7 @@
 
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import { restartFacts } from '../../model/protection.ts';
+import { isSuspendedByUser } from '../../model/snapshots/checkpoint.ts';
 import type { RunningVm } from '../../runner/api.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import { haLimits } from '../limits.ts';
@@ -131,7 +132,7 @@ export class ProtectionAgent {
   #report(vm: VmId, wanted: Wanted, nowMs: number): void {
     const view = this.#ports.vm(vm);
     const master = this.#ports.master();
-    if (view === null || !view.spec.protected || master === null) {
+    if (view === null || !view.spec.protected || isSuspendedByUser(view.spec) || master === null) {
       wanted.reportedTo = null;
       return;
     }

@@ -4,6 +4,7 @@
 import type { HostKind } from '../../model/host.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { restartFacts } from '../../model/protection.ts';
+import { checkpointOf } from '../../model/snapshots/checkpoint.ts';
 import type { VmRunner } from '../../runner/api.ts';
 import type {
   StorageAccess,
@@ -213,8 +214,9 @@ export class Targets {
     return { able, rules: this.rules([{ ...spec, vm }], nowMs, (it) => starts.get(it) ?? null) };
   }
 
-  #need({ spec, needs }: VmView): Need {
-    return placeable(restartFacts(spec, needs), (host) => this.#membership.has(host));
+  #need({ spec, activeSpec, needs }: VmView): Need {
+    const facts = restartFacts(checkpointOf(spec) === null ? spec : activeSpec, needs);
+    return placeable(facts, (host) => this.#membership.has(host));
   }
 
   /** The targets of the migrations under way. */

@@ -161,7 +161,7 @@ export function createDiskServices(options: {
       );
     }
     if (isStopped) throw new HoldfastError('stopped', 'The daemon is stopping');
-    const epoch = await storage.lock(vm, { use: 'serve' });
+    const epoch = await storage.lock(vm, { use: 'serve', evenIfSuspended: readOnly });
     let signalEnded = (): void => {};
     const ended = new Promise<void>((resolve) => {
       signalEnded = resolve;

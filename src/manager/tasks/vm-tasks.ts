@@ -16,7 +16,13 @@ import type { StartedTask, TaskControl, TaskVm } from './registry.ts';
 
 type User = string | null;
 
-const verbs = { start: 'Start', stop: 'Stop', reboot: 'Reboot', remove: 'Remove' } as const;
+const verbs = {
+  start: 'Start',
+  resume: 'Resume',
+  stop: 'Stop',
+  reboot: 'Reboot',
+  remove: 'Remove',
+} as const;
 
 /** This host may not know the VM, and yet forward the request to one that does. */
 function named(manager: Manager, nameOrId: string): TaskVm {
@@ -47,7 +53,16 @@ export function vmActionTask(
     vm,
     user,
   };
-  return manager.tasks.start(spec, work, (info) => info && { power: info.power, host: info.host });
+  return manager.tasks.start(
+    spec,
+    work,
+    (info) =>
+      info && {
+        power: info.power,
+        host: info.host,
+        ...(info.warning && { warning: info.warning }),
+      },
+  );
 }
 
 export function createVmTask(

@@ -26,6 +26,8 @@ export interface VmInfo {
   readonly addresses: readonly string[];
   /** Changes of the definition that the running guest gets at its next start. */
   readonly pending: readonly PendingChange[];
+  /** Its next start continues from saved memory: its own, or that of the `snapshot` to which it was reverted. */
+  readonly suspended?: { readonly savedAt: number; readonly snapshot: string | null };
   /** Its queued or running migration. */
   readonly migration?: Migration;
   /** Only in the result of a start: how it has broken the reserve of admission control. In that of a change: what the

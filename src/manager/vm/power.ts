@@ -9,6 +9,7 @@ import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
 import { drainText } from '../../model/operations/drain.ts';
 import { formatSize } from '../../model/quantities.ts';
+import { checkpointOf } from '../../model/snapshots/checkpoint.ts';
 import { imageProblem, isNotProbed, noAccessText } from '../../model/storage/problem.ts';
 import { unmetRequirement, unmetText } from '../../model/vm/capabilities.ts';
 import { assertNoTemplate } from '../../model/vm/template.ts';
@@ -25,6 +26,8 @@ import type { VmInfo } from './info.ts';
 import { isOnline, type VmViews } from './views.ts';
 
 const responseTimeoutMs = 60_000;
+/** A resume is given the time to load its memory at this speed. */
+const slowestLoadBytesPerMs = 10_000;
 const firstProbeWaitMs = 4000;
 
 interface VmPowerOptions {
@@ -105,8 +108,11 @@ export class VmPower {
 
   async #startOn(vm: VmId, target: HostId, admitted: AdmittedStart | null): Promise<VmInfo> {
     const request = { vm, knowledge: this.#options.storage.exportEntries(vm) };
+    const saved = checkpointOf(this.#options.storage.vm(vm)?.spec ?? {});
+    const timeoutMs =
+      responseTimeoutMs + Math.ceil((saved?.sizeBytes ?? 0) / slowestLoadBytesPerMs);
     const epoch = await this.#peer
-      .ask(target, 'manager.start', request, responseTimeoutMs)
+      .ask(target, 'manager.start', request, timeoutMs)
       .catch((error: unknown) => {
         const { code, message, todo } = asHoldfastError(error);
         admitted?.end(unknownOutcomes.includes(code));
@@ -137,7 +143,7 @@ export class VmPower {
   /** Returns a VM whose guest `host` has just launched. That host's VM list may still say `starting`, or lack the VM. */
   #started(vm: VmId, host: HostId, epoch: Epoch): VmInfo {
     const { views } = this.#options;
-    const info = views.again(vm);
+    const { suspended: _, ...info } = views.again(vm);
     const guest = views.running(views.find(vm))?.guest;
     const isReported = guest !== undefined && guest.epoch >= epoch && guest.state !== 'starting';
     if (isReported || info.epoch > epoch) return info;

@@ -8,6 +8,7 @@ import { type JsonValue, sameJson } from '../../model/json.ts';
 import type { Timings } from '../../model/limits.ts';
 import type { Migration } from '../../model/operations/migration.ts';
 import type { ProtectionStatus } from '../../model/protection.ts';
+import { checkpointOf } from '../../model/snapshots/checkpoint.ts';
 import { type PowerState, startFields } from '../../model/vm/vm.ts';
 import type {
   Accessibility,
@@ -119,6 +120,7 @@ export function createVmViews(options: {
   function info(view: VmView, at: Place | null = running(view), now = haSnapshot()): VmInfo {
     const served = servedBy(view, now);
     const migration = now.migrations.get(view.vm);
+    const suspended = suspensionOf(view);
     return {
       id: view.vm,
       name: view.name,
@@ -133,7 +135,8 @@ export function createVmViews(options: {
       note: noteOf(view, at, now, served),
       detached: at === null ? [] : view.detached,
       addresses: at?.guest.addresses ?? [],
-      pending: at === null ? [] : pendingOf(view),
+      pending: at === null && suspended === null ? [] : pendingOf(view),
+      ...(suspended === null ? {} : { suspended }),
       ...(migration === undefined ? {} : { migration }),
     };
   }
@@ -217,6 +220,13 @@ export function createVmViews(options: {
     powerWhenNotRunning: (view) => powerOf(view, null),
     servedBy,
   };
+}
+
+function suspensionOf({ spec }: VmView): NonNullable<VmInfo['suspended']> | null {
+  const object = checkpointOf(spec);
+  if (object === null) return null;
+  const snapshot = spec.snapshots?.find(({ id }) => id === object.snapshot)?.name ?? null;
+  return { savedAt: object.checkpoint.savedAtMs, snapshot };
 }
 
 function pendingOf({ spec, activeSpec }: VmView): PendingChange[] {

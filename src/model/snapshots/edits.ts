@@ -12,6 +12,7 @@ import {
   type VmSpec,
 } from '../vm/vm.ts';
 import { assertNotReverting, coveredDisks, readySnapshot, withHardwareOf } from './chain.ts';
+import { assertNotSuspended, withoutCheckpoint } from './checkpoint.ts';
 import { maxSnapshots, type SnapshotState } from './snapshot.ts';
 
 export type SnapshotRequest = {
@@ -54,6 +55,7 @@ function unusedName({ snapshots = [] }: VmSpec): string {
 export function assertMaySnapshot(spec: VmSpec, name: string | undefined): void {
   const { name: vm, snapshots = [] } = spec;
   assertNotReverting(spec);
+  assertNotSuspended(spec);
   for (const disk of coveredDisks(spec)) {
     if (isPathDisk(disk)) {
       const text = `VM ${vm} can have no snapshots: ${disk.name} is at a path`;
@@ -118,7 +120,7 @@ export function withRevertBegun(spec: VmSpec, name: string, removeLater: boolean
     if (one.id < target.id) return one;
     return { ...one, state: one === target ? 'reverting' : 'removing' };
   });
-  return { ...withHardwareOf(spec, target), snapshots };
+  return { ...withHardwareOf(withoutCheckpoint(spec), target), snapshots };
 }
 
 export function withMerged(spec: VmSpec, layer: string): VmSpec {

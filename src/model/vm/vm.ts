@@ -8,7 +8,7 @@ import type { Snapshot, SnapshotMedia, SnapshotPart } from '../snapshots/snapsho
 import type { ImagesByStorage } from '../storage/problem.ts';
 import type { Requirements } from './capabilities.ts';
 import type { CloudInit } from './cloud-init.ts';
-import { type DiskSettings, diskSettingsOf } from './disk-settings.ts';
+import { type DiskAttachment, type DiskSettings, diskSettingsOf } from './disk-settings.ts';
 import { type FirmwareMedia, type FirmwareSettings, uefiBuildOf } from './firmware.ts';
 import type { Hardware } from './hardware.ts';
 import { type MachineSettings, machineKeys, type VmLabels } from './machine-settings.ts';
@@ -35,6 +35,16 @@ export interface ObjectDisk extends DiskSettings, SnapshotPart {
   readonly scratch?: true;
   /** The drive is empty. The image stays in the store. */
   readonly ejected?: boolean;
+  /** The VM is suspended, and its next start continues from the memory in this object. */
+  readonly checkpoint?: Checkpoint;
+}
+
+export interface Checkpoint {
+  /** Wall-clock time. */
+  readonly savedAtMs: number;
+  /** What the guest ran with: the `startFields`, and the attachment of each hard disk. */
+  readonly values: Partial<VmSpec>;
+  readonly attachments: Readonly<Record<string, DiskAttachment>>;
 }
 
 /** Name of the disk object in a VM's CD-ROM drive. */

@@ -594,7 +594,7 @@ export class QemuGuest implements Guest {
     return {
       ...{ vm: this.name, clock: this.#context.clock },
       qmp: () => this.#requireQmp(),
-      isMigrating: () => this.#migration.isActive,
+      isMigrating: () => this.#migration.isActive && !this.#migration.isSaving,
       record: () => this.#launch.record,
       save: (change: LaunchChange) =>
         this.#isReleased ? Promise.resolve() : this.#saveOrThrow(change),

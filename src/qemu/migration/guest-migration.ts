@@ -71,6 +71,7 @@ export class GuestMigration {
   readonly #options: GuestMigrationOptions;
   #status: MigrationStatus | null = null;
   #transfer: IncomingTransfer | OutgoingTransfer | null = null;
+  #isSaving = false;
   #incoming: IncomingMigration | null = null;
   /** The machine that a target was last told to build. */
   #described: RunningMachine | null = null;
@@ -89,6 +90,11 @@ export class GuestMigration {
   /** Devices must not change meanwhile: the machines on both hosts would differ. */
   get isActive(): boolean {
     return this.#status !== null || this.#options.record()?.migration !== undefined;
+  }
+
+  /** The migration goes into a checkpoint object, and so no other QEMU has the guest's disks. */
+  get isSaving(): boolean {
+    return this.#isSaving;
   }
 
   /** Takes the status of a MIGRATION event. */
@@ -164,6 +170,7 @@ export class GuestMigration {
         throw error;
       },
     );
+    this.#isSaving = true;
     return { ...sent, finish: () => Promise.all([sent.finish(), writer.saved]).then(() => {}) };
   }
 
@@ -255,6 +262,7 @@ export class GuestMigration {
     this.#transfer?.close();
     this.#transfer = null;
     this.#status = null;
+    this.#isSaving = false;
     this.#shouldRun = this.#options.record()?.migration === 'stopped';
   }
 

@@ -133,6 +133,11 @@ function exactHardware(launch: GuestLaunch, { started, facts }: RunningMachine):
   };
 }
 
+export function layerNamesOf({ layers = {} }: GuestLaunch): Record<string, string[]> {
+  const names = Object.entries(layers).map(([disk, chain]) => [disk, chain.map((it) => it.name)]);
+  return Object.fromEntries(names);
+}
+
 /** Takes the identity, the deadline and the disks' locations from `launch`, and all else from `machine`. Throws
  * `conflict` if a disk is missing. */
 export function incomingLaunch(
@@ -148,8 +153,7 @@ export function incomingLaunch(
     throw cannotReceive(name, host, `its disk ${wanted} is not available there`);
   });
   const { layers = {} } = launch;
-  const names = Object.entries(layers).map(([disk, chain]) => [disk, chain.map((it) => it.name)]);
-  if (!isDeepStrictEqual(Object.fromEntries(names), machine.layers ?? {})) {
+  if (!isDeepStrictEqual(layerNamesOf(launch), machine.layers ?? {})) {
     throw cannotReceive(name, host, 'its snapshots have just changed');
   }
   const same: GuestLaunch = {

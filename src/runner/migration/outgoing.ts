@@ -122,6 +122,9 @@ export class OutgoingMigrations implements Migrations {
       const state = life.is('running') ? waiting : life.state;
       throw new HoldfastError('conflict', `VM ${name} is ${state} on ${self}`);
     }
+    if (entry.isSavingMemory) {
+      throw new HoldfastError('conflict', `The memory of VM ${name} is being saved`);
+    }
     // Only then are the guest's chains known to be those of the record.
     const isAgreed = (view.spec.snapshots ?? []).every(
       ({ state }) => state === 'ready' || (state === 'removing' && !entry.isMovingDisk),

@@ -116,7 +116,11 @@ export class SnapshotHolds {
 
   async #whileOff<Result>(vm: VmId, job: Job, report: Report, work: Work<Result>) {
     const { storage, log } = this.#context;
-    const epoch = await storage.lock(vm, { use: job.isBackground ? 'repair' : 'serve' });
+    // A merge keeps the content of the disks, and a revert begins by discarding the checkpoint.
+    const epoch = await storage.lock(vm, {
+      use: job.isBackground ? 'repair' : 'serve',
+      evenIfSuspended: true,
+    });
     const name = storage.vm(vm)?.name ?? vm;
     const isOver = () =>
       job.isYielding || this.#vms.isClosed || storage.vm(vm)?.lock.epoch !== epoch;

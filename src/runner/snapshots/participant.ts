@@ -24,6 +24,8 @@ export interface SnapshotParticipant {
   /** The instant: the guest is off, or held with all disks flushed and the new layers in place. Participants run in
    * parallel, and the guest waits for all. */
   capture?(held: SnapshotVm, snapshot: VmSnapshot): Promise<void>;
+  /** Follows the instant, or any failure since `prepare`. Never rejects. */
+  release?(held: SnapshotVm): Promise<void>;
   /** The guest runs again. The snapshot becomes `ready` afterwards. */
   complete?(held: SnapshotVm, snapshot: VmSnapshot): Promise<void>;
   /** The snapshot is `reverting`, the later ones have no objects, and no guest runs. It is repeated after a failure, maybe on

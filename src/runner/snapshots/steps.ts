@@ -51,11 +51,15 @@ export class SnapshotSteps {
       this.#reached(held, 'layerAdded', id);
       if (running !== null) layers[disk.name] = await objects.open(layer.name);
     }
-    for (const one of this.#participants) await one.prepare?.(held, snapshot);
-    objects.assertWanted();
     let isFrozen = false;
-    if (running === null) await this.#capture(held, snapshot);
-    else isFrozen = await this.#switchGuest(held, running.entry, snapshot, layers);
+    try {
+      for (const one of this.#participants) await one.prepare?.(held, snapshot);
+      objects.assertWanted();
+      if (running === null) await this.#capture(held, snapshot);
+      else isFrozen = await this.#switchGuest(held, running.entry, snapshot, layers);
+    } finally {
+      for (const one of this.#participants) await one.release?.(held);
+    }
     this.#reached(held, 'captured', id);
     for (const one of this.#participants) await one.complete?.(held, snapshot);
     const guest = isFrozen ? 'frozen' : snapshot.guest;

@@ -5,6 +5,7 @@ import { HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { type DrainReason, drainText } from '../../model/operations/drain.ts';
 import { formatSize, roundSize } from '../../model/quantities.ts';
+import { checkpointOf } from '../../model/snapshots/checkpoint.ts';
 import { problemText } from '../../model/storage/problem.ts';
 import { type Offer, unmetRequirement } from '../../model/vm/capabilities.ts';
 import { unusableText } from '../../model/vm/path-disk.ts';
@@ -40,7 +41,8 @@ export class Admission {
   admit(vm: VmId, runsWith?: VmSpec): VmView {
     const { self, kind, storage } = this.#context;
     const known = storage.vm(vm);
-    const view = known === null || runsWith === undefined ? known : { ...known, spec: runsWith };
+    const spec = runsWith ?? (known && checkpointOf(known.spec) ? known.activeSpec : undefined);
+    const view = known === null || spec === undefined ? known : { ...known, spec };
     if (kind === 'witness') {
       const text = `VM ${view?.name ?? vm}: ${self} is a witness and runs no VMs`;
       throw new HoldfastError('no-capacity', text);

@@ -5,6 +5,7 @@
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { Epoch, VmId } from '../../model/ids.ts';
 import { restartKey } from '../../model/restart.ts';
+import { checkpointOf } from '../../model/snapshots/checkpoint.ts';
 import { assertNoTemplate } from '../../model/vm/template.ts';
 import { isScratch, rbdDisks, runnerService, type VmSpec } from '../../model/vm/vm.ts';
 import type { Guest } from '../../ports/guests.ts';
@@ -12,6 +13,7 @@ import type { LockOptions, OpenDisks, VmView } from '../../storage/api/storage.t
 import { recordAbsentDisks } from '../absent-disks.ts';
 import type { PowerListener, StartOptions } from '../api.ts';
 import type { ImageWriters } from '../ceph/image-writers.ts';
+import { Resume } from '../checkpoints/resume.ts';
 import type { RunnerContext } from '../context.ts';
 import type { DiskSets } from '../disk-changes/disk-set.ts';
 import { renewScratchDisks } from '../disk-changes/scratch.ts';
@@ -49,6 +51,8 @@ interface Start {
   /** The VM as it was at admission. */
   readonly view: VmView;
   readonly cancellation: StartCancellation;
+  /** Set under the lock, if the VM is suspended. */
+  resume?: Resume;
 }
 
 export class Starter {
@@ -110,16 +114,27 @@ export class Starter {
         await standby?.discard();
         await this.#parts.snapshots.completeRevert(held);
       }
-      if (entry.spec.disks.some(isScratch)) {
+      const locked = (storage.vm(vm) ?? view).activeSpec;
+      const object = checkpointOf(locked)?.name;
+      if (object !== undefined) {
+        entry.spec = locked;
+        start.resume = new Resume(this.#context, this.#parts, { entry, held, object });
+        await standby?.discard();
+      } else if (entry.spec.disks.some(isScratch)) {
         await renewScratchDisks(this.#context, this.#parts.diskSets, held);
       }
 
       cancellation.assertMay('openDisks');
       const guest =
-        (standby === null ? null : await this.#beginStandby(start, epoch, standby)) ??
+        (standby === null || start.resume
+          ? null
+          : await this.#beginStandby(start, epoch, standby)) ??
         (await this.#openAndLaunch(start, epoch));
 
+      if (start.resume) await start.resume.activate(guest);
+
       const deadlineMs = this.#run(start, epoch, guest);
+      start.resume?.catchUp(guest);
       if (deadlineMs === null) await fencing.pause(entry);
       else guest.extend(deadlineMs);
       if (guest.state === 'paused') {
@@ -202,12 +217,8 @@ export class Starter {
   #launch(start: Start, epoch: Epoch, spec: VmSpec, disks: OpenDisks): Promise<Guest> {
     const { guests, storages } = this.#context;
     const deadlineMs = this.#deadlineToLaunch(start, epoch);
-    return guests.start({
-      vm: start.view.vm,
-      epoch,
-      ...launchOf(spec, disks, storages),
-      deadlineMs,
-    });
+    const launch = { vm: start.view.vm, epoch, ...launchOf(spec, disks, storages), deadlineMs };
+    return start.resume?.launch(launch, disks) ?? guests.start(launch);
   }
 
   /** Throws unless the guest may run now. Do not await anything between this call and passing the deadline on. */
@@ -244,7 +255,7 @@ export class Starter {
     if (deadlineMs !== null && !entry.isLost) guest.extend(deadlineMs);
     await writers.listOpened(locked, before, fenced);
     cancellation.assertMay('run');
-    if (images.length > 0) await guest.begin?.();
+    if (images.length > 0 && !start.resume) await guest.begin?.();
     return guest;
   }
 
@@ -261,12 +272,15 @@ export class Starter {
     return deadlineMs;
   }
 
-  #started({ entry, view }: Start, epoch: Epoch, { proof }: StartOptions): void {
+  #started({ entry, view, resume }: Start, epoch: Epoch, { proof }: StartOptions): void {
     const { probe, emit } = this.#context;
     probe.reached({ at: 'guest.started', vm: entry.vm, epoch });
-    this.#parts.disks.hotplugLater(entry, entry.disks?.missing.map((one) => one.name) ?? []);
+    const { disks } = this.#parts;
+    const missing = entry.disks?.missing.map((one) => one.name) ?? [];
+    disks.hotplugLater(entry, resume ? disks.absent(entry) : missing);
     const details = { epoch, restart: proof === undefined ? null : { ...proof } };
-    emit('vm.started', `VM ${view.name} was started (epoch ${epoch})`, entry, details);
+    const text = `VM ${view.name} was ${resume ? 'resumed from its saved memory' : 'started'} (epoch ${epoch})`;
+    emit('vm.started', text, entry, resume ? { ...details, fromCheckpoint: true } : details);
     this.#parts.onPoweredOn(entry.vm, epoch);
   }
 }

@@ -5,6 +5,7 @@
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import { haService, protectionKey, readProtection } from '../../model/protection.ts';
 import type { NamespaceRecord } from '../../model/record.ts';
+import { isSuspendedByUser } from '../../model/snapshots/checkpoint.ts';
 import { specOf } from '../../model/vm/vm.ts';
 import type { Report } from './violation.ts';
 
@@ -80,6 +81,12 @@ export class Protection {
       // Its user has turned protection off, which is the one way to end it while the guest runs.
       this.#acknowledged.delete(vm);
       if (state?.protected === true) this.#say(vm, name, 'it is protected against its definition');
+      return;
+    }
+    if (isSuspendedByUser(specOf(record))) {
+      // The commit of the checkpoint ends it, while the guest is still there with its processors stopped.
+      this.#acknowledged.delete(vm);
+      if (state?.protected === true) this.#say(vm, name, 'it is protected while it is suspended');
       return;
     }
     if (state === null || state.epoch < known.epoch) {

@@ -7,6 +7,8 @@ import type { JsonValue } from '../../model/json.ts';
 import type { Timings } from '../../model/limits.ts';
 import { readProtection } from '../../model/protection.ts';
 import { type NamespaceRecord, type ObjectRecord, votersOf } from '../../model/record.ts';
+import { assertNotSuspended } from '../../model/snapshots/checkpoint.ts';
+import { specOf } from '../../model/vm/vm.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import { type Clock, pause } from '../../ports/clock.ts';
@@ -134,6 +136,7 @@ export class Locks {
       const record = await records.changeNamespace(vm, (current) => {
         assertSupportedWithDisks(directory, current);
         if (wanted.onlyIfProtected) assertProtected(current, wanted.notSince);
+        if (wanted.use === 'serve' && !wanted.evenIfSuspended) assertNotSuspended(specOf(current));
         if (byHa) assertNotOvertaken(current, before, this.#self);
         const locked = withLockTaken(current, this.#self, wanted.use);
         assert(locked);

@@ -7,6 +7,11 @@ import type { Epoch } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import { haService, protectionKey, protectionOf, restartFacts } from '../../model/protection.ts';
 import type { NamespaceRecord } from '../../model/record.ts';
+import {
+  assertNotSuspended,
+  checkpointOf,
+  isSuspendedByUser,
+} from '../../model/snapshots/checkpoint.ts';
 import { snapshotWorkKey } from '../../model/snapshots/snapshot.ts';
 import {
   attachmentOf,
@@ -43,9 +48,10 @@ function startedWith(record: NamespaceRecord): StartedWith | null {
   return noted?.epoch === record.lock.epoch && isHeldToRun(record) ? noted : null;
 }
 
-/** Returns the specification as it was when the lock was taken, as far as a running guest depends on it. */
+/** Returns the specification as it was when the lock was taken, as far as a running guest depends on it. For a
+ * suspended VM, returns what it resumes with. */
 export function activeSpec(record: NamespaceRecord, spec: VmSpec): VmSpec {
-  const noted = startedWith(record);
+  const noted = checkpointOf(spec)?.checkpoint ?? startedWith(record);
   if (noted === null) return spec;
   const others = Object.entries(spec).filter(([key]) => !startFields.some((one) => one === key));
   const active = { ...Object.fromEntries(others), ...noted.values } as VmSpec;
@@ -101,6 +107,7 @@ function withSnapshotWork(record: NamespaceRecord, { snapshots = [] }: VmSpec): 
 }
 
 function assertOff(record: NamespaceRecord): void {
+  assertNotSuspended(specOf(record));
   const isProtected = protectionOf(record)?.protected === true;
   if (isHeldToRun(record) || isProtected) throw templateMustBeOff(record.name);
 }
@@ -112,7 +119,14 @@ function withNeeds(record: NamespaceRecord, spec: VmSpec): NamespaceRecord {
 }
 
 function withStartedWith(record: NamespaceRecord, before: VmSpec): NamespaceRecord {
-  if (!isHeldToRun(record) || startedWith(record) !== null) return record;
+  if (!isHeldToRun(record)) return record;
+  const saved = checkpointOf(before)?.checkpoint;
+  if (saved !== undefined) {
+    const { values, attachments } = saved;
+    const resumed = { epoch: record.lock.epoch, values, attachments };
+    return withValue(record, runnerService, startedWithKey, resumed);
+  }
+  if (startedWith(record) !== null) return record;
   const present = startFields.filter((field) => before[field] !== undefined);
   const values = Object.fromEntries(present.map((field) => [field, before[field]]));
   return withValue(record, runnerService, startedWithKey, { epoch: record.lock.epoch, values });
@@ -138,7 +152,7 @@ function withAttachments(record: NamespaceRecord, before: VmSpec, spec: VmSpec):
 function withProtection(record: NamespaceRecord, spec: VmSpec): NamespaceRecord {
   const state = protectionOf(record);
   return withValue(record, haService, protectionKey, {
-    protected: state?.protected === true && spec.protected,
+    protected: state?.protected === true && spec.protected && !isSuspendedByUser(spec),
     epoch: state?.epoch ?? record.lock.epoch,
     ...restartFacts(spec, record.needs),
   });

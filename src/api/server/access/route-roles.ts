@@ -89,6 +89,8 @@ export const declaredRoles: Readonly<Record<Requirement, readonly string[]>> = {
     'POST /v1/vms/:vm/migrate',
     'POST /v1/vms/:vm/migrate/cancel',
     'POST /v1/vms/:vm/reboot',
+    'POST /v1/vms/:vm/suspend',
+    'POST /v1/vms/:vm/resume',
     'POST /v1/vms/:vm/required',
     'POST /v1/vms/:vm/reset',
     'GET /v1/vms/:vm/screenshot',

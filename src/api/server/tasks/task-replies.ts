@@ -23,18 +23,28 @@ export function namingTask<Started extends { readonly id: string }>(
 
 /** Replies with the operation's result, as `present` shows it, or with status 202 and the task. */
 export async function replyAfterTask<Result>(
-  { tasks }: Manager,
+  manager: Manager,
   reply: FastifyReply,
   begin: Begin<StartedTask<Result>>,
   present: (done: Promise<Result>) => Promise<object> = async (done) => (await done) ?? {},
 ): Promise<object | Task> {
   if (!prefersAsync(reply.request)) return present(namingTask(reply, begin).done);
+  reply.header('preference-applied', 'respond-async');
+  return replyWithTask(manager, reply, begin);
+}
+
+/** Replies with status 202 and the task, at once. */
+export function replyWithTask(
+  { tasks }: Manager,
+  reply: FastifyReply,
+  begin: Begin<{ readonly id: string }>,
+): Promise<Task> {
   // Such a request no longer counts as open, so it needs a limit of its own.
   if (tasks.activeCount() >= taskLimits.maxAsync) {
     const text = `This host has ${taskLimits.maxAsync} tasks in progress`;
     throw new HoldfastError('rate-limited', text, { todo: 'Wait until some have ended.' });
   }
   const { id } = namingTask(reply, begin);
-  reply.code(202).headers({ location: `/v1/tasks/${id}`, 'preference-applied': 'respond-async' });
+  reply.code(202).headers({ location: `/v1/tasks/${id}` });
   return tasks.get(id);
 }

@@ -1,0 +1,67 @@
+// `holdfast vm suspend|resume`.
+
+import type { Command } from '@commander-js/extra-typings';
+import { type ApiClient, ApiError } from '../../api/client/client.ts';
+import { resumeVm, suspendVm } from '../../api/client/operations/suspend.ts';
+import type { TaskReply } from '../../api/schema/operations/tasks.ts';
+import type { VmReply } from '../../api/schema/vm.ts';
+import { printable } from '../../model/text/printable.ts';
+import type { OpenSession } from '../shell/command.ts';
+import { examples, note } from '../shell/help.ts';
+import type { Session } from '../shell/session.ts';
+import { waitForTask } from '../tasks/wait-for-task.ts';
+import { forEachVm } from './power-commands.ts';
+
+export function addSuspendCommands(vm: Command, open: OpenSession): void {
+  vm.command('suspend')
+    .description("Save VMs' memory in the cluster, and power them off")
+    .argument('<name...>', 'names or ids of the VMs, which are suspended in this order')
+    .addHelpText(
+      'after',
+      note(
+        'A suspended VM uses no memory or CPU, and HA leaves it alone. `vm resume` or `vm start` lets it continue on any host; `vm stop --force` discards the saved memory. If the suspend fails, the guest keeps running.',
+      ),
+    )
+    .addHelpText('after', examples('holdfast vm suspend web'))
+    .action(async (names, _options, command) => {
+      const session = open(command);
+      const client = await session.client();
+      await forEachVm(session, names, {
+        ...{ doing: 'suspending', concurrency: 1, showsProgress: true },
+        async act(name) {
+          const result = await resultOf(session, client, await suspendVm(client, name));
+          return { ...(await client.vm(name)), ...result };
+        },
+        text: ({ name }) => `VM ${name} is suspended.\n`,
+      });
+    });
+
+  vm.command('resume')
+    .description('Let suspended VMs continue from their saved memory')
+    .argument('<name...>', 'names or ids of the VMs, which resume in this order')
+    .option('--on <host>', 'host to resume them on (default: chosen automatically)')
+    .addHelpText('after', examples('holdfast vm resume web', 'holdfast vm resume web --on h2'))
+    .action(async (names, { on }, command) => {
+      const session = open(command);
+      const client = await session.client();
+      await forEachVm(session, names, {
+        ...{ doing: 'resuming', concurrency: 1, showsProgress: true },
+        async act(name) {
+          const begun = await resumeVm(client, name, on === undefined ? {} : { on });
+          const result = await resultOf(session, client, begun);
+          if (result.warning !== undefined && !session.json) {
+            session.io.err(`warning: ${printable(result.warning)}.\n`);
+          }
+          return { ...(await client.vm(name)), ...result };
+        },
+        text: ({ name, power, host }) => `VM ${name} is ${power} on ${host ?? 'no host'}.\n`,
+      });
+    });
+}
+
+/** The result is more recent than what the asked host knows of the VM. */
+async function resultOf(session: Session, client: ApiClient, begun: TaskReply) {
+  const { error, result } = await waitForTask(session, client, begun);
+  if (error !== null) throw new ApiError(error);
+  return result as Partial<Pick<VmReply, 'power' | 'host' | 'warning'>>;
+}

@@ -1,0 +1,121 @@
+// Writes a running guest's memory into an object, for a suspend or a snapshot. It changes no record.
+
+import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import { efivarsName } from '../../model/vm/firmware.ts';
+import { hardDisks, isPathDisk, isScratch, type VmSpec } from '../../model/vm/vm.ts';
+import { pause } from '../../ports/clock.ts';
+import type { Guest, ServedDisk } from '../../ports/guests.ts';
+import type { OutgoingMigration } from '../../ports/migration.ts';
+import type { OpenDisks } from '../../storage/api/storage.ts';
+import type { RunnerContext } from '../context.ts';
+import type { LocalVm } from '../local-vms.ts';
+import { watched } from './watched.ts';
+
+export type ReportBytes = (doneBytes: number, totalBytes: number) => void;
+
+interface Saving {
+  readonly entry: LocalVm;
+  readonly disks: OpenDisks;
+  /** Why the work must end; null if it may go on. */
+  readonly obstacle: () => HoldfastError | null;
+  readonly report: ReportBytes;
+}
+
+/** Throws unless Holdfast can tell that the guest's disks are, at its resume, as it has left them. */
+export function assertMaySaveMemory(spec: VmSpec, purpose: 'suspend' | 'snapshot'): void {
+  for (const disk of hardDisks(spec.disks)) {
+    if (isPathDisk(disk)) {
+      const why = `${disk.name} is at a path, where it could change unnoticed`;
+      const todo = `Move it first: \`holdfast disk move ${spec.name}/${disk.name} --to STORAGE\`.`;
+      throw new HoldfastError('bad-request', why, { todo });
+    }
+    if (purpose === 'snapshot' && isScratch(disk)) {
+      const why = `its memory depends on the scratch disk ${disk.name}, which is in no snapshot`;
+      throw new HoldfastError('bad-request', why, { todo: 'Leave out `--memory`.' });
+    }
+  }
+}
+
+export class MemorySave {
+  readonly #context: RunnerContext;
+  readonly #saving: Saving;
+  readonly #guest: Guest | null;
+  #begun: Promise<OutgoingMigration> | null = null;
+  #stream: OutgoingMigration | null = null;
+  #variableWritesBefore = 0;
+
+  constructor(context: RunnerContext, saving: Saving) {
+    this.#context = context;
+    this.#saving = saving;
+    this.#guest = saving.entry.guest;
+  }
+
+  /** Resolves when little is left, and the guest's processors have stopped. `release` or the guest's end must follow, also
+   * if this rejects. */
+  async copy(to: ServedDisk): Promise<void> {
+    const guest = this.#guest;
+    if (guest?.saveMemory === undefined) {
+      throw new HoldfastError('conflict', `the guests of ${this.#context.self} cannot be saved`);
+    }
+    this.#saving.entry.isSavingMemory = true;
+    this.#variableWritesBefore = this.#variableWrites();
+    this.#begun = guest.saveMemory(to);
+    this.#stream = await this.#watched(this.#begun);
+    await this.#watched(this.#stream.converged());
+  }
+
+  /** Resolves when the checkpoint, and all that the guest has written, is durable. The processors stay stopped. */
+  async finish(): Promise<void> {
+    await this.#watched((this.#stream as OutgoingMigration).finish());
+    await this.#watched(this.#saving.disks.checkpoint());
+    // QEMU does not save a page of flash again after the guest has written to it.
+    if (this.#variableWrites() !== this.#variableWritesBefore) {
+      const why = 'the guest changed its UEFI variables meanwhile';
+      throw new HoldfastError('conflict', why, { todo: 'Try again when it has booted.' });
+    }
+    const obstacle = this.#saving.obstacle();
+    if (obstacle !== null) throw obstacle;
+  }
+
+  /** Lets the processors run as soon as the lease permits. May be repeated, and never rejects. */
+  async release(): Promise<void> {
+    const { clock, log, timings } = this.#context;
+    const { entry } = this.#saving;
+    const stream = (await this.#begun?.catch(() => null)) ?? null;
+    this.#begun = null;
+    while (stream !== null && entry.guest?.state !== 'exited' && entry.guest === this.#guest) {
+      try {
+        await stream.abort();
+        break;
+      } catch (error) {
+        const text = `${entry.name}: its guest cannot continue yet: ${asHoldfastError(error).message}`;
+        log.warn(text, { vm: entry.vm });
+        await pause(clock, timings.resyncRetryMs);
+      }
+    }
+    entry.isSavingMemory = false;
+    entry.heartbeat.resumed();
+  }
+
+  #variableWrites(): number {
+    return this.#saving.disks.io().find(({ disk }) => disk === efivarsName)?.writes ?? 0;
+  }
+
+  #watched<Result>(work: Promise<Result>): Promise<Result> {
+    const { obstacle, report } = this.#saving;
+    const lapsed = () =>
+      this.#guest?.state === 'paused'
+        ? new HoldfastError('inaccessible', 'the guest was paused: its lease lapsed')
+        : null;
+    return watched(this.#context.clock, work, {
+      obstacle: () => obstacle() ?? lapsed(),
+      doneBytes: async () => {
+        const progress = await this.#stream?.progress();
+        if (progress === undefined) return 0;
+        const { totalBytes, remainingBytes, sentBytes } = progress;
+        if (totalBytes > 0) report(totalBytes - remainingBytes, totalBytes);
+        return sentBytes;
+      },
+    });
+  }
+}
