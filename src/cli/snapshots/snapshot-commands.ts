@@ -36,6 +36,7 @@ function addCreateAndList(group: Command, open: OpenSession): void {
     .argument('<vm>', 'name or id of the VM')
     .argument('[name]', 'name of the snapshot (default: snap1, snap2 and so on)')
     .option('--description <text>', 'a note that `snapshot list` shows')
+    .option('--memory', "save the running guest's memory too, so that it continues after a revert")
     .addHelpText(
       'after',
       note(
@@ -47,6 +48,7 @@ function addCreateAndList(group: Command, open: OpenSession): void {
       examples(
         'holdfast snapshot create db',
         'holdfast snapshot create db before-upgrade --description "PostgreSQL 15"',
+        'holdfast snapshot create db --memory',
       ),
     )
     .action(async (vm, name, options, command) => {
@@ -83,7 +85,7 @@ function addRevertAndRemove(group: Command, open: OpenSession): void {
     .addHelpText(
       'after',
       note(
-        'The VM also gets the hardware that it had then. A running guest is killed, and the VM is started again. The snapshot stays.',
+        'The VM also gets the hardware that it had then. A running guest is killed, and the VM is started again. With a snapshot that has memory, the guest continues from there instead of booting. The snapshot stays.',
       ),
     )
     .addHelpText('after', examples('holdfast snapshot revert db before-upgrade'))

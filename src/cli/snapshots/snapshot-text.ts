@@ -42,7 +42,9 @@ export function revertQuestion(vm: VmReply, name: string, removeLater: boolean):
   const effects = [
     `discards what it has written since ${timeText(target.createdAtMs)}`,
     ...(later.length === 0 ? [] : [`removes ${later.map((one) => one.name).join(', ')}`]),
-    ...(vm.power === 'off' ? [] : ['restarts it']),
+    ...(vm.power === 'off'
+      ? []
+      : [target.hasMemory === true ? 'replaces its memory' : 'restarts it']),
   ];
   return `Revert VM ${vm.name} to ${name}? That ${effects.join(', and ')}.`;
 }

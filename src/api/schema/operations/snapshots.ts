@@ -30,6 +30,10 @@ export const SnapshotParamsSchema = closed({
 export const SnapshotRequestSchema = closed({
   name: optional(SnapshotName, 'Name of the snapshot. Default: `snap1`, `snap2` and so on.'),
   description: optional(Type.String({ maxLength: maxDescriptionLength }), 'A note for people.'),
+  memory: optional(
+    Type.Boolean(),
+    "Save the running guest's memory too. After a revert it continues from there.",
+  ),
 });
 
 export const RevertRequestSchema = closed({

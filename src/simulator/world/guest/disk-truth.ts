@@ -76,6 +76,8 @@ export class DiskTruth {
   /** Number of the VM in the world; part of each stamp. */
   readonly vm: number;
   #serial = 0;
+  #boots = 0;
+  /** The boot that may continue. Only a revert to a snapshot with memory makes that an earlier one. */
   #boot = 0;
   /** The last round that the guest of this boot has begun. */
   #round = 0;
@@ -83,6 +85,8 @@ export class DiskTruth {
   readonly #renewals = new Map<number, Renewal>();
   /** By the id of a snapshot, the oldest first. */
   readonly #snapshots = new Map<number, { readonly epoch: number; blocks: Map<string, Block> }>();
+  /** Where the guest was at the instant of each snapshot. */
+  readonly #instants = new Map<number, readonly [boot: number, round: number]>();
   #revertedAtEpoch = 0;
 
   constructor(vm: number) {
@@ -91,7 +95,8 @@ export class DiskTruth {
 
   /** The guest boots again: what it had not flushed may be gone. Returns the number of the boot. */
   booted(): number {
-    this.#boot += 1;
+    this.#boots += 1;
+    this.#boot = this.#boots;
     this.#round = 0;
     for (const block of this.#blocks.values()) {
       for (const version of block.versions) version.isAcknowledged = version.isFlushed;
@@ -126,8 +131,17 @@ export class DiskTruth {
 
   /** The instant of a running guest's snapshot: it has every acknowledged write. */
   snapshotTaken(epoch: number): void {
-    const newest = [...this.#snapshots.values()].at(-1);
-    if (newest?.epoch === epoch) newest.blocks = copyOf(this.#blocks, true);
+    const [id = 0, newest] = [...this.#snapshots].at(-1) ?? [];
+    if (newest?.epoch !== epoch) return;
+    newest.blocks = copyOf(this.#blocks, true);
+    this.#instants.set(id, [this.#boot, this.#round]);
+  }
+
+  /** After a revert, only the memory of that snapshot fits the disks; none does if it has no memory. */
+  memoryReverted(id: number, hasMemory: boolean): void {
+    const instant = hasMemory ? this.#instants.get(id) : undefined;
+    if (instant === undefined) this.#round = Number.POSITIVE_INFINITY;
+    else [this.#boot, this.#round] = instant;
   }
 
   reverted(id: number, disks: readonly number[], epoch: number): void {

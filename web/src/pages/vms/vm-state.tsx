@@ -16,11 +16,13 @@ const powers: Readonly<Record<VmReply['power'], Word>> = {
   unknown: ['Unknown', 'warning'],
 };
 
-export function stateOf({ power, protection, migration, note }: VmReply): Word {
+export function stateOf({ power, protection, migration, note, suspended }: VmReply): Word {
   if (migration !== undefined) return ['Migrating', 'info'];
   if (power === 'unknown' && hostInOtherPartition(note)) return ['Other partition', 'info'];
   // It may be running in another partition.
   if (power === 'off' && protection.status === 'unknown') return powers.unknown;
+  if (power === 'off' && suspended && protection.status !== 'protected')
+    return ['Suspended', 'neutral'];
   if (power !== 'off' || protection.status !== 'protected') return powers[power];
   return protection.error === undefined ? ['Waiting', 'warning'] : ['Error', 'danger'];
 }
