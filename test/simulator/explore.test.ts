@@ -106,7 +106,10 @@ describe('a plan', () => {
   });
 
   it('leaves kinds of faults out, and has all of them over many seeds', () => {
-    const kindsOf = (seed: number) => new Set(planOf(seed).scenario.steps.map((step) => step.kind));
+    // Snapshots are added to any mix of faults.
+    const faultsOf = (seed: number) =>
+      planOf(seed).scenario.steps.filter(({ kind }) => !kind.endsWith('Snapshot'));
+    const kindsOf = (seed: number) => new Set(faultsOf(seed).map((step) => step.kind));
     const all = Array.from({ length: 60 }, (_, seed) => kindsOf(seed));
     expect(new Set(all.flatMap((kinds) => [...kinds])).size).toBeGreaterThanOrEqual(16);
     expect(all.filter((kinds) => kinds.size <= 7).length).toBeGreaterThan(5);

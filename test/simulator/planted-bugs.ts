@@ -324,4 +324,22 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     foundBy: lateWrites,
     scenario: 'ceph-unrecorded-client.yaml',
   },
+  {
+    name: 'revert keeps the layer of its snapshot',
+    why: 'the guest reads what it wrote after the snapshot',
+    file: 'runner/snapshots/steps.ts',
+    find: 'await objects.overwrite(layer, header);',
+    replace: 'if (header.length === 0) await objects.overwrite(layer, header);',
+    foundBy: ['no-lost-write'],
+    scenario: 'snapshots-through-failovers.yaml',
+  },
+  {
+    name: 'layer is dropped without a merge',
+    why: 'the writes between two snapshots are lost with the older one',
+    file: 'runner/snapshots/steps.ts',
+    find: 'if (layer.merged !== true) await this.#merge(held, layer, id);',
+    replace: 'if (layer.merged === true) await this.#merge(held, layer, id);',
+    foundBy: ['no-lost-write'],
+    scenario: 'snapshots-through-failovers.yaml',
+  },
 ];

@@ -10,8 +10,9 @@ import {
   type NamespaceRecord,
   type ObjectRecord,
 } from '../../model/record.ts';
+import { layersOf } from '../../model/snapshots/chain.ts';
 import { diskMovesKey, readMoveState } from '../../model/storage/disk-move.ts';
-import { hardDisks, runnerService, specOf } from '../../model/vm/vm.ts';
+import { hardDisks, objectDisks, runnerService, specOf } from '../../model/vm/vm.ts';
 import type { Ledger } from '../checkers/ledger.ts';
 import type { Expected } from '../checkers/liveness.ts';
 import type { World } from '../world/world.ts';
@@ -120,6 +121,33 @@ export function diskChangeProblems(world: World, ledger: Ledger): string[] {
     ];
   });
   return [...strays, ...ofVms];
+}
+
+/** What the work on snapshots has left unfinished. Call it only if no host is permanently lost. */
+export function snapshotProblems(world: World, ledger: Ledger): string[] {
+  return ledger.namespaces().flatMap((record) => {
+    const { disks = [], snapshots = [] } = specOf(record);
+    const unsettled = snapshots.filter(({ state }) => state !== 'ready');
+    const orphans = objectDisks(disks).filter(
+      ({ snapshot }) => snapshot !== undefined && !snapshots.some(({ id }) => id === snapshot),
+    );
+    const wanted = hardDisks(disks).flatMap(({ name }) => layersOf({ disks }, name));
+    const names = wanted.map(({ name }) => name).sort();
+    const had = world.machines
+      .flatMap(({ guests }) => guests.get(record.vm) ?? [])
+      .filter(({ state }) => state === 'running')
+      .map(({ layers }) => Object.values(layers.names).flat().sort().join());
+    return [
+      ...unsettled.map(({ name, state }) => `snapshot ${name} of ${record.name} is left ${state}`),
+      ...orphans.map(({ name }) => `${record.name} keeps ${name} without its snapshot`),
+      ...had
+        .filter((layers) => layers !== names.join())
+        .map(
+          (layers) =>
+            `the guest of ${record.name} has the layers [${layers}], not [${names.join()}]`,
+        ),
+    ];
+  });
 }
 
 function objectsOf(ledger: Ledger, record: NamespaceRecord): (ObjectRecord | null)[] {

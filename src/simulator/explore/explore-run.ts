@@ -16,9 +16,16 @@ import type { Machine } from '../world/machine.ts';
 import type { World } from '../world/world.ts';
 import { hasLostData } from './budget.ts';
 import { cephEnds } from './ceph/ending.ts';
-import { diskChangeProblems, expectedVms, orphanProblems, reachable } from './expected-state.ts';
+import {
+  diskChangeProblems,
+  expectedVms,
+  orphanProblems,
+  reachable,
+  snapshotProblems,
+} from './expected-state.ts';
 import { type Done, Faults } from './faults.ts';
 import { endOperations, MigrationLeftovers } from './operations/ending.ts';
+import { SnapshotAudit } from './operations/snapshot-audit.ts';
 import type { Plan } from './plan.ts';
 
 export interface ExploreOptions {
@@ -135,6 +142,7 @@ function recover(
   invariants.stepApplied(null);
   healAll(world, plan, abandoned);
   let cut = plan.cutFromCeph;
+  const audit = new SnapshotAudit();
   const problems = () => {
     const { ledger, rules } = invariants;
     const isReachable = reachable(world, ledger, lost);
@@ -160,6 +168,7 @@ function recover(
       ...liveness(world, due, invariants),
       ...orphanProblems(ledger, isReachable),
       ...(isWhole ? diskChangeProblems(world, ledger) : []),
+      ...(isWhole ? snapshotProblems(world, ledger) : []),
       // A VM that has lost its voters is removed without its images.
       ...(isWhole ? invariants.images.orphans().map((name) => `image ${name} has no VM`) : []),
       ...(isWhole ? layoutProblems(ledger, due) : []),
@@ -172,10 +181,11 @@ function recover(
     switchOffRemoved(world);
     if (isBroken()) return [];
     if (problems().length === 0) {
-      if (cut === undefined) return [];
-      world.tell(`${cut} reaches Ceph again`);
-      world.ceph.rados.reconnect(cut);
-      cut = undefined;
+      if (cut !== undefined) {
+        world.tell(`${cut} reaches Ceph again`);
+        world.ceph.rados.reconnect(cut);
+        cut = undefined;
+      } else if (!audit.revertNext(world, invariants.ledger)) return [];
       endMs = world.nowMs() + recoverWithinMs;
     }
     // The time limit for the recovery restarts at the end of the pause, and of a host's shutdown.

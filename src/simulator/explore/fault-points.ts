@@ -2,7 +2,7 @@
 // its daemon or its network, or stalls, before the next line runs. A fault at a random time would rarely hit these
 // lines.
 
-import type { Point } from '../../ports/probe.ts';
+import { type Point, snapshotSteps } from '../../ports/probe.ts';
 import type { NetworkChoice, Step, StepKind } from '../../scenario/scenario.ts';
 import type { SeededRandom } from '../world/random.ts';
 import type { FaultPointSteps } from './fault-point-steps.ts';
@@ -231,6 +231,21 @@ export function drawFaultPointsAtDiskChanges(
 ): FaultPoint[] {
   const changes = steps.filter(({ kind }) => kind.endsWith('Disk'));
   return drawFaultPointsFrom(random, changes, lifecyclePoints);
+}
+
+/** Fault points at the steps of these requests, and at the changes of the record between them. */
+export function drawFaultPointsAtSnapshots(
+  random: SeededRandom,
+  steps: readonly Step[],
+): FaultPoint[] {
+  const { create, revert, remove } = snapshotSteps;
+  const byKind = { createSnapshot: create, revertSnapshot: revert, removeSnapshot: remove };
+  return steps.flatMap(({ kind, atMs: fromMs }, index) => {
+    const own = random.stream(`request ${index}`);
+    if (!(kind in byKind) || !own.chance(fromMs < 2000 ? 0.05 : 0.25)) return [];
+    const named = byKind[kind as keyof typeof byKind].map((it) => [`snapshot.${it}`, 1] as const);
+    return [{ ...drawFaultPoint(own, own.chance(0.7) ? named : lifecyclePoints, 1), fromMs }];
+  });
 }
 
 function drawFaultPoint(random: SeededRandom, from: typeof points, durationMs: number): FaultPoint {

@@ -39,6 +39,7 @@ import {
 import { withDiskChanges } from './operations/draw-disk-changes.ts';
 import { drawOperations } from './operations/draw-operations.ts';
 import { drawPlacementRules } from './operations/draw-placement-rules.ts';
+import { withSnapshots } from './operations/draw-snapshots.ts';
 
 export interface Plan {
   readonly scenario: Scenario;
@@ -134,7 +135,10 @@ export function planOf(seed: number): Plan {
     random.stream('disk changes'),
     withCeph(random.stream('Ceph'), busy),
   );
-  return withLongTimes(random.stream('long times'), changing);
+  return withLongTimes(
+    random.stream('long times'),
+    withSnapshots(random.stream('snapshots'), changing),
+  );
 }
 
 /** Adds planned operations to 40% of the plans. Most of those keep only their later faults, because migrations are

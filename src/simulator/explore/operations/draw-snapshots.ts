@@ -1,0 +1,77 @@
+// Draws chains of snapshots: they are created, removed and reverted to. Many requests begin shortly before a fault, are hit
+// by a fault point at one of their steps, or race with another operation on their VM.
+
+import type { Scenario, Step, StepKind } from '../../../scenario/scenario.ts';
+import type { SeededRandom } from '../../world/random.ts';
+import { drawVia } from '../draw-policies.ts';
+import { drawFaultPointsAtSnapshots, type FaultPoint } from '../fault-points.ts';
+
+interface Timeline {
+  readonly scenario: Scenario;
+  readonly faultPoints: readonly FaultPoint[];
+}
+
+/** It only adds to a plan, and begins before the plan's first fault if it can: a snapshot needs a healthy cluster. */
+export function withSnapshots<Plan extends Timeline>(random: SeededRandom, plan: Plan): Plan {
+  const { scenario } = plan;
+  // A VM with snapshots refuses changes of its disks, which most plans that have them shall still test.
+  const mayCollide = random.chance(0.2);
+  const changesDisks = (name: string) =>
+    scenario.steps.some((step) => step.kind === 'addDisk' && step.vm === name);
+  const able = scenario.vms.filter(
+    ({ name, storage, required }) =>
+      storage !== 'shared' && required === null && (mayCollide || !changesDisks(name)),
+  );
+  if (!random.chance(0.5) || able.length === 0) return plan;
+  const vms = new Set([random.pick(able).name, random.pick(able).name]);
+  const own = [...vms]
+    .flatMap((vm) => drawChain(random.stream(vm), scenario, vm))
+    .filter(({ atMs }) => atMs < scenario.durationMs);
+  return {
+    ...plan,
+    scenario: { ...scenario, steps: [...scenario.steps, ...own].sort((a, b) => a.atMs - b.atMs) },
+    faultPoints: [
+      ...plan.faultPoints,
+      ...drawFaultPointsAtSnapshots(random.stream('fault points'), own),
+    ],
+  };
+}
+
+function drawChain(random: SeededRandom, scenario: Scenario, vm: string): Step[] {
+  const { steps: others, durationMs, cluster } = scenario;
+  const drawTime = (): number =>
+    others.length > 0 && random.chance(0.25)
+      ? Math.max(0, random.pick(others).atMs - random.below(random.pick([30, 1000])))
+      : random.below(durationMs);
+  const early = [0, 700, 1400].slice(0, 1 + random.below(3)).map((ms) => ms + random.below(200));
+  const later = Array.from({ length: random.pick([4, 8, 16]) }, drawTime).sort((a, b) => a - b);
+  /** The snapshots that exist if every request succeeds. */
+  let names: string[] = [];
+  return [...early, ...later].flatMap((atMs, index): Step[] => {
+    const via = drawVia(random, cluster.hosts);
+    const isNew = index < early.length || names.length === 0 || random.chance(0.4);
+    const snapshot = isNew ? `s${index}` : random.pick(names);
+    let step: StepKind = { kind: 'createSnapshot', vm, snapshot, via };
+    if (isNew) names.push(snapshot);
+    else if (random.chance(0.55)) {
+      step = { kind: 'removeSnapshot', vm, snapshot, via };
+      if (random.chance(0.7)) names = names.filter((name) => name !== snapshot);
+    } else step = { kind: 'revertSnapshot', vm, snapshot, via };
+    const race = index >= early.length && random.chance(0.3);
+    return [{ atMs, ...step }, ...(race ? drawRace(random, scenario, vm, atMs) : [])];
+  });
+}
+
+function drawRace(random: SeededRandom, scenario: Scenario, vm: string, nearMs: number): Step[] {
+  const via = drawVia(random, scenario.cluster.hosts);
+  const atMs = Math.max(0, nearMs + random.pick([-1, 1]) * random.below(random.pick([50, 1500])));
+  const laterMs = atMs + random.below(random.pick([500, 5000]));
+  return random.pick<Step[]>([
+    [{ atMs, kind: 'migrate', vm, to: null, via }],
+    [{ atMs, kind: 'killGuest', vm }],
+    [
+      { atMs, kind: 'powerOff', vm, via },
+      { atMs: laterMs, kind: 'powerOn', vm, via },
+    ],
+  ]);
+}
