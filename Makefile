@@ -11,7 +11,7 @@ SOURCES := $(shell find src -name '*.ts' -not -name '*.test.ts')
 .PHONY: reference build help setup demo check test lint test-unit test-e2e test-debian test-package test-long golden planted-bugs
 .PHONY: bench-sim bench-storage bench-failover bench-import soak explore crash-test test-migration test-ceph test-monitoring format clean
 .PHONY: packages packages-debian packages-test node24 guest debian-image package package-root
-.PHONY: bench-resize bench-neighbour bench-api bench-web screenshots
+.PHONY: bench-resize bench-neighbour bench-snapshots bench-api bench-web screenshots
 .DELETE_ON_ERROR:
 
 build: dist/.built dist/web/index.html dist/qemu/guard dist/process-guest/process-guest ## compile the program into dist/
@@ -78,6 +78,9 @@ bench-resize: packages build guest ## measure how long an empty 1 TiB disk takes
 
 bench-neighbour: packages-test build guest ## measure a guest's disk latency beside a greedy one, with and without a limit
 	@$(NODE) bench/neighbour.mjs $(ARGS)
+
+bench-snapshots: packages-test build guest ## measure the pause of a snapshot, and what three cost in IOPS and failover time
+	@$(NODE) bench/snapshots.mjs $(ARGS)
 
 bench-api: packages-test build ## measure how much API clients delay heartbeats; ARGS="--streams 1000 --rate 200"
 	@$(NODE) bench/api.mjs $(ARGS)
