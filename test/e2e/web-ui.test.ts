@@ -143,7 +143,22 @@ it('manages a VM through a migration, a failover and a partition', { timeout: 90
     nics: [{ bridge: 'br0' }],
     disks: [{ sizeBytes: content.length }, { sizeBytes: 3 * 2 ** 20 }],
   });
+
+  // Take a snapshot of it, and make a template of that.
+  await open('Snapshots');
+  await button('Take snapshot').click();
+  await page.getByLabel('Description').fill(markup);
+  await submit();
+  await see('Created snapshot snap1 of old');
+  await page.getByRole('cell', { name: markup }).waitFor();
+  await inspect('snapshots');
+  await button('Clone snap1').click();
+  await page.getByLabel('Name of the clone').fill('golden');
+  await page.getByLabel('When it is complete').selectOption('template');
+  await submit();
+  await see('Cloned old as golden');
   await open('VMs');
+  await page.getByRole('row', { name: /golden.*Template/ }).waitFor();
 
   // Create a VM from a disk image.
   await button('Create VM').click();

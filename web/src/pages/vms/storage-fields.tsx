@@ -16,19 +16,27 @@ const once = { everyMs: Infinity, when: () => false };
 
 export const useStorages = () => useResource<StorageReply[]>('/v1/storages', once).data ?? [];
 
-const optionsOf = (items: readonly { name: string }[]) => [
-  { value: '', label: 'Default' },
+const optionsOf = (items: readonly { name: string }[], defaultLabel = 'Default') => [
+  { value: '', label: defaultLabel },
   ...items.map(({ name }) => ({ value: name, label: name })),
 ];
 
-export function PolicyField(props: { value: string; onChange: (value: string) => void }) {
+interface Props<Value> {
+  readonly value: Value;
+  readonly onChange: (value: Value) => void;
+  /** What the empty choice means, if not the cluster's default. */
+  readonly defaultLabel?: string | undefined;
+}
+
+export function PolicyField({ defaultLabel, ...props }: Props<string>) {
   const policies = useResource<{ name: string }[]>('/v1/policies', once).data ?? [];
-  return <SelectField label="Storage policy" options={optionsOf(policies)} {...props} />;
+  return (
+    <SelectField label="Storage policy" options={optionsOf(policies, defaultLabel)} {...props} />
+  );
 }
 
 /** Ceph has no policies, so choosing it clears the policy. */
-export function PlacementFields(props: { value: Placement; onChange: (value: Placement) => void }) {
-  const { value, onChange } = props;
+export function PlacementFields({ value, onChange, defaultLabel }: Props<Placement>) {
   const storages = useStorages();
   const isCeph = (name: string) =>
     storages.find((one) => (name === '' ? one.isDefault : one.name === name))?.type === 'ceph';
@@ -37,13 +45,17 @@ export function PlacementFields(props: { value: Placement; onChange: (value: Pla
       {storages.length > 1 && (
         <SelectField
           label="Storage"
-          options={optionsOf(storages)}
+          options={optionsOf(storages, defaultLabel)}
           value={value.storage}
           onChange={(storage) => onChange({ storage, policy: isCeph(storage) ? '' : value.policy })}
         />
       )}
       {!isCeph(value.storage) && (
-        <PolicyField value={value.policy} onChange={(policy) => onChange({ ...value, policy })} />
+        <PolicyField
+          defaultLabel={defaultLabel}
+          value={value.policy}
+          onChange={(policy) => onChange({ ...value, policy })}
+        />
       )}
     </>
   );

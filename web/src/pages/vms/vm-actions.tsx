@@ -1,13 +1,28 @@
 // The buttons that act on a VM. Whatever interrupts the guest asks first.
 
-import { ArrowRightLeft, Pencil, Play, Power, RotateCw, Trash2, Unplug, Zap } from 'lucide-preact';
+import {
+  ArrowRightLeft,
+  Copy,
+  Pause,
+  Pencil,
+  Play,
+  Power,
+  RotateCw,
+  Trash2,
+  Unplug,
+  Zap,
+} from 'lucide-preact';
 import { useState } from 'preact/hooks';
 import { useLocation } from 'preact-iso';
+import type { TaskReply } from '../../../../src/api/schema/operations/tasks.ts';
 import type { VmReply } from '../../../../src/api/schema/vm.ts';
 import { api, path } from '../../api/client.ts';
+import { resultOf } from '../../api/task.ts';
 import { Button } from '../../components/button.tsx';
 import { confirm } from '../../components/dialog.tsx';
 import { toast, toastError } from '../../components/toast.tsx';
+import { reportTask } from './change-report.ts';
+import { CloneDialog } from './clone/clone-dialog.tsx';
 import { EditDialog, MigrateDialog } from './vm-dialogs.tsx';
 
 const unsaved = 'Data that the guest has not saved is lost.';
@@ -46,11 +61,56 @@ const interruptions = [
   },
 ];
 
+function askToSuspend({ id, name }: VmReply): void {
+  confirm({
+    title: `Suspend ${name}?`,
+    body: "The guest's memory is saved, and the guest stops. It can be resumed on any host.",
+    action: 'Suspend',
+    isDestructive: false,
+    run: async () =>
+      reportTask(
+        await api.post<TaskReply>(path`/v1/vms/${id}/suspend`, {}),
+        () => `Suspended ${name}`,
+      ),
+  });
+}
+
+function SuspendedActions({ vm: { id, name } }: { vm: VmReply }) {
+  const url = path`/v1/vms/${id}`;
+  const resume = async () => {
+    const { host } = await resultOf<{ host: string }>(
+      await api.post<TaskReply>(`${url}/resume`, {}),
+    );
+    toast(`Resumed ${name} on ${host}`);
+  };
+  const discard = () =>
+    confirm({
+      title: `Discard the saved memory of ${name}?`,
+      body: `The next start boots the guest, as after a power cut. ${unsaved}`,
+      action: 'Discard memory',
+      async run() {
+        await api.post(`${url}/stop`, { force: true });
+        toast(`Discarded the saved memory of ${name}`);
+      },
+    });
+  return (
+    <>
+      <Button variant="primary" icon={Play} needs="operator" onClick={resume}>
+        Resume
+      </Button>
+      <Button icon={Unplug} needs="operator" onClick={discard}>
+        Discard memory
+      </Button>
+    </>
+  );
+}
+
 export function VmActions({ vm }: { vm: VmReply }) {
   const { route } = useLocation();
-  const [dialog, setDialog] = useState<'edit' | 'migrate' | null>(null);
+  const [dialog, setDialog] = useState<'edit' | 'migrate' | 'clone' | null>(null);
   const url = path`/v1/vms/${vm.id}`;
   const isOff = vm.power === 'off';
+  const isTemplate = vm.spec.template === true;
   const isDown = isOff && vm.protection.status !== 'protected';
   const notRunning = vm.power === 'running' ? null : `${vm.name} is not running.`;
 
@@ -73,7 +133,8 @@ export function VmActions({ vm }: { vm: VmReply }) {
 
   return (
     <>
-      {isOff && (
+      {isOff && vm.suspended && <SuspendedActions vm={vm} />}
+      {isOff && !vm.suspended && !isTemplate && (
         <Button variant="primary" icon={Play} needs="operator" onClick={start}>
           Start
         </Button>
@@ -101,6 +162,16 @@ export function VmActions({ vm }: { vm: VmReply }) {
             {action}
           </Button>
         ))}
+      {!isDown && (
+        <Button
+          icon={Pause}
+          needs="operator"
+          disabledReason={notRunning}
+          onClick={() => askToSuspend(vm)}
+        >
+          Suspend
+        </Button>
+      )}
       <Button
         icon={ArrowRightLeft}
         needs="operator"
@@ -108,6 +179,14 @@ export function VmActions({ vm }: { vm: VmReply }) {
         onClick={() => setDialog('migrate')}
       >
         Migrate
+      </Button>
+      <Button
+        variant={isTemplate ? 'primary' : 'default'}
+        icon={Copy}
+        needs="operator"
+        onClick={() => setDialog('clone')}
+      >
+        Clone
       </Button>
       <Button icon={Pencil} needs="operator" onClick={() => setDialog('edit')}>
         Edit
@@ -121,6 +200,7 @@ export function VmActions({ vm }: { vm: VmReply }) {
         Remove
       </Button>
       {dialog === 'edit' && <EditDialog vm={vm} onClose={() => setDialog(null)} />}
+      {dialog === 'clone' && <CloneDialog vm={vm} onClose={() => setDialog(null)} />}
       {dialog === 'migrate' && <MigrateDialog vm={vm} onClose={() => setDialog(null)} />}
     </>
   );

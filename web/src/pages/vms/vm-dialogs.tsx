@@ -45,6 +45,7 @@ export function EditDialog({
   const [cards, setCards] = useState<readonly Card[]>([]);
   const [rules, setRules] = useState(rulesOf({}));
   const [machine, setMachine] = useState(machineOf({}));
+  const [isTemplate, setTemplate] = useState(false);
   const [mayReset, setMayReset] = useState(false);
   const needsReset = base !== null && replacesVariables(base.spec, machine);
 
@@ -56,6 +57,7 @@ export function EditDialog({
     setCards(cardsOf(spec.nics ?? []));
     setRules(rulesOf(spec));
     setMachine(machineOf(spec));
+    setTemplate(spec.template === true);
     setSettings({
       name,
       priority,
@@ -81,6 +83,7 @@ export function EditDialog({
       ...cardChanges(base.spec.nics ?? [], cards),
       ...ruleChanges(base.spec, rules),
       ...machineChanges(base.spec, machine),
+      ...(isTemplate === (base.spec.template === true) ? {} : { template: isTemplate }),
       ...(needsReset && mayReset ? { resetEfivars: true } : {}),
     };
     if (Object.keys(body).length === 0) return;
@@ -115,6 +118,14 @@ export function EditDialog({
       onClose={onClose}
     >
       <SettingsFields value={settings} onChange={setSettings} />
+      {vm.power === 'off' && (
+        <CheckField
+          label="Template"
+          hint="A template is only cloned, and cannot be started."
+          value={isTemplate}
+          onChange={setTemplate}
+        />
+      )}
       <CardFields value={cards} onChange={setCards} />
       <MachineFields
         value={machine}

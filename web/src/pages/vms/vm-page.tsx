@@ -21,10 +21,12 @@ const SerialConsole = lazy(
 const Screen = lazy(async () => (await import('../../console/screen.tsx')).Screen);
 
 const HardwareTab = lazy(async () => (await import('./hardware/hardware-tab.tsx')).HardwareTab);
+const SnapshotsTab = lazy(async () => (await import('./snapshots/snapshots-tab.tsx')).SnapshotsTab);
 
 const tabs = {
   '': 'Summary',
   hardware: 'Hardware',
+  snapshots: 'Snapshots',
   console: 'Console',
   screen: 'Screen',
   timeline: 'Timeline',
@@ -32,6 +34,7 @@ const tabs = {
 
 function Tab({ vm, tab }: { vm: VmDetailReply; tab: string }) {
   if (tab === 'hardware') return <HardwareTab key={vm.id} vm={vm} />;
+  if (tab === 'snapshots') return <SnapshotsTab key={vm.id} vm={vm} />;
   if (tab === 'timeline') return <VmTimeline vm={vm.id} />;
   if (tab !== 'console' && tab !== 'screen') return <VmSummary vm={vm} />;
   const reason = refusal('operator');

@@ -16,7 +16,8 @@ const powers: Readonly<Record<VmReply['power'], Word>> = {
   unknown: ['Unknown', 'warning'],
 };
 
-export function stateOf({ power, protection, migration, note, suspended }: VmReply): Word {
+export function stateOf({ power, protection, migration, note, spec, suspended }: VmReply): Word {
+  if (spec.template) return ['Template', 'neutral'];
   if (migration !== undefined) return ['Migrating', 'info'];
   if (power === 'unknown' && hostInOtherPartition(note)) return ['Other partition', 'info'];
   // It may be running in another partition.

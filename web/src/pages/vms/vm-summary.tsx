@@ -16,6 +16,7 @@ import { rulesOf } from './form-values.ts';
 import { isDrive } from './hardware/disk-values.ts';
 import { firmwareText } from './hardware/machine-values.ts';
 import { badge, storageOf, Tags } from './vm-state.tsx';
+import { VmTasks } from './vm-tasks.tsx';
 
 const VmCharts = lazy(async () => (await import('./vm-charts.tsx')).VmCharts);
 
@@ -117,6 +118,7 @@ export function VmSummary({ vm }: { vm: VmReply }) {
     <>
       <Loaded resource={why}>{(reply) => <Why why={reply} />}</Loaded>
       {vm.migration && <Migration migration={vm.migration} />}
+      <VmTasks vm={vm} kinds={/^vm\.(clone|suspend|resume)$/} />
       {spec.description !== undefined && (
         <Card title="Description">
           <p class="vm-description">{spec.description}</p>

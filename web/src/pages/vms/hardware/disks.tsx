@@ -1,17 +1,14 @@
-// A VM's disks and CD-ROM drives, and the tasks that change them.
+// A VM's disks and CD-ROM drives.
 
 import { ArrowRightLeft, Maximize2, Pencil, Plus, Trash2 } from 'lucide-preact';
 import type { ComponentType } from 'preact';
 import { useState } from 'preact/hooks';
-import type { TaskPageReply } from '../../../../../src/api/schema/operations/tasks.ts';
 import type { VmReply } from '../../../../../src/api/schema/vm.ts';
 import { api, path } from '../../../api/client.ts';
-import { useResource } from '../../../api/resource.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { Button } from '../../../components/button.tsx';
 import { Card } from '../../../components/card.tsx';
 import { type Column, Table } from '../../../components/table.tsx';
-import { CancelTask, TaskState } from '../../../components/task-state.tsx';
 import { formatBytes } from '../../../format.ts';
 import {
   AddDiskDialog,
@@ -24,19 +21,6 @@ import {
 import { busNames, type Disk, isDrive, limitsText, mediaOf, storageText } from './disk-values.ts';
 
 type DiskDialog = ComponentType<DiskDialogProps>;
-
-export function DiskTasks({ vm }: { vm: VmReply }) {
-  const page = useResource<TaskPageReply>(path`/v1/tasks?active=true&vm=${vm.id}`, {
-    everyMs: 1500,
-  });
-  return (page.data?.tasks ?? [])
-    .filter(({ kind }) => kind.startsWith('disk.'))
-    .map((task) => (
-      <Card key={task.id} title={task.title} actions={<CancelTask task={task} />}>
-        <TaskState task={task} />
-      </Card>
-    ));
-}
 
 function Actions(props: { vm: VmReply; disk: Disk; open: (dialog: DiskDialog) => void }) {
   const { vm, disk, open } = props;

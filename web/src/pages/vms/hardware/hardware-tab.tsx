@@ -9,7 +9,8 @@ import { Notice } from '../../../components/states.tsx';
 import { formatBytes, plural } from '../../../format.ts';
 import { pendingText } from '../change-report.ts';
 import { EditDialog } from '../vm-dialogs.tsx';
-import { Disks, DiskTasks } from './disks.tsx';
+import { VmTasks } from '../vm-tasks.tsx';
+import { Disks } from './disks.tsx';
 import { firmwareText, systemNames } from './machine-values.ts';
 import { NetworkCards } from './network-cards.tsx';
 
@@ -59,7 +60,7 @@ export function HardwareTab({ vm }: { vm: VmReply }) {
   return (
     <>
       {pending !== '' && <Notice>Changes to {pending} wait for the next start or reboot.</Notice>}
-      <DiskTasks vm={vm} />
+      <VmTasks vm={vm} kinds={/^disk\./} />
       <Disks vm={vm} />
       <NetworkCards vm={vm} />
       <Machine vm={vm} />

@@ -1,0 +1,88 @@
+// The dialogs that take, revert to and remove a snapshot. Each closes once its task has begun.
+
+import { useState } from 'preact/hooks';
+import type { SnapshotReply } from '../../../../../src/api/schema/operations/snapshots.ts';
+import type { TaskReply } from '../../../../../src/api/schema/operations/tasks.ts';
+import type { VmReply } from '../../../../../src/api/schema/vm.ts';
+import { api, path } from '../../../api/client.ts';
+import { confirm, Dialog } from '../../../components/dialog.tsx';
+import { binder, CheckField, TextField } from '../../../components/fields.tsx';
+import { formatBytes, formatTime } from '../../../format.ts';
+import { reportTask } from '../change-report.ts';
+
+const urlOf = (vm: VmReply, { name }: SnapshotReply) => path`/v1/vms/${vm.id}/snapshots/${name}`;
+
+export function TakeSnapshotDialog({ vm, onClose }: { vm: VmReply; onClose: () => void }) {
+  const [form, setForm] = useState({ name: '', description: '', memory: false });
+  const bind = binder(form, setForm);
+  const isRunning = vm.power === 'running';
+  async function take(): Promise<void> {
+    const [name, description] = [form.name.trim(), form.description.trim()];
+    const task = await api.post<TaskReply>(path`/v1/vms/${vm.id}/snapshots`, {
+      ...(name === '' ? {} : { name }),
+      ...(description === '' ? {} : { description }),
+      ...(isRunning && form.memory ? { memory: true } : {}),
+    });
+    reportTask<{ snapshot: string }>(task, (it) => `Created snapshot ${it.snapshot} of ${vm.name}`);
+  }
+  return (
+    <Dialog
+      title={`Snapshot ${vm.name}`}
+      submitLabel="Take snapshot"
+      onSubmit={take}
+      onClose={onClose}
+    >
+      <p>A snapshot is on the same storage as the VM's disks, so it is not a backup.</p>
+      <TextField label="Name" placeholder="Automatic" {...bind('name')} />
+      <TextField label="Description" {...bind('description')} />
+      {isRunning && (
+        <CheckField
+          label="Include the guest's memory"
+          hint={`A revert then resumes the guest instead of booting it. This saves up to ${formatBytes(vm.spec.memoryBytes)}.`}
+          {...bind('memory')}
+        />
+      )}
+    </Dialog>
+  );
+}
+
+/** What a revert does besides discarding writes, in sentences. */
+function revertEffects(vm: VmReply, snapshot: SnapshotReply, later: readonly string[]): string[] {
+  const next = snapshot.hasMemory ? "resumes from the snapshot's memory" : 'boots again';
+  return [
+    ...(later.length === 0 ? [] : [`The later snapshots are removed: ${later.join(', ')}.`]),
+    ...(vm.power === 'off' ? [] : [`The guest is killed, and ${next}.`]),
+    ...(vm.suspended === undefined ? [] : ['Its saved memory is discarded.']),
+  ];
+}
+
+export function askToRevert(vm: VmReply, snapshot: SnapshotReply): void {
+  const { id, name, createdAtMs } = snapshot;
+  const later = (vm.spec.snapshots ?? [])
+    .filter((other) => other.id > id && other.state !== 'removing')
+    .map((other) => other.name);
+  const loss = `All that ${vm.name} has written since ${formatTime(createdAtMs)} is lost, and it gets the hardware that it had then.`;
+  confirm({
+    title: `Revert ${vm.name} to ${name}?`,
+    body: [loss, ...revertEffects(vm, snapshot, later)].join(' '),
+    action: 'Revert',
+    typeToConfirm: name,
+    async run() {
+      const body = { removeLater: later.length > 0 };
+      const task = await api.post<TaskReply>(`${urlOf(vm, snapshot)}/revert`, body);
+      reportTask(task, () => `Reverted ${vm.name} to snapshot ${name}`);
+    },
+  });
+}
+
+export function askToRemoveSnapshot(vm: VmReply, snapshot: SnapshotReply): void {
+  confirm({
+    title: `Remove snapshot ${snapshot.name}?`,
+    body: `${vm.name} keeps its present data, but can no longer be reverted to this snapshot.`,
+    action: 'Remove',
+    async run() {
+      const task = await api.delete<TaskReply>(urlOf(vm, snapshot));
+      reportTask(task, () => `Removed snapshot ${snapshot.name} of ${vm.name}`);
+    },
+  });
+}

@@ -1,0 +1,105 @@
+// A VM's snapshots, the oldest first, and the tasks that change or clone them.
+
+import { Camera, Copy, History, Trash2 } from 'lucide-preact';
+import { useState } from 'preact/hooks';
+import type { SnapshotReply } from '../../../../../src/api/schema/operations/snapshots.ts';
+import type { VmReply } from '../../../../../src/api/schema/vm.ts';
+import { Badge } from '../../../components/badge.tsx';
+import { Button } from '../../../components/button.tsx';
+import { Card } from '../../../components/card.tsx';
+import { EmptyState } from '../../../components/states.tsx';
+import { type Column, Table } from '../../../components/table.tsx';
+import { formatTime } from '../../../format.ts';
+import { CloneDialog } from '../clone/clone-dialog.tsx';
+import { VmTasks } from '../vm-tasks.tsx';
+import { askToRemoveSnapshot, askToRevert, TakeSnapshotDialog } from './snapshot-dialogs.tsx';
+
+const busyStates = { creating: 'Creating', reverting: 'Reverting', removing: 'Removing' };
+const guests: Readonly<Record<SnapshotReply['guest'], string>> = {
+  off: 'Powered off',
+  running: 'Running',
+  frozen: 'File systems frozen',
+};
+
+function Actions(props: { vm: VmReply; snapshot: SnapshotReply; onClone: () => void }) {
+  const { vm, snapshot, onClone } = props;
+  const { name, state } = snapshot;
+  const common = (label: string) =>
+    ({
+      variant: 'quiet',
+      needs: 'operator',
+      label: `${label} ${name}`,
+      disabledReason: state === 'ready' ? null : `${name} is not ready.`,
+    }) as const;
+  return (
+    <div class="row vm-row-actions">
+      <Button {...common('Revert to')} icon={History} onClick={() => askToRevert(vm, snapshot)}>
+        Revert
+      </Button>
+      <Button {...common('Clone')} icon={Copy} onClick={onClone}>
+        Clone
+      </Button>
+      <Button {...common('Remove')} icon={Trash2} onClick={() => askToRemoveSnapshot(vm, snapshot)}>
+        Remove
+      </Button>
+    </div>
+  );
+}
+
+export function SnapshotsTab({ vm }: { vm: VmReply }) {
+  const [isTaking, setTaking] = useState(false);
+  const [cloned, setCloned] = useState<string | null>(null);
+  const { snapshots = [] } = vm.spec;
+  const columns: readonly Column<SnapshotReply>[] = [
+    {
+      header: 'Name',
+      cell: ({ name, state }) => (
+        <>
+          {name} {state !== 'ready' && <Badge tone="info">{busyStates[state]}</Badge>}
+        </>
+      ),
+    },
+    { header: 'Created', cell: ({ createdAtMs }) => formatTime(createdAtMs) },
+    {
+      header: 'Guest',
+      secondary: true,
+      cell: ({ guest, hasMemory }) => (hasMemory ? 'With memory' : guests[guest]),
+    },
+    {
+      header: 'Description',
+      secondary: true,
+      cell: ({ description }) => <span class="vm-description">{description ?? '–'}</span>,
+    },
+    {
+      header: 'Actions',
+      align: 'end',
+      cell: (one) => <Actions vm={vm} snapshot={one} onClone={() => setCloned(one.name)} />,
+    },
+  ];
+  const take = (
+    <Button icon={Camera} needs="operator" onClick={() => setTaking(true)}>
+      Take snapshot
+    </Button>
+  );
+  return (
+    <>
+      <VmTasks vm={vm} kinds={/^snapshot\.|^vm\.clone$/} />
+      <Card flush title="Snapshots" actions={take}>
+        {snapshots.length > 0 ? (
+          <Table
+            label="Snapshots"
+            columns={columns}
+            rows={snapshots}
+            rowKey={({ id }) => `${id}`}
+          />
+        ) : (
+          <EmptyState icon={Camera} title="No snapshots">
+            Take one before a change that you may want to undo.
+          </EmptyState>
+        )}
+      </Card>
+      {isTaking && <TakeSnapshotDialog vm={vm} onClose={() => setTaking(false)} />}
+      {cloned !== null && <CloneDialog vm={vm} snapshot={cloned} onClose={() => setCloned(null)} />}
+    </>
+  );
+}
