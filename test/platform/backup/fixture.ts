@@ -43,6 +43,7 @@ export function call<Name extends keyof Calls>(
   const job = {
     signal: new AbortController().signal,
     step: async () => void (await step()),
+    async confirm() {},
     progress() {},
   };
   return carryOut({ name, at, args } as Request, job) as Promise<Calls[Name]['result']>;

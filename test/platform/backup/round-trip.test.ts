@@ -43,7 +43,7 @@ test('a backup reads only what the dirty bitmap names, and outlives its parent',
   const { disk, content } = await site.changed(before, first.id, changes);
   const second = await call(site.at, 'write', sourceOf([disk]));
   expect(second).toMatchObject({ incremental: true, readBytes: 192 * KiB });
-  expect(second.storedBytes).toBeLessThan(70 * KiB);
+  expect(second.storedBytes).toBeLessThan(4 * KiB);
   expect(await site.restored(first.id)).toBe(digest(before));
   await call(site.at, 'prune', [first.id]);
   expect(await site.restored(second.id)).toBe(digest(content));

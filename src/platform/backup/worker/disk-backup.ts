@@ -4,6 +4,7 @@
 
 import { chunkBytes } from '../../../model/backup/backup.ts';
 import type { SourceDisk } from '../../../ports/backup-repositories.ts';
+import { ChunkReader } from './chunk-reader.ts';
 import {
   chunksIn,
   type Entries,
@@ -17,6 +18,7 @@ import type { Job } from './job.ts';
 import type { StoredBackup } from './manifest.ts';
 import { NbdClient } from './nbd-client.ts';
 import type { Packs } from './packs.ts';
+import { difference, PatchAttempts } from './patches.ts';
 import type { Repository } from './repository.ts';
 import { chunksPerRun, RunWindow, runsOf } from './runs.ts';
 
@@ -80,6 +82,9 @@ export class DiskBackup {
   readonly #maps: MapReader[];
   readonly #hasParent: boolean;
   readonly #window = new RunWindow();
+  readonly #chunks: ChunkReader;
+  readonly #base = Buffer.allocUnsafe(chunkBytes);
+  readonly #attempts = new PatchAttempts();
 
   constructor(context: Context, disk: SourceDisk) {
     const { own, others } = context.bases;
@@ -87,6 +92,7 @@ export class DiskBackup {
     const bases = parent === undefined ? [...own, ...others] : [parent];
     this.#context = context;
     this.#disk = disk;
+    this.#chunks = new ChunkReader(context.repository);
     this.#maps = bases.flatMap((base) => MapReader.of(base, disk.name) ?? []);
     this.#hasParent = parent !== undefined && this.#maps[0]?.disk.sizeBytes === disk.sizeBytes;
   }
@@ -114,6 +120,7 @@ export class DiskBackup {
       data.close();
       bitmap?.close();
       map.close();
+      this.#chunks.close();
       for (const base of this.#maps) base.close();
     }
   }
@@ -175,11 +182,31 @@ export class DiskBackup {
       const equal = [...former.map((base) => base?.[chunk]), recent.get(id)].filter(
         (entry): entry is Entry => entry?.id === id,
       );
-      const entry = equal.find((one) => packs.acquire(one)) ?? packs.store(id, data);
-      if (equal.length === 0) totals.changedBytes += entry.length;
+      const storedBefore = packs.storedBytes;
+      const entry =
+        equal.find((one) => packs.acquire(one)) ??
+        this.#patched(id, data, former.find((base) => base?.[chunk])?.[chunk]) ??
+        ({ id, blob: packs.store(data, 'chunk'), patch: null } satisfies Entry);
+      if (equal.length === 0) totals.changedBytes += packs.storedBytes - storedBefore;
       entries[chunk] = entry;
       recent.add(entry);
     }
+  }
+
+  /** Stores the chunk as a patch of the blob that was at its place; null if that is not possible or not worthwhile. */
+  #patched(id: string, data: Buffer, former: Entry | null | undefined): Entry | null {
+    if (!former || data.length !== chunkBytes || !this.#attempts.isDue()) return null;
+    const { packs } = this.#context;
+    const found = unlessDamaged(() => {
+      this.#chunks.readBase(former, this.#base);
+      return difference(this.#base, data);
+    });
+    const base: Entry = { id, blob: former.blob, patch: null };
+    const isPatched = found !== null && packs.acquire(base);
+    this.#attempts.record(isPatched);
+    if (!isPatched) return null;
+    const { mask, blocks } = found;
+    return mask === 0 ? base : { ...base, patch: { mask, place: packs.store(blocks, 'patch') } };
   }
 }
 

@@ -10,14 +10,26 @@ import type { Repository } from './repository.ts';
 
 const chunksPerSegment = 1024;
 export const segmentBytes = chunksPerSegment * chunkBytes;
-const entryBytes = 32 + 12 + 4 + 4;
+/** The offsets of an entry's fields. */
+const [blobAt, maskAt, patchAt, entryBytes] = [32, 52, 54, 74];
 const maxFrameBytes = 4 + chunksPerSegment * entryBytes;
+export const maxBlobBytes = chunkBytes + maxOverheadBytes;
 
-export interface Entry {
-  readonly id: string;
+export interface Place {
   readonly pack: string;
   readonly offset: number;
   readonly length: number;
+}
+
+export interface Entry {
+  /** Of the chunk's content, after the patch. */
+  readonly id: string;
+  readonly blob: Place;
+  readonly patch: { readonly mask: number; readonly place: Place } | null;
+}
+
+export function placesOf({ blob, patch }: Entry): Place[] {
+  return patch === null ? [blob] : [blob, patch.place];
 }
 
 /** Null, or beyond the end: the chunk is all zeros. */
@@ -55,9 +67,10 @@ export class MapWriter {
       if (entry === null) continue;
       const at = 4 + chunk * entryBytes;
       frame.write(entry.id, at, 'hex');
-      frame.write(entry.pack, at + 32, 'hex');
-      frame.writeUInt32BE(entry.offset, at + 44);
-      frame.writeUInt32BE(entry.length, at + 48);
+      writePlace(frame, at + blobAt, entry.blob);
+      if (entry.patch === null) continue;
+      frame.writeUInt16BE(entry.patch.mask, at + maskAt);
+      writePlace(frame, at + patchAt, entry.patch.place);
     }
     const sealed = this.#repository.codec.seal(`${this.#place}/${this.frames}`, frame);
     const length = Buffer.alloc(4);
@@ -136,11 +149,23 @@ function parsed(frame: Buffer, sizeBytes: number): Segment | null {
   if (frame.length !== 4 + chunksIn(sizeBytes, index) * entryBytes) return null;
   const entries: (Entry | null)[] = [];
   for (let at = 4; at < frame.length; at += entryBytes) {
-    const length = frame.readUInt32BE(at + 48);
-    if (length > chunkBytes + maxOverheadBytes) return null;
-    const id = frame.toString('hex', at, at + 32);
-    const pack = frame.toString('hex', at + 32, at + 44);
-    entries.push(length === 0 ? null : { id, pack, offset: frame.readUInt32BE(at + 44), length });
+    const blob = readPlace(frame, at + blobAt);
+    const mask = frame.readUInt16BE(at + maskAt);
+    const patch = mask === 0 ? null : { mask, place: readPlace(frame, at + patchAt) };
+    if (Math.max(blob.length, patch?.place.length ?? 0) > maxBlobBytes) return null;
+    const id = frame.toString('hex', at, at + blobAt);
+    entries.push(blob.length === 0 ? null : { id, blob, patch });
   }
   return { index, entries };
+}
+
+function writePlace(frame: Buffer, at: number, { pack, offset, length }: Place): void {
+  frame.write(pack, at, 'hex');
+  frame.writeUInt32BE(offset, at + 12);
+  frame.writeUInt32BE(length, at + 16);
+}
+
+function readPlace(frame: Buffer, at: number): Place {
+  const pack = frame.toString('hex', at, at + 12);
+  return { pack, offset: frame.readUInt32BE(at + 12), length: frame.readUInt32BE(at + 16) };
 }

@@ -6,7 +6,7 @@ import { randomBytes } from 'node:crypto';
 import { close, closeSync, fsync, lstatSync, unlinkSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { HoldfastError } from '../../../model/errors.ts';
-import type { Entry } from './disk-map.ts';
+import { type Entry, type Place, placesOf } from './disk-map.ts';
 import {
   append,
   attempt,
@@ -67,8 +67,12 @@ export class Packs {
     }
   }
 
-  /** Whether the backup may use the entry. If so, its pack cannot be deleted from now on. */
-  acquire({ pack }: Entry): boolean {
+  /** Whether the backup may use the entry. If so, its packs cannot be deleted from now on. */
+  acquire({ blob, patch }: Entry): boolean {
+    return this.#acquire(blob.pack) && (patch === null || this.#acquire(patch.place.pack));
+  }
+
+  #acquire(pack: string): boolean {
     if (this.#referenced.has(pack)) return true;
     const sizeBytes = this.#offered.get(pack);
     if (sizeBytes === undefined || this.#refused.has(pack)) return false;
@@ -84,19 +88,24 @@ export class Packs {
     return false;
   }
 
-  count({ pack, length }: Entry): void {
-    (this.#referenced.get(pack) as PackUse).usedBytes += length;
+  count(entry: Entry): void {
+    for (const { pack, length } of placesOf(entry)) {
+      (this.#referenced.get(pack) as PackUse).usedBytes += length;
+    }
   }
 
-  store(id: string, data: Buffer): Entry {
+  /** A patch is sealed, so that damage to it can be told from damage to its base. */
+  store(data: Buffer, as: 'chunk' | 'patch'): Place {
     const { use } = (this.#open ??= this.#create());
-    const blob = this.#repository.codec.encode(`packs/${use.id}`, data);
+    const { codec } = this.#repository;
+    const file = `packs/${use.id}`;
+    const blob = as === 'chunk' ? codec.encode(file, data) : codec.seal(file, data);
     if (this.#unwrittenBytes + blob.length > writeBytes) this.#write(this.#open);
     this.#unwrittenBytes += blob.copy(this.#unwritten, this.#unwrittenBytes);
-    const entry = { id, pack: use.id, offset: use.sizeBytes, length: blob.length };
+    const place = { pack: use.id, offset: use.sizeBytes, length: blob.length };
     use.sizeBytes += blob.length;
     this.storedBytes += blob.length;
-    return entry;
+    return place;
   }
 
   /** Closes the open pack if it is full. One pack is synchronised while the next is filled. */
@@ -128,7 +137,7 @@ export class Packs {
     return [...this.#referenced.values()];
   }
 
-  /** For a backup that will never be published. Returns the packs that it had references to. */
+  /** For a backup that will never be published. Returns the packs that it has created. */
   async release(): Promise<string[]> {
     const open = this.#open;
     this.#open = null;
@@ -138,7 +147,7 @@ export class Packs {
     for (const id of packs) {
       attempt(() => unlinkSync(this.#repository.path('refs', id, this.#backup)));
     }
-    return packs;
+    return packs.filter((id) => !this.#offered.has(id));
   }
 
   #reference(pack: string): boolean {

@@ -2,7 +2,7 @@
 // docs/internals/protocols/backup-repository.md.
 
 import { lstatSync, renameSync, rmdirSync, rmSync, unlinkSync } from 'node:fs';
-import { gone, syncDirectory, unless, unlessDamaged } from './files.ts';
+import { exists, gone, syncDirectory, unless, unlessDamaged } from './files.ts';
 import type { Job } from './job.ts';
 import { backupName, packName, readPackList } from './manifest.ts';
 import type { Repository } from './repository.ts';
@@ -85,8 +85,12 @@ async function sweep(repository: Repository, job: Job): Promise<number> {
 
 /** Returns true if the pack has no references, and can never get one again. */
 export function closePack(repository: Repository, pack: string): boolean {
-  const remove = (): boolean => unless(gone, () => rmdirSync(repository.path('refs', pack)));
-  return unless(['ENOTEMPTY', 'EEXIST', 'ENOTDIR'], remove);
+  const refs = repository.path('refs', pack);
+  const remove = (): boolean => unless(gone, () => rmdirSync(refs));
+  if (!unless(['ENOTEMPTY', 'EEXIST', 'ENOTDIR'], remove)) return false;
+  // The directory also seems to be gone while the share is being mounted again.
+  repository.assertPresent();
+  return !exists(refs);
 }
 
 /** For a pack that is closed. Returns the bytes freed. */

@@ -5,7 +5,7 @@ import { unlinkSync } from 'node:fs';
 import { chunkBytes, type VerifyResult } from '../../../model/backup/backup.ts';
 import { isError } from '../../../model/errors.ts';
 import { ChunkReader, markDamage } from './chunk-reader.ts';
-import { type Entry, MapReader, segmentBytes } from './disk-map.ts';
+import { type Entry, MapReader, type Place, placesOf, segmentBytes } from './disk-map.ts';
 import { attempt, Damage, exists, unlessDamaged } from './files.ts';
 import type { Job } from './job.ts';
 import {
@@ -127,9 +127,11 @@ class Verifier {
       const { index, entries } = segment;
       const former = unlessDamaged(() => checked?.entriesOf(index));
       for (const [chunk, entry] of entries.entries()) {
-        if (entry === null || found.has(`packs/${entry.pack}`)) continue;
+        if (entry === null) continue;
+        const packs = placesOf(entry).map(({ pack }) => pack);
+        if (packs.some((pack) => found.has(`packs/${pack}`))) continue;
         const isKnownGood = scope === 'bad packs' || isSame(entry, former?.[chunk]);
-        if (isKnownGood && !this.badPacks.has(entry.pack)) continue;
+        if (isKnownGood && !packs.some((pack) => this.badPacks.has(pack))) continue;
         const offset = index * segmentBytes + chunk * chunkBytes;
         this.#checkChunk(entry, map.disk.sizeBytes - offset, found);
         if (scope === 'all') this.#job.progress(this.#doneBytes + offset, this.#totalBytes);
@@ -142,11 +144,11 @@ class Verifier {
   #checkChunk(entry: Entry, bytesLeft: number, found: Map<string, Damage>): void {
     try {
       this.#chunks.read(entry, this.#chunk.subarray(0, Math.min(chunkBytes, bytesLeft)));
-      this.readBytes += entry.length;
+      for (const { length } of placesOf(entry)) this.readBytes += length;
     } catch (error) {
       if (!(error instanceof Damage)) throw error;
       found.set(error.file, error);
-      this.badPacks.add(entry.pack);
+      this.badPacks.add(error.file.slice('packs/'.length));
     }
   }
 
@@ -161,5 +163,8 @@ class Verifier {
 }
 
 function isSame(a: Entry, b: Entry | null | undefined): boolean {
-  return a.id === b?.id && a.pack === b.pack && a.offset === b.offset && a.length === b.length;
+  const isAt = (one?: Place, other?: Place): boolean =>
+    one?.pack === other?.pack && one?.offset === other?.offset && one?.length === other?.length;
+  const isSamePatch = a.patch?.mask === b?.patch?.mask && isAt(a.patch?.place, b?.patch?.place);
+  return a.id === b?.id && isAt(a.blob, b.blob) && isSamePatch;
 }
