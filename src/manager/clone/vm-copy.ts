@@ -4,6 +4,7 @@
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
+import { limits } from '../../model/limits.ts';
 import { builtInStorage } from '../../model/storage/storage.ts';
 import type { CloudInit } from '../../model/vm/cloud-init.ts';
 import { diskSettingsOf } from '../../model/vm/disk-settings.ts';
@@ -132,7 +133,10 @@ function diskRequest(
   { policy, hasStorage = () => true, ...wanted }: CopyOptions,
 ): DiskRequest {
   const own = isObjectDisk(disk) ? disk : null;
-  const common = { ...diskSettingsOf(disk), sizeBytes: contentBytes ?? own?.sizeBytes ?? 0 };
+  // A file or an adopted image may have any size.
+  const blocks = Math.ceil((contentBytes ?? own?.sizeBytes ?? 0) / limits.blockBytes);
+  const sizeBytes = Math.max(blocks * limits.blockBytes, limits.minDiskBytes);
+  const common = { ...diskSettingsOf(disk), sizeBytes };
   if (own?.scratch === true) return { ...common, scratch: true };
   const former = isRbdDisk(disk) && hasStorage(disk.storage) ? disk.storage : undefined;
   const storage = wanted.storage ?? ((policy ?? own) ? builtInStorage : former);
