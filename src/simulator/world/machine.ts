@@ -17,6 +17,7 @@ import { epoch, type HostId, type VmId, vmId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
 import type { HostCapabilities } from '../../model/vm/capabilities.ts';
 import { cpuModels } from '../../model/vm/hardware.ts';
+import type { BackupRepositories } from '../../ports/backup-repositories.ts';
 import type { GuestLaunch } from '../../ports/guests.ts';
 import type { Log, LogFields } from '../../ports/log.ts';
 import type { Point } from '../../ports/probe.ts';
@@ -163,6 +164,8 @@ export class Machine {
   settingsFile: string | null = null;
   /** The history files of its next daemon; null: that keeps its events only in memory. */
   history: VirtualHistoryFiles | null = null;
+  /** The backup repositories of its next daemon, which only tests provide. */
+  repositories: BackupRepositories | null = null;
   /** Content of the machine's policy file. */
   #policies: string | null = null;
   readonly #world: Surroundings;
@@ -498,6 +501,7 @@ export class Machine {
         workers: this.threads ?? undefined,
         guests: this.#hypervisor.driver(process),
         ceph: { connect: (access) => new VirtualProvider(world.ceph, name, process, access) },
+        ...(this.repositories === null ? {} : { repositories: this.repositories }),
         ...(this.history === null ? {} : { history: this.history.attach(process) }),
         restart: (reason) => {
           if (!process.isAlive) return;
