@@ -11,7 +11,7 @@ SOURCES := $(shell find src -name '*.ts' -not -name '*.test.ts')
 .PHONY: reference build help setup demo check test lint test-unit test-e2e test-debian test-package test-long golden planted-bugs
 .PHONY: bench-sim bench-storage bench-failover bench-import soak explore crash-test test-migration test-ceph test-monitoring format clean
 .PHONY: packages packages-debian packages-test node24 guest debian-image package package-root
-.PHONY: bench-resize bench-neighbour bench-snapshots bench-api bench-web screenshots
+.PHONY: bench-backup bench-resize bench-neighbour bench-snapshots bench-api bench-web screenshots
 .DELETE_ON_ERROR:
 
 build: dist/.built dist/web/index.html dist/qemu/guard dist/process-guest/process-guest ## compile the program into dist/
@@ -72,6 +72,9 @@ bench-failover: packages-test build guest ## measure VM downtime when hosts and 
 
 bench-import: packages build ## compare an import with qemu-img into a served disk; ARGS="--sizes 256,1024"
 	@$(NODE) bench/import.mjs $(ARGS)
+
+bench-backup: packages build ## compare backups with qemu-img convert -c; ARGS="--sizes 1024,4096 --encrypt"
+	@$(NODE) bench/backup.mjs $(ARGS)
 
 bench-resize: packages build guest ## measure how long an empty 1 TiB disk takes to grow to 2 TiB
 	@$(NODE) bench/resize.mjs $(ARGS)
