@@ -5,11 +5,7 @@ import { addDisk, removeDisk } from '../api/client/operations/disk-changes.ts';
 import { resizeDisk } from '../api/client/operations/disk-resize.ts';
 import { armHa, disarmHa, setTimingProfile } from '../api/client/operations/ha.ts';
 import { cancelMigration, migrateVm } from '../api/client/operations/migration.ts';
-import {
-  createSnapshot,
-  removeSnapshot,
-  revertSnapshot,
-} from '../api/client/operations/snapshots.ts';
+import { createSnapshot, removeSnapshot } from '../api/client/operations/snapshots.ts';
 import {
   diskRequestOf,
   maintenanceRequestOf,
@@ -88,10 +84,7 @@ export function applyOperation(step: Step & OperationStep, world: World): void {
         return 'the snapshot has begun';
       });
     case 'revertSnapshot':
-      return ask(`the user of ${step.vm}`, async () => {
-        await revertSnapshot(client, step.vm, step.snapshot, true);
-        return 'the revert has begun';
-      });
+      throw new Error(`${step.kind} is for the simulator only`);
     case 'removeSnapshot':
       return ask(`the user of ${step.vm}`, async () => {
         await removeSnapshot(client, step.vm, step.snapshot);

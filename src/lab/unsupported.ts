@@ -53,6 +53,8 @@ function ofStep(step: Step, guest: Scenario['cluster']['guest']): string | null 
     case 'imageDisk':
     case 'restoreDisk':
       return 'only the simulator supports this step';
+    case 'revertSnapshot':
+      return 'only the simulator can tell a revert from lost writes';
     case 'freeze':
       return step.thread === undefined ? null : 'only the simulator can stall one thread';
     case 'hangGuest':

@@ -15,6 +15,7 @@ import { type ApiServer, serveApi } from '../../src/api/server/server.ts';
 import { argumentKind } from '../../src/cli/completion/value-kinds.ts';
 import { scanLine } from '../../src/cli/syntax/scan-line.ts';
 import { compareNames } from '../../src/manager/name-order.ts';
+import { newSnapshot } from '../../src/model/snapshots/edits.ts';
 import { FakeManager, silentLog } from './fake-manager.ts';
 import { runCaptured } from './run-cli.ts';
 
@@ -113,6 +114,33 @@ it('lists the disks of all VMs or of one, with those at paths', async () => {
     { vm: 'web', disk: 'disk0', kind: 'disk' },
     { vm: 'web', disk: 'disk1', kind: 'path', state: null },
   ]);
+});
+
+it('takes, lists, reverts to and removes snapshots, and fills in a name that is left out', async () => {
+  manager.add('app');
+  expect((await cli('snapshot revert app')).err).toContain('VM app has no snapshots');
+  expect((await cli('snapshot create app')).out).toBe('Created snapshot snap1 of VM app.\n');
+  const made = await cli('snapshot create app new --description tested -o json');
+  expect(JSON.parse(made.out)).toEqual({ vm: 'app', snapshot: 'new' });
+  expect((await cli('snapshot list app')).out).toMatch(
+    /^snap1 .*\nnew .* ready +running +tested$/m,
+  );
+  expect((await cli('snapshot remove app')).err).toContain('several snapshots: snap1, new');
+  expect((await cli('snapshot revert app')).out).toBe('Reverted VM app to snapshot new.\n');
+  expect(await cli('snapshot revert app snap1')).toMatchObject({ status: 1, out: '' });
+  expect(await cli('snapshot revert app snap1 --remove-later')).toMatchObject({ status: 0 });
+  expect((await cli('snapshot remove app')).out).toBe('Removed snapshot snap1 of VM app.\n');
+});
+
+it('lists a layer with the name of its snapshot', async () => {
+  const web = manager.add('web');
+  const layer = { ...web.spec.disks[0], name: 'disk0-s4', media: 'layer', snapshot: 4 };
+  const snapshot = newSnapshot(web.spec, {}, { id: 4, createdAtMs: 0, guest: 'off' });
+  const spec = { ...web.spec, disks: [...web.spec.disks, layer], snapshots: [snapshot] };
+  manager.known.set('web', { ...web, spec: spec as typeof web.spec });
+  expect((await cli('disk list web')).out).toMatch(
+    /^web\/disk0-s4 .* writes after snapshot snap1$/m,
+  );
 });
 
 it('--watch reports an error, and goes on until its output is closed', async () => {

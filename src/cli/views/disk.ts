@@ -32,6 +32,8 @@ export interface DiskEntry {
   readonly problems: readonly string[];
   readonly path: string | null;
   readonly format: string | null;
+  /** Only for a part of a snapshot: the snapshot's name. */
+  readonly snapshot?: string;
   /** Only for an RBD image. */
   readonly storage?: string;
   readonly image?: string;
@@ -48,6 +50,7 @@ export function diskEntries(
       const object = byDisk.get(`${id}/${disk.name}`);
       const isPath = 'path' in disk;
       const isObject = 'policy' in disk;
+      const owner = spec.snapshots?.find((one) => 'snapshot' in disk && one.id === disk.snapshot);
       return {
         vm,
         disk: disk.name,
@@ -60,6 +63,7 @@ export function diskEntries(
         problems: object?.problems ?? [],
         path: isPath ? disk.path : null,
         format: isPath ? disk.format : null,
+        ...(owner && { snapshot: owner.name }),
         ...('image' in disk ? imageFields(disk, storages) : {}),
       };
     }),
@@ -102,10 +106,13 @@ export function diskTable(io: Io, disks: readonly DiskEntry[]): string {
   );
 }
 
-function noteText({ path, format, storage, image, problems }: DiskEntry): string {
+function noteText(disk: DiskEntry): string {
+  const { kind, path, format, storage, image, snapshot, problems } = disk;
   if (path !== null) return `${path} (${format})`;
   const place = image === undefined ? [] : [`storage ${storage}, image ${image}`];
-  return [...place, ...problems].join('; ');
+  const part = kind === 'layer' ? 'writes after snapshot' : 'part of snapshot';
+  const origin = snapshot === undefined ? [] : [`${part} ${snapshot}`];
+  return [...place, ...origin, ...problems].join('; ');
 }
 
 function stateText(io: Io, { state }: DiskEntry): string {

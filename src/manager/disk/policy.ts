@@ -7,6 +7,7 @@ import { hardDisks, objectDisks } from '../../model/vm/vm.ts';
 import type { StorageDisks, VmView } from '../../storage/api/storage.ts';
 import type { EventLog } from '../../telemetry/event-log.ts';
 import type { Manager, Policies } from '../api.ts';
+import { refused } from '../vm/refused.ts';
 import { assertObjectDisk } from '../vm/spec.ts';
 import type { VmViews } from '../vm/views.ts';
 import { assertNotScratch } from './scratch.ts';
@@ -41,6 +42,13 @@ export function createPolicySetting(options: {
     const view = views.find(nameOrId);
     assertObjectDisk(view, disk);
     assertNotScratch(view, disk);
+    const layer = objectDisks(view.spec.disks).find(
+      (it) => it.name === disk && it.media === 'layer',
+    );
+    if (layer !== undefined) {
+      const todo = `Change the policy of ${view.name}/${layer.of}, which applies to its layers too.`;
+      throw refused('disk', `${disk} is a layer of ${layer.of}`, todo);
+    }
     const policy = await options.policies.resolve('policy', wanted);
     const weaker = weakerFirmwareState(view, disk, policy);
     if (weaker.length > 0) storage.checkDiskPolicy(view.vm, disk, policy);

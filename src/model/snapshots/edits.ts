@@ -64,7 +64,7 @@ export function assertMaySnapshot(spec: VmSpec, name: string | undefined): void 
     }
     if (isObjectDisk(disk) && disk.required === false) {
       const text = `VM ${vm} can have no snapshots: ${disk.name} is optional`;
-      const todo = `Make it required first: \`holdfast disk set ${vm}/${disk.name} --required yes\`.`;
+      const todo = `Make it required first: \`holdfast vm set ${vm} --disk ${disk.name} --required yes\`.`;
       throw new HoldfastError('bad-request', text, { todo });
     }
   }

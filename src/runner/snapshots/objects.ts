@@ -1,6 +1,6 @@
 // The disk objects of a VM, as the work on its snapshots reads, writes, adds and drops them under the VM's lock.
 
-import { HoldfastError } from '../../model/errors.ts';
+import { HoldfastError, isError } from '../../model/errors.ts';
 import { withObject } from '../../model/snapshots/edits.ts';
 import type { ObjectDisk, VmSpec } from '../../model/vm/vm.ts';
 import type { ServedObject } from '../../ports/disk-layers.ts';
@@ -101,7 +101,7 @@ export class VmObjects {
       .objects(this.#held.vm)
       .find((it) => it.kind === 'disk' && it.name === near);
     const hosts = [...(base?.components.map(({ host }) => host) ?? []), ...(base?.voters ?? [])];
-    await this.#diskSets.change(this.#held, {
+    const added = this.#diskSets.change(this.#held, {
       create: object,
       edit: (spec) => withObject(spec, object),
       placement: { preferred: [...new Set(hosts)], mayOvercommit: true },
@@ -115,6 +115,12 @@ export class VmObjects {
           await disks.closeDisk(object.name);
         }
       },
+    });
+    await added.catch((error: unknown) => {
+      // The store's advice is for a new VM.
+      if (!isError(error, 'policy-unsatisfiable')) throw error;
+      const todo = '`holdfast host list` shows the state and the free space of each host.';
+      throw new HoldfastError('policy-unsatisfiable', error.message, { todo });
     });
   }
 

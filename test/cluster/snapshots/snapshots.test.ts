@@ -91,3 +91,46 @@ it('refuses a ninth snapshot, and what a chain would not survive', async () => {
   await cluster.wait(manager.removeVm('web'));
   await cluster.until(() => web.components() === 0, 20_000);
 });
+
+it('is no difference for `apply`, and passes a new policy on to its layers', async () => {
+  const web = await webWithSnapshots(false);
+  const { cluster, owner } = web;
+  const { manager } = owner;
+  await web.create('a');
+  const { memoryBytes, cpus, boot, disks } = manager.vm('web').spec;
+  const definition = { name: 'web', memoryBytes, cpus, boot };
+  const plan = manager.planVms([
+    { ...definition, disks: [{ sizeBytes: MiB }, { sizeBytes: MiB }] },
+  ]);
+  expect(await cluster.wait(plan)).toMatchObject([{ action: 'none' }]);
+
+  const policy = { failuresToTolerate: 1, stripes: 2 };
+  const layer = disks.find(({ name }) => name.startsWith('disk0-'))?.name ?? '';
+  await expect(cluster.wait(manager.setDiskPolicy('web', layer, policy))).rejects.toThrow(
+    'is a layer of disk0',
+  );
+  await cluster.wait(manager.setDiskPolicy('web', 'disk0', policy));
+  await web.create('b');
+  const striped = manager.vm('web').objects.filter((it) => it.policy.stripes === 2);
+  expect(striped.map(({ name }) => name.split('-')[0])).toEqual(['disk0', 'disk0', 'disk0']);
+});
+
+it('refuses a disk at a path, an optional disk and missing hosts, and leaves nothing behind', async () => {
+  const web = await webWithSnapshots(false);
+  const { cluster, owner } = web;
+  const create = (vm: string) => web.snapshots().create(vm, {}, null);
+  const { memoryBytes, cpus, boot } = owner.manager.vm('web').spec;
+  for (const [name, disk, why] of [
+    ['shared', { path: '/shared/a.raw' }, 'disk1 is at a path'],
+    ['optional', { sizeBytes: MiB, required: false }, 'disk1 is optional'],
+  ] as const) {
+    const disks = [{ sizeBytes: MiB }, disk];
+    await cluster.wait(owner.manager.createVm({ name, memoryBytes, cpus, boot, disks }));
+    await expect(cluster.wait(create(name))).rejects.toThrow(why);
+  }
+  cluster.machine('host-2').crash();
+  await cluster.run(4000);
+  expect(await web.outcome(create('web'))).toContain('needs 3 hosts');
+  await cluster.until(() => web.listed().length === 0, 10_000);
+  expect(web.objects()).toEqual(['disk0', 'disk1']);
+});
