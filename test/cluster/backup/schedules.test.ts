@@ -2,6 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { scheduleService, schedulesKey } from '../../../src/model/backup/schedule.ts';
+import { hostId } from '../../../src/model/ids.ts';
 import { hour, minute, ScheduledCluster } from './scheduled-cluster.ts';
 
 it('follows its VM through a failover, and reports the interrupted run without repeating it', async () => {
@@ -49,6 +50,27 @@ it('backs up a VM that is off once, although two hosts take themselves to be on 
   await web.stepTo(1, 2 * hour, 15_000);
   expect(web.begun).toHaveLength(1);
   expect(await web.schedule()).toMatchObject({ state: 'ok' });
+});
+
+it('makes two backups at a time, also while the results of others cannot be recorded', async () => {
+  const web = await new ScheduledCluster(4).start('off', { calendar: '02:01' });
+  const { cluster } = web;
+  const disks = [{ sizeBytes: 2 ** 20 }];
+  const hosts = ['host-1', 'host-4', 'host-3'].map(hostId);
+  await cluster.wait(web.manager.startVm('web', { on: hostId('host-1') }));
+  for (const name of ['a', 'b']) {
+    await cluster.makeWeb({ name, disks, hosts });
+    await cluster.wait(web.manager.startVm(name, { on: hostId('host-1') }));
+    const settings = { calendar: '02:00', repository: '/mnt/backup' };
+    await cluster.wait(web.manager.backupSchedules.set(name, 'nightly', settings));
+  }
+  web.backupMs = 15_000;
+  await web.stepTo(1, 2 * hour + minute);
+  expect(web.begun).toEqual(['host-1', 'host-1']);
+  cluster.machine('host-3').crash();
+  cluster.machine('host-4').crash();
+  await cluster.run(22_000);
+  expect(web.begun).toEqual(['host-1', 'host-1', 'host-1']);
 });
 
 it('reports a run that a restart of the daemon has interrupted', async () => {

@@ -21,6 +21,7 @@ export interface Run {
   readonly schedule: Schedule;
   readonly claim: ScheduledRun;
   readonly isStopped: () => boolean;
+  readonly onBackupEnded: () => void;
 }
 
 /** Never rejects. */
@@ -30,7 +31,7 @@ export async function carryOut(context: ScheduleContext, run: Run): Promise<void
   let backup: string;
   try {
     const order = { vm: view.vm, directory, repositoryId, keyFile, schedule: name, user: null };
-    backup = (await context.runBackup(order).done).id;
+    backup = (await context.runBackup(order).done.finally(run.onBackupEnded)).id;
   } catch (error) {
     return record(context, run, { ...claim, backup: null, error: asHoldfastError(error).message });
   }

@@ -37,11 +37,12 @@ export class Scheduler {
   readonly #context: ScheduleContext;
   /** VMs of which this host is changing the schedules or making a backup. */
   readonly #busy = new Set<VmId>();
+  /** Those that count against `backupsAtOnce`. One that only waits to record its result must not hold up others. */
+  readonly #backingUp = new Set<VmId>();
   /** Claims that may have been committed although they failed, by VM and schedule. Their backups have not begun. */
   readonly #unconfirmed = new Map<string, ScheduledRun>();
   /** Since when this host has been on duty beside the run of another, by VM and run. */
   #foreignSinceMs = new Map<string, number>();
-  #backups = 0;
   #timer: Timer | null = null;
   #isWaking = false;
   #isStopped = false;
@@ -123,7 +124,8 @@ export class Scheduler {
   #obstacle(view: VmView, { running }: Schedule): string | null {
     if (running !== null) return `its previous run on ${running.host} has not ended`;
     if (this.#busy.has(view.vm)) return 'another schedule of the VM is running';
-    if (this.#backups >= backupsAtOnce) return `${this.#context.self} is busy with other backups`;
+    if (this.#backingUp.size >= backupsAtOnce)
+      return `${this.#context.self} is busy with other backups`;
     return obstacleOf(this.#context, view);
   }
 
@@ -134,12 +136,12 @@ export class Scheduler {
 
   async #occupy({ vm }: VmView, work: () => Promise<void>): Promise<void> {
     this.#busy.add(vm);
-    this.#backups += 1;
+    this.#backingUp.add(vm);
     try {
       await work();
     } finally {
       this.#busy.delete(vm);
-      this.#backups -= 1;
+      this.#backingUp.delete(vm);
     }
   }
 
@@ -160,7 +162,11 @@ export class Scheduler {
   async #run(view: VmView, schedule: Schedule, claim: ScheduledRun): Promise<void> {
     this.#unconfirmed.delete(keyOf(view, schedule));
     if (this.#isStopped) return;
-    await carryOut(this.#context, { view, schedule, claim, isStopped: () => this.#isStopped });
+    await carryOut(this.#context, {
+      ...{ view, schedule, claim },
+      isStopped: () => this.#isStopped,
+      onBackupEnded: () => this.#backingUp.delete(view.vm),
+    });
     this.#wake();
   }
 
