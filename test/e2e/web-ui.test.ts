@@ -144,6 +144,15 @@ it('manages a VM through a migration, a failover and a partition', { timeout: 90
     disks: [{ sizeBytes: content.length }, { sizeBytes: 3 * 2 ** 20 }],
   });
 
+  // Schedule its backup, and run that now.
+  await page.getByRole('navigation', { name: 'VM' }).getByText('Backups').click();
+  await button('Add schedule').click();
+  await page.getByLabel('Repository', { exact: true }).fill(file('backups'));
+  await submit();
+  await button('Run schedule default of old').click();
+  await page.getByRole('cell', { name: 'Offline' }).waitFor();
+  await inspect('backups');
+
   // Take a snapshot of it, and make a template of that.
   await open('Snapshots');
   await button('Take snapshot').click();

@@ -1,6 +1,7 @@
 // The pages, each loaded when it is first shown, and the entries of the navigation.
 
 import {
+  Archive,
   FlaskConical,
   HardDrive,
   LayoutDashboard,
@@ -33,6 +34,7 @@ export const pages: Readonly<Record<string, ComponentType>> = {
   '/hosts/:host': lazy(async () => (await import('../pages/hosts/host-page.tsx')).HostPage),
   '/storage': storage,
   '/storage/storages': storage,
+  '/backups': lazy(async () => (await import('../pages/backups/backups-page.tsx')).BackupsPage),
   '/failovers': failovers,
   '/failovers/migrations': failovers,
   '/events': lazy(async () => (await import('../pages/history/events-page.tsx')).EventsPage),
@@ -48,6 +50,7 @@ export const navigation: readonly { label: string; href: string; icon: LucideIco
   { label: 'VMs', href: '/vms', icon: Monitor },
   { label: 'Hosts', href: '/hosts', icon: Server },
   { label: 'Storage', href: '/storage', icon: HardDrive },
+  { label: 'Backups', href: '/backups', icon: Archive },
   { label: 'Failovers', href: '/failovers', icon: LifeBuoy },
   { label: 'Events', href: '/events', icon: ScrollText },
   { label: 'Tasks', href: '/tasks', icon: ListChecks },

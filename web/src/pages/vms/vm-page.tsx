@@ -22,11 +22,13 @@ const Screen = lazy(async () => (await import('../../console/screen.tsx')).Scree
 
 const HardwareTab = lazy(async () => (await import('./hardware/hardware-tab.tsx')).HardwareTab);
 const SnapshotsTab = lazy(async () => (await import('./snapshots/snapshots-tab.tsx')).SnapshotsTab);
+const BackupsTab = lazy(async () => (await import('../backups/backups-page.tsx')).BackupsTab);
 
 const tabs = {
   '': 'Summary',
   hardware: 'Hardware',
   snapshots: 'Snapshots',
+  backups: 'Backups',
   console: 'Console',
   screen: 'Screen',
   timeline: 'Timeline',
@@ -35,6 +37,7 @@ const tabs = {
 function Tab({ vm, tab }: { vm: VmDetailReply; tab: string }) {
   if (tab === 'hardware') return <HardwareTab key={vm.id} vm={vm} />;
   if (tab === 'snapshots') return <SnapshotsTab key={vm.id} vm={vm} />;
+  if (tab === 'backups') return <BackupsTab key={vm.id} vm={vm} />;
   if (tab === 'timeline') return <VmTimeline vm={vm.id} />;
   if (tab !== 'console' && tab !== 'screen') return <VmSummary vm={vm} />;
   const reason = refusal('operator');

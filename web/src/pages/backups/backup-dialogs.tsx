@@ -1,0 +1,156 @@
+// The dialogs that make, restore and prune backups, and choose a repository. Each closes once its task has begun.
+
+import { useState } from 'preact/hooks';
+import type { BackupReply } from '../../../../src/api/schema/backup/backups.ts';
+import type {
+  PruneTaskResult,
+  RestoreTaskResult,
+} from '../../../../src/api/schema/backup/results.ts';
+import type { TaskReply } from '../../../../src/api/schema/operations/tasks.ts';
+import type { VmReply } from '../../../../src/api/schema/vm.ts';
+import { api, path } from '../../api/client.ts';
+import { resultOf } from '../../api/task.ts';
+import { confirm, Dialog } from '../../components/dialog.tsx';
+import { binder, optionsFrom, SelectField, TextField } from '../../components/fields.tsx';
+import { toast, toastError } from '../../components/toast.tsx';
+import { formatBytes, formatTime, plural } from '../../format.ts';
+import { reportTask } from '../vms/change-report.ts';
+import { defaultPlacement, PlacementFields } from '../vms/storage-fields.tsx';
+import { KeepFields, RepositoryFields } from './backup-fields.tsx';
+import { keepFormOf, keepKeys, type RepositoryForm, repositoryKeys } from './backup-values.ts';
+import { chooseRepository } from './chosen-repository.ts';
+
+interface Props {
+  readonly at: RepositoryForm;
+  readonly onClose: () => void;
+}
+
+export function OpenDialog({ at, onClose }: Props) {
+  const [form, setForm] = useState(at);
+  return (
+    <Dialog
+      title="Open a repository"
+      submitLabel="Open"
+      onSubmit={() => chooseRepository(form)}
+      onClose={onClose}
+    >
+      <RepositoryFields value={form} onChange={setForm} />
+    </Dialog>
+  );
+}
+
+export function BackUpDialog({ vm, at, onClose }: Props & { vm: VmReply }) {
+  const [form, setForm] = useState(at);
+  async function backUp(): Promise<void> {
+    const task = await api.post<TaskReply>(path`/v1/vms/${vm.id}/backups`, repositoryKeys(form));
+    chooseRepository(form);
+    reportTask<{ storedBytes: number }>(
+      task,
+      ({ storedBytes }) => `Backed up ${vm.name}, with ${formatBytes(storedBytes)} of new data`,
+    );
+  }
+  return (
+    <Dialog title={`Back up ${vm.name}`} submitLabel="Back up" onSubmit={backUp} onClose={onClose}>
+      <RepositoryFields isTarget value={form} onChange={setForm} />
+    </Dialog>
+  );
+}
+
+const identities = { '': 'Keep, unless another VM has them', keep: 'Keep', new: 'New' };
+
+export function RestoreDialog({
+  backup,
+  name,
+  at,
+  onClose,
+}: Props & { backup: BackupReply; name: string }) {
+  const identity = '' as keyof typeof identities;
+  const [form, setForm] = useState({ name, identity, bridge: '' });
+  const [placement, setPlacement] = useState(defaultPlacement);
+  const bind = binder(form, setForm);
+  async function restore(): Promise<void> {
+    const given = Object.entries({ ...form, ...placement }).filter(([, value]) => value !== '');
+    const body = { ...repositoryKeys(at), ...Object.fromEntries(given) };
+    const task = await api.post<TaskReply>(path`/v1/backups/${backup.id}/restore`, body);
+    resultOf<RestoreTaskResult>(task).then((vm) => {
+      const hint = ['It is powered off', ...vm.notes].join('. ');
+      toast(`Restored the backup as VM ${vm.name}`, 'good', `${hint}.`);
+    }, toastError);
+  }
+  return (
+    <Dialog
+      title={`Restore ${backup.vmName} from ${formatTime(backup.createdAt)}`}
+      submitLabel="Restore"
+      onSubmit={restore}
+      onClose={onClose}
+    >
+      <TextField
+        label="Name of the new VM"
+        hint="A restore replaces nothing, so the name must be free."
+        required
+        {...bind('name')}
+      />
+      <SelectField
+        label="MAC addresses and UUID"
+        options={optionsFrom(identities)}
+        {...bind('identity')}
+      />
+      <div class="grid backup-placement">
+        <PlacementFields value={placement} onChange={setPlacement} />
+        <TextField label="Bridge" placeholder="Default" {...bind('bridge')} />
+      </div>
+      <p class="muted">By default, disks and network cards are where they were.</p>
+    </Dialog>
+  );
+}
+
+async function remove(at: RepositoryForm, backups: readonly string[]): Promise<void> {
+  const task = await api.post<TaskReply>('/v1/backups/prune', { ...repositoryKeys(at), backups });
+  reportTask<PruneTaskResult>(
+    task,
+    ({ removed, freedBytes }) =>
+      `Removed ${plural(removed, 'backup')}, and freed ${formatBytes(freedBytes)}`,
+  );
+}
+
+export function askToRemoveBackup(at: RepositoryForm, backup: BackupReply): void {
+  confirm({
+    title: `Remove the backup of ${backup.vmName} from ${formatTime(backup.createdAt)}?`,
+    body: 'This cannot be undone. The other backups stay complete.',
+    action: 'Remove',
+    run: () => remove(at, [backup.id]),
+  });
+}
+
+/** It removes exactly the backups that a dry run has found, and that the user has then agreed to. */
+export function PruneDialog({ vm, at, onClose }: Props & { vm: VmReply | undefined }) {
+  const [keep, setKeep] = useState(keepFormOf(undefined));
+  const rules = keepKeys(keep);
+  async function plan(): Promise<void> {
+    const body = { ...repositoryKeys(at), ...rules, ...(vm && { vm: vm.id }), dryRun: true };
+    const task = await api.post<TaskReply>('/v1/backups/prune', body);
+    const { backups, removed, kept } = await resultOf<PruneTaskResult>(task);
+    if (removed === 0) return toast('These counts keep all backups', 'info');
+    const left = plural(kept + removed - backups.length, 'backup');
+    confirm({
+      title: `Remove ${plural(backups.length, 'backup')}?`,
+      body: `This cannot be undone. It leaves ${left}${vm ? ` of ${vm.name}` : ''} in ${at.repository}.`,
+      action: 'Remove',
+      run: () => remove(at, backups),
+    });
+  }
+  return (
+    <Dialog
+      title={`Prune the backups of ${vm?.name ?? 'each VM'}`}
+      submitLabel="Continue"
+      disabledReason={rules.keep ? null : 'Give at least one count.'}
+      onSubmit={plan}
+      onClose={onClose}
+    >
+      <KeepFields value={keep} onChange={setKeep} />
+      <p class="muted">
+        A backup stays if any count keeps it. The next step says how many would be removed.
+      </p>
+    </Dialog>
+  );
+}

@@ -1,0 +1,63 @@
+// Between the forms of the backup pages and the API.
+
+import type {
+  BackupScheduleBody,
+  BackupScheduleReply,
+} from '../../../../src/api/schema/backup/schedules.ts';
+
+/** An empty key file: not encrypted. */
+export interface RepositoryForm {
+  readonly repository: string;
+  readonly keyFile: string;
+}
+
+export const keepLabels = { last: 'Newest', daily: 'Daily', weekly: 'Weekly', monthly: 'Monthly' };
+export const keepRules = ['last', 'daily', 'weekly', 'monthly'] as const;
+
+export type KeepForm = Readonly<Record<(typeof keepRules)[number], string>>;
+type Keep = BackupScheduleBody['keep'];
+
+export type ScheduleForm = RepositoryForm & {
+  readonly name: string;
+  readonly calendar: string;
+  readonly keep: KeepForm;
+};
+
+export const repositoryFormOf = (at?: {
+  repository: string;
+  keyFile?: string;
+}): RepositoryForm => ({
+  repository: at?.repository ?? '',
+  keyFile: at?.keyFile ?? '',
+});
+
+export function repositoryKeys(form: RepositoryForm): { repository: string; keyFile?: string } {
+  const keyFile = form.keyFile.trim();
+  return { repository: form.repository.trim(), ...(keyFile === '' ? {} : { keyFile }) };
+}
+
+export const keepFormOf = (keep: Keep): KeepForm =>
+  Object.fromEntries(keepRules.map((rule) => [rule, `${keep?.[rule] ?? ''}`])) as KeepForm;
+
+export function keepKeys(form: KeepForm): { keep?: NonNullable<Keep> } {
+  const given = keepRules.filter((rule) => Number(form[rule]) > 0);
+  if (given.length === 0) return {};
+  return { keep: Object.fromEntries(given.map((rule) => [rule, Number(form[rule])])) };
+}
+
+export function keepText(keep: Keep): string {
+  const given = keepRules.filter((rule) => keep?.[rule] !== undefined);
+  const parts = given.map((rule) => `${keep?.[rule]} ${keepLabels[rule].toLowerCase()}`);
+  return parts.join(', ') || 'All';
+}
+
+export function scheduleFormOf(
+  schedule: BackupScheduleBody & Pick<BackupScheduleReply, 'name'>,
+): ScheduleForm {
+  const { name, calendar, keep } = schedule;
+  return { name, calendar, ...repositoryFormOf(schedule), keep: keepFormOf(keep) };
+}
+
+export function scheduleRequest(form: ScheduleForm): BackupScheduleBody {
+  return { calendar: form.calendar.trim(), ...repositoryKeys(form), ...keepKeys(form.keep) };
+}

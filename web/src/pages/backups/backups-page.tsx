@@ -1,0 +1,76 @@
+// Schedules, running tasks and a repository: for the whole cluster as a page, and for one VM as its tab.
+
+import './backups.css';
+import { Archive } from 'lucide-preact';
+import { useState } from 'preact/hooks';
+import type { BackupScheduleReply } from '../../../../src/api/schema/backup/schedules.ts';
+import type { TaskPageReply } from '../../../../src/api/schema/operations/tasks.ts';
+import type { VmReply } from '../../../../src/api/schema/vm.ts';
+import { path } from '../../api/client.ts';
+import { useResource } from '../../api/resource.ts';
+import { Button } from '../../components/button.tsx';
+import { Card } from '../../components/card.tsx';
+import { Page } from '../../components/page.tsx';
+import { Loaded } from '../../components/states.tsx';
+import { CancelTask, TaskState } from '../../components/task-state.tsx';
+import { BackUpDialog } from './backup-dialogs.tsx';
+import { shownRepository } from './chosen-repository.ts';
+import { Repository } from './repository.tsx';
+import { Schedules } from './schedules.tsx';
+
+/** A VM's tab also has the tasks that belong to no VM, and restores, whose VM is a new one. */
+function BackupTasks({ vm }: { vm?: VmReply }) {
+  const page = useResource<TaskPageReply>('/v1/tasks?active=true', { everyMs: 1500 });
+  return (page.data?.tasks ?? [])
+    .filter(({ kind }) => kind.startsWith('backup.'))
+    .filter((task) => !vm || task.kind !== 'backup.create' || task.vm === vm.id)
+    .map((task) => (
+      <Card key={task.id} title={task.title} actions={<CancelTask task={task} />}>
+        <TaskState task={task} />
+      </Card>
+    ));
+}
+
+const useSchedules = (url: string) => useResource<BackupScheduleReply[]>(url, { everyMs: 3000 });
+
+export function BackupsPage() {
+  return (
+    <Page title="Backups">
+      <BackupTasks />
+      <Loaded resource={useSchedules('/v1/backup-schedules')}>
+        {(schedules) => (
+          <>
+            <Schedules schedules={schedules} />
+            <Repository at={shownRepository(schedules)} />
+          </>
+        )}
+      </Loaded>
+    </Page>
+  );
+}
+
+export function BackupsTab({ vm }: { vm: VmReply }) {
+  const [isBackingUp, setBackingUp] = useState(false);
+  const backUp = (
+    <Button variant="primary" icon={Archive} needs="admin" onClick={() => setBackingUp(true)}>
+      Back up now
+    </Button>
+  );
+  return (
+    <>
+      <BackupTasks vm={vm} />
+      <Loaded resource={useSchedules(path`/v1/backup-schedules?vm=${vm.id}`)}>
+        {(schedules) => {
+          const at = shownRepository(schedules);
+          return (
+            <>
+              <Schedules vm={vm} schedules={schedules} />
+              <Repository vm={vm} at={at} more={backUp} />
+              {isBackingUp && <BackUpDialog vm={vm} at={at} onClose={() => setBackingUp(false)} />}
+            </>
+          );
+        }}
+      </Loaded>
+    </>
+  );
+}

@@ -1,0 +1,177 @@
+// The backups in a repository, newest first, and what can be done with them.
+
+import {
+  Archive,
+  ArchiveRestore,
+  FolderOpen,
+  Lock,
+  Scissors,
+  ShieldCheck,
+  Trash2,
+} from 'lucide-preact';
+import type { ComponentChildren } from 'preact';
+import { useState } from 'preact/hooks';
+import type { BackupListReply, BackupReply } from '../../../../src/api/schema/backup/backups.ts';
+import type { VerifyTaskResult } from '../../../../src/api/schema/backup/results.ts';
+import type { TaskReply } from '../../../../src/api/schema/operations/tasks.ts';
+import type { VmReply } from '../../../../src/api/schema/vm.ts';
+import { api } from '../../api/client.ts';
+import { useResource } from '../../api/resource.ts';
+import { refusal } from '../../api/session.ts';
+import { resultOf } from '../../api/task.ts';
+import { Badge } from '../../components/badge.tsx';
+import { Button } from '../../components/button.tsx';
+import { Card } from '../../components/card.tsx';
+import { EmptyState, Loaded, Notice } from '../../components/states.tsx';
+import { type Column, Table } from '../../components/table.tsx';
+import { toast, toastError } from '../../components/toast.tsx';
+import { formatBytes, formatTime, plural } from '../../format.ts';
+import { askToRemoveBackup, OpenDialog, PruneDialog, RestoreDialog } from './backup-dialogs.tsx';
+import { type RepositoryForm, repositoryKeys } from './backup-values.ts';
+
+const firstRows = 100;
+
+const consistencies = { filesystem: 'File system', crash: 'Crash', offline: 'Offline' };
+
+async function verify(at: RepositoryForm, which: { vm?: string; backups?: string[] }) {
+  const task = await api.post<TaskReply>('/v1/backups/verify', { ...repositoryKeys(at), ...which });
+  resultOf<VerifyTaskResult>(task).then(({ backups, damagedCount, problems }) => {
+    if (damagedCount === 0) return toast(`Verified ${plural(backups, 'backup')}: no damage`);
+    const first = problems.slice(0, 3).map(({ text }) => `${text}.`);
+    toast(`Found damage in ${plural(damagedCount, 'backup')}`, 'danger', first.join(' '));
+  }, toastError);
+}
+
+const vmColumn: Column<BackupReply> = {
+  header: 'VM',
+  sortBy: ({ vmName }) => vmName,
+  cell: ({ vmName }) => vmName,
+};
+
+const factColumns: readonly Column<BackupReply>[] = [
+  {
+    header: 'Time',
+    sortBy: ({ createdAt }) => createdAt,
+    cell: ({ createdAt, damaged }) => (
+      <>
+        {formatTime(createdAt)} {damaged && <Badge tone="danger">Damaged</Badge>}
+      </>
+    ),
+  },
+  { header: 'Id', secondary: true, cell: ({ id }) => <span class="mono nowrap">{id}</span> },
+  { header: 'Schedule', secondary: true, cell: ({ schedule }) => schedule ?? '–' },
+  { header: 'Consistency', secondary: true, cell: ({ consistency }) => consistencies[consistency] },
+  {
+    header: 'Size',
+    secondary: true,
+    cell: ({ disks }) => formatBytes(disks.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)),
+  },
+  { header: 'New data', secondary: true, cell: ({ storedBytes }) => formatBytes(storedBytes) },
+];
+
+function Backups(props: { at: RepositoryForm; list: BackupListReply; showsVm: boolean }) {
+  const { at, list } = props;
+  const [restored, setRestored] = useState<BackupReply | null>(null);
+  const [showsAll, setShowsAll] = useState(false);
+  function actions(backup: BackupReply) {
+    const common = (verb: string) => ({ variant: 'quiet', label: `${verb} ${backup.id}` }) as const;
+    const check = () => verify(at, { backups: [backup.id] });
+    return (
+      <div class="row backup-actions">
+        <Button {...common('Restore')} icon={ArchiveRestore} onClick={() => setRestored(backup)}>
+          Restore
+        </Button>
+        <Button {...common('Verify')} icon={ShieldCheck} onClick={check} />
+        <Button {...common('Remove')} icon={Trash2} onClick={() => askToRemoveBackup(at, backup)} />
+      </div>
+    );
+  }
+  const rows = list.backups.slice(showsAll ? 0 : -firstRows).reverse();
+  return (
+    <>
+      {list.unreadable.length > 0 && (
+        <Notice tone="warning" title={`${plural(list.unreadable.length, 'backup')} cannot be read`}>
+          {list.unreadable[0]?.text}
+        </Notice>
+      )}
+      <Table
+        label="Backups"
+        columns={[
+          ...(props.showsVm ? [vmColumn] : []),
+          ...factColumns,
+          { header: 'Actions', align: 'end', cell: actions },
+        ]}
+        rows={rows}
+        rowKey={({ id }) => id}
+        empty={<EmptyState icon={Archive} title="No backups" />}
+      />
+      {rows.length < list.backups.length && (
+        <div class="card-body">
+          <Button onClick={() => setShowsAll(true)}>Show all {list.backups.length}</Button>
+        </div>
+      )}
+      {restored && (
+        <RestoreDialog
+          backup={restored}
+          name={props.showsVm ? restored.vmName : `${restored.vmName}-restored`}
+          at={at}
+          onClose={() => setRestored(null)}
+        />
+      )}
+    </>
+  );
+}
+
+/** With `vm`, only its backups. */
+export function Repository(props: { at: RepositoryForm; vm?: VmReply; more?: ComponentChildren }) {
+  const { at, vm } = props;
+  const [dialog, setDialog] = useState<'open' | 'prune' | null>(null);
+  const close = () => setDialog(null);
+  const refused = refusal('admin');
+  const isOpen = refused === null && at.repository !== '';
+  const which = vm ? { vm: vm.id } : {};
+  const query = new URLSearchParams({ ...repositoryKeys(at), ...which });
+  // Each load reads all manifests from the share.
+  const resource = useResource<BackupListReply>(isOpen ? `/v1/backups?${query}` : null, {
+    everyMs: Infinity,
+    when: ({ type }) => type.startsWith('backup.'),
+  });
+  const actions = (
+    <>
+      <Button icon={FolderOpen} needs="admin" onClick={() => setDialog('open')}>
+        Open repository
+      </Button>
+      {(resource.data?.backups.length ?? 0) > 0 && (
+        <>
+          <Button icon={ShieldCheck} onClick={() => verify(at, which)}>
+            Verify all
+          </Button>
+          <Button icon={Scissors} onClick={() => setDialog('prune')}>
+            Prune
+          </Button>
+        </>
+      )}
+      {props.more}
+    </>
+  );
+  return (
+    <div class="backup-repository">
+      <Card flush title={isOpen ? `Backups in ${at.repository}` : 'Backups'} actions={actions}>
+        {isOpen ? (
+          <Loaded resource={resource}>
+            {(list) => <Backups at={at} list={list} showsVm={!vm} />}
+          </Loaded>
+        ) : (
+          <EmptyState
+            icon={refused ? Lock : Archive}
+            title={refused ? 'You cannot list backups' : 'No repository is open'}
+          >
+            {refused ?? 'A repository is a directory on the hosts, such as an NFS share.'}
+          </EmptyState>
+        )}
+        {dialog === 'open' && <OpenDialog at={at} onClose={close} />}
+        {dialog === 'prune' && <PruneDialog vm={vm} at={at} onClose={close} />}
+      </Card>
+    </div>
+  );
+}
