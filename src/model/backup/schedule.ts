@@ -53,10 +53,10 @@ export type Schedule = ScheduleSettings & {
 export const scheduleStates = ['new', 'ok', 'running', 'failed', 'missed'] as const;
 export type ScheduleState = (typeof scheduleStates)[number];
 
-export const isOverdue = ({ nextAt }: Schedule, now: number): boolean =>
+const isOverdue = ({ nextAt }: Schedule, now: number): boolean =>
   now - nextAt > scheduleLimits.missedAfterMs;
 
-export const hasFailed = ({ last }: Schedule): boolean => last !== null && last.error !== null;
+const hasFailed = ({ last }: Schedule): boolean => last !== null && last.error !== null;
 
 export function stateOf(schedule: Schedule, now: number): ScheduleState {
   if (isOverdue(schedule, now)) return 'missed';
