@@ -9,7 +9,7 @@ SANDBOX := $(NODE) scripts/sandbox.mjs
 SOURCES := $(shell find src -name '*.ts' -not -name '*.test.ts')
 
 .PHONY: reference build help setup demo check test lint test-unit test-e2e test-debian test-package test-long golden planted-bugs
-.PHONY: bench-sim bench-storage bench-failover bench-import soak explore crash-test test-migration test-ceph test-monitoring format clean
+.PHONY: bench-sim bench-storage bench-failover bench-import soak explore crash-test test-backup test-migration test-ceph test-monitoring format clean
 .PHONY: packages packages-debian packages-test node24 guest debian-image package package-root
 .PHONY: bench-backup bench-resize bench-neighbour bench-snapshots bench-api bench-web screenshots
 .DELETE_ON_ERROR:
@@ -106,6 +106,9 @@ explore: build ## random faults on virtual time; SEEDS=100000, ARGS="--minutes 6
 ROUNDS := 200
 crash-test: packages-test build ## kill real daemons under load and check for lost data; ROUNDS=200 SEED=7 HOSTS=4
 	@ROUNDS=$(ROUNDS) $(SANDBOX) $(NODE) $(VITEST) --project crash --disable-console-intercept
+
+test-backup: packages-test build guest ## kill the worker and the daemon during backups of a QEMU guest
+	@$(SANDBOX) $(NODE) $(VITEST) --project backup $(ARGS)
 
 test-migration: packages-test build guest ## each fault at each step of a live migration, on real daemons; ARGS="-t storage"
 	@$(SANDBOX) $(NODE) $(VITEST) --project migration --disable-console-intercept $(ARGS)

@@ -8,6 +8,7 @@
 // package  Installs the Debian package and the npm package, and uses them.
 // crash    The long kill -9 loop of `make crash-test`.
 // migration  The faults of `make test-migration`.
+// backup   The faults of `make test-backup`.
 // ceph     Faults of a real Ceph, for `make test-ceph`.
 // monitoring  Prometheus and real daemons, for `make test-monitoring`.
 
@@ -115,6 +116,9 @@ export default defineConfig({
           testTimeout: 5 * MINUTE_MS,
           hookTimeout: 2 * MINUTE_MS,
         },
+      },
+      {
+        test: { name: 'backup', include: ['test/backup/*.run.ts'], testTimeout: 10 * MINUTE_MS },
       },
       { test: { name: 'crash', include: ['test/crash/*.run.ts'] } },
       {

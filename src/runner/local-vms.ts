@@ -40,6 +40,8 @@ export interface LocalVm extends GuestWatch {
   migratingTo: HostId | null;
   /** A disk is being moved, added or removed. */
   isMovingDisk: boolean;
+  /** Says what it is, if `isMovingDisk` stands for other work: "it is being backed up". */
+  diskWork?: string | undefined;
   isResizingDisk: boolean;
   /** Its memory is being written to a checkpoint, so its processors may be stopped for long. */
   isSavingMemory: boolean;

@@ -39,7 +39,8 @@ export class GuestAgent {
   #isOn = false;
   #socket: LineSocket | null = null;
   #timer: Timer | null = null;
-  #lastSync = 0;
+  /** Large, so that no other answer looks like it, such as the number of file systems that were thawed. */
+  #lastSync = 2 ** 31;
   #isSynced = false;
   #staleLines = 0;
   #heardBytes = 0;
@@ -106,7 +107,7 @@ export class GuestAgent {
         this.#later(pingMs, () => void this.#connect());
       },
     });
-    if (!this.#isOn) return socket.close();
+    if (!this.#isOn || this.#socket !== null) return socket.close();
     this.#socket = socket;
     this.#isSynced = false;
     this.#staleLines = 0;

@@ -22,6 +22,7 @@ import type {
   OutgoingMigration,
   OutgoingRequest,
 } from '../../ports/migration.ts';
+import { Freezer } from '../agent/freezer.ts';
 import { GuestAgent } from '../agent/guest-agent.ts';
 import { HeartbeatReader } from '../agent/heartbeat.ts';
 import { LiveFilters } from '../capture/live-filters.ts';
@@ -39,6 +40,7 @@ import { blockActivity } from '../qmp/block-activity.ts';
 import { createDiskSizes } from '../qmp/disk-sizes.ts';
 import { Monitor } from '../qmp/monitor.ts';
 import type { QmpClient } from '../qmp/qmp.ts';
+import { isAgentPortOpen } from '../qmp/report-ports.ts';
 import {
   deviceTimeout,
   guestFailed,
@@ -98,6 +100,7 @@ export class QemuGuest implements Guest {
   readonly hotplug: LiveDisks;
   readonly layers: LiveLayers | undefined;
   readonly copyBeforeWrite: LiveFilters | undefined;
+  readonly freezer: Freezer | undefined;
   readonly #firstEpoch: Epoch;
   readonly #context: GuestContext;
   readonly #launch: LaunchFile;
@@ -139,6 +142,7 @@ export class QemuGuest implements Guest {
     });
     this.#monitor = this.#createMonitor(context);
     this.#agent = context.machine.hasAgentPort ? this.#createAgent(context) : null;
+    this.freezer = this.#agent === null ? undefined : this.#createFreezer(context, this.#agent);
     this.#devices = this.#createDevices(context);
     this.#migration = this.#createMigration(context);
     this.mirror = new BlockMirror({
@@ -233,7 +237,8 @@ export class QemuGuest implements Guest {
     await this.#migration.receive(source, machine);
   }
 
-  machineState(): Promise<MachineState> {
+  async machineState(): Promise<MachineState> {
+    this.#assertThawed();
     return this.#migration.machineState();
   }
 
@@ -241,7 +246,8 @@ export class QemuGuest implements Guest {
     return this.#migration.send(request);
   }
 
-  saveMemory(to: ServedDisk): Promise<OutgoingMigration> {
+  async saveMemory(to: ServedDisk): Promise<OutgoingMigration> {
+    this.#assertThawed();
     return this.#migration.save(to);
   }
 
@@ -263,7 +269,8 @@ export class QemuGuest implements Guest {
     this.#events.setHandler(onEvent);
     if (this.state === 'exited' || this.#isReleased) return;
     this.#heartbeat.start();
-    if (this.incoming === null) this.#agent?.start();
+    if (this.freezer?.mayBeFrozen === true) void this.freezer.thaw();
+    else if (this.incoming === null) this.#agent?.start();
   }
 
   async pathActivity(): Promise<DiskActivity | null> {
@@ -430,6 +437,14 @@ export class QemuGuest implements Guest {
   #stopHeartbeats(): void {
     this.#heartbeat.stop();
     this.#agent?.stop();
+    this.freezer?.disconnect();
+  }
+
+  /** Wherever its memory went, nobody would thaw it. */
+  #assertThawed(): void {
+    if (this.freezer?.mayBeFrozen !== true) return;
+    const text = `The file systems of VM ${this.name} may be frozen: its guest agent has not confirmed the thaw`;
+    throw new HoldfastError('conflict', text, { todo: 'Wait for that, or reset the VM.' });
   }
 
   /** A guest that was still booting has missed the request; one that received it ignores the repeat. */
@@ -540,6 +555,7 @@ export class QemuGuest implements Guest {
           if (this.hasSentHeartbeat) this.#save({ heard: false, mute: false });
           this.#events.emit({ type: 'reset' });
           this.#agent?.forgetAddresses();
+          this.freezer?.forget();
         },
         ioError: (node, detail) => {
           const disk =
@@ -561,6 +577,22 @@ export class QemuGuest implements Guest {
       isRunning: () => this.state === 'running',
       onAnswer: () => this.#onHeartbeat('the guest agent answers'),
       onAddresses: (addresses) => this.#events.emit({ type: 'addresses', addresses }),
+    });
+  }
+
+  #createFreezer({ files, clock, log }: GuestContext, polling: GuestAgent): Freezer {
+    return new Freezer({
+      ...{ vm: this.name, path: files.agentSocket, clock, log, polling },
+      isPortOpen: () => isAgentPortOpen(this.#requireQmp()),
+      isGone: () => this.#isReleased || this.state === 'exited',
+      onAnswer: () => this.#onHeartbeat('the guest agent answers'),
+      mayBeFrozen: () => this.#launch.record?.mayBeFrozen === true,
+      record: async (mayBeFrozen) => {
+        if (this.#launch.record === null || this.#isReleased) {
+          throw guestFailed('a freeze cannot be recorded');
+        }
+        await this.#saveOrThrow({ mayBeFrozen });
+      },
     });
   }
 

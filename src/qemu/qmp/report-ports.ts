@@ -4,6 +4,11 @@
 import { portId, reportPorts } from '../command-line.ts';
 import type { QmpClient, QmpObject } from './qmp.ts';
 
+export async function isAgentPortOpen(qmp: QmpClient): Promise<boolean> {
+  const devices = (await qmp.execute('query-chardev')) as readonly QmpObject[];
+  return devices.some((one) => one['label'] === 'agent' && one['frontend-open'] === true);
+}
+
 export class ReportPorts {
   readonly #open = new Set<string>();
 

@@ -148,7 +148,7 @@ export class DiskChanges implements DiskChanger {
     if (guest.hotplug === undefined) throw refuse(`the guests of ${self} do not support that`);
     if (migratingTo !== null) throw refuse(`it is migrating to ${migratingTo}`);
     if (entry.isMovingDisk || entry.isResizingDisk || guest.mirror?.last?.isSettled === false) {
-      throw refuse('another change of its disks is in progress');
+      throw refuse(entry.diskWork ?? 'another change of its disks is in progress');
     }
     // QEMU drains all disks for a hot-plug, so it would stall until Ceph is back.
     const stalled = storages.problemOf(imagesOf(this.#view(entry.vm).spec.disks));

@@ -152,7 +152,10 @@ export class DiskMoves implements DiskMover {
     if (migratingTo !== null) throw refuse('conflict', `the VM is migrating to ${migratingTo}`);
     if (entry.isResizingDisk) throw refuse('conflict', 'a disk of this VM is being resized');
     if (entry.isMovingDisk || mirror.last?.isSettled === false) {
-      throw refuse('conflict', 'another move or change of its disks is in progress');
+      throw refuse(
+        'conflict',
+        entry.diskWork ?? 'another move or change of its disks is in progress',
+      );
     }
     if (!life.is('running') || disks === null || view.detached.includes(name)) {
       throw refuse('conflict', `the VM is ${life.is('running') ? 'waiting for it' : life.state}`);

@@ -97,7 +97,7 @@ export class DiskResizes {
     if (entry.isResizingDisk) return 'another resize is in progress';
     if (migratingTo !== null) return `it is migrating to ${migratingTo}`;
     if (entry.isMovingDisk || guest?.mirror?.last?.isSettled === false)
-      return 'a disk is being moved, added or removed';
+      return entry.diskWork ?? 'a disk is being moved, added or removed';
     if (!life.is('running')) return `it is ${life.state}`;
     if (entry.isLost || guest?.state !== 'running') return 'it is paused';
     // QEMU drains a disk to resize it, and would answer nobody until Ceph is back.

@@ -132,6 +132,9 @@ export class OutgoingMigrations implements Migrations {
     if (!isAgreed || guest.layers?.unsettled) {
       throw new HoldfastError('conflict', `A snapshot of VM ${name} is being created or removed`);
     }
+    if (entry.diskWork !== undefined) {
+      throw new HoldfastError('conflict', `VM ${name} cannot migrate now: ${entry.diskWork}`);
+    }
     if (entry.isMovingDisk || guest.mirror?.last?.isSettled === false) {
       throw new HoldfastError('conflict', `A disk of VM ${name} is being moved, added or removed`);
     }

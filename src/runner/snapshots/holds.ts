@@ -106,11 +106,13 @@ export class SnapshotHolds {
       job.isYielding || vms.isStopping(entry) || entry.isLost || entry.guest === null;
     const running = { entry, disks: entry.disks as OpenDisks };
     entry.isMovingDisk = true;
+    entry.diskWork = job.busy;
     try {
       await entry.hardwareChange;
       return await this.#with({ vm, name, epoch, isOver }, running, report, work);
     } finally {
       entry.isMovingDisk = false;
+      entry.diskWork = undefined;
     }
   }
 

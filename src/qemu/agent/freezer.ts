@@ -1,0 +1,135 @@
+// Freezes and thaws a guest's file systems through the QEMU guest agent. The launch record says that the guest may be
+// frozen before the agent is asked, and until it has confirmed the thaw. Whichever daemon finds that keeps asking. The
+// agent carries out commands in order, so a thaw also undoes a freeze that was too slow to be waited for.
+
+import { asHoldfastError } from '../../model/errors.ts';
+import type { GuestFreezer } from '../../ports/capture/guest-freeze.ts';
+import { type Clock, pause, type Timer } from '../../ports/clock.ts';
+import type { Log } from '../../ports/log.ts';
+import { type AgentReply, AgentSession } from './agent-session.ts';
+
+const answerMs = 5000;
+/** The guest first writes all that it has cached, and may run hooks. */
+const freezeMs = 30_000;
+const retryMs = 1000;
+/** An agent that refuses to thaw so often is left alone. */
+const maxRefusals = 10;
+
+export interface FreezerOptions {
+  readonly vm: string;
+  readonly path: string;
+  readonly clock: Clock;
+  readonly log: Log;
+  /** The port takes one connection at a time. */
+  readonly polling: { start(): void; stop(): void };
+  /** Whether a program in the guest has the agent's port open. */
+  readonly isPortOpen: () => Promise<boolean>;
+  /** The guest has ended, or this daemon has let go of it. */
+  readonly isGone: () => boolean;
+  readonly onAnswer: () => void;
+  readonly mayBeFrozen: () => boolean;
+  /** Takes effect in memory at once. */
+  readonly record: (mayBeFrozen: boolean) => Promise<void>;
+}
+
+export class Freezer implements GuestFreezer {
+  readonly #options: FreezerOptions;
+  #session: AgentSession | null = null;
+  /** Set while the guest is known to be frozen. */
+  #deadline: Timer | null = null;
+  /** The attempt to thaw that is in progress, or was the last. It resolves with whether anything was frozen. */
+  #attempt: Promise<boolean> = Promise.resolve(false);
+  #isThawing = false;
+  #refusals = 0;
+
+  constructor(options: FreezerOptions) {
+    this.#options = options;
+  }
+
+  get mayBeFrozen(): boolean {
+    return this.#options.mayBeFrozen();
+  }
+
+  async freeze(maxMs: number): Promise<string | null> {
+    const { clock, isPortOpen, record } = this.#options;
+    if (this.mayBeFrozen || this.#isThawing) return 'the guest agent has not confirmed a thaw';
+    try {
+      if (!(await isPortOpen())) return 'the guest runs no guest agent';
+      const status = await this.#ask('guest-fsfreeze-status', answerMs);
+      if ('error' in status) return `the guest agent cannot freeze: ${status.error}`;
+      if (status.value !== 'thawed') return 'somebody else has frozen the guest';
+      await record(true);
+      const reply = await this.#ask('guest-fsfreeze-freeze', freezeMs);
+      if ('error' in reply) return `the guest agent cannot freeze: ${reply.error}`;
+      if (reply.value === 0) return 'the guest agent has found no file system to freeze';
+      this.#deadline = clock.after(maxMs, () => void this.thaw());
+      return null;
+    } catch (error) {
+      return asHoldfastError(error).message;
+    }
+  }
+
+  /** Also for a guest that an earlier daemon has left. */
+  async thaw(): Promise<boolean> {
+    const wasFrozen = this.#deadline !== null;
+    this.#deadline?.cancel();
+    this.#deadline = null;
+    if (!this.#isThawing) void this.#thawUntilConfirmed();
+    return (await this.#attempt) && wasFrozen;
+  }
+
+  /** To be called when the guest has been reset. */
+  forget(): void {
+    this.#deadline?.cancel();
+    this.#deadline = null;
+    if (this.mayBeFrozen) this.#recordThawed();
+  }
+
+  /** To be called when this daemon lets go of the guest. */
+  disconnect(): void {
+    this.#session?.close();
+    this.#session = null;
+  }
+
+  async #thawUntilConfirmed(): Promise<void> {
+    const { vm, clock, log, polling, isGone } = this.#options;
+    this.#isThawing = true;
+    this.#refusals = 0;
+    this.#attempt = Promise.resolve(false);
+    for (let attempts = 0; this.mayBeFrozen && !isGone(); attempts++) {
+      if (attempts === 1) log.warn(`VM ${vm} may still be frozen; retrying the thaw`);
+      this.#attempt = this.#tryThaw();
+      await this.#attempt;
+      if (this.mayBeFrozen) await pause(clock, retryMs);
+    }
+    this.disconnect();
+    this.#isThawing = false;
+    if (!isGone()) polling.start();
+  }
+
+  async #tryThaw(): Promise<boolean> {
+    const reply = await this.#ask('guest-fsfreeze-thaw', answerMs).catch(() => null);
+    if (reply === null) return false;
+    if ('value' in reply || ++this.#refusals >= maxRefusals) this.#recordThawed();
+    return 'value' in reply && reply.value !== 0;
+  }
+
+  #recordThawed(): void {
+    // If this is lost, a later daemon thaws once more.
+    this.#options.record(false).catch(() => undefined);
+  }
+
+  async #ask(command: string, timeoutMs: number): Promise<AgentReply> {
+    const { path, clock, polling, onAnswer } = this.#options;
+    polling.stop();
+    try {
+      this.#session ??= await AgentSession.open(path, clock, answerMs);
+      const reply = await this.#session.ask(command, timeoutMs);
+      onAnswer();
+      return reply;
+    } catch (error) {
+      this.disconnect();
+      throw error;
+    }
+  }
+}

@@ -1,0 +1,52 @@
+import { expect, test } from 'vitest';
+import { VirtualClock } from '../../../test/support/virtual-clock.ts';
+import type { HoldfastError } from '../../model/errors.ts';
+import { clusterBytes } from '../../ports/capture/copy-before-write.ts';
+import { PreservedDisk } from './preserved-disk.ts';
+
+const sizeBytes = 3 * clusterBytes + 4096;
+
+function bench(hangs = false) {
+  const clock = new VirtualClock();
+  const kept = new Uint8Array(sizeBytes);
+  const failures: HoldfastError[] = [];
+  const file = {
+    write: async (at, bytes) => (hangs ? new Promise<void>(() => {}) : kept.set(bytes, at)),
+    read: async (at, target) => target.set(kept.subarray(at, at + target.length)),
+    close: async () => {},
+  };
+  const disk = new PreservedDisk({ sizeBytes, file, clock, onFailure: (it) => failures.push(it) });
+  const preserve = async (at: number, length: number) =>
+    disk.target.write?.(at, length, new Uint8Array(length).fill(1));
+  return { clock, disk, failures, preserve };
+}
+
+test('shows the old data of clusters that the guest zeroes during a read', async () => {
+  const { disk, preserve } = bench();
+  const view = disk.over({
+    sizeBytes,
+    async read(_offset, length) {
+      await preserve(3 * clusterBytes, 4096);
+      return new Uint8Array(length);
+    },
+    zeroBytes: (_offset, length) => preserve(clusterBytes, clusterBytes).then(() => length),
+  });
+  expect(await view.zeroBytes(0, sizeBytes)).toBe(clusterBytes);
+  expect([...(await view.read(3 * clusterBytes - 2, 4))]).toEqual([0, 0, 1, 1]);
+});
+
+test('refuses part of a cluster, and one that it has', async () => {
+  const { failures, preserve } = bench();
+  await preserve(clusterBytes, clusterBytes);
+  await expect(preserve(0, 4096)).rejects.toThrow('part of a cluster');
+  await expect(preserve(0, 2 * clusterBytes)).rejects.toThrow('twice');
+  expect(failures).toHaveLength(2);
+});
+
+test("lets the guest's write go on if the scratch file hangs", async () => {
+  const { clock, failures, preserve } = bench(true);
+  const written = preserve(0, clusterBytes);
+  clock.advance(3000);
+  await expect(written).rejects.toThrow('not responding');
+  expect(failures).toMatchObject([{ code: 'timeout' }]);
+});
