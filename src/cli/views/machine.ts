@@ -42,7 +42,7 @@ export function machineStartSettings(spec: Spec): Row[] {
     ['balloon', balloon ? 'yes' : 'no'],
     ['watchdog', watchdog ? 'yes' : 'no'],
     ...spec.disks
-      .filter((disk) => !('snapshot' in disk))
+      .filter((disk) => !('snapshot' in disk || 'checkpoint' in disk))
       .map((disk): Row => [disk.name, diskSettingsText({ ...disk, limits: {} })]),
   ];
 }
