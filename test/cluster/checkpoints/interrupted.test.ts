@@ -92,3 +92,32 @@ it.each(faults)('snapshot with memory: %s at its instant, and during a revert', 
   }
   expect([cluster.boots('web'), web.resumes(), web.listed()]).toEqual([boots, 2, ['a ready']]);
 });
+
+it('keeps running after a cancelled suspend, but not after a commit whose replies are lost', async () => {
+  const web = await suspendableWeb();
+  const { cluster, owner, other } = web;
+  const begun = other().suspendVm('web', null);
+  await cluster.wait(other().tasks.cancel((await cluster.wait(begun)).id));
+  expect(await web.outcome(begun)).not.toBeNull();
+  await web.writes();
+  expect([web.isSuspended(), web.components()]).toEqual([false, 2]);
+
+  const awaited = ['checkpoint.saved', 'register.accepting'];
+  cluster.world.observe({
+    reached({ name }, { at }) {
+      if (name !== owner.name || at !== awaited[0]) return;
+      awaited.shift();
+      if (awaited.length > 0) return;
+      for (const from of ['host-2', 'host-3']) cluster.world.block('both', from, name);
+    },
+  });
+  await cluster.wait(other().suspendVm('web', null));
+  await cluster.until(() => awaited.length === 0, 5000, 1);
+  const writes = cluster.writes('web');
+  await cluster.run(8000);
+  cluster.world.heal('both');
+  await cluster.until(() => owner.virtual.guest('web') === null, 30_000, 200);
+  expect([web.isSuspended(), cluster.writes('web')]).toEqual([true, writes]);
+  await web.resume('host-2');
+  expect(cluster.boots('web')).toBe(1);
+});
