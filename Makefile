@@ -42,10 +42,10 @@ test-unit: packages-test node24 build guest ## unit tests; ARGS=src/storage
 	@$(SANDBOX) $(NODE24) $(VITEST) --project virtual --project 'machine*' $(ARGS)
 
 test-e2e: packages-test build guest ## end-to-end tests, without Debian guests; ARGS=demo
-	@$(SANDBOX) $(NODE) $(VITEST) --project e2e --exclude='test/e2e/debian*' $(ARGS)
+	@$(SANDBOX) $(NODE) $(VITEST) --project e2e --exclude='test/e2e/debian*' --exclude=test/e2e/backup.test.ts $(ARGS)
 
-test-debian: packages-test build guest debian-image ## end-to-end tests with Debian guests; not part of `make test`
-	@$(SANDBOX) $(NODE) $(VITEST) --project e2e --maxWorkers=1 $(or $(ARGS),test/e2e/debian)
+test-debian: packages-test build guest debian-image ## end-to-end tests with Debian guests; `make test` has only ARGS=e2e/backup
+	@$(SANDBOX) $(NODE) $(VITEST) --project e2e --maxWorkers=1 $(or $(ARGS),test/e2e/debian test/e2e/backup.test.ts)
 
 test-package: packages-test build guest $(if $(filter npm% checkout%,$(ARGS)),,package-root) ## install the packages and use them; not part of `make test`; ARGS=npm
 	@$(SANDBOX) $(NODE) $(VITEST) --project package --maxWorkers=1 $(ARGS)

@@ -3,7 +3,7 @@
 //
 // Usage: node scripts/test.mjs [test | check | lint]
 //
-//   test   The whole suite, except for the Debian guests (`make test-debian`).
+//   test   The whole suite, except for the tests that boot all of Debian (`make test-debian`).
 //   check  The static checks and the tests on virtual time. It leaves to `test` the slowest of those (see
 //          test-groups.mjs), all tests that use the real machine, and the fault exploration.
 //   lint   The static checks alone.
@@ -20,6 +20,7 @@ const node = process.execPath;
 const node24 = 'build/node24/bin/node';
 const hasOlderNode = Number.parseInt(process.versions.node, 10) < 24;
 const exploreTest = 'test/e2e/explore.test.ts';
+const backupTest = 'test/e2e/backup.test.ts';
 
 /**
  * @typedef {object} Step
@@ -81,9 +82,18 @@ const virtualTests = (...options) =>
   tests('unit tests on virtual time', node24, 'virtual', ['--maxWorkers=100%', ...options]);
 
 function wholeSuite() {
-  const elsewhere = [exploreTest, 'test/e2e/debian*', ...(hasOlderNode ? olderNodeEndToEnd : [])];
+  const elsewhere = [
+    exploreTest,
+    backupTest,
+    'test/e2e/debian*',
+    ...(hasOlderNode ? olderNodeEndToEnd : []),
+  ];
   const daemons = [live(tests('end-to-end tests', node24, 'e2e', excluding(elsewhere), built))];
-  const machine = [tests('unit tests on the machine', node24, 'machine*', [], built)];
+  const machine = [
+    tests('unit tests on the machine', node24, 'machine*', [], built),
+    setUp('Debian image', 'debian-image', ['Debian packages']),
+    tests('backups of a Debian guest', node24, 'e2e', [backupTest], [...built, 'Debian image']),
+  ];
   const compute = [
     ...staticChecks,
     virtualTests(),
