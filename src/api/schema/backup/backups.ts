@@ -113,7 +113,7 @@ export const RestoreRequestSchema = closed({
   storage: optional(
     StorageName,
     'The storage of all disks: `builtin` or the name of a Ceph storage.',
-    'where each disk was; the default storage if that was a path or does not exist',
+    'where each disk was; the default storage if that does not exist',
   ),
   policy: optional(
     StorageName,
