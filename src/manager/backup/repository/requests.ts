@@ -2,7 +2,6 @@
 
 import type { BackupList, Retention } from '../../../model/backup/backup.ts';
 import type { Task } from '../../../model/operations/task.ts';
-import type { VmRequest } from '../../api.ts';
 
 export interface RepositoryRequest {
   readonly repository: string;
@@ -29,8 +28,8 @@ export interface RestoreRequest extends RepositoryRequest {
   readonly allowDegraded?: boolean;
 }
 
-/** Says what is wrong with a request that was derived from a repository's content; null if nothing is. */
-export type RequestCheck = (request: VmRequest) => string | null;
+/** Says what is wrong with a VM request that was derived from a repository's content; null if nothing is. */
+export type RequestCheck = (request: object) => string | null;
 
 export interface RepositoryAdmin {
   list(request: Omit<BackupSelection, 'backups'>): Promise<BackupList>;
