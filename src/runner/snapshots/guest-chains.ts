@@ -18,6 +18,7 @@ export class GuestChains {
   readonly #context: RunnerContext;
   readonly #vms: LocalVms;
   readonly #teardown: Teardown;
+  readonly #settling = new WeakMap<LocalVm, Promise<boolean>>();
 
   constructor(context: RunnerContext, vms: LocalVms, teardown: Teardown) {
     this.#context = context;
@@ -49,7 +50,15 @@ export class GuestChains {
   /** Ends the guest's hold or merge as the record says. Unless `isRecordKnown`, a commit may be on its way, and the
    * processors stay stopped until its outcome is known. Never rejects. False: the guest is gone, or left to the next
    * daemon. */
-  async settle(entry: LocalVm, layers: GuestLayers, isRecordKnown: boolean): Promise<boolean> {
+  settle(entry: LocalVm, layers: GuestLayers, isRecordKnown: boolean): Promise<boolean> {
+    // An earlier call that is still retrying would otherwise end the work that this caller begins next.
+    const earlier = this.#settling.get(entry) ?? Promise.resolve();
+    const settled = earlier.then(() => this.#settle(entry, layers, isRecordKnown));
+    this.#settling.set(entry, settled);
+    return settled;
+  }
+
+  async #settle(entry: LocalVm, layers: GuestLayers, isRecordKnown: boolean): Promise<boolean> {
     const { storage, clock } = this.#context;
     const isThere = () =>
       !this.#vms.isClosed && !entry.isLost && (entry.guest?.state ?? 'exited') !== 'exited';
