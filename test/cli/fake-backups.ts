@@ -14,6 +14,7 @@ export function fakeCreateBackup(
       ...{ id: '20270131-020000-5f3a9c1e', vm, vmName: name, directory: request.repository },
       ...{ consistency: 'crash', consistencyNote: 'the guest runs no guest agent' },
       ...{ incremental: true, sizeBytes: 2 ** 30, readBytes: 2 ** 22, storedBytes: 2 ** 20 },
+      missingDisks: [],
     };
     const about = { kind: 'backup.create', title: `Back up VM ${name}`, vm: { vm, name } };
     return manager.tasks.get(manager.tasks.start(about, async () => made).id);

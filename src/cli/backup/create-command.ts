@@ -50,6 +50,7 @@ function createdText(made: CreatedBackupReply): string {
     `Read ${read}${made.incremental ? ' (only changes)' : ''}, and stored ${roundSize(made.storedBytes)}.`,
     ...(consistency === 'filesystem' ? ['The guest agent had frozen the file systems.'] : []),
     ...(consistency === 'crash' ? [`It is crash-consistent: ${consistencyNote}.`] : []),
+    ...made.missingDisks.map((disk) => `It has no ${disk}, which was not accessible.`),
   ];
   return lines.map((line) => `${inline(line)}\n`).join('');
 }

@@ -32,6 +32,8 @@ export type CreatedBackup = ConsistencyReport & {
   readonly sizeBytes: number;
   readonly readBytes: number;
   readonly storedBytes: number;
+  /** Optional disks that were not accessible. */
+  readonly missingDisks: readonly string[];
 };
 
 /** Backs up a VM that runs on this host or is off, as a task. It emits `backup.created` or `backup.failed`. */

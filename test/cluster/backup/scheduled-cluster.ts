@@ -26,6 +26,7 @@ export class ScheduledCluster {
   offsetMs = 0;
   backups: Backup[] = [];
   backupMs = 500;
+  missingDisks: string[] = [];
   failing: 'backup' | 'prune' | null = null;
 
   constructor(hosts = 3) {
@@ -93,7 +94,7 @@ export class ScheduledCluster {
       if (this.failing === 'backup') throw failure;
       this.backups.push({ id, vm, schedule, createdAt, damaged: false } as unknown as Backup);
       this.backups.sort((a, b) => a.createdAt - b.createdAt);
-      return { id };
+      return { id, missingDisks: this.missingDisks };
     };
     const prune = async (ids: readonly string[]) => {
       if (this.failing === 'prune') throw failure;

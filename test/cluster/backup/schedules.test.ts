@@ -176,3 +176,17 @@ it('refuses bad schedules before it touches the repository, and forgets a remove
   await web.stepTo(1, 2 * hour);
   expect(web.begun).toEqual([]);
 });
+
+it('keeps the older backups while new ones lack a disk', async () => {
+  const web = await new ScheduledCluster().start('off', { keep: { last: 1 } });
+  const ids = () => web.backups.map(({ id }) => id);
+  await web.stepTo(1, 2 * hour);
+  web.missingDisks = ['disk1'];
+  await web.stepTo(2, 2 * hour);
+  expect(ids()).toEqual(['b1', 'b2']);
+  expect(web.texts('backup.pruneFailed')).toEqual([expect.stringContaining('has no disk1')]);
+
+  web.missingDisks = [];
+  await web.stepTo(3, 2 * hour);
+  expect(ids()).toEqual(['b3']);
+});

@@ -1,6 +1,6 @@
 // Schemas of the request to back up a VM, and of its task's result.
 
-import type { Static } from 'typebox';
+import { type Static, Type } from 'typebox';
 import { closed, type DeepReadonly, integer, text, textOrNull } from '../common.ts';
 import { BackupSchema, repositoryKeys } from './backups.ts';
 
@@ -17,6 +17,9 @@ export const CreatedBackupSchema = closed({
   incremental,
   sizeBytes: integer('The size of all disks.'),
   ...{ readBytes, storedBytes },
+  missingDisks: Type.Array(
+    text('An optional disk that was left out, because it was not accessible.'),
+  ),
 });
 
 export type BackupRequestBody = DeepReadonly<Static<typeof BackupRequestSchema>>;

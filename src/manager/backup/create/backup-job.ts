@@ -5,6 +5,7 @@ import type { CapturedDisk, VmCapture } from '../../../model/capture/view.ts';
 import { asHoldfastError, HoldfastError, isError } from '../../../model/errors.ts';
 import type { HostId } from '../../../model/ids.ts';
 import { roundSize } from '../../../model/quantities.ts';
+import { hardDisks, isScratch } from '../../../model/vm/vm.ts';
 import type {
   BackupRepositories,
   OnProgress,
@@ -72,7 +73,7 @@ export class BackupJob {
     const sizeBytes = backup.disks.reduce((sum, disk) => sum + disk.sizeBytes, 0);
     return {
       ...{ id, vm, vmName, directory, consistency, consistencyNote: capture.consistencyNote },
-      ...{ incremental, sizeBytes, readBytes, storedBytes },
+      ...{ incremental, sizeBytes, readBytes, storedBytes, missingDisks: missingDisksOf(capture) },
     };
   }
 
@@ -130,6 +131,13 @@ export class BackupJob {
     void capture.broken.then((reason) => this.abort(reason));
     return this.#writing.done;
   }
+}
+
+function missingDisksOf({ spec, disks }: VmCapture): string[] {
+  return hardDisks(spec.disks)
+    .filter((disk): boolean => !isScratch(disk))
+    .map(({ name }) => name)
+    .filter((name) => !disks.some((disk) => disk.name === name));
 }
 
 function sourceOf({ name, sizeBytes, socket, exportName, changes }: CapturedDisk): SourceDisk {

@@ -92,6 +92,7 @@ export class Backups {
   }
 }
 
-function createdText({ id, vmName, directory, storedBytes }: CreatedBackup): string {
-  return `Created backup ${id} of VM ${vmName} in ${directory} (${roundSize(storedBytes)} stored)`;
+function createdText({ id, vmName, directory, storedBytes, missingDisks }: CreatedBackup): string {
+  const without = missingDisks.length === 0 ? '' : `, without ${missingDisks.join(', ')}`;
+  return `Created backup ${id} of VM ${vmName} in ${directory} (${roundSize(storedBytes)} stored)${without}`;
 }

@@ -10,14 +10,16 @@ import type { Emit } from '../../../telemetry/event-log.ts';
 import type { Upgrade } from '../../settings/upgrade.ts';
 import type { Tasks } from '../../tasks/tasks.ts';
 import type { VmViews } from '../../vm/views.ts';
-import type { BackupOrder } from '../order.ts';
+import type { BackupOrder, CreatedBackup } from '../order.ts';
 import type { RecordsContext } from './records.ts';
+
+export type MadeBackup = Pick<CreatedBackup, 'id' | 'missingDisks'>;
 
 export interface ScheduleBackend {
   /** Absent if the host cannot use repositories. */
   readonly repositories?: Pick<BackupRepositories, 'open' | 'list' | 'prune'> | undefined;
   /** A `RunBackup`. */
-  readonly runBackup: (order: BackupOrder) => { readonly done: Promise<{ readonly id: string }> };
+  readonly runBackup: (order: BackupOrder) => { readonly done: Promise<MadeBackup> };
 }
 
 export interface ScheduleContext extends RecordsContext, ScheduleBackend {

@@ -7,11 +7,11 @@ import {
   type Schedule,
   type ScheduledRun,
 } from '../../../model/backup/schedule.ts';
-import { asHoldfastError, isError } from '../../../model/errors.ts';
+import { asHoldfastError, HoldfastError, isError } from '../../../model/errors.ts';
 import { pause } from '../../../ports/clock.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import { requireRepositories } from '../create/backup-job.ts';
-import type { ScheduleContext } from './context.ts';
+import type { MadeBackup, ScheduleContext } from './context.ts';
 import { changeSchedule, readSchedules } from './records.ts';
 
 const recordAgainAfterMs = 5000;
@@ -28,16 +28,17 @@ export interface Run {
 export async function carryOut(context: ScheduleContext, run: Run): Promise<void> {
   const { view, schedule, claim } = run;
   const { name, repository: directory, repositoryId, keyFile = null } = schedule;
-  let backup: string;
+  let made: MadeBackup;
   try {
     const order = { vm: view.vm, directory, repositoryId, keyFile, schedule: name, user: null };
-    backup = (await context.runBackup(order).done.finally(run.onBackupEnded)).id;
+    made = await context.runBackup(order).done.finally(run.onBackupEnded);
   } catch (error) {
     return record(context, run, { ...claim, backup: null, error: asHoldfastError(error).message });
   }
+  const backup = made.id;
   await record(context, run, { ...claim, backup, error: null });
   try {
-    await prune(context, run, backup);
+    await prune(context, run, made);
   } catch (cause) {
     if (run.isStopped()) return;
     const { code, message } = asHoldfastError(cause);
@@ -61,7 +62,7 @@ async function record(context: ScheduleContext, run: Run, result: RunResult): Pr
 }
 
 /** Applies the retention that the schedule has now: it may have been changed or removed during the backup. */
-async function prune(context: ScheduleContext, run: Run, made: string): Promise<void> {
+async function prune(context: ScheduleContext, run: Run, made: MadeBackup): Promise<void> {
   const { view } = run;
   const { name, repository: path, repositoryId: id, keyFile } = run.schedule;
   const current = readSchedules(context, [view.vm]).find((it) => it.schedule.name === name);
@@ -72,9 +73,14 @@ async function prune(context: ScheduleContext, run: Run, made: string): Promise<
   const { backups } = await repositories.list(at);
   const own = backups.filter(({ vm, schedule }) => vm === view.vm && schedule === name);
   // Backups that a fast clock has dated later must not displace the new one, or any other.
-  const upToNew = own.slice(0, own.findIndex((it) => it.id === made) + 1);
+  const upToNew = own.slice(0, own.findIndex((it) => it.id === made.id) + 1);
   const expired = expiredBackups(upToNew, keep).map((it) => it.id);
   if (expired.length === 0) return;
+  if (made.missingDisks.length > 0) {
+    // The older backups may be all that is left of that disk.
+    const text = `the new backup has no ${made.missingDisks.join(', ')}, so the older ones are kept`;
+    throw new HoldfastError('inaccessible', text);
+  }
   const { freedBytes } = await repositories.prune(at, expired).done;
   const count = expired.length === 1 ? '1 backup' : `${expired.length} backups`;
   const text = `Schedule ${name} removed ${count} of VM ${view.name} from ${path}`;
