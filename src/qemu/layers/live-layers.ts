@@ -175,7 +175,8 @@ export class LiveLayers implements GuestLayers {
   async #run(): Promise<void> {
     const qmp = this.#options.qmp();
     const { status } = (await qmp.execute('query-status', {}, stepTimeoutMs)) as QmpObject;
-    if (status === 'paused') await qmp.execute('cont');
+    // A reset turns `paused` into `prelaunch`.
+    if (status === 'paused' || status === 'prelaunch') await qmp.execute('cont');
   }
 
   async #close(layer: string): Promise<void> {

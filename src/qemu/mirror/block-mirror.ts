@@ -92,7 +92,8 @@ export class BlockMirror implements DiskMirror {
       throw new HoldfastError('conflict', `QEMU does not use the ${side} of the move`);
     }
     const { status } = (await qmp().execute('query-status')) as QmpObject;
-    if (status === 'paused') await qmp().execute('cont');
+    // A reset turns `paused` into `prelaunch`.
+    if (status === 'paused' || status === 'prelaunch') await qmp().execute('cont');
     if ((await blockNodes(qmp())).has(dropped)) {
       await qmp().execute('blockdev-del', { 'node-name': dropped }, stepTimeoutMs).catch(ifRefused);
     }

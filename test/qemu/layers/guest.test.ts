@@ -100,7 +100,13 @@ describe('layers', { timeout: patience }, () => {
       execFileSync('qemu-img', ['check', `json:${JSON.stringify(image)}`]);
     }
 
-    const again = events(await one.driver.start(launchOf(base.socket)));
+    guest = await one.driver.start(launchOf(base.socket));
+    const again = events(guest);
+    // A reset during a hold must not leave the processors stopped.
+    await guest.layers.hold();
+    await guest.reset();
+    await until(() => again.some(({ type }) => type === 'reset'));
+    await guest.layers.release();
     await untilItCounts(again);
     expect(numbers(again)[0]).toBeGreaterThan(numbers(seen).at(-1));
     expect(lines(again).filter((line) => /^(error|verify.*bad)/.test(line))).toEqual([]);
