@@ -6,7 +6,6 @@ import { asHoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { ClusterSettings } from '../../model/operations/settings.ts';
 import { haService, protectionKey, readProtection } from '../../model/protection.ts';
-import { withoutSnapshots } from '../../model/snapshots/chain.ts';
 import { cephClientsKey, readClients } from '../../model/storage/clients.ts';
 import {
   claimEntry,
@@ -129,12 +128,7 @@ export class CopyWriter {
     const view = storage.vm(known.vm) ?? known;
     const { vm, name, spec, needs, revision } = view;
     const isProtected = readProtection(this.#value(view, haService, protectionKey))?.protected;
-    const text = formatCopy({
-      cluster,
-      protected: isProtected === true,
-      needs,
-      spec: withoutSnapshots(spec),
-    });
+    const text = formatCopy({ cluster, protected: isProtected === true, needs, spec });
     // The key of a fenced client must go soon: a recovery would have to extend its blocklist entry, and Ceph cannot.
     const clients = this.#clients(view).join(' ');
     if (!isDue && last?.text === text && last.clients === clients) return { ...last, revision };

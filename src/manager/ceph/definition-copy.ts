@@ -3,7 +3,7 @@
 import { knownNeeds } from '../../model/feature-level.ts';
 import { limits } from '../../model/limits.ts';
 import { labelRule, vmNameRule } from '../../model/names.ts';
-import { deviceDisks } from '../../model/snapshots/chain.ts';
+import { withoutSnapshots } from '../../model/snapshots/chain.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
 
 const format = 1;
@@ -19,9 +19,11 @@ export interface DefinitionCopy {
   readonly spec: VmSpec;
 }
 
-/** The objects of snapshots are left out: they are no disks that a recovered VM would lack. */
+/** Snapshots are left out, except for one that is being reverted to: the images may be partly rolled back. */
 export function formatCopy({ spec, ...copy }: DefinitionCopy): string {
-  return JSON.stringify({ format, ...copy, spec: { ...spec, disks: deviceDisks(spec.disks) } });
+  const reverting = spec.snapshots?.find(({ state }) => state === 'reverting');
+  const kept = { ...withoutSnapshots(spec), ...(reverting && { snapshots: [reverting] }) };
+  return JSON.stringify({ format, ...copy, spec: kept });
 }
 
 /** Returns why the text cannot be used, or a copy whose `spec` has a valid name and a list of objects as disks. The rest

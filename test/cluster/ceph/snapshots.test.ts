@@ -2,7 +2,11 @@
 // reaches an image after a guest has begun to use it.
 
 import { expect, it } from 'vitest';
+import { parseCopy } from '../../../src/manager/ceph/definition-copy.ts';
+import type { ScannedVm } from '../../../src/manager/ceph/image-scan.ts';
+import { rebuiltRequest } from '../../../src/manager/ceph/rebuilt-request.ts';
 import { hasTaskEnded, type Task } from '../../../src/model/operations/task.ts';
+import { keysOf } from '../../../src/model/storage/image-metadata.ts';
 import { MiB, onCeph, storage, WebOnCeph } from './web-on-ceph.ts';
 
 function helpersOf(web: WebOnCeph) {
@@ -91,4 +95,20 @@ it("removes a VM's own RBD snapshots with it, and no others", async () => {
   own.snapshots.clear();
   await cluster.until(() => manager.vms().length === 0, 70_000);
   expect([[...ceph.images.keys()], [...legacy.snapshots.keys()]]).toEqual([['legacy'], ['theirs']]);
+});
+
+it("tells a recovery from the VM's images that a revert is in progress", async () => {
+  const { cluster, ceph, manager, image, create } = helpersOf(await WebOnCeph.running());
+  const notes = () =>
+    keysOf(Object.fromEntries(image().metadata), 'vm').flatMap(({ key }) => {
+      const scanned = { formerId: 'former', copy: parseCopy(image().metadata.get(key) ?? '') };
+      const disks = [{ name: 'disk0', storage, image: 'any' }];
+      return rebuiltRequest(scanned as ScannedVm, disks, manager.hosts(), () => null).notes;
+    });
+  await create('before');
+  expect(notes()).toEqual([]);
+  ceph.delaysMs.set('rollBack', 4000);
+  await cluster.wait(manager.snapshots.revert('web', 'before', false, null));
+  await cluster.until(() => notes().join().includes('a revert was in progress'), 4000, 100);
+  await cluster.until(() => notes().length === 0, 20_000, 200);
 });
