@@ -6,6 +6,9 @@ import type { GuestEvent } from '../../ports/guests.ts';
 import { type RunFiles, tailOf } from '../run-files.ts';
 import type { GuestExit } from './guard-client.ts';
 
+/** QEMU says this about the NBD targets of each view. It is harmless, and no reason for an exit. */
+const backupWarning = /^.* the backup may be unusable$\n?/gm;
+
 export type Exited = Extract<GuestEvent, { readonly type: 'exited' }>;
 
 /** Reads the log from `logOffset` on, where this start of the guest began. */
@@ -21,7 +24,7 @@ export async function exitEvent(
   let said = '';
   let unreadable: string | null = null;
   try {
-    said = await tailOf(files.guestLog, clock, logOffset);
+    said = (await tailOf(files.guestLog, clock, logOffset)).replaceAll(backupWarning, '').trim();
   } catch (error) {
     unreadable = String(error);
   }

@@ -2,6 +2,7 @@
 // breaks, all requests fail.
 
 import { HoldfastError } from '../../../model/errors.ts';
+import { releaseBuffer, takeBuffer } from '../../../ports/buffers.ts';
 import type { Stream } from '../../../ports/streams.ts';
 import {
   baseAllocation,
@@ -27,6 +28,7 @@ interface Pending {
   readonly settle: (error: HoldfastError | null) => void;
 }
 
+const spaceBytes = 256 * 1024;
 const errorBit = 0x8000;
 const viewOf = (bytes: Uint8Array) => new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
 
@@ -34,7 +36,9 @@ export class NbdClient {
   sizeBytes = 0;
   readonly #stream: Stream;
   readonly #name: string;
-  readonly #input: Uint8Array[] = [];
+  /** `isOwn`: the bytes are in a buffer that this client has taken from the pool. */
+  readonly #input: { bytes: Uint8Array; readonly isOwn: boolean }[] = [];
+  #space: Uint8Array | null = null;
   readonly #pending = new Map<number, Pending>();
   #wake: (() => void) | null = null;
   #failure: HoldfastError | null = null;
@@ -45,8 +49,11 @@ export class NbdClient {
     this.#stream = stream;
     this.#name = exportName;
     stream.handle({
+      space: () => (this.#space ??= takeBuffer(spaceBytes)),
       data: (bytes) => {
-        this.#input.push(bytes);
+        const isOwn = bytes.buffer === this.#space?.buffer;
+        if (isOwn) this.#space = null;
+        this.#input.push({ bytes, isOwn });
         this.#wake?.();
       },
       drained() {},
@@ -70,8 +77,9 @@ export class NbdClient {
     this.#receive().catch(() => this.close());
   }
 
+  /** The caller gets one reference to the bytes (`ports/buffers.ts`). */
   async read(offset: number, length: number): Promise<Uint8Array> {
-    const target = new Uint8Array(length);
+    const target = takeBuffer(length).fill(0);
     await this.#request(command.read, { offset, length, target });
     return target;
   }
@@ -178,14 +186,15 @@ export class NbdClient {
   async #fill(target: Uint8Array): Promise<void> {
     for (let at = 0; at < target.length; ) {
       if (this.#failure !== null) throw this.#failure;
-      const next = this.#input.shift();
+      const next = this.#input[0];
       if (next === undefined) {
         await new Promise<void>((resolve) => (this.#wake = resolve));
         continue;
       }
-      const count = Math.min(next.length, target.length - at);
-      target.set(next.subarray(0, count), at);
-      if (count < next.length) this.#input.unshift(next.subarray(count));
+      const count = Math.min(next.bytes.length, target.length - at);
+      target.set(next.bytes.subarray(0, count), at);
+      if (count < next.bytes.length) next.bytes = next.bytes.subarray(count);
+      else if (this.#input.shift()?.isOwn === true) releaseBuffer(next.bytes);
       at += count;
     }
   }
