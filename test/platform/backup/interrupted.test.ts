@@ -13,6 +13,7 @@ import fs, {
 import { syncBuiltinESMExports } from 'node:module';
 import { expect, test, vi } from 'vitest';
 import type { RepositoryAddress } from '../../../src/model/backup/backup.ts';
+import { HoldfastError } from '../../../src/model/errors.ts';
 import { createBackupRepositories } from '../../../src/platform/backup/repositories.ts';
 import { cleanUp, temporaryFolder, unmount } from '../fixture.ts';
 import { call, digest, KiB, MiB, noise, Site, sourceOf } from './fixture.ts';
@@ -214,5 +215,14 @@ test('a worker that is killed, hangs or is cancelled publishes nothing', async (
     await expect(job.done).rejects.toMatchObject({ code });
     await vi.waitFor(() => expect(workers()).toEqual([]), { timeout: 30_000 });
   }
+  expect(await checkAndEmpty(at)).toEqual([first]);
+});
+
+test('a backup whose view has broken is not published', async () => {
+  const { at, first, source } = await withBackup(await Site.create());
+  const broken = new HoldfastError('disk-error', 'the view has broken');
+  const confirm = () => Promise.reject(broken);
+  const job = createBackupRepositories().write(at, sourceOf(source.disks), () => {}, confirm);
+  await expect(job.done).rejects.toBe(broken);
   expect(await checkAndEmpty(at)).toEqual([first]);
 });
