@@ -65,7 +65,13 @@ export class CloneJob {
   async run(task: TaskControl) {
     const { name, snapshot, start } = this.#request;
     const capture = await this.#open(task);
-    const { vm, notes } = await this.#create(capture, task).finally(() => capture.close());
+    let created;
+    try {
+      created = await this.#create(capture, task);
+    } finally {
+      await capture.close();
+    }
+    const { vm, notes } = created;
     const from = `${snapshot === undefined ? '' : `snapshot ${snapshot} of `}${capture.spec.name}`;
     const details = { source: this.#source, snapshot: snapshot ?? null };
     this.#parts.emit('vm.cloned', `VM ${name} was cloned from ${from}`, { vm, name }, details);
